@@ -64,6 +64,7 @@ const MAY_TOUCH_THE_WORLD = [
   /^packages\/server\/src\/listen\//,
   /^packages\/server\/src\/(observe|http|process|tls)\//,
   /^packages\/server\/src\/peer\/http\/dialer\.ts$/,
+  /^packages\/server\/src\/diagnostics\/audit\/audit-worker\.ts$/,
   /^packages\/server\/src\/discovery\/node-dns\.ts$/,
   /^packages\/ui\/src\/browser\//,
   // Asks whether an address is one, and which the machine has: facts of text and host, no traffic.

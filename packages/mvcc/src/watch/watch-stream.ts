@@ -118,6 +118,11 @@ export class WatchStream implements HubStream {
     return this.#watchers.size <= watchLimits.pacedWatchersMax;
   }
 
+  /** The first key of each watcher, one character per byte. */
+  *watchedKeys(): Generator<string, void, void> {
+    for (const { kind } of this.#watchers.values()) yield kind.selector.key;
+  }
+
   /** Call it when the output accepts data again. Sending resumes in the next turn. */
   drained(): void {
     if (this.#isClosed) return;

@@ -7,7 +7,13 @@ export type AppliedResponse =
   | RawResponse
   | { readonly kind: "compaction"; readonly revision: MainRevision; readonly done: Promise<void> }
   | { readonly kind: "leaseGrant"; readonly id: LeaseId; readonly ttl: number }
-  | { readonly kind: "leaseRevoke" }
+  | {
+      readonly kind: "leaseRevoke";
+      readonly revision: MainRevision;
+      /** How many keys the lease had, and the first of them, one character per byte. */
+      readonly deleted: number;
+      readonly firstKeys: readonly string[];
+    }
   | { readonly kind: "leaseCheckpoint" }
   | { readonly kind: "alarm"; readonly alarms: readonly etcdserverpb.AlarmMember[] }
   | AuthApplied

@@ -86,7 +86,7 @@ test("a lease takes its keys along", () => {
   expect(applier.apply(grant(5n))).toEqual({ kind: "leaseGrant", id: 5n, ttl: 10 });
   expect(() => applier.apply(grant(5n))).toThrow("etcdserver: lease already exists");
   applier.apply(put("a", { lease: 5n }));
-  expect(applier.apply(revoke(5n))).toEqual({ kind: "leaseRevoke" });
+  expect(applier.apply(revoke(5n))).toMatchObject({ kind: "leaseRevoke" });
   expect(applier.apply(deleteRange("a"))).toMatchObject({ deleted: 0 });
   expect(() => applier.apply(revoke(5n))).toThrow("etcdserver: requested lease not found");
 });

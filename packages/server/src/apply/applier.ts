@@ -8,7 +8,7 @@ import {
   type raftinternalpb,
   type WriteConsumer,
 } from "@kvorum/api";
-import type { LogIndex } from "@kvorum/base";
+import type { LeaseId, LogIndex } from "@kvorum/base";
 import { AuthApplier, refuse } from "../auth/auth-applier.js";
 import type { AuthInfo } from "../auth/auth-info.js";
 import { RequestRefusals } from "../auth/request-refusals.js";
@@ -20,6 +20,8 @@ import type { AppliedResponse } from "./applied-response.js";
 
 const { AlarmRequest_AlarmAction: AlarmAction, AlarmType } = etcdserverpb;
 const NONE: AppliedResponse = { kind: "none" };
+/** How many of a revoked lease's keys the audit log names. A lease may have millions. */
+const REVOKED_KEYS_NAMED_MAX = 1_000;
 
 export interface ApplierOptions {
   readonly opened: OpenedStore;
@@ -91,8 +93,7 @@ export class Applier {
     if (request.leaseGrant !== undefined) return this.#grant(request.leaseGrant);
     if (request.leaseRevoke !== undefined) {
       refuse(this.#refusals.leaseKeys(who, "write", request.leaseRevoke.ID));
-      lessor.revoke(request.leaseRevoke.ID, (keys) => store.deleteKeys(keys));
-      return { kind: "leaseRevoke" };
+      return this.#revoke(request.leaseRevoke.ID);
     }
     if (request.leaseCheckpoint !== undefined) {
       for (const { ID, remainingTTL } of request.leaseCheckpoint.checkpoints) {
@@ -131,6 +132,14 @@ export class Applier {
     return this.#withinQuota(cost, { kind: "leaseGrant", id: request.ID, ttl });
   }
 
+  #revoke(id: LeaseId): AppliedResponse {
+    const { store, lessor } = this.#options.opened;
+    const deleted = lessor.keyCountOf(id);
+    const firstKeys: string[] = [];
+    lessor.revoke(id, (keys) => store.deleteKeys(noteFirst(keys, firstKeys)));
+    return { kind: "leaseRevoke", revision: store.currentRevision, deleted, firstKeys };
+  }
+
   #alarm(request: etcdserverpb.AlarmRequest): AppliedResponse {
     const { alarms } = this.#options.opened;
     const alarm = { memberID: request.memberID, alarm: request.alarm };
@@ -156,6 +165,14 @@ export class Applier {
     if (quota.allows(cost)) return response;
     onQuotaExceeded();
     throw apiError("noSpace");
+  }
+}
+
+/** Passes the keys on, and adds the first ones to `first`. */
+function* noteFirst(keys: Iterable<string>, first: string[]): Generator<string, void, void> {
+  for (const key of keys) {
+    if (first.length < REVOKED_KEYS_NAMED_MAX) first.push(key);
+    yield key;
   }
 }
 

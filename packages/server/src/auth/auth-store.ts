@@ -95,6 +95,11 @@ export class AuthStore {
     return this.tokens.holder(bareToken(given), () => this.revision, waiter);
   }
 
+  /** The user of a token that a client sent, for logs. It is no proof of permission. */
+  nameOf(given: string): string | undefined {
+    return this.tokens.nameOf?.(bareToken(given));
+  }
+
   /** Whether a token that a client sent names a login that this member has yet to apply. */
   isAhead(given: string): boolean {
     return this.tokens.isAhead?.(bareToken(given)) === true;

@@ -1,6 +1,7 @@
 import { requestTimeoutMsOf } from "../timing.js";
 import { type ConfigProblem, readAutoCompaction } from "./auto-compaction.js";
 import type { Config, DiscoveryConfig, LoggingConfig, TlsConfig, TlsVersion } from "./config.js";
+import { readDiagnosticsConfig } from "./diagnostics-config.js";
 import type { FlagValues } from "./flag-value.js";
 import type { FlagName } from "./flags.js";
 import { configLimits } from "./limits.js";
@@ -29,6 +30,8 @@ export function buildConfig(values: FlagValues, settled: Settled): BuildResult {
     values.text("auto-compaction-retention"),
   );
   if (auto.kind === "error") return auto;
+  const diagnostics = readDiagnosticsConfig(values);
+  if (diagnostics.kind === "error") return diagnostics;
   const config: Config = {
     ...clusterParts(values, settled),
     ...storeParts(values, settled),
@@ -42,6 +45,7 @@ export function buildConfig(values: FlagValues, settled: Settled): BuildResult {
         values.durationMs("compaction-sleep-interval") || configLimits.compactionSleepMsDefault,
     },
     logging: settled.logging,
+    diagnostics: diagnostics.value,
     featureGates: values.gates(),
   };
   return { kind: "ok", config: deepFreeze(config) };

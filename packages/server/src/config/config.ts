@@ -22,7 +22,24 @@ export interface Config {
   readonly checks: CheckConfig;
   readonly metrics: { readonly extensive: boolean };
   readonly logging: LoggingConfig;
+  readonly diagnostics: DiagnosticsConfig;
   readonly featureGates: FeatureGates;
+}
+
+/** Undefined: off. */
+export interface DiagnosticsConfig {
+  readonly audit: { readonly path: string; readonly rotation: LogRotation } | undefined;
+  readonly tracing: TracingConfig | undefined;
+}
+
+export interface TracingConfig {
+  /** "host:port" or "unix:path" */
+  readonly address: string;
+  readonly serviceName: string;
+  /** Empty: none. */
+  readonly instanceId: string;
+  /** The fraction of calls without a `traceparent` that are traced, from 0 to 1. */
+  readonly samplingRatio: number;
 }
 
 export interface MemberConfig {

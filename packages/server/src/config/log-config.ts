@@ -73,6 +73,11 @@ function readRotation(outputs: readonly string[], json: string): LogRotation | s
   if (files.length !== 1) {
     return "--log-outputs requires a single file path when --log-rotate-config-json is defined";
   }
+  return parseRotation(json);
+}
+
+/** Parses lumberjack's settings. @returns the message of what is wrong, if anything is */
+export function parseRotation(json: string): LogRotation | string {
   let parsed: unknown;
   try {
     parsed = JSON.parse(json);

@@ -84,7 +84,6 @@ describe("errors of the checks end with status 1", () => {
 
   it.each([
     [["--memory-mlock"], /^--memory-mlock is not supported/],
-    [["--enable-distributed-tracing=true"], /^--enable-distributed-tracing is not supported/],
     [
       ["--feature-gates=AllAlpha=true,LeaseCheckpoint=false,LeaseCheckpointPersist=false"],
       /^feature gate PriorityRequest is not supported/,
@@ -94,7 +93,7 @@ describe("errors of the checks end with status 1", () => {
   });
 
   it("accepts an unbuilt flag at its default", () => {
-    const argv = ["--memory-mlock=false", "--distributed-tracing-address", "localhost:4317"];
+    const argv = ["--memory-mlock=false"];
     expect(parse(argv).kind).toBe("run");
   });
 

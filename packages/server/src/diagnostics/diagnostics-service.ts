@@ -13,6 +13,7 @@ import type { OpenedStore } from "../state/open-store.js";
 import type { RevisionTimes } from "./history/revision-times.js";
 import { diagnosticsLimits as limits } from "./limits.js";
 import { readableRanges } from "./readable-ranges.js";
+import type { Traffic } from "./traffic/traffic.js";
 
 export interface DiagnosticsServiceOptions {
   readonly clock: Clock;
@@ -21,6 +22,7 @@ export interface DiagnosticsServiceOptions {
   readonly replier: Replier;
   readonly reads: ReadIndexQueue;
   readonly times: RevisionTimes;
+  readonly traffic: Traffic;
 }
 
 const NO_BYTES = new Uint8Array(0);
@@ -32,7 +34,7 @@ const UNKNOWN_TIME = {
   gap: "the member was stopped, cut off or behind at that time",
 } as const;
 
-/** kvorumpb.Diagnostics: the calls about stored keys. Nothing here enters the Raft log. */
+/** kvorumpb.Diagnostics: the calls about stored keys and traffic. Nothing here enters the Raft log. */
 export class DiagnosticsService {
   readonly #options: DiagnosticsServiceOptions;
   readonly #scans: Semaphore;
@@ -54,6 +56,7 @@ export class DiagnosticsService {
     ];
     return [
       method("Usage", (call, message) => this.#usage(call, message)),
+      method("Traffic", (call, message) => this.#traffic(call, message)),
       method("KeyHistory", (call, message) => this.#keyHistory(call, message)),
       method("RevisionTimes", (call, message) => this.#revisionTimes(call, message)),
       method("RevisionAt", (call, message) => this.#revisionAt(call, message)),
@@ -85,6 +88,15 @@ export class DiagnosticsService {
       const body = { header: undefined, ...tally.end(), compactRevision, partial };
       call.respond(replier.withHeader(kvorumpb.UsageResponse.encode(body).finish(), at));
     }, call);
+  }
+
+  /** Needs no quorum either. The call rules have checked for the root role. */
+  async #traffic(call: UnaryCall, message: Buffer): Promise<void> {
+    const { traffic, replier } = this.#options;
+    const { limit } = decodeMessage(kvorumpb.TrafficRequest, message);
+    const report = await traffic.report(inRange("limit", limit, Number.MAX_SAFE_INTEGER));
+    const body = kvorumpb.TrafficResponse.encode({ header: undefined, ...report });
+    call.respond(replier.withHeader(body.finish()));
   }
 
   async #keyHistory(call: UnaryCall, message: Buffer): Promise<void> {

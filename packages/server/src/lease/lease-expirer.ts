@@ -1,12 +1,19 @@
 import { ApiError, etcdserverpb, ProposalField } from "@kvorum/api";
 import type { Clock, LeaseId, LogIndex, Term, Timer } from "@kvorum/base";
 import type { RawNode } from "@kvorum/raft";
+import type { AppliedResponse } from "../apply/applied-response.js";
 import type { ProposalOwner } from "../apply/pending-proposals.js";
 import type { Proposer } from "../consensus/proposals/proposer.js";
 import { serverLimits } from "../limits.js";
 import type { OpenedStore } from "../state/open-store.js";
 
 type Node = Pick<RawNode, "isLeader" | "term" | "lastIndex" | "appliedIndex">;
+
+/** How the revocation of an expired lease ended. */
+export interface LeaseExpiry {
+  readonly id: LeaseId;
+  readonly outcome: AppliedResponse | ApiError;
+}
 
 /**
  * Revokes expired leases: the leader checks every 500 ms and proposes a revocation for each, up to
@@ -20,6 +27,7 @@ export class LeaseExpirer {
   readonly #proposer: Proposer;
   readonly #node: Node;
   readonly #timer: Timer;
+  readonly #onExpiry: ((expiry: LeaseExpiry) => void) | undefined;
   readonly #revoking = new Set<LeaseId>();
   /** Of their leases, when each was proposed. */
   #revokingKeys = 0;
@@ -33,7 +41,9 @@ export class LeaseExpirer {
     readonly proposer: Proposer;
     readonly clock: Clock;
     readonly node: Node;
+    readonly onExpiry?: (expiry: LeaseExpiry) => void;
   }) {
+    this.#onExpiry = options.onExpiry;
     this.#opened = options.opened;
     this.#proposer = options.proposer;
     this.#node = options.node;
@@ -76,13 +86,15 @@ export class LeaseExpirer {
         get isWithdrawn() {
           return !node.isLeader;
         },
-        applied: () => {
+        applied: (outcome) => {
+          this.#onExpiry?.({ id, outcome });
           this.expired++;
           done();
           // A slot is free: a burst of expiries is worked off without waiting for the next look.
           this.#look();
         },
-        failed: () => {
+        failed: (outcome) => {
+          this.#onExpiry?.({ id, outcome });
           done();
           this.#failedAt = { term: node.term, index: node.lastIndex };
         },

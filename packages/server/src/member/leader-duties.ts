@@ -9,7 +9,7 @@ import { proposeOnce } from "../consensus/proposals/propose-once.js";
 import { CorruptionMonitor } from "../corruption/corruption-monitor.js";
 import { askPeerHashes } from "../corruption/peer-hashes.js";
 import { LeaseCheckpointer } from "../lease/lease-checkpointer.js";
-import { LeaseExpirer } from "../lease/lease-expirer.js";
+import { LeaseExpirer, type LeaseExpiry } from "../lease/lease-expirer.js";
 import type { MemberOptions } from "../member-options.js";
 import type { OpenedStore } from "../state/open-store.js";
 
@@ -20,6 +20,7 @@ export interface LeaderDutiesOptions {
   readonly cluster: Cluster;
   readonly consensus: Consensus;
   readonly transfer: LeaderTransfer;
+  readonly onLeaseExpiry: (expiry: LeaseExpiry) => void;
 }
 
 /** The periodic jobs that run on whichever member leads. */
@@ -33,7 +34,13 @@ export function wireLeaderDuties(options: LeaderDutiesOptions): LeaderDuties {
   const { id, member, opened, cluster, consensus } = options;
   const { clock, logger, peerClient } = member;
   const { proposer, node } = consensus;
-  const expirer = new LeaseExpirer({ proposer, clock, opened, node });
+  const expirer = new LeaseExpirer({
+    proposer,
+    clock,
+    opened,
+    node,
+    onExpiry: options.onLeaseExpiry,
+  });
   const checkpointer =
     member.leaseCheckpoints === undefined
       ? undefined

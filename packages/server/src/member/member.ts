@@ -14,6 +14,7 @@ import { LeaderTransfer } from "../consensus/leadership/leader-transfer.js";
 import { ProposalIds } from "../consensus/proposals/proposal-ids.js";
 import { DiagnosticsService } from "../diagnostics/diagnostics-service.js";
 import { RevisionTimes } from "../diagnostics/history/revision-times.js";
+import { RequestObserver } from "../diagnostics/request-observer.js";
 import type { JsonGateway } from "../gateway/json-gateway.js";
 import { LeaseAuthority } from "../lease/lease-authority.js";
 import type { MemberOptions } from "../member-options.js";
@@ -63,6 +64,8 @@ export class Member {
   readonly gateway: JsonGateway;
   /** The member as a client of itself. */
   readonly local: LocalClient;
+  /** The hook on the request path: traffic, audit log and tracing. */
+  readonly requests: RequestObserver;
   readonly #parts: MemberParts;
   readonly #log: MemberLog;
   readonly #raft: RaftParts;
@@ -116,6 +119,7 @@ export class Member {
     this.#log = new MemberLog(options, { memberId: this.id, clusterId: this.clusterId });
     this.cluster = cluster;
     this.store = opened;
+    this.requests = new RequestObserver({ ...options, auth: opened.auth });
     this.quota = new Quota(options.quotaBytes, () => opened.buffered.stat().sizeBytes);
     this.#ids = new ProposalIds({ memberId: this.id, wallMs: clock.wallMs() });
     this.maintenance = new StoreMaintenance({
@@ -158,6 +162,7 @@ export class Member {
       cluster,
       consensus,
       transfer: this.#transfer,
+      onLeaseExpiry: (expiry) => this.requests.leaseExpired(expiry),
     });
     this.#snapshots = wireSnapshots({
       parts,
@@ -266,6 +271,7 @@ export class Member {
     this.applyLoop.stop();
     await this.revisionTimes.close();
     await this.#raft.backlog.stop();
+    await this.requests.close();
     await this.#snapshots.compactor.stop();
     await this.#snapshots.taker.stop();
     await this.#peers.stop();
@@ -399,6 +405,7 @@ export class Member {
       moveLeader: (target) => this.#transfer.moveTo(target),
       snapshots: this.maintenance,
       onQuotaExceeded: (refuse) => this.#noSpace.raise(refuse),
+      hook: this.requests,
       openStreams: this.#openStreams,
       passwords: this.#passwords,
       diagnostics: (parts) =>
@@ -406,6 +413,7 @@ export class Member {
           ...{ ...parts, opened, clock: options.clock },
           reads: this.consensus.reads,
           times: this.revisionTimes,
+          traffic: this.requests.traffic,
         }).methods(),
     });
   }

@@ -17,6 +17,11 @@ export function createLabelledFamilies() {
       ["client_api_version", "type"],
       "Requests of clients, type unary or stream.",
     ),
+    auditLines: counter(
+      "kvorum_audit_lines_total",
+      ["result"],
+      "Lines of the audit log, result written or dropped.",
+    ),
     healthCheck: gauge("etcd_server_healthcheck", ["name", "type"], "Result of each check."),
     healthChecks: counter(
       "etcd_server_healthchecks_total",

@@ -11,6 +11,8 @@ export type LogFields = Readonly<Record<string, unknown>>;
 
 /** The log as every other part of the server sees it. */
 export interface Logger {
+  /** True if debug lines are written. Lets a hot path skip building their fields. */
+  readonly isDebug?: boolean;
   debug(message: string, fields?: LogFields): void;
   info(message: string, fields?: LogFields): void;
   warn(message: string, fields?: LogFields): void;
@@ -76,6 +78,7 @@ export function createLogger({ config, clock, sink }: LoggerOptions): NodeLogger
   };
   // Each method passes itself, so that the caller shown is the frame below it.
   const logger: NodeLogger = {
+    isDebug: config.level === "debug",
     debug: function debug(message, fields) {
       write("debug", message, fields, debug);
     },

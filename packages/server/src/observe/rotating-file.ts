@@ -5,6 +5,7 @@ import {
   fchmodSync,
   fchownSync,
   fstatSync,
+  ftruncateSync,
   mkdirSync,
   openSync,
   readdirSync,
@@ -63,14 +64,27 @@ export class RotatingFile implements LogSink {
   }
 
   write(line: string): void {
-    const bytes = Buffer.from(line, "utf8");
-    const { maxSizeBytes } = this.#options.rotation;
     try {
-      if (this.#sizeBytes > 0 && this.#sizeBytes + bytes.length > maxSizeBytes) this.#rotate();
-      this.#sizeBytes += writeSync(this.#descriptor, bytes);
+      this.append(line);
     } catch {
       // The disk is full, say: the line is lost, the node goes on.
     }
+  }
+
+  /** Writes all of `lines` or nothing, so that a full disk leaves no half line. @throws why not */
+  append(lines: string): void {
+    const bytes = Buffer.from(lines, "utf8");
+    const { maxSizeBytes } = this.#options.rotation;
+    if (this.#sizeBytes > 0 && this.#sizeBytes + bytes.length > maxSizeBytes) this.#rotate();
+    const descriptor = this.#descriptor;
+    let written = 0;
+    try {
+      while (written < bytes.length) written += writeSync(descriptor, bytes, written);
+    } catch (error) {
+      if (written > 0) ftruncateSync(descriptor, fstatSync(descriptor).size - written);
+      throw error;
+    }
+    this.#sizeBytes += written;
   }
 
   close(): void {

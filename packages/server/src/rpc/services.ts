@@ -14,6 +14,7 @@ import type { Membership } from "../membership/membership.js";
 import type { Quota } from "../quota.js";
 import type { OpenedStore } from "../state/open-store.js";
 import { AuthService } from "./auth.js";
+import type { CallHook } from "./call/call-hook.js";
 import { CallMetrics } from "./call/call-metrics.js";
 import { applyCallRules } from "./call/call-rules.js";
 import { guardMethods } from "./call/guard.js";
@@ -49,6 +50,7 @@ export interface ServicesOptions {
   readonly moveLeader: (target: MemberId) => Promise<void>;
   readonly snapshots: SnapshotSource;
   readonly onQuotaExceeded: (refuse: () => void) => void;
+  readonly hook: CallHook;
   readonly openStreams: OpenStreams;
   readonly passwords: Passwords;
   /** The methods of kvorumpb.Diagnostics, which is built on this layer. */
@@ -67,7 +69,7 @@ export interface WiredServices {
 
 /** Builds all of a member's services, behind the guard, for gRPC and the JSON gateway. */
 export function wireServices(options: ServicesOptions): WiredServices {
-  const { member, opened, consensus, ids } = options;
+  const { member, opened, consensus, ids, hook } = options;
   const { proposer, reads } = consensus;
   const readQueue = new WorkQueue("reads", member.clock);
   const replier = new Replier({
@@ -126,7 +128,7 @@ export function wireServices(options: ServicesOptions): WiredServices {
       .concat(options.diagnostics({ identities, replier })),
     { auth, identities },
   );
-  const local = new LocalClient({ methods: new Map(methods), clock: member.clock });
+  const local = new LocalClient({ methods: new Map(methods), clock: member.clock, hook });
   return { ...serve([...methods, ...healthMethods()], options), local };
 }
 
@@ -176,12 +178,13 @@ function keyServices(
 /** Guards the methods and serves them over gRPC and the JSON gateway. */
 function serve(
   methods: Iterable<[string, Method]>,
-  { member, consensus, openStreams }: ServicesOptions,
+  { member, consensus, openStreams, hook }: ServicesOptions,
 ): { readonly grpc: GrpcServer; readonly gateway: JsonGateway } {
-  const { clock, logger, metrics, slowRequestMs } = member;
+  const { clock, logger, metrics } = member;
   const guarded = guardMethods(methods, {
     clock,
-    calls: new CallMetrics({ metrics, logger, clock, slowRequestMs }),
+    hook,
+    calls: new CallMetrics({ metrics }),
     standing: {
       isLearner: () => consensus.node.isLearner,
       hasLeader: () => consensus.node.leader !== 0n,
@@ -215,11 +218,12 @@ function serve(
 /** Locks and elections, which are made of requests to KV and Lease. */
 function recipeServices(
   used: readonly [KvService, LeaseService],
-  { member, opened, openStreams }: ServicesOptions,
+  { member, opened, openStreams, hook }: ServicesOptions,
 ): [LockService, ElectionService] {
   const client = new LocalClient({
     methods: new Map(used.flatMap((service) => service.methods())),
     clock: member.clock,
+    hook,
   });
   const options = { client, hub: opened.watchHub, openStreams };
   return [new LockService(options), new ElectionService(options)];

@@ -6,6 +6,8 @@ import { hexId, messageOf } from "@kvorum/base";
 import { nodeClock, nodeFileSystem } from "@kvorum/base/node";
 import type { Config, TlsConfig } from "../config/config.js";
 import type { ListenUrl } from "../config/listen-url.js";
+import { openRequestOutputs } from "../diagnostics/open-outputs.js";
+import type { RequestOutputs } from "../diagnostics/request-observer.js";
 import { createClientHttp, createMetricsHttp } from "../http/client-http.js";
 import type { HealthOptions } from "../http/health.js";
 import type { NodeHealth } from "../http/node-health.js";
@@ -102,6 +104,7 @@ export async function startNode(given: NodeOptions): Promise<StartedNode> {
     for (const port of peerPorts) port.close();
   };
   let member: Member | undefined;
+  let outputs: RequestOutputs | undefined;
   const budgets = memoryBudgetsOf(sharedMemoryBytes(), config.backend.cacheBytes);
   const metrics = createMetrics({
     services: SERVICES,
@@ -120,8 +123,10 @@ export async function startNode(given: NodeOptions): Promise<StartedNode> {
     const hasSpareDescriptors = () => binding.connectionLimit.hasPlenty;
     const handOver = servePeers(peerPorts, options);
     const serveMetrics = metricsServer(listening);
+    outputs = await openRequestOutputs(config.diagnostics, { logger, metrics });
     const onOpened = (opened: Member, peerHandler: RequestListener): void => {
       member = opened;
+      member.requests.attach(outputs!);
       handOver(peerHandler);
       serveMetrics(healthOptionsOf(options, { member, metrics }));
     };
@@ -130,6 +135,7 @@ export async function startNode(given: NodeOptions): Promise<StartedNode> {
     member = await startMember(memberOptions, onOpened);
   } catch (error) {
     close();
+    await outputs?.close();
     throw new StartError("discovery failed", explained(error), { cause: error });
   }
   const v2 = config.http.servesV2 ? await openV2(member, config, logger) : undefined;

@@ -2,6 +2,7 @@ import { etcdserverpb } from "@kvorum/api";
 import { hexId, prefixEnd, utf8 } from "@kvorum/base";
 import { nodeClock } from "@kvorum/base/node";
 import type { Config } from "../config/config.js";
+import { NO_METADATA, v2Observer } from "../diagnostics/v2-calls.js";
 import { createInnerPeer } from "../http/inner-peer.js";
 import type { Member } from "../member/member.js";
 import type { Logger } from "../observe/logger.js";
@@ -24,12 +25,14 @@ export async function openV2(member: Member, config: Config, logger: Logger): Pr
 const CLUSTER = "/etcdserverpb.Cluster";
 
 /** What the API may ask of this member. */
-export function accessTo(member: Member, { raft }: Config): V2Access {
+export function accessTo(member: Member, config: Config): V2Access {
+  const own = { metadata: NO_METADATA, peer: createInnerPeer("v2") };
+  const observe = v2Observer(member.requests, (caller) => accessAs(caller, member, config));
+  return { ...accessAs(own, member, config), observe };
+}
+
+function accessAs(caller: Caller, member: Member, { raft }: Config): V2Access {
   const { local, consensus, store } = member;
-  const caller: Caller = {
-    metadata: { get: () => undefined, getAll: () => [] },
-    peer: createInnerPeer("v2"),
-  };
   const { MemberAddRequest, MemberListRequest, MemberRemoveRequest, MemberUpdateRequest } =
     etcdserverpb;
   const { MemberAddResponse, MemberListResponse } = etcdserverpb;

@@ -1,5 +1,6 @@
 import type { etcdserverpb } from "@kvorum/api";
 import type { MemberId } from "@kvorum/base";
+import type { Exchange } from "./exchange.js";
 
 /** What the v2 API needs of a member: what any client of the v3 API can ask for. */
 export interface V2Access {
@@ -22,6 +23,20 @@ export interface V2Access {
    */
   watchPuts(watch: PutWatch): Promise<void>;
   standing(): Standing;
+  /** Reports a client's request to the diagnostics. */
+  observe?(exchange: Exchange): V2Call;
+}
+
+/** One request of a client, as the diagnostics see it. */
+export interface V2Call {
+  /** Makes its writes in the client's name. */
+  readonly access: V2Access;
+  sent(status: number, bytes: number): void;
+  /** The request has become a watch, which lasts until `watchEnded`. */
+  watches(): void;
+  watchEnded(): void;
+  /** Ends the call, unless it is a watch. */
+  served(): void;
 }
 
 export interface PutWatch {

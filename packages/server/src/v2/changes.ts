@@ -59,16 +59,24 @@ export class Changes {
   /**
    * @param giveUp aborted by the caller if its client disconnects, and here on timeout: a late
    *   change would undo whatever the client did next
+   * @param access writes in the client's name
    * @returns the event, once this member's reads reflect it. @throws V2Error | ApiError
    */
-  async make(request: KeyRequest, giveUp: AbortController): Promise<V2Event> {
+  async make(
+    request: KeyRequest,
+    giveUp: AbortController,
+    access = this.#options.access,
+  ): Promise<V2Event> {
     if (this.#mutex.queueLength >= v2Limits.changesWaitingMax) throw apiError("tooManyRequests");
-    const { access, clock } = this.#options;
+    const { clock } = this.#options;
     const timer = clock.after(access.requestTimeoutMs, () => giveUp.abort(apiError("timeout")));
     try {
       const decide = (basis: Basis) => [decideChange(basis, request)];
       const { signal } = giveUp;
-      const events = await this.#mutex.run(() => this.#commit(decide, signal), waiterOf(signal));
+      const events = await this.#mutex.run(
+        () => this.#commit(decide, signal, access),
+        waiterOf(signal),
+      );
       if (events === undefined) throw signal.reason;
       return events[0]!;
     } finally {
@@ -77,8 +85,12 @@ export class Changes {
   }
 
   /** @param decide returns no event if there is nothing to do */
-  async #commit(decide: (basis: Basis) => V2Event[], signal?: AbortSignal): Promise<V2Event[]> {
-    const { access, replica, clock } = this.#options;
+  async #commit(
+    decide: (basis: Basis) => V2Event[],
+    signal?: AbortSignal,
+    access = this.#options.access,
+  ): Promise<V2Event[]> {
+    const { replica, clock } = this.#options;
     await this.#fairness.giveWay();
     // From the second attempt on the replica is at least as new as the request.
     for (let attempt = 1; ; attempt++) {

@@ -1,6 +1,7 @@
 import { GatheredBytes } from "@kvorum/base";
 import type { PageRequest, PageResponse } from "../http/page.js";
 import { respondError } from "../http/respond.js";
+import type { V2Call } from "./access.js";
 import { v2Limits } from "./limits.js";
 import { V2Error } from "./v2-error.js";
 
@@ -13,6 +14,7 @@ export interface Exchange {
   readonly path: string;
   /** With escapes. */
   readonly query: string;
+  readonly call?: V2Call | undefined;
 }
 
 /** @throws V2Error if the body is too long. Never resolves if the client disconnects. */
@@ -34,11 +36,10 @@ export function readBody({ request }: Exchange): Promise<string> {
   });
 }
 
-export function respondJson({ response }: Exchange, status: number, body: string): void {
-  response.writeHead(status, {
-    "Content-Type": "application/json",
-    "Content-Length": Buffer.byteLength(body),
-  });
+export function respondJson({ response, call }: Exchange, status: number, body: string): void {
+  const bytes = Buffer.byteLength(body);
+  call?.sent(status, bytes);
+  response.writeHead(status, { "Content-Type": "application/json", "Content-Length": bytes });
   response.end(body);
 }
 

@@ -59,7 +59,8 @@ export class KeysPage {
       if (exchange.response.destroyed) return;
       if (request.wait) this.#watch(exchange, request);
       else if (READS.includes(request.method)) await this.#get(exchange, request);
-      else this.#answer(exchange, request, await changes.make(request, giveUp));
+      else
+        this.#answer(exchange, request, await changes.make(request, giveUp, exchange.call?.access));
     } catch (error) {
       if (request !== undefined) figures.failed(request);
       refuse(exchange, error);
@@ -112,17 +113,20 @@ export class KeysPage {
     );
     const end = () => {
       stop();
-      this.#watching.delete(end);
+      if (this.#watching.delete(end)) exchange.call?.watchEnded();
       response.end();
     };
     this.#watching.add(end);
+    exchange.call?.watches();
     response.on("close", end);
     this.#setPosition(exchange, index);
     response.writeHead(200, { "Content-Type": "application/json" });
     writeApart(response, "");
     take = (event) => {
       if (!this.#watching.has(end)) return;
-      writeApart(response, this.#sharedLineOf(event));
+      const line = this.#sharedLineOf(event);
+      exchange.call?.sent(200, line.length);
+      writeApart(response, line);
       if (!stream || response.writableLength > v2Limits.unsentBytesMax) end();
     };
     for (const event of early) take(event);

@@ -60,13 +60,16 @@ export class V2Api {
       respondError(response, 400, "400 Bad Request");
       return;
     }
-    const exchange = { request, response, method: request.method ?? "GET", path, query };
-    this.#serve(exchange).catch((error: unknown) => {
-      rethrowInvariant(error);
-      this.#options.logger.error("failed to serve a request of the v2 API", { error });
-      if (response.headersSent) response.destroy();
-      else respondMessage(exchange, 500, "Internal Server Error");
-    });
+    const asked = { request, response, method: request.method ?? "GET", path, query };
+    const exchange = { ...asked, call: this.#options.access.observe?.(asked) };
+    this.#serve(exchange)
+      .catch((error: unknown) => {
+        rethrowInvariant(error);
+        this.#options.logger.error("failed to serve a request of the v2 API", { error });
+        if (response.headersSent) response.destroy();
+        else respondMessage(exchange, 500, "Internal Server Error");
+      })
+      .finally(() => exchange.call?.served());
   };
 
   /** Ends the watches and refuses new and queued requests; a change in flight is still answered. */
@@ -80,13 +83,14 @@ export class V2Api {
 
   async #serve(exchange: Exchange): Promise<void> {
     const { path, response } = exchange;
+    const { access } = exchange.call ?? this.#options;
     const clean = cleaned(path);
     if (this.#isStopped) respondMessage(exchange, 503, apiErrorText("stopped"));
     else if (path !== clean) redirect(exchange, clean);
     else if (isUnder(path, KEYS_PATH)) await this.#keys.serve(exchange);
-    else if (NAMING_MEMBERS.test(path) && this.#options.access.standing().isAuthEnabled) {
+    else if (NAMING_MEMBERS.test(path) && access.standing().isAuthEnabled) {
       respondMessage(exchange, 401, "Insufficient credentials");
-    } else if (isUnder(path, MEMBERS_PATH)) await serveMembers(this.#options.access, exchange);
+    } else if (isUnder(path, MEMBERS_PATH)) await serveMembers(access, exchange);
     else if (path.startsWith(STATS_PATH)) await this.#stats.serve(exchange);
     else if (path === "/v2/machines") await this.#machines(exchange);
     else if (path.startsWith("/v2/auth/")) respondMessage(exchange, 403, NO_USERS);

@@ -56,6 +56,10 @@ export class JwtTokens implements Tokens {
     return undefined;
   }
 
+  nameOf(token: string): string | undefined {
+    return this.#verified.get(token)?.info.username;
+  }
+
   /** A signature can't be taken back. */
   forget(): void {}
 

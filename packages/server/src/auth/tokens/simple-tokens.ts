@@ -73,6 +73,10 @@ export class SimpleTokens implements Tokens {
     return this.#applied(indexOf(token)! + 1, waiter).then(() => this.#use(token, revision()));
   }
 
+  nameOf(token: string): string | undefined {
+    return this.#held.get(token)?.username;
+  }
+
   isAhead(token: string): boolean {
     const index = indexOf(token);
     return !this.#held.has(token) && index !== undefined && this.#appliedIndex() <= index;

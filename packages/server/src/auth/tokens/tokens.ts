@@ -40,6 +40,9 @@ export interface Tokens {
     waiter: Waiter,
   ): AuthInfo | undefined | Promise<AuthInfo | undefined>;
 
+  /** The user of a token that is known already. Unlike `holder`, it checks and extends nothing. */
+  nameOf?(token: string): string | undefined;
+
   /** Whether `token` names a login that this member has yet to apply. Absent: none ever does. */
   isAhead?(token: string): boolean;
 

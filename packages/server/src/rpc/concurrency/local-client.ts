@@ -5,22 +5,26 @@ import {
   type etcdserverpb,
   etcdserverpb as pb,
 } from "@kvorum/api";
-import { assert, type Clock, lastingCopy } from "@kvorum/base";
-import type {
-  MessagePart,
-  Metadata,
-  Method,
-  Peer,
-  SplicedMessage,
-  StatusCode,
-  UnaryCall,
+import { asBuffer, assert, type Clock, lastingCopy } from "@kvorum/base";
+import {
+  type MessagePart,
+  type Metadata,
+  type Method,
+  type Peer,
+  type SplicedMessage,
+  Status,
+  type StatusCode,
+  type UnaryCall,
 } from "@kvorum/grpc";
+import { type CallHook, recordOf } from "../call/call-hook.js";
 import { failWith } from "../call/guard.js";
 
 /** The client on whose behalf the member makes a local request. */
 export interface Caller {
   readonly metadata: Metadata;
   readonly peer: Peer;
+  /** The path of the client's own call, for the audit log. */
+  readonly via?: string;
   /** Aborted, with an ApiError, when nobody waits for the answer any more. */
   readonly signal?: AbortSignal;
   /** See `ProposalOwner`. */
@@ -31,6 +35,7 @@ export interface LocalClientOptions {
   /** The methods without the guard; at least those of KV and Lease. */
   readonly methods: ReadonlyMap<string, Method>;
   readonly clock: Clock;
+  readonly hook: Pick<CallHook, "beginLocal">;
 }
 
 /**
@@ -82,7 +87,7 @@ export class LocalClient {
     request: Uint8Array,
     responseType: DecodableType<Response>,
   ): Promise<Response> {
-    const { methods, clock } = this.#options;
+    const { methods, clock, hook } = this.#options;
     const method = methods.get(path);
     assert(method?.kind === "unary", `the member serves ${path}`);
     let giveUp = (): void => {};
@@ -93,8 +98,10 @@ export class LocalClient {
         giveUp = () => call.cancel();
         caller.signal?.addEventListener("abort", giveUp);
       }
+      const bytes = asBuffer(request);
+      call.state = hook.beginLocal(call, bytes, caller.via);
       try {
-        method.handle(call, Buffer.from(request.buffer, request.byteOffset, request.byteLength));
+        method.handle(call, bytes);
       } catch (error) {
         failWith(call, error);
       }
@@ -166,16 +173,17 @@ class LocalCall implements UnaryCall {
   }
 
   respond(message: Uint8Array): void {
+    recordOf(this)?.ended(Status.OK, "", 0);
     this.#options.resolve(message);
   }
 
   respondCopy(scratch: Uint8Array, length: number): void {
-    this.#options.resolve(lastingCopy(scratch.subarray(0, length)));
+    this.respond(lastingCopy(scratch.subarray(0, length)));
   }
 
   respondSpliced({ head, headBytes, body, bodyStart, bodyEnd, tail }: SplicedMessage): void {
     const pieces = [head.subarray(0, headBytes), body.subarray(bodyStart, bodyEnd), tail];
-    this.#options.resolve(lastingCopy(...pieces));
+    this.respond(lastingCopy(...pieces));
   }
 
   respondParts(parts: readonly MessagePart[]): void {
@@ -186,11 +194,12 @@ class LocalCall implements UnaryCall {
       else part.copyNext(message, at, part.length);
       at += part.length;
     }
-    this.#options.resolve(message);
+    this.respond(message);
   }
 
   fail(code: StatusCode, message: string): void {
     const { caller, reject } = this.#options;
+    recordOf(this)?.ended(code, message, 0);
     reject(this.hasCallerGone ? caller.signal?.reason : new ApiError(code, message));
   }
 }

@@ -62,7 +62,7 @@ export function longLivedCaller(
   abort = new AbortController(),
 ): LongLivedCaller {
   call.onCancel = () => abort.abort(apiError("contextCanceled"));
-  return { metadata: call.metadata, peer: call.peer, signal: abort.signal };
+  return { metadata: call.metadata, peer: call.peer, via: call.path, signal: abort.signal };
 }
 
 /**

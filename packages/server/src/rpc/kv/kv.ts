@@ -29,6 +29,7 @@ import { type AuthInfo, NOBODY } from "../../auth/auth-info.js";
 import type { Proposer } from "../../consensus/proposals/proposer.js";
 import type { ReadOwner } from "../../consensus/read-index.js";
 import { plainPutCost, putCost, type Quota, txnCost } from "../../quota.js";
+import { recordOf } from "../call/call-hook.js";
 import { unary } from "../call/unary.js";
 import { hasCallerGone, isHarmfulLate } from "../concurrency/local-client.js";
 import { isQueueFull, queueRead } from "../response/read-admission.js";
@@ -151,10 +152,20 @@ export class KvService {
   }
 
   #propose(field: ProposalField, message: Uint8Array, call: UnaryCall): void {
-    const { proposer, replier, identities } = this.#options;
-    const owner = new WriteOwner(call, replier);
-    if (!identities.areNeeded) proposer.propose(field, message, owner);
-    else identities.identify(call, (who) => proposer.propose(field, message, owner, who));
+    const { identities } = this.#options;
+    if (!identities.areNeeded) this.#proposeAs(undefined, field, message, call);
+    else identities.identify(call, (who) => this.#proposeAs(who, field, message, call));
+  }
+
+  #proposeAs(
+    who: AuthInfo | undefined,
+    field: ProposalField,
+    message: Uint8Array,
+    call: UnaryCall,
+  ): void {
+    const { proposer, replier } = this.#options;
+    proposer.propose(field, message, new WriteOwner(call, replier), who);
+    recordOf(call)?.proposed();
   }
 }
 
@@ -193,10 +204,12 @@ class WriteOwner implements ProposalOwner {
   }
 
   applied(response: AppliedResponse): void {
+    recordOf(this.#call)?.applied(response);
     if (!this.#call.cancelled) this.#replier.respond(this.#call, response as RawResponse);
   }
 
   failed(error: ApiError): void {
+    recordOf(this.#call)?.failed(error);
     fail(this.#call, error);
   }
 }

@@ -18,6 +18,7 @@ import {
 } from "@kvorum/grpc";
 import { type LatestRecord, MvccError } from "@kvorum/mvcc";
 import { WorkQueue } from "../../admission/work-queue.js";
+import { recordOf } from "../call/call-hook.js";
 import { type LongReply, type LongReplyOptions, sendLongReply, withGaps } from "./long-reply.js";
 import { isLongerThan, RecordsSource } from "./records-source.js";
 
@@ -67,6 +68,7 @@ export class Replier {
    * Anything else fails with a timeout, since any other error would imply that nothing was written.
    */
   respond(call: UnaryCall, response: RawResponse): void {
+    recordOf(call)?.answered(response);
     if (response.kind === "txn" && response.isCut === true) {
       call.fail(Status.RESOURCE_EXHAUSTED, CUT_TEXT);
       return;
@@ -106,6 +108,7 @@ export class Replier {
    * once per revision.
    */
   respondRecord(call: UnaryCall, revision: MainRevision, record: LatestRecord | undefined): void {
+    recordOf(call)?.found(record === undefined ? 0 : 1);
     const reply = this.#recordReply;
     const term = this.#term();
     if (reply.revision !== revision || reply.term !== term) {

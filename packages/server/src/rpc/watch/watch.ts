@@ -1,10 +1,11 @@
-import { ApiError, type ApiErrorName, apiError, decodeMessage, etcdserverpb } from "@kvorum/api";
+import { ApiError, apiError, decodeMessage, etcdserverpb } from "@kvorum/api";
 import type { Clock, Prng } from "@kvorum/base";
 import { type Method, Status, type StreamCall } from "@kvorum/grpc";
 import type { WatchHub, WatchStream } from "@kvorum/mvcc";
 import { type AuthInfo, NOBODY } from "../../auth/auth-info.js";
 import type { AuthStore } from "../../auth/auth-store.js";
 import type { ReadIndexQueue } from "../../consensus/read-index.js";
+import { recordOf } from "../call/call-hook.js";
 import { failWith } from "../call/guard.js";
 import type { Identities } from "../call/identities.js";
 import { CallWatchOutput } from "./watch-output.js";
@@ -49,6 +50,7 @@ export class WatchService {
       fragmentBytes,
       progressIntervalMs: progressIntervalMs * (1 + prng.float() / 10),
     });
+    recordOf(call)?.watches(stream);
     const end = (error: unknown) => {
       output.end();
       failWith(call, error);
@@ -89,10 +91,12 @@ export class WatchService {
     const key = request.key.length === 0 ? LEAST_KEY : request.key;
     const create = (who: AuthInfo = NOBODY) => {
       const refusal = auth.accessRefusal(who, "read", { key, rangeEnd: request.rangeEnd });
-      stream.create(request, { denied: refusal && deniedText(refusal) });
+      if (refusal === undefined) stream.create(request);
+      else deny(apiError(refusal));
     };
     const deny = (error: unknown) => {
       if (!(error instanceof ApiError) || error.code === Status.UNAVAILABLE) throw error;
+      recordOf(call)?.watchDenied(request, error);
       stream.create(request, { denied: statusText(error) });
     };
     try {
@@ -128,10 +132,6 @@ export class WatchService {
 }
 
 const LEAST_KEY = Buffer.from([0]);
-
-function deniedText(refusal: ApiErrorName): string {
-  return statusText(apiError(refusal));
-}
 
 /** Formats a gRPC error as Go prints it. */
 function statusText({ code, message }: ApiError): string {
