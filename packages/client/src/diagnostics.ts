@@ -1,6 +1,6 @@
-import { kvorumpb } from "@kvorum/api";
+import { etcdserverpb, kvorumpb } from "@kvorum/api";
 import type { EndpointCallOptions } from "./client-options.js";
-import { type Response, received } from "./responses.js";
+import { type MemberListResponse, type Response, received } from "./responses.js";
 import { method } from "./transport/method.js";
 import type { Transport } from "./transport/transport.js";
 
@@ -11,6 +11,9 @@ const TRAFFIC = method(DiagnosticsDefinition, methods.traffic);
 const KEY_HISTORY = method(DiagnosticsDefinition, methods.keyHistory);
 const REVISION_TIMES = method(DiagnosticsDefinition, methods.revisionTimes);
 const REVISION_AT = method(DiagnosticsDefinition, methods.revisionAt);
+const { ClusterDefinition } = etcdserverpb;
+const MEMBER_LIST = method(ClusterDefinition, ClusterDefinition.methods.memberList);
+const NOT_LOAD = { "client-api-version": "3.7", "kvorum-console": "1" };
 
 export type UsageResponse = Response<kvorumpb.UsageResponse>;
 export type TrafficResponse = Response<kvorumpb.TrafficResponse>;
@@ -44,6 +47,14 @@ export class Diagnostics {
     options: EndpointCallOptions = {},
   ): Promise<TrafficResponse> {
     return received(await this.#transport.unary(TRAFFIC, { limit }, "read", options));
+  }
+
+  /** The member list, for polling: it needs no quorum, and `traffic` doesn't count it as load. */
+  async members(options: EndpointCallOptions = {}): Promise<MemberListResponse> {
+    const call = { ...options, metadata: NOT_LOAD };
+    return received(
+      await this.#transport.unary(MEMBER_LIST, { linearizable: false }, "read", call),
+    );
   }
 
   /** One page of a key's versions, newest first. */

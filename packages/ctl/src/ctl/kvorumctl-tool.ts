@@ -11,6 +11,7 @@ import { moveLeader } from "./cluster/move-leader.js";
 import { elect } from "./concurrency/elect.js";
 import { lock } from "./concurrency/lock.js";
 import { CtlContext } from "./context.js";
+import { top } from "./diagnostics/top.js";
 import { globals } from "./globals.js";
 import { compaction } from "./kv/compaction.js";
 import { del } from "./kv/delete.js";
@@ -48,6 +49,7 @@ export const kvorumctl: Tool<CtlContext> = {
     lock,
     elect,
     makeMirror,
+    top,
     ui,
     completionVerb("kvorumctl"),
     version,

@@ -1,0 +1,47 @@
+import { kvorumpb } from "@kvorum/api";
+import type { TrafficResponse } from "@kvorum/client";
+import { expect, test } from "vitest";
+import type { MemberTraffic } from "./top-members.js";
+import { topText } from "./top-output.js";
+import { sumTraffic } from "./top-sum.js";
+
+function member(
+  traffic: Parameters<typeof kvorumpb.TrafficResponse.fromPartial>[0],
+): MemberTraffic {
+  const whole = kvorumpb.TrafficResponse.fromPartial(traffic) as TrafficResponse;
+  return { state: "ok", name: "m", id: 1n, endpoint: "m:2379", traffic: whole };
+}
+
+test("a bulky client makes the list, and light prefixes show as their parent", () => {
+  const one = member({
+    total: { requests: 100, sentBytes: 1e9 },
+    clients: [
+      { address: "busy", requests: 60 },
+      { address: "usual", requests: 39 },
+      { address: "bulky", requests: 1, sentBytes: 1e9 },
+    ],
+    prefixes: Array.from({ length: 100 }, (_, i) => ({
+      prefix: Buffer.from(`/pods/${i}/`),
+      requests: 1,
+    })),
+  });
+  const { clients, prefixes } = sumTraffic([one, one], 2);
+  expect(clients).toMatchObject({
+    rows: [
+      ["busy ", { requests: 120 }],
+      ["bulky ", { sentBytes: 2e9 }],
+    ],
+    others: { requests: 78, sentBytes: 0 },
+  });
+  expect(prefixes.rows[0]).toMatchObject(["/pods/", { requests: 198 }]);
+});
+
+test("the report says which members are etcd, and when it is an estimate", () => {
+  const etcd = { state: "etcd", name: "old", id: 2n, endpoint: "old:2379" } as const;
+  const members = [member({ windowMs: 60_000, total: { requests: 90 }, approximate: true }), etcd];
+  expect(topText(sumTraffic(members, 10), members).split("\n").slice(0, 3)).toEqual([
+    "Last 60 s on 1 of 2 members: 1.5 requests a second",
+    expect.stringContaining("old at old:2379 is etcd"),
+    expect.stringContaining("estimates"),
+  ]);
+});

@@ -1,0 +1,92 @@
+import type { TrafficResponse } from "@kvorum/client";
+import type { MemberTraffic } from "./top-members.js";
+
+type WireRow = TrafficResponse["clients"][number];
+
+export const COUNTS = ["requests", "receivedBytes", "sentBytes", "errors", "watchers"] as const;
+export type Counts = Record<(typeof COUNTS)[number], number>;
+
+/** The heaviest rows, most requests first, and the rest of the total. */
+export interface TopList {
+  readonly rows: readonly (readonly [name: string, counts: Counts])[];
+  readonly others: Counts;
+}
+
+/** The traffic of all members that answered. */
+export interface TrafficSum {
+  /** The longest of the members' windows. */
+  readonly windowMs: number;
+  readonly requestsPerSecond: number;
+  readonly isApproximate: boolean;
+  readonly total: Counts;
+  readonly console: Counts;
+  /** Named by address, a space, and user. */
+  readonly clients: TopList;
+  readonly methods: TopList;
+  /** Named with one character per byte. */
+  readonly prefixes: TopList;
+}
+
+/** As in the server: this many bytes weigh as much as one request, so bulky clients are listed. */
+const BYTES_PER_REQUEST = 4_096;
+/** A prefix has at most this many segments. */
+const PREFIX_LEVELS = 3;
+
+export function sumTraffic(members: readonly MemberTraffic[], limit: number): TrafficSum {
+  const all = members.flatMap((member) => (member.state === "ok" ? [member.traffic] : []));
+  const total = sumOf(all.map((traffic) => traffic.total));
+  const list = (name: "clients" | "methods" | "prefixes", nameOf: (row: WireRow) => string) => {
+    const sums = new Map<string, Counts>();
+    for (const row of all.flatMap((traffic) => traffic[name])) {
+      if (!row.others) addTo(sums, nameOf(row), row);
+    }
+    return topOf(sums, { limit, total, levels: name === "prefixes" ? PREFIX_LEVELS : 0 });
+  };
+  const rates = all.map(
+    (one) => ((one.total?.requests ?? 0) * 1_000) / Math.max(1_000, one.windowMs),
+  );
+  return {
+    windowMs: Math.max(0, ...all.map(({ windowMs }) => windowMs)),
+    requestsPerSecond: rates.reduce((sum, rate) => sum + rate, 0),
+    isApproximate: all.some(({ approximate, clients }) => approximate || clients.at(-1)?.others),
+    total,
+    console: sumOf(all.map((traffic) => traffic.console)),
+    clients: list("clients", ({ address, user }) => `${address} ${user}`),
+    methods: list("methods", ({ method }) => method),
+    prefixes: list("prefixes", ({ prefix }) => Buffer.from(prefix).toString("latin1")),
+  };
+}
+
+export function sumOf(rows: readonly (Counts | undefined)[]): Counts {
+  const sum = { requests: 0, receivedBytes: 0, sentBytes: 0, errors: 0, watchers: 0 };
+  for (const row of rows) for (const count of COUNTS) sum[count] += row?.[count] ?? 0;
+  return sum;
+}
+
+function addTo(sums: Map<string, Counts>, name: string, counts: Counts): void {
+  sums.set(name, sumOf([sums.get(name), counts]));
+}
+
+/** Prefixes that miss the list are added to their parents, so many light siblings show as one. */
+function topOf(
+  sums: Map<string, Counts>,
+  options: { readonly limit: number; readonly total: Counts; readonly levels: number },
+): TopList {
+  const byWeight = () => [...sums].sort(([, a], [, b]) => weightOf(b) - weightOf(a));
+  for (let level = 0; level < options.levels; level++) {
+    const cut = byWeight().slice(options.limit);
+    for (const [name] of cut) sums.delete(name);
+    for (const [name, counts] of cut) {
+      const slash = name.lastIndexOf("/", name.length - 2);
+      if (slash > 0) addTo(sums, name.slice(0, slash + 1), counts);
+    }
+  }
+  const rows = byWeight().slice(0, options.limit);
+  const others = sumOf(rows.map(([, counts]) => counts));
+  for (const count of COUNTS) others[count] = Math.max(0, options.total[count] - others[count]);
+  return { rows: rows.sort(([, a], [, b]) => b.requests - a.requests), others };
+}
+
+function weightOf({ requests, watchers, receivedBytes, sentBytes }: Counts): number {
+  return requests + watchers + (receivedBytes + sentBytes) / BYTES_PER_REQUEST;
+}

@@ -1,0 +1,95 @@
+import { nodeClock } from "@kvorum/base/node";
+import { badArguments, CtlError } from "../../cli/ctl-error.js";
+import { flag } from "../../cli/flags.js";
+import { type CtlContext, ctlVerb } from "../context.js";
+import { type MemberTraffic, TrafficPoller } from "./top-members.js";
+import { problemOf, topJson, topText } from "./top-output.js";
+import { sumTraffic } from "./top-sum.js";
+
+/** Each member is asked for this many rows, so that the sums miss little. It is the server's limit. */
+const ROWS_MAX = 1_000;
+const INTERVAL_MS_MIN = 100;
+const CLEAR_SCREEN = "\x1b[H\x1b[2J";
+
+export const top = ctlVerb({
+  name: "top",
+  usage: "top [flags]",
+  summary: "Shows who loaded the cluster in the last minute, by client, method and key prefix",
+  description:
+    "Asks all members, and refreshes until Ctrl-C. Needs the root role if authentication is on.\n" +
+    "With --once the exit status is 1 if a member did not answer.",
+  flags: {
+    once: flag.bool("print one report and exit"),
+    interval: flag.duration("time between two reports", 2_000),
+    limit: flag.uint("rows of each list", 10),
+  },
+  async run(context, { args, flags }) {
+    const { format } = context.display;
+    if (args.length > 0) throw badArguments("top command takes no arguments");
+    if (!["simple", "table", "json"].includes(format)) {
+      throw new CtlError("badFeature", `${format} not supported as output format`);
+    }
+    if (flags.limit < 1 || flags.limit > ROWS_MAX) {
+      throw badArguments(`--limit is ${flags.limit}, but must be from 1 to ${ROWS_MAX}`);
+    }
+    if (flags.interval < INTERVAL_MS_MIN) {
+      throw badArguments(
+        `--interval is ${flags.interval}ms, but must be at least ${INTERVAL_MS_MIN}ms`,
+      );
+    }
+    const poller = new TrafficPoller(await context.clientOptions(), {
+      limit: ROWS_MAX,
+      timeoutMs: context.timeoutMs,
+      signal: flags.once ? undefined : context.io.interrupted,
+    });
+    try {
+      await report(context, poller, flags);
+    } finally {
+      poller.close();
+    }
+  },
+});
+
+async function report(
+  { io, display }: CtlContext,
+  poller: TrafficPoller,
+  flags: { readonly once: boolean; readonly interval: number; readonly limit: number },
+): Promise<void> {
+  for (let isFirst = true; ; isFirst = false) {
+    const members = await poller.poll();
+    if (!flags.once && io.interrupted.aborted) return;
+    // Later on, an outage is something to watch.
+    if (isFirst && members.every(({ state }) => state !== "ok")) throw noReport(members);
+    const sum = sumTraffic(members, flags.limit);
+    const before = io.stdout.isTerminal && !flags.once ? CLEAR_SCREEN : isFirst ? "" : "\n";
+    io.stdout.write(
+      display.format === "json" ? topJson(sum, members) : before + topText(sum, members),
+    );
+    if (flags.once) return checkAnswered(members);
+    if (!(await hasWaited(flags.interval, io.interrupted))) return;
+  }
+}
+
+function noReport(members: readonly MemberTraffic[]): CtlError {
+  const problems = members.map((member) => `\n  ${problemOf(member)}`);
+  return new CtlError("error", `no member reported its traffic:${problems.join("")}`);
+}
+
+function checkAnswered(members: readonly MemberTraffic[]): void {
+  const silent = members.filter(({ state }) => state === "error").length;
+  if (silent > 0)
+    throw new CtlError("error", `${silent} of ${members.length} members did not answer`);
+}
+
+/** @returns false if it was interrupted */
+function hasWaited(delayMs: number, signal: AbortSignal): Promise<boolean> {
+  return new Promise((resolve) => {
+    const end = () => {
+      timer.clear();
+      signal.removeEventListener("abort", end);
+      resolve(!signal.aborted);
+    };
+    const timer = nodeClock.after(delayMs, end);
+    signal.addEventListener("abort", end);
+  });
+}
