@@ -120,7 +120,7 @@ async function run({ config, notices }: Extract<ParseResult, { kind: "run" }>): 
     conversionDisplay: conversionDisplay(operator, notify),
   }).catch((error: unknown) => {
     const line = error instanceof StartError ? error.line : "discovery failed";
-    logger.fatal(line, { error: messageOf(error) });
+    logger[error instanceof StartError ? error.level : "fatal"](line, { error: messageOf(error) });
     operator.say(explainFailedStart(messageOf(error), config));
     return exit(1);
   });

@@ -3,9 +3,16 @@ export class StartError extends Error {
   override readonly name = "StartError";
   /** The log line: "listener failed" or "discovery failed" as etcd has them, or one of Kvorum's own. */
   readonly line: string;
+  /** The level of that line; "fatal" unless given. */
+  readonly level: "fatal" | "error";
 
-  constructor(line: string, message: string, options?: { readonly cause: unknown }) {
+  constructor(
+    line: string,
+    message: string,
+    options?: { readonly cause: unknown; readonly level?: "error" },
+  ) {
     super(message, options);
     this.line = line;
+    this.level = options?.level ?? "fatal";
   }
 }

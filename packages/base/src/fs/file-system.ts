@@ -64,6 +64,8 @@ export interface FileSystem {
   /** Creates the directory and its parents, for the owner only (0700). */
   makeDirectory(path: string): Promise<void>;
   rename(from: string, to: string): Promise<void>;
+  /** Gives a file a second name: a hard link. Absent if the file system has no links. */
+  link?(existing: string, added: string): Promise<void>;
   remove(path: string, options?: { readonly recursive: boolean }): Promise<void>;
   /** Undefined if `path` does not exist. */
   stat(path: string): Promise<FileStat | undefined>;

@@ -1,6 +1,7 @@
 import { constants } from "node:fs";
 import {
   type FileHandle,
+  link,
   lstat,
   mkdir,
   open,
@@ -146,6 +147,7 @@ export const nodeFileSystem: FileSystem = {
   list: async (path) => (await readdir(path)).sort(),
   makeDirectory: (path) => makeDirectory(path),
   rename,
+  link,
   remove: (path, options) => rm(path, { recursive: options?.recursive ?? false }),
   async stat(path) {
     try {

@@ -210,6 +210,14 @@ export class MemoryFileSystem implements FileSystem {
     await this.#settle(from);
   }
 
+  async link(existing: string, added: string): Promise<void> {
+    this.#enter("rename", existing);
+    const node = fileAt(this.#live, existing, "link");
+    if (findNode(this.#live, added)) throw systemError("EEXIST", "link", added);
+    this.#changeNames([{ ...parentOf(this.#live, added, "link"), node }]);
+    await this.#settle(existing);
+  }
+
   async remove(path: string, options?: { readonly recursive: boolean }): Promise<void> {
     this.#enter("remove", path);
     const { directory, name } = parentOf(this.#live, path, "rm");

@@ -6,6 +6,8 @@ const REMOVED = utf8("removed");
 const CLUSTER_VERSION_KEY = utf8("clusterVersion");
 const DOWNGRADE_KEY = utf8("downgrade");
 
+export type ClusterStore = Pick<BufferedStore, "get" | "put" | "delete" | "entries">;
+
 /** A downgrade that is under way, or the absence of one. */
 export interface DowngradeState {
   readonly enabled: boolean;
@@ -19,19 +21,19 @@ export interface DowngradeState {
  */
 export class Cluster {
   readonly id: ClusterId;
-  #store: BufferedStore;
+  #store: ClusterStore;
   readonly #members = new Map<MemberId, ClusterMember>();
   readonly #removed = new Set<MemberId>();
   #version = "";
   #downgrade: DowngradeState = { enabled: false, targetVersion: "" };
 
-  constructor(options: { readonly id: ClusterId; readonly store: BufferedStore }) {
+  constructor(options: { readonly id: ClusterId; readonly store: ClusterStore }) {
     this.id = options.id;
     this.#store = options.store;
   }
 
   /** Replaces all state with that of `store` in one step, and writes later changes to `store`. */
-  async load(store: BufferedStore = this.#store): Promise<void> {
+  async load(store: ClusterStore = this.#store): Promise<void> {
     this.#store = store;
     const members = await store.entries("members");
     const removed = await store.entries("members_removed");

@@ -4,6 +4,7 @@ import { type FileSystem, hex16, type LogIndex, writeGathered } from "@kvorum/ba
 import type { ArrivingIndex } from "@kvorum/mvcc";
 import type { Logger } from "../observe/logger.js";
 import type { DataDir } from "../storage/data-dir.js";
+import type { DataDirPaths } from "../storage/data-dir-paths.js";
 import { readPosition } from "../storage/position.js";
 import { readReceivedMarks, removeMark } from "../storage/received-marks.js";
 import { removeLargeFile } from "../storage/remove-large-file.js";
@@ -34,6 +35,9 @@ export interface InstallContext {
   /** Logs the engine's warnings while a store is open. */
   readonly warn: (message: string) => void;
 }
+
+/** The part of an `InstallContext` that it takes to build a store. */
+export type BuildContext = Omit<InstallContext, "dataDir"> & { readonly dataDir: DataDirPaths };
 
 /** A member's `InstallContext`, with the engine's warnings going to the server log. */
 export function installContext(
@@ -163,7 +167,7 @@ export interface StoreContent {
 
 /** Builds a store in a new directory called `name`. Leaves nothing behind if it fails. */
 export async function buildStore(
-  { fs, dataDir }: InstallContext,
+  { fs, dataDir }: BuildContext,
   name: string,
   { index, open }: StoreContent,
 ): Promise<BuiltStore> {

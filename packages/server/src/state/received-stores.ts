@@ -182,7 +182,7 @@ type OpenContent = StoreContent["open"];
 /** Fills a new store from a record stream, and writes its index checkpoint if it is large. */
 export function openerOfRecords(
   source: ByteSource,
-  { fs, engine, warn }: InstallContext,
+  { fs, engine, warn }: Omit<InstallContext, "dataDir">,
   onBlock?: (block: RecordBlock) => void,
 ): OpenContent {
   const { takesCompressed }: FastEngine = engine;

@@ -137,6 +137,8 @@ async function prepare(
   paths: DataDirPaths,
   { fs, engine, formatVersion = 1, settings: given }: OpenDataDirOptions,
 ): Promise<EngineFile & { readonly isRestart: boolean }> {
+  // Again under the lock, whose last holder may have converted the directory for etcd.
+  await refuseForeignData(fs, paths, engine);
   const content = await readEngineFile(fs, paths);
   const owner = content?.engine;
   const directory = content?.directory ?? FIRST_ENGINE_DIRECTORY;

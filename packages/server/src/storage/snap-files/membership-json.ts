@@ -79,7 +79,10 @@ function firstKey({ Path, Children }: StoreNode): string | undefined {
   return Object.values(Children).map(firstKey).find(Boolean);
 }
 
-function decodeStore(data: Uint8Array): SnapMembership & { readonly v2Key: string | undefined } {
+/** As `decodeMembership`, but returns the first v2 key. `data` must not be empty. */
+export function decodeStore(
+  data: Uint8Array,
+): SnapMembership & { readonly v2Key: string | undefined } {
   try {
     const store = JSON.parse(Buffer.from(data).toString("utf8")) as { readonly Root: StoreNode };
     const keys = store.Root.Children?.["1"];

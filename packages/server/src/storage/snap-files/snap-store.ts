@@ -139,7 +139,7 @@ export class SnapStore {
   }
 }
 
-function snapName(snapshot: { readonly index: LogIndex; readonly term: Term }): string {
+export function snapName(snapshot: { readonly index: LogIndex; readonly term: Term }): string {
   return `${hex16(snapshot.term)}-${hex16(snapshot.index)}.snap`;
 }
 

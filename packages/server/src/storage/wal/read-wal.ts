@@ -40,6 +40,8 @@ export interface ReadWalOptions {
   readonly directory: string;
   readonly snapshot: WalStart;
   readonly loading?: LoadingBound;
+  /** Sees each entry after the start with its data, also one that a later leader replaces. */
+  readonly onEntry?: (entry: Entry) => void;
 }
 
 /**
@@ -163,7 +165,7 @@ export interface CollectedWal {
 export async function collectWal(options: ReadWalOptions): Promise<CollectedWal> {
   const { fs, directory, snapshot } = options;
   const segments = segmentsFrom(await listSegments(fs, directory), snapshot.index, directory);
-  const collector = new Collector(snapshot, options.loading);
+  const collector = new Collector(options);
   const end = await scanSegments({
     fs,
     directory,
@@ -216,6 +218,7 @@ function withoutGap(segments: SegmentName[], directory: string): SegmentName[] {
 class Collector {
   readonly #start: WalStart;
   readonly #entries: LoadedEntries;
+  readonly #onEntry: ReadWalOptions["onEntry"];
   readonly #snapshots: WalSnapshot[] = [];
   #metadata: WalMetadata | undefined;
   #metadataBytes: Uint8Array | undefined;
@@ -226,7 +229,8 @@ class Collector {
   #newestSnapshotIndex: number;
   knowsSnapshot = false;
 
-  constructor(start: WalStart, loading: LoadingBound | undefined) {
+  constructor({ snapshot: start, loading, onEntry }: ReadWalOptions) {
+    this.#onEntry = onEntry;
     this.#start = start;
     this.#entries = new LoadedEntries(loading);
     this.#newestSnapshotIndex = start.index;
@@ -283,6 +287,7 @@ class Collector {
     }
     // A new leader's entry replaces the one of the same index and all that followed it.
     if (position < entries.list.length) entries.cut(position);
+    this.#onEntry?.(entry);
     entries.add(entry, this.#hardState.commit);
   }
 

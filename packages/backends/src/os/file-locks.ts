@@ -1,0 +1,53 @@
+import { closeSync, openSync } from "node:fs";
+import { linuxFunction } from "@kvorum/base/node";
+import type { DirectoryLock } from "./directory-lock.js";
+import { loadTryLock } from "./load-try-lock.js";
+
+/** The two kinds of whole-file locks that etcd uses. Both methods throw Node's errors. */
+export interface FileLocks {
+  /** Takes the lock that etcd holds on its WAL segments; undefined if somebody else has it. */
+  tryLock(path: string): DirectoryLock | undefined;
+  /** Whether a process holds a flock, as bbolt does on its database. False if that is unknown. */
+  isFlocked(path: string): boolean;
+}
+
+/** LOCK_EX | LOCK_NB */
+const EXCLUSIVE_AT_ONCE = 2 | 4;
+
+export const fileLocks: FileLocks = {
+  tryLock(path) {
+    const tryLock = loadTryLock();
+    let held: number | undefined = openSync(path, "r+");
+    const close = (): void => {
+      if (held !== undefined) closeSync(held);
+      held = undefined;
+    };
+    let isLocked = false;
+    try {
+      isLocked = tryLock(held, 0, 0);
+    } finally {
+      if (!isLocked) close();
+    }
+    return isLocked ? { release: async () => close() } : undefined;
+  },
+
+  isFlocked(path) {
+    const flock = loadFlock();
+    if (flock === undefined) return false;
+    const descriptor = openSync(path, "r+");
+    try {
+      return flock(descriptor, EXCLUSIVE_AT_ONCE) !== 0;
+    } finally {
+      closeSync(descriptor);
+    }
+  },
+};
+
+function loadFlock(): ReturnType<typeof linuxFunction> {
+  try {
+    return linuxFunction("int flock(int, int)");
+  } catch {
+    // The library is optional. The lock on the WAL still shows a running etcd.
+    return undefined;
+  }
+}
