@@ -1,7 +1,7 @@
 // Whether the converted store will fit the disk and the quota.
 import { join } from "node:path";
 import { humanBytes } from "@kvorum/base";
-import type { InstallContext } from "../state/install-snapshot.js";
+import type { BuildContext } from "../state/install-snapshot.js";
 import { removeStore } from "../state/remove-store.js";
 import { type Fill, fillStore } from "../storage/snapshot/fill-store.js";
 import { Importer } from "../storage/snapshot/importer.js";
@@ -16,7 +16,7 @@ const MEBIBYTE = 1024 * 1024;
  * @param name of an unused directory beside the member's store
  */
 export async function measureSample(
-  { fs, engine, dataDir, warn }: InstallContext,
+  { fs, engine, dataDir, warn }: BuildContext,
   { sample, name }: { readonly sample: RecordSample; readonly name: string },
 ): Promise<number> {
   const directory = join(dataDir.memberDirectory, name);

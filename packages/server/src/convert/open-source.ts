@@ -1,20 +1,25 @@
 import { join } from "node:path";
 import type { Backend } from "@kvorum/backends";
+import { checkedView, checkpointedSizes } from "@kvorum/mvcc";
 import { refuseLostLog } from "../boot/lost-parts.js";
 import { closeDisk, type DiskOptions, reopenDisk } from "../boot/open-disk.js";
+import type { OpenedRaftLog } from "../consensus/log/open-raft-log.js";
 import { createServerHistograms } from "../observe/server-histograms.js";
 import { type DataDir, openDataDir } from "../storage/data-dir.js";
-import { dataDirPaths } from "../storage/data-dir-paths.js";
+import { checkpointPath, dataDirPaths } from "../storage/data-dir-paths.js";
 import { readEngineFile } from "../storage/engine-file.js";
 import { type Position, readPosition } from "../storage/position.js";
 import { StorageError } from "../storage/storage-error.js";
 import { hasWal } from "../storage/wal/read-wal.js";
+import type { PlanOptions } from "./plan.js";
 
 /** The store to convert, in a locked data directory. */
 export interface SourceStore {
   readonly dataDir: DataDir;
   readonly backend: Backend;
   readonly position: Position;
+  /** Absent in a dry run, and if the member has no WAL yet. */
+  readonly log?: OpenedRaftLog;
   /** Closes the WAL and unlocks the directory. Close `backend` first. */
   release(): Promise<void>;
 }
@@ -44,6 +49,21 @@ export async function openSource(options: OpenSourceOptions): Promise<SourceStor
   // Their space is needed now.
   await disk.leftovers?.close();
   return { ...disk, release: () => closeDisk(disk) };
+}
+
+/**
+ * Lost records leave no wrong checksum, and the copy would hide their loss for good. So the view of
+ * a store with an index checkpoint also compares the number of records with the checkpoint's.
+ */
+export async function viewToRead(
+  { backend, dataDir }: SourceStore,
+  { fs, signal }: Pick<OpenSourceOptions, "fs" | "signal">,
+): Promise<Pick<PlanOptions, "view" | "expectedBytes">> {
+  const checkpoints = { fs, path: checkpointPath(dataDir.engineDirectory) };
+  const sizes = await checkpointedSizes(backend, { checkpoints, signal });
+  const expectedBytes = sizes?.heldBytes ?? backend.stat().sizeInUseBytes;
+  const view = await (sizes ? checkedView(sizes, () => backend.view()) : backend.view());
+  return { view, expectedBytes };
 }
 
 /** For a dry run, and for a directory whose first start failed before it had a WAL. */

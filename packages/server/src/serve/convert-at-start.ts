@@ -4,8 +4,13 @@ import { goDuration, humanBytes, messageOf } from "@kvorum/base";
 import { type Terminal, timeLeftText } from "@kvorum/base/progress";
 import type { Config } from "../config/config.js";
 import { spellSetting } from "../config/setting-source.js";
-import { type ConversionReport, convertDataDir } from "../convert/convert-data-dir.js";
-import { type ConversionStatus, describeStatus } from "../convert/progress.js";
+import { convertDataDir } from "../convert/convert-data-dir.js";
+import type { ConversionReport } from "../convert/plan.js";
+import {
+  type ConversionStatus,
+  describeStatus,
+  type ProgressOptions,
+} from "../convert/progress.js";
 import type { MemberOptions } from "../member-options.js";
 import type { StoredEngine } from "../storage/engine-file.js";
 import { loadStoredEngine } from "../storage/stored-engine.js";
@@ -61,13 +66,23 @@ async function convert(
   member: MemberOptions,
   { config, stored, engines, display }: StartConversion,
 ): Promise<ConversionReport> {
-  const { fs, clock, logger, dataDir, walDir, lockDirectory, signal } = member;
+  const { fs, dataDir, walDir, lockDirectory, signal } = member;
   const { previousEngine, engineSource, quotaBytes } = config.backend;
   const named =
     engines?.previous ??
     (previousEngine === undefined ? undefined : await loadEngine(previousEngine));
   const howToName = spellSetting(engineSource, "previous-backend", "PATH_OR_PACKAGE");
   const from = await loadStoredEngine(stored, { named, howToName });
+  const disk = { fs, dataDir, walDir, ...(lockDirectory && { lockDirectory }) };
+  const reporting = reportingOf(member, display);
+  return convertDataDir({ ...disk, ...reporting, from, to: member.engine, quotaBytes, signal });
+}
+
+/** Sends a conversion's progress to the display, and to the log unless a terminal has a bar. */
+export function reportingOf(
+  { clock, logger }: MemberOptions,
+  display: ConversionDisplay | undefined,
+): ProgressOptions & Pick<MemberOptions, "logger"> {
   const terminal = display?.terminal;
   const onStatus = (status: ConversionStatus): void => {
     display?.show("running", `Converting: ${describeStatus(status)}`);
@@ -79,7 +94,5 @@ async function convert(
       "time-left": timeLeftText(status.leftMs),
     });
   };
-  const disk = { fs, dataDir, walDir, ...(lockDirectory && { lockDirectory }) };
-  const reporting = { clock, logger, terminal, onStatus };
-  return convertDataDir({ ...disk, ...reporting, from, to: member.engine, quotaBytes, signal });
+  return { clock, logger, terminal, onStatus };
 }

@@ -1,0 +1,102 @@
+import type { Backend, FastEngine } from "@kvorum/backends";
+import {
+  type ByteSource,
+  localSource,
+  type RecordBlock,
+  recordStream,
+} from "@kvorum/backends/recordstream";
+import type { LogIndex } from "@kvorum/base";
+import { type BuildContext, buildStore } from "../state/install-snapshot.js";
+import { openerOfRecords } from "../state/received-stores.js";
+import { removeStore } from "../state/remove-store.js";
+import { DiskReserve } from "../storage/snapshot/disk-reserve.js";
+import { type Conversion, verifyCopy } from "./conversion.js";
+import { type StoreDigest, totalOf } from "./digest.js";
+import { refuseAboveQuota } from "./estimate.js";
+import { explainFullDisk, type PlannedCopy } from "./plan.js";
+
+/** The store that a conversion builds. */
+export interface NewStore extends BuildContext {
+  /** Of its directory, in the member's. */
+  readonly name: string;
+  /** The source's applied index. */
+  readonly index: LogIndex;
+}
+
+/**
+ * Builds the new store by the path of a follower's snapshot, and verifies it.
+ * @returns its size. It is durable and closed; after a failure it is removed
+ */
+export async function copyToEngine(
+  conversion: Conversion,
+  target: NewStore,
+  { plan, digest }: PlannedCopy,
+): Promise<number> {
+  const sizeBytes = await buildVerified(conversion, target, digest).catch((error: unknown) => {
+    throw explainFullDisk(error, conversion, plan);
+  });
+  await target.fs.syncDirectory(conversion.memberDirectory);
+  return sizeBytes;
+}
+
+async function buildVerified(
+  conversion: Conversion,
+  target: NewStore,
+  digest: StoreDigest,
+): Promise<number> {
+  const { options, source, progress } = conversion;
+  const { fs, engine, warn, name, index } = target;
+  const totalBytes = totalOf(digest, "bytes");
+  const open = async (directory: string): Promise<Backend> => {
+    progress.begin("copying", totalBytes);
+    await copyRecords(conversion, target, directory);
+    progress.begin("verifying", totalBytes);
+    // Opened anew, so that the comparison sees what a start would find.
+    return engine.open({ directory, warn });
+  };
+  const { backend, directory } = await buildStore(target, name, { index, open });
+  const verifiedSize = async (): Promise<number> => {
+    await verifyCopy(conversion, await backend.view(), digest);
+    return backend.stat().sizeBytes;
+  };
+  try {
+    const afterBytes = await verifiedSize().finally(() => backend.close());
+    const beforeBytes = source.stat().sizeBytes;
+    refuseAboveQuota({ beforeBytes, afterBytes, margin: 1, quotaBytes: options.quotaBytes });
+    return afterBytes;
+  } catch (error) {
+    await removeStore({ fs, directory, skipsPauses: () => true });
+    throw error;
+  }
+}
+
+async function copyRecords(
+  { options, source, memberDirectory, progress }: Conversion,
+  target: NewStore,
+  directory: string,
+): Promise<void> {
+  const { takesCompressed }: FastEngine = target.engine;
+  const reserve = new DiskReserve(options.fs, memberDirectory);
+  const view = await source.view();
+  const stream = recordStream(view, takesCompressed ? "none+sealed" : "none");
+  const local = localSource(stream);
+  const guarded: ByteSource = {
+    ...local,
+    async read(count) {
+      options.signal?.throwIfAborted();
+      await reserve.admit(count);
+      return local.read(count);
+    },
+  };
+  const onBlock = (block: RecordBlock) => progress.advance(bytesOf(block));
+  try {
+    await (await openerOfRecords(guarded, target, onBlock)(directory)).close();
+  } finally {
+    await stream.chunks.return().finally(() => view.close());
+  }
+}
+
+/** Of a batch's keys and values. */
+export function bytesOf({ keys, values }: Pick<RecordBlock, "keys" | "values">): number {
+  return keys.reduce((sum, key, i) => sum + key.length + values[i]!.length, 0);
+}
