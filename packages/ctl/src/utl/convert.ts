@@ -16,8 +16,8 @@ import { lockWithin } from "./stopped-member.js";
 const flags = {
   "data-dir": flag.string("Required. Path to the data directory of a stopped member"),
   backend: flag.string(
-    "Required. The new storage engine, with settings: lmdb, leveldb, sqlite, rocksdb, or a module " +
-      "name or path",
+    "Required. The new storage engine, with settings: lmdb, leveldb, sqlite, rocksdb, a module " +
+      "name or path, or etcd",
   ),
   "previous-backend": flag.string("The module that wrote the data, if its engine is not built in"),
   "wal-dir": flag.string("Path to the WAL directory (use --data-dir if none given)"),
@@ -35,7 +35,8 @@ export const convert = utlVerb({
   summary: "Converts the store of a stopped member to another storage engine",
   description:
     "Converts the store of a stopped member to another storage engine. It stays the same member.\n" +
-    "With the same engine the store is rewritten, which applies or removes values=zstd.",
+    "With the same engine the store is rewritten, which applies or removes values=zstd.\n" +
+    "With --backend etcd the directory becomes one of etcd 3.7, or of 3.6 after a downgrade.",
   flags,
   argsUsed: 0,
   async run(context, { flags: given }) {
@@ -45,11 +46,8 @@ export const convert = utlVerb({
       throw new CtlError("error", `required flag(s) ${names} not set`);
     }
     try {
-      const engines = await loadEngines(given);
-      const startMs = nodeClock.nowMs();
-      const report = await convertStore(context, given, engines);
-      const tookMs = Math.round(nodeClock.nowMs() - startMs);
-      context.io.stdout.write(conclusion(given, { ...engines, report, tookMs }));
+      const run = given.backend === "etcd" ? toEtcd : toEngine;
+      context.io.stdout.write(await run(context, given));
       if (!given["dry-run"]) await warnOfOwner(context.io, given["data-dir"]);
     } catch (cause) {
       throw failure("error", cause);
@@ -57,11 +55,37 @@ export const convert = utlVerb({
   },
 });
 
-type Engines = Pick<ConvertOptions, "from" | "to">;
-
-async function loadEngines(given: Given): Promise<Engines> {
-  const { "data-dir": dataDir, "previous-backend": previous } = given;
+/** @returns the text to print */
+async function toEngine(context: UtlContext, given: Given): Promise<string> {
   const to = await loadEngine(given.backend);
+  const from = await loadSourceEngine(given, to);
+  const { convertDataDir } = await import("@kvorum/server/convert");
+  const { text } = await convertStore(context, given, {
+    ...{ from, to: to.name },
+    run: (options) => convertDataDir({ ...options, to }),
+  });
+  return given["dry-run"] ? text : `${text}${configurationFor(given, to)}\n`;
+}
+
+/** @returns the text to print */
+async function toEtcd(context: UtlContext, given: Given): Promise<string> {
+  const { convertToEtcd, finishReturn } = await import("@kvorum/server/adopt");
+  if (await finishReturn(directoryOf(context, given))) {
+    return `${given["data-dir"]} already is a data directory of etcd.\n`;
+  }
+  const from = await loadSourceEngine(given);
+  const conversion = { from, to: "etcd", run: convertToEtcd };
+  const { text, report } = await convertStore(context, given, conversion);
+  const versions = report.fitsEtcd36
+    ? "etcd 3.6 or 3.7 can start on the result, without Kvorum's own flags."
+    : "etcd 3.7 can start on the result, without Kvorum's own flags. For 3.6, first run " +
+      "kvorumctl downgrade enable 3.6 while Kvorum serves.";
+  const kept = report.keptPath && `etcd does not need ${report.keptPath}, from the adoption.\n`;
+  return `${text}${versions}\n${kept ?? ""}`;
+}
+
+async function loadSourceEngine(given: Given, to?: Engine): Promise<Engine> {
+  const { "data-dir": dataDir, "previous-backend": previous } = given;
   const stored = await readStoredEngine(nodeFileSystem, dataDir);
   if (stored === undefined) {
     // Says more about a directory of etcd.
@@ -70,36 +94,53 @@ async function loadEngines(given: Given): Promise<Engines> {
     throw new CtlError("error", `${dataDir} holds no data of a member: ${remedy}`);
   }
   // A module that rewrites its own store is named once.
-  const own = isEngineName(to.name) || to.name !== stored.engine ? undefined : to;
+  const own = to?.name === stored.engine && !isEngineName(to.name) ? to : undefined;
   const named = previous === "" ? own : await loadEngine(previous);
   const howToName = "--previous-backend PATH_OR_PACKAGE";
-  return { from: await loadStoredEngine(stored, { named, howToName }), to };
+  return loadStoredEngine(stored, { named, howToName });
 }
 
-async function convertStore(
-  { io, flags: globals }: UtlContext,
+function directoryOf({ io, flags: globals }: UtlContext, given: Given) {
+  return {
+    ...{ fs: nodeFileSystem, dataDir: given["data-dir"], walDir: given["wal-dir"] || undefined },
+    isDryRun: given["dry-run"],
+    lockDirectory: (directory: string) => lockWithin(directory, globals.timeout, io.interrupted),
+  };
+}
+
+interface Conversion<Report> {
+  readonly from: Engine;
+  /** The target's name. */
+  readonly to: string;
+  readonly run: (options: Omit<ConvertOptions, "to">) => Promise<Report>;
+}
+
+async function convertStore<Report extends ConversionReport>(
+  context: UtlContext,
   given: Given,
-  { from, to }: Engines,
-): Promise<ConversionReport> {
+  { from, to, run }: Conversion<Report>,
+): Promise<{ readonly report: Report; readonly text: string }> {
   // It brings much of the server along, which the other verbs don't need.
-  const { convertDataDir, describeStatus } = await import("@kvorum/server/convert");
-  const { "data-dir": dataDir, "dry-run": isDryRun } = given;
+  const { describeStatus } = await import("@kvorum/server/convert");
+  const { io } = context;
   const quotaBytes = given["quota-backend-bytes"] || limits.quotaBytesDefault;
   const { interrupted: signal } = io;
+  const startMs = nodeClock.nowMs();
   try {
-    return await convertDataDir({
-      ...{ fs: nodeFileSystem, dataDir, walDir: given["wal-dir"] || undefined },
-      ...{ from, to, isDryRun, signal, clock: nodeClock, terminal: io.stderr },
+    const report = await run({
+      ...directoryOf(context, given),
+      ...{ from, signal, clock: nodeClock, terminal: io.stderr },
       quotaBytes: quotaBytes < 0 ? undefined : quotaBytes,
-      lockDirectory: (directory) => lockWithin(directory, globals.timeout, signal),
       logger: loggerOf(io),
       onStatus(status) {
         if (!io.stderr.isTerminal) consoleLine(io, `converting: ${describeStatus(status)}`);
       },
     });
+    const what = `${report.records} records of ${given["data-dir"]} from ${from.name} to ${to}`;
+    return { report, text: conclusion(what, report, Math.round(nodeClock.nowMs() - startMs)) };
   } catch (cause) {
     if (signal.aborted) throw new CtlError("interrupted", "context canceled");
-    const refusal = `${dataDir} was not converted from "${from.name}" to "${to.name}"`;
+    const refusal = `${given["data-dir"]} was not converted from "${from.name}" to "${to}"`;
     throw new CtlError("error", `${refusal}: ${messageOf(cause)}`, { cause });
   }
 }
@@ -111,19 +152,15 @@ function loggerOf(io: Io): ConvertOptions["logger"] {
   return { debug: () => {}, info: () => {}, warn, error: warn, fatal: warn };
 }
 
-function conclusion(
-  given: Given,
-  { from, to, report, tookMs }: Engines & { report: ConversionReport; tookMs: number },
-): string {
-  const { records, beforeBytes, estimatedBytes, afterBytes } = report;
-  const what = `${records} records of ${given["data-dir"]} from ${from.name} to ${to.name}`;
+function conclusion(what: string, report: ConversionReport, tookMs: number): string {
+  const { beforeBytes, estimatedBytes, afterBytes } = report;
   const before = `${humanBytes(beforeBytes)} before`;
   if (afterBytes === undefined) {
     const sizes = `${before}, about ${humanBytes(estimatedBytes)} after`;
     return `Would convert ${what}: ${sizes}.\n${spaceNeeded(report)} Nothing was converted.\n`;
   }
   const sizes = `${before}, ${humanBytes(afterBytes)} now`;
-  return `Converted ${what} in ${goDuration(tookMs)}: ${sizes}.\n${configurationFor(given, to)}\n`;
+  return `Converted ${what} in ${goDuration(tookMs)}: ${sizes}.\n`;
 }
 
 function spaceNeeded({ neededBytes, freeBytes }: ConversionPlan): string {

@@ -5,7 +5,9 @@ import type { Config } from "../config/config.js";
 import { spellSetting } from "../config/setting-source.js";
 import type { Logger } from "../observe/logger.js";
 import { StartError } from "../start-error.js";
+import { dataDirPaths } from "../storage/data-dir-paths.js";
 import { backendValueOf, type StoredEngine, storedEngineOf } from "../storage/engine-file.js";
+import { hasEtcdDatabase } from "../storage/foreign-data.js";
 import { loadStoredEngine, readStoredEngine } from "../storage/stored-engine.js";
 
 /** Engines that a program passes as objects, in place of `backend` and `previousBackend`. */
@@ -20,6 +22,8 @@ export interface ChosenEngine {
   readonly label: string;
   /** The directory's engine, if it is another one: the store must be converted first. */
   readonly convertFrom: StoredEngine | undefined;
+  /** True if the directory is etcd's, and the start may adopt it. */
+  readonly adopts?: boolean;
 }
 
 export interface ChooseOptions {
@@ -36,9 +40,13 @@ export async function chooseEngine(options: ChooseOptions): Promise<ChosenEngine
   const load = async () => engines?.engine ?? (await loadEngine(label).catch(unusable));
   // First, so that a wrong name is reported whatever else is wrong.
   const given = isEngineGiven ? await load() : undefined;
-  const stored = await readStoredEngine(fs, config.member.dataDir).catch((cause: unknown) => {
-    throw new StartError("discovery failed", messageOf(cause), { cause });
-  });
+  const { dataDir } = config.member;
+  if (await hasEtcdDatabase(fs, dataDirPaths(dataDir)).catch(unreadable)) {
+    // An engine.json beside etcd's database is stale. Without adoption, opening the directory fails.
+    const adopts = config.backend.adoptEtcdData !== "never";
+    return { engine: given ?? (await load()), label, convertFrom: undefined, adopts };
+  }
+  const stored = await readStoredEngine(fs, dataDir).catch(unreadable);
   if (stored === undefined)
     return { engine: given ?? (await load()), label, convertFrom: undefined };
   if (given === undefined) {
@@ -64,6 +72,10 @@ export function settingThatKeeps({ backend }: Config, stored: StoredEngine): str
   const module = backend.previousEngine ?? "PATH_OR_PACKAGE";
   const value = isEngineName(stored.engine) ? backendValueOf(stored) : module;
   return spellSetting(backend.engineSource, "backend", value);
+}
+
+function unreadable(cause: unknown): never {
+  throw new StartError("discovery failed", messageOf(cause), { cause });
 }
 
 function unusable(cause: unknown): never {

@@ -1,7 +1,14 @@
+// Whose data directory this is. The file member/snap/db decides: etcd's database, or Kvorum's note.
+//
+//   snap/db    engine.json   switching
+//   database   no            any         etcd's
+//   database   yes           yes         etcd's; an adoption or the way back was interrupted
+//   database   yes           no          refused: somebody copied etcd's files back
+//   note       yes           any         Kvorum's
 import { join } from "node:path";
 import type { FileSystem } from "@kvorum/base";
 import type { DataDirPaths } from "./data-dir-paths.js";
-import { StorageError } from "./storage-error.js";
+import { fromSystemError, StorageError } from "./storage-error.js";
 
 /**
  * A Kvorum member keeps this text where etcd keeps its bbolt file. etcd takes it for a damaged
@@ -9,11 +16,12 @@ import { StorageError } from "./storage-error.js";
  * create a database of its own and replay the log into it.
  */
 const KEEP_OUT = `This is the data directory of a Kvorum member: there is no etcd database in it.
-To move the data to etcd, save a snapshot from the running member
+To give etcd the same member, stop it, and run
+kvorumutl convert --data-dir DIR --backend etcd.
+To found a new cluster instead, save a snapshot from the running member
 (kvorumctl snapshot save FILE) or from the stopped one (kvorumutl snapshot
 save FILE --data-dir DIR), restore it into a new directory
 (etcdutl snapshot restore FILE --data-dir DIR), and start etcd there.
-One member of several is removed and added again instead.
 Leave this file here: it keeps etcd from starting on this directory.
 `;
 /** Identifies the file, even if a later release words the rest differently. */
@@ -21,21 +29,66 @@ const FIRST_WORDS = "This is the data directory of a Kvorum member";
 /** A bbolt file has four pages at least, so a larger file need not be read. */
 const TEXT_BYTES_MAX = 4096;
 
+/** Where etcd keeps its bbolt file. */
+export function etcdDatabasePath({ snapDirectory }: DataDirPaths): string {
+  return join(snapDirectory, "db");
+}
+
+/** An empty file that exists while the directory changes hands between etcd and Kvorum. */
+export function switchMarkPath({ memberDirectory }: DataDirPaths): string {
+  return join(memberDirectory, "switching");
+}
+
+/** @throws StorageError "IO" */
+export async function hasEtcdDatabase(fs: FileSystem, paths: DataDirPaths): Promise<boolean> {
+  const database = etcdDatabasePath(paths);
+  try {
+    const found = await fs.stat(database);
+    return found !== undefined && !found.isDirectory && !(await isKeepOut(fs, database));
+  } catch (cause) {
+    throw fromSystemError(cause, "read the data directory", paths.path);
+  }
+}
+
 /** @throws StorageError "FOREIGN_DATA" for the directory of an etcd member */
 export async function refuseForeignData(
   fs: FileSystem,
   paths: DataDirPaths,
   engine: string,
 ): Promise<void> {
-  const database = join(paths.snapDirectory, "db");
-  const found = await fs.stat(database);
-  if (found === undefined || found.isDirectory || (await isKeepOut(fs, database))) return;
+  if (!(await hasEtcdDatabase(fs, paths))) return;
+  await refuseCopiedBack(fs, paths);
+  const database = etcdDatabasePath(paths);
   const message =
     `${paths.path} is the data directory of an etcd member (${database} is a bbolt file). ` +
-    "To move its data here, save a snapshot from the running etcd (etcdctl snapshot save FILE), " +
-    `restore it into a new directory (kvorumutl snapshot restore FILE --backend ${engine} ` +
-    "--data-dir DIR), and start there. One member of several is removed and added again " +
-    "instead (docs/migration.md). Nothing was changed.";
+    "To take it over as the same member, stop etcd and start Kvorum with --adopt-etcd-data " +
+    `(docs/migration.md). Or ${bySnapshot(engine)}. Nothing was changed.`;
+  throw new StorageError("FOREIGN_DATA", message, { path: database });
+}
+
+/** The remedy that works for any etcd. */
+export function bySnapshot(engine: string): string {
+  return (
+    "save a snapshot from the running etcd (etcdctl snapshot save FILE), restore it into a new " +
+    `directory (kvorumutl snapshot restore FILE --backend ${engine} --data-dir DIR), and start there`
+  );
+}
+
+/**
+ * For a directory with etcd's database. Either store may have writes that the other lacks, and the
+ * WAL may be a mix of both, so only the operator can choose.
+ * @throws StorageError "FOREIGN_DATA" if Kvorum has also run here
+ */
+export async function refuseCopiedBack(fs: FileSystem, paths: DataDirPaths): Promise<void> {
+  if ((await fs.stat(paths.engineFile)) === undefined) return;
+  if ((await fs.stat(switchMarkPath(paths))) !== undefined) return;
+  const database = etcdDatabasePath(paths);
+  const message =
+    `${paths.path} has a store of Kvorum and a database of etcd (${database}): etcd's files were ` +
+    "copied back, and may lack writes that Kvorum has acknowledged. Replace this member if its " +
+    `cluster has a quorum. To go on with etcd's files, remove ${paths.engineFile}; adoption then ` +
+    "deletes Kvorum's store. To save that store first, copy the directory, remove member/snap/db " +
+    "from the copy, and run kvorumutl snapshot save FILE --data-dir COPY. Nothing was changed.";
   throw new StorageError("FOREIGN_DATA", message, { path: database });
 }
 
@@ -58,14 +111,21 @@ async function isKeepOut(fs: FileSystem, path: string): Promise<boolean> {
   return (await fs.readFile(path)).toString("utf8").startsWith(FIRST_WORDS);
 }
 
-/** Makes etcd refuse the directory. In one step: half a text would be taken for etcd's. */
-export async function keepEtcdOut(fs: FileSystem, { snapDirectory }: DataDirPaths): Promise<void> {
-  const place = join(snapDirectory, "db");
-  if ((await fs.stat(place)) === undefined) {
-    // Its name is that of the files which a start removes.
-    const temporary = join(snapDirectory, "tmp-db");
-    await fs.writeFile(temporary, Buffer.from(KEEP_OUT));
-    await fs.rename(temporary, place);
-  }
-  await fs.syncDirectory(snapDirectory);
+/**
+ * Makes etcd refuse a directory that is Kvorum's, and ends an interrupted switch. The caller syncs
+ * the member's directory before it writes any data.
+ */
+export async function keepEtcdOut(fs: FileSystem, paths: DataDirPaths): Promise<void> {
+  if ((await fs.stat(etcdDatabasePath(paths))) === undefined) await writeKeepOut(fs, paths);
+  await fs.syncDirectory(paths.snapDirectory);
+  const mark = switchMarkPath(paths);
+  if ((await fs.stat(mark)) !== undefined) await fs.remove(mark);
+}
+
+/** Replaces snap/db in one step: half a text would be taken for etcd's. The caller syncs. */
+export async function writeKeepOut(fs: FileSystem, paths: DataDirPaths): Promise<void> {
+  // Its name is that of the files which a start removes.
+  const temporary = join(paths.snapDirectory, "tmp-db");
+  await fs.writeFile(temporary, Buffer.from(KEEP_OUT));
+  await fs.rename(temporary, etcdDatabasePath(paths));
 }

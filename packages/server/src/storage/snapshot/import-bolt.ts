@@ -82,6 +82,6 @@ export function requireCountable(revision: number): void {
 }
 
 /** A revision key starts with the main revision, 8 big-endian bytes. */
-function mainRevision(key: Uint8Array): number {
+export function mainRevision(key: Uint8Array): number {
   return key.length < 8 ? 0 : Number(Buffer.from(key).readBigInt64BE(0));
 }

@@ -1,0 +1,214 @@
+// The way back: makes the data directory of a stopped member one of etcd, for the same member.
+//
+//   recover -> read -> estimate -> write the database -> verify -> log a snapshot -> switch
+//
+// The WAL stays, so etcd replays the entries that the store lacks.
+import { join } from "node:path";
+import { lockDirectory, type View } from "@kvorum/backends";
+import {
+  type BoltSource,
+  readBoltFile,
+  snapshotStream,
+  writeBoltFileTo,
+} from "@kvorum/backends/boltfile";
+import { type FileSystem, messageOf } from "@kvorum/base";
+import type { OpenedRaftLog } from "../consensus/log/open-raft-log.js";
+import { confStateOf } from "../consensus/open-raft-node.js";
+import { type Conversion, verifyCopy } from "../convert/conversion.js";
+import {
+  type ConvertOptions,
+  refuseVolatile,
+  SAVE_A_SNAPSHOT,
+  withSource,
+} from "../convert/convert-data-dir.js";
+import { bytesOf } from "../convert/copy-to-engine.js";
+import { type StoreDigest, totalOf } from "../convert/digest.js";
+import { refuseAboveQuota } from "../convert/estimate.js";
+import { type SourceStore, viewToRead } from "../convert/open-source.js";
+import { type ConversionReport, explainFullDisk, planCopy } from "../convert/plan.js";
+import type { RecordSample } from "../convert/sample.js";
+import { type DataDirPaths, dataDirPaths } from "../storage/data-dir-paths.js";
+import { hasEtcdDatabase, refuseCopiedBack, switchMarkPath } from "../storage/foreign-data.js";
+import { SnapStore } from "../storage/snap-files/snap-store.js";
+import { StorageError } from "../storage/storage-error.js";
+import { findLeftovers } from "../storage/unnamed-stores.js";
+import { viewOfBolt } from "./etcd-database.js";
+import { eventsOf, summarizeLog } from "./log-summary.js";
+import { minorOf, readStoreState, type StoreState } from "./store-state.js";
+import {
+  keptDatabasePath,
+  removeIfPresent,
+  removeKvorumFiles,
+  switchToEtcd,
+} from "./switch-owner.js";
+
+export type ToEtcdOptions = Omit<ConvertOptions, "to">;
+
+export interface EtcdReport extends ConversionReport {
+  /** Whether etcd 3.6 can start on the result, too. */
+  readonly fitsEtcd36: boolean;
+  /** The database that an adoption has kept; undefined if there is none. */
+  readonly keptPath: string | undefined;
+}
+
+/**
+ * If it throws, or the process ends, the directory is either still Kvorum's or already etcd's, with
+ * all its data.
+ * @throws as `convertDataDir`
+ */
+export async function convertToEtcd(options: ToEtcdOptions): Promise<EtcdReport> {
+  refuseVolatile(options.from, SAVE_A_SNAPSHOT);
+  return withSource(options, (source, conversion) => convert(options, source, conversion));
+}
+
+/**
+ * If the directory is etcd's, removes what an interrupted adoption or `convertToEtcd` has left.
+ * @returns whether the directory is etcd's
+ * @throws StorageError "FOREIGN_DATA" if etcd's files were copied back
+ */
+export async function finishReturn(
+  options: Pick<ToEtcdOptions, "fs" | "dataDir" | "walDir" | "lockDirectory" | "isDryRun">,
+): Promise<boolean> {
+  const { fs, lockDirectory: lock = lockDirectory } = options;
+  const dataDir = dataDirPaths(options.dataDir, options.walDir);
+  if (!(await hasEtcdDatabase(fs, dataDir))) return false;
+  await refuseCopiedBack(fs, dataDir);
+  const isMarked = (await fs.stat(switchMarkPath(dataDir))) !== undefined;
+  const isClean = !isMarked && (await findLeftovers({ fs, dataDir }, [])).length === 0;
+  if (isClean || options.isDryRun) return true;
+  const held = await lock(dataDir.memberDirectory);
+  try {
+    // The lock's last holder may have adopted the directory.
+    if (!(await hasEtcdDatabase(fs, dataDir))) return false;
+    await removeKvorumFiles({ fs, dataDir });
+    return true;
+  } finally {
+    await held.release();
+  }
+}
+
+async function convert(
+  options: ToEtcdOptions,
+  source: SourceStore,
+  conversion: Conversion,
+): Promise<EtcdReport> {
+  const { fs, logger } = options;
+  const { dataDir, backend, log } = source;
+  if (!dataDir.hasWal) {
+    const message = `there is no log in ${dataDir.walDirectory}, so no member has run here`;
+    throw new StorageError("NOT_FOUND", `${message}. Give etcd an empty directory`);
+  }
+  const view = await backend.view();
+  const state = await readStoreState(view).finally(() => view.close());
+  const keptPath = keptDatabasePath(dataDir);
+  const facts = {
+    fitsEtcd36: await fitsEtcd36(fs, dataDir, state),
+    keptPath: (await fs.stat(keptPath)) && keptPath,
+  };
+  const reading = { ...(await viewToRead(source, options)), checkpointBytes: 0 };
+  const { plan, digest } = await planCopy(conversion, { ...reading, measure: measureBolt });
+  if (log === undefined) return { ...plan, ...facts, afterBytes: undefined };
+  // Both etcd and Kvorum remove files with such a name when they start.
+  const database = join(dataDir.snapDirectory, "tmp-etcd-db");
+  let afterBytes: number;
+  try {
+    afterBytes = await writeVerified(conversion, database, digest);
+    refuseAboveQuota({ ...plan, afterBytes, margin: 1, quotaBytes: options.quotaBytes });
+    await logSnapshot({ fs, dataDir, log }, state);
+    await log.wal.close();
+    await backend.close();
+  } catch (error) {
+    await removeIfPresent(fs, database);
+    throw explainFullDisk(error, conversion, plan);
+  }
+  await switchToEtcd({ fs, dataDir }, database);
+  await removeKvorumFiles({ fs, dataDir }).catch((error: unknown) => {
+    const message = "failed to remove the old store; run this command again";
+    logger.warn(message, { path: dataDir.engineDirectory, error: messageOf(error) });
+  });
+  return { ...plan, ...facts, afterBytes };
+}
+
+/** etcd 3.6 panics at a higher version, whether in the database or in an entry that it replays. */
+async function fitsEtcd36(
+  fs: FileSystem,
+  { walDirectory }: DataDirPaths,
+  { position, cluster, storageVersion }: StoreState,
+): Promise<boolean> {
+  const logged = eventsOf(await summarizeLog(fs, walDirectory, position), "clusterVersion");
+  const pending = logged.filter(({ index }) => index > position.index);
+  const versions = [storageVersion, cluster.version, ...pending.map(({ version }) => version)];
+  return versions.every((version) => minorOf(version) <= 6);
+}
+
+async function measureBolt({ runs }: RecordSample): Promise<number> {
+  const { totalBytes, chunks } = await snapshotStream({
+    async *scan(bucket) {
+      yield* runs.filter((run) => run.bucket === bucket);
+    },
+  });
+  await chunks.return();
+  return totalBytes;
+}
+
+/** @returns the size of the file, which is durable */
+async function writeVerified(
+  conversion: Conversion,
+  path: string,
+  digest: StoreDigest,
+): Promise<number> {
+  const { options, source, progress } = conversion;
+  const totalBytes = totalOf(digest, "bytes");
+  const file = await options.fs.open(path, "create");
+  try {
+    progress.begin("copying", totalBytes);
+    const view = await source.view();
+    const writing = writeBoltFileTo(reporting(conversion, view), file);
+    const sizeBytes = await writing.finally(() => view.close());
+    await file.sync();
+    progress.begin("verifying", totalBytes);
+    await verifyCopy(conversion, viewOfBolt(await readBoltFile(file)), digest);
+    return sizeBytes;
+  } finally {
+    await file.close();
+  }
+}
+
+function reporting({ options, progress }: Conversion, view: View): BoltSource {
+  return {
+    async *scan(bucket) {
+      for await (const batch of view.scan(bucket)) {
+        options.signal?.throwIfAborted();
+        progress.advance(bytesOf(batch));
+        yield batch;
+      }
+    },
+  };
+}
+
+/**
+ * Makes the store's position the snapshot that etcd starts from. etcd 3.6 replays changes of the
+ * cluster version even if its database has them, and would panic at the rise to 3.7. To Kvorum this
+ * is an ordinary snapshot, so a crash before the switch does no harm.
+ */
+async function logSnapshot(
+  { fs, dataDir, log }: { fs: FileSystem; dataDir: DataDirPaths; log: OpenedRaftLog },
+  { position, cluster }: StoreState,
+): Promise<void> {
+  if (position.index === 0) return;
+  const directory = dataDir.snapDirectory;
+  // A leader's snapshot that the member never installed. etcd 3.6 would ask for its database.
+  for (const name of await fs.list(directory)) {
+    const index = /^[0-9a-f]{16}-([0-9a-f]{16})\.snap$/.exec(name)?.[1];
+    if (index !== undefined && Number.parseInt(index, 16) > position.index) {
+      await fs.remove(join(directory, name));
+    }
+  }
+  const members = cluster.members();
+  const snapshot = { ...position, confState: confStateOf(members) };
+  const membership = { removed: cluster.removed(), clusterVersion: cluster.version || undefined };
+  await new SnapStore({ fs, directory }).save({ ...snapshot, members, ...membership });
+  const commit = Math.max(log.hardState.commit, position.index);
+  await log.wal.append({ ...log.hardState, commit }, [], { sync: true });
+  await log.wal.saveSnapshot(snapshot);
+}

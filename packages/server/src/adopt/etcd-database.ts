@@ -1,0 +1,63 @@
+import { BUCKETS, type View } from "@kvorum/backends";
+import { type BoltFile, readBoltFile } from "@kvorum/backends/boltfile";
+import type { File, FileSystem } from "@kvorum/base";
+import { receivedDatabasePath } from "../state/install-snapshot.js";
+import type { DataDirPaths } from "../storage/data-dir-paths.js";
+import { etcdDatabasePath } from "../storage/foreign-data.js";
+import { mainRevision, requireCountable } from "../storage/snapshot/import-bolt.js";
+import { readValidSnapshots } from "../storage/wal/read-wal.js";
+import { readStoreState, type StoreState } from "./store-state.js";
+
+/** A bbolt file of etcd, open for reading. Its owner closes `file`. */
+export interface EtcdDatabase extends StoreState {
+  readonly file: File;
+  readonly bolt: BoltFile;
+  /** Buckets that etcd 3.7 doesn't have. */
+  readonly unknownBuckets: readonly string[];
+}
+
+/**
+ * Opens the database that etcd's next start would use. That is a leader's snapshot if etcd ended
+ * between logging it and renaming it to snap/db. Source: etcd's RecoverSnapshotBackend.
+ * @throws BackendError "FORMAT"; as `readValidSnapshots`
+ */
+export async function openEtcdDatabase(fs: FileSystem, paths: DataDirPaths): Promise<EtcdDatabase> {
+  const own = await openDatabase(fs, etcdDatabasePath(paths));
+  let isUsed = false;
+  try {
+    const { index } = own.position;
+    const snapshots = await readValidSnapshots(fs, paths.walDirectory, index);
+    const newest = Math.max(0, ...snapshots.map((snapshot) => snapshot.index));
+    const received = receivedDatabasePath(paths, newest);
+    isUsed = newest <= index || (await fs.stat(received)) === undefined;
+    return isUsed ? own : await openDatabase(fs, received);
+  } finally {
+    if (!isUsed) await own.file.close();
+  }
+}
+
+async function openDatabase(fs: FileSystem, path: string): Promise<EtcdDatabase> {
+  const file = await fs.open(path, "read");
+  try {
+    const bolt = await readBoltFile(file);
+    const known: readonly string[] = BUCKETS;
+    const unknownBuckets = bolt.buckets.filter((name) => !known.includes(name));
+    return { file, bolt, unknownBuckets, ...(await readStoreState(bolt)) };
+  } catch (error) {
+    await file.close();
+    throw error;
+  }
+}
+
+/** A view of a bbolt file. Its scans refuse a revision that Kvorum can't count. */
+export function viewOfBolt(bolt: BoltFile): View {
+  return {
+    async *scan(bucket) {
+      for await (const batch of bolt.scan(bucket)) {
+        if (bucket === "key") requireCountable(mainRevision(batch.keys.at(-1)!));
+        yield batch;
+      }
+    },
+    close: async () => {},
+  };
+}

@@ -1,0 +1,106 @@
+// Hands a data directory from etcd to Kvorum, and back. In both directions one rename onto snap/db
+// is the switch. Before it the old owner's files are intact, and after it the new owner's are.
+//
+//   to Kvorum:  mark -> engine.json -> link the database -> note onto snap/db -> unmark
+//   to etcd:    mark -> database onto snap/db -> remove engine.json and the store -> unmark
+//
+// The mark tells an interrupted switch from files that somebody copied back (storage/foreign-data.ts).
+import { join } from "node:path";
+import { type FileSystem, systemCode } from "@kvorum/base";
+import type { DataDirPaths } from "../storage/data-dir-paths.js";
+import { type EngineFile, writeEngineFile } from "../storage/engine-file.js";
+import {
+  etcdDatabasePath,
+  keepEtcdOut,
+  switchMarkPath,
+  writeKeepOut,
+} from "../storage/foreign-data.js";
+import { readReceivedMarks, removeMark } from "../storage/received-marks.js";
+import { findLeftovers } from "../storage/unnamed-stores.js";
+
+/** A data directory whose lock the caller holds. */
+export interface LockedDirectory {
+  readonly fs: FileSystem;
+  readonly dataDir: DataDirPaths;
+}
+
+/** How file systems without hard links refuse one. Source: link(2). */
+const NO_LINK_CODES = ["EPERM", "ENOTSUP", "ENOSYS", "EXDEV", "EMLINK"];
+
+/** Where adoption keeps etcd's database. */
+export function keptDatabasePath({ memberDirectory }: DataDirPaths): string {
+  return join(memberDirectory, "etcd-backup.db");
+}
+
+/**
+ * @param store must be durable
+ * @param database the path of the file that it was made from
+ */
+export async function switchToKvorum(
+  locked: LockedDirectory,
+  { store, database }: { readonly store: EngineFile; readonly database: string },
+): Promise<void> {
+  const { fs, dataDir } = locked;
+  // A leader's snapshot. etcd's next start would rename it just so.
+  if (database !== etcdDatabasePath(dataDir)) {
+    await fs.rename(database, etcdDatabasePath(dataDir));
+    await fs.syncDirectory(dataDir.snapDirectory);
+  }
+  await mark(locked);
+  await writeEngineFile(fs, dataDir, store);
+  await fs.syncDirectory(dataDir.memberDirectory);
+  await keepDatabase(locked);
+  await writeKeepOut(fs, dataDir);
+  await keepEtcdOut(fs, dataDir);
+  await fs.syncDirectory(dataDir.memberDirectory);
+}
+
+/**
+ * Links the file, since etcd would create an empty database if snap/db were missing. Without links
+ * it is missing for a moment, and Kvorum owns the directory from then on.
+ */
+async function keepDatabase({ fs, dataDir }: LockedDirectory): Promise<void> {
+  const [database, kept] = [etcdDatabasePath(dataDir), keptDatabasePath(dataDir)];
+  await removeIfPresent(fs, kept);
+  try {
+    await (fs.link ? fs.link(database, kept) : fs.rename(database, kept));
+  } catch (error) {
+    if (!NO_LINK_CODES.includes(systemCode(error) ?? "")) throw error;
+    await fs.rename(database, kept);
+  }
+  await fs.syncDirectory(dataDir.memberDirectory);
+}
+
+/**
+ * Call `removeKvorumFiles` afterwards. etcd may start at once, so the WAL must be closed.
+ * @param database a durable bbolt file in snap/
+ */
+export async function switchToEtcd(locked: LockedDirectory, database: string): Promise<void> {
+  await mark(locked);
+  await locked.fs.rename(database, etcdDatabasePath(locked.dataDir));
+  await locked.fs.syncDirectory(locked.dataDir.snapDirectory);
+}
+
+/** Removes Kvorum's stores from a directory that is etcd's. A link or a mount stays. */
+export async function removeKvorumFiles(locked: LockedDirectory): Promise<void> {
+  const { fs, dataDir } = locked;
+  // A process may have been killed before its rename was durable.
+  await fs.syncDirectory(dataDir.snapDirectory);
+  await removeIfPresent(fs, dataDir.engineFile);
+  await fs.syncDirectory(dataDir.memberDirectory);
+  for (const { name } of await readReceivedMarks(locked)) await removeMark(locked, name);
+  for (const path of await findLeftovers(locked, [])) {
+    if (!(await fs.isElsewhere?.(path))) await fs.remove(path, { recursive: true });
+  }
+  await removeIfPresent(fs, switchMarkPath(dataDir));
+  await fs.syncDirectory(dataDir.memberDirectory);
+}
+
+async function mark({ fs, dataDir }: LockedDirectory): Promise<void> {
+  await fs.writeFile(switchMarkPath(dataDir), new Uint8Array(0));
+  await fs.syncDirectory(dataDir.memberDirectory);
+}
+
+export async function removeIfPresent(fs: FileSystem, path: string): Promise<void> {
+  if ((await fs.stat(path)) !== undefined) await fs.remove(path);
+}
