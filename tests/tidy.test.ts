@@ -36,7 +36,7 @@ const SERVER_LAYERS = [
   ...["timing", "config", "observe"],
   ...["tls", "http", "v2", "cluster", "discovery", "storage", "peer", "listen", "auth"],
   ...["member-options", "quota", "state", "apply", "consensus", "lease", "compaction"],
-  ...["corruption", "membership", "boot", "convert", "gateway", "rpc", "diagnostics"],
+  ...["corruption", "membership", "boot", "convert", "adopt", "gateway", "rpc", "diagnostics"],
   ...["member", "ui", "serve"],
   ...["embed", "released-options", "process", "main", "index"],
 ];

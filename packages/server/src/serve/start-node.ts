@@ -136,6 +136,7 @@ export async function startNode(given: NodeOptions): Promise<StartedNode> {
   } catch (error) {
     close();
     await outputs?.close();
+    if (error instanceof StartError && error.level === "error") throw error;
     throw new StartError("discovery failed", explained(error), { cause: error });
   }
   const v2 = config.http.servesV2 ? await openV2(member, config, logger) : undefined;
@@ -160,10 +161,14 @@ async function convertIfNeeded(
 ): Promise<void> {
   const { config, engines, conversionDisplay: display } = options;
   const { chosen, memberOptions } = start;
-  if (chosen.convertFrom === undefined) return;
+  if (chosen.convertFrom === undefined && !chosen.adopts) return;
   const { metrics } = memberOptions;
   const node = healthWhileConverting(() => metrics.text());
   start.serveMetrics(healthOptionsFor(options, { node, metrics }));
+  if (chosen.convertFrom === undefined) {
+    const { adoptAtStart } = await import("./adopt-at-start.js");
+    return adoptAtStart(memberOptions, { config, display });
+  }
   const { convertAtStart } = await import("./convert-at-start.js");
   await convertAtStart(memberOptions, { config, stored: chosen.convertFrom, engines, display });
 }
