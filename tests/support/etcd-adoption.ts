@@ -1,0 +1,49 @@
+import { execFile } from "node:child_process";
+import { createHash } from "node:crypto";
+import { readdirSync, readFileSync } from "node:fs";
+import { join } from "node:path";
+import { fileURLToPath } from "node:url";
+import { promisify } from "node:util";
+import { findV2Etcd, isBefore37 } from "./etcd-release.js";
+import { findEtcd } from "./processes.js";
+import { testUnless } from "./skip.js";
+
+const KVORUMUTL = fileURLToPath(new URL("../../packages/ctl/bin/kvorumutl.js", import.meta.url));
+
+export const ADOPT = "--adopt-etcd-data";
+
+/** The real etcd of a release, and a `test` that is skipped without it. */
+export function etcdOf(release: "3.5" | "3.6" | "3.7" | "with v2"): {
+  readonly path: string;
+  readonly test: ReturnType<typeof testUnless>;
+} {
+  const variable = `KVORUM_TEST_ETCD${release === "3.7" ? "" : `_${release.replace(".", "")}`}`;
+  let path = process.env[variable] || undefined;
+  if (release === "3.7") path = isBefore37() ? undefined : findEtcd();
+  if (release === "with v2") path = findV2Etcd();
+  const where = release === "with v2" ? "on PATH" : `in ${variable}`;
+  const reason = path === undefined ? `no etcd ${release} ${where}` : undefined;
+  return { path: path ?? "", test: testUnless(reason) };
+}
+
+/** Runs the way back. @returns what it prints */
+export async function convertToEtcd(dataDir: string, ...more: string[]): Promise<string> {
+  const args = ["convert", "--data-dir", dataDir, "--backend", "etcd", ...more];
+  return (await promisify(execFile)(KVORUMUTL, args)).stdout;
+}
+
+export async function versionsAt(url: string) {
+  const response = await fetch(`${url}/version`);
+  return (await response.json()) as { readonly etcdcluster: string; readonly storage: string };
+}
+
+/** The name of everything below a directory, with the hash of each file. */
+export function fingerprintOf(directory: string): string[] {
+  return readdirSync(directory, { recursive: true, withFileTypes: true })
+    .map((entry) => {
+      const path = join(entry.parentPath, entry.name);
+      if (!entry.isFile()) return path;
+      return `${path} ${createHash("sha1").update(readFileSync(path)).digest("hex")}`;
+    })
+    .sort();
+}
