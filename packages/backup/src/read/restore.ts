@@ -2,7 +2,7 @@ import type { MainRevision } from "@kvorum/base";
 import type { Archive } from "../archive.js";
 import { asBackupError, BackupError } from "../backup-error.js";
 import type { BaseId } from "../format/names.js";
-import { lostFirstBase, readCatalog, readEnd, type Window } from "./catalog.js";
+import { lostFirstBase, readCatalog, readEnd, summarize, type Window } from "./catalog.js";
 import { type Goal, Replay, type ReplayOptions } from "./replay.js";
 import type { Replica } from "./replica.js";
 import { resolveTime, timeText, withRestorable } from "./resolve-time.js";
@@ -46,20 +46,24 @@ export async function restore<Opened extends Replica>(
 ): Promise<Restored<Opened>> {
   const { archive, point, onWarning } = options;
   const { windows, unfinished } = await readCatalog(archive, options.timeline);
-  const timelines = [...new Set(windows.map(({ timeline }) => timeline))];
   // The newest may be another cluster's, or that of a member that restarted without its data.
-  if (timelines.length > 1) {
-    const message =
-      `${archive.url} holds ${timelines.length} timelines: ${timelines.join(", ")}. ` +
-      'Choose one with --timeline; "backup list" shows their revisions and times';
-    throw new BackupError("UNRESTORABLE", message);
-  }
+  if (windows[0]!.timeline !== windows.at(-1)!.timeline) throw await ambiguous(archive, windows);
   for (const name of unfinished.filter((other) => other > windows.at(-1)!.name)) {
     onWarning(`the cluster may have gone on after this backup: ${name} has no complete base`);
   }
   if (point.kind === "time") return follow(options, await planTime(archive, windows, point.timeMs));
   const revision = point.kind === "revision" ? point.revision : undefined;
   return follow(options, await planRevision(archive, windows, revision));
+}
+
+async function ambiguous(archive: Archive, windows: readonly Window[]): Promise<BackupError> {
+  const lines = [`${archive.url} holds several timelines. Choose one with --timeline:`];
+  for (const window of new Map(windows.map((each) => [each.timeline, each])).values()) {
+    const { last, problem } = await summarize(archive, window);
+    const end = last && `ends at revision ${last.revision}, ${timeText(last.timeMs)}`;
+    lines.push(`  ${window.timeline}: ${end ?? problem?.message}`);
+  }
+  return new BackupError("UNRESTORABLE", lines.join("\n"));
 }
 
 /** @param revision undefined for the newest */

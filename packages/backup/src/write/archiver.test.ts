@@ -220,7 +220,9 @@ describe("another history on the same URL", () => {
     await cluster.load(2);
     const timelines = await timelinesOf(site);
     expect(timelines).toHaveLength(2);
-    await expect(site.restore()).rejects.toThrow("Choose one with --timeline");
+    await expect(site.restore()).rejects.toThrow(
+      new RegExp(`Choose one with --timeline:.*ends at revision ${cluster.revision}, 2023-`, "s"),
+    );
     const restored = await Promise.all(timelines.map((id) => site.restore({ kind: "newest" }, id)));
     const logs = restored.map(({ replica }) => replica.entries);
     expect(logs).toEqual(expect.arrayContaining([cluster.log, other.log]));
