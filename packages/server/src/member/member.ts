@@ -1,6 +1,7 @@
 import type { RequestListener } from "node:http";
 import type { ClusterId, MemberId, Timer } from "@kvorum/base";
 import type { GrpcServer } from "@kvorum/grpc";
+import type { Entry } from "@kvorum/raft";
 import { ApplyLoop } from "../apply/apply-loop.js";
 import { ApplyMetrics } from "../apply/apply-metrics.js";
 import { applyPauses } from "../apply/apply-pauses.js";
@@ -39,6 +40,14 @@ import { StoreMaintenance } from "./store-maintenance.js";
 import { wireApplier } from "./wire-applier.js";
 import { type RaftParts, wireRaftNode } from "./wire-raft-node.js";
 import { type SnapshotParts, wireSnapshots } from "./wire-snapshots.js";
+
+/** Follows a member's entries. */
+export interface EntryObserver {
+  /** Called just before each entry is applied. */
+  onEntry(entry: Entry): void;
+  /** Called when the member stops: after the last client's call, and while it may still lead. */
+  stop(): Promise<void>;
+}
 
 /**
  * A running member: the composition root. Both data paths are wired here and nowhere else.
@@ -85,6 +94,7 @@ export class Member {
   /** Periodically logs why the member does not serve yet. */
   #reminder: Timer | undefined;
   #removalWatch: RemovalWatch | undefined;
+  #observer: EntryObserver | undefined;
   #stopping: Promise<void> | undefined;
 
   /**
@@ -190,6 +200,11 @@ export class Member {
     return this.#stopping;
   }
 
+  /** Call it from `onOpened`, before the first entry is applied. A member has one observer. */
+  observe(create: (parts: MemberParts) => EntryObserver): void {
+    this.#observer = create(this.#parts);
+  }
+
   status(): StatusFacts {
     const { opened, cluster } = this.#parts;
     return statusFacts({
@@ -266,6 +281,7 @@ export class Member {
     await Promise.all([this.grpc.drain(), this.gateway.drain(), drained]);
     this.#passwords.close();
     this.#leases.stop();
+    await this.#observer?.stop();
     await this.#transfer.handOver();
     await this.consensus.stop();
     this.applyLoop.stop();
@@ -370,6 +386,7 @@ export class Member {
         this.#leadership.termBegan(entry.term);
       },
       onEntry: (entry) => {
+        this.#observer?.onEntry(entry);
         position.current = entry;
       },
       ...applyPauses(opened, this.quota.quotaBytes, () => this.consensus.node.isLeader),

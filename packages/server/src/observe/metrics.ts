@@ -51,6 +51,8 @@ export interface MetricsOptions {
   readonly figures: () => NodeStats;
   readonly facts: () => NodeFacts;
   readonly budgets?: () => readonly BudgetUse[];
+  /** Those of optional parts. */
+  readonly families?: readonly MetricFamily[] | undefined;
 }
 
 /**
@@ -90,6 +92,7 @@ export function createMetrics(options: MetricsOptions): Metrics {
     ...statFamilies(() => figures),
     ...resourceFamilies(options.budgets ?? (() => [])),
     ...families,
+    ...(options.families ?? []),
     ...requests.families(),
     ...Object.values(labelled),
     ...peers.families(),

@@ -18,7 +18,7 @@ import { openTokens } from "../auth/tokens/open-tokens.js";
 import type { MemberOptions } from "../member-options.js";
 import { storeTimings } from "../observe/store-timings.js";
 import { checkpointPath } from "../storage/data-dir-paths.js";
-import { minLeaseTtlSecondsOf } from "../timing.js";
+import { minLeaseTtlSecondsOf, type RaftTiming } from "../timing.js";
 import { Alarms } from "./alarms.js";
 import { isCorruption } from "./is-corruption.js";
 
@@ -46,8 +46,19 @@ export interface OpenedStore {
 /** The part of an opened store that a snapshot replaces. */
 type Content = Pick<OpenedStore, "backend" | "engineDirectory" | "buffered" | "store" | "lessor">;
 
+/** The options of a member that concern its store. */
+export type StoreSettings = RaftTiming & {
+  readonly metrics: Pick<MemberOptions["metrics"], "histograms">;
+} & Pick<
+    MemberOptions,
+    | ("clock" | "fs" | "logger" | "onFault" | "signal" | "auth" | "leaseCheckpoints")
+    | ("commitIntervalMs" | "commitDelayMsMax" | "commitOpsMax" | "bufferedBytesPressure")
+    | ("valueCacheBytes" | "txnListsBytesMax" | "compactionBatchKeys" | "compactionSleepMs")
+    | ("corruptionChecks" | "indexCheckpoints")
+  >;
+
 export interface OpenStoreOptions {
-  readonly options: MemberOptions;
+  readonly options: StoreSettings;
   readonly backend: Backend;
   /** The engine's directory; absent for a non-persistent engine. */
   readonly engineDirectory?: string | undefined;
@@ -259,7 +270,7 @@ async function nextTurn(clock: Clock, signal: AbortSignal | undefined): Promise<
  * its own.
  */
 function checkpointsOf(
-  { fs, onFault, indexCheckpoints }: MemberOptions,
+  { fs, onFault, indexCheckpoints }: StoreSettings,
   engineDirectory: string | undefined,
 ): CheckpointOptions | undefined {
   if (engineDirectory === undefined) return undefined;

@@ -6,7 +6,11 @@ export {
 } from "./defragment-data-dir.js";
 export { refuseAsSnapshot } from "./foreign-data.js";
 export { type ExportOptions, type ExportReport, exportStore } from "./snapshot/export-store.js";
-export type { NewCluster, RestoreOptions } from "./snapshot/restore-options.js";
+export {
+  checkRestoreOptions,
+  type NewCluster,
+  type RestoreOptions,
+} from "./snapshot/restore-options.js";
 export { type RestoreReport, restoreSnapshot } from "./snapshot/restore-snapshot.js";
 export type { StoppedStoreLocation } from "./stopped-store.js";
 export { StorageError, type StorageErrorCode, type StorageErrorDetails } from "./storage-error.js";

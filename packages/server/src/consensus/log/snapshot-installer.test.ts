@@ -6,6 +6,7 @@ import { expect, onTestFinished, test } from "vitest";
 import type { ApplyLoop, Install } from "../../apply/apply-loop.js";
 import { closeMember, type MemberParts, openMember } from "../../boot/open-member.js";
 import { wireSnapshots } from "../../member/wire-snapshots.js";
+import type { MemberOptions } from "../../member-options.js";
 import { hasReceived, installContext, saveReceivedDatabase } from "../../state/install-snapshot.js";
 import { ReceivedStores } from "../../state/received-stores.js";
 import { keyValueOf, recordsOf } from "../../state/testing/records-of.js";
@@ -35,7 +36,7 @@ const SNAPSHOT: Snapshot = {
 async function newMember(): Promise<MemberParts> {
   const disk = new MemoryDisk();
   const parts = await openMember({
-    ...(await openingOf(nodeClock, new MemoryDisk())).options,
+    ...((await openingOf(nodeClock, new MemoryDisk())).options as MemberOptions),
     ...{ name: "default", dataDir: "/data", fs: new MemoryFileSystem(), lockDirectory: lock },
     engine: createMemoryEngine({ disk }),
     initialCluster: () => new Map([["default", ["http://127.0.0.1:1"]]]),

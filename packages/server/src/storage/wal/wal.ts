@@ -61,6 +61,8 @@ interface Batch {
  * of many small appends.
  */
 export class Wal {
+  /** `purge` keeps the segments from this sequence number on, even if they are released. */
+  retainedSequence = Number.POSITIVE_INFINITY;
   readonly #options: WalOptions;
   readonly #segmentBytes: number;
   readonly #metadataBytes: Uint8Array;
@@ -247,7 +249,8 @@ export class Wal {
     const { fs, directory, clock } = this.#options;
     const isFree = (name: string) => {
       const segment = parseSegmentName(name);
-      return segment !== undefined && segment.sequence < this.#held[0]!.sequence;
+      const keptFrom = Math.min(this.#held[0]!.sequence, this.retainedSequence);
+      return segment !== undefined && segment.sequence < keptFrom;
     };
     const skipsPauses = () => this.#closing !== undefined;
     const files = { fs, directory, suffix: ".wal", keep: maxWals };
