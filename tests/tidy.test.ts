@@ -37,7 +37,7 @@ const SERVER_LAYERS = [
   ...["tls", "http", "v2", "cluster", "discovery", "storage", "peer", "listen", "auth"],
   ...["member-options", "quota", "state", "apply", "consensus", "lease", "compaction"],
   ...["corruption", "membership", "boot", "convert", "adopt", "gateway", "rpc", "diagnostics"],
-  ...["member", "ui", "serve"],
+  ...["member", "backup", "ui", "serve"],
   ...["embed", "released-options", "process", "main", "index"],
 ];
 
@@ -258,7 +258,7 @@ describe("the import graph", () => {
 
   test("an index stands only at a package's entry and names what it exports", () => {
     const folders =
-      "checksum|progress|keyspace|adopt|convert|conformance|boltfile|recordstream|filestream|define|storage|relay|ui|http2";
+      "checksum|progress|keyspace|adopt|backup|convert|conformance|boltfile|recordstream|filestream|define|storage|relay|ui|http2";
     const entry = new RegExp(`^packages/[a-z]+/src/(index|(${folders})/index)[.]ts$`);
     const indexes = shipped.filter((source) => basename(source.path) === "index.ts");
     expect(indexes.filter((source) => !entry.test(source.path)).map(({ path }) => path)).toEqual(

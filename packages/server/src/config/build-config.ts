@@ -1,5 +1,6 @@
 import { requestTimeoutMsOf } from "../timing.js";
 import { type ConfigProblem, readAutoCompaction } from "./auto-compaction.js";
+import { readBackupConfig } from "./backup-config.js";
 import type { Config, DiscoveryConfig, LoggingConfig, TlsConfig, TlsVersion } from "./config.js";
 import { readDiagnosticsConfig } from "./diagnostics-config.js";
 import type { FlagValues } from "./flag-value.js";
@@ -32,7 +33,10 @@ export function buildConfig(values: FlagValues, settled: Settled): BuildResult {
   if (auto.kind === "error") return auto;
   const diagnostics = readDiagnosticsConfig(values);
   if (diagnostics.kind === "error") return diagnostics;
+  const backup = readBackupConfig(values);
+  if (backup.kind === "error") return backup;
   const config: Config = {
+    ...(backup.value && { backup: backup.value }),
     ...clusterParts(values, settled),
     ...storeParts(values, settled),
     ...serviceParts(values),

@@ -1,3 +1,4 @@
+import type { BackupConfig } from "./backup-config.js";
 import type { FeatureGates } from "./feature-gates.js";
 import type { ListenUrl } from "./listen-url.js";
 import type { SettingSource } from "./setting-source.js";
@@ -20,6 +21,8 @@ export interface Config {
   readonly http: HttpConfig;
   readonly auth: AuthConfig;
   readonly checks: CheckConfig;
+  /** Absent without --backup-url. */
+  readonly backup?: BackupConfig;
   readonly metrics: { readonly extensive: boolean };
   readonly logging: LoggingConfig;
   readonly diagnostics: DiagnosticsConfig;

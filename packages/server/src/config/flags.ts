@@ -79,6 +79,8 @@ export interface Flag<Name extends string = string>
 
 const NO_KEY = { yaml: null } as const;
 const LATER = { status: "unsupported" } as const;
+/** A value with credentials in it is refused, but only after the command line is logged. */
+const MAY_BE_SECRET = { secret: true } as const;
 const V2_STAGES = ["write-only", "write-only-skip-check", "write-only-drop-data", "gone"] as const;
 const LOCAL_PEER = "http://localhost:2380";
 const LOCAL_CLIENT = "http://localhost:2379";
@@ -131,6 +133,14 @@ const table = [
   k("previous-backend", "string", "", "The module that wrote the data directory, for converting away from an engine that is not built in."),
   k("adopt-etcd-data", "bool", "false", "Take over the data directory of a stopped etcd 3.5, 3.6 or 3.7, as the same member. It has no effect on any other directory."),
   k("cache-bytes", "uint32", "0", "Memory for records that were written or read lately; 0 means a tenth of what the process may have, at most 88 MiB."),
+  k("backup-url", "string", "", "Back up continuously to file:///DIR or s3://BUCKET/PREFIX; equal on all members.", MAY_BE_SECRET),
+  k("backup-retention", "duration", "168h", "How far back the backup can be restored."),
+  k("backup-backlog-bytes", "uint64", "1073741824", "WAL kept for entries that are not backed up yet; beyond it the backup has a gap."),
+  k("backup-key-file", "string", "", "Encrypt the backup with the key in this file, made by: openssl rand -hex 32", MAY_BE_SECRET),
+  k("backup-s3-endpoint", "string", "", "URL of an S3-compatible server.", MAY_BE_SECRET),
+  k("backup-s3-region", "string", "", "The bucket's region."),
+  k("backup-s3-path-style", "bool", "false", "Put the bucket in the path, not in the host name."),
+  k("backup-s3-ca-file", "string", "", "CAs that may sign the S3 server's certificate."),
   k("enable-v2", "bool", "false", "Serve etcd's v2 API, too, under /v2/, from the same store.", { isLenient: true }),
   k("enable-ui", "bool", "true", "Serve the page to look into the cluster, under /ui/; it needs --enable-grpc-gateway.", { isLenient: true }),
 

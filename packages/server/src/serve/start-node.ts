@@ -93,6 +93,9 @@ export async function startNode(given: NodeOptions): Promise<StartedNode> {
   await startLog.found(disk.fs);
   const config = await withGeneratedCertificates(given);
   const options = { ...given, config };
+  const backup =
+    config.backup &&
+    (await (await import("../backup/node-backup.js")).openBackup(config.backup, logger));
   const binding = { config, logger, connectionLimit: connectionLimitOfProcess(logger) };
   const peerPorts = await bindPeers(binding);
   const listening = await bindClients(binding).catch((error: unknown) => {
@@ -111,6 +114,7 @@ export async function startNode(given: NodeOptions): Promise<StartedNode> {
     extensive: config.metrics.extensive,
     featureGates: config.featureGates,
     clock: nodeClock,
+    families: backup?.families,
     figures: () => (member === undefined ? {} : statsOf(member)),
     budgets: () => (member === undefined ? [] : budgetUseOf(member, budgets)),
     facts: () => factsOf(member, { runtimeVersion: process.version, engine: engine.name }),
@@ -127,6 +131,7 @@ export async function startNode(given: NodeOptions): Promise<StartedNode> {
     const onOpened = (opened: Member, peerHandler: RequestListener): void => {
       member = opened;
       member.requests.attach(outputs!);
+      backup?.attach(opened);
       handOver(peerHandler);
       serveMetrics(healthOptionsOf(options, { member, metrics }));
     };

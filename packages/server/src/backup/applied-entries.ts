@@ -1,0 +1,133 @@
+import { join } from "node:path";
+import { WireReader } from "@kvorum/api";
+import type { FileSystem, LogIndex, Term } from "@kvorum/base";
+import type { Entry } from "@kvorum/raft";
+import { decodeEntry } from "../storage/decode-entry.js";
+import type { Position } from "../storage/position.js";
+import { StorageError } from "../storage/storage-error.js";
+import { EntryReader } from "../storage/wal/entry-reader.js";
+import { FrameReader } from "../storage/wal/frame-reader.js";
+import { listSegments } from "../storage/wal/read-wal.js";
+import { decodeRecord, decodeWalSnapshot, RecordType } from "../storage/wal/records.js";
+import { memberBackupLimits } from "./limits.js";
+
+/**
+ * Reads applied entries back from the WAL, as far back as its files go.
+ *
+ * The WAL also holds entries that a leader has replaced, and only the terms tell them apart. The
+ * Raft core forgets terms when it compacts, so this class notes them as entries are applied, and
+ * scans the WAL once for those from before the member's start.
+ */
+export class AppliedEntries {
+  readonly #fs: FileSystem;
+  readonly #directory: string;
+  readonly #reader: EntryReader;
+  /** Where each term begins, ascending. Entries before the first are unknown. */
+  #terms: Position[] = [];
+  #lastIndex: LogIndex = 0;
+  /** False once a leader's snapshot is known to lie before `#terms`. */
+  #hasEarlier = true;
+
+  constructor(wal: { readonly fs: FileSystem; readonly directory: string }) {
+    this.#fs = wal.fs;
+    this.#directory = wal.directory;
+    this.#reader = new EntryReader(wal);
+  }
+
+  /** Call for each entry, in order. */
+  applied({ index, term }: Entry): void {
+    if (this.#lastIndex !== 0 && index !== this.#lastIndex + 1) {
+      this.#terms = [];
+      this.#hasEarlier = false;
+    }
+    this.#lastIndex = index;
+    if (term !== this.#terms.at(-1)?.term) this.#terms.push({ index, term });
+  }
+
+  /** One or more applied entries from `first` on; undefined if the WAL doesn't have that one. */
+  async read(first: LogIndex, last: LogIndex): Promise<Entry[] | undefined> {
+    if (termIn(this.#terms, first) === undefined && this.#hasEarlier) await this.#scanFrom(first);
+    const terms = this.#terms;
+    if (termIn(terms, first) === undefined) return undefined;
+    const termAt = (index: LogIndex) => termIn(terms, index);
+    try {
+      return await this.#reader.read({
+        first,
+        last,
+        termAt,
+        bytesMax: memberBackupLimits.readBytes,
+      });
+    } catch (error) {
+      const isCorrupt = error instanceof StorageError && error.code === "CORRUPT";
+      const [oldest] = await listSegments(this.#fs, this.#directory);
+      if (isCorrupt || oldest!.index > first) return undefined;
+      throw error;
+    }
+  }
+
+  async #scanFrom(first: LogIndex): Promise<void> {
+    const known = this.#terms[0];
+    const segments = await listSegments(this.#fs, this.#directory);
+    const start = segments.findLastIndex(({ index }) => index <= first);
+    if (known === undefined || start < 0) return;
+    const scan = new TermScan(known);
+    for (const { name } of segments.slice(start)) {
+      const path = join(this.#directory, name);
+      const reader = await FrameReader.open(this.#fs, path, { reusesMemory: true });
+      if (!(await scan.read(reader).finally(() => reader.close()))) continue;
+      // A snapshot or another scan may have come meanwhile.
+      if (this.#terms[0] !== known) return;
+      this.#terms = [...scan.terms, ...this.#terms];
+      this.#hasEarlier = !scan.hasMetSnapshot;
+      return;
+    }
+  }
+}
+
+/** Replays the WAL's overwrites up to a committed entry. The log before that entry is then final. */
+class TermScan {
+  terms: Position[] = [];
+  hasMetSnapshot = false;
+  readonly #end: Position;
+  #lastIndex: LogIndex = 0;
+
+  constructor(end: Position) {
+    this.#end = end;
+  }
+
+  /** @returns whether the end was in this segment */
+  async read(reader: FrameReader): Promise<boolean> {
+    for (let status = reader.peek(); ; status = reader.peek()) {
+      if (status === "refill") await reader.refill();
+      else if (status !== "frame") return false;
+      else {
+        const { type, data } = decodeRecord(reader.bytes, reader.recordStart, reader.recordEnd);
+        if (type === RecordType.Snapshot) this.#snapshot(decodeWalSnapshot(data));
+        if (type === RecordType.Entry && this.#entry(decodeEntry(new WireReader(data))))
+          return true;
+        reader.advance();
+      }
+    }
+  }
+
+  #entry({ index, term }: Position): boolean {
+    while ((this.terms.at(-1)?.index ?? 0) >= index) this.terms.pop();
+    if (index === this.#end.index && term === this.#end.term) return true;
+    if (term !== this.terms.at(-1)?.term) this.terms.push({ index, term });
+    this.#lastIndex = index;
+    return false;
+  }
+
+  /** A snapshot that the log doesn't lead to came from a leader, and voids the entries before it. */
+  #snapshot({ index, term }: Position): void {
+    const logged = termIn(this.terms, index);
+    if (logged === undefined || (logged === term && index <= this.#lastIndex)) return;
+    this.terms = [];
+    this.hasMetSnapshot = true;
+  }
+}
+
+function termIn(terms: readonly Position[], index: LogIndex): Term | undefined {
+  for (let i = terms.length - 1; i >= 0; i--) if (terms[i]!.index <= index) return terms[i]!.term;
+  return undefined;
+}

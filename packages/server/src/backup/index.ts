@@ -1,0 +1,1 @@
+export { OfflineStore, type OfflineStoreOptions } from "./offline-store.js";

@@ -1,0 +1,80 @@
+import { Archive, Archiver, openTarget, readKeyFile } from "@kvorum/backup";
+import { messageOf } from "@kvorum/base";
+import { nodeClock, nodeFileSystem } from "@kvorum/base/node";
+import type { BackupConfig } from "../config/backup-config.js";
+import type { Member } from "../member/member.js";
+import type { Logger } from "../observe/logger.js";
+import type { MetricFamily, MetricType } from "../observe/metric-family.js";
+import { StartError } from "../start-error.js";
+import { MemberSource } from "./member-source.js";
+
+/** Continuous backup of a node. */
+export interface NodeBackup {
+  readonly families: readonly MetricFamily[];
+  /** Call before the member applies its first entry. The backup then stops with the member. */
+  attach(member: Member): void;
+}
+
+/**
+ * Checks the URL and reads the files, but doesn't contact the target: it may be down at a start.
+ * @throws StartError
+ */
+export async function openBackup(config: BackupConfig, logger: Logger): Promise<NodeBackup> {
+  const { keyFile, retentionMs, backlogBytesMax } = config;
+  const refuse = (cause: unknown): never => {
+    throw new StartError("failed to set up the backup", messageOf(cause), { cause });
+  };
+  const key = keyFile ? await readKeyFile(nodeFileSystem, keyFile).catch(refuse) : undefined;
+  const target = await openTarget(config.url, config.s3).catch(refuse);
+  const archive = new Archive({ target, key, clock: nodeClock });
+  logger.info("continuous backup is on", { url: target.url, encrypted: key !== undefined });
+  let running: Archiver | undefined;
+  return {
+    families: familiesOf(() => running),
+    attach: (member) =>
+      member.observe((parts) => {
+        const source = new MemberSource(member, parts, backlogBytesMax);
+        const archiver = new Archiver({ archive, source, clock: nodeClock, logger, retentionMs });
+        running = archiver;
+        return {
+          onEntry: (entry) => source.onEntry(entry),
+          stop: () => archiver.stop().finally(() => target.close()),
+        };
+      }),
+  };
+}
+
+type Row = readonly [name: string, MetricType, help: string, value: (of: Archiver) => number];
+
+// biome-ignore format: a table reads best as rows.
+const ROWS: readonly Row[] = [
+  ["lag_seconds", "gauge", "Age of the oldest entry that is not known to be archived.", (of) => of.lagMs / 1000],
+  ["active", "gauge", "1 on the member that uploads.", (of) => Number(of.isActive)],
+  ["revision", "gauge", "Newest archived revision.", (of) => of.status.revision],
+  ["last_base_timestamp_seconds", "gauge", "When the newest base was taken.", (of) => of.status.baseTimeMs / 1000],
+  ["uploaded_bytes_total", "counter", "Bytes uploaded by this member.", (of) => of.status.uploadedBytes],
+  ["errors_total", "counter", "Failed attempts to read or write the archive.", (of) => of.status.errors],
+  ["gaps_total", "counter", "Times that the log could not be continued.", (of) => of.status.gaps],
+];
+
+function familiesOf(archiver: () => Archiver | undefined): MetricFamily[] {
+  const families = ROWS.map(
+    ([name, type, help, value]): MetricFamily => ({
+      ...{ name: `kvorum_backup_${name}`, type, help },
+      samples() {
+        const running = archiver();
+        return running === undefined ? [] : [{ labels: {}, value: value(running) }];
+      },
+    }),
+  );
+  const lastError: MetricFamily = {
+    name: "kvorum_backup_last_error_info",
+    type: "gauge",
+    help: "The last error, while the backup fails.",
+    samples() {
+      const error = archiver()?.status.lastError;
+      return error === undefined ? [] : [{ labels: { error }, value: 1 }];
+    },
+  };
+  return [...families, lastError];
+}

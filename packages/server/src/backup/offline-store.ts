@@ -1,0 +1,217 @@
+import { createHash } from "node:crypto";
+import { decodeProposal, HeaderEncoder } from "@kvorum/api";
+import { BackendError, type Bucket, type Engine } from "@kvorum/backends";
+import type { BoltStream } from "@kvorum/backends/boltfile";
+import type { ByteSource } from "@kvorum/backends/recordstream";
+import type { Manifest, Replica } from "@kvorum/backup";
+import { type Clock, type FileSystem, type LogIndex, turn } from "@kvorum/base";
+import { Applier, isRefusal } from "../apply/applier.js";
+import { Cluster } from "../cluster/cluster.js";
+import { configLimits } from "../config/limits.js";
+import { isStorageVersion } from "../membership/version-monitor.js";
+import type { Logger } from "../observe/logger.js";
+import { createServerHistograms } from "../observe/server-histograms.js";
+import { Quota } from "../quota.js";
+import { type OpenedStore, openStore, type StoreSettings } from "../state/open-store.js";
+import { readPosition, writePosition, writeStorageVersion } from "../storage/position.js";
+import { fillStore } from "../storage/snapshot/fill-store.js";
+import { importRecords } from "../storage/snapshot/import-records.js";
+import { saveSnapshot } from "../storage/snapshot/save-snapshot.js";
+import { memberBackupLimits } from "./limits.js";
+
+export interface OfflineStoreOptions {
+  readonly engine: Engine;
+  readonly fs: FileSystem;
+  readonly clock: Clock;
+  /** Created for the engine's files, and removed when the store is closed. */
+  readonly directory: string;
+}
+
+const ignore = (): void => {};
+/** Replay would repeat the members' log lines about users and compactions. */
+const NO_LOG: Logger = { debug: ignore, info: ignore, warn: ignore, error: ignore, fatal: ignore };
+
+/** What `digest` compares beside the keys. A restore replaces the members, so they are left out. */
+const COMPARED: Readonly<Record<string, Bucket>> = {
+  leases: "lease",
+  users: "authUsers",
+  roles: "authRoles",
+  authentication: "auth",
+  alarms: "alarm",
+};
+
+/**
+ * A member's store and applier without the member, for replay. The quota is off, because it only
+ * ever decided a response; the NOSPACE alarms in the log are obeyed. No lease expires, because
+ * expiry is a leader's job.
+ */
+export class OfflineStore implements Replica {
+  readonly #options: OfflineStoreOptions;
+  readonly #opened: OpenedStore;
+  readonly #applier: Applier;
+  readonly #position: { index: LogIndex };
+
+  /** Loads a base. @throws errors of the content and of the engine */
+  static async open(
+    options: OfflineStoreOptions,
+    manifest: Manifest,
+    content: AsyncIterable<Buffer>,
+  ): Promise<OfflineStore> {
+    const { engine, fs, directory } = options;
+    await fs.makeDirectory(directory);
+    const parts = content[Symbol.asyncIterator]();
+    try {
+      const importing = { takesCompressed: false, onBlock: ignore };
+      const backend = await fillStore(engine, {
+        directory,
+        fill: (store) => importRecords(byteSourceOf(parts), store, importing),
+      });
+      const { term } = readPosition((bucket, key) => backend.get(bucket, key));
+      const position = { index: manifest.mark.index, term };
+      const opened = await openStore({
+        ...{ options: settingsOf(options, manifest), backend, afterCommit: ignore },
+        header: new HeaderEncoder({ clusterId: 0n, memberId: 0n }),
+        term: () => term,
+        appliedIndex: () => position.index,
+        beforeCommit: (put) => writePosition(put, position),
+      });
+      const cluster = new Cluster({ id: 0n, store: opened.buffered });
+      await cluster.load();
+      return new OfflineStore(options, { opened, cluster, position });
+    } catch (error) {
+      await parts.return?.();
+      await fs.remove(directory, { recursive: true });
+      throw error;
+    }
+  }
+
+  private constructor(
+    options: OfflineStoreOptions,
+    {
+      opened,
+      cluster,
+      position,
+    }: { opened: OpenedStore; cluster: Cluster; position: { index: LogIndex } },
+  ) {
+    this.#options = options;
+    this.#opened = opened;
+    this.#position = position;
+    this.#applier = new Applier({
+      ...{
+        opened,
+        cluster,
+        logger: NO_LOG,
+        quota: new Quota(-1, () => 0),
+        onQuotaExceeded: ignore,
+      },
+      onClusterVersion(version) {
+        if (!isStorageVersion(version)) return;
+        writeStorageVersion(
+          (bucket, key, value) => opened.buffered.put(bucket, key, value),
+          version,
+        );
+      },
+    });
+  }
+
+  get revision(): number {
+    return this.#opened.store.currentRevision;
+  }
+
+  get authRevision(): number {
+    return this.#opened.auth.revision;
+  }
+
+  apply(entry: Uint8Array, index: LogIndex): Promise<void> | undefined {
+    this.#position.index = index;
+    if (entry.length === 0) return undefined;
+    try {
+      // Without waiting, history would pile up faster than it is compacted.
+      if (this.#applier.apply(decodeProposal(entry), index, false).kind === "compaction") {
+        return this.#compactionsDone();
+      }
+    } catch (error) {
+      if (!isRefusal(error)) throw error;
+    }
+    const { buffered } = this.#opened;
+    if (buffered.pressure) return buffered.flush();
+    const endsTurn = buffered.isCommitFull || index % memberBackupLimits.replayEntriesPerTurn === 0;
+    return endsTurn ? turn(this.#options.clock) : undefined;
+  }
+
+  async digest(): Promise<Record<string, string>> {
+    const { store, buffered } = this.#opened;
+    await this.#compactionsDone();
+    const { hash, compactRevision } = await store.hashKv(0);
+    const digest: Record<string, string> = { keys: `${hash} ${compactRevision}` };
+    for (const [name, bucket] of Object.entries(COMPARED)) {
+      const sha = createHash("sha256");
+      for (const [key, value] of await buffered.entries(bucket)) {
+        sha.update(`${key.length} ${value.length} `).update(key).update(value);
+      }
+      digest[name] = sha.digest("hex");
+    }
+    return digest;
+  }
+
+  /** The current state as an etcd snapshot file, which must be read or ended before `close`. */
+  async snapshot(): Promise<BoltStream> {
+    await this.#compactionsDone();
+    return saveSnapshot(await this.#opened.buffered.view());
+  }
+
+  async close(): Promise<void> {
+    const { watchHub, store, buffered } = this.#opened;
+    try {
+      watchHub.close();
+      await store.close();
+      await buffered.close();
+    } finally {
+      await this.#options.fs.remove(this.#options.directory, { recursive: true });
+    }
+  }
+
+  async #compactionsDone(): Promise<void> {
+    const error = await this.#opened.store.compactionsDone();
+    if (error !== undefined) throw error;
+  }
+}
+
+function settingsOf({ fs, clock }: OfflineStoreOptions, { rules }: Manifest): StoreSettings {
+  // An election timeout of a single tick gives a minimum lease TTL of that tick.
+  const tickMs = rules.minLeaseTtlSeconds * 1000;
+  return {
+    ...{ fs, clock, logger: NO_LOG, metrics: createServerHistograms() },
+    ...{ heartbeatIntervalMs: tickMs, electionTimeoutMs: tickMs },
+    ...(rules.persistsLeaseCheckpoints && { leaseCheckpoints: { intervalMs: 0, persist: true } }),
+    auth: { tokens: { kind: "none" }, bcryptCost: 0, takesCommonNames: false },
+    commitIntervalMs: configLimits.batchIntervalMsDefault,
+    commitOpsMax: configLimits.batchOpsDefault,
+    valueCacheBytes: memberBackupLimits.replayCacheBytes,
+    compactionBatchKeys: configLimits.batchOpsDefault,
+    compactionSleepMs: 0,
+    // The next flush rejects with the fault.
+    onFault: ignore,
+  };
+}
+
+/** A read is a view of a part, unless it spans several. */
+function byteSourceOf(parts: AsyncIterator<Buffer>): ByteSource {
+  let unread: Buffer = Buffer.alloc(0);
+  return {
+    async read(count) {
+      while (unread.length < count) {
+        const next = await parts.next();
+        if (next.done) throw new BackendError("FORMAT", "the base ends before its end mark");
+        unread = unread.length === 0 ? next.value : Buffer.concat([unread, next.value]);
+      }
+      const bytes = unread.subarray(0, count);
+      unread = unread.subarray(count);
+      return bytes;
+    },
+    async end() {
+      if (unread.length === 0 && (await parts.next()).done) return;
+      throw new BackendError("FORMAT", "the base goes on after its end mark");
+    },
+  };
+}

@@ -1,0 +1,62 @@
+import { goDuration } from "@kvorum/base";
+import type { ConfigProblem } from "./auto-compaction.js";
+import type { FlagValues } from "./flag-value.js";
+
+/** The flags of continuous backup. The URL and the files are checked when the node starts. */
+export interface BackupConfig {
+  readonly url: string;
+  readonly retentionMs: number;
+  readonly backlogBytesMax: number;
+  readonly keyFile: string | undefined;
+  readonly s3: {
+    readonly endpoint: string | undefined;
+    readonly region: string | undefined;
+    readonly usesPathStyle: boolean;
+    readonly caFile: string | undefined;
+  };
+}
+
+const DEPENDENT_FLAGS = [
+  "backup-retention",
+  "backup-backlog-bytes",
+  "backup-key-file",
+  "backup-s3-endpoint",
+  "backup-s3-region",
+  "backup-s3-path-style",
+  "backup-s3-ca-file",
+] as const;
+
+/** Bases are taken every half retention, so a shorter one would take them without pause. */
+const RETENTION_MS_MIN = 10_000;
+
+/** The value is undefined without --backup-url. */
+export function readBackupConfig(
+  values: FlagValues,
+): { readonly kind: "ok"; readonly value: BackupConfig | undefined } | ConfigProblem {
+  const url = values.text("backup-url");
+  if (url === "") {
+    // Its operator believes that there is a backup.
+    const stray = DEPENDENT_FLAGS.find((name) => values.differs(name));
+    if (stray === undefined) return { kind: "ok", value: undefined };
+    return { kind: "error", message: `--${stray} needs --backup-url: add that, or remove it` };
+  }
+  const retentionMs = values.durationMs("backup-retention");
+  if (retentionMs < RETENTION_MS_MIN) {
+    const least = goDuration(RETENTION_MS_MIN);
+    const message = `--backup-retention ${goDuration(retentionMs)} is below ${least}: a week is 168h`;
+    return { kind: "error", message };
+  }
+  const value: BackupConfig = {
+    url,
+    retentionMs,
+    backlogBytesMax: values.number("backup-backlog-bytes"),
+    keyFile: values.text("backup-key-file") || undefined,
+    s3: {
+      endpoint: values.text("backup-s3-endpoint") || undefined,
+      region: values.text("backup-s3-region") || undefined,
+      usesPathStyle: values.bool("backup-s3-path-style"),
+      caFile: values.text("backup-s3-ca-file") || undefined,
+    },
+  };
+  return { kind: "ok", value };
+}

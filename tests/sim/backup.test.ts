@@ -1,0 +1,123 @@
+import { etcdserverpb, ProposalField } from "@kvorum/api";
+import { createMemoryEngine } from "@kvorum/backends";
+import { Archive, Archiver, MemoryTarget, restore, verifyArchive } from "@kvorum/backup";
+import { createPrng, MemoryFileSystem } from "@kvorum/base";
+import { nodeClock } from "@kvorum/base/node";
+import { OfflineStore } from "@kvorum/server/backup";
+import { expect, test } from "vitest";
+import { MemberSource } from "../../packages/server/src/backup/member-source.js";
+import type { MemberParts } from "../../packages/server/src/boot/open-member.js";
+import { proposeOnce } from "../../packages/server/src/consensus/proposals/propose-once.js";
+import type { Member } from "../../packages/server/src/member/member.js";
+import { put } from "../support/rpc.js";
+import { SimulatedMember } from "../support/simulated-member.js";
+
+/** The backlog in a member's WAL, whose segments have 16 KiB here. */
+
+const BACKLOG_BYTES = 20 * 16_384;
+
+async function backedUpMember() {
+  const machine = new SimulatedMember(createPrng(1), { walsMax: 1, commitIntervalMs: 200 });
+  const target = new MemoryTarget();
+  const warnings: string[] = [];
+  const logger = { info() {}, warn: (message: string) => warnings.push(message) };
+  let running: { member: Member; parts: MemberParts; archiver: Archiver };
+  const attach = (member: Member) =>
+    member.observe((parts) => {
+      const { clock } = parts.options;
+      const source = new MemberSource(member, parts, BACKLOG_BYTES);
+      const archive = new Archive({ target, key: undefined, clock });
+      const archiver = new Archiver({ archive, source, clock, logger, retentionMs: 3_600_000 });
+      running = { member, parts, archiver };
+      return { onEntry: (entry) => source.onEntry(entry), stop: () => archiver.stop() };
+    });
+  const until = async (isDone: () => boolean) => {
+    while (!isDone()) await machine.clock.run(20);
+  };
+  const wait = async (promise: Promise<unknown>) => {
+    let isDone = false;
+    const done = promise.finally(() => {
+      isDone = true;
+    });
+    await until(() => isDone);
+    await done;
+  };
+  const revision = () => running.member.store.store.currentRevision;
+  const start = () => wait(machine.begin(undefined, attach));
+  await start();
+  return {
+    ...{ machine, target, warnings, start, revision },
+    archived: () => until(() => running.archiver.status.revision === revision()),
+    hash: async () => (await running.member.store.store.hashKv(0)).hash,
+    async walSegments() {
+      const listing = running.parts.options.fs.list(running.parts.disk.dataDir.walDirectory);
+      await wait(listing);
+      return (await listing).filter((name) => name.endsWith(".wal")).length;
+    },
+    /** Writes about so many segments, and lets the purge pass. */
+    async write(segments: number) {
+      for (let i = 0; i < segments; i++) {
+        const request = put({ key: Buffer.from(`key${i}`), value: Buffer.alloc(1_600, i) });
+        const bytes = etcdserverpb.PutRequest.encode(request).finish();
+        const { proposer } = running.member.consensus;
+        await wait(
+          Promise.all(
+            Array.from({ length: 10 }, () => proposeOnce(proposer, ProposalField.put, bytes)),
+          ),
+        );
+      }
+      await machine.clock.run(32_000);
+    },
+  };
+}
+
+function reading(target: MemoryTarget) {
+  const place = { engine: createMemoryEngine(), fs: new MemoryFileSystem(), directory: "/replay" };
+  return {
+    archive: new Archive({ target, key: undefined, clock: nodeClock }),
+    openReplica: OfflineStore.open.bind(undefined, { ...place, clock: nodeClock }),
+    onWarning: expect.unreachable,
+  };
+}
+
+test("unshipped entries outlast purges and a crash, and are released once shipped", async () => {
+  const member = await backedUpMember();
+  await member.archived();
+  member.target.isDown = true;
+  await member.write(8);
+  member.machine.crash("drop");
+  await member.start();
+  await member.write(8);
+  expect(await member.walSegments()).toBeGreaterThan(14);
+  member.target.isDown = false;
+  await member.archived();
+  await member.write(1);
+  await member.archived();
+  expect(await member.walSegments()).toBeLessThan(8);
+
+  const { ranges, problems } = await verifyArchive(reading(member.target));
+  expect([ranges, problems]).toMatchObject([[{ firstRevision: 1, lastRevision: 171 }], []]);
+  const { replica } = await restore({ ...reading(member.target), point: { kind: "newest" } });
+  expect((await replica.digest()).keys).toBe(`${await member.hash()} -1`);
+  await replica.close();
+});
+
+test("beyond its bound the backlog is dropped, writes go on, and a base follows the gap", async () => {
+  const member = await backedUpMember();
+  await member.archived();
+  member.target.isDown = true;
+  await member.write(40);
+  expect([member.revision(), await member.walSegments()]).toEqual([401, 21]);
+  member.target.isDown = false;
+  await member.archived();
+  await member.write(1);
+  await member.archived();
+
+  expect(member.warnings.at(-1)).toContain("the backup has a gap");
+  const { ranges, problems } = await verifyArchive(reading(member.target));
+  expect(problems).toEqual([]);
+  expect(ranges).toMatchObject([
+    { firstRevision: 1 },
+    { firstRevision: 401, lastRevision: 411, timeline: ranges[0]!.timeline },
+  ]);
+});
