@@ -182,7 +182,9 @@ export const CPU_SECONDS: Readonly<Record<string, number>> = {
   "tests/cluster/snapshot-install.test.ts": 100,
   "tests/cluster/ui.test.ts": 40,
   "tests/cluster/v2.test.ts": 40,
+  "tests/e2e/backup.test.ts": 12,
   "tests/integration/auth-differential.test.ts": 40,
+  "tests/sim/backup.test.ts": 5,
   "tests/ui/edits.test.ts": 40,
   "tests/ui/pages.test.ts": 40,
 };

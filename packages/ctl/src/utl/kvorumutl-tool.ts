@@ -1,6 +1,9 @@
 import { completionVerb } from "../cli/completion-verb.js";
 import type { FlagValues } from "../cli/flags.js";
 import type { Tool } from "../cli/program.js";
+import { backupList } from "./backup/list.js";
+import { backupRestore } from "./backup/restore.js";
+import { backupVerify } from "./backup/verify.js";
 import { globals, type UtlContext } from "./context.js";
 import { convert } from "./convert.js";
 import { defrag } from "./defrag.js";
@@ -17,6 +20,11 @@ export const kvorumutl: Tool<UtlContext> = {
   globals,
   environmentPrefixes: [],
   entries: [
+    {
+      name: "backup",
+      summary: "Lists, restores and verifies a continuous backup",
+      verbs: [backupList, backupRestore, backupVerify],
+    },
     convert,
     defrag,
     hashKv,

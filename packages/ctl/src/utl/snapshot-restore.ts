@@ -3,14 +3,14 @@ import { ENGINE_NAMES, loadEngine, lockDirectory, OPTIONAL_ENGINE_NAMES } from "
 import { hexId } from "@kvorum/base";
 import { nodeFileSystem } from "@kvorum/base/node";
 import { ProgressBar } from "@kvorum/base/progress";
-import { type RestoreReport, restoreSnapshot } from "@kvorum/server/storage";
+import { type RestoreOptions, type RestoreReport, restoreSnapshot } from "@kvorum/server/storage";
 import { badArguments, CtlError, failure } from "../cli/ctl-error.js";
 import { type FlagValues, flag } from "../cli/flags.js";
 import type { Io } from "../cli/io.js";
 import { consoleLine } from "./console-line.js";
 import { utlVerb } from "./context.js";
 
-const flags = {
+export const restoreFlags = {
   "data-dir": flag.string("Path to the output data directory"),
   "wal-dir": flag.string("Path to the WAL directory (use --data-dir if none given)"),
   "initial-cluster": flag.string(
@@ -42,11 +42,13 @@ const flags = {
   ),
 } as const;
 
+type Given = FlagValues<typeof restoreFlags>;
+
 export const snapshotRestore = utlVerb({
   name: "restore",
   usage: "restore <filename> --data-dir {output dir} [options]",
   summary: "Restores an etcd member snapshot to an etcd directory",
-  flags,
+  flags: restoreFlags,
   async run({ io }, { args, flags: given }) {
     const [file] = args;
     if (file === undefined || args.length !== 1) {
@@ -56,7 +58,7 @@ export const snapshotRestore = utlVerb({
       throw badArguments("--mark-compacted required if --revision-bump > 0");
     }
     try {
-      await restore(io, file, given);
+      await restoreMember(io, file, given);
     } catch (cause) {
       if (isAbsent(cause, file))
         throw new CtlError("error", `open ${file}: no such file or directory`);
@@ -71,10 +73,27 @@ function isAbsent(error: unknown, file: string): boolean {
   return cause?.code === "ENOENT" && cause.path === file;
 }
 
-async function restore(io: Io, file: string, given: FlagValues<typeof flags>): Promise<void> {
-  const dataDir = given["data-dir"] || `${given.name}.etcd`;
-  const walDir = given["wal-dir"] || undefined;
-  const engine = await loadEngine(given.backend);
+export async function restoreOptionsOf(file: string, given: Given): Promise<RestoreOptions> {
+  return {
+    fs: nodeFileSystem,
+    file,
+    engine: await loadEngine(given.backend),
+    name: given.name,
+    dataDir: given["data-dir"] || `${given.name}.etcd`,
+    walDir: given["wal-dir"] || undefined,
+    initialCluster: given["initial-cluster"],
+    initialClusterToken: given["initial-cluster-token"],
+    initialAdvertisePeerUrls: given["initial-advertise-peer-urls"].split(","),
+    skipHashCheck: given["skip-hash-check"],
+    bumpRevision: given["bump-revision"],
+    markCompacted: given["mark-compacted"],
+    lock: lockDirectory,
+  };
+}
+
+export async function restoreMember(io: Io, file: string, given: Given): Promise<void> {
+  const options = await restoreOptionsOf(file, given);
+  const { dataDir, walDir, engine } = options;
   const places = {
     path: file,
     "wal-dir": walDir ?? join(dataDir, "member", "wal"),
@@ -93,22 +112,7 @@ async function restore(io: Io, file: string, given: FlagValues<typeof flags>): P
     bar.update(doneBytes, totalBytes);
   };
   try {
-    report = await restoreSnapshot({
-      fs: nodeFileSystem,
-      file,
-      engine,
-      name: given.name,
-      dataDir,
-      walDir,
-      initialCluster: given["initial-cluster"],
-      initialClusterToken: given["initial-cluster-token"],
-      initialAdvertisePeerUrls: given["initial-advertise-peer-urls"].split(","),
-      skipHashCheck: given["skip-hash-check"],
-      bumpRevision: given["bump-revision"],
-      markCompacted: given["mark-compacted"],
-      onProgress,
-      lock: lockDirectory,
-    });
+    report = await restoreSnapshot({ ...options, onProgress });
   } catch (error) {
     throw interrupted?.aborted ? new CtlError("interrupted", "context canceled") : error;
   } finally {

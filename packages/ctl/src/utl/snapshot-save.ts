@@ -31,7 +31,7 @@ export const snapshotSave = utlVerb({
     await refuseOwnFile(path, [join(place.dataDir, "member"), flags["wal-dir"]]);
     try {
       await refuseSpecialFile(path);
-      const take = (snapshot: BoltStream) => write(io, snapshot, path);
+      const take = (snapshot: BoltStream) => writeSnapshot(io, snapshot, path);
       warnOfLog(io, await exportStore({ ...place, walDir: flags["wal-dir"], take }));
     } catch (cause) {
       throw failure("error", cause);
@@ -54,7 +54,11 @@ async function refuseOwnFile(path: string, places: readonly (string | undefined)
   }
 }
 
-function write(io: Io, { chunks, memory, totalBytes }: BoltStream, path: string): Promise<void> {
+export function writeSnapshot(
+  io: Io,
+  { chunks, memory, totalBytes }: BoltStream,
+  path: string,
+): Promise<void> {
   // Requested only now: until there is a file to remove, a signal may simply end the process.
   const { interrupted } = io;
   return writeSnapshotFile(path, async function* () {

@@ -1,0 +1,141 @@
+import { readdirSync, readFileSync, rmSync, statSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { Archive, openTarget } from "@kvorum/backup";
+import { nodeClock } from "@kvorum/base/node";
+import { afterAll, beforeAll, describe, expect, test, vi } from "vitest";
+import { entriesOf } from "../../packages/backup/src/format/entries.js";
+import { backupJson, backupMetrics, backupVerb, enableAuth, ROOT } from "../support/backup.js";
+import { launchKvorum, startKvorum } from "../support/processes.js";
+import { auth, kv, put, Rpc } from "../support/rpc.js";
+import { removeScratch, scratchDirectory } from "../support/scratch.js";
+
+/** One member with --backup-url, and the verbs of `kvorumutl backup` as an operator meets them. */
+
+afterAll(removeScratch);
+
+test.each([
+  [["--backup-url", "/var/backups"], "use file:///var/backups"],
+  [["--backup-url", "s3://id:hunter2@bucket"], "must not hold credentials"],
+  [["--backup-url", "file:///x", "--backup-key-file", "/no/key"], "/no/key can't be read"],
+  [["--backup-url", "file:///x", "--backup-retention", "1s"], "--backup-retention 1s is below 10s"],
+  [["--backup-key-file", "key"], "--backup-key-file needs --backup-url"],
+])("a start with %j fails", async (args, message) => {
+  const node = await launchKvorum("lmdb", { args: [...args, "--log-level", "info"] });
+  expect(await node.exited).toBe(1);
+  await expect.poll(node.log).toContain(message);
+  expect(node.log()).not.toContain("hunter2");
+});
+
+describe("a member's archive", () => {
+  const scratch = scratchDirectory("backup");
+  const directory = join(scratch, "archive");
+  const url = `file://${directory}`;
+  const output = ["--output", join(scratch, "snapshot.db")];
+  const files = () => readdirSync(directory, { recursive: true, encoding: "utf8" }).sort();
+  let token: string;
+  let timeOfSecond: string;
+
+  beforeAll(async () => {
+    const node = await startKvorum("lmdb", { args: ["--backup-url", url, "--bcrypt-cost", "4"] });
+    const rpc = new Rpc(node.endpoint);
+    const archived = (revision: number) =>
+      vi.waitUntil(async () => (await backupMetrics(node.endpoint)).revision === revision, 60_000);
+    await archived(1);
+    await enableAuth(rpc);
+    ({ token } = await rpc.call(auth.authenticate, ROOT));
+    const write = () => rpc.call(kv.put, put({ key: Buffer.from("key") }), 20_000, token);
+    await write();
+    await archived(2);
+    timeOfSecond = new Date().toISOString();
+    await new Promise((resolve) => setTimeout(resolve, 5));
+    await write();
+    await archived(3);
+    await write();
+    rpc.close();
+    await node.stop();
+  });
+
+  test("has the last write before a stop, and is restored to a time", async () => {
+    expect(await backupJson("restore", url, ...output)).toMatchObject({ revision: 4 });
+    const { stdout, stderr } = await backupVerb(
+      "restore",
+      url,
+      ...output,
+      "--to-time",
+      timeOfSecond,
+    );
+    expect(stdout).toMatch(
+      /^Restored revision 2, as of 2\S+Z, from timeline \S+ to \S+snapshot.db\n$/,
+    );
+    expect(stderr).toContain("replaying the log");
+    expect(readdirSync(scratch).sort()).toEqual(["archive", "snapshot.db"]);
+  });
+
+  test("is private, and holds no token", async () => {
+    const paths = [...files().map((name) => join(directory, name)), output[1]!];
+    expect(paths.filter((path) => statSync(path).mode & 0o077)).toEqual([]);
+    const archive = new Archive({
+      target: await openTarget(url),
+      key: undefined,
+      clock: nodeClock,
+    });
+    const replayed: string[] = [];
+    for await (const listed of archive.segments(files().find((name) => name.startsWith("2"))!, 0)) {
+      const entries = await entriesOf(await archive.readSegment(listed));
+      replayed.push(...entries.map((entry) => entry.toString("latin1")));
+    }
+    // Field 1012 is a login.
+    expect(replayed.join()).toContain("\xa2\x3f\x06\n\x04root");
+    expect(replayed.join()).not.toContain(token.split(".")[0]);
+  });
+
+  test.each([
+    [["--to-revision", "5"], "revision 5 is beyond the backup; the last restorable revision"],
+    [["--to-revision", ""], '--to-revision "" is not a whole number'],
+    [["--to-time", "24h"], "is before the backup, which begins at revision 1"],
+    [["--bump-revision", "9"], "--bump-revision needs --data-dir"],
+    [["--data-dir", scratch], "not empty"],
+  ])("refuses %j", async (args, message) => {
+    const { code, stderr } = await backupVerb(
+      "restore",
+      url,
+      "--output",
+      `${scratch}/no.db`,
+      ...args,
+    );
+    expect([code === 0, stderr]).toEqual([false, expect.stringContaining(message)]);
+    expect(readdirSync(scratch)).not.toContain("no.db");
+  });
+
+  test("names a missing segment, with the last restorable revision", async () => {
+    const name = files()
+      .filter((each) => /log(\/\d+){3}$/.test(each))
+      .at(-2)!;
+    const bytes = readFileSync(join(directory, name));
+    rmSync(join(directory, name));
+    for (const verb of [
+      ["verify", url],
+      ["restore", url, ...output],
+    ]) {
+      const { code, stdout, stderr } = await backupVerb(...verb);
+      expect([code, stdout + stderr]).toEqual([1, expect.stringContaining(`${name} is missing`)]);
+      expect(stderr).toMatch(/last restorable revision (before that )?is 2/);
+    }
+    writeFileSync(join(directory, name), bytes, { mode: 0o600 });
+  });
+
+  test("is left alone by the restored member, which begins a timeline", async () => {
+    const [dataDir, before] = [join(scratchDirectory("restored"), "data"), files()];
+    const bump = ["--bump-revision", "100", "--mark-compacted"];
+    const { timeline } = await backupJson("restore", url, "--data-dir", dataDir, ...bump);
+    const node = await startKvorum("lmdb", { dataDir, args: ["--backup-url", url] });
+    await expect.poll(async () => (await backupMetrics(node.endpoint)).revision).toBe(104);
+    await node.stop();
+    expect(files().filter((name) => before.includes(name) || name.includes(timeline))).toEqual(
+      before,
+    );
+    const { stderr } = await backupVerb("restore", url, ...output);
+    expect(stderr).toMatch(/several timelines.*ends at revision 4,.*ends at revision 104,/s);
+    expect(await backupJson("verify", url)).toMatchObject({ problems: [], ranges: [{}, {}] });
+  });
+});
