@@ -258,3 +258,20 @@ test("a stop fails every read in any state, and each later one", () => {
     ["confirmed", "late", "under way", "waits"].map((name) => `${name}: ${stopped}`),
   );
 });
+
+test("a probe counts in no metric, and is not repeated without a leader", () => {
+  reads.wait({ isProbe: true, ready: () => {}, failed: () => void outcomes.push("failed") });
+  reads.flush();
+  for (const leader of [1n, 0n]) {
+    node.leader = leader;
+    clock.advance(RETRY_MS);
+    reads.expire();
+  }
+  expect(node.reads.length).toBe(2);
+  clock.advance(TIMEOUT_MS - 2 * RETRY_MS - 1);
+  read("a");
+  reads.flush();
+  clock.advance(1);
+  reads.expire();
+  expect([outcomes, reads.slowRounds, reads.failedRounds]).toEqual([["failed"], 0, 0]);
+});

@@ -5,6 +5,8 @@ import type { ProposalIds } from "./proposals/proposal-ids.js";
 
 /** A read that waits until this member has applied all that was committed when it began. */
 export interface ReadOwner {
+  /** The member's own periodic read. No client waits for it, so the metrics leave it out. */
+  readonly isProbe?: boolean;
   ready(): void;
   failed(error: ApiError): void;
 }
@@ -138,13 +140,15 @@ export class ReadIndexQueue {
   expire(): void {
     const nowMs = this.#clock.nowMs();
     while (this.#rounds.length > 0 && nowMs - this.#rounds[0]!.startMs >= this.#timeoutMs) {
-      this.failedRounds++;
+      if (hasClient(this.#rounds[0]!)) this.failedRounds++;
       for (const reader of this.#rounds.shift()!.readers) reader.failed(apiError("timeout"));
       if (this.#waiting.length > 0) this.#wake();
     }
     if (this.#rounds.length > 0 && nowMs - this.#rounds[0]!.sentMs >= RETRY_MS) {
-      this.slowRounds++;
-      this.#askAgain();
+      const waited = this.#rounds.filter(hasClient);
+      if (waited.some(({ startMs }) => nowMs - startMs >= RETRY_MS)) this.slowRounds++;
+      // Without a leader, the core logs each attempt.
+      if (waited.length > 0 || this.#node.leader !== 0n) this.#askAgain();
     }
     while (this.#confirmed.length > 0 && nowMs - this.#confirmed[0]!.startMs >= this.#timeoutMs) {
       for (const reader of this.#confirmed.shift()!.readers) reader.failed(apiError("timeout"));
@@ -184,4 +188,8 @@ export class ReadIndexQueue {
     round.contexts.push(context.latin1Slice(0, 8));
     this.#node.readIndex(context);
   }
+}
+
+function hasClient({ readers }: Round): boolean {
+  return readers.some(({ isProbe }) => isProbe !== true);
 }

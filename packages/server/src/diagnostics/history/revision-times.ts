@@ -133,6 +133,7 @@ export class RevisionTimes {
     const probe = { startMs };
     this.#probe = probe;
     reads.wait({
+      isProbe: true,
       ready: () => {
         this.#probe = undefined;
         this.applied();
