@@ -1,2 +1,20 @@
 // Work on whole prefixes without IO, shared by the server, kvorumctl and the browser.
+export {
+  type KeyPage,
+  type KeySpan,
+  type PageReader,
+  readKeys,
+  type StoredKey,
+} from "./read-keys.js";
+export {
+  Revert,
+  type RevertAction,
+  type RevertOptions,
+  type RevertPlan,
+  type RevertProblem,
+  type RevertProgress,
+  type RevertStore,
+  type RevertWrite,
+  type WriteOutcome,
+} from "./revert.js";
 export { type PrefixUsage, type Usage, UsageTally } from "./usage-tally.js";
