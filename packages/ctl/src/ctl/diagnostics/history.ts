@@ -1,0 +1,142 @@
+import { hexId, humanBytes, utf8 } from "@kvorum/base";
+import type { Client, KeyHistoryResponse } from "@kvorum/client";
+import { badArguments, CtlError, errorText } from "../../cli/ctl-error.js";
+import { flag } from "../../cli/flags.js";
+import { warn } from "../../cli/warn.js";
+import { type GoJson, goJson, omitEmpty } from "../../output/go-json.js";
+import { clusterEndpoints } from "../cluster-endpoints.js";
+import { type CtlContext, ctlVerb } from "../context.js";
+import { isSerializable } from "../kv/consistency.js";
+import { askMembers, hasCode } from "./ask-members.js";
+import { Report, timeText } from "./report.js";
+
+/** The server's limit for one request. */
+const PAGE_VERSIONS = 1_000;
+
+type Version = KeyHistoryResponse["versions"][number];
+
+export const history = ctlVerb({
+  name: "history",
+  usage: "history [options] <key>",
+  dataArgs: 1,
+  summary: "Shows a key's versions and deletions, with their times",
+  flags: {
+    limit: flag.uint("show this many of the newest versions (0 means all)", 100),
+    values: flag.bool("show the values too"),
+    consistency: flag.string("Linearizable(l) or Serializable(s)", "l"),
+    cluster: flag.bool("ask all members of the cluster for times that are unknown"),
+  },
+  async run(context, { args, flags }) {
+    if (args.length !== 1 || args[0] === "") {
+      throw badArguments("history command needs one argument, a key");
+    }
+    const report = new Report(context);
+    const key = utf8(args[0]!);
+    const query = {
+      key,
+      withValues: flags.values,
+      serializable: isSerializable(flags.consistency),
+    };
+    const client = await context.client(await clusterEndpoints(context, flags));
+    const versions: Version[] = [];
+    let page: KeyHistoryResponse;
+    do {
+      const limit = Math.min(PAGE_VERSIONS, (flags.limit || Infinity) - versions.length);
+      const request = { ...query, limit, beforeRevision: versions.at(-1)?.revision ?? 0 };
+      page = await askMembers(client, (at) =>
+        client.diagnostics.keyHistory(request, { ...at, timeoutMs: context.timeoutMs }),
+      ).catch(explainUnimplemented);
+      await addTimes(context, client, page);
+      versions.push(...page.versions);
+    } while (page.more && versions.length !== flags.limit);
+    const found = { ...page, versions };
+    if (report.isJson) report.line(goJson(historyJson(report, { key, found, ...flags })));
+    else printHistory(report, { key, found, ...flags });
+  },
+});
+
+interface History {
+  readonly key: Uint8Array;
+  readonly found: KeyHistoryResponse;
+  readonly values: boolean;
+  readonly cluster: boolean;
+}
+
+function explainUnimplemented(cause: unknown): never {
+  if (!hasCode(cause, "UNIMPLEMENTED")) throw cause;
+  const text =
+    "no endpoint lists a key's history: etcd and older releases don't. " +
+    "`watch --rev N` replays its changes, without times";
+  throw new CtlError("error", text, { cause });
+}
+
+/** Fills in the times that the answering member didn't know from the other endpoints. */
+async function addTimes(context: CtlContext, client: Client, page: KeyHistoryResponse) {
+  const unknown = page.versions.filter(({ timeMs }) => timeMs === 0);
+  if (unknown.length === 0 || client.endpoints.length === 1) return;
+  const revisions = unknown.map(({ revision }) => revision);
+  const timeoutMs = context.flags["dial-timeout"] || context.timeoutMs;
+  const ask = async (endpoint: string) => {
+    try {
+      const reply = await client.diagnostics.revisionTimes(revisions, { endpoint, timeoutMs });
+      if (reply.header.clusterId !== page.header.clusterId) return;
+      for (const [i, version] of unknown.entries())
+        version.timeMs ||= Number(reply.timesMs[i] ?? 0);
+    } catch (error) {
+      if (hasCode(error, "UNIMPLEMENTED")) return;
+      warn(context.io, `failed to ask ${endpoint} for times: ${errorText(error)}`);
+    }
+  };
+  await Promise.all(client.endpoints.map(ask));
+}
+
+function printHistory(report: Report, { key, found, values, cluster }: History): void {
+  const { versions, more, compactRevision } = found;
+  const row = (one: Version) => [
+    String(one.revision),
+    timeText(one.timeMs) ?? "unknown",
+    ...(one.deleted ? ["-", "-"] : [String(one.version), humanBytes(one.valueBytes)]),
+    one.lease === 0n ? "-" : hexId(one.lease),
+    ...[eventOf(one), ...(values ? [one.deleted ? "-" : report.text(one.value)] : [])],
+  ];
+  const head = [
+    "revision",
+    "time",
+    "version",
+    "size",
+    "lease",
+    "event",
+    ...(values ? ["value"] : []),
+  ];
+  if (versions.length === 0) report.line(`No version of ${report.text(key)} is stored.`);
+  else report.columns({ head, rows: versions.map(row) });
+  if (more) report.line("There are older versions; --limit 0 shows all.");
+  else if (compactRevision > 0) {
+    report.line(
+      `Versions that were replaced or deleted before revision ${compactRevision} are compacted.`,
+    );
+  }
+  if (!cluster && versions.some(({ timeMs }) => timeMs === 0)) {
+    report.line("Another member may know the unknown times; --cluster asks all.");
+  }
+}
+
+function historyJson(report: Report, { key, found, values }: History): GoJson {
+  const versions = found.versions.map((one) => ({
+    revision: one.revision,
+    time: timeText(one.timeMs) ?? null,
+    deleted: one.deleted,
+    version: omitEmpty(one.version),
+    create_revision: omitEmpty(one.createRevision),
+    lease: omitEmpty(one.lease),
+    value_bytes: one.deleted ? undefined : one.valueBytes,
+    value: values && !one.deleted ? one.value : undefined,
+  }));
+  const { header, more, compactRevision } = found;
+  return { header: report.header(header), key, versions, more, compact_revision: compactRevision };
+}
+
+function eventOf({ deleted, version }: Version): string {
+  if (deleted) return "deleted";
+  return version === 1 ? "created" : "updated";
+}
