@@ -117,6 +117,7 @@ export const CPU_SECONDS: Readonly<Record<string, number>> = {
   "tests/e2e/convert.test.ts": 90,
   "tests/e2e/ctl-process.test.ts": 40,
   "tests/e2e/etcd3.test.ts": 6,
+  "tests/e2e/du-history-revert.test.ts": 15,
   "tests/e2e/etcdctl-v2.test.ts": 2,
   "tests/e2e/etcdctl.test.ts": 9,
   "tests/e2e/foreign-data.test.ts": 8,

@@ -126,7 +126,9 @@ function findEntry<Context>(
   ];
   const exact = entries.find((entry) => names(entry).includes(word));
   if (exact !== undefined) return exact;
-  const begun = entries.filter((entry) => names(entry).some((name) => name.startsWith(word)));
+  const begun = entries
+    .filter((entry) => isGroup(entry) || entry.needsFullName !== true)
+    .filter((entry) => names(entry).some((name) => name.startsWith(word)));
   if (begun.length === 1) return begun[0]!;
   const where = path.join(" ");
   const help = `Run '${where} --help' for usage.\n`;

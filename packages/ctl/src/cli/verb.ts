@@ -12,6 +12,8 @@ export interface Invocation<F extends Flags> {
 export interface Verb<Context> {
   readonly name: string;
   readonly aliases?: readonly string[];
+  /** It can't be abbreviated, so that an abbreviation of an older command keeps working. */
+  readonly needsFullName?: boolean;
   /** The line behind "Usage:", without the tool's name. */
   readonly usage: string;
   readonly summary: string;

@@ -86,8 +86,11 @@ export class CtlContext {
   }
 
   /** A client of the endpoints, closed when the command ends. @throws CtlError */
-  async client(endpoints: readonly string[] = this.endpoints): Promise<Client> {
-    return this.#open({ ...(await this.clientOptions()), endpoints });
+  async client(
+    endpoints: readonly string[] = this.endpoints,
+    defaults: Pick<ClientOptions, "receiveBytesMax"> = {},
+  ): Promise<Client> {
+    return this.#open({ ...defaults, ...(await this.clientOptions()), endpoints });
   }
 
   /** What the clients of this cluster are made with, but for their endpoints. @throws CtlError */

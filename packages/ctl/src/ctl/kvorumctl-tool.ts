@@ -11,6 +11,9 @@ import { moveLeader } from "./cluster/move-leader.js";
 import { elect } from "./concurrency/elect.js";
 import { lock } from "./concurrency/lock.js";
 import { CtlContext } from "./context.js";
+import { du } from "./diagnostics/du.js";
+import { history } from "./diagnostics/history.js";
+import { revert } from "./diagnostics/revert.js";
 import { top } from "./diagnostics/top.js";
 import { globals } from "./globals.js";
 import { compaction } from "./kv/compaction.js";
@@ -41,6 +44,9 @@ export const kvorumctl: Tool<CtlContext> = {
     del,
     txn,
     compaction,
+    du,
+    history,
+    revert,
     alarm,
     defrag,
     endpoint,
