@@ -36,6 +36,14 @@ test("what stands behind -- is an argument", () => {
   expect(scan("watch k -- sh -c --")).toMatchObject({ args: ["k", "sh", "-c", "--"] });
 });
 
+test.each([
+  ["t", "txn"],
+  ["r list", "role list"],
+  ["snapshot s file", "snapshot save"],
+])("newer verbs leave %j unambiguous", (line, path) => {
+  expect(scan(line).path).toBe(path);
+});
+
 test("commands may be cut short, and know their aliases", () => {
   expect(scan("snap sa x").path).toBe("snapshot save");
   expect(scan("compact 3").path).toBe("compaction");

@@ -13,6 +13,7 @@ const CLEAR_SCREEN = "\x1b[H\x1b[2J";
 
 export const top = ctlVerb({
   name: "top",
+  needsFullName: true,
   usage: "top [flags]",
   summary: "Shows who loaded the cluster in the last minute, by client, method and key prefix",
   description:

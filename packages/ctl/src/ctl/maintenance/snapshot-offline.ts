@@ -37,6 +37,7 @@ export const snapshotRestore = offlineVerb({
 
 export const snapshotStatus = offlineVerb({
   name: "status",
+  needsFullName: true,
   usage: "status <filename>",
   summary: "[deprecated] Gets backend snapshot status of a given file",
   description: `Prints hash, revision, total keys and total size. As in etcdctl 3.5, total keys counts all records.
