@@ -73,6 +73,7 @@ describe("values", () => {
       engine: "lmdb",
       isEngineGiven: false,
       engineSource: { kind: "flag" },
+      adoptEtcdData: "never",
       commitIntervalMs: 100,
       commitDelayMsMax: 1_000,
       commitOpsMax: 10_000,
