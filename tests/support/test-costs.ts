@@ -177,6 +177,7 @@ export const CPU_SECONDS: Readonly<Record<string, number>> = {
   "tests/cluster/leader-change.test.ts": 40,
   "tests/cluster/leases.test.ts": 40,
   "tests/cluster/membership.test.ts": 70,
+  "tests/cluster/on-call.test.ts": 12,
   "tests/cluster/quota.test.ts": 40,
   "tests/cluster/slow-member.test.ts": 70,
   "tests/cluster/small-limits.test.ts": 70,
