@@ -3,9 +3,12 @@
  *
  * ```
  * GET  /ui/api/host                                      -> HostAnswer
+ * GET  /ui/api/summary                                   -> SummaryAnswer
+ * GET  /ui/api/diagnostics                               -> DiagnosticsAnswer
  * GET  /ui/api/members                                   -> MembersAnswer
  * GET  /ui/api/samples?after=TIME                        -> SamplesAnswer
  * POST /ui/api/members/<id>/v3/maintenance/<verb>        -> as /v3/maintenance/<verb> of that member
+ * POST /ui/api/members/<id>/v3/diagnostics/<verb>        -> as /v3/diagnostics/<verb> of that member
  * ```
  *
  * Each takes the token from `/v3/auth/authenticate` in the `Authorization` header, as `/v3/` does.
@@ -29,6 +32,18 @@ export interface HostAnswer {
   readonly user: string | null;
 }
 
+/** What every view shows of the cluster. */
+export interface SummaryAnswer {
+  readonly revision: number;
+  /** `memberName` is empty if it is unknown. */
+  readonly alarms: readonly (AlarmAnswer & { readonly memberName: string })[];
+}
+
+export interface DiagnosticsAnswer {
+  /** A member that serves the Diagnostics service; null if none of those that answer does. */
+  readonly memberId: string | null;
+}
+
 export interface MembersAnswer {
   readonly clusterId: string;
   /** In the order of their names. */
@@ -46,6 +61,8 @@ export interface MemberAnswer {
   readonly isLeader: boolean;
   /** "lmdb", "leveldb", "sqlite", "memory" or the name of one's own; "bbolt" of an etcd. */
   readonly engine: string | null;
+  /** Null unless the member runs with `--backup-url`. */
+  readonly backup: BackupAnswer | null;
   /** Whether it reports no error but alarms and, unless a learner, serves a linearizable read. */
   readonly isHealthy: boolean;
   /** Why it is not healthy, or what else is wrong, in a sentence; null: nothing. */
@@ -61,6 +78,8 @@ export interface MemberStatus {
   readonly sizeInUseBytes: number;
   /** Above this size writes are refused; null: unknown. */
   readonly quotaBytes: number | null;
+  /** Of the member's store. */
+  readonly revision: number;
   readonly term: number;
   /** Of the newest committed entry. `appliedIndex` lags behind it, and a slow member behind others. */
   readonly committedIndex: number;
@@ -68,6 +87,17 @@ export interface MemberStatus {
   readonly isDefragmenting: boolean | null;
   /** How far it is; null when none runs, and for an etcd, which does not tell. */
   readonly defragmentation: DefragmentAnswer | null;
+}
+
+export interface BackupAnswer {
+  /** Whether this member uploads. The leader does; the others only look at the archive. */
+  readonly isActive: boolean;
+  /** The age of the oldest entry that is not known to be archived; 0 if there is none. */
+  readonly lagSeconds: number;
+  /** The newest that is archived. */
+  readonly revision: number | null;
+  /** Null unless the backup is failing now. */
+  readonly lastError: string | null;
 }
 
 export interface DefragmentAnswer {

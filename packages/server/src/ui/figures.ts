@@ -1,4 +1,4 @@
-import type { DefragmentAnswer } from "@kvorum/ui/host-api";
+import type { BackupAnswer, DefragmentAnswer } from "@kvorum/ui/host-api";
 
 /** A histogram as Prometheus writes it, the series of all labels added up. */
 export interface Distribution {
@@ -13,6 +13,7 @@ export interface Figures {
   readonly engine: string | null;
   readonly isDefragmenting: boolean | null;
   readonly defragmentation: DefragmentAnswer | null;
+  readonly backup: BackupAnswer | null;
   readonly quotaBytes: number | null;
   readonly memoryBytes: number | null;
   readonly sizeBytes: number | null;
@@ -35,14 +36,16 @@ export function readFigures(page: string): Figures {
   const values = new Map<string, number>();
   const histograms = new Map([REQUESTS, LOG_SYNCS, COMMITS].map((name) => [name, new Series()]));
   let engine: string | null = null;
+  let backupError: string | null = null;
   for (const line of page.split("\n")) {
-    const match = /^(\w+)(?:\{(.*)\})? (\S+)/.exec(line);
+    const match = /^(\w+)(?:\{(.*)\})? (\S+)/s.exec(line);
     if (match === null) continue;
     const [, name = "", labels = "", text] = match;
     const value = Number(text);
     const [, family = "", part = ""] = /^(.*_seconds)_(bucket|sum|count)$/.exec(name) ?? [];
     histograms.get(family)?.add(part, labels, value);
     if (name === "kvorum_engine_info") engine = labelOf(labels, "engine");
+    if (name === "kvorum_backup_last_error_info") backupError = labelOf(labels, "error");
     // Go's etcd has one engine.
     if (name === "etcd_server_go_version" && labels.includes('="go')) engine = "bbolt";
     if (labels === "") values.set(name, value);
@@ -50,6 +53,7 @@ export function readFigures(page: string): Figures {
   const gauge = (name: string) => values.get(name) ?? null;
   const totalBytes = gauge("kvorum_defrag_total_bytes");
   const defragmentations = gauge("etcd_disk_defrag_inflight");
+  const lagSeconds = gauge("kvorum_backup_lag_seconds");
   return {
     engine,
     isDefragmenting: defragmentations === null ? null : defragmentations > 0,
@@ -57,6 +61,15 @@ export function readFigures(page: string): Figures {
     defragmentation: totalBytes
       ? { doneBytes: gauge("kvorum_defrag_done_bytes") ?? 0, totalBytes }
       : null,
+    backup:
+      lagSeconds === null
+        ? null
+        : {
+            isActive: gauge("kvorum_backup_active") === 1,
+            lagSeconds,
+            revision: gauge("kvorum_backup_revision") || null,
+            lastError: backupError,
+          },
     quotaBytes: gauge("etcd_server_quota_backend_bytes"),
     memoryBytes: gauge("process_resident_memory_bytes"),
     sizeBytes: gauge("etcd_mvcc_db_total_size_in_bytes"),
@@ -72,8 +85,8 @@ export function readFigures(page: string): Figures {
 
 function labelOf(labels: string, name: string): string | null {
   const [, value] = new RegExp(`(?:^|,)${name}="((?:[^"\\\\]|\\\\.)*)"`).exec(labels) ?? [];
-  // Prometheus labels have three escapes, all of them valid in JSON.
-  return value === undefined ? null : String(JSON.parse(`"${value}"`));
+  // Prometheus labels have three escapes: \n, \" and \\. Other control characters are raw.
+  return value?.replace(/\\(.)/g, (_, escaped) => (escaped === "n" ? "\n" : escaped)) ?? null;
 }
 
 /** Adds up the lines of one histogram. */

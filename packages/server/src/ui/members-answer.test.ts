@@ -52,3 +52,20 @@ it("shows no quota where it is off", async () => {
   const { members } = await readMembers(cluster, asker);
   expect(members.map(({ status }) => status?.quotaBytes)).toEqual([null, null, 7]);
 });
+
+it("reads the backup's state where it is on, with its error as it is", async () => {
+  const metrics = [
+    "kvorum_backup_lag_seconds 75.5",
+    "kvorum_backup_active 1",
+    "kvorum_backup_revision 0",
+    'kvorum_backup_last_error_info{error="PUT \\"a\\\\n\\":\\n\t403 {x} y\r"} 1',
+  ].join("\n");
+  const cluster = fakeCluster([
+    { id: 1n, name: "a", status: {}, metrics: () => metrics },
+    { id: 2n, name: "b", status: {} },
+  ]);
+  expect((await readMembers(cluster, asker)).members.map(({ backup }) => backup)).toEqual([
+    { isActive: true, lagSeconds: 75.5, revision: null, lastError: 'PUT "a\\n":\n\t403 {x} y\r' },
+    null,
+  ]);
+});

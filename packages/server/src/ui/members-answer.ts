@@ -1,6 +1,7 @@
 import { apiErrorText, encodeMessage, etcdserverpb } from "@kvorum/api";
-import { messageOf, rethrowInvariant, utf8 } from "@kvorum/base";
-import type { AlarmAnswer, MemberAnswer, MemberStatus, MembersAnswer } from "@kvorum/ui/host-api";
+import { messageOf, rethrowInvariant } from "@kvorum/base";
+import type { MemberAnswer, MemberStatus, MembersAnswer } from "@kvorum/ui/host-api";
+import { alarmsOf, isAlarm } from "./alarms.js";
 import type { Asker, ClusterAccess, MemberAccess } from "./cluster-access.js";
 import { type Figures, readFigures } from "./figures.js";
 import { listMembers } from "./member-list.js";
@@ -23,7 +24,9 @@ export async function readMembers(cluster: ClusterAccess, asker: Asker): Promise
   return {
     clusterId: String(clusterId),
     members: found.map((one) => memberAnswer(one, leader)),
-    alarms: alarmsOf(found),
+    alarms: alarmsOf(
+      found.flatMap(({ status }) => (typeof status === "string" ? [] : status.errors)),
+    ),
   };
 }
 
@@ -49,11 +52,16 @@ async function readMember(
   return { member, status, figures, readProblem };
 }
 
-/** As `etcdctl endpoint health` does it. */
+/**
+ * A linearizable MemberList needs a quorum, like the Range of `etcdctl endpoint health`. Unlike a
+ * Range it is in none of the request metrics that the console plots. etcd 3.4 ignores the flag;
+ * there a lost quorum shows as "no leader" in the status.
+ */
 async function readThrough(access: MemberAccess, asker: Asker): Promise<undefined> {
-  const request = encodeMessage(etcdserverpb.RangeRequest, { ...EMPTY_RANGE, key: utf8("health") });
+  const { MemberListRequest, MemberListResponse } = etcdserverpb;
+  const request = encodeMessage(MemberListRequest, { linearizable: true });
   try {
-    await access.ask(asker, "/etcdserverpb.KV/Range", request, etcdserverpb.RangeResponse);
+    await access.ask(asker, "/etcdserverpb.Cluster/MemberList", request, MemberListResponse);
   } catch (error) {
     // "Permission denied" still shows that the member works.
     if (messageOf(error) !== apiErrorText("permissionDenied")) throw error;
@@ -66,8 +74,6 @@ function orReason<Value>(promise: Promise<Value>): Promise<Value | string> {
     return messageOf(error);
   });
 }
-
-const EMPTY_RANGE = etcdserverpb.RangeRequest.decode(new Uint8Array(0));
 
 /** Who leads, by the word of the member that has seen the newest term; 0n: nobody. */
 function leaderOf(found: readonly Found[]): bigint {
@@ -82,7 +88,7 @@ function leaderOf(found: readonly Found[]): bigint {
 
 function memberAnswer({ member, status, figures, readProblem }: Found, leader: bigint) {
   const isAnswering = typeof status !== "string";
-  const errors = isAnswering ? status.errors.filter((error) => !ALARM.test(error)) : [status];
+  const errors = isAnswering ? status.errors.filter((error) => !isAlarm(error)) : [status];
   const problem = readProblem ?? errors[0] ?? null;
   const answer: MemberAnswer = {
     id: String(member.ID),
@@ -92,6 +98,7 @@ function memberAnswer({ member, status, figures, readProblem }: Found, leader: b
     isLearner: member.isLearner,
     isLeader: member.ID === leader,
     engine: typeof figures === "string" ? null : figures.engine,
+    backup: typeof figures === "string" ? null : figures.backup,
     isHealthy: problem === null,
     problem: problem ?? (typeof figures === "string" ? figures : null),
     status: isAnswering ? memberStatus(status, figures) : null,
@@ -108,6 +115,7 @@ function memberStatus(status: etcdserverpb.StatusResponse, figures: Figures | st
     sizeBytes: status.dbSize,
     sizeInUseBytes: status.dbSizeInUse,
     quotaBytes: quotaBytes > 0 ? quotaBytes : null,
+    revision: status.header?.revision ?? 0,
     term: status.raftTerm,
     committedIndex: status.raftIndex,
     appliedIndex: status.raftAppliedIndex,
@@ -115,22 +123,4 @@ function memberStatus(status: etcdserverpb.StatusResponse, figures: Figures | st
     defragmentation: known?.defragmentation ?? null,
   };
   return answer;
-}
-
-/** Matches a raised alarm in a status's errors. The Alarm method would need a quorum. */
-const ALARM = /memberID:\s*(\d+)\s+alarm:\s*(NOSPACE|CORRUPT)/;
-
-function alarmsOf(found: readonly Found[]): readonly AlarmAnswer[] {
-  const alarms = new Map<string, AlarmAnswer>();
-  for (const { status } of found) {
-    for (const error of typeof status === "string" ? [] : status.errors) {
-      const [text, memberId, alarm] = ALARM.exec(error) ?? [];
-      if (text === undefined) continue;
-      alarms.set(`${memberId} ${alarm}`, {
-        memberId: memberId!,
-        alarm: alarm as AlarmAnswer["alarm"],
-      });
-    }
-  }
-  return [...alarms.values()];
 }

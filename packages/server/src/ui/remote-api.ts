@@ -6,6 +6,7 @@ import { JsonGateway } from "../gateway/json-gateway.js";
 import type { Pages } from "../http/page.js";
 import type { Asker, MemberAccess } from "./cluster-access.js";
 import { uiLimits } from "./limits.js";
+import { POLLING } from "./polling.js";
 import { relayMethods } from "./relay-methods.js";
 
 export interface RemoteApiOptions {
@@ -62,6 +63,7 @@ export class RemoteApi implements MemberAccess {
     const token = given.get("authorization");
     return {
       ...(token === undefined ? {} : { token }),
+      ...(given.get(POLLING) === "1" ? { [POLLING]: "1" } : {}),
       ...(this.#options.isGateway ? { "grpcgateway-accept": "application/json" } : {}),
     };
   }

@@ -17,7 +17,9 @@ beforeEach(async () => {
   await fs.writeFile("/page/index.html", Buffer.from("<!doctype html>".repeat(100)));
   await fs.writeFile("/page/assets/index-1a.js", Buffer.from("//"));
   host = new UiHost({
-    cluster: fakeCluster([{ id: 1n, name: "a", status: {} }]),
+    cluster: fakeCluster([
+      { id: 1n, name: "a", status: { errors: ["memberID:1 alarm:NOSPACE "] } },
+    ]),
     files: new PageFiles(fs, "/page"),
     clock: new SimulatedClock(),
     onError: () => {},
@@ -67,10 +69,16 @@ describe("questions", () => {
     expect(answer.headers.get("cache-control")).toBe("no-store");
   });
 
+  it("about alarms name the member", async () => {
+    const { alarms } = (await (await fetch(`${url}/api/summary`)).json()) as { alarms: unknown };
+    expect(alarms).toEqual([{ memberId: "1", memberName: "a", alarm: "NOSPACE" }]);
+  });
+
   it("to a member go to that one, and only about its care", async () => {
     const post = (path: string) => fetch(`${url}/api/members/${path}`, { method: "POST" });
     const asked = await post("1/v3/maintenance/defragment");
     expect(await asked.text()).toBe("a /v3/maintenance/defragment");
+    expect(await (await post("1/v3/diagnostics/traffic")).text()).toBe("a /v3/diagnostics/traffic");
     expect((await post("2/v3/maintenance/defragment")).status).toBe(404);
     expect((await post("1/v3/kv/put")).status).toBe(501);
     expect((await fetch(`${url}/api/nothing`)).status).toBe(404);

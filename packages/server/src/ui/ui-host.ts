@@ -11,12 +11,15 @@ import type { PageRequest, PageResponse, Pages } from "../http/page.js";
 import { respond, respondError, respondNotFound } from "../http/respond.js";
 import { readAuthState } from "./auth-state.js";
 import type { Asker, ClusterAccess } from "./cluster-access.js";
+import { findDiagnostics } from "./diagnostics-answer.js";
 import { uiLimits } from "./limits.js";
 import { listMembers } from "./member-list.js";
 import { readMembers } from "./members-answer.js";
 import type { PageFiles } from "./page-files.js";
+import { markAsPolling } from "./polling.js";
 import { Sampler } from "./sampler.js";
 import { SAFE_HEADERS, sendFile } from "./send-file.js";
+import { readSummary } from "./summary-answer.js";
 
 export interface UiHostOptions {
   readonly cluster: ClusterAccess;
@@ -38,7 +41,8 @@ interface Exchange {
 /** Shown in a workspace that was compiled but not fully built. */
 const NOT_BUILT = "The files of the page are missing: make them with npm run build.";
 
-const MAINTENANCE = /^api\/members\/([0-9]{1,20})(\/v3\/maintenance\/[a-z-]+)$/;
+/** The services in which each member answers for itself. */
+const PER_MEMBER = /^api\/members\/([0-9]{1,20})(\/v3\/(?:maintenance|diagnostics)\/[a-z-]+)$/;
 
 /**
  * Serves /ui/: the web console's files, and the requests that it makes besides those to the JSON
@@ -57,7 +61,9 @@ export class UiHost {
   /** Serves a request whose path is /ui or begins with /ui/. */
   readonly pages: Pages = (request, response) => {
     const [path = "", query = ""] = (request.url ?? "").split("?", 2);
-    const asker = { metadata: new CallMetadata(request.headers), peer: peerOf(request) };
+    // This marks the host's own calls. A relayed call keeps the headers that the page gave it.
+    const metadata = markAsPolling(new CallMetadata(request.headers));
+    const asker = { metadata, peer: peerOf(request) };
     const below = { path: path.slice("/ui/".length), query: new URLSearchParams(query) };
     this.#serve({ request, response, asker, ...below }).catch((error: unknown) => {
       rethrowInvariant(error);
@@ -78,7 +84,7 @@ export class UiHost {
 
   async #serve(exchange: Exchange): Promise<void> {
     const { request, response, path, asker } = exchange;
-    const [, id, below] = MAINTENANCE.exec(path) ?? [];
+    const [, id, below] = PER_MEMBER.exec(path) ?? [];
     if (id !== undefined) {
       const access = await this.#memberNamed(BigInt(id), asker);
       request.url = below;
@@ -108,6 +114,10 @@ export class UiHost {
     switch (path) {
       case "api/host":
         return this.#hostAnswer(asker);
+      case "api/summary":
+        return readSummary(this.#options.cluster, asker);
+      case "api/diagnostics":
+        return findDiagnostics(this.#options.cluster, asker);
       case "api/members":
         return readMembers(this.#options.cluster, asker);
       case "api/samples":

@@ -20,20 +20,24 @@ export interface FakeMember {
   readonly name: string;
   /** Undefined: it does not answer. */
   readonly status?: Partial<etcdserverpb.StatusResponse>;
+  readonly hasDiagnostics?: boolean;
   /** Its page, which may change from one question to the next. */
   readonly metrics?: () => string;
 }
 
 /** Answers from the list, all members but the first over "the network". */
 export function fakeCluster(members: readonly FakeMember[]): ClusterAccess {
-  const { MemberListResponse, StatusResponse, RangeResponse } = etcdserverpb;
+  const { MemberListResponse, StatusResponse } = etcdserverpb;
   const list = fill(MemberListResponse, {
     members: members.map(({ id, name }) => ({
       ...{ ID: id, name, peerURLs: [`http://${name}:2380`], isLearner: false },
       clientURLs: name === "" ? [] : [`http://${name}:2379`],
     })),
   });
-  const ask = answering({ "/etcdserverpb.Cluster/MemberList": list });
+  const ask = answering({
+    "/etcdserverpb.Cluster/MemberList": list,
+    "/etcdserverpb.Maintenance/Status": fill(StatusResponse, members[0]?.status ?? {}),
+  });
   return {
     ask,
     gateway: (_, response) => response.end("the cluster"),
@@ -44,7 +48,8 @@ export function fakeCluster(members: readonly FakeMember[]): ClusterAccess {
       return {
         ask: answering({
           "/etcdserverpb.Maintenance/Status": fill(StatusResponse, found.status),
-          "/etcdserverpb.KV/Range": fill(RangeResponse, {}),
+          "/etcdserverpb.Cluster/MemberList": list,
+          ...(found.hasDiagnostics && { "/kvorumpb.Diagnostics/RevisionTimes": new Uint8Array(0) }),
         }),
         gateway: (request, response) => response.end(`${found.name} ${request.url}`),
         metrics: async () => found.metrics?.() ?? "",
@@ -64,6 +69,8 @@ function fill<Message>(
 function answering(answers: Readonly<Record<string, Uint8Array>>): ClusterAccess["ask"] {
   return async (_asker, path, _request, type) => {
     const answer = answers[path];
+    if (answer === undefined && path.startsWith("/kvorumpb."))
+      throw new ApiError(12, "unknown service");
     if (answer === undefined) throw apiError("permissionDenied");
     return decodeMessage(type, answer);
   };

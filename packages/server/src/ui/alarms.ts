@@ -1,0 +1,21 @@
+import type { AlarmAnswer } from "@kvorum/ui/host-api";
+
+const ALARM = /memberID:\s*(\d+)\s+alarm:\s*(NOSPACE|CORRUPT)/;
+
+/**
+ * The alarms among the errors of Status replies, each once. The Alarm method would need a quorum,
+ * and add an entry to the Raft log with every poll.
+ */
+export function alarmsOf(errors: readonly string[]): readonly AlarmAnswer[] {
+  const alarms = new Map<string, AlarmAnswer>();
+  for (const error of errors) {
+    const [, memberId, alarm] = ALARM.exec(error) ?? [];
+    if (memberId === undefined) continue;
+    alarms.set(`${memberId} ${alarm}`, { memberId, alarm: alarm as AlarmAnswer["alarm"] });
+  }
+  return [...alarms.values()];
+}
+
+export function isAlarm(error: string): boolean {
+  return ALARM.test(error);
+}
