@@ -114,6 +114,19 @@ describe("with authentication on, other members are asked in the name of the cal
     expect(await defragment({ authorization: root })).toBe(200);
   });
 
+  test("its polling is in no request metric", async () => {
+    const counters = async () => {
+      const metrics = await (await fetch(`${cluster.at(1).clientUrl}/metrics`)).text();
+      return metrics.match(/^etcd_(mvcc_range_total|server_request_duration_seconds_count).*/gm);
+    };
+    const before = await counters();
+    for (const path of ["members", "summary", "samples"]) {
+      expect((await fetch(`${host}/${path}`, { headers: { authorization: root } })).ok).toBe(true);
+    }
+    expect(before).not.toBeNull();
+    expect(await counters()).toEqual(before);
+  });
+
   test("which kvorumctl ui does in that of its user", async () => {
     const served = await servePage(cluster.at(2).endpoint, "--user", `root:${ROOT_PASSWORD}`);
     const { url, cookie } = await enterPage(served.address());

@@ -43,6 +43,7 @@ describe.each([
     await Promise.all([browser?.close(), cluster?.stop()]);
   });
 
+  const isEtcd = () => cluster.engines.length === 1;
   const root = { name: "root", password: "r" };
   const row = (name: string) => page.getByRole("treeitem", { name, exact: true });
   const button = (name: string) => page.getByRole("button", { name, exact: true });
@@ -151,7 +152,7 @@ describe.each([
     await put(cluster, "again", "second life");
     await cluster.open(page, "/keys/again");
     await page.getByText("History", { exact: true }).click();
-    await button("Look for an earlier deletion").click();
+    if (isEtcd()) await button("Look for an earlier deletion").click();
     await page.getByText("the key was deleted").waitFor();
     await page.getByText("first life").waitFor();
     await page.getByText("There was none before").waitFor();
@@ -170,6 +171,67 @@ describe.each([
     await page.getByRole("textbox", { name: "Value" }).getByText('{"rate": 1}').waitFor();
     expect(await page.getByLabel("Revision").inputValue()).toBe("");
     await button("Discard").click();
+  });
+
+  inBrowser("shows a deleted key's history, and reverts its folder", async () => {
+    const { ID } = await cluster.call<{ ID: string }>("lease/grant", { TTL: 600 });
+    await cluster.call("kv/put", { key: base64("/undo/leased"), lease: ID });
+    for (const name of ["a", "b"]) await put(cluster, `/undo/${name}`, `old ${name}`);
+    await cluster.call("kv/deleterange", { key: base64("/undo/"), range_end: base64("/undo0") });
+    await cluster.call("lease/revoke", { ID });
+    await put(cluster, "/undo/new ", "later");
+    await cluster.open(page, "/keys/%2Fundo%2Fa");
+    if (isEtcd()) await button("Look for its deletion").click();
+    await page.getByText("old a").waitFor();
+    expect(await page.locator(".versions time").count()).toBe(isEtcd() ? 0 : 2);
+    await button("Revert its folder to before this …").click();
+    await page
+      .locator("details", { hasText: "1 key to delete" })
+      .getByText("/undo/new\\x20")
+      .waitFor();
+    await put(cluster, "/undo/b", "theirs");
+    await button("Revert 3 keys …").click();
+    await page.getByRole("button", { name: "Really" }).click();
+    await page.locator("details", { hasText: "changed meanwhile" }).getByText("/undo/b").waitFor();
+    await page.locator("details", { hasText: "lease is gone" }).getByText("/undo/leased").waitFor();
+    const values = ["a", "b", "leased", "new "].map((name) => textAt(cluster, `/undo/${name}`));
+    expect(await Promise.all(values)).toEqual(["old a", "theirs", undefined, undefined]);
+  });
+
+  inBrowser("finds a key by a part of its name, and its lease", async () => {
+    await cluster.call("lease/grant", { ID: "255", TTL: 600 });
+    await cluster.call("kv/put", { key: base64("/locks/<b>mine</b>"), lease: "255" });
+    await cluster.open(page, "/keys");
+    await page.getByRole("searchbox").fill(">mine");
+    await page.getByRole("searchbox").press("Enter");
+    await page.getByRole("link", { name: "/locks/<b>mine</b>" }).click();
+    await page.getByRole("searchbox").fill("");
+    await page.getByRole("link", { name: "ff", exact: true }).click();
+    await page.getByRole("row", { name: "10 min /locks/<b>mine</b>" }).waitFor();
+  });
+
+  inBrowser("shows sizes and traffic, or says that the cluster has none", async () => {
+    await put(cluster, "/big/blob", "x".repeat(50_000));
+    await cluster.open(page, "/usage");
+    if (isEtcd()) await page.getByText("No member of this cluster reports sizes").waitFor();
+    else await page.getByRole("row").nth(1).getByRole("link", { name: "/big/" }).waitFor();
+    await cluster.open(page, "/traffic");
+    if (isEtcd()) await page.getByText("No member of this cluster counts traffic").waitFor();
+    else await page.getByRole("cell", { name: "KV/Put" }).waitFor();
+    await cluster.open(page, "/keys");
+    await button("Refresh").click();
+    await row("/big/ 1 key").waitFor();
+    if (!isEtcd()) await row("/big/ 1 key").getByText("50.0 kB").waitFor();
+    expect(await page.getByRole("alert").count()).toBe(0);
+  });
+
+  inBrowser("takes a revision as it prints it, and dates a replayed change", async () => {
+    await cluster.open(page, "/live/plain");
+    await page.getByLabel("From revision").fill("0,002");
+    await page.getByLabel("From revision").press("Enter");
+    const time = page.locator("summary", { hasText: "created" }).locator(".time");
+    await time.getByText(isEtcd() ? "time unknown" : /\d\d:\d\d/).waitFor();
+    await page.getByLabel("From revision").fill("");
   });
 
   inBrowser("goes on with a watch after a break, without a gap", async () => {
@@ -206,9 +268,15 @@ describe.each([
     const alarm = { memberID: members[0]!.ID, alarm: "NOSPACE" };
     await cluster.call("maintenance/alarm", { action: "ACTIVATE", ...alarm });
     await page.getByText("has reached its quota").waitFor();
+    expect(await page.getByText("Healthy").count()).toBe(0);
+    await page.getByRole("definition").getByText(BigInt(alarm.memberID).toString(16)).waitFor();
+    for (const view of ["Keys", "Leases", "Cluster"]) {
+      await page.getByRole("link", { name: view, exact: true }).click();
+      await page.getByRole("alert").getByText("NOSPACE").waitFor();
+    }
     await button("Disarm").click();
     await page.getByText("has reached its quota").waitFor({ state: "detached" });
-    if (cluster.engines.length === 1) return;
+    if (isEtcd()) return;
     await button("Make leader").first().click();
     await page.getByText("Leads the cluster now").waitFor();
   });
@@ -239,6 +307,14 @@ describe.each([
     await page.getByRole("link", { name: "Keys" }).click();
     await row("/config/shop/ 1 key").waitFor();
     await row("plain").waitFor({ state: "detached" });
+    await page.getByRole("searchbox").fill("i");
+    await page.getByRole("searchbox").press("Enter");
+    await page.getByText("2 found in all 2 keys").waitFor();
+    if (isEtcd()) return;
+    await page.getByRole("link", { name: "Usage" }).click();
+    await page.getByText("Only the keys that you may read").waitFor();
+    await page.getByRole("link", { name: "Traffic" }).click();
+    await page.getByText("Only a user with the role root").waitFor();
   });
 
   inBrowser("keeps what was typed while one signs in again", async () => {

@@ -1,30 +1,42 @@
 import { useEffect } from "preact/hooks";
 import { SignIn } from "./access/sign-in.js";
 import { UsersPage } from "./access/users-page.js";
+import { AlarmBanner } from "./cluster/alarms.js";
 import { ClusterPage } from "./cluster/cluster-page.js";
+import { useSummary } from "./cluster/use-summary.js";
 import { KeysPage } from "./keys/keys-page.js";
+import { LeasesPage } from "./leases/leases-page.js";
 import { LivePage } from "./live/live-page.js";
+import { integerText } from "./parts/number-text.js";
 import { fragmentOfPlace, type PageName } from "./place.js";
+import { RevertPage } from "./revert/revert-page.js";
 import { useShell } from "./shell.js";
+import { TrafficPage } from "./traffic/traffic-page.js";
+import { UsagePage } from "./usage/usage-page.js";
 
 const TITLES: Readonly<Record<PageName, string>> = {
   keys: "Keys",
   live: "Live",
+  usage: "Usage",
+  traffic: "Traffic",
+  leases: "Leases",
+  revert: "Revert",
   cluster: "Cluster",
   users: "Users",
 };
 
-/** The frame around the four pages. */
+/** The frame around all views. */
 export function Page() {
-  const { place, keys } = useShell();
+  const { place, keys, revert } = useShell();
   const { page } = place.value;
+  const summary = useSummary();
   useEffect(() => {
     const keep = (event: BeforeUnloadEvent) => {
-      if (keys.drafts.hasChanges.peek()) event.preventDefault();
+      if (keys.drafts.hasChanges.peek() || revert.isWriting) event.preventDefault();
     };
     window.addEventListener("beforeunload", keep);
     return () => window.removeEventListener("beforeunload", keep);
-  }, [keys]);
+  }, [keys, revert]);
   useEffect(() => {
     document.title = `${TITLES[page]} · Kvorum`;
   }, [page]);
@@ -46,8 +58,10 @@ export function Page() {
             </a>
           ))}
         </nav>
-        <Connection />
+        <Connection revision={summary?.revision} />
       </header>
+      {/* The Cluster view shows the alarms itself, with a button to disarm them. */}
+      <AlarmBanner alarms={page === "cluster" ? [] : (summary?.alarms ?? [])} />
       <main>
         <PageBody page={page} />
       </main>
@@ -62,6 +76,14 @@ function PageBody({ page }: { readonly page: PageName }) {
       return <KeysPage />;
     case "live":
       return <LivePage />;
+    case "usage":
+      return <UsagePage />;
+    case "traffic":
+      return <TrafficPage />;
+    case "leases":
+      return <LeasesPage />;
+    case "revert":
+      return <RevertPage />;
     case "cluster":
       return <ClusterPage />;
     case "users":
@@ -70,7 +92,7 @@ function PageBody({ page }: { readonly page: PageName }) {
 }
 
 /** What the page is connected to, and who is signed in. */
-function Connection() {
+function Connection({ revision }: { readonly revision: number | undefined }) {
   const shell = useShell();
   const { host, session, userName } = shell;
   const user = userName.value;
@@ -78,6 +100,9 @@ function Connection() {
   return (
     <div class="connection">
       <span class="quiet">{host.value?.endpoints.join(", ")}</span>
+      {revision === undefined ? null : (
+        <span class="revision">revision {integerText(revision)}</span>
+      )}
       {user === undefined ? null : <span>{user}</span>}
       {session.token.value !== undefined ? (
         <button type="button" class="plain" onClick={() => shell.signOut()}>

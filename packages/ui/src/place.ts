@@ -2,13 +2,22 @@ import { type Signal, signal } from "@preact/signals";
 import type { Bytes } from "./api/bytes.js";
 import { bytesOfKeyText, keyText } from "./api/key-text.js";
 
-export const PAGES = ["keys", "live", "cluster", "users"] as const;
+export const PAGES = [
+  "keys",
+  "live",
+  "usage",
+  "traffic",
+  "leases",
+  "revert",
+  "cluster",
+  "users",
+] as const;
 export type PageName = (typeof PAGES)[number];
 
 /** The web console's route. It is kept in the URL's fragment, which no request carries. */
 export interface Place {
   readonly page: PageName;
-  /** The key that is chosen, or the prefix that is watched. */
+  /** The key that is chosen, the prefix that the view is about, or a lease's id in hex. */
   readonly key: Bytes | undefined;
 }
 

@@ -3,6 +3,7 @@ import { computed, type Signal, signal } from "@preact/signals";
 import { createContext } from "preact";
 import { useContext } from "preact/hooks";
 import { Access } from "./access/access.js";
+import { Diagnostics } from "./api/diagnostics.js";
 import { Gateway } from "./api/gateway.js";
 import { GuardedWrites } from "./api/guarded-writes.js";
 import { Session, type TabStorage } from "./api/session.js";
@@ -13,6 +14,7 @@ import type { HostAnswer } from "./host-api.js";
 import { KeysState } from "./keys/keys-state.js";
 import { LiveState } from "./live/live-state.js";
 import { fragmentOfPlace, type Place } from "./place.js";
+import { RevertState } from "./revert/revert-state.js";
 
 /** The state that lives as long as the web console. `main.tsx` builds it once. */
 export class Shell {
@@ -21,9 +23,11 @@ export class Shell {
   readonly session: Session;
   readonly gateway: Gateway;
   readonly store: Store;
+  readonly diagnostics: Diagnostics;
   readonly writes: GuardedWrites;
   readonly keys: KeysState;
   readonly live: LiveState;
+  readonly revert: RevertState;
   readonly cluster: ClusterState;
   readonly tasks: MemberTasks;
   readonly access: Access;
@@ -41,12 +45,14 @@ export class Shell {
     this.session = new Session(options.storage);
     this.gateway = new Gateway(this.session);
     this.store = new Store(this.gateway);
+    this.diagnostics = new Diagnostics(this.gateway, async () => (await this.#knownHost()).kind);
     this.writes = new GuardedWrites(this.gateway);
     this.access = new Access(this.gateway);
     this.keys = new KeysState({
       ...{ clock: this.clock, store: this.store, writes: this.writes },
+      diagnostics: this.diagnostics,
       readable: async () => {
-        if (this.host.peek() === undefined) await this.meetHost();
+        await this.#knownHost();
         const name = this.userName.value;
         return name === undefined ? undefined : this.access.readable(name);
       },
@@ -55,13 +61,19 @@ export class Shell {
       this.keys.drafts.isCreating.value = false;
     });
     this.live = new LiveState(this.clock, (request, call) => this.gateway.watch(request, call));
+    this.revert = new RevertState({
+      ...{ gateway: this.gateway, diagnostics: this.diagnostics },
+      onWritten: () => this.keys.refresh(),
+    });
     this.cluster = new ClusterState(this.clock, this.gateway);
     this.tasks = new MemberTasks(this.clock, this.gateway);
   }
 
   /** Asks who serves the page, and in whose name. */
-  async meetHost(): Promise<void> {
-    this.host.value = await this.gateway.host<HostAnswer>("host");
+  async meetHost(): Promise<HostAnswer> {
+    const host = await this.gateway.host<HostAnswer>("host");
+    this.host.value = host;
+    return host;
   }
 
   async signIn(name: string, password: string): Promise<void> {
@@ -71,11 +83,16 @@ export class Shell {
 
   signOut(): void {
     this.session.signOut();
+    this.revert.discard();
     this.keys.forgetRights();
   }
 
   go(place: Place): void {
     window.location.hash = fragmentOfPlace(place);
+  }
+
+  async #knownHost(): Promise<HostAnswer> {
+    return this.host.peek() ?? this.meetHost();
   }
 }
 

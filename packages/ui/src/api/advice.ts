@@ -36,6 +36,13 @@ const BY_TEXT: readonly (readonly [RegExp, Advice])[] = [
     { what: "The cluster has not reached this revision.", remedy: "Choose an earlier revision." },
   ],
   [
+    /^unknown time/,
+    {
+      what: "The cluster can't tell which revision was current at that time.",
+      remedy: "Give a revision; the history of a key shows them.",
+    },
+  ],
+  [
     /answer is too long for JSON/,
     { what: "The answer is too long for the page.", remedy: "Ask for fewer keys at a time." },
   ],

@@ -22,7 +22,7 @@ export function bytesOfText(text: string): Bytes {
 const CHUNK_BYTES = 8_192;
 
 /** In pieces, because a function takes only so many arguments. */
-function binaryOf(array: Uint8Array): Bytes {
+export function binaryOf(array: Uint8Array): Bytes {
   let binary = "";
   for (let at = 0; at < array.length; at += CHUNK_BYTES) {
     binary += String.fromCharCode(...array.subarray(at, at + CHUNK_BYTES));

@@ -7,6 +7,10 @@ export interface CallOptions {
   readonly signal?: AbortSignal;
   /** The id of the member to ask; by default, the member that the page is connected to. */
   readonly member?: string;
+  /** The page repeats this call by itself, so members don't count it as a client's load. */
+  readonly isPolling?: boolean;
+  /** Fail instead of asking the user to sign in. */
+  readonly neverPrompts?: boolean;
 }
 
 /**
@@ -80,7 +84,7 @@ export class Gateway {
       const response = await fetchOnce(path, { ...options, token });
       if (response.ok) return response;
       const refusal = errorOf(await refusalOf(response));
-      if (!needsUser(refusal)) throw refusal;
+      if (!needsUser(refusal) || options.neverPrompts === true) throw refusal;
       await this.#session.renew(token, refusal);
     }
   }
@@ -97,10 +101,12 @@ interface Refusal {
 
 async function fetchOnce(
   path: string,
-  { signal, request, token }: CallOptions & { request?: object; token: string | undefined },
+  options: CallOptions & { request?: object; token: string | undefined },
 ): Promise<Response> {
+  const { signal, request, token, isPolling } = options;
   const headers: Record<string, string> = {};
   if (token !== undefined) headers.Authorization = token;
+  if (isPolling === true) headers["Grpc-Metadata-Kvorum-Console"] = "1";
   if (request !== undefined) headers["Content-Type"] = "application/json";
   try {
     return await fetch(path, {

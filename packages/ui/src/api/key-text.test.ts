@@ -12,10 +12,16 @@ test("a key reads as its text, and what would not show as bytes", () => {
   expect(keyText(bytesOfText("a\u202eb"))).toBe("a\\xe2\\x80\\xaeb");
 });
 
+test("spaces at either end of a key are visible", () => {
+  expect(["a b ", " a", "  ", bytesOfText("a\u00a0"), "\xff "].map(keyText)).toEqual([
+    ...["a b\\x20", "\\x20a", "\\x20\\x20", "a\\xc2\\xa0", "\\xff\\x20"],
+  ]);
+});
+
 test("every key can be typed as it is shown", () => {
   const bytes = fc.uint8Array({ maxLength: 12 }).map((array) => String.fromCharCode(...array));
   const written = fc
-    .string({ unit: fc.constantFrom("\\", "x", "X", "4", "A", "ü") })
+    .string({ unit: fc.constantFrom("\\", "x", "X", "4", "A", "ü", " ", "\u00a0") })
     .map(bytesOfText);
   fc.assert(
     fc.property(fc.oneof(bytes, written), (key) => {

@@ -93,6 +93,7 @@ export interface LeaseTimeToLiveResponse {
   /** Seconds; -1 when the lease is over. */
   readonly TTL?: string;
   readonly grantedTTL?: string;
+  readonly keys?: readonly string[];
 }
 
 export interface Permission {

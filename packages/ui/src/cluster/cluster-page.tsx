@@ -2,6 +2,8 @@ import { useEffect } from "preact/hooks";
 import type { AlarmAnswer, MemberAnswer, MembersAnswer } from "../host-api.js";
 import { Failure } from "../parts/failure.js";
 import { useShell } from "../shell.js";
+import { memberText } from "./alarms.js";
+import { BackupStatus } from "./backup-status.js";
 import { Compaction } from "./compaction.js";
 import { MemberCard } from "./member-card.js";
 import { Plots } from "./plots.js";
@@ -54,7 +56,7 @@ function Members({ answer }: { readonly answer: MembersAnswer }) {
         <Alarm
           key={`${alarm.memberId} ${alarm.alarm}`}
           alarm={alarm}
-          name={members.find(({ id }) => id === alarm.memberId)?.name ?? alarm.memberId}
+          name={memberText(alarm.memberId, members.find(({ id }) => id === alarm.memberId)?.name)}
           onDisarm={() => void tasks.disarm(alarm).then(refresh)}
         />
       ))}
@@ -63,6 +65,7 @@ function Members({ answer }: { readonly answer: MembersAnswer }) {
           <MemberCard
             key={member.id}
             member={member}
+            alarms={alarms}
             committedIndex={Math.max(...committed)}
             task={tasks.byMember.value.get(member.id)}
             onDefragment={() =>
@@ -77,6 +80,7 @@ function Members({ answer }: { readonly answer: MembersAnswer }) {
           />
         ))}
       </div>
+      <BackupStatus members={members} />
     </>
   );
 }

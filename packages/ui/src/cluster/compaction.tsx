@@ -4,25 +4,21 @@ import { type CallError, callErrorOf } from "../api/call-error.js";
 import type { RangeResponse } from "../api/messages.js";
 import { ConfirmButton } from "../parts/confirm-button.js";
 import { Failure } from "../parts/failure.js";
-import { integerText } from "../parts/number-text.js";
-import { TextField } from "../parts/text-field.js";
+import { integerText, parseInteger } from "../parts/number-text.js";
+import { IntegerField } from "../parts/text-field.js";
 import { useShell } from "../shell.js";
-
-/** Nothing, or digits, also in groups of three as the page shows them. */
-const REVISION = /^\d*$|^\d{1,3}([,.'\s]\d{3})+$/;
 
 /** Compacts old revisions, so that defragmentation can reclaim their space. */
 export function Compaction() {
   const { gateway } = useShell();
   const revision = useSignal("");
   const outcome = useSignal<string | CallError>("");
-  const typed = revision.value.trim();
-  const isValid = REVISION.test(typed);
-  const digits = typed.replaceAll(/\D/g, "");
+  const typed = parseInteger(revision.value);
+  const isValid = typed !== undefined;
   const compact = async () => {
     outcome.value = "Compacting …";
     try {
-      const at = digits || (await newest());
+      const at = typed ? String(typed) : await newest();
       await gateway.call("kv/compaction", { revision: at, physical: true });
       outcome.value = `Versions before revision ${integerText(Number(at))} are forgotten.`;
     } catch (error) {
@@ -36,15 +32,10 @@ export function Compaction() {
   };
   return (
     <div class="fields">
-      <TextField
-        label="Forget versions before revision"
-        value={revision}
-        inputMode="numeric"
-        placeholder="newest"
-      />
+      <IntegerField label="Forget versions before revision" value={revision} placeholder="newest" />
       <ConfirmButton
         label="Compact"
-        question={`Really forget all before ${digits === "" ? "the newest" : integerText(Number(digits))}`}
+        question={`Really forget all before ${typed ? integerText(typed) : "the newest"}`}
         disabled={!isValid}
         onConfirm={() => compact()}
       />

@@ -1,11 +1,13 @@
-import type { DefragmentAnswer, MemberAnswer, MemberStatus } from "../host-api.js";
+import type { AlarmAnswer, DefragmentAnswer, MemberAnswer, MemberStatus } from "../host-api.js";
 import { ConfirmButton } from "../parts/confirm-button.js";
 import { Failure } from "../parts/failure.js";
-import { bytesText, integerText } from "../parts/number-text.js";
+import { bytesText, idText, integerText } from "../parts/number-text.js";
 import type { MemberTask } from "./member-tasks.js";
 
 export interface MemberCardProps {
   readonly member: MemberAnswer;
+  /** Those of all members. */
+  readonly alarms: readonly AlarmAnswer[];
   /** The newest entry that any member has committed. */
   readonly committedIndex: number;
   readonly task: MemberTask | undefined;
@@ -18,6 +20,7 @@ export interface MemberCardProps {
 export function MemberCard(props: MemberCardProps) {
   const { member, task } = props;
   const name = member.name === "" ? "(not started)" : member.name;
+  const health = healthOf(member, props.alarms);
   const isBusy = task?.state === "running";
   return (
     <article class="member" aria-label={name}>
@@ -25,11 +28,12 @@ export function MemberCard(props: MemberCardProps) {
         <h3>{name}</h3>
         <span class={member.isLeader ? "badge leads" : "badge"}>{roleOf(member)}</span>
       </header>
-      <p class={member.isHealthy ? "health good" : "health bad"}>
-        {healthOf(member)}
+      <p class={`health ${health.level}`}>
+        {health.text}
         {member.problem === null ? null : <span class="quiet"> {member.problem}</span>}
       </p>
       <dl>
+        <Fact name="ID" text={idText(member.id)} />
         <Fact name="Engine" text={member.engine ?? "unknown"} />
         {member.status === null ? null : (
           <StatusFacts status={member.status} committedIndex={props.committedIndex} />
@@ -84,6 +88,7 @@ function StatusFacts(props: { readonly status: MemberStatus; readonly committedI
           </dd>
         </div>
       )}
+      <Fact name="Revision" text={integerText(status.revision)} />
       <Fact
         name="Applied"
         text={`${integerText(status.appliedIndex)}${behind === 0 ? "" : `, ${integerText(behind)} behind`}`}
@@ -119,9 +124,15 @@ function Fact({ name, text }: { readonly name: string; readonly text: string }) 
   );
 }
 
-function healthOf({ isHealthy, status }: MemberAnswer): string {
-  if (isHealthy) return "Healthy";
-  return status === null ? "Does not answer: see whether it runs." : "Not healthy";
+function healthOf({ id, isHealthy, status }: MemberAnswer, alarms: readonly AlarmAnswer[]) {
+  if (status === null) return { level: "bad", text: "Does not answer: see whether it runs." };
+  if (!isHealthy) return { level: "bad", text: "Not healthy" };
+  const own = alarms.find(({ memberId }) => memberId === id)?.alarm;
+  if (own !== undefined) return { level: "bad", text: `Has raised the ${own} alarm` };
+  const other = alarms[0]?.alarm;
+  if (other !== undefined)
+    return { level: "limited", text: `Limited by another member's ${other}` };
+  return { level: "good", text: "Healthy" };
 }
 
 function roleOf({ isLeader, isLearner, status }: MemberAnswer): string {

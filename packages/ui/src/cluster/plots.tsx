@@ -38,7 +38,7 @@ export function Plots(props: {
 }) {
   const { curves, intervalMs } = props;
   if (curves.every(({ samples }) => samples.length < 2)) {
-    return <p class="empty">The first figures come in a few seconds.</p>;
+    return <p class="empty">The first metrics come in a few seconds.</p>;
   }
   return (
     <div class="plots">

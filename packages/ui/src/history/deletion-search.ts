@@ -1,3 +1,4 @@
+import type { Clock, Timer } from "@kvorum/base";
 import { type Bytes, bytesToBase64 } from "../api/bytes.js";
 import { CallError, Code } from "../api/call-error.js";
 import type { WatchCreateRequest, WatchResponse } from "../api/messages.js";
@@ -5,6 +6,7 @@ import type { Store } from "../api/store.js";
 
 export interface DeletionSearchOptions {
   readonly key: Bytes;
+  readonly clock: Clock;
   readonly store: Pick<Store, "get">;
   readonly watch: (
     request: WatchCreateRequest,
@@ -31,6 +33,8 @@ const FIRST_REVISIONS = 1_000;
 const GROWTH = 32;
 /** Changes to read in a row. Beyond that, it is quicker to bisect for the key's deletion. */
 const CHANGES_MAX = 1_000;
+/** A watch that has nothing to replay stays silent, so only a timeout can end that search. */
+export const SILENCE_MS = 5_000;
 
 /**
  * Finds when a key was deleted before it was created again. No single read can tell, because a
@@ -64,6 +68,32 @@ export class DeletionSearch {
       else return { revision: seen.last, compactedRevision };
     }
     return { revision: low === 0 ? undefined : low, compactedRevision };
+  }
+
+  /** The last deletion of a key that does not exist now. @throws CallError */
+  async last(signal: AbortSignal): Promise<FoundDeletion> {
+    const { clock, watch, key } = this.#options;
+    const silence = new AbortController();
+    const wait = () => clock.after(SILENCE_MS, () => silence.abort());
+    const options = { signal: AbortSignal.any([signal, silence.signal]) };
+    let timer: Timer | undefined;
+    let revision: number | undefined;
+    const replay = async (start: number): Promise<FoundDeletion> => {
+      const request = { key: bytesToBase64(key), range_end: "", start_revision: String(start + 1) };
+      for await (const { compact_revision, events = [] } of watch(request, options)) {
+        timer?.clear();
+        if (compact_revision !== undefined) return replay(Number(compact_revision));
+        timer = wait();
+        const deletion = events.findLast(({ type }) => type === "DELETE");
+        if (deletion !== undefined) revision = Number(deletion.kv?.mod_revision);
+        // etcd replays up to 1,000 revisions per response, so a shorter one is the last.
+        if (deletion !== undefined && events.length < CHANGES_MAX) break;
+      }
+      return { revision, compactedRevision: start };
+    };
+    const found = await replay(0).finally(() => timer?.clear());
+    if (found.revision !== undefined || silence.signal.aborted) return found;
+    throw new CallError(Code.unreachable, "the connection ended before the key's history was read");
   }
 
   /**

@@ -1,34 +1,47 @@
-import { useEffect, useMemo } from "preact/hooks";
+import { useCallback } from "preact/hooks";
+import type { Bytes } from "../api/bytes.js";
 import type { KeyValue } from "../api/store.js";
 import { Failure } from "../parts/failure.js";
 import { bytesText, integerText } from "../parts/number-text.js";
+import { Time } from "../parts/time.js";
+import { useAnswer } from "../parts/use-answer.js";
 import { useShell } from "../shell.js";
 import { Difference } from "../values/difference.js";
 import { ValueView } from "../values/value-view.js";
-import { DeletionSearch } from "./deletion-search.js";
-import { type HistoryLine, VersionWalk } from "./version-walk.js";
+import { DeletionSearch, type DeletionSearchOptions } from "./deletion-search.js";
+import type { History, HistoryEnd, HistoryLine } from "./history.js";
+import { RecordedHistory } from "./recorded-history.js";
+import { VersionWalk } from "./version-walk.js";
 
 export interface VersionListProps {
-  readonly newest: KeyValue;
+  readonly name: Bytes;
+  /** Undefined: the key does not exist. */
+  readonly newest: KeyValue | undefined;
   /** Begins a change that makes a version the newest. */
   readonly onBringBack: (version: KeyValue) => void;
 }
 
 /** What each version of a key changed, newest first, and when the key was deleted. */
-export function VersionList({ newest, onBringBack }: VersionListProps) {
-  const { store, gateway } = useShell();
-  const walk = useMemo(() => {
-    const watch: Watch = (request, options) => gateway.watch(request, options);
-    return new VersionWalk({
-      ...{ store, newest },
-      deletions: new DeletionSearch({ key: newest.key, store, watch }),
-    });
-  }, [store, gateway, newest]);
-  useEffect(() => {
-    void walk.start();
-    return () => walk.stop();
-  }, [walk]);
-  const lines = walk.lines.value;
+export function VersionList({ name: key, newest, onBringBack }: VersionListProps) {
+  const { store, gateway, diagnostics, clock, keys } = useShell();
+  const revision = newest?.modRevision ?? keys.atRevision.value;
+  const open = useCallback(
+    async (signal: AbortSignal): Promise<History> => {
+      const watch: Watch = (request, options) => gateway.watch(request, options);
+      const deletions = new DeletionSearch({ key, clock, store, watch });
+      // If no member can be asked, the walk still works, or reports the error itself.
+      const history = (await diagnostics.isAvailable().catch(() => false))
+        ? new RecordedHistory({ diagnostics, key, revision })
+        : new VersionWalk({ store, deletions, key, newest });
+      signal.addEventListener("abort", () => history.stop());
+      void history.start();
+      return history;
+    },
+    [store, gateway, diagnostics, clock, key, newest, revision],
+  );
+  const history = useAnswer(open)[0].value.value;
+  if (history === undefined) return <p class="quiet">Reading …</p>;
+  const lines = history.lines.value;
   return (
     <div class="versions">
       <ol>
@@ -36,8 +49,11 @@ export function VersionList({ newest, onBringBack }: VersionListProps) {
           <li key={line.revision}>
             <header>
               <h2>Revision {integerText(line.revision)}</h2>
-              <span class="quiet">{factsOf(line)}</span>
-              {i === 0 || line.kind === "deleted" ? null : (
+              <Time timeMs={line.timeMs} />
+              <span class={line.kind === "deleted" ? "deleted" : "quiet"}>{factsOf(line)}</span>
+              {line.kind === "deleted" ? (
+                <UndoDeletion name={key} revision={line.revision} />
+              ) : line.revision === newest?.modRevision ? null : (
                 <button type="button" class="plain" onClick={() => onBringBack(line.version)}>
                   Bring back …
                 </button>
@@ -47,19 +63,35 @@ export function VersionList({ newest, onBringBack }: VersionListProps) {
               <VersionBody
                 version={line.version}
                 older={lines[i + 1]}
-                isOldest={walk.end.value !== undefined}
+                isOldest={!history.isReading.value}
               />
             )}
           </li>
         ))}
       </ol>
-      {walk.error.value === undefined ? null : <Failure error={walk.error.value} />}
-      <ListEnd walk={walk} />
+      {history.error.value === undefined ? null : <Failure error={history.error.value} />}
+      <ListEnd history={history} />
     </div>
   );
 }
 
-type Watch = ConstructorParameters<typeof DeletionSearch>[0]["watch"];
+type Watch = DeletionSearchOptions["watch"];
+
+/** One request often deletes a whole folder. */
+function UndoDeletion({ name, revision }: { readonly name: Bytes; readonly revision: number }) {
+  const shell = useShell();
+  const folder = shell.keys.folderOf(name);
+  if (folder === "") return null;
+  const revert = () => {
+    shell.revert.prepare(folder, revision - 1);
+    shell.go({ page: "revert", key: undefined });
+  };
+  return (
+    <button type="button" class="plain" onClick={revert}>
+      Revert its folder to before this …
+    </button>
+  );
+}
 
 function factsOf(line: HistoryLine): string {
   if (line.kind === "deleted") return "the key was deleted";
@@ -70,7 +102,7 @@ function factsOf(line: HistoryLine): string {
 function VersionBody(props: {
   readonly version: KeyValue;
   readonly older: HistoryLine | undefined;
-  /** Whether nothing older will come. */
+  /** Whether no older line is on its way. */
   readonly isOldest: boolean;
 }) {
   const { version, older, isOldest } = props;
@@ -82,31 +114,33 @@ function VersionBody(props: {
 }
 
 /** Why the list ends where it does, and how it goes on. */
-function ListEnd({ walk }: { readonly walk: VersionWalk }) {
-  const { creation } = walk;
-  const end = walk.end.value;
-  const created =
-    creation && `The key was created at revision ${integerText(creation.createRevision)}.`;
-  const compacted =
-    end?.kind !== "compacted"
-      ? undefined
-      : end.revision === undefined
-        ? "Older versions are compacted: the cluster has forgotten them."
-        : `What was before is compacted up to revision ${integerText(end.revision)}: the cluster has forgotten it.`;
+function ListEnd({ history }: { readonly history: History }) {
+  const oldest = history.lines.value.at(-1);
+  const end = history.end.value;
+  const isReading = history.isReading.value;
+  const isCreation = oldest?.kind === "version" && oldest.version.version === 1;
+  const search = oldest === undefined ? "Look for its deletion" : "Look for an earlier deletion";
   return (
     <>
       <p class="quiet" role="status">
-        {created} {end?.kind === "created" ? "There was none before." : compacted}
+        {isCreation ? `The key was created at revision ${integerText(oldest.revision)}. ` : null}
+        {end === undefined ? null : endText(end, oldest)}
       </p>
       {end !== undefined ? null : (
-        <button type="button" disabled={walk.isReading.value} onClick={() => void walk.more()}>
-          {walk.isReading.value
-            ? "Reading …"
-            : creation === undefined
-              ? "Older versions"
-              : "Look for an earlier deletion"}
+        <button type="button" disabled={isReading} onClick={() => void history.more()}>
+          {isReading ? "Reading …" : history.needsSearch ? search : "Older versions"}
         </button>
       )}
     </>
   );
+}
+
+function endText(end: HistoryEnd, oldest: HistoryLine | undefined): string {
+  if (end.kind === "created") {
+    return oldest === undefined ? "No earlier version was found." : "There was none before.";
+  }
+  if (end.revision === undefined) {
+    return "Older versions are compacted: the cluster has forgotten them.";
+  }
+  return `What was before is compacted up to revision ${integerText(end.revision)}: the cluster has forgotten it.`;
 }

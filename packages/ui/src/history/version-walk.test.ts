@@ -1,3 +1,4 @@
+import { SimulatedClock } from "@kvorum/base";
 import { expect, test } from "vitest";
 import { bytesToBase64 } from "../api/bytes.js";
 import { CallError, Code } from "../api/call-error.js";
@@ -60,8 +61,18 @@ function walkThrough({ lives, compacted = 0 }: History) {
     }
     throw new Error("the search waits for a change that never comes");
   }
-  const deletionSearch = new DeletionSearch({ key: "k", store, watch });
-  const walk = new VersionWalk({ store, deletions: deletionSearch, newest: versions.at(-1)! });
+  const deletionSearch = new DeletionSearch({
+    key: "k",
+    store,
+    watch,
+    clock: new SimulatedClock(),
+  });
+  const walk = new VersionWalk({
+    store,
+    deletions: deletionSearch,
+    key: "k",
+    newest: versions.at(-1)!,
+  });
   return { walk, counts };
 }
 

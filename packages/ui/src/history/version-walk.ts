@@ -1,35 +1,25 @@
 import { signal } from "@preact/signals";
+import type { Bytes } from "../api/bytes.js";
 import { type CallError, callErrorOf } from "../api/call-error.js";
 import type { KeyValue, Store } from "../api/store.js";
 import type { DeletionSearch } from "./deletion-search.js";
-
-/** Lines read per step. Each takes its own request, as a line tells where to find the next. */
-export const STEP_LINES = 10;
-
-/** What happened to a key at a revision. */
-export type HistoryLine =
-  | { readonly kind: "version"; readonly revision: number; readonly version: KeyValue }
-  | { readonly kind: "deleted"; readonly revision: number };
-
-/** Why there is nothing older. */
-export type HistoryEnd =
-  | { readonly kind: "created" }
-  /** The compaction's revision is undefined where no answer has named it. */
-  | { readonly kind: "compacted"; readonly revision: number | undefined };
+import { type History, type HistoryEnd, type HistoryLine, STEP_LINES } from "./history.js";
 
 export interface VersionWalkOptions {
   readonly store: Pick<Store, "get">;
-  readonly deletions: Pick<DeletionSearch, "before">;
-  readonly newest: KeyValue;
+  readonly deletions: Pick<DeletionSearch, "before" | "last">;
+  readonly key: Bytes;
+  /** Undefined: the key does not exist. */
+  readonly newest: KeyValue | undefined;
 }
 
 /**
- * The history of a key, newest first. Each previous version is found by reading the key one
+ * A key's history by etcd's API alone. Each previous version is found by reading the key one
  * revision earlier. The walk continues past the key's creation only on request: the search for an
  * earlier deletion may read all changes since the last compaction, and etcd accepts no writes
  * meanwhile.
  */
-export class VersionWalk {
+export class VersionWalk implements History {
   readonly lines = signal<readonly HistoryLine[]>([]);
   /** Undefined: there may be older lines. */
   readonly end = signal<HistoryEnd | undefined>(undefined);
@@ -37,23 +27,25 @@ export class VersionWalk {
   readonly error = signal<CallError | undefined>(undefined);
   readonly #options: VersionWalkOptions;
   readonly #aborter = new AbortController();
-  #oldest: KeyValue;
 
   constructor(options: VersionWalkOptions) {
     this.#options = options;
-    this.#oldest = options.newest;
-    this.#add(options.newest);
+    if (options.newest !== undefined) this.#add(options.newest);
   }
 
   /** The oldest version that is known, when the key was created with it. */
   get creation(): KeyValue | undefined {
-    const isLast = this.lines.value.at(-1)?.kind === "version";
-    return isLast && this.#oldest.version === 1 ? this.#oldest : undefined;
+    const oldest = this.lines.value.at(-1);
+    return oldest?.kind === "version" && oldest.version.version === 1 ? oldest.version : undefined;
+  }
+
+  get needsSearch(): boolean {
+    return this.lines.value.length === 0 || this.creation !== undefined;
   }
 
   /** Reads the first lines, back to the creation at most. */
   start(): Promise<void> {
-    return this.#read(() => this.creation === undefined);
+    return this.#read(() => !this.needsSearch);
   }
 
   /** Reads some more lines, also those before a creation. */
@@ -71,8 +63,8 @@ export class VersionWalk {
     this.error.value = undefined;
     try {
       for (let i = 0; i < STEP_LINES && this.end.value === undefined && mayGoOn(); i++) {
-        if (this.creation === undefined) await this.#readOlder();
-        else await this.#findDeletion(this.creation);
+        if (this.needsSearch) await this.#findDeletion(this.creation);
+        else await this.#readOlder();
       }
     } catch (error) {
       const failure = callErrorOf(error);
@@ -87,14 +79,17 @@ export class VersionWalk {
   async #readOlder(): Promise<void> {
     const { signal } = this.#aborter;
     const before = this.lines.value.at(-1)!.revision - 1;
-    const older = await this.#options.store.get(this.#oldest.key, before, { signal });
+    const older = await this.#options.store.get(this.#options.key, before, { signal });
     if (older === undefined) this.end.value = { kind: "created" };
     else this.#add(older);
   }
 
-  async #findDeletion({ createRevision }: KeyValue): Promise<void> {
+  async #findDeletion(creation: KeyValue | undefined): Promise<void> {
     const { signal } = this.#aborter;
-    const found = await this.#options.deletions.before(createRevision, signal);
+    const { deletions } = this.#options;
+    const found = await (creation === undefined
+      ? deletions.last(signal)
+      : deletions.before(creation.createRevision, signal));
     const { revision, compactedRevision } = found;
     if (revision !== undefined) {
       this.lines.value = [...this.lines.value, { kind: "deleted", revision }];
@@ -104,7 +99,6 @@ export class VersionWalk {
   }
 
   #add(version: KeyValue): void {
-    this.#oldest = version;
     const line = { kind: "version", revision: version.modRevision, version } as const;
     this.lines.value = [...this.lines.value, line];
   }

@@ -1,6 +1,6 @@
 import { useComputed, useSignal } from "@preact/signals";
 import { Failure } from "../parts/failure.js";
-import { TextField } from "../parts/text-field.js";
+import { IntegerField, TextField } from "../parts/text-field.js";
 import { Editor } from "../values/editor.js";
 import { jsonPieces } from "../values/json-pieces.js";
 import { formsOf } from "../values/value-format.js";
@@ -91,12 +91,10 @@ function NewKeyFields({ draft: { name, ttlSeconds, isSaving } }: { readonly draf
   return (
     <div class="fields">
       <TextField label="Key" value={name} readOnly={isSaving.value} isWide required class="mono" />
-      <TextField
+      <IntegerField
         label="Ends after (seconds)"
         value={ttlSeconds}
         readOnly={isSaving.value}
-        inputMode="numeric"
-        pattern="[0-9]*"
         placeholder="never"
       />
     </div>

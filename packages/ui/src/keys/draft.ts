@@ -1,9 +1,10 @@
 import { computed, signal } from "@preact/signals";
 import { type Bytes, bytesOfText } from "../api/bytes.js";
-import { type CallError, callErrorOf } from "../api/call-error.js";
+import { CallError, Code, callErrorOf } from "../api/call-error.js";
 import type { GuardedWrites, PutRequest, WriteResult } from "../api/guarded-writes.js";
 import { bytesOfKeyText, keyText } from "../api/key-text.js";
 import type { KeyValue } from "../api/store.js";
+import { parseInteger } from "../parts/number-text.js";
 import { bytesOfHex, textOfValue } from "../values/hex-text.js";
 import { plainTextOf } from "../values/plain-text.js";
 
@@ -71,7 +72,11 @@ export class Draft {
     this.error.value = undefined;
     try {
       const seen = this.#seen.peek();
-      const ttlSeconds = Number(this.ttlSeconds.peek());
+      const typed = this.ttlSeconds.peek();
+      const ttlSeconds = parseInteger(typed);
+      if (ttlSeconds === undefined) {
+        throw new CallError(Code.invalidArgument, `"${typed}" is not a whole number of seconds`);
+      }
       const result = await this.#put({ key, value, seen, ttlSeconds });
       if (!result.isDone) {
         this.conflict.value = result.current ?? "deleted";

@@ -2,7 +2,8 @@ import { useSignal } from "@preact/signals";
 import { useCallback, useEffect } from "preact/hooks";
 import type { LeaseTimeToLiveResponse } from "../api/messages.js";
 import type { KeyValue } from "../api/store.js";
-import { bytesText, integerText, secondsText } from "../parts/number-text.js";
+import { KeyLink } from "../parts/key-link.js";
+import { bytesText, idText, integerText, secondsText } from "../parts/number-text.js";
 import { useAnswer } from "../parts/use-answer.js";
 import { useShell } from "../shell.js";
 
@@ -19,9 +20,9 @@ export function KeyFacts({ kv }: { readonly kv: KeyValue }) {
   );
 }
 
-function Fact({ name, text, title }: { name: string; text: string; title?: string }) {
+function Fact({ name, text }: { name: string; text: string }) {
   return (
-    <div title={title}>
+    <div>
       <dt>{name}</dt>
       <dd>{text}</dd>
     </div>
@@ -36,6 +37,7 @@ function LeaseFact({ id }: { readonly id: string }) {
       const request = { ID: id };
       const { TTL } = await gateway.call<LeaseTimeToLiveResponse>("lease/timetolive", request, {
         signal,
+        isPolling: true,
       });
       return { endMs: clock.nowMs() + 1_000 * Number(TTL ?? 0) };
     },
@@ -55,11 +57,18 @@ function LeaseFact({ id }: { readonly id: string }) {
       renewed.clear();
     };
   }, [clock, nowMs, answer, askAgain]);
-  const hex = BigInt.asUintN(64, BigInt(id)).toString(16);
+  const hex = idText(id);
   const endMs = answer.value.value?.endMs;
   const leftSeconds = endMs === undefined ? 0 : (endMs - nowMs.value) / 1_000;
   const left = leftSeconds > 0 ? `ends in ${secondsText(leftSeconds)}` : "has ended";
-  return <Fact name="Lease" text={endMs === undefined ? hex : left} title={`Lease ${hex}`} />;
+  return (
+    <div>
+      <dt>Lease</dt>
+      <dd>
+        <KeyLink page="leases" name={hex} /> {endMs === undefined ? null : left}
+      </dd>
+    </div>
+  );
 }
 
 const ASK_AGAIN_MS = 10_000;

@@ -1,4 +1,5 @@
 import { useSignal } from "@preact/signals";
+import type { ComponentChild } from "preact";
 import { useCallback, useEffect, useRef } from "preact/hooks";
 import type { Bytes } from "../api/bytes.js";
 import { type CallError, callErrorOf } from "../api/call-error.js";
@@ -86,31 +87,30 @@ function PaneHeader({ name, onClose }: { readonly name: Bytes; readonly onClose:
   );
 }
 
+/** A key that does not exist, with its history if it was deleted. */
 function Missing(props: { name: Bytes; isLoading: boolean; hasFailed: boolean }) {
   const { drafts } = useShell().keys;
+  const [bringBack, outcome] = useBringBack();
   if (props.isLoading) return <p class="empty">Reading …</p>;
   if (props.hasFailed) return null;
   return (
-    <div class="empty">
-      <p>There is no such key.</p>
-      <button type="button" onClick={() => drafts.create(props.name)}>
-        {drafts.created.value?.isBegun ? "Go on with your new key" : "Create it"}
-      </button>
-    </div>
+    <>
+      <div class="tools missing">
+        <p>There is no such key.</p>
+        <button type="button" onClick={() => drafts.create(props.name)}>
+          {drafts.created.value?.isBegun ? "Go on with your new key" : "Create it"}
+        </button>
+      </div>
+      {outcome}
+      <VersionList name={props.name} newest={undefined} onBringBack={bringBack} />
+    </>
   );
 }
 
-interface KeyBodyProps {
-  readonly kv: KeyValue;
-  readonly isNewest: boolean;
-  readonly onDeleted: () => void;
-}
-
-function KeyBody({ kv, isNewest, onDeleted }: KeyBodyProps) {
+/** Begins to restore a version. Also returns the error or question that this may lead to. */
+function useBringBack(): [(old: KeyValue) => void, ComponentChild] {
   const { keys } = useShell();
   const failure = useSignal<CallError | undefined>(undefined);
-  const view = useSignal<"value" | "history">("value");
-  const isDeleting = useSignal(false);
   const question = useSignal<{ old: KeyValue; draft: Draft } | undefined>(undefined);
   const bringBack = async (old: KeyValue, givenUp?: Draft) => {
     question.value = undefined;
@@ -122,6 +122,31 @@ function KeyBody({ kv, isNewest, onDeleted }: KeyBodyProps) {
     }
   };
   const asked = question.value;
+  const outcome = (
+    <>
+      {failure.value === undefined ? null : <Failure error={failure.value} />}
+      {asked === undefined ? null : (
+        <ReplaceDraft
+          {...asked}
+          onReplace={() => void bringBack(asked.old, asked.draft)}
+          onCancel={() => (question.value = undefined)}
+        />
+      )}
+    </>
+  );
+  return [(old) => void bringBack(old), outcome];
+}
+
+interface KeyBodyProps {
+  readonly kv: KeyValue;
+  readonly isNewest: boolean;
+  readonly onDeleted: () => void;
+}
+
+function KeyBody({ kv, isNewest, onDeleted }: KeyBodyProps) {
+  const view = useSignal<"value" | "history">("value");
+  const isDeleting = useSignal(false);
+  const [bringBack, outcome] = useBringBack();
   return (
     <>
       <KeyFacts kv={kv} />
@@ -140,26 +165,19 @@ function KeyBody({ kv, isNewest, onDeleted }: KeyBodyProps) {
         {isNewest ? (
           <KeyTools kv={kv} onDelete={() => (isDeleting.value = true)} />
         ) : (
-          <button type="button" onClick={() => void bringBack(kv)}>
+          <button type="button" onClick={() => bringBack(kv)}>
             Bring back …
           </button>
         )}
       </div>
-      {failure.value === undefined ? null : <Failure error={failure.value} />}
-      {asked === undefined ? null : (
-        <ReplaceDraft
-          {...asked}
-          onReplace={() => void bringBack(asked.old, asked.draft)}
-          onCancel={() => (question.value = undefined)}
-        />
-      )}
+      {outcome}
       {isDeleting.value ? (
         <DeleteKey kv={kv} onDone={onDeleted} onCancel={() => (isDeleting.value = false)} />
       ) : null}
       {view.value === "value" ? (
         <ValueView value={kv.value} />
       ) : (
-        <VersionList newest={kv} onBringBack={(old) => void bringBack(old)} />
+        <VersionList name={kv.key} newest={kv} onBringBack={bringBack} />
       )}
     </>
   );

@@ -11,6 +11,8 @@ export type Row = {
   readonly depth: number;
   /** Position among the entries of its level, from 1 on. */
   readonly position: number;
+  /** The prefix of its level. */
+  readonly folder: Bytes;
 } & (
   | { readonly kind: "folder"; readonly prefix: Bytes; readonly label: string; isOpen: boolean }
   | { readonly kind: "key"; readonly key: Bytes; readonly label: string }
@@ -150,9 +152,10 @@ export class KeyTree {
 
   #addRows(branch: Branch, depth: number, rows: Row[]): void {
     // Only what is below another folder is named without it.
-    const cut = depth === 1 ? 0 : branch.level.prefix.length;
+    const folder = branch.level.prefix;
+    const cut = depth === 1 ? 0 : folder.length;
     for (const [i, entry] of branch.entries.value.entries()) {
-      const place = { depth, position: i + 1 };
+      const place = { depth, folder, position: i + 1 };
       if (entry.kind === "key") {
         const { key } = entry.kv;
         rows.push({ kind: "key", id: `k${key}`, key, label: keyText(key.slice(cut)), ...place });
@@ -166,7 +169,7 @@ export class KeyTree {
       if (below !== undefined) this.#addRows(below, depth + 1, rows);
     }
     const state = branch.state.value;
-    const last = { branch, depth, position: branch.entries.value.length + 1 };
+    const last = { branch, depth, folder, position: branch.entries.value.length + 1 };
     const id = `-${depth}${branch.level.start}`;
     if (state === "idle") rows.push({ kind: "more", id, ...last });
     else if (state === "loading") rows.push({ kind: "loading", id, ...last });

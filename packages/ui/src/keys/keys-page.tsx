@@ -1,5 +1,8 @@
 import { useEffect, useRef } from "preact/hooks";
 import type { Bytes } from "../api/bytes.js";
+import { bytesOfKeyText } from "../api/key-text.js";
+import { fragmentOfPlace } from "../place.js";
+import { SearchResults } from "../search/search-results.js";
 import { useShell } from "../shell.js";
 import { DraftForm } from "./draft-form.js";
 import { KeyPane } from "./key-pane.js";
@@ -37,12 +40,7 @@ export function KeysPage() {
     <div class={hasPane ? "split has-choice" : "split"}>
       <section class="side" aria-label="Tree of keys">
         <TreeBar keys={keys} search={search} onCreate={() => keys.createBeside(chosen)} />
-        <TreeView
-          tree={keys.tree.value}
-          isBusy={keys.isReading.value}
-          chosen={chosen}
-          onChoose={choose}
-        />
+        <KeyList chosen={chosen} onChoose={choose} />
       </section>
       <section class="pane" aria-label="Key" tabIndex={-1}>
         <Pane chosen={chosen} onChoose={choose} />
@@ -54,6 +52,46 @@ export function KeysPage() {
 interface PaneProps {
   readonly chosen: Bytes | undefined;
   readonly onChoose: (key: Bytes | undefined) => void;
+}
+
+/** The tree, or the results of a search by part of a key. */
+function KeyList({ chosen, onChoose }: PaneProps) {
+  const { keys } = useShell();
+  const tree = keys.tree.value;
+  const rows = tree.rows.value;
+  // Members group sizes at "/", and know only the newest.
+  const hasSizes = tree.options.separator === "/" && tree.options.revision === 0;
+  const sizes = hasSizes ? keys.sizes.value : undefined;
+  useEffect(() => {
+    const entries = rows.filter(({ kind }) => kind === "folder" || kind === "key");
+    void sizes?.load(entries.map(({ folder }) => folder));
+  }, [sizes, rows]);
+  const search = keys.partSearch.value;
+  if (search !== undefined) return <SearchResults search={search} chosen={chosen} />;
+  if (rows.length === 0) return <NoKeys typed={bytesOfKeyText(keys.search.value)} />;
+  return (
+    <>
+      <TreeView
+        {...{ tree, sizes, chosen, onChoose }}
+        isBusy={keys.isReading.value}
+        onFolder={(prefix) => (keys.folder.value = prefix)}
+      />
+      {sizes?.error.value === undefined ? null : (
+        <p class="note">The sizes can't be read: {sizes.error.value.message}</p>
+      )}
+    </>
+  );
+}
+
+function NoKeys({ typed }: { readonly typed: Bytes }) {
+  if (typed === "") return <p class="empty">There is no key yet.</p>;
+  return (
+    <p class="empty">
+      No key begins like this. If it was deleted, see{" "}
+      <a href={fragmentOfPlace({ page: "keys", key: typed })}>the history of this key</a> or{" "}
+      <a href={fragmentOfPlace({ page: "revert", key: typed })}>revert this prefix</a>.
+    </p>
+  );
 }
 
 function Pane({ chosen, onChoose }: PaneProps) {

@@ -2,19 +2,25 @@ import type { Clock, Timer } from "@kvorum/base";
 import { computed, type Signal, signal } from "@preact/signals";
 import { prefixOfRange } from "../access/permission-range.js";
 import { type Bytes, bytesOfText, NO_END, prefixEnd } from "../api/bytes.js";
+import type { Diagnostics } from "../api/diagnostics.js";
 import type { GuardedWrites } from "../api/guarded-writes.js";
 import { bytesOfKeyText } from "../api/key-text.js";
 import type { KeyRange, KeyValue, Store } from "../api/store.js";
+import { parseInteger } from "../parts/number-text.js";
+import { KeySearch } from "../search/key-search.js";
+import { TreeSizes } from "../usage/tree-sizes.js";
 import type { Draft } from "./draft.js";
 import { Drafts } from "./drafts.js";
 import { KeyTree, type TreeOptions } from "./key-tree.js";
 
 const TYPING_PAUSE_MS = 150;
+const ALL_KEYS: KeyRange = { start: "\0", end: NO_END };
 
 export interface KeysStateOptions {
   readonly clock: Clock;
   readonly store: Store;
   readonly writes: GuardedWrites;
+  readonly diagnostics: Diagnostics;
   /** What the user may read; undefined: everything, or nobody knows. */
   readonly readable: () => Promise<readonly KeyRange[] | undefined>;
 }
@@ -29,10 +35,16 @@ export class KeysState {
   /** Whether another tree is about to take its place. */
   readonly isReading = signal(false);
   readonly drafts: Drafts;
-  /** Digits; 0 is the newest, also for what is no number. */
-  readonly atRevision = computed(() => Number(this.revision.value.replaceAll(/\D/g, "")));
+  readonly sizes: Signal<TreeSizes>;
+  /** The search by part of a key, while its results are shown in place of the tree. */
+  readonly partSearch = signal<KeySearch | undefined>(undefined);
+  /** The folder of the tree's current row. */
+  readonly folder = signal<Bytes>("");
+  /** 0 is the newest, also for what is no number. */
+  readonly atRevision = computed(() => parseInteger(this.revision.value) ?? 0);
   readonly #clock: Clock;
   readonly #store: Store;
+  readonly #diagnostics: Diagnostics;
   readonly #readable: KeysStateOptions["readable"];
   readonly #changes = signal<ReadonlyMap<Bytes, number>>(new Map());
   #typing: Timer | undefined;
@@ -45,6 +57,8 @@ export class KeysState {
     this.#clock = options.clock;
     this.#store = options.store;
     this.#readable = options.readable;
+    this.#diagnostics = options.diagnostics;
+    this.sizes = signal(new TreeSizes(options.diagnostics));
     this.drafts = new Drafts(options.writes);
     this.tree = signal(new KeyTree(this.#store, this.#options()));
   }
@@ -52,16 +66,22 @@ export class KeysState {
   /** Another user may read other keys. */
   forgetRights(): void {
     this.#allowed = undefined;
+    this.#endSearch();
+    this.sizes.value = new TreeSizes(this.#diagnostics);
     this.#show(new KeyTree(this.#store, this.#options()));
     this.reload();
   }
 
   /** Begins a new key in the folder of another one, or with what is searched for. */
   createBeside(key: Bytes | undefined): void {
+    this.drafts.create(key === undefined ? bytesOfKeyText(this.search.peek()) : this.folderOf(key));
+  }
+
+  /** The key up to its last separator; empty if it has none. */
+  folderOf(key: Bytes): Bytes {
     const separator = bytesOfText(this.separator.peek());
-    const at = separator === "" ? -1 : (key?.lastIndexOf(separator) ?? -1);
-    const folder = at < 0 ? "" : key!.slice(0, at + separator.length);
-    this.drafts.create(key === undefined ? bytesOfKeyText(this.search.peek()) : folder);
+    const at = separator === "" ? -1 : key.lastIndexOf(separator);
+    return at < 0 ? "" : key.slice(0, at + separator.length);
   }
 
   /**
@@ -85,7 +105,26 @@ export class KeysState {
   /** Says that a key may have changed, so that the tree and its pane are read anew. */
   noteChange(key: Bytes): void {
     this.#changes.value = new Map(this.#changes.peek()).set(key, this.changesOf(key) + 1);
+    this.refresh();
+  }
+
+  /** Reads the tree and its sizes anew. */
+  refresh(): void {
+    this.sizes.peek().expire();
     this.reload();
+  }
+
+  /** Searches for the typed text anywhere in a key. */
+  searchAnywhere(): void {
+    this.#endSearch();
+    const search = new KeySearch({
+      store: this.#store,
+      part: bytesOfKeyText(this.search.peek()),
+      ranges: this.#allowed ?? [ALL_KEYS],
+      revision: this.atRevision.peek(),
+    });
+    this.partSearch.value = search;
+    void search.run();
   }
 
   /** How often `noteChange` was called for a key. What was read at a lower count is stale. */
@@ -95,6 +134,7 @@ export class KeysState {
 
   /** Reads the tree anew once nothing more is typed for a moment. */
   readonly reloadSoon = (): void => {
+    this.#endSearch();
     this.#typing?.clear();
     this.#typing = this.#clock.after(TYPING_PAUSE_MS, this.reload);
   };
@@ -121,6 +161,11 @@ export class KeysState {
     });
   };
 
+  #endSearch(): void {
+    this.partSearch.peek()?.stop();
+    this.partSearch.value = undefined;
+  }
+
   #show(tree: KeyTree): void {
     const shown = this.tree.peek();
     if (shown === tree) return;
@@ -140,7 +185,7 @@ export class KeysState {
   #options(): TreeOptions {
     const separator = bytesOfText(this.separator.peek());
     const typed = bytesOfKeyText(this.search.peek());
-    const ranges = this.#allowed ?? [{ start: "\0", end: NO_END }];
+    const ranges = this.#allowed ?? [ALL_KEYS];
     return {
       separator,
       revision: this.atRevision.peek(),

@@ -1,5 +1,7 @@
 import type { RefObject } from "preact";
-import { TextField } from "../parts/text-field.js";
+import { keyText } from "../api/key-text.js";
+import { IntegerField } from "../parts/text-field.js";
+import { useShell } from "../shell.js";
 import type { KeysState } from "./keys-state.js";
 
 const SEPARATORS = ["/", ".", ":", "-", "_", "|"];
@@ -17,7 +19,7 @@ export function TreeBar(props: {
         class="tree-bar"
         onSubmit={(event) => {
           event.preventDefault();
-          keys.reload();
+          keys.refresh();
         }}
       >
         <input
@@ -33,24 +35,50 @@ export function TreeBar(props: {
             keys.search.value = event.currentTarget.value;
             keys.reloadSoon();
           }}
+          onKeyDown={(event) => {
+            if (event.key !== "Enter" || keys.search.peek() === "") return;
+            event.preventDefault();
+            keys.searchAnywhere();
+          }}
         />
         <button type="button" onClick={props.onCreate}>
           New key
         </button>
         <SeparatorField keys={keys} />
-        <TextField
+        <IntegerField
           label="Revision"
           value={keys.revision}
-          inputMode="numeric"
-          pattern="[0-9]*"
           placeholder="newest"
           onText={keys.reloadSoon}
         />
         <button type="submit" title="Read the tree again">
           Refresh
         </button>
+        <FolderActions keys={keys} />
       </form>
     </search>
+  );
+}
+
+function FolderActions({ keys }: { readonly keys: KeysState }) {
+  const shell = useShell();
+  const folder = keys.folder.value;
+  const canSearch = keys.search.value !== "" && keys.partSearch.value === undefined;
+  const revert = () => {
+    shell.revert.prepare(folder, keys.atRevision.peek());
+    shell.go({ page: "revert", key: undefined });
+  };
+  return (
+    <p class="tree-actions">
+      {canSearch ? (
+        <button type="button" class="link" onClick={() => keys.searchAnywhere()}>
+          Find it anywhere in a key (Enter)
+        </button>
+      ) : null}
+      <button type="button" class="link" onClick={revert}>
+        Revert {folder === "" ? "a folder" : <span class="key-name">{keyText(folder)}</span>} …
+      </button>
+    </p>
   );
 }
 

@@ -1,8 +1,10 @@
 import { useSignal } from "@preact/signals";
 import { useEffect, useRef } from "preact/hooks";
 import type { Bytes } from "../api/bytes.js";
+import type { PrefixUsage } from "../api/diagnostics.js";
 import { Failure } from "../parts/failure.js";
-import { integerText } from "../parts/number-text.js";
+import { bytesText, integerText } from "../parts/number-text.js";
+import type { TreeSizes } from "../usage/tree-sizes.js";
 import { type KeyTree, PAGE_ENTRIES, type Row } from "./key-tree.js";
 import { rowAfterKey } from "./tree-keyboard.js";
 
@@ -10,12 +12,17 @@ export interface TreeViewProps {
   readonly tree: KeyTree;
   /** What is shown is about to be replaced. */
   readonly isBusy: boolean;
+  /** Undefined where they would not fit the tree. */
+  readonly sizes: TreeSizes | undefined;
   readonly chosen: Bytes | undefined;
   readonly onChoose: (key: Bytes) => void;
+  /** The user has moved to this folder, or to a key in it. */
+  readonly onFolder: (prefix: Bytes) => void;
 }
 
 /** The key tree, with the usual arrow-key navigation. */
-export function TreeView({ tree, isBusy, chosen, onChoose }: TreeViewProps) {
+export function TreeView(props: TreeViewProps) {
+  const { tree, isBusy, sizes, chosen, onChoose } = props;
   const rows = tree.rows.value;
   const list = useRef<HTMLDivElement>(null);
   /** The row that Tab focuses. If it is removed, the row that takes its place becomes active. */
@@ -31,8 +38,12 @@ export function TreeView({ tree, isBusy, chosen, onChoose }: TreeViewProps) {
     if (hasFocus.current && line instanceof HTMLElement) line.focus();
   }, [activeAt, rows]);
 
+  const moveTo = (row: Row, at: number) => {
+    active.value = { id: row.id, at };
+    props.onFolder(row.kind === "folder" ? row.prefix : row.folder);
+  };
   const act = (row: Row) => {
-    active.value = { id: row.id, at: rows.indexOf(row) };
+    moveTo(row, rows.indexOf(row));
     if (row.kind === "key") onChoose(row.key);
     else if (row.kind === "folder") toggle(tree, row);
     else void tree.more(row.branch);
@@ -49,14 +60,8 @@ export function TreeView({ tree, isBusy, chosen, onChoose }: TreeViewProps) {
     event.preventDefault();
     if (step === "act") act(row);
     else if (step === "toggle" && row.kind === "folder") toggle(tree, row);
-    else if (typeof step === "number") {
-      active.value = { id: now[step]!.id, at: step };
-    }
+    else if (typeof step === "number") moveTo(now[step]!, step);
   };
-  if (rows.length === 0) {
-    const isSearch = tree.options.roots.some(({ start }) => start !== "\0");
-    return <p class="empty">{isSearch ? "No key begins like this." : "There is no key yet."}</p>;
-  }
   return (
     <div
       class="tree"
@@ -77,6 +82,7 @@ export function TreeView({ tree, isBusy, chosen, onChoose }: TreeViewProps) {
         <TreeRow
           key={row.id}
           row={row}
+          usage={usageOf(row, sizes)}
           isActive={i === activeAt}
           isChosen={row.kind === "key" && row.key === chosen}
           onAct={act}
@@ -103,18 +109,27 @@ function toggle(tree: KeyTree, row: Row & { readonly kind: "folder" }): void {
 
 interface TreeRowProps {
   readonly row: Row;
+  readonly usage: PrefixUsage | undefined;
   readonly isActive: boolean;
   readonly isChosen: boolean;
   readonly onAct: (row: Row) => void;
 }
 
-function TreeRow({ row, isActive, isChosen, onAct }: TreeRowProps) {
+function usageOf(row: Row, sizes: TreeSizes | undefined): PrefixUsage | undefined {
+  if (row.kind !== "folder" && row.kind !== "key") return undefined;
+  return sizes?.of({ folder: row.folder, name: row.kind === "key" ? row.key : row.prefix });
+}
+
+function TreeRow({ row, usage, isActive, isChosen, onAct }: TreeRowProps) {
+  const size =
+    usage && `${bytesText(usage.liveBytes)}, and ${bytesText(usage.historyBytes)} of history`;
   return (
     <div
       role="treeitem"
       class={`row ${row.kind}`}
       style={{ "--depth": row.depth - 1 }}
       tabIndex={isActive ? 0 : -1}
+      aria-description={size}
       aria-level={row.depth}
       aria-posinset={row.position}
       aria-setsize={-1}
@@ -124,6 +139,11 @@ function TreeRow({ row, isActive, isChosen, onAct }: TreeRowProps) {
       onKeyDown={undefined}
     >
       <RowContent row={row} />
+      {usage === undefined ? null : (
+        <span class="size" title={size} aria-hidden="true">
+          {bytesText(usage.liveBytes)}
+        </span>
+      )}
     </div>
   );
 }

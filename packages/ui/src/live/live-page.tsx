@@ -1,15 +1,17 @@
 import { useSignal } from "@preact/signals";
-import { useEffect } from "preact/hooks";
+import { useEffect, useMemo } from "preact/hooks";
 import { keyText } from "../api/key-text.js";
 import { Failure } from "../parts/failure.js";
 import { integerText } from "../parts/number-text.js";
-import { TextField } from "../parts/text-field.js";
+import { IntegerField, TextField } from "../parts/text-field.js";
+import { Time } from "../parts/time.js";
 import { fragmentOfPlace } from "../place.js";
 import { useShell } from "../shell.js";
 import { Difference } from "../values/difference.js";
 import { previewOf } from "../values/preview.js";
 import type { LiveState, NumberedLine } from "./live-state.js";
 import { RateView } from "./rate-view.js";
+import { RevisionTimes } from "./revision-times.js";
 import type { ChangeLine } from "./watch-feed.js";
 
 /** Lines that are drawn; a filter finds older ones. */
@@ -17,17 +19,26 @@ const DRAWN_LINES_MAX = 300;
 
 /** Every change below a prefix as it happens. */
 export function LivePage() {
-  const { live, place } = useShell();
+  const { live, place, diagnostics } = useShell();
   const wanted = place.value.key;
   useEffect(() => {
     if (wanted !== undefined) live.watchPrefix(wanted);
     else if (!live.isRunning.peek() && live.lines.peek().length === 0) live.start();
   }, [live, wanted]);
   const lines = live.shown.value;
+  const times = useMemo(() => new RevisionTimes(diagnostics), [diagnostics]);
+  useEffect(() => {
+    const drawn = lines.slice(0, DRAWN_LINES_MAX);
+    const revisions = drawn.flatMap((line) => ("key" in line ? line.revision : []));
+    if (revisions.length > 0) void times.show(revisions);
+  }, [times, lines]);
   return (
     <div class="live">
       <LiveBar live={live} />
       {live.error.value === undefined ? null : <Failure error={live.error.value} />}
+      {times.error.value === undefined ? null : (
+        <p class="quiet">The recorded times can't be read: {times.error.value.message}</p>
+      )}
       {live.waiting.value === 0 ? null : (
         <button type="button" class="waiting" onClick={() => live.pause(false)}>
           Paused. Show {integerText(live.waiting.value)} new lines
@@ -42,7 +53,7 @@ export function LivePage() {
       )}
       <ol class="feed" aria-label="Changes, newest first">
         {lines.slice(0, DRAWN_LINES_MAX).map((line) => (
-          <FeedRow key={line.id} line={line} />
+          <FeedRow key={line.id} line={line} times={times} />
         ))}
       </ol>
       {lines.length > DRAWN_LINES_MAX ? (
@@ -71,13 +82,7 @@ function LiveBar({ live }: { readonly live: LiveState }) {
         class="mono"
         placeholder="all"
       />
-      <TextField
-        label="From revision"
-        value={live.fromRevision}
-        inputMode="numeric"
-        pattern="[0-9]*"
-        placeholder="now"
-      />
+      <IntegerField label="From revision" value={live.fromRevision} placeholder="now" />
       <button type="submit" class={isRunning.value ? "" : "main"}>
         {isRunning.value ? "Watch anew" : "Watch"}
       </button>
@@ -102,12 +107,10 @@ function LiveBar({ live }: { readonly live: LiveState }) {
   );
 }
 
-const times = new Intl.DateTimeFormat("en-GB", {
-  ...{ hour: "2-digit", minute: "2-digit", second: "2-digit" },
-});
-
-function FeedRow({ line }: { readonly line: NumberedLine }) {
-  const time = <time>{times.format(line.atMs)}</time>;
+function FeedRow({ line, times }: { readonly line: NumberedLine; readonly times: RevisionTimes }) {
+  const { clock } = useShell();
+  const recordedMs = "key" in line ? times.byRevision.value.get(line.revision) : undefined;
+  const time = <Time timeMs={recordedMs ?? line.atMs} nowMs={clock.wallMs()} />;
   if (!("key" in line)) {
     return (
       <li class={`feed-${line.kind}`}>

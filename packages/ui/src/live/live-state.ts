@@ -3,6 +3,7 @@ import { computed, signal } from "@preact/signals";
 import { type Bytes, firstKeyFrom, prefixEnd } from "../api/bytes.js";
 import type { CallError } from "../api/call-error.js";
 import { bytesOfKeyText, keyText } from "../api/key-text.js";
+import { parseInteger } from "../parts/number-text.js";
 import { Rate } from "./rate.js";
 import { type FeedLine, WatchFeed, type WatchFeedOptions } from "./watch-feed.js";
 
@@ -58,7 +59,7 @@ export class LiveState {
     const feed = new WatchFeed({
       ...{ clock: this.#clock, watch: this.#watch },
       ...{ start: firstKeyFrom(prefix), end: prefixEnd(prefix) },
-      fromRevision: Number(this.fromRevision.peek().replaceAll(/\D/g, "")),
+      fromRevision: parseInteger(this.fromRevision.peek()) ?? 0,
       onLines: (lines) => this.#add(lines),
       onEnd: (error) => {
         this.error.value = error;
@@ -92,7 +93,8 @@ export class LiveState {
   }
 
   #add(lines: readonly FeedLine[]): void {
-    const changes = lines.filter(({ kind }) => kind !== "note" && kind !== "gap");
+    // Replayed changes are not part of the current rate.
+    const changes = lines.filter((line) => "key" in line && line.atMs !== undefined);
     this.#rate.add(changes.length, this.#clock.nowMs());
     for (const line of lines) {
       this.#all.push({ ...line, id: ++this.#count });

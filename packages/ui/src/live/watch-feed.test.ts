@@ -54,6 +54,7 @@ async function follow(
   return {
     starts,
     ends,
+    hasTime: lines.flatMap((line) => ("key" in line ? line.atMs !== undefined : [])),
     lines: lines.map((l) => ("text" in l ? l.text : `${l.kind} ${l.revision}`)),
   };
 }
@@ -93,6 +94,14 @@ describe("a watch", () => {
     ]);
     expect(lines[4]).toMatch(/^Connected again after \d+ s: it goes on with revision 8\.$/);
     expect(lines[5]).toBe("changed 8");
+  });
+
+  test("gives no replayed change the time of its arrival, also after a break", async () => {
+    const streams = [
+      [created(4), put(3), put(4), put(5), broken],
+      [created(7), put(7), put(8)],
+    ];
+    expect((await follow(streams, 3)).hasTime).toEqual([false, false, true, false, true]);
   });
 
   test("takes an error that nobody knows for a break", async () => {

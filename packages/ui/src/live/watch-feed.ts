@@ -6,7 +6,8 @@ import { type KeyRange, type KeyValue, keyValueOf } from "../api/store.js";
 
 export interface ChangeLine {
   readonly kind: "created" | "changed" | "deleted";
-  readonly atMs: number;
+  /** When it arrived; undefined if it was replayed, since its arrival then says nothing. */
+  readonly atMs: number | undefined;
   readonly revision: number;
   readonly key: Bytes;
   readonly value: Bytes;
@@ -50,6 +51,8 @@ export class WatchFeed {
   readonly #aborter = new AbortController();
   /** The first revision that was not seen; 0: whatever the cluster is at. */
   #next: number;
+  /** The cluster's revision when the current watch began. Changes up to it are replayed. */
+  #replayedUpTo = 0;
   #failures = 0;
   #learners = 0;
   /** Whether changes come with their old values. */
@@ -121,6 +124,7 @@ export class WatchFeed {
   }
 
   #greet(revision: number): void {
+    this.#replayedUpTo = revision;
     if (this.#next === 0) {
       this.#next = revision + 1;
       this.#say("note", `Watching from revision ${this.#next} on.`);
@@ -137,11 +141,12 @@ export class WatchFeed {
   }
 
   #take({ header, events = [], created }: WatchResponse): void {
-    const atMs = this.#options.clock.wallMs();
+    const nowMs = this.#options.clock.wallMs();
     const lines = events.map(({ type, kv, prev_kv }): ChangeLine => {
       const { key, value, modRevision, version } = keyValueOf(kv ?? {});
       const kind = type === "DELETE" ? "deleted" : version === 1 ? "created" : "changed";
       const before = prev_kv === undefined ? undefined : keyValueOf(prev_kv);
+      const atMs = modRevision > this.#replayedUpTo ? nowMs : undefined;
       return { kind, atMs, revision: modRevision, key, value, before };
     });
     const last = lines.at(-1)?.revision;

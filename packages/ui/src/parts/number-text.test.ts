@@ -1,5 +1,14 @@
 import { expect, test } from "vitest";
-import { bytesText, durationText, rateText, secondsText } from "./number-text.js";
+import {
+  bytesText,
+  durationText,
+  INTEGER_PATTERN,
+  idText,
+  integerText,
+  parseInteger,
+  rateText,
+  secondsText,
+} from "./number-text.js";
 
 test("figures have the digits that count", () => {
   expect([1, 999, 1_234, 99_960, 2_147_483_648].map(bytesText)).toEqual([
@@ -10,4 +19,18 @@ test("figures have the digits that count", () => {
   ]);
   expect([0, 0.44, 3_210].map(rateText)).toEqual(["0/s", "0.4/s", "3,210/s"]);
   expect([0, 59, 3_600, 93_784].map(secondsText)).toEqual(["0 s", "59 s", "1 h", "1 d 2 h"]);
+});
+
+test("a number can be typed as it is printed, and nothing else passes for one", () => {
+  const typed = [integerText(3_159), " 3159 ", "1 234 567", ""];
+  expect(typed.map(parseInteger)).toEqual([3_159, 3_159, 1_234_567, 0]);
+  for (const text of ["-5", "1.5", "31,59", "12x", "1e3", "9".repeat(17)]) {
+    expect(parseInteger(text), text).toBeUndefined();
+  }
+  // Browsers compile an input's pattern with this flag, and ignore a pattern that fails.
+  expect(new RegExp(`^(?:${INTEGER_PATTERN})$`, "v").test("3,159")).toBe(true);
+});
+
+test("ids are unsigned hex", () => {
+  expect(["10276657743932975437", "-1"].map(idText)).toEqual(["8e9e05c52164694d", "f".repeat(16)]);
 });

@@ -5,6 +5,26 @@ export function integerText(value: number): string {
   return integers.format(value);
 }
 
+/** The `pattern` of an input that takes what `parseInteger` reads. */
+export const INTEGER_PATTERN = String.raw`\s*(\d*|\d{1,3}([,.'\s]\d{3})+)\s*`;
+
+/** Reads digits, also in groups of three as `integerText` prints them. Empty text is 0. */
+export function parseInteger(text: string): number | undefined {
+  if (!new RegExp(`^${INTEGER_PATTERN}$`).test(text)) return undefined;
+  const value = Number(text.replaceAll(/\D/g, ""));
+  return Number.isSafeInteger(value) ? value : undefined;
+}
+
+/** "1 key", "3,159 keys" */
+export function countText(count: number, noun: string): string {
+  return `${integerText(count)} ${noun}${count === 1 ? "" : "s"}`;
+}
+
+/** A member's or lease's id in hex, as kvorumctl prints it. @param id decimal digits */
+export function idText(id: string): string {
+  return BigInt.asUintN(64, BigInt(id)).toString(16);
+}
+
 const UNITS = ["bytes", "kB", "MB", "GB", "TB"];
 
 /** Three significant digits: "1.23 MB". A kilobyte has 1,000 bytes. */

@@ -1,4 +1,5 @@
 import type { Signal } from "@preact/signals";
+import { INTEGER_PATTERN } from "./number-text.js";
 
 export interface TextFieldProps {
   readonly label: string;
@@ -32,4 +33,9 @@ export function TextField({ label, value, isWide, onText, ...input }: TextFieldP
       />
     </label>
   );
+}
+
+/** A field for a whole number, which `parseInteger` reads. */
+export function IntegerField(props: Omit<TextFieldProps, "pattern" | "inputMode">) {
+  return <TextField {...props} inputMode="numeric" pattern={INTEGER_PATTERN} />;
 }

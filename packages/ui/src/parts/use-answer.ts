@@ -1,5 +1,7 @@
+import type { Clock } from "@kvorum/base";
 import type { ReadonlySignal } from "@preact/signals";
 import { useEffect, useMemo } from "preact/hooks";
+import { Code } from "../api/call-error.js";
 import { type Answer, Question } from "./question.js";
 
 /**
@@ -15,4 +17,23 @@ export function useAnswer<T>(
     return () => question.stop();
   }, [question]);
   return [question.answer, question.ask];
+}
+
+/** Like `useAnswer`, and repeats the call, one at a time, while the tab is visible. */
+export function usePolledAnswer<T>(
+  ask: (signal: AbortSignal) => Promise<T>,
+  { clock, everyMs }: { readonly clock: Clock; readonly everyMs: number },
+): ReadonlySignal<Answer<T>> {
+  const [answer, askAgain] = useAnswer(ask);
+  useEffect(() => {
+    const timer = clock.every(everyMs, () => {
+      const { isLoading, error } = answer.peek();
+      // These last until somebody else signs in, which makes a new `ask`.
+      const isRefused =
+        error?.code === Code.unauthenticated || error?.code === Code.permissionDenied;
+      if (!isLoading && !isRefused && !document.hidden) void askAgain();
+    });
+    return () => timer.clear();
+  }, [clock, everyMs, answer, askAgain]);
+  return answer;
 }

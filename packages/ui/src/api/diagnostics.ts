@@ -1,0 +1,148 @@
+import type { DiagnosticsAnswer, HostAnswer } from "../host-api.js";
+import { type Bytes, bytesFromBase64, bytesToBase64 } from "./bytes.js";
+import { CallError, Code, callErrorOf } from "./call-error.js";
+import type { CallOptions, Gateway } from "./gateway.js";
+import type { Header } from "./messages.js";
+
+/** The keys under a prefix, or one key. */
+export interface PrefixUsage {
+  readonly prefix: Bytes;
+  /** `prefix` is only the beginning of a very long name. */
+  readonly isTruncated: boolean;
+  readonly keys: number;
+  readonly liveBytes: number;
+  /** Of older versions and tombstones. */
+  readonly historyBytes: number;
+  readonly revisions: number;
+}
+
+export interface Usage {
+  readonly revision: number;
+  readonly total: PrefixUsage;
+  /** Largest first. */
+  readonly prefixes: readonly PrefixUsage[];
+  /** The sum of the prefixes that are not listed. */
+  readonly others: PrefixUsage;
+  readonly largestKeys: readonly PrefixUsage[];
+  readonly mostRewrittenKeys: readonly PrefixUsage[];
+  /** The user may read only some of the keys. */
+  readonly isPartial: boolean;
+}
+
+/** Since 1970, or this long ago by the member's clock. */
+export type PastTime = { readonly timeMs: number } | { readonly agoMs: number };
+
+/**
+ * Calls Kvorum's Diagnostics service (`diagnostics.proto`). etcd doesn't have it, so behind
+ * `kvorumctl ui` the calls go to a member that does.
+ */
+export class Diagnostics {
+  readonly #gateway: Pick<Gateway, "call" | "host">;
+  readonly #hostKind: () => Promise<HostAnswer["kind"]>;
+  /** Where calls go; it resolves to undefined if no member has the service. */
+  #route: Promise<Pick<CallOptions, "member"> | undefined> | undefined;
+
+  constructor(
+    gateway: Pick<Gateway, "call" | "host">,
+    hostKind: () => Promise<HostAnswer["kind"]>,
+  ) {
+    this.#gateway = gateway;
+    this.#hostKind = hostKind;
+  }
+
+  /** @throws CallError */
+  async isAvailable(): Promise<boolean> {
+    return (await this.#findRoute()) !== undefined;
+  }
+
+  /** The sizes one level below `prefix`. @param limit the most rows of each list */
+  async usage(prefix: Bytes, limit: number, options: CallOptions = {}): Promise<Usage> {
+    const request = { prefix: bytesToBase64(prefix), limit: String(limit) };
+    const answer = await this.call<UsageResponse>("usage", request, options);
+    return {
+      revision: Number(answer.header?.revision ?? 0),
+      total: prefixUsageOf(answer.total),
+      prefixes: (answer.prefixes ?? []).map(prefixUsageOf),
+      others: prefixUsageOf(answer.others),
+      largestKeys: (answer.largest_keys ?? []).map(prefixUsageOf),
+      mostRewrittenKeys: (answer.most_rewritten_keys ?? []).map(prefixUsageOf),
+      isPartial: answer.partial === true,
+    };
+  }
+
+  /** When each revision was applied, since 1970; undefined: unknown. */
+  async times(
+    revisions: readonly number[],
+    options?: CallOptions,
+  ): Promise<(number | undefined)[]> {
+    const request = { revisions: revisions.map(String) };
+    const answer = await this.call<{ times_ms?: string[] }>("revisiontimes", request, options);
+    return revisions.map((_, i) => Number(answer.times_ms?.[i] ?? 0) || undefined);
+  }
+
+  /**
+   * The revision that was current at a time, and by how much the member's clock has been stepped
+   * since. @throws CallError if the member doesn't know
+   */
+  async revisionAt(time: PastTime, options?: CallOptions) {
+    const request = "agoMs" in time ? { ago_ms: `${time.agoMs}` } : { time_ms: `${time.timeMs}` };
+    type Answer = { readonly revision?: string; readonly clock_step_ms?: string };
+    const answer = await this.call<Answer>("revisionat", request, options);
+    return { revision: Number(answer.revision), clockStepMs: Number(answer.clock_step_ms ?? 0) };
+  }
+
+  /** @throws CallError, with the code `unimplemented` if no member has the service */
+  async call<T>(verb: string, request: object, options: CallOptions = {}): Promise<T> {
+    const route = await this.#findRoute();
+    if (route === undefined)
+      throw new CallError(Code.unimplemented, "no member has Kvorum's Diagnostics service");
+    try {
+      return await this.#gateway.call<T>(`diagnostics/${verb}`, request, { ...options, ...route });
+    } catch (error) {
+      // The next call looks for another member.
+      if (MEMBER_IS_GONE.includes(callErrorOf(error).code)) this.#route = undefined;
+      throw error;
+    }
+  }
+
+  #findRoute() {
+    this.#route ??= this.#hostKind()
+      .then(async (kind) => {
+        if (kind === "member") return {};
+        const { memberId } = await this.#gateway.host<DiagnosticsAnswer>("diagnostics");
+        return memberId === null ? undefined : { member: memberId };
+      })
+      .catch((error: unknown) => {
+        this.#route = undefined;
+        throw error;
+      });
+    return this.#route;
+  }
+}
+
+const MEMBER_IS_GONE: readonly number[] = [Code.unavailable, Code.notFound, Code.unimplemented];
+
+type WirePrefixUsage = Partial<
+  Record<"prefix" | "keys" | "live_bytes" | "history_bytes" | "revisions", string>
+> & { readonly truncated?: boolean };
+
+interface UsageResponse {
+  readonly header?: Header;
+  readonly total?: WirePrefixUsage;
+  readonly prefixes?: readonly WirePrefixUsage[];
+  readonly others?: WirePrefixUsage;
+  readonly largest_keys?: readonly WirePrefixUsage[];
+  readonly most_rewritten_keys?: readonly WirePrefixUsage[];
+  readonly partial?: boolean;
+}
+
+function prefixUsageOf(wire: WirePrefixUsage | undefined): PrefixUsage {
+  return {
+    prefix: bytesFromBase64(wire?.prefix),
+    isTruncated: wire?.truncated === true,
+    keys: Number(wire?.keys ?? 0),
+    liveBytes: Number(wire?.live_bytes ?? 0),
+    historyBytes: Number(wire?.history_bytes ?? 0),
+    revisions: Number(wire?.revisions ?? 0),
+  };
+}

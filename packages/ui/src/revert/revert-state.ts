@@ -1,0 +1,156 @@
+import {
+  Revert,
+  type RevertAction,
+  type RevertPlan,
+  type RevertProblem,
+  type RevertProgress,
+} from "@kvorum/base/keyspace";
+import { signal } from "@preact/signals";
+import { type Bytes, bytesToBase64, firstKeyFrom, prefixEnd } from "../api/bytes.js";
+import { CallError, Code, callErrorOf } from "../api/call-error.js";
+import type { Diagnostics } from "../api/diagnostics.js";
+import type { Gateway } from "../api/gateway.js";
+import { bytesOfKeyText, keyText } from "../api/key-text.js";
+import type { RangeResponse } from "../api/messages.js";
+import { integerText } from "../parts/number-text.js";
+import { revertStore } from "./revert-store.js";
+import { parseTarget } from "./revert-target.js";
+
+/** Keys that are kept of each list; the counts cover all. */
+const LISTED_KEYS_MAX = 1_000;
+
+type KeyLists<Kind extends string> = Partial<Record<Kind, Bytes[]>>;
+
+export interface PlannedStep {
+  readonly kind: "planned";
+  readonly revert: Revert;
+  readonly toRevision: number;
+  /** By how much the member's clock was stepped since the time that was asked for. */
+  readonly clockStepMs: number;
+  readonly plan: RevertPlan;
+  readonly keys: KeyLists<RevertAction>;
+}
+
+export interface WritingStep {
+  readonly kind: "writing" | "done" | "interrupted";
+  readonly toRevision: number;
+  readonly progress: RevertProgress;
+  readonly keys: KeyLists<RevertProblem>;
+}
+
+export interface RevertStateOptions {
+  readonly gateway: Pick<Gateway, "call">;
+  readonly diagnostics: Pick<Diagnostics, "revisionAt">;
+  /** Called after a revert, whether or not it was complete. */
+  readonly onWritten: () => void;
+}
+
+/** The state of the Revert view. A revert keeps running while another view is open. */
+export class RevertState {
+  readonly prefix = signal("");
+  readonly target = signal("");
+  readonly step = signal<{ readonly kind: "idle" | "planning" } | PlannedStep | WritingStep>(IDLE);
+  readonly error = signal<CallError | undefined>(undefined);
+  readonly #options: RevertStateOptions;
+  #aborter = new AbortController();
+
+  constructor(options: RevertStateOptions) {
+    this.#options = options;
+  }
+
+  get isWriting(): boolean {
+    return this.step.value.kind === "writing";
+  }
+
+  /** Fills in the fields, and plans if `revision` is not 0. It leaves a running revert alone. */
+  prepare(prefix: Bytes, revision: number): void {
+    if (this.isWriting) return;
+    this.discard();
+    this.prefix.value = keyText(prefix);
+    this.target.value = revision === 0 ? "" : integerText(revision);
+    if (prefix !== "" && revision !== 0) void this.plan();
+  }
+
+  /** Drops the plan, so that none is ever confirmed for other fields than those on show. */
+  readonly discard = (): void => {
+    if (this.isWriting) return;
+    this.#aborter.abort();
+    this.step.value = IDLE;
+    this.error.value = undefined;
+  };
+
+  async plan(): Promise<void> {
+    if (this.isWriting) return;
+    this.discard();
+    this.#aborter = new AbortController();
+    const { signal } = this.#aborter;
+    this.step.value = { kind: "planning" };
+    try {
+      const planned = await this.#readPlan(signal);
+      if (!signal.aborted) this.step.value = planned;
+    } catch (error) {
+      if (signal.aborted) return;
+      this.step.value = IDLE;
+      this.error.value = callErrorOf(error);
+    }
+  }
+
+  async apply(): Promise<void> {
+    const planned = this.step.peek();
+    if (planned.kind !== "planned") return;
+    const { revert, toRevision } = planned;
+    const { signal } = this.#aborter;
+    const keys: KeyLists<RevertProblem> = {};
+    const step = { toRevision, progress: revert.progress, keys };
+    this.step.value = { kind: "writing", ...step };
+    // "10m" would mean another revision when the rest is planned after an interruption.
+    this.target.value = integerText(toRevision);
+    let isDone = false;
+    try {
+      isDone = await revert.apply((key, problem) => list(keys, problem, key), signal);
+    } catch (error) {
+      const failure = callErrorOf(error);
+      if (failure.code !== Code.cancelled || !signal.aborted) this.error.value = failure;
+    }
+    this.step.value = { kind: isDone ? "done" : "interrupted", ...step };
+    this.#options.onWritten();
+  }
+
+  /** Ends the planning, or the writing after the transaction in flight. */
+  stop(): void {
+    if (this.isWriting) this.#aborter.abort();
+    else this.discard();
+  }
+
+  async #readPlan(signal: AbortSignal): Promise<PlannedStep> {
+    const { gateway } = this.#options;
+    const prefix = bytesOfKeyText(this.prefix.peek());
+    const span = { start: firstKeyFrom(prefix), end: prefixEnd(prefix) };
+    const { revision: toRevision, clockStepMs } = await this.#resolveTarget(signal);
+    const probe = { key: bytesToBase64(span.start), count_only: true };
+    const { header } = await gateway.call<RangeResponse>("kv/range", probe, { signal });
+    const options = { ...span, toRevision, plannedAt: Number(header?.revision) };
+    const revert = new Revert(revertStore(gateway, { signal }), options);
+    const keys: KeyLists<RevertAction> = {};
+    const plan = await revert.plan((key, action) => list(keys, action, key));
+    return { kind: "planned", revert, toRevision, clockStepMs, plan, keys };
+  }
+
+  async #resolveTarget(signal: AbortSignal) {
+    const { diagnostics } = this.#options;
+    const target = parseTarget(this.target.peek());
+    if ("revision" in target) return { ...target, clockStepMs: 0 };
+    return diagnostics.revisionAt(target, { signal }).catch((cause: unknown) => {
+      const { code, message } = callErrorOf(cause);
+      if (code !== Code.outOfRange && code !== Code.unimplemented) throw cause;
+      throw new CallError(code, `unknown time: ${message}`, { cause });
+    });
+  }
+}
+
+const IDLE = { kind: "idle" } as const;
+
+function list<Kind extends string>(lists: KeyLists<Kind>, kind: Kind, key: Bytes): void {
+  lists[kind] ??= [];
+  if (lists[kind].length < LISTED_KEYS_MAX) lists[kind].push(key);
+}

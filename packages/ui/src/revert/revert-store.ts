@@ -1,0 +1,97 @@
+import type { RevertStore, RevertWrite, StoredKey } from "@kvorum/base/keyspace";
+import { arrayOfBytes, binaryOf, bytesToBase64 } from "../api/bytes.js";
+import { callErrorOf } from "../api/call-error.js";
+import type { CallOptions, Gateway } from "../api/gateway.js";
+import type {
+  Compare,
+  LeaseTimeToLiveResponse,
+  RangeResponse,
+  RequestOp,
+  TxnResponse,
+  WireKeyValue,
+} from "../api/messages.js";
+import { keyValueOf } from "../api/store.js";
+
+/**
+ * The requests of a revert, over the JSON API. They are all etcd's.
+ * @param options for reads only: a write is never cancelled, so that its outcome is known
+ */
+export function revertStore(gateway: Pick<Gateway, "call">, options: CallOptions): RevertStore {
+  return {
+    async read({ start, end, revision, limit }) {
+      const range = { key: bytesToBase64(start), range_end: bytesToBase64(end) };
+      const request = { ...range, revision: String(revision), limit: String(limit) };
+      try {
+        const { kvs = [], more } = await gateway.call<RangeResponse>("kv/range", request, options);
+        return { keys: kvs.map(storedKeyOf), more: more === true };
+      } catch (error) {
+        if (limit > 1 && isTooLarge(error)) return "too-large";
+        throw error;
+      }
+    },
+    async write(writes) {
+      try {
+        const {
+          succeeded,
+          header,
+          responses = [],
+        } = await gateway.call<TxnResponse>("kv/txn", {
+          compare: writes.map(compareOf),
+          success: writes.map(operationOf),
+          failure: writes.map(({ key }) => ({ request_range: { key: bytesToBase64(key) } })),
+        });
+        if (succeeded === true) return { kind: "written", revision: Number(header?.revision) };
+        const found = responses.map(({ response_range }) => response_range?.kvs?.[0]);
+        return { kind: "changed", present: found.map((kv) => kv && storedKeyOf(kv)) };
+      } catch (error) {
+        if (isTooLarge(error)) return { kind: "too-large" };
+        if (/lease not found/.test(callErrorOf(error).message)) return { kind: "lease-not-found" };
+        throw error;
+      }
+    },
+    async acceptsOps(key, count) {
+      const compare = Array.from({ length: count }, () => compareOf({ key, modRevision: 0 }));
+      try {
+        await gateway.call("kv/txn", { compare }, options);
+        return true;
+      } catch (error) {
+        if (isTooLarge(error)) return false;
+        throw error;
+      }
+    },
+    async hasLease(id) {
+      const request = { ID: String(id) };
+      const lease = await gateway.call<LeaseTimeToLiveResponse>(
+        "lease/timetolive",
+        request,
+        options,
+      );
+      return Number(lease.TTL ?? 0) >= 0;
+    },
+  };
+}
+
+function compareOf({ key, modRevision }: Omit<RevertWrite, "old">): Compare {
+  return {
+    key: bytesToBase64(key),
+    target: "MOD",
+    result: "EQUAL",
+    mod_revision: `${modRevision}`,
+  };
+}
+
+function operationOf(write: RevertWrite): RequestOp {
+  const key = bytesToBase64(write.key);
+  if (write.old === undefined) return { request_delete_range: { key } };
+  const { value, lease } = write.old;
+  return { request_put: { key, value: bytesToBase64(binaryOf(value)), lease: String(lease) } };
+}
+
+function storedKeyOf(wire: WireKeyValue): StoredKey {
+  const { key, value, modRevision, lease } = keyValueOf(wire);
+  return { key, modRevision, value: arrayOfBytes(value), lease: BigInt(lease) };
+}
+
+function isTooLarge(error: unknown): boolean {
+  return /too many operations|too large|larger than|too long/.test(callErrorOf(error).message);
+}

@@ -1,0 +1,54 @@
+import { SimulatedClock } from "@kvorum/base";
+import { expect, test } from "vitest";
+import { CallError, Code } from "../api/call-error.js";
+import type { CallOptions } from "../api/gateway.js";
+import { ROWS_MAX, TrafficReader } from "./cluster-traffic.js";
+
+function readerOf(replies: Record<string, object>) {
+  const asked: (string | undefined)[] = [];
+  const reader = new TrafficReader(new SimulatedClock(), {
+    async call<T>(_path: string, _request: object, { member, isPolling }: CallOptions = {}) {
+      expect(isPolling).toBe(true);
+      asked.push(member);
+      const members = Object.keys(replies).map((ID) => ({ ID, name: ID }));
+      const reply = member === undefined ? { members } : replies[member];
+      if (reply instanceof CallError) throw reply;
+      return reply as T;
+    },
+  });
+  return { asked, read: () => reader.read(new AbortController().signal) };
+}
+
+test("rates are added by each member's own window, and missing members are named", async () => {
+  const row = { address: "10.0.0.7", user: "ana", requests: "60", errors: "1", watchers: "2" };
+  const down = new CallError(Code.unavailable, "down");
+  const { read, asked } = readerOf({
+    1: { window_ms: "60000", total: row, clients: [{ ...row, user: "bo" }, row] },
+    2: { window_ms: "10000", total: row, clients: [row], console: { requests: "5" } },
+    3: new CallError(Code.unimplemented, "unknown service"),
+    4: down,
+  });
+  await read();
+  const traffic = await read();
+  expect(traffic.clients).toMatchObject([
+    { user: "ana", requestsPerSecond: 7, errors: 2, watchers: 4 },
+    { user: "bo", requestsPerSecond: 1 },
+  ]);
+  expect([traffic.total.requestsPerSecond, traffic.console.requestsPerSecond]).toEqual([7, 0.5]);
+  expect(traffic.members.slice(2).map(({ load }) => load)).toEqual(["unsupported", down]);
+  expect(asked.filter((member) => member === "3")).toHaveLength(1);
+});
+
+test("rows beyond the limit join the members' own others", async () => {
+  const methods = Array.from({ length: ROWS_MAX + 2 }, (_, i) => ({
+    method: `${i}`,
+    requests: "1",
+  }));
+  const others = { others: true, requests: "100" };
+  const traffic = await readerOf({
+    1: { window_ms: "1000", methods: [...methods, others] },
+  }).read();
+  expect(traffic.methods.slice(ROWS_MAX)).toMatchObject([
+    { isOthers: true, requestsPerSecond: 102 },
+  ]);
+});

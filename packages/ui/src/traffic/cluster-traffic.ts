@@ -1,0 +1,173 @@
+import type { Clock } from "@kvorum/base";
+import { type Bytes, bytesFromBase64 } from "../api/bytes.js";
+import { CallError, Code, callErrorOf } from "../api/call-error.js";
+import type { Gateway } from "../api/gateway.js";
+
+/** The load of a client, method or prefix, summed over the members. */
+export interface Load {
+  readonly address: string;
+  readonly user: string;
+  readonly method: string;
+  readonly prefix: Bytes;
+  /** The sum of everything that has no row of its own. */
+  readonly isOthers: boolean;
+  readonly requestsPerSecond: number;
+  readonly receivedBytesPerSecond: number;
+  readonly sentBytesPerSecond: number;
+  /** In the last minute. */
+  readonly errors: number;
+  readonly watchers: number;
+}
+
+export interface ClusterTraffic {
+  readonly total: Load;
+  /** The polling of consoles and of `kvorumctl top`, which is in no other row. */
+  readonly console: Load;
+  /** Each list has the most requests first, and the others last. */
+  readonly clients: readonly Load[];
+  readonly methods: readonly Load[];
+  readonly prefixes: readonly Load[];
+  readonly members: readonly MemberTraffic[];
+  readonly isApproximate: boolean;
+}
+
+export interface MemberTraffic {
+  readonly id: string;
+  readonly name: string;
+  /** "unsupported": it has no Diagnostics service. */
+  readonly load: Load | CallError | "unsupported";
+}
+
+/** Rows of each list. A member reports more, so that the sums of the first rows are complete. */
+export const ROWS_MAX = 20;
+const MEMBER_ROWS_MAX = 200;
+/** A frozen member must not hold up the others' numbers. */
+const MEMBER_TIMEOUT_MS = 5_000;
+
+/** Asks every member who has loaded it in the last minute, and adds up their answers. */
+export class TrafficReader {
+  readonly #clock: Clock;
+  readonly #gateway: Pick<Gateway, "call">;
+  /** Members without the service, which are not asked again. */
+  readonly #unsupported = new Set<string>();
+
+  constructor(clock: Clock, gateway: Pick<Gateway, "call">) {
+    this.#clock = clock;
+    this.#gateway = gateway;
+  }
+
+  /** @throws CallError if the members can't be listed, or the user is not root */
+  async read(signal: AbortSignal): Promise<ClusterTraffic> {
+    const options = { signal, isPolling: true };
+    const list = await this.#gateway.call<MemberList>("cluster/member/list", {}, options);
+    const replies = await Promise.all(
+      (list.members ?? []).map(async ({ ID = "0", name = "" }) => {
+        return { id: ID, name, reply: await this.#ask(ID, signal) };
+      }),
+    );
+    const answers = replies.flatMap(({ reply }) => (isAnswer(reply) ? [reply] : []));
+    const loads = (rowsOf: (answer: TrafficResponse) => readonly WireRow[] | undefined) =>
+      answers.flatMap((answer) => (rowsOf(answer) ?? []).map((row) => loadOf(row, answer)));
+    return {
+      total: loads(({ total }) => total && [total]).reduce(add, NO_LOAD),
+      console: loads(({ console }) => console && [console]).reduce(add, NO_LOAD),
+      clients: merge(loads(({ clients }) => clients)),
+      methods: merge(loads(({ methods }) => methods)),
+      prefixes: merge(loads(({ prefixes }) => prefixes)),
+      members: replies
+        .map(({ reply, ...member }) => ({
+          ...member,
+          load: isAnswer(reply) ? loadOf(reply.total ?? {}, reply) : reply,
+        }))
+        .sort((a, b) => a.name.localeCompare(b.name)),
+      isApproximate: answers.some(({ approximate }) => approximate === true),
+    };
+  }
+
+  async #ask(member: string, stop: AbortSignal): Promise<Reply> {
+    if (this.#unsupported.has(member)) return "unsupported";
+    const timeout = new AbortController();
+    const timer = this.#clock.after(MEMBER_TIMEOUT_MS, () => timeout.abort());
+    const options = { member, signal: AbortSignal.any([stop, timeout.signal]), isPolling: true };
+    try {
+      const request = { limit: String(MEMBER_ROWS_MAX) };
+      return await this.#gateway.call<TrafficResponse>("diagnostics/traffic", request, options);
+    } catch (cause) {
+      const error = callErrorOf(cause);
+      if (error.code === Code.permissionDenied || error.code === Code.unauthenticated) throw error;
+      if (timeout.signal.aborted) return new CallError(Code.deadlineExceeded, "it does not answer");
+      if (error.code !== Code.unimplemented) return error;
+      this.#unsupported.add(member);
+      return "unsupported";
+    } finally {
+      timer.clear();
+    }
+  }
+}
+
+interface MemberList {
+  readonly members?: readonly { readonly ID?: string; readonly name?: string }[];
+}
+
+type WireName = "address" | "user" | "method" | "prefix";
+type WireCount = "requests" | "received_bytes" | "sent_bytes" | "errors" | "watchers";
+type WireRow = Partial<Record<WireName | WireCount, string>> & { readonly others?: boolean };
+
+interface TrafficResponse {
+  readonly window_ms?: string;
+  readonly total?: WireRow;
+  readonly console?: WireRow;
+  readonly clients?: readonly WireRow[];
+  readonly methods?: readonly WireRow[];
+  readonly prefixes?: readonly WireRow[];
+  readonly approximate?: boolean;
+}
+
+type Reply = TrafficResponse | CallError | "unsupported";
+
+function isAnswer(reply: Reply): reply is TrafficResponse {
+  return reply !== "unsupported" && !(reply instanceof CallError);
+}
+
+/** Members' windows differ after a restart, so counts become rates before they are added. */
+function loadOf(row: WireRow, { window_ms }: TrafficResponse): Load {
+  const seconds = Math.max(1, Number(window_ms ?? 0) / 1_000);
+  return {
+    ...{ address: row.address ?? "", user: row.user ?? "", method: row.method ?? "" },
+    prefix: bytesFromBase64(row.prefix),
+    isOthers: row.others === true,
+    requestsPerSecond: Number(row.requests ?? 0) / seconds,
+    receivedBytesPerSecond: Number(row.received_bytes ?? 0) / seconds,
+    sentBytesPerSecond: Number(row.sent_bytes ?? 0) / seconds,
+    errors: Number(row.errors ?? 0),
+    watchers: Number(row.watchers ?? 0),
+  };
+}
+
+const NO_LOAD = loadOf({}, {});
+
+/** The sum has the first one's name. */
+function add(a: Load, b: Load): Load {
+  return {
+    ...a,
+    requestsPerSecond: a.requestsPerSecond + b.requestsPerSecond,
+    receivedBytesPerSecond: a.receivedBytesPerSecond + b.receivedBytesPerSecond,
+    sentBytesPerSecond: a.sentBytesPerSecond + b.sentBytesPerSecond,
+    errors: a.errors + b.errors,
+    watchers: a.watchers + b.watchers,
+  };
+}
+
+function merge(loads: readonly Load[]): Load[] {
+  const byName = new Map<string, Load>();
+  for (const load of loads.filter(({ isOthers }) => !isOthers)) {
+    const name = JSON.stringify([load.address, load.user, load.method, load.prefix]);
+    byName.set(name, add(load, byName.get(name) ?? NO_LOAD));
+  }
+  const sorted = [...byName.values()].sort(
+    (a, b) => b.requestsPerSecond - a.requestsPerSecond || b.watchers - a.watchers,
+  );
+  const rest = [...sorted.slice(ROWS_MAX), ...loads.filter(({ isOthers }) => isOthers)];
+  const others = rest.length === 0 ? [] : [rest.reduce(add, { ...NO_LOAD, isOthers: true })];
+  return [...sorted.slice(0, ROWS_MAX), ...others];
+}
