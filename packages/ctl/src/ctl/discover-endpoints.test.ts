@@ -1,8 +1,10 @@
 import { createSocket } from "node:dgram";
 import { promises as dns } from "node:dns";
 import { once } from "node:events";
+import type { AddressInfo } from "node:net";
 import { join } from "node:path";
-import { afterAll, beforeAll, expect, test } from "vitest";
+import { createServer } from "node:tls";
+import { afterAll, beforeAll, expect, onTestFinished, test } from "vitest";
 import { startTestNode, type TestNode } from "../test-node.js";
 import { run } from "../test-support.js";
 import { kvorumctl } from "./kvorumctl-tool.js";
@@ -90,6 +92,21 @@ test("--insecure-discovery=false wants a certificate for the domain", async () =
   zone = { "_etcd-client-ssl._tcp.a.test": [[0, port]] };
   const { code, err } = await ctl(trust, "--insecure-discovery=false", "get", "k");
   expect([code, err]).toEqual([1, expect.stringContaining("ERR_TLS_CERT_ALTNAME_INVALID")]);
+});
+
+test("--insecure-discovery=false speaks TLS to the domain without any TLS flag", async () => {
+  const names = new Set<string>();
+  const listener = createServer({
+    SNICallback(name, done) {
+      names.add(name);
+      done(new Error("no certificate"));
+    },
+  });
+  onTestFinished(() => void listener.close());
+  await once(listener.listen(0, "127.0.0.1"), "listening");
+  zone = { "_etcd-client-ssl._tcp.a.test": [[0, (listener.address() as AddressInfo).port]] };
+  await ctl("--insecure-discovery=false", "get", "k");
+  expect([...names]).toEqual(["a.test"]);
 });
 
 test("nothing is looked up with --endpoints, or by a verb that needs no cluster", async () => {
