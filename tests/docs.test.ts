@@ -22,7 +22,7 @@ const FOREIGN_FLAGS = new Set([
   ...["disable-console-intercept", "strip-components", "health-cmd"],
   ...["experimental-vm-modules", "use-openssl-ca", "tls-cipher-list", "allow-build"],
   ...["etcd-servers", "etcd-cafile", "etcd-certfile", "etcd-keyfile"],
-  ...["experimental-watch-progress-notify-interval", "experimental-initial-corrupt-check"],
+  ...["etcd-upgrade", "from-file"],
 ]);
 
 function filesIn(folders: string[]): { path: string; text: string }[] {
