@@ -46,6 +46,7 @@ export const CPU_SECONDS: Readonly<Record<string, number>> = {
   "packages/backends/src/sqlite/repair/verify-wal.test.ts": 4,
   "packages/client/src/transport/failover.test.ts": 4,
   "packages/client/src/watch/watch.test.ts": 4,
+  "packages/ctl/src/ctl/discover-endpoints.test.ts": 5,
   "packages/ctl/src/ctl/mirror/mirror.test.ts": 6,
   "packages/ctl/src/ctl/tls.test.ts": 4,
   "packages/ctl/src/ctl/verbs.test.ts": 5,
