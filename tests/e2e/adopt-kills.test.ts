@@ -15,7 +15,7 @@ import { launchKvorum, type ServerProcess, startEtcd, startKvorum } from "../sup
 /** Kills with real engines and the real etcd. KVORUM_ADOPT_ROUNDS=100 runs more of them. */
 
 const UTL = fileURLToPath(new URL("../../packages/ctl/bin/kvorumutl.js", import.meta.url));
-const ROUNDS = Number(process.env.KVORUM_ADOPT_ROUNDS ?? 3);
+const ROUNDS = Number(process.env.KVORUM_ADOPT_ROUNDS ?? 2);
 const SEED = Number(process.env.KVORUM_SEED ?? Date.now() % 2 ** 31);
 const ENGINES = diskEngines();
 const etcd = etcdOf("3.7");

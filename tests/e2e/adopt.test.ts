@@ -13,6 +13,7 @@ import {
   convertToEtcd,
   etcdOf,
   fingerprintOf,
+  utl,
   versionsAt,
 } from "../support/etcd-adoption.js";
 import {
@@ -224,6 +225,15 @@ etcd37.test(
     fs.cpSync(backup, dataDir, { recursive: true });
     for (const args of [[], [ADOPT]]) expect(await refusal(dataDir, args)).toContain("copied back");
     await expect(convertToEtcd(dataDir)).rejects.toThrow("copied back");
+
+    const copy = join(scratchDirectory("copy"), "data");
+    const file = `${copy}.snap`;
+    fs.cpSync(dataDir, copy, { recursive: true });
+    fs.rmSync(join(copy, "member", "snap", "db"));
+    await utl("snapshot", "save", file, "--data-dir", copy);
+    const { revision } = JSON.parse(await utl("snapshot", "status", file, "-w", "json"));
+    expect(revision, "Kvorum's store has the later put").toBe(written.state.revision + 1);
+
     fs.rmSync(join(dataDir, "member", "engine.json"));
     const again = await startKvorum("lmdb", { dataDir, args: [ADOPT] });
     await using(again, (client) => expectSame(client, written));

@@ -26,10 +26,13 @@ export function etcdOf(release: "3.5" | "3.6" | "3.7" | "with v2"): {
   return { path: path ?? "", test: testUnless(reason) };
 }
 
-/** Runs the way back. @returns what it prints */
-export async function convertToEtcd(dataDir: string, ...more: string[]): Promise<string> {
-  const args = ["convert", "--data-dir", dataDir, "--backend", "etcd", ...more];
+/** Runs kvorumutl. @returns what it prints */
+export async function utl(...args: string[]): Promise<string> {
   return (await promisify(execFile)(KVORUMUTL, args)).stdout;
+}
+
+export function convertToEtcd(dataDir: string, ...more: string[]): Promise<string> {
+  return utl("convert", "--data-dir", dataDir, "--backend", "etcd", ...more);
 }
 
 export async function versionsAt(url: string) {
