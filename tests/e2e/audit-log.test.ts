@@ -147,6 +147,8 @@ test("a file that everybody may read becomes private; one that can't be opened f
   chmodSync(path, 0o644);
   await start({ "audit-log": path });
   expect(statSync(path).mode & 0o777).toBe(0o600);
+  await start({ "audit-log": join(directory, "new", "audit.log") });
+  expect(statSync(join(directory, "new")).mode & 0o777).toBe(0o700);
   for (const bad of [directory, join(path, "below")]) {
     await expect(start({ "audit-log": bad })).rejects.toThrow(`can't open the audit log ${bad}`);
   }

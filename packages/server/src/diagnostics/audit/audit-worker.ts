@@ -1,6 +1,6 @@
 // The thread that writes and rotates the audit file. Its descriptors are closed when it ends.
-import { chmodSync, existsSync, realpathSync, statSync } from "node:fs";
-import { resolve } from "node:path";
+import { chmodSync, existsSync, mkdirSync, realpathSync, statSync } from "node:fs";
+import { dirname, resolve } from "node:path";
 import { parentPort, workerData } from "node:worker_threads";
 import { assert, messageOf } from "@kvorum/base";
 import { nodeClock } from "@kvorum/base/node";
@@ -9,6 +9,7 @@ import type { AuditAnswer, AuditFileOptions } from "./audit-thread.js";
 
 const OTHERS_ACCESS = 0o007;
 const OWNER_ONLY = 0o600;
+const DIRECTORY_MODE = 0o700;
 
 const port = parentPort;
 assert(port !== null, "this script runs in a worker thread");
@@ -28,6 +29,8 @@ function open(): RotatingFile {
   if (found?.isFile() === false) throw new Error("it is not a regular file");
   // The lines name keys. Access for a group alone is deliberate, and stays.
   if (found !== undefined && (found.mode & OTHERS_ACCESS) !== 0) chmodSync(path, OWNER_ONLY);
+  // The missing directory may be the data directory, which must be private.
+  mkdirSync(dirname(path), { recursive: true, mode: DIRECTORY_MODE });
   file = new RotatingFile({ path, rotation, clock: nodeClock });
   inode = inodeNow();
   return file;
