@@ -16,6 +16,10 @@ export interface Client {
   /** Caches the traffic row of the connection's last call, and the user that it is for. */
   row: Row | undefined;
   rowUser: string | undefined;
+  /** For sampling: the bucket of its last call, its calls there, and how many to skip next. */
+  bucketId: number;
+  calls: number;
+  skipsLeft: number;
 }
 
 /** Names the clients of calls. It decides no permissions, and never waits or extends a token. */
@@ -50,6 +54,9 @@ export class Clients {
       certificate: commonNameOf(socket) || undefined,
       row: undefined,
       rowUser: undefined,
+      bucketId: 0,
+      calls: 0,
+      skipsLeft: 0,
     };
     this.#bySocket.set(socket, client);
     return client;

@@ -47,7 +47,7 @@ export class ObservedCall implements CallRecord, CountedCall, AuditedCall {
   readonly #observers: Observers;
   readonly #call: HookedCall;
   #kind: "unary" | "stream" | "local" = "local";
-  #user: string | undefined;
+  #user: string | undefined = undefined;
   #span: CallSpan | undefined = undefined;
   #isAudited = false;
   #responseCount = 0;
@@ -59,24 +59,22 @@ export class ObservedCall implements CallRecord, CountedCall, AuditedCall {
     this.method = method;
     this.#call = call;
     this.client = observers.clients.of(call.peer);
-    // Look now as well as later: the call itself may invalidate its token.
-    this.#user = observers.clients.userOf(call.metadata);
+    // The token may be gone by the time the call ends.
+    if (!method.isHot || observers.audit) this.user();
   }
 
   /** Starts a client's call. A local request skips this, and is only audited. */
   begin(request: Buffer | undefined): this {
-    const { traffic, tracer } = this.#observers;
-    const { method } = this;
-    this.#kind = request === undefined ? "stream" : "unary";
-    this.#span = tracer?.begin(method, this.#call);
-    // Any client can send this mark, so it only moves reads to a row of their own.
-    const isMarked = this.#call.metadata.get("kvorum-console") === "1";
-    this.isConsole = method.isTraffic || (isMarked && isRead(method, request));
-    if (request === undefined) return this;
-    this.request = method.isLongLived ? lastingCopy(request) : request;
+    this.#span = this.#observers.tracer?.begin(this.method, this.#call);
+    if (request === undefined) {
+      this.#kind = "stream";
+      this.#classify();
+      return this;
+    }
+    this.#kind = "unary";
+    this.request = this.method.isLongLived ? lastingCopy(request) : request;
     this.requests = 1;
     this.receivedBytes = request.length;
-    traffic.findPrefix(this, request);
     return this;
   }
 
@@ -117,6 +115,7 @@ export class ObservedCall implements CallRecord, CountedCall, AuditedCall {
     if (this.#observers.audit) this.#audit({ code: Status.OK, message: "", response });
     if (response.kind === "txn") this.#succeeded = response.succeeded;
     if (this.request === undefined || this.request.length <= KEPT_REQUEST_BYTES_MAX) return;
+    if (this.#kind === "unary") this.#classify();
     this.#requestStats();
     this.request = undefined;
   }
@@ -157,7 +156,19 @@ export class ObservedCall implements CallRecord, CountedCall, AuditedCall {
     // Cancelling is the normal way to end a watch or a keep-alive stream.
     const isNormal = code === Status.OK || (code === Status.CANCELLED && this.#kind === "stream");
     if (!isNormal) this.errors++;
-    traffic.count(this);
+    const times = this.#kind === "unary" ? traffic.sample(this) : 1;
+    if (times === 0) return;
+    if (this.#kind === "unary" && this.request !== undefined) this.#classify();
+    traffic.count(this, times);
+  }
+
+  /** Finds the call's traffic rows. For a unary call this is left until it is in the sample. */
+  #classify(): void {
+    const { method, request } = this;
+    // Any client can send this mark, so it only moves reads to a row of their own.
+    const isMarked = this.#call.metadata.get("kvorum-console") === "1";
+    this.isConsole = method.isTraffic || (isMarked && isRead(method, request));
+    if (request !== undefined) this.#observers.traffic.findPrefix(this, request);
   }
 
   #audit(outcome: Outcome): void {

@@ -19,6 +19,8 @@ export interface ObservedMethod {
   /** A unary call that may wait for other clients for hours. */
   readonly isLongLived: boolean;
   readonly isWatch: boolean;
+  /** A unary KV call. It is short, frequent, and can't invalidate its own token. */
+  readonly isHot: boolean;
   /** The method behind `top`. */
   readonly isTraffic: boolean;
 }
@@ -30,6 +32,7 @@ export function observedMethod(path: string): ObservedMethod {
     name,
     keyTags: KEY_TAGS.get(name) ?? [],
     isLongLived: name === "Lock/Lock" || name === "Election/Campaign",
+    isHot: name.startsWith("KV/") && name !== "KV/RangeStream",
     isWatch: name === "Watch/Watch",
     isTraffic: name === "Diagnostics/Traffic",
   };

@@ -35,8 +35,8 @@ export class PrefixFinder {
     if (cached?.tableId === table.id && hasName(cached, message, start, end)) return cached;
     // With more prefixes than rows, adding a row for each request would cost too much.
     if (table.hasOverflowed && message.length < trafficLimits.bytesPerRequest) {
-      if (this.#prng.below(trafficLimits.sampleOneIn) !== 0) return undefined;
-      this.scale = trafficLimits.sampleOneIn;
+      if (this.#prng.below(trafficLimits.prefixSampleOneIn) !== 0) return undefined;
+      this.scale = trafficLimits.prefixSampleOneIn;
     }
     const row = table.rowOf(message.toString("latin1", start, end));
     this.#cache[slot] = row;

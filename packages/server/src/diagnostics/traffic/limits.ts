@@ -13,8 +13,15 @@ export const trafficLimits = {
   prefixSegmentsMax: 3,
   prefixBytesMax: 128,
   userCharactersMax: 128,
+  /**
+   * A connection's small, successful calls beyond this many in a bucket are sampled. Counting each
+   * of them took 10 to 20 % of the CPU time of a cached read.
+   */
+  exactCallsMax: 1_000,
+  /** A sampled call stands for 1 to this many calls. */
+  sampleGapMax: 64,
   /** Once the prefix table has overflowed, one in this many requests to rare prefixes is counted. */
-  sampleOneIn: 32,
+  prefixSampleOneIn: 32,
   reportedRowsDefault: 20,
   reportedRowsMax: 1_000,
   /** Watchers that a report counts in one turn of the event loop. */

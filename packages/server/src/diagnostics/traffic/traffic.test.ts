@@ -140,6 +140,25 @@ test("heavy clients and prefixes show among very many light ones", async () => {
   expect(prefixes(found)["/jobs/"]).toBeGreaterThan(700);
 });
 
+test("a busy connection is sampled, but its errors, its large calls and other clients are exact", async () => {
+  const { ask, report } = observed();
+  const [range, quiet] = [rangeOf("/a/b"), peerAt("quiet")];
+  for (let i = 0; i < 20_000; i++) {
+    ask("KV/Put", put);
+    ask("KV/Range", range);
+    if (i % 2_000 !== 0) continue;
+    ask("KV/Txn", put, { code: Status.INTERNAL });
+    ask("KV/DeleteRange", range, { sentBytes: 1e6 });
+    ask("KV/Put", put, { peer: quiet });
+  }
+  const { approximate, clients, methods } = await report();
+  const requestsOf = (name: string) => methods.find(({ method }) => method === name)!.requests;
+  expect(approximate).toBe(true);
+  expect(clients).toMatchObject([{ errors: 10, sentBytes: 1e7 }, { requests: 10 }]);
+  expect(Math.abs(clients[0]!.requests - 40_020)).toBeLessThan(trafficLimits.sampleGapMax);
+  expect(requestsOf("KV/Put") / requestsOf("KV/Range")).toBeCloseTo(1, 0);
+});
+
 test("a table stays within its limit, and admits a late heavy name", () => {
   const table = new TopTable({ id: 1, rowsMax: 16 });
   for (let i = 0; i < 12; i++) table.rowOf(`early-${i}`).requests += 100;

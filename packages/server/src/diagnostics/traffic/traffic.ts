@@ -1,5 +1,5 @@
 import { kvorumpb } from "@kvorum/api";
-import { type Clock, latin1ToBytes, type Timer, turn } from "@kvorum/base";
+import { type Clock, createPrng, latin1ToBytes, type Timer, turn } from "@kvorum/base";
 import type { Watchers } from "../../rpc/call/call-hook.js";
 import type { Client } from "../clients.js";
 import type { ObservedMethod } from "../observed-method.js";
@@ -30,6 +30,7 @@ export type TrafficReport = Omit<kvorumpb.TrafficResponse, "header">;
 export class Traffic {
   readonly #clock: Clock;
   readonly #finder = new PrefixFinder();
+  readonly #prng = createPrng(2);
   /** Oldest first; the last is `#current`. */
   #buckets: Bucket[];
   #current: Bucket;
@@ -47,6 +48,28 @@ export class Traffic {
 
   stop(): void {
     this.#timer.clear();
+  }
+
+  /**
+   * Samples a busy connection's small, successful calls. The gaps are random, so that a client that
+   * repeats a sequence of calls doesn't get the same one sampled each time.
+   * @returns how many calls this one stands for; 0 if it is skipped
+   */
+  sample(call: CountedCall): number {
+    const { client } = call;
+    if (call.errors > 0 || call.receivedBytes + call.sentBytes > trafficLimits.bytesPerRequest) {
+      return 1;
+    }
+    if (client.bucketId !== this.#current.id) {
+      client.bucketId = this.#current.id;
+      client.calls = 0;
+      client.skipsLeft = 0;
+    }
+    if (++client.calls <= trafficLimits.exactCallsMax) return 1;
+    if (client.skipsLeft-- > 0) return 0;
+    this.#current.isSampled = true;
+    client.skipsLeft = this.#prng.below(trafficLimits.sampleGapMax);
+    return client.skipsLeft + 1;
   }
 
   /** Sets the call's prefix from its request. */
@@ -84,17 +107,17 @@ export class Traffic {
     this.#watching.delete(call);
   }
 
-  /** Moves the call's counts into the current bucket. */
-  count(call: CountedCall): void {
+  /** Moves the call's counts into the current bucket. @param times what `sample` returned */
+  count(call: CountedCall, times = 1): void {
     const bucket = this.#current;
-    if (call.isConsole) bucket.console.add(call);
+    if (call.isConsole) bucket.console.add(call, times);
     else {
-      bucket.methods.rowOf(call.method.name).add(call);
-      clientRow(bucket.clients, call).add(call);
+      bucket.methods.rowOf(call.method.name).add(call, times);
+      clientRow(bucket.clients, call).add(call, times);
       if (call.prefix !== undefined) {
         const { prefixes } = bucket;
         if (call.prefix.tableId !== prefixes.id) call.prefix = prefixes.rowOf(call.prefix.name);
-        call.prefix.add(call, call.prefixScale);
+        call.prefix.add(call, times * call.prefixScale);
       }
     }
     call.requests = 0;
@@ -119,7 +142,7 @@ export class Traffic {
       listOf(table, { rowsMax, total, label });
     return {
       windowMs: Math.round(nowMs - sum.startMs),
-      approximate: [...buckets, sum].some(({ hasOverflowed }) => hasOverflowed),
+      approximate: [...buckets, sum].some(({ isApproximate }) => isApproximate),
       total: wireRow(total, {}),
       console: wireRow(sum.console, {}),
       clients: list(sum.clients, labelOfClient),
@@ -174,6 +197,7 @@ class Bucket {
   readonly methods: TopTable;
   readonly prefixes: TopTable;
   readonly console = new Row("");
+  isSampled = false;
 
   constructor(id: number, startMs: number, rowsMax: number) {
     this.id = id;
@@ -183,8 +207,8 @@ class Bucket {
     this.prefixes = new TopTable({ id, rowsMax, parentOf: parentOfPrefix });
   }
 
-  get hasOverflowed(): boolean {
-    return this.clients.hasOverflowed || this.prefixes.hasOverflowed;
+  get isApproximate(): boolean {
+    return this.isSampled || this.clients.hasOverflowed || this.prefixes.hasOverflowed;
   }
 
   merge(other: Bucket): void {
