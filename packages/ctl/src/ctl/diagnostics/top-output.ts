@@ -1,43 +1,48 @@
 import { isUtf8 } from "node:buffer";
 import { goQuote, hexId, humanBytes, latin1ToBytes, utf8 } from "@kvorum/base";
+import { counted, type Report } from "./report.js";
 import type { MemberTraffic } from "./top-members.js";
 import { COUNTS, type Counts, sumOf, type TopList, type TrafficSum } from "./top-sum.js";
 
-const HEAD = ["REQUESTS", "IN", "OUT", "ERRORS", "WATCHERS"];
-const COLUMN_WIDTH = 10;
+const HEAD = ["requests", "in", "out", "errors", "watchers"];
+const ESTIMATES = "Some counts are estimates: busy connections and rare prefixes are sampled.";
 
-/** Names come last on each line, so no name can shift the numbers. */
-export function topText(sum: TrafficSum, members: readonly MemberTraffic[]): string {
+/** Labels have a space, so no name can pass for one: a name with a space is quoted. */
+export function printTop(report: Report, sum: TrafficSum, members: readonly MemberTraffic[]): void {
   const answered = members.flatMap((member) => (member.state === "ok" ? [member] : []));
-  const rate = sum.requestsPerSecond.toLocaleString("en-US", { maximumFractionDigits: 1 });
-  const seconds = Math.round(sum.windowMs / 1_000);
-  const lines = [
-    `Last ${seconds} s on ${answered.length} of ${members.length} members: ${rate} requests a second`,
-    ...members.filter(({ state }) => state !== "ok").map(problemOf),
-    ...(sum.isApproximate
-      ? ["Rows are estimates: there are too many clients or prefixes to count each."]
-      : []),
-    ...section("CLIENT", sum.clients, (name) => {
-      const { address, user } = clientOf(name);
-      return user === "" ? address : `${address} ${shown(utf8(user))}`;
-    }),
-    ...section("METHOD", sum.methods, (name) => shown(utf8(name))),
-    ...section("PREFIX", sum.prefixes, (name) => shown(latin1ToBytes(name))),
-    "",
-    line(HEAD, "MEMBER"),
-    ...answered.map((member) => row(sumOf([member.traffic.total]), nameOf(member))),
-    row(sum.total, "(total)"),
-    row(sum.console, "(web console and top, not in the total)"),
-  ];
-  return `${lines.join("\n")}\n`;
+  const rate = sum.requestsPerSecond.toFixed(sum.requestsPerSecond < 100 ? 1 : 0);
+  const where = `${answered.length} of ${counted(members.length, "member")}`;
+  report.line(`Last ${Math.round(sum.windowMs / 1_000)} s on ${where}: ${rate} requests a second`);
+  for (const member of members) if (member.state !== "ok") report.line(problemOf(member));
+  if (sum.isApproximate) report.line(ESTIMATES);
+  const print = (title: string, rows: readonly string[][]) => {
+    report.line();
+    report.columns({ head: [...HEAD, title], rows });
+  };
+  const list = (title: string, { rows, others }: TopList, label: (name: string) => string) =>
+    print(title, [
+      ...rows.map(([name, counts]) => cells(counts, label(name))),
+      ...(isZero(others)
+        ? []
+        : [cells(others, title === "prefix" ? "(other or no key)" : "(all others)")]),
+    ]);
+  list("client", sum.clients, (name) => {
+    const { address, user } = clientOf(name);
+    return user === "" ? escaped(address) : `${escaped(address)} ${report.text(utf8(user))}`;
+  });
+  list("method", sum.methods, escaped);
+  list("prefix", sum.prefixes, (name) => report.text(latin1ToBytes(name)));
+  print("member", [
+    ...answered.map((member) => cells(sumOf([member.traffic.total]), nameOf(member))),
+    cells(sum.total, "(in total)"),
+    cells(sum.console, "(web console and top, not in the total)"),
+  ]);
 }
 
 /** Why a member's traffic is missing. */
 export function problemOf(member: MemberTraffic): string {
-  if (member.state !== "error") {
-    return `${nameOf(member)} is etcd or an older Kvorum, and doesn't count its traffic`;
-  }
-  return `${nameOf(member)} did not answer: ${goQuote(member.error).slice(1, -1)}`;
+  if (member.state === "error") return `${nameOf(member)} did not answer: ${escaped(member.error)}`;
+  return `${nameOf(member)} is etcd or an older Kvorum, and doesn't count its traffic`;
 }
 
 /** One line. A prefix is in base64, as keys are in all JSON output, and also text if it is UTF-8. */
@@ -73,38 +78,19 @@ export function topJson(sum: TrafficSum, members: readonly MemberTraffic[]): str
     })),
   };
   // JSON leaves C1 controls and bidi marks raw, and a terminal would act on them.
-  const escaped = (character: string) =>
+  const inAscii = (character: string) =>
     `\\u${character.charCodeAt(0).toString(16).padStart(4, "0")}`;
-  return `${JSON.stringify(report).replace(/[^\0-~]/g, escaped)}\n`;
+  return `${JSON.stringify(report).replace(/[^\0-~]/g, inAscii)}\n`;
 }
 
 function countsJson({ requests, receivedBytes, sentBytes, errors, watchers }: Counts) {
   return { requests, received_bytes: receivedBytes, sent_bytes: sentBytes, errors, watchers };
 }
 
-function section(
-  title: string,
-  { rows, others }: TopList,
-  label: (name: string) => string,
-): string[] {
-  return [
-    "",
-    line(HEAD, title),
-    ...rows.map(([name, counts]) => row(counts, label(name))),
-    ...(isZero(others)
-      ? []
-      : [row(others, title === "PREFIX" ? "(others, or no key)" : "(others)")]),
-  ];
-}
-
-function row(counts: Counts, name: string): string {
+function cells(counts: Counts, name: string): string[] {
   const cell = (count: keyof Counts) =>
-    count.endsWith("Bytes") ? humanBytes(counts[count]) : counts[count].toLocaleString("en-US");
-  return line(COUNTS.map(cell), name);
-}
-
-function line(cells: readonly string[], name: string): string {
-  return `${cells.map((cell) => ` ${cell}`.padStart(COLUMN_WIDTH)).join("")}  ${name}`;
+    count.endsWith("Bytes") ? humanBytes(counts[count]) : String(counts[count]);
+  return [...COUNTS.map(cell), name];
 }
 
 function isZero(counts: Counts): boolean {
@@ -118,15 +104,10 @@ function clientOf(name: string): { readonly address: string; readonly user: stri
 
 function nameOf({ name, id, endpoint }: MemberTraffic): string {
   const own = name || (id === undefined ? "" : hexId(id));
-  if (id === undefined && own !== "") return own;
-  return [own, endpoint]
-    .filter(Boolean)
-    .map((text) => shown(utf8(text)))
-    .join(" at ");
+  return escaped([own, endpoint].filter(Boolean).join(" at "));
 }
 
-/** A name as it is, or quoted if it has spaces or escapes, or could pass for a label. */
-function shown(name: Buffer): string {
-  const quoted = goQuote(name);
-  return /[\\ ]|^"\(/.test(quoted) ? quoted : quoted.slice(1, -1);
+/** Text from a server, made safe for a terminal. */
+function escaped(text: string): string {
+  return goQuote(text).slice(1, -1);
 }

@@ -1,8 +1,11 @@
 import { kvorumpb } from "@kvorum/api";
 import type { TrafficResponse } from "@kvorum/client";
 import { expect, test } from "vitest";
+import { memorySink } from "../../test-support.js";
+import type { CtlContext } from "../context.js";
+import { Report } from "./report.js";
 import type { MemberTraffic } from "./top-members.js";
-import { topText } from "./top-output.js";
+import { printTop } from "./top-output.js";
 import { sumTraffic } from "./top-sum.js";
 
 function member(
@@ -39,7 +42,10 @@ test("a bulky client makes the list, and light prefixes show as their parent", (
 test("the report says which members are etcd, and when it is an estimate", () => {
   const etcd = { state: "etcd", name: "old", id: 2n, endpoint: "old:2379" } as const;
   const members = [member({ windowMs: 60_000, total: { requests: 90 }, approximate: true }), etcd];
-  expect(topText(sumTraffic(members, 10), members).split("\n").slice(0, 3)).toEqual([
+  const stdout = memorySink();
+  const context = { display: { format: "simple" }, flags: {}, io: { stdout } };
+  printTop(new Report(context as unknown as CtlContext), sumTraffic(members, 10), members);
+  expect(String(stdout.bytes()).split("\n").slice(0, 3)).toEqual([
     "Last 60 s on 1 of 2 members: 1.5 requests a second",
     expect.stringContaining("old at old:2379 is etcd"),
     expect.stringContaining("estimates"),

@@ -1,9 +1,11 @@
 import { nodeClock } from "@kvorum/base/node";
 import { badArguments, CtlError } from "../../cli/ctl-error.js";
 import { flag } from "../../cli/flags.js";
-import { type CtlContext, ctlVerb } from "../context.js";
+import type { Io } from "../../cli/io.js";
+import { ctlVerb } from "../context.js";
+import { Report } from "./report.js";
 import { type MemberTraffic, TrafficPoller } from "./top-members.js";
-import { problemOf, topJson, topText } from "./top-output.js";
+import { printTop, problemOf, topJson } from "./top-output.js";
 import { sumTraffic } from "./top-sum.js";
 
 /** Each member is asked for this many rows, so that the sums miss little. It is the server's limit. */
@@ -25,11 +27,8 @@ export const top = ctlVerb({
     limit: flag.uint("rows of each list", 10),
   },
   async run(context, { args, flags }) {
-    const { format } = context.display;
+    const report = new Report(context);
     if (args.length > 0) throw badArguments("top command takes no arguments");
-    if (!["simple", "table", "json"].includes(format)) {
-      throw new CtlError("badFeature", `${format} not supported as output format`);
-    }
     if (flags.limit < 1 || flags.limit > ROWS_MAX) {
       throw badArguments(`--limit is ${flags.limit}, but must be from 1 to ${ROWS_MAX}`);
     }
@@ -44,16 +43,16 @@ export const top = ctlVerb({
       signal: flags.once ? undefined : context.io.interrupted,
     });
     try {
-      await report(context, poller, flags);
+      await refresh(poller, { io: context.io, report }, flags);
     } finally {
       poller.close();
     }
   },
 });
 
-async function report(
-  { io, display }: CtlContext,
+async function refresh(
   poller: TrafficPoller,
+  { io, report }: { readonly io: Io; readonly report: Report },
   flags: { readonly once: boolean; readonly interval: number; readonly limit: number },
 ): Promise<void> {
   for (let isFirst = true; ; isFirst = false) {
@@ -62,10 +61,12 @@ async function report(
     // Later on, an outage is something to watch.
     if (isFirst && members.every(({ state }) => state !== "ok")) throw noReport(members);
     const sum = sumTraffic(members, flags.limit);
-    const before = io.stdout.isTerminal && !flags.once ? CLEAR_SCREEN : isFirst ? "" : "\n";
-    io.stdout.write(
-      display.format === "json" ? topJson(sum, members) : before + topText(sum, members),
-    );
+    if (report.isJson) io.stdout.write(topJson(sum, members));
+    else {
+      if (io.stdout.isTerminal && !flags.once) io.stdout.write(CLEAR_SCREEN);
+      else if (!isFirst) report.line();
+      printTop(report, sum, members);
+    }
     if (flags.once) return checkAnswered(members);
     if (!(await hasWaited(flags.interval, io.interrupted))) return;
   }
