@@ -74,7 +74,7 @@ function optionsOf(
     padding: [8, 8, 0, 0],
     cursor: { show: false },
     series: [{}, ...series],
-    scales: { y: { range: (_plot, _min, max) => [0, Math.max(max * 1.1, 1e-3)] } },
+    scales: { y: { range: (_plot, _min, max) => [0, max > 0 ? max * 1.1 : 1] } },
     axes: [
       { ...axis, size: 22, space: 70, values: (_plot, times) => clockTexts(times) },
       { ...axis, size: 62, space: 34, values: (_plot, values) => values.map(textOf) },

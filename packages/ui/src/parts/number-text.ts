@@ -36,7 +36,7 @@ export function bytesText(bytes: number): string {
     unit++;
   }
   const digits = unit === 0 || value >= 99.95 ? 0 : value >= 9.995 ? 1 : 2;
-  const name = bytes === 1 ? "byte" : UNITS[unit];
+  const name = Math.round(bytes) === 1 ? "byte" : UNITS[unit];
   return `${value.toFixed(digits)} ${name}`;
 }
 
@@ -66,6 +66,7 @@ export function durationText(ms: number): string {
 
 /** "12/s", "0.4/s", "3,200/s" */
 export function rateText(perSecond: number): string {
+  if (perSecond > 0 && perSecond < 0.05) return "<0.1/s";
   const isWhole = perSecond === 0 || perSecond >= 9.95;
   return `${isWhole ? integerText(Math.round(perSecond)) : perSecond.toFixed(1)}/s`;
 }

@@ -104,6 +104,7 @@ function clientOf({ address, user }: Load) {
 }
 
 function prefixOf({ prefix }: Load) {
+  if (prefix === "\0") return <Quiet text="ranges from the first key on" />;
   return prefix === "" ? <Quiet text="no prefix" /> : <KeyLink page="live" name={prefix} />;
 }
 

@@ -51,7 +51,9 @@ export class TreeSizes {
       if (signal.aborted || !(await this.#diagnostics.isAvailable())) return;
       const options = { signal, neverPrompts: true };
       const { prefixes } = await this.#diagnostics.usage(folder, ENTRIES_MAX, options);
-      const entries = new Map(prefixes.map((usage) => [usage.prefix, usage]));
+      // A deleted key has no row, and its size would be wrong once it is back.
+      const live = prefixes.filter(({ keys }) => keys > 0);
+      const entries = new Map(live.map((usage) => [usage.prefix, usage]));
       this.#folders.value = new Map(this.#folders.peek()).set(folder, entries);
     } catch (error) {
       if (!signal.aborted) this.error.value = callErrorOf(error);
