@@ -38,6 +38,8 @@ export class UsageTally {
   readonly #key = noSums();
   #group = noSums();
   #groupName = "";
+  /** False if the group is one key with too few segments. */
+  #isFolder = false;
 
   constructor(options: {
     readonly prefix: string;
@@ -59,10 +61,12 @@ export class UsageTally {
     sums.liveBytes = sizes.liveBytes;
     sums.historyBytes = sizes.historyBytes;
     sums.revisions = sizes.revisions;
-    const length = this.#groupLength(key);
-    if (length !== this.#groupName.length || !key.startsWith(this.#groupName)) {
+    // Several times as fast as `startsWith`.
+    if (!this.#isFolder || key.slice(0, this.#groupName.length) !== this.#groupName) {
       this.#endGroup();
-      this.#groupName = key.slice(0, length);
+      const length = this.#folderLength(key);
+      this.#isFolder = length > 0;
+      this.#groupName = length > 0 ? key.slice(0, length) : key;
     }
     addSums(this.#group, sums, 1);
     this.#largest.offer(key, sums);
@@ -83,13 +87,14 @@ export class UsageTally {
     };
   }
 
-  #groupLength(key: string): number {
+  /** 0 if the key has fewer than `depth` separators after the prefix. */
+  #folderLength(key: string): number {
     let end = this.#prefix.length;
     // Otherwise all of "/registry/..." would be one group, "/".
     if (key[end] === "/" && key[end - 1] !== "/") end++;
     for (let depth = 0; depth < this.#depth; depth++) {
       end = key.indexOf("/", end) + 1;
-      if (end === 0) return key.length;
+      if (end === 0) break;
     }
     return end;
   }

@@ -176,9 +176,18 @@ class Block {
   }
 
   #indexOf(main: number, sub: number): number {
+    const offset = main - this.firstMain;
+    // In key order, each step of a bisection misses the CPU cache. Interpolation finds the record at
+    // once if the block's revisions have equally many records.
+    const near = Math.floor(((offset + 0.5) * this.count) / (this.#offsets[this.count - 1]! + 1));
+    const guess = near < this.count ? near + sub - this.#subAt(near) : -1;
+    if (this.#isAt(guess, offset, sub)) return guess;
     const at = this.#firstFrom(main, sub);
-    const isThere = at < this.count && this.#offsets[at] === main - this.firstMain;
-    return isThere && this.#subAt(at) === sub ? at : -1;
+    return this.#isAt(at, offset, sub) ? at : -1;
+  }
+
+  #isAt(at: number, offset: number, sub: number): boolean {
+    return at >= 0 && at < this.count && this.#offsets[at] === offset && this.#subAt(at) === sub;
   }
 
   /** The index of the first revision at or above this one; `count` if there is none. */
