@@ -17,7 +17,7 @@ export const diagnosticsLimits = {
   uncertaintyMsMax: 1_500,
   /** A larger difference between the wall clock and the monotonic clock is a step. */
   clockStepMsMin: 500,
-  /** 8 MiB in memory and on disk. Covers at least two days of uninterrupted writes. */
+  /** 8 MiB in memory and on disk. Covers about two days of uninterrupted writes. */
   spansMax: 262_144,
   /** In a full map, adjacent spans are merged up to this length: two probe intervals. */
   mergedSpanMsMax: 1_200,
