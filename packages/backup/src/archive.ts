@@ -41,7 +41,7 @@ export class Archive {
     return new Archive({ ...this.#options, signal });
   }
 
-  seal(name: string, header: object, body: readonly Uint8Array[] = []): Promise<Buffer> {
+  seal(name: string, header: object, body: readonly Uint8Array[] = []): Buffer {
     return seal(name, { header, body }, this.#options.key);
   }
 

@@ -5,7 +5,7 @@ export const backupLimits = {
   /** Time between two uploads. With the upload's own duration, it is what a disaster can lose. */
   shipIntervalMs: 1_000,
   /** A segment ends once it has this many bytes of entries. A few copies are in memory at once. */
-  segmentBytes: 4 * MIB,
+  segmentBytes: 6 * MIB,
   /** A part of a base ends once it has this many compressed bytes. */
   partBytes: 4 * MIB,
   /** How often a follower asks the archive how far it goes, while it has newer entries. */

@@ -26,6 +26,7 @@ export type {
   MemberId,
   Term,
 } from "./flavor.js";
+export { freeMemory } from "./free-memory.js";
 export type {
   File,
   FileStat,

@@ -16,8 +16,8 @@ export interface Segment {
   readonly body: Buffer;
 }
 
-/** Fewer trips to the thread pool than zlib's 16 KiB; each waits for a turn of the event loop. */
-const CHUNK_BYTES_MAX = 1024 * 1024;
+/** Bounds what a segment's header can make the reader allocate at once. */
+const CHUNK_BYTES_MAX = 32 * 1024 * 1024;
 
 /**
  * Identifies a history. A proposal holds an id made of its member, that member's start time and a
@@ -71,6 +71,7 @@ export async function entriesOf({ name, first, header, body }: Segment): Promise
   return entries;
 }
 
+/** All output in one chunk: each further one is a trip to the thread pool, and a copy. */
 function chunkSizeFor(bytes: number): number {
-  return Math.min(CHUNK_BYTES_MAX, bytes + constants.Z_MIN_CHUNK);
+  return Math.min(CHUNK_BYTES_MAX, bytes + (bytes >>> 8) + 1024);
 }

@@ -9,14 +9,15 @@
  *
  * The first line is authenticated too, so an object is valid only under its own name. Each object
  * has its own key, derived from the salt by HKDF, so the nonce can be constant. The checksum tells
- * corruption from a wrong key. Web Crypto is used because it runs in Node's thread pool.
+ * corruption from a wrong key.
+ *
+ * Both run synchronously, at about a millisecond a megabyte. Web Crypto would use the thread pool,
+ * but copies its input on the event loop first, and takes several of its turns.
  */
-import { randomBytes, webcrypto } from "node:crypto";
-import { asBuffer, utf8 } from "@kvorum/base";
+import { createCipheriv, createDecipheriv, createHash, hkdfSync, randomBytes } from "node:crypto";
+import { asBuffer, freeMemory, utf8 } from "@kvorum/base";
 import { objectError } from "../backup-error.js";
 import type { BackupKey } from "./key.js";
-
-const { subtle } = webcrypto;
 
 const MAGIC = "KVBK";
 const FORMAT = 1;
@@ -24,6 +25,7 @@ const FIXED_BYTES = 8;
 const SALT_BYTES = 32;
 const CHECKSUM_BYTES = 32;
 const LENGTH_BYTES = 4;
+const TAG_BYTES = 16;
 const NONCE = new Uint8Array(12);
 
 export interface Content<Header> {
@@ -31,12 +33,11 @@ export interface Content<Header> {
   readonly body: Buffer;
 }
 
-/** @param body its pieces are borrowed until the promise settles */
-export async function seal(
+export function seal(
   name: string,
   { header, body }: { readonly header: object; readonly body: readonly Uint8Array[] },
   key: BackupKey | undefined,
-): Promise<Buffer> {
+): Buffer {
   const fixed = Buffer.from(`${MAGIC}\0\0\0\0`);
   fixed[4] = FORMAT;
   fixed[5] = key === undefined ? 0 : 1;
@@ -45,30 +46,31 @@ export async function seal(
   const json = utf8(JSON.stringify(header));
   const length = Buffer.alloc(LENGTH_BYTES);
   length.writeUInt32BE(json.length);
-  let payload = [length, json, ...body];
-  if (key !== undefined) payload = [await crypt("encrypt", key, head, Buffer.concat(payload))];
-  const bytes = Buffer.concat([head, ...payload, Buffer.alloc(CHECKSUM_BYTES)]);
-  bytes.set(await checksumOf(bytes), bytes.length - CHECKSUM_BYTES);
+  const plain = [length, json, ...body];
+  const encrypted = key && encrypt(key, head, plain);
+  const bytes = Buffer.concat([head, ...(encrypted ?? plain), Buffer.alloc(CHECKSUM_BYTES)]);
+  encrypted?.forEach(freeMemory);
+  bytes.set(checksumOf(bytes), bytes.length - CHECKSUM_BYTES);
   return bytes;
 }
 
 /** @throws BackupError "ALTERED" | "FOREIGN" | "KEY" | "VERSION" */
-export async function unseal(
+export function unseal(
   name: string,
   stored: Uint8Array,
   key: BackupKey | undefined,
-): Promise<Content<unknown>> {
+): Content<unknown> {
   const bytes = asBuffer(stored);
-  const { headBytes, isEncrypted } = await checkEnvelope(name, bytes);
+  const { headBytes, isEncrypted } = checkEnvelope(name, bytes);
   let payload = bytes.subarray(headBytes, -CHECKSUM_BYTES);
   if (key === undefined) {
     if (isEncrypted) throw objectError("KEY", name, "is encrypted: give --backup-key-file");
   } else {
     // Otherwise anybody who can write to the target could substitute an object.
     if (!isEncrypted) throw objectError("KEY", name, "is not encrypted, but a key was given");
-    payload = await crypt("decrypt", key, bytes.subarray(0, headBytes), payload).catch(() => {
-      throw objectError("KEY", name, "was encrypted with another key, or is forged");
-    });
+    const plain = decrypt(key, bytes.subarray(0, headBytes), payload);
+    if (!plain) throw objectError("KEY", name, "was encrypted with another key, or is forged");
+    payload = plain;
   }
   try {
     const end = LENGTH_BYTES + payload.readUInt32BE(0);
@@ -80,15 +82,15 @@ export async function unseal(
   }
 }
 
-async function checkEnvelope(
+function checkEnvelope(
   name: string,
   bytes: Buffer,
-): Promise<{ readonly headBytes: number; readonly isEncrypted: boolean }> {
+): { readonly headBytes: number; readonly isEncrypted: boolean } {
   if (bytes.length < FIXED_BYTES + CHECKSUM_BYTES) throw objectError("ALTERED", name, "is cut off");
   if (bytes.toString("latin1", 0, MAGIC.length) !== MAGIC) {
     throw objectError("FOREIGN", name, "was not written by a Kvorum backup");
   }
-  if (!(await checksumOf(bytes)).equals(bytes.subarray(-CHECKSUM_BYTES))) {
+  if (!checksumOf(bytes).equals(bytes.subarray(-CHECKSUM_BYTES))) {
     throw objectError("ALTERED", name, "was altered: its checksum is wrong");
   }
   if (bytes[4] !== FORMAT || bytes[5]! > 1) {
@@ -104,20 +106,30 @@ async function checkEnvelope(
   return { headBytes: nameEnd + (isEncrypted ? SALT_BYTES : 0), isEncrypted };
 }
 
-async function checksumOf(object: Buffer): Promise<Buffer> {
-  return Buffer.from(await subtle.digest("SHA-256", object.subarray(0, -CHECKSUM_BYTES)));
+function checksumOf(object: Buffer): Buffer {
+  return createHash("sha256").update(object.subarray(0, -CHECKSUM_BYTES)).digest();
 }
 
-async function crypt(
-  direction: "encrypt" | "decrypt",
-  secret: BackupKey,
-  head: Buffer,
-  input: Buffer,
-): Promise<Buffer> {
+function encrypt(secret: BackupKey, head: Buffer, plain: readonly Uint8Array[]): Buffer[] {
+  const cipher = createCipheriv("aes-256-gcm", keyFor(secret, head), NONCE).setAAD(head);
+  return [...plain.map((piece) => cipher.update(piece)), cipher.final(), cipher.getAuthTag()];
+}
+
+/** @returns undefined unless the payload is authentic */
+function decrypt(secret: BackupKey, head: Buffer, payload: Buffer): Buffer | undefined {
+  if (payload.length < TAG_BYTES) return undefined;
+  const decipher = createDecipheriv("aes-256-gcm", keyFor(secret, head), NONCE);
+  decipher.setAAD(head).setAuthTag(payload.subarray(-TAG_BYTES));
+  const plain = decipher.update(payload.subarray(0, -TAG_BYTES));
+  try {
+    decipher.final();
+    return plain;
+  } catch {
+    return undefined;
+  }
+}
+
+function keyFor(secret: BackupKey, head: Buffer): Buffer {
   const salt = head.subarray(-SALT_BYTES);
-  const hkdf = { name: "HKDF", hash: "SHA-256", salt, info: utf8("kvorum backup 1") };
-  const aes = { name: "AES-GCM", length: 256 };
-  const key = await subtle.deriveKey(hkdf, secret, aes, false, [direction]);
-  const gcm = { name: "AES-GCM", iv: NONCE, additionalData: head };
-  return Buffer.from(await subtle[direction](gcm, key, input));
+  return Buffer.from(hkdfSync("sha256", secret, salt, "kvorum backup 1", 32));
 }

@@ -21,8 +21,8 @@ function withChecksum(bytes: Buffer): Buffer {
 }
 
 describe("an encrypted object", () => {
-  test("can be read as the format's page says", async () => {
-    const bytes = await seal("name", CONTENT, await importKey(SECRET));
+  test("can be read as the format's page says", () => {
+    const bytes = seal("name", CONTENT, importKey(SECRET));
     const head = bytes.subarray(0, 8 + 4 + 32);
     const key = hkdfSync("sha256", SECRET, head.subarray(12), "kvorum backup 1", 32);
     const decipher = createDecipheriv("aes-256-gcm", Buffer.from(key), Buffer.alloc(12));
@@ -31,28 +31,26 @@ describe("an encrypted object", () => {
     expect(Buffer.concat(payload).toString()).toBe('\0\0\0\x07{"a":1}body');
   });
 
-  test("is refused with any byte changed, even with a new checksum and under the new name", async () => {
-    const key = await importKey(SECRET);
-    const bytes = await seal("name", CONTENT, key);
+  test("is refused with any byte changed, even with a new checksum and under the new name", () => {
+    const key = importKey(SECRET);
+    const bytes = seal("name", CONTENT, key);
     for (let at = 0; at < bytes.length - 32; at++) {
       const forged = Buffer.from(bytes);
       forged[at]! ^= 1;
       const name = forged.toString("latin1", 8, 12);
-      await expect(unseal(name, withChecksum(forged), key)).rejects.toThrow(BackupError);
+      expect(() => unseal(name, withChecksum(forged), key)).toThrow(BackupError);
     }
   });
 
-  test("can't be replaced by a plain one", async () => {
-    const plain = await seal("name", CONTENT, undefined);
-    await expect(unseal("name", plain, await importKey(SECRET))).rejects.toThrow(
-      "is not encrypted",
-    );
+  test("can't be replaced by a plain one", () => {
+    const plain = seal("name", CONTENT, undefined);
+    expect(() => unseal("name", plain, importKey(SECRET))).toThrow("is not encrypted");
   });
 });
 
-test("a later format asks for a later release", async () => {
-  const bytes = (await seal("name", CONTENT, undefined)).fill(2, 4, 5);
-  await expect(unseal("name", withChecksum(bytes), undefined)).rejects.toThrow("a newer Kvorum");
+test("a later format asks for a later release", () => {
+  const bytes = seal("name", CONTENT, undefined).fill(2, 4, 5);
+  expect(() => unseal("name", withChecksum(bytes), undefined)).toThrow("a newer Kvorum");
 });
 
 test("mutated objects are read or refused with a BackupError, and nothing else", async () => {
@@ -106,8 +104,8 @@ describe("a key file", () => {
     ["UTF-16", Buffer.from(`\ufeff${hex}\r\n`, "utf16le")],
     ["base64", `${SECRET.toString("base64")}\n`],
   ])("may be %s", async (_, content) => {
-    const sealed = await seal("name", CONTENT, await read(content));
-    expect((await unseal("name", sealed, await importKey(SECRET))).header).toEqual({ a: 1 });
+    const sealed = seal("name", CONTENT, await read(content));
+    expect(unseal("name", sealed, importKey(SECRET)).header).toEqual({ a: 1 });
   });
 
   test.each(["", "correct horse", hex.slice(2), SECRET])(

@@ -1,9 +1,9 @@
-import { webcrypto } from "node:crypto";
+import { createSecretKey, type KeyObject } from "node:crypto";
 import { decodeText, type FileSystem, messageOf } from "@kvorum/base";
 import { BackupError } from "../backup-error.js";
 
-/** The secret from which each object's key is derived. It can't be exported or printed. */
-export type BackupKey = webcrypto.CryptoKey;
+/** The secret from which each object's key is derived. Printing it doesn't show it. */
+export type BackupKey = KeyObject;
 
 const HEX = /^[0-9a-f]{64}$/i;
 const BASE64 = /^[\w+/-]{43}=?$/;
@@ -29,6 +29,6 @@ export async function readKeyFile(fs: FileSystem, path: string): Promise<BackupK
   return importKey(Buffer.from(text, HEX.test(text) ? "hex" : "base64"));
 }
 
-export function importKey(secret: Uint8Array): Promise<BackupKey> {
-  return webcrypto.subtle.importKey("raw", secret, "HKDF", false, ["deriveKey"]);
+export function importKey(secret: Uint8Array): BackupKey {
+  return createSecretKey(secret);
 }

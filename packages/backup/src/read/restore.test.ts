@@ -107,7 +107,7 @@ describe.each(["plain", "encrypted"])("each object of a %s archive", (kind) => {
   };
 
   test.each(Object.keys(damages))("is named when %s, and no restore is wrong", async (how) => {
-    const key = kind === "plain" ? undefined : await importKey(Buffer.alloc(32, 9));
+    const key = kind === "plain" ? undefined : importKey(Buffer.alloc(32, 9));
     const { site, cluster } = await filledSite(new TestSite(undefined, key));
     const { objects } = site.target;
     // Nothing can tell that the very end is missing.
@@ -143,7 +143,7 @@ test("a well-formed segment of another history is refused", async () => {
   const [{ site }, other] = [await filledSite(), await filledSite()];
   const name = site.names(/log/).at(-2)!;
   const { header, body } = await other.site.archive.read(other.site.names(/log/).at(-2)!);
-  site.target.objects.set(name, await site.archive.seal(name, header as object, [body]));
+  site.target.objects.set(name, site.archive.seal(name, header as object, [body]));
   await expect(site.restore()).rejects.toMatchObject({ code: "FOREIGN", object: name });
 });
 
@@ -157,7 +157,7 @@ test("verify compares each base with the replay, and reports what is restorable"
   const part = site.names(/parts/)[2]!;
   const { body } = await site.archive.read(part);
   const changed = Buffer.from(body.toString().replace("put ", "put?"));
-  site.target.objects.set(part, await site.archive.seal(part, {}, [changed]));
+  site.target.objects.set(part, site.archive.seal(part, {}, [changed]));
   const lost = [site.names(/log/)[1]!, site.names(/log/)[3]!];
   for (const name of lost) site.target.objects.delete(name);
   const { problems, ranges } = await site.verify();
@@ -175,11 +175,11 @@ test("verify compares each base with the replay, and reports what is restorable"
 });
 
 test("an encrypted archive shows no entry, and needs its key", async () => {
-  const { site } = await filledSite(new TestSite(undefined, await importKey(Buffer.alloc(32, 1))));
+  const { site } = await filledSite(new TestSite(undefined, importKey(Buffer.alloc(32, 1))));
   expect(Buffer.concat([...site.target.objects.values()]).includes("publish")).toBe(false);
   site.key = undefined;
   await expect(site.restore()).rejects.toThrow(/is encrypted: give --backup-key-file$/);
-  site.key = await importKey(Buffer.alloc(32, 2));
+  site.key = importKey(Buffer.alloc(32, 2));
   await expect(site.restore()).rejects.toThrow("was encrypted with another key");
   expect((await site.verify()).problems).toHaveLength(2);
 });

@@ -120,7 +120,7 @@ describe("the leader", () => {
       const { header, body } = await site.archive.read(last);
       const replayBytes = (header as { replayBytes: number }).replayBytes + 100 * 2 ** 20;
       const grown = { ...(header as object), replayBytes };
-      site.target.objects.set(last, await site.archive.seal(last, grown, [body]));
+      site.target.objects.set(last, site.archive.seal(last, grown, [body]));
     }
     cluster.elect(cluster.start());
     await cluster.load(5);
@@ -233,7 +233,7 @@ describe("another history on the same URL", () => {
     const { site, cluster } = await startedSite();
     await cluster.load(2);
     const [plain] = await timelinesOf(site);
-    site.key = await importKey(Buffer.alloc(32, 1));
+    site.key = importKey(Buffer.alloc(32, 1));
     const second = await startedSite(site);
     expect(second.leader.archiver.status.gaps).toBe(0);
     site.key = undefined;

@@ -207,7 +207,7 @@ export class Archiver {
     const windowFor = async (index: number): Promise<string> => {
       const window = windowName(timeline, index);
       const marker = markerName(window, index);
-      await context.archive.create(marker, await context.archive.seal(marker, {}));
+      await context.archive.create(marker, context.archive.seal(marker, {}));
       return window;
     };
     const { window, manifest } = await uploadBase({ ...context, windowFor }).catch((error) => {

@@ -38,7 +38,7 @@ export async function applyRetention(
     if (oldest !== undefined && oldest.index > from) {
       await archive.readManifest(window, oldest);
       const marker = markerName(window, oldest.index);
-      await archive.create(marker, await archive.seal(marker, {}));
+      await archive.create(marker, archive.seal(marker, {}));
     }
     const retained = { window, from: oldest?.index ?? from, bases };
     removed += await removeAll(
@@ -90,7 +90,7 @@ async function* expired(
 /** Readers skip a retired window. That marker goes last, so that a later run finds what is left. */
 async function removeWindow(archive: Archive, window: string): Promise<number> {
   const retired = markerName(window, RETIRED);
-  await archive.create(retired, await archive.seal(retired, {}));
+  await archive.create(retired, archive.seal(retired, {}));
   async function* names(): AsyncGenerator<string, void> {
     for (const prefix of [`${window}/`, `${MARKERS}${window}-`]) {
       for await (const { name } of archive.list(prefix)) {

@@ -14,7 +14,8 @@ export interface BackupSource {
   /** Resolves when this member has applied all that the cluster had committed at the call. */
   catchUp(signal: AbortSignal): Promise<void>;
   /**
-   * The data of one or more applied entries from `first` on, without secrets.
+   * The data of one or more applied entries from `first` on, without secrets. The caller owns
+   * their memory, and may free it.
    * @returns undefined if the member doesn't have entry `first` any more
    */
   read(first: LogIndex, last: LogIndex): Promise<readonly Uint8Array[] | undefined>;

@@ -1,4 +1,4 @@
-import type { Clock, LogIndex } from "@kvorum/base";
+import { type Clock, freeMemory, type LogIndex } from "@kvorum/base";
 import type { Archive } from "../archive.js";
 import { objectError } from "../backup-error.js";
 import { fingerprintOf } from "../format/entries.js";
@@ -29,9 +29,10 @@ export async function uploadBase(
   const mark: Mark = { ...stream.state, timeMs: Math.round(clock.wallMs()) };
   const names: string[] = [];
   const put = async (name: string, header: object, body: readonly Uint8Array[]): Promise<void> => {
-    const sealed = await archive.seal(name, header, body);
+    const sealed = archive.seal(name, header, body);
     if (!(await archive.create(name, sealed))) throw objectError("FOREIGN", name, "exists already");
     status.uploadedBytes += sealed.length;
+    freeMemory(sealed);
   };
   let window: string;
   let manifest: Manifest;

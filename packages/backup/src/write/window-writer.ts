@@ -1,5 +1,5 @@
 import { isDeepStrictEqual } from "node:util";
-import type { Clock, LogIndex } from "@kvorum/base";
+import { type Clock, freeMemory, type LogIndex } from "@kvorum/base";
 import type { Archive } from "../archive.js";
 import { BackupError } from "../backup-error.js";
 import { compressEntries, fingerprintOf, packEntries } from "../format/entries.js";
@@ -76,6 +76,7 @@ export class WindowWriter {
     this.#unconfirmed = undefined;
     this.#isFirstSegment = false;
     status.uploadedBytes += bytes.length;
+    freeMemory(bytes);
     this.#head = {
       ...this.#head,
       ...{ index: header.last, fingerprint: header.fingerprint, mark: header.marks.at(-1)! },
@@ -117,7 +118,7 @@ export class WindowWriter {
     const pieces: Buffer[] = [];
     let entriesBytes = 0;
     let index = head.index;
-    let lastEntry: Uint8Array;
+    let fingerprint: string | undefined;
     const bytesMax = this.#isFirstSegment ? 0 : backupLimits.segmentBytes;
     // A segment ends with a proposal, since only that has a fingerprint of its own.
     do {
@@ -127,15 +128,17 @@ export class WindowWriter {
       pieces.push(piece);
       entriesBytes += piece.length;
       index += entries.length;
-      lastEntry = entries.at(-1)!;
-    } while (index < last && (entriesBytes < bytesMax || lastEntry.length === 0));
+      const lastEntry = entries.at(-1)!;
+      fingerprint = lastEntry.length === 0 ? undefined : fingerprintOf(lastEntry);
+      freeMemory(lastEntry);
+    } while (fingerprint === undefined || (index < last && entriesBytes < bytesMax));
     const own = marks.upTo(index);
     const revisions = { first: head.mark.revision + 1, last: marks.covering(index)?.revision ?? 0 };
     const costBytes = entriesBytes + backupLimits.segmentCostBytes;
     const header: SegmentHeader = {
       previous: head.fingerprint,
       last: index,
-      fingerprint: fingerprintOf(lastEntry),
+      fingerprint,
       entriesBytes,
       marks: own.length > 0 ? own : [head.mark],
       times: timeRuns(revisions, (revision) => source.timeOf(revision)),
@@ -143,8 +146,13 @@ export class WindowWriter {
       replayBytes: head.replayBytes + costBytes,
     };
     const name = segmentName(head.window, head.index + 1);
-    const body = await compressEntries(Buffer.concat(pieces.splice(0)));
-    return { name, header, costBytes, bytes: await archive.seal(name, header, [body]) };
+    const packed = pieces.length === 1 ? pieces[0]! : Buffer.concat(pieces);
+    if (pieces.length > 1) pieces.forEach(freeMemory);
+    const body = await compressEntries(packed);
+    freeMemory(packed);
+    const bytes = archive.seal(name, header, [body]);
+    freeMemory(body);
+    return { name, header, costBytes, bytes };
   }
 
   #isBaseDue(): boolean {

@@ -25,6 +25,8 @@ export class AppliedEntries {
   /** Where each term begins, ascending. Entries before the first are unknown. */
   #terms: Position[] = [];
   #lastIndex: LogIndex = 0;
+  /** A moving average. */
+  #entryBytes = 1024;
   /** False once a leader's snapshot is known to lie before `#terms`. */
   #hasEarlier = true;
 
@@ -35,7 +37,8 @@ export class AppliedEntries {
   }
 
   /** Call for each entry, in order. */
-  applied({ index, term }: Entry): void {
+  applied({ index, term, data }: Entry): void {
+    this.#entryBytes += (data.length - this.#entryBytes) / 64;
     if (this.#lastIndex !== 0 && index !== this.#lastIndex + 1) {
       this.#terms = [];
       this.#hasEarlier = false;
@@ -50,13 +53,11 @@ export class AppliedEntries {
     const terms = this.#terms;
     if (termIn(terms, first) === undefined) return undefined;
     const termAt = (index: LogIndex) => termIn(terms, index);
+    // A read allocates this much, and a segment is preallocated, so it must fit what is wanted.
+    const expectedBytes = Math.ceil(2 * (last - first + 1) * this.#entryBytes);
+    const bytesMax = Math.min(memberBackupLimits.readBytesMax, expectedBytes);
     try {
-      return await this.#reader.read({
-        first,
-        last,
-        termAt,
-        bytesMax: memberBackupLimits.readBytes,
-      });
+      return await this.#reader.read({ first, last, termAt, bytesMax });
     } catch (error) {
       const isCorrupt = error instanceof StorageError && error.code === "CORRUPT";
       const [oldest] = await listSegments(this.#fs, this.#directory);

@@ -187,6 +187,7 @@ function settingsOf({ fs, clock }: OfflineStoreOptions, { rules }: Manifest): St
     auth: { tokens: { kind: "none" }, bcryptCost: 0, takesCommonNames: false },
     commitIntervalMs: configLimits.batchIntervalMsDefault,
     commitOpsMax: configLimits.batchOpsDefault,
+    bufferedBytesPressure: memberBackupLimits.replayBufferBytes,
     valueCacheBytes: memberBackupLimits.replayCacheBytes,
     compactionBatchKeys: configLimits.batchOpsDefault,
     compactionSleepMs: 0,
