@@ -17,7 +17,7 @@ test.each([
   [["--backup-url", "/var/backups"], "use file:///var/backups"],
   [["--backup-url", "s3://id:hunter2@bucket"], "must not hold credentials"],
   [["--backup-url", "file:///x", "--backup-key-file", "/no/key"], "/no/key can't be read"],
-  [["--backup-url", "file:///x", "--backup-retention", "1s"], "--backup-retention 1s is below 10s"],
+  [["--backup-url", "file:///x", "--backup-retention", "1s"], "such as 7d or 36h"],
   [["--backup-key-file", "key"], "--backup-key-file needs --backup-url"],
 ])("a start with %j fails", async (args, message) => {
   const node = await launchKvorum("lmdb", { args: [...args, "--log-level", "info"] });

@@ -69,7 +69,12 @@ export { goDuration } from "./text/go-duration.js";
 export { goQuote, runeSize } from "./text/go-quote.js";
 export { humanBytes } from "./text/human-bytes.js";
 export { isPeerUrl } from "./text/is-peer-url.js";
-export { parseGoBool, parseGoDuration, parseGoInteger } from "./text/parse-go.js";
+export {
+  parseDurationWithDays,
+  parseGoBool,
+  parseGoDuration,
+  parseGoInteger,
+} from "./text/parse-go.js";
 export { shellWord } from "./text/shell-word.js";
 export { hasTypographicQuotes, withPlainDashes } from "./text/typography.js";
 export {

@@ -64,3 +64,9 @@ export function parseGoDuration(text: string): number | { readonly fault: string
   if (total >= DURATION_NANOSECONDS_MAX) return fault("invalid");
   return total === 0 ? 0 : Math.trunc(text.startsWith("-") ? -total : total);
 }
+
+/** Go's duration, which may begin with days: "1d12h". In milliseconds; undefined if invalid. */
+export function parseDurationWithDays(text: string): number | undefined {
+  const nanoseconds = parseGoDuration(text.trim().replace(/^(\d+)d/, (_, days) => `${24 * days}h`));
+  return typeof nanoseconds === "number" ? nanoseconds / 1e6 : undefined;
+}

@@ -7,6 +7,7 @@ test.each([
   ["2027-01-03T12:00:00Z", NOON],
   ["2027-01-03t12:00:00.25z", NOON + 250],
   ["2027-01-03 13:00:00+01:00", NOON],
+  ["2d1h", NOON - 49 * 3_600_000],
   ["1m30s", NOON - 90_000],
 ])("reads %s", (text, timeMs) => {
   expect(parseTime("to-time", text, NOON)).toBe(timeMs);

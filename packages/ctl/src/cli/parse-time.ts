@@ -1,4 +1,4 @@
-import { goQuote, parseGoDuration } from "@kvorum/base";
+import { goQuote, parseDurationWithDays } from "@kvorum/base";
 import { badArguments } from "./ctl-error.js";
 
 const RFC_3339 = /^(\d{4}-\d\d-\d\d)[T ](\d\d:\d\d:\d\d)(\.\d+)?(Z|[+-]\d\d:\d\d)?$/;
@@ -10,10 +10,8 @@ const RFC_3339 = /^(\d{4}-\d\d-\d\d)[T ](\d\d:\d\d:\d\d)(\.\d+)?(Z|[+-]\d\d:\d\d
  */
 export function parseTime(flagName: string, text: string, nowMs: number): number {
   const refuse = (why: string) => badArguments(`--${flagName} ${goQuote(text)} ${why}`);
-  const nanoseconds = parseGoDuration(text.trim());
-  if (typeof nanoseconds === "number" && nanoseconds >= 0) {
-    return Math.max(0, Math.floor(nowMs - nanoseconds / 1e6));
-  }
+  const agoMs = parseDurationWithDays(text);
+  if (agoMs !== undefined && agoMs >= 0) return Math.max(0, Math.floor(nowMs - agoMs));
   const [, date, time, fraction = "", zone] = RFC_3339.exec(text.trim().toUpperCase()) ?? [];
   if (date === undefined) {
     throw refuse("is no time: write 2027-01-03T14:05:00Z, or 10m for ten minutes ago");

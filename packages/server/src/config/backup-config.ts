@@ -1,4 +1,4 @@
-import { goDuration } from "@kvorum/base";
+import { goDuration, goQuote, parseDurationWithDays } from "@kvorum/base";
 import type { ConfigProblem } from "./auto-compaction.js";
 import type { FlagValues } from "./flag-value.js";
 
@@ -40,10 +40,11 @@ export function readBackupConfig(
     if (stray === undefined) return { kind: "ok", value: undefined };
     return { kind: "error", message: `--${stray} needs --backup-url: add that, or remove it` };
   }
-  const retentionMs = values.durationMs("backup-retention");
+  const retention = values.text("backup-retention");
+  const retentionMs = parseDurationWithDays(retention) ?? 0;
   if (retentionMs < RETENTION_MS_MIN) {
-    const least = goDuration(RETENTION_MS_MIN);
-    const message = `--backup-retention ${goDuration(retentionMs)} is below ${least}: a week is 168h`;
+    const wanted = `a duration of at least ${goDuration(RETENTION_MS_MIN)}, such as 7d or 36h`;
+    const message = `--backup-retention ${goQuote(retention)} is not ${wanted}`;
     return { kind: "error", message };
   }
   const value: BackupConfig = {

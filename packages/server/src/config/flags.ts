@@ -134,7 +134,7 @@ const table = [
   k("adopt-etcd-data", "bool", "false", "Take over the data directory of a stopped etcd 3.5, 3.6 or 3.7, as the same member. It has no effect on any other directory."),
   k("cache-bytes", "uint32", "0", "Memory for records that were written or read lately; 0 means a tenth of what the process may have, at most 88 MiB."),
   k("backup-url", "string", "", "Back up continuously to file:///DIR or s3://BUCKET/PREFIX; equal on all members.", MAY_BE_SECRET),
-  k("backup-retention", "duration", "168h", "How far back the backup can be restored."),
+  k("backup-retention", "string", "7d", "How far back the backup can be restored: 7d, 36h."),
   k("backup-backlog-bytes", "uint64", "1073741824", "WAL kept for entries that are not backed up yet; beyond it the backup has a gap."),
   k("backup-key-file", "string", "", "Encrypt the backup with the key in this file, made by: openssl rand -hex 32", MAY_BE_SECRET),
   k("backup-s3-endpoint", "string", "", "URL of an S3-compatible server.", MAY_BE_SECRET),
