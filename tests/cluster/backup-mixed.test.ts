@@ -1,0 +1,35 @@
+import { afterAll, expect, onTestFinished } from "vitest";
+import { asRoot, backupMetrics, enableAuth } from "../support/backup.js";
+import { archived, Load, programsWith, restoredState } from "../support/backup-drill.js";
+import { idOf, TestCluster } from "../support/cluster.js";
+import { whyNotMixed } from "../support/etcd-release.js";
+import { findEtcd } from "../support/processes.js";
+import { maintenance } from "../support/rpc.js";
+import { removeScratch, scratchDirectory } from "../support/scratch.js";
+import { testUnless } from "../support/skip.js";
+
+afterAll(removeScratch);
+
+testUnless(whyNotMixed())("entries wait while etcd leads, and none is lost", async () => {
+  const url = `file://${scratchDirectory("backup")}`;
+  const [kvorum] = programsWith(["--backup-url", url]);
+  const etcd = { kind: "etcd", path: findEtcd()! } as const;
+  const cluster = await TestCluster.start({
+    programs: [kvorum!, etcd],
+    args: ["--bcrypt-cost", "4"],
+  });
+  onTestFinished(() => cluster.stop("SIGKILL"));
+  const ids = await Promise.all(cluster.members.map(idOf));
+  await (await cluster.leader()).rpc.call(maintenance.moveLeader, { targetID: ids[0]! });
+  await archived(cluster, 1);
+  await cluster.at(0).rpc.call(maintenance.moveLeader, { targetID: ids[1]! });
+  await enableAuth(cluster.at(1).rpc);
+  const load = new Load(cluster);
+  await load.run({ states: 8, durationMs: 3_000 });
+  const waiting = await backupMetrics(cluster.at(0).endpoint);
+  expect([waiting.active, waiting.lag_seconds! > 0]).toEqual([0, true]);
+  await (await asRoot(cluster.at(1).rpc))(maintenance.moveLeader, { targetID: ids[0]! });
+  const last = load.states.at(-1)!;
+  await archived(cluster, last.revision);
+  expect(await restoredState([url], last.revision, "lmdb")).toEqual(last);
+});
