@@ -1,7 +1,6 @@
-import { messageOf } from "@kvorum/base";
+import { freeMemory, messageOf } from "@kvorum/base";
 import { crc32c } from "@kvorum/base/checksum";
 import { BUCKET_NAMES } from "../checksum/bucket-id.js";
-import { freeMemory } from "../os/free-memory.js";
 import type { Bucket, ScanBatch } from "../port.js";
 import { codecWith } from "./codings.js";
 import {

@@ -1,9 +1,8 @@
-import { asBuffer } from "@kvorum/base";
+import { asBuffer, freeMemory } from "@kvorum/base";
 import { crc32c } from "@kvorum/base/checksum";
 import type { ChunkMemory } from "../boltfile/chunk-memory.js";
 import { ChunkOutput } from "../boltfile/page-writer.js";
 import { BUCKET_IDS } from "../checksum/bucket-id.js";
-import { freeMemory } from "../os/free-memory.js";
 import type { PackedRecords } from "../packed-formats.js";
 import { BUCKETS, type View } from "../port.js";
 import { packedOf } from "../scan/packed-batch.js";

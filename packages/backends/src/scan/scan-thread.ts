@@ -1,8 +1,8 @@
 import type { Worker } from "node:worker_threads";
+import { freeMemory } from "@kvorum/base";
 import { onThreadMessage, startThread } from "@kvorum/base/node";
 import type { FastBatch } from "../fast-paths.js";
 import { SCAN_PREFETCH_BATCHES, THREAD_RESOURCE_LIMITS } from "../limits.js";
-import { freeMemory } from "../os/free-memory.js";
 import type { PagesLayout, PagesMemory, PagesRequest } from "../packed-formats.js";
 import { BackendError, type Bucket, type ScanRange } from "../port.js";
 import { PackedBatch } from "./packed-batch.js";
