@@ -35,9 +35,9 @@ it("puts an engine with slow reads last in engine reads, which no cache serves",
 });
 
 it("puts an engine with slow commits last in writes, though it acknowledges them at once", async () => {
-  const results = await compare([SLOW, `${SLOW}?commit=5`], ["put"], 0.15);
+  const results = await compare([SLOW, `${SLOW}?commit=20`], ["put"], 0.1);
   const [quick, slow] = results("put");
-  expect(slow!.ratePerSecond).toBeLessThanOrEqual(1000 / 5);
+  expect(slow!.ratePerSecond).toBeLessThanOrEqual(1000 / 20);
   expect(slow!.ratePerSecond).toBeLessThan(slow!.figures.acknowledgedPerSecond!);
   expect(slow!.ratePerSecond).toBeLessThan(quick!.ratePerSecond);
 });
