@@ -133,6 +133,8 @@ const table = [
   k("previous-backend", "string", "", "The module that wrote the data directory, for converting away from an engine that is not built in."),
   k("adopt-etcd-data", "bool", "false", "Take over the data directory of a stopped etcd 3.5, 3.6 or 3.7, as the same member. It has no effect on any other directory."),
   k("cache-bytes", "uint32", "0", "Memory for records that were written or read lately; 0 means a tenth of what the process may have, at most 88 MiB."),
+  k("audit-log", "string", "", "File that gets a JSON line for each write, each change of users or members, and each refused call."),
+  k("audit-log-rotation-config-json", "string", '{"maxsize": 100, "maxbackups": 10}', "As --log-rotation-config-json, for the audit log."),
   k("backup-url", "string", "", "Back up continuously to file:///DIR or s3://BUCKET/PREFIX; equal on all members.", MAY_BE_SECRET),
   k("backup-retention", "string", "7d", "How far back the backup can be restored: 7d, 36h."),
   k("backup-backlog-bytes", "uint64", "1073741824", "WAL kept for entries that are not backed up yet; beyond it the backup has a gap."),
@@ -246,8 +248,6 @@ const table = [
   l("log-format", "string", "json", "'json' or 'console'."),
   l("enable-log-rotation", "bool", "false", "Rotate the one log file."),
   l("log-rotation-config-json", "string", ROTATION, "maxsize in MB, maxage in days, maxbackups, localtime, compress."),
-  l("audit-log", "string", "", "File that gets a JSON line for each write, each change of users or members, and each refused call."),
-  l("audit-log-rotation-config-json", "string", '{"maxsize": 100, "maxbackups": 10}', "As --log-rotation-config-json, for the audit log."),
   l("warning-unary-request-duration", "duration", "300ms", "Warn about requests that take longer."),
 
   t("enable-distributed-tracing", "bool", "false", "Send a span for each sampled request to an OpenTelemetry collector."),
