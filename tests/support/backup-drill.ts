@@ -197,9 +197,16 @@ export async function destroyAndRestore(
   const noEtcd = whyNotMixed();
   if (noEtcd !== undefined) console.log(`skipped: serving a restored revision by etcd: ${noEtcd}`);
   expect(load.states.at(-1)!.compactRevision).toBeGreaterThan(1);
-  for (let i = 0; i < RESTORES; i++) {
-    const [state] = load.states.splice(prng.below(load.states.length), 1);
-    const server = i === 0 && noEtcd === undefined ? "etcd" : ENGINES[i % ENGINES.length]!;
-    expect(await restoredState(source, state!.revision, server)).toEqual(state);
-  }
+  const drawn = Array.from({ length: RESTORES }, (_, i) => ({
+    state: load.states.splice(prng.below(load.states.length), 1)[0]!,
+    server: i === 0 && noEtcd === undefined ? "etcd" : ENGINES[i % ENGINES.length]!,
+  }));
+  // Two at a time, since much of a restore waits for the disk.
+  const restoreAll = async () => {
+    for (let next = drawn.shift(); next !== undefined; next = drawn.shift()) {
+      const { state, server } = next;
+      expect(await restoredState(source, state.revision, server)).toEqual(state);
+    }
+  };
+  await Promise.all([restoreAll(), restoreAll()]);
 }
