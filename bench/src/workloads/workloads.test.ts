@@ -47,7 +47,9 @@ describe("against a node", () => {
     ...["ycsb-a", "ycsb-b", "ycsb-c", "ycsb-d", "ycsb-e", "ycsb-f"],
   ])("%s", async (name) => {
     const [workload] = findWorkloads([name]);
-    const result = await runWorkload(workload!, { load: load(), server: undefined });
+    // This workload closes its streams at the end, without waiting for late responses.
+    const options = load(name === "lease-keepalive" ? { seconds: 3 } : {});
+    const result = await runWorkload(workload!, { load: options, server: undefined });
     expect(result.errors).toEqual({});
     // The total counts the warm-up too, and what came late on a busy machine.
     expect(result.total).toBeGreaterThan(0);
