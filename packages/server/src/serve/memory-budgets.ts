@@ -13,8 +13,10 @@ import { serverLimits } from "../limits.js";
  * entries that a follower gets out of order. So the sum is above the whole memory. That overcommit
  * is intended: several budgets count the same request at different stages, and fill only under
  * different kinds of overload.
+ *
+ * The table is a function, because tests lower the bounds after the import.
  */
-const BUDGETS = {
+const budgetTable = () => ({
   /** Records that were written or read lately. */
   value_cache: { fraction: 1 / 10, bytesMax: mvccLimits.valueCacheBytes },
   /** Changes that wait for the engine; applying is throttled as it fills. */
@@ -29,10 +31,10 @@ const BUDGETS = {
   socket_backlog: { fraction: 1 / 8, bytesMax: transportLimits.backlogsBytesMax },
   /** What one transaction's ranges may list; it then reads no further range. */
   txn_lists: { fraction: 1 / 8, bytesMax: Number.POSITIVE_INFINITY },
-} as const;
+});
 
 /** In bytes. */
-export type MemoryBudgets = Readonly<Record<keyof typeof BUDGETS, number>>;
+export type MemoryBudgets = Readonly<Record<keyof ReturnType<typeof budgetTable>, number>>;
 
 /** Node gives the heap at least this part of the memory, unless --max-old-space-size says less. */
 const HEAP_SHARE = 4;
@@ -47,7 +49,7 @@ export function sharedMemoryBytes(heapLimitBytes = getHeapStatistics().heap_size
 /** @param cacheBytes --cache-bytes, if given */
 export function memoryBudgetsOf(memoryBytes: number, cacheBytes?: number): MemoryBudgets {
   const budgets = Object.fromEntries(
-    Object.entries(BUDGETS).map(([name, { fraction, bytesMax }]) => [
+    Object.entries(budgetTable()).map(([name, { fraction, bytesMax }]) => [
       name,
       Math.min(bytesMax, Math.floor(memoryBytes * fraction)),
     ]),
