@@ -258,3 +258,16 @@ test("a log whose last write is torn is repaired, with a line that says so", asy
     await again.stop("SIGKILL");
   }
 });
+
+testUnless(existsSync("/proc/self") ? undefined : "needs /proc").each([
+  ["--audit-log", []],
+  ["--log-outputs", ["--enable-log-rotation"]],
+])(
+  "%s below /proc fails the start, where Node's recursive mkdir would spin",
+  async (flag, more) => {
+    const node = await launchKvorum("memory", { args: [flag, "/proc/none/file.log", ...more] });
+    onTestFinished(() => void node.stop("SIGKILL"));
+    expect(await node.exited).toBe(1);
+    await expect.poll(node.log).toContain("/proc/none");
+  },
+);

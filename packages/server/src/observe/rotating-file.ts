@@ -6,7 +6,6 @@ import {
   fchownSync,
   fstatSync,
   ftruncateSync,
-  mkdirSync,
   openSync,
   readdirSync,
   renameSync,
@@ -19,6 +18,7 @@ import { dirname, join, parse } from "node:path";
 import { pipeline } from "node:stream/promises";
 import { createGzip } from "node:zlib";
 import type { Clock } from "@kvorum/base";
+import { makeDirectorySync } from "@kvorum/base/node";
 import type { LogRotation } from "../config/config.js";
 import type { LogSink } from "./log-sink.js";
 
@@ -129,7 +129,7 @@ export class RotatingFile implements LogSink {
 }
 
 function openToAppend(path: string): number {
-  mkdirSync(dirname(path), { recursive: true, mode: 0o755 });
+  makeDirectorySync(dirname(path), 0o755);
   return openSync(path, "a", FILE_MODE);
 }
 

@@ -1,9 +1,9 @@
 // The thread that writes and rotates the audit file. Its descriptors are closed when it ends.
-import { chmodSync, existsSync, mkdirSync, realpathSync, statSync } from "node:fs";
+import { chmodSync, existsSync, realpathSync, statSync } from "node:fs";
 import { dirname, resolve } from "node:path";
 import { parentPort, workerData } from "node:worker_threads";
 import { assert, messageOf } from "@kvorum/base";
-import { nodeClock } from "@kvorum/base/node";
+import { makeDirectorySync, nodeClock } from "@kvorum/base/node";
 import { RotatingFile } from "../../observe/rotating-file.js";
 import type { AuditAnswer, AuditFileOptions } from "./audit-thread.js";
 
@@ -30,7 +30,7 @@ function open(): RotatingFile {
   // The lines name keys. Access for a group alone is deliberate, and stays.
   if (found !== undefined && (found.mode & OTHERS_ACCESS) !== 0) chmodSync(path, OWNER_ONLY);
   // The missing directory may be the data directory, which must be private.
-  mkdirSync(dirname(path), { recursive: true, mode: DIRECTORY_MODE });
+  makeDirectorySync(dirname(path), DIRECTORY_MODE);
   file = new RotatingFile({ path, rotation, clock: nodeClock });
   inode = inodeNow();
   return file;
