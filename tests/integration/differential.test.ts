@@ -11,7 +11,7 @@ import { endsEtcd } from "../support/ends-etcd.js";
 import { diskEngines } from "../support/engines.js";
 import { findEtcd, startEtcd, startKvorum } from "../support/processes.js";
 import { METHODS, type RandomOp, RandomOps } from "../support/random-ops.js";
-import { maintenance, Rpc } from "../support/rpc.js";
+import { kv, maintenance, put, Rpc } from "../support/rpc.js";
 import { sampleSize } from "../support/sample.js";
 import { testUnless } from "../support/skip.js";
 
@@ -105,8 +105,13 @@ function expectEqual(our: readonly unknown[], their: unknown, what: () => string
 }
 
 async function expectEqualHashes(ours: readonly Rpc[], theirs: Rpc): Promise<void> {
+  // Hash a new revision by its number: after a compaction at 0, etcd answers a request for
+  // revision 0 with the hash of an empty store.
   const [their, ...our] = await Promise.all(
-    [theirs, ...ours].map((rpc) => rpc.call(maintenance.hashKV, { revision: 0 })),
+    [theirs, ...ours].map(async (rpc) => {
+      const { header } = await rpc.call(kv.put, put({ key: Buffer.from("last") }));
+      return rpc.call(maintenance.hashKV, { revision: header!.revision });
+    }),
   );
   our.forEach((found, i) => {
     expect(found.hash, ENGINES[i]).toBe(their?.hash);
