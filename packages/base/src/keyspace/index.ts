@@ -17,4 +17,12 @@ export {
   type RevertWrite,
   type WriteOutcome,
 } from "./revert.js";
+export {
+  BYTES_PER_REQUEST,
+  PREFIX_SEGMENTS_MAX,
+  parentOfPrefix,
+  type RankingOptions,
+  rankTraffic,
+  trafficWeight,
+} from "./traffic-ranking.js";
 export { type PrefixUsage, type Usage, UsageTally } from "./usage-tally.js";

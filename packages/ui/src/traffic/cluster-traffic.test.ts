@@ -52,3 +52,25 @@ test("rows beyond the limit join the members' own others", async () => {
     { isOthers: true, requestsPerSecond: 102 },
   ]);
 });
+
+test("a client with a few huge ranges keeps its row among many busier ones", async () => {
+  const busy = Array.from({ length: ROWS_MAX }, (_, i) => ({ user: `${i}`, requests: "100" }));
+  const bulky = { user: "lister", requests: "2", sent_bytes: "900000000" };
+  const { clients } = await readerOf({
+    1: { window_ms: "60000", clients: [bulky, ...busy] },
+  }).read();
+  expect(clients.slice(-2)).toMatchObject([{ user: "lister" }, { isOthers: true }]);
+});
+
+test("light prefixes beyond the limit show as their parent", async () => {
+  const prefixes = Array.from({ length: ROWS_MAX * 3 }, (_, i) => ({
+    prefix: btoa(`/jobs/${i}/`),
+    requests: "1",
+  }));
+  const traffic = await readerOf({ 1: { window_ms: "1000", prefixes } }).read();
+  expect(traffic.prefixes[0]).toMatchObject({
+    prefix: "/jobs/",
+    requestsPerSecond: ROWS_MAX * 2 + 1,
+  });
+  expect(traffic.prefixes).toHaveLength(ROWS_MAX);
+});

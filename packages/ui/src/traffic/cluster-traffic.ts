@@ -1,4 +1,5 @@
 import type { Clock } from "@kvorum/base";
+import { parentOfPrefix, rankTraffic, trafficWeight } from "@kvorum/base/keyspace";
 import { type Bytes, bytesFromBase64 } from "../api/bytes.js";
 import { CallError, Code, callErrorOf } from "../api/call-error.js";
 import type { Gateway } from "../api/gateway.js";
@@ -23,7 +24,7 @@ export interface ClusterTraffic {
   readonly total: Load;
   /** The polling of consoles and of `kvorumctl top`, which is in no other row. */
   readonly console: Load;
-  /** Each list has the most requests first, and the others last. */
+  /** Each list has the heaviest rows, most requests first, and the others last. */
   readonly clients: readonly Load[];
   readonly methods: readonly Load[];
   readonly prefixes: readonly Load[];
@@ -41,6 +42,7 @@ export interface MemberTraffic {
 /** Rows of each list. A member reports more, so that the sums of the first rows are complete. */
 export const ROWS_MAX = 20;
 const MEMBER_ROWS_MAX = 200;
+const WINDOW_SECONDS = 60;
 /** A frozen member must not hold up the others' numbers. */
 const MEMBER_TIMEOUT_MS = 5_000;
 
@@ -71,9 +73,18 @@ export class TrafficReader {
     return {
       total: loads(({ total }) => total && [total]).reduce(add, NO_LOAD),
       console: loads(({ console }) => console && [console]).reduce(add, NO_LOAD),
-      clients: merge(loads(({ clients }) => clients)),
-      methods: merge(loads(({ methods }) => methods)),
-      prefixes: merge(loads(({ prefixes }) => prefixes)),
+      clients: merge(
+        loads(({ clients }) => clients),
+        "address",
+      ),
+      methods: merge(
+        loads(({ methods }) => methods),
+        "method",
+      ),
+      prefixes: merge(
+        loads(({ prefixes }) => prefixes),
+        "prefix",
+      ),
       members: replies
         .map(({ reply, ...member }) => ({
           ...member,
@@ -158,16 +169,22 @@ function add(a: Load, b: Load): Load {
   };
 }
 
-function merge(loads: readonly Load[]): Load[] {
-  const byName = new Map<string, Load>();
-  for (const load of loads.filter(({ isOthers }) => !isOthers)) {
-    const name = JSON.stringify([load.address, load.user, load.method, load.prefix]);
-    byName.set(name, add(load, byName.get(name) ?? NO_LOAD));
-  }
-  const sorted = [...byName.values()].sort(
-    (a, b) => b.requestsPerSecond - a.requestsPerSecond || b.watchers - a.watchers,
+function weightOf(load: Load): number {
+  const bytes = (load.receivedBytesPerSecond + load.sentBytesPerSecond) * WINDOW_SECONDS;
+  return trafficWeight(load.requestsPerSecond * WINDOW_SECONDS, bytes, load.watchers);
+}
+
+function merge(loads: readonly Load[], name: "address" | "method" | "prefix"): Load[] {
+  const isPrefix = name === "prefix";
+  const named = loads.filter(({ isOthers }) => !isOthers);
+  const { heaviest, rest } = rankTraffic(
+    named.map((load) => [isPrefix ? load.prefix : `${load[name]} ${load.user}`, load] as const),
+    { limit: ROWS_MAX, weightOf, add, parentOf: isPrefix ? parentOfPrefix : undefined },
   );
-  const rest = [...sorted.slice(ROWS_MAX), ...loads.filter(({ isOthers }) => isOthers)];
-  const others = rest.length === 0 ? [] : [rest.reduce(add, { ...NO_LOAD, isOthers: true })];
-  return [...sorted.slice(0, ROWS_MAX), ...others];
+  const rows = heaviest
+    .map(([prefix, load]) => (isPrefix ? { ...load, prefix } : load))
+    .sort((a, b) => b.requestsPerSecond - a.requestsPerSecond || b.watchers - a.watchers);
+  const others = [...rest, ...loads.filter(({ isOthers }) => isOthers)];
+  if (others.length > 0) rows.push(others.reduce(add, { ...NO_LOAD, isOthers: true }));
+  return rows;
 }

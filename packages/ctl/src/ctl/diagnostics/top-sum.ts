@@ -1,3 +1,4 @@
+import { parentOfPrefix, rankTraffic, trafficWeight } from "@kvorum/base/keyspace";
 import type { TrafficResponse } from "@kvorum/client";
 import type { MemberTraffic } from "./top-members.js";
 
@@ -27,20 +28,21 @@ export interface TrafficSum {
   readonly prefixes: TopList;
 }
 
-/** As in the server: this many bytes weigh as much as one request, so bulky clients are listed. */
-const BYTES_PER_REQUEST = 4_096;
-/** A prefix has at most this many segments. */
-const PREFIX_LEVELS = 3;
-
 export function sumTraffic(members: readonly MemberTraffic[], limit: number): TrafficSum {
   const all = members.flatMap((member) => (member.state === "ok" ? [member.traffic] : []));
   const total = sumOf(all.map((traffic) => traffic.total));
   const list = (name: "clients" | "methods" | "prefixes", nameOf: (row: WireRow) => string) => {
-    const sums = new Map<string, Counts>();
-    for (const row of all.flatMap((traffic) => traffic[name])) {
-      if (!row.others) addTo(sums, nameOf(row), row);
-    }
-    return topOf(sums, { limit, total, levels: name === "prefixes" ? PREFIX_LEVELS : 0 });
+    const named = all.flatMap((traffic) => traffic[name]).filter(({ others }) => !others);
+    const { heaviest } = rankTraffic(
+      named.map((row) => [nameOf(row), sumOf([row])] as const),
+      {
+        limit,
+        weightOf,
+        add: (a, b) => sumOf([a, b]),
+        parentOf: name === "prefixes" ? parentOfPrefix : undefined,
+      },
+    );
+    return listOf(heaviest, total);
   };
   const rates = all.map(
     (one) => ((one.total?.requests ?? 0) * 1_000) / Math.max(1_000, one.windowMs),
@@ -63,30 +65,12 @@ export function sumOf(rows: readonly (Counts | undefined)[]): Counts {
   return sum;
 }
 
-function addTo(sums: Map<string, Counts>, name: string, counts: Counts): void {
-  sums.set(name, sumOf([sums.get(name), counts]));
-}
-
-/** Prefixes that miss the list are added to their parents, so many light siblings show as one. */
-function topOf(
-  sums: Map<string, Counts>,
-  options: { readonly limit: number; readonly total: Counts; readonly levels: number },
-): TopList {
-  const byWeight = () => [...sums].sort(([, a], [, b]) => weightOf(b) - weightOf(a));
-  for (let level = 0; level < options.levels; level++) {
-    const cut = byWeight().slice(options.limit);
-    for (const [name] of cut) sums.delete(name);
-    for (const [name, counts] of cut) {
-      const slash = name.lastIndexOf("/", name.length - 2);
-      if (slash > 0) addTo(sums, name.slice(0, slash + 1), counts);
-    }
-  }
-  const rows = byWeight().slice(0, options.limit);
+function listOf(rows: TopList["rows"], total: Counts): TopList {
   const others = sumOf(rows.map(([, counts]) => counts));
-  for (const count of COUNTS) others[count] = Math.max(0, options.total[count] - others[count]);
-  return { rows: rows.sort(([, a], [, b]) => b.requests - a.requests), others };
+  for (const count of COUNTS) others[count] = Math.max(0, total[count] - others[count]);
+  return { rows: [...rows].sort(([, a], [, b]) => b.requests - a.requests), others };
 }
 
 function weightOf({ requests, watchers, receivedBytes, sentBytes }: Counts): number {
-  return requests + watchers + (receivedBytes + sentBytes) / BYTES_PER_REQUEST;
+  return trafficWeight(requests, receivedBytes + sentBytes, watchers);
 }

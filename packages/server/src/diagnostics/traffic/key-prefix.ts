@@ -1,4 +1,5 @@
 import { createPrng, latin1ToBytes, varintEnd, varintValue } from "@kvorum/base";
+import { BYTES_PER_REQUEST, PREFIX_SEGMENTS_MAX } from "@kvorum/base/keyspace";
 import { trafficLimits } from "./limits.js";
 import type { Row, TopTable } from "./top-table.js";
 
@@ -34,7 +35,7 @@ export class PrefixFinder {
     this.scale = 1;
     if (cached?.tableId === table.id && hasName(cached, message, start, end)) return cached;
     // With more prefixes than rows, adding a row for each request would cost too much.
-    if (table.hasOverflowed && message.length < trafficLimits.bytesPerRequest) {
+    if (table.hasOverflowed && message.length < BYTES_PER_REQUEST) {
       if (this.#prng.below(trafficLimits.prefixSampleOneIn) !== 0) return undefined;
       this.scale = trafficLimits.prefixSampleOneIn;
     }
@@ -78,12 +79,6 @@ export function prefixOf(key: string): string {
   return bytes.toString("latin1", 0, prefixEnd(bytes, 0, bytes.length));
 }
 
-/** "/a/" for "/a/b/"; undefined for "/a/" and for a whole key. */
-export function parentOfPrefix(prefix: string): string | undefined {
-  const slash = prefix.lastIndexOf("/", prefix.length - 2);
-  return slash > 0 ? prefix.slice(0, slash + 1) : undefined;
-}
-
 /** A prefix ends after the key's last slash, up to the limits. Without one it is the whole key. */
 function prefixEnd(bytes: Buffer, start: number, keyEnd: number): number {
   const limit = Math.min(keyEnd, start + trafficLimits.prefixBytesMax);
@@ -93,7 +88,7 @@ function prefixEnd(bytes: Buffer, start: number, keyEnd: number): number {
   for (let at = start + 1; at < limit; at++) {
     if (bytes[at] !== SLASH) continue;
     end = at + 1;
-    if (++segments === trafficLimits.prefixSegmentsMax) break;
+    if (++segments === PREFIX_SEGMENTS_MAX) break;
   }
   return end;
 }

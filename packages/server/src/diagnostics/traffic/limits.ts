@@ -7,10 +7,6 @@ export const trafficLimits = {
   rowsMax: 1_024,
   /** Rows while a report merges the buckets and adds the watchers. */
   mergedRowsMax: 16_384,
-  /** This many bytes weigh as much as one request when rows compete for a table or a report. */
-  bytesPerRequest: 4_096,
-  /** A prefix has at most this many segments: "/registry/pods/default/". */
-  prefixSegmentsMax: 3,
   prefixBytesMax: 128,
   userCharactersMax: 128,
   /**

@@ -1,4 +1,4 @@
-import { trafficLimits } from "./limits.js";
+import { PREFIX_SEGMENTS_MAX, trafficWeight } from "@kvorum/base/keyspace";
 
 export interface Counts {
   requests: number;
@@ -26,10 +26,9 @@ export class Row implements Counts {
     this.#errorBound = errorBound;
   }
 
-  /** Bytes count too, so that a client with a few huge ranges is kept. */
   get weight(): number {
     const bytes = this.receivedBytes + this.sentBytes;
-    return this.#errorBound + this.requests + this.watchers + bytes / trafficLimits.bytesPerRequest;
+    return this.#errorBound + trafficWeight(this.requests, bytes, this.watchers);
   }
 
   add(counts: Counts, times = 1): void {
@@ -95,7 +94,7 @@ export class TopTable {
   shrink(rowsMax: number): void {
     let evictedWeight = this.#evictedWeight;
     // Each round moves counts up by one level; the last one drops them.
-    for (let levels = trafficLimits.prefixSegmentsMax; this.#rows.size > rowsMax; levels--) {
+    for (let levels = PREFIX_SEGMENTS_MAX; this.#rows.size > rowsMax; levels--) {
       const rows = [...this.#rows.values()].sort((a, b) => b.weight - a.weight);
       const evicted = rows.slice(rowsMax);
       for (const row of evicted) {

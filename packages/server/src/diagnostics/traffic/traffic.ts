@@ -1,9 +1,10 @@
 import { kvorumpb } from "@kvorum/api";
 import { type Clock, createPrng, latin1ToBytes, type Timer, turn } from "@kvorum/base";
+import { BYTES_PER_REQUEST, parentOfPrefix } from "@kvorum/base/keyspace";
 import type { Watchers } from "../../rpc/call/call-hook.js";
 import type { Client } from "../clients.js";
 import type { ObservedMethod } from "../observed-method.js";
-import { PrefixFinder, parentOfPrefix, prefixOf } from "./key-prefix.js";
+import { PrefixFinder, prefixOf } from "./key-prefix.js";
 import { trafficLimits } from "./limits.js";
 import { type Counts, Row, TopTable } from "./top-table.js";
 
@@ -57,7 +58,7 @@ export class Traffic {
    */
   sample(call: CountedCall): number {
     const { client } = call;
-    if (call.errors > 0 || call.receivedBytes + call.sentBytes > trafficLimits.bytesPerRequest) {
+    if (call.errors > 0 || call.receivedBytes + call.sentBytes > BYTES_PER_REQUEST) {
       return 1;
     }
     if (client.bucketId !== this.#current.id) {
