@@ -1,4 +1,4 @@
-import { type Clock, goDuration, hexId, type MemberId, messageOf } from "@kvorum/base";
+import { type Clock, goDuration, hexId, type MemberId, messageOf, pause } from "@kvorum/base";
 import { parseInitialCluster } from "../config/initial-cluster.js";
 import type { LogFields, Logger } from "../observe/logger.js";
 import type { DiscoveryKeyValue, DiscoveryKv } from "./discovery-kv.js";
@@ -155,15 +155,7 @@ class Discovery {
   /** @throws Refusal when the start is given up */
   async #wait(durationMs: number): Promise<void> {
     const { clock, signal } = this.#options;
-    await new Promise<void>((resolve) => {
-      const end = (): void => {
-        timer.clear();
-        signal?.removeEventListener("abort", end);
-        resolve();
-      };
-      const timer = clock.after(signal?.aborted ? 0 : durationMs, end);
-      signal?.addEventListener("abort", end);
-    });
+    await pause(clock, durationMs, signal);
     if (signal?.aborted) throw new Refusal("the start was given up");
   }
 }

@@ -1,3 +1,4 @@
+import { pause } from "@kvorum/base";
 import { nodeClock } from "@kvorum/base/node";
 import { badArguments, CtlError } from "../../cli/ctl-error.js";
 import { flag } from "../../cli/flags.js";
@@ -68,7 +69,8 @@ async function refresh(
       printTop(report, sum, members);
     }
     if (flags.once) return checkAnswered(members);
-    if (!(await hasWaited(flags.interval, io.interrupted))) return;
+    await pause(nodeClock, flags.interval, io.interrupted);
+    if (io.interrupted.aborted) return;
   }
 }
 
@@ -81,17 +83,4 @@ function checkAnswered(members: readonly MemberTraffic[]): void {
   const silent = members.filter(({ state }) => state === "error").length;
   if (silent > 0)
     throw new CtlError("error", `${silent} of ${members.length} members did not answer`);
-}
-
-/** @returns false if it was interrupted */
-function hasWaited(delayMs: number, signal: AbortSignal): Promise<boolean> {
-  return new Promise((resolve) => {
-    const end = () => {
-      timer.clear();
-      signal.removeEventListener("abort", end);
-      resolve(!signal.aborted);
-    };
-    const timer = nodeClock.after(delayMs, end);
-    signal.addEventListener("abort", end);
-  });
 }
