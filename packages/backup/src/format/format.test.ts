@@ -2,7 +2,7 @@ import { createDecipheriv, createHash, hkdfSync } from "node:crypto";
 import { createPrng, MemoryFileSystem } from "@kvorum/base";
 import { describe, expect, test } from "vitest";
 import { BackupError } from "../backup-error.js";
-import { startedSite } from "../test-cluster.js";
+import { startedSite } from "../testing/cluster.js";
 import { entriesOf } from "./entries.js";
 import { seal, unseal } from "./envelope.js";
 import { importKey, readKeyFile } from "./key.js";

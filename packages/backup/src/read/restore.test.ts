@@ -1,7 +1,7 @@
 import { describe, expect, test, vi } from "vitest";
 import { importKey } from "../format/key.js";
 import { parseName } from "../format/names.js";
-import { startedSite, TestSite, ToyStore } from "../test-cluster.js";
+import { startedSite, TestSite, ToyStore } from "../testing/cluster.js";
 import { readCatalog, summarize } from "./catalog.js";
 
 /** Three bases, with puts and users between them. */

@@ -2,7 +2,7 @@ import { describe, expect, test, vi } from "vitest";
 import { importKey } from "../format/key.js";
 import { readCatalog } from "../read/catalog.js";
 import { MemoryTarget } from "../target/memory-target.js";
-import { startedSite, TestCluster, TestSite } from "../test-cluster.js";
+import { startedSite, TestCluster, TestSite } from "../testing/cluster.js";
 import { timeRuns } from "./marks.js";
 
 const GAP = expect.stringContaining("has a gap");

@@ -1,13 +1,13 @@
 import { randomUUID } from "node:crypto";
 import { SimulatedClock } from "@kvorum/base";
-import { Archive } from "./archive.js";
-import type { BackupKey } from "./format/key.js";
-import type { Replica } from "./read/replica.js";
-import { type RestorePoint, restore } from "./read/restore.js";
-import { verifyArchive } from "./read/verify.js";
-import { MemoryTarget } from "./target/memory-target.js";
-import { Archiver } from "./write/archiver.js";
-import type { BackupSource } from "./write/source.js";
+import { Archive } from "../archive.js";
+import type { BackupKey } from "../format/key.js";
+import type { Replica } from "../read/replica.js";
+import { type RestorePoint, restore } from "../read/restore.js";
+import { verifyArchive } from "../read/verify.js";
+import { MemoryTarget } from "../target/memory-target.js";
+import { Archiver } from "../write/archiver.js";
+import type { BackupSource } from "../write/source.js";
 
 /** A state machine for tests: "put" makes a revision, "user" an auth revision. */
 export class ToyStore implements Replica {
