@@ -5,7 +5,7 @@ import { checkOptions, nodeClock, type OptionKinds, warnOfMisuse } from "@kvorum
 import type { Config, TlsConfig } from "./config/config.js";
 import type { FlagName } from "./config/flags.js";
 import type { ListenUrl } from "./config/listen-url.js";
-import { type ProgramOptions, readProgramOptions } from "./config/program-options.js";
+import { type ProgramOptions, readProgramOptions } from "./config/sources/program-options.js";
 import { createLogger } from "./observe/logger.js";
 import type { EngineObjects } from "./serve/choose-engine.js";
 import { REMOVED } from "./serve/start-member.js";

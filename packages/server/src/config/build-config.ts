@@ -7,7 +7,7 @@ import type { FlagValues } from "./flag-value.js";
 import type { FlagName } from "./flags.js";
 import { configLimits } from "./limits.js";
 import type { ListenUrl } from "./listen-url.js";
-import type { SettingSource } from "./setting-source.js";
+import type { SettingSource } from "./sources/setting-source.js";
 
 /** What is decided outside of the plain flags. */
 export interface Settled {

@@ -1,7 +1,7 @@
 import type { BackupConfig } from "./backup-config.js";
 import type { FeatureGates } from "./feature-gates.js";
 import type { ListenUrl } from "./listen-url.js";
-import type { SettingSource } from "./setting-source.js";
+import type { SettingSource } from "./sources/setting-source.js";
 
 /**
  * The configuration of a node: checked, defaults filled in, deeply frozen. What a member takes has

@@ -1,6 +1,6 @@
-import { environmentName } from "./environment.js";
 import { gates } from "./feature-gates.js";
 import { type Flag, flags, type Section } from "./flags.js";
+import { environmentName } from "./sources/environment.js";
 
 const SECTIONS: readonly Section[] = [
   "Kvorum",

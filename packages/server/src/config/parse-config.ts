@@ -1,19 +1,19 @@
 import { goQuote } from "@kvorum/base";
 import type { Config, LoggingConfig, LogLevel } from "./config.js";
-import { parseConfigFile } from "./config-file.js";
-import { applyEnvironment, type Environment } from "./environment.js";
 import type { FlagValues } from "./flag-value.js";
 import { helpText, usageText } from "./help.js";
 import { hideSecrets } from "./hide-secrets.js";
-import { ignoredInput, tinyDurations } from "./ignored-input.js";
 import type { LegacySetting } from "./legacy/legacy-flags.js";
 import { takeLegacyVariables, translateLegacy } from "./legacy/translate.js";
 import { configLimits } from "./limits.js";
 import { defaultLogging } from "./log-config.js";
 import type { Notice } from "./notice.js";
-import { meantFlag, scanArguments } from "./scan-arguments.js";
-import type { SettingSource } from "./setting-source.js";
 import { settleConfig } from "./settle-config.js";
+import { parseConfigFile } from "./sources/config-file.js";
+import { applyEnvironment, type Environment } from "./sources/environment.js";
+import { ignoredInput, tinyDurations } from "./sources/ignored-input.js";
+import { meantFlag, scanArguments } from "./sources/scan-arguments.js";
+import type { SettingSource } from "./sources/setting-source.js";
 import { ADVERTISE_MISSING } from "./validate.js";
 import { type Runtime, versionText } from "./version.js";
 

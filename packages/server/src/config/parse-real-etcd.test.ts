@@ -1,9 +1,9 @@
 import { spawnSync } from "node:child_process";
 import { describe, expect, it } from "vitest";
 import { findEtcd } from "../testing/find-etcd.js";
-import { environmentName } from "./environment.js";
 import { findFlag, flags } from "./flags.js";
 import { parseConfig } from "./parse-config.js";
+import { environmentName } from "./sources/environment.js";
 import { usageErrorCases, verifyErrorCases } from "./testing/parse-error-cases.js";
 
 const found = findEtcd();

@@ -3,12 +3,12 @@ import { buildConfig } from "./build-config.js";
 import type { Config, LoggingConfig } from "./config.js";
 import type { FlagValues } from "./flag-value.js";
 import { flags } from "./flags.js";
-import { ineffectiveValues, pastedQuotes } from "./ignored-input.js";
 import { configLimits } from "./limits.js";
 import { defaultLogging, readLogConfig } from "./log-config.js";
 import type { Notice } from "./notice.js";
-import type { SettingSource } from "./setting-source.js";
 import { settleUrls } from "./settle-urls.js";
+import { ineffectiveValues, pastedQuotes } from "./sources/ignored-input.js";
+import type { SettingSource } from "./sources/setting-source.js";
 import { unknownCipherSuite } from "./tls-names.js";
 import { validate } from "./validate.js";
 

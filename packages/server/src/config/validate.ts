@@ -3,10 +3,10 @@ import { goDuration, goQuote } from "@kvorum/base";
 import { changedGates, gates } from "./feature-gates.js";
 import type { FlagValues } from "./flag-value.js";
 import { type FlagName, flags } from "./flags.js";
-import { ignoredInput } from "./ignored-input.js";
 import { configLimits } from "./limits.js";
 import type { ListenUrl } from "./listen-url.js";
 import type { Notice } from "./notice.js";
+import { ignoredInput } from "./sources/ignored-input.js";
 
 /** What the checks look at beside the flags themselves. */
 export interface Draft {

@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
 import type { Config } from "../config/config.js";
 import { parseConfig } from "../config/parse-config.js";
-import { spellSetting } from "../config/setting-source.js";
+import { spellSetting } from "../config/sources/setting-source.js";
 import { explainFailedStart, explainRefusedConfig } from "./start-failure.js";
 
 function parse(line: string, env = {}) {

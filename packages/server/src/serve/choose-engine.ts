@@ -2,7 +2,7 @@
 import { type Engine, isEngineName, loadEngine } from "@kvorum/backends";
 import { type FileSystem, messageOf } from "@kvorum/base";
 import type { Config } from "../config/config.js";
-import { spellSetting } from "../config/setting-source.js";
+import { spellSetting } from "../config/sources/setting-source.js";
 import type { Logger } from "../observe/logger.js";
 import { StartError } from "../start-error.js";
 import { dataDirPaths } from "../storage/data-dir-paths.js";

@@ -3,7 +3,7 @@ import { loadEngine } from "@kvorum/backends";
 import { goDuration, humanBytes, messageOf } from "@kvorum/base";
 import { type Terminal, timeLeftText } from "@kvorum/base/progress";
 import type { Config } from "../config/config.js";
-import { spellSetting } from "../config/setting-source.js";
+import { spellSetting } from "../config/sources/setting-source.js";
 import { convertDataDir } from "../convert/convert-data-dir.js";
 import type { ConversionReport } from "../convert/plan.js";
 import {

@@ -3,7 +3,7 @@ import { apiError } from "@kvorum/api";
 import { MemoryFileSystem } from "@kvorum/base";
 import { nodeClock } from "@kvorum/base/node";
 import { afterEach, beforeEach, expect, onTestFinished, test } from "vitest";
-import { readProgramOptions } from "../config/program-options.js";
+import { readProgramOptions } from "../config/sources/program-options.js";
 import { recordingLogger } from "../observe/testing/recording-logger.js";
 import type { V2Access } from "../v2/access.js";
 import { Changes } from "../v2/changes.js";

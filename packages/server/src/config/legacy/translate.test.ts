@@ -1,6 +1,6 @@
 import { describe, expect, test } from "vitest";
-import { environmentName } from "../environment.js";
 import { type ParseInput, parseConfig } from "../parse-config.js";
+import { environmentName } from "../sources/environment.js";
 import { translatedFlags } from "./legacy-flags.js";
 
 function parse(argv: readonly string[], rest: Partial<ParseInput> = {}) {

@@ -1,8 +1,8 @@
 import { goQuote } from "@kvorum/base";
-import { type Environment, environmentName } from "../environment.js";
 import { type FlagValue, type FlagValues, parseFlagValue } from "../flag-value.js";
-import { ignoredInput } from "../ignored-input.js";
 import type { Notice } from "../notice.js";
+import { type Environment, environmentName } from "../sources/environment.js";
+import { ignoredInput } from "../sources/ignored-input.js";
 import {
   type LegacySetting,
   legacyFlags,

@@ -1,8 +1,8 @@
 import { goQuote } from "@kvorum/base";
-import { type FlagValues, parseFlagValue } from "./flag-value.js";
-import { type Flag, type FlagName, findFlag, flagNamed, flags } from "./flags.js";
+import { type FlagValues, parseFlagValue } from "../flag-value.js";
+import { type Flag, type FlagName, findFlag, flagNamed, flags } from "../flags.js";
+import type { Notice } from "../notice.js";
 import { ignoredInput } from "./ignored-input.js";
-import type { Notice } from "./notice.js";
 
 export type Environment = Readonly<Record<string, string | undefined>>;
 

@@ -1,7 +1,7 @@
-import { type FlagValues, quotesProblem } from "./flag-value.js";
-import { type FlagName, flags } from "./flags.js";
-import { configLimits } from "./limits.js";
-import type { Notice } from "./notice.js";
+import { type FlagValues, quotesProblem } from "../flag-value.js";
+import { type FlagName, flags } from "../flags.js";
+import { configLimits } from "../limits.js";
+import type { Notice } from "../notice.js";
 
 /** A warning that something the user wrote does not do what it says. */
 export function ignoredInput(message: string, fields: Readonly<Record<string, unknown>>): Notice {

@@ -1,10 +1,10 @@
 import { warnOfMisuse } from "@kvorum/base/node";
-import type { Config } from "./config.js";
-import { type FlagValueResult, FlagValues, parseFlagValue, quotesProblem } from "./flag-value.js";
-import { type Flag, type FlagName, type FlagType, findFlag, flagNamed } from "./flags.js";
+import type { Config } from "../config.js";
+import { type FlagValueResult, FlagValues, parseFlagValue, quotesProblem } from "../flag-value.js";
+import { type Flag, type FlagName, type FlagType, findFlag, flagNamed } from "../flags.js";
+import { settleConfig } from "../settle-config.js";
+import { usesDiscovery } from "../settle-urls.js";
 import { meantFlag } from "./scan-arguments.js";
-import { settleConfig } from "./settle-config.js";
-import { usesDiscovery } from "./settle-urls.js";
 
 /** `200`, `true`, `["a", "b"]`, or the text that the command line takes, such as "1m30s". */
 export type FlagSetting = string | number | boolean | readonly string[];

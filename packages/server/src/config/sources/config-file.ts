@@ -7,9 +7,9 @@ import {
   isIntegerType,
   parseFlagValue,
   quotesProblem,
-} from "./flag-value.js";
-import { type Flag, type FlagName, flags } from "./flags.js";
-import { type LegacySetting, translatedFlags } from "./legacy/legacy-flags.js";
+} from "../flag-value.js";
+import { type Flag, type FlagName, flags } from "../flags.js";
+import { type LegacySetting, translatedFlags } from "../legacy/legacy-flags.js";
 
 export type ConfigFileResult =
   | {
