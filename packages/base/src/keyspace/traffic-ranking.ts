@@ -1,5 +1,5 @@
 // Which clients, methods and prefixes get a row of their own. The server, `kvorumctl top` and the
-// web console cut their lists by the same rule, so that none drops what another kept.
+// web console rank them by the same weight; each has its own limit of rows.
 
 /** This many bytes weigh as much as one request, so a client with a few huge ranges is listed. */
 export const BYTES_PER_REQUEST = 4_096;
