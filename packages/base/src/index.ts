@@ -75,6 +75,7 @@ export {
   parseGoDuration,
   parseGoInteger,
 } from "./text/parse-go.js";
+export { type ParsedTime, type ParseTimeOptions, parseTime } from "./text/parse-time.js";
 export { shellWord } from "./text/shell-word.js";
 export { hasTypographicQuotes, withPlainDashes } from "./text/typography.js";
 export {

@@ -1,8 +1,8 @@
-import { goDuration, parseGoDuration } from "@kvorum/base";
+import { goDuration } from "@kvorum/base";
 import { nodeClock } from "@kvorum/base/node";
 import { type Client, ClientError } from "@kvorum/client";
 import { CtlError } from "../../cli/ctl-error.js";
-import { parseTime } from "../../cli/parse-time.js";
+import { parseTimeFlag } from "../../cli/parse-time.js";
 import { warn } from "../../cli/warn.js";
 import type { CtlContext } from "../context.js";
 import { askMembers, hasCode } from "./ask-members.js";
@@ -15,10 +15,9 @@ export type TimeQuery = { readonly timeMs: number } | { readonly agoMs: number }
 
 /** @throws CtlError "badArguments" */
 export function parseToTime(text: string): TimeQuery {
-  const nowMs = nodeClock.wallMs();
-  const timeMs = parseTime("to-time", text, nowMs);
-  const isDuration = typeof parseGoDuration(text.trim()) === "number";
-  return isDuration ? { agoMs: Math.max(1, nowMs - timeMs) } : { timeMs };
+  const parsed = parseTimeFlag("to-time", text);
+  if (parsed.kind === "time") return { timeMs: parsed.timeMs };
+  return { agoMs: Math.max(1, Math.ceil(parsed.agoMs)) };
 }
 
 /**

@@ -7,7 +7,7 @@ import { checkRestoreOptions } from "@kvorum/server/storage";
 import { badArguments, CtlError } from "../../cli/ctl-error.js";
 import { type FlagValues, flag } from "../../cli/flags.js";
 import type { Io } from "../../cli/io.js";
-import { parseTime } from "../../cli/parse-time.js";
+import { parseTimeFlag } from "../../cli/parse-time.js";
 import { refuseSpecialFile } from "../../output/snapshot-file.js";
 import { systemText } from "../../output/system-text.js";
 import { consoleWarning } from "../console-line.js";
@@ -60,7 +60,9 @@ function pointOf({ "to-revision": revision, "to-time": time }: Given): RestorePo
     throw badArguments("give --to-revision or --to-time, not both");
   }
   if (time !== "newest") {
-    return { kind: "time", timeMs: parseTime("to-time", time, nodeClock.wallMs()) };
+    const parsed = parseTimeFlag("to-time", time);
+    const timeMs = parsed.kind === "time" ? parsed.timeMs : nodeClock.wallMs() - parsed.agoMs;
+    return { kind: "time", timeMs: Math.max(0, Math.floor(timeMs)) };
   }
   if (revision === "newest") return { kind: "newest" };
   if (/^[1-9]\d{0,15}$/.test(revision)) return { kind: "revision", revision: Number(revision) };
