@@ -1,7 +1,15 @@
 // Installs what is missing and builds: what `npm start` and `npm test` do first.
 import { spawnSync } from "node:child_process";
-import { existsSync, mkdirSync, rmSync, statSync, symlinkSync, writeFileSync } from "node:fs";
-import { dirname, join } from "node:path";
+import {
+  existsSync,
+  mkdirSync,
+  readFileSync,
+  rmSync,
+  statSync,
+  symlinkSync,
+  writeFileSync,
+} from "node:fs";
+import { dirname, join, resolve } from "node:path";
 import { fileURLToPath, pathToFileURL } from "node:url";
 import { oneAtATime } from "./one-at-a-time.mjs";
 import { refuseOldNode } from "./refuse-old-node.mjs";
@@ -131,5 +139,16 @@ function install({ folder, name, specifier, load, text }, options) {
 export function enginesIn(args, env = process.env) {
   const texts = [...args, env.KVORUM_BACKEND ?? "", env.ETCD_BACKEND ?? ""];
   const isAsked = (name) => texts.some((text) => new RegExp(`(^|[=,])${name}([,?]|$)`).test(text));
-  return Object.keys(LIBRARIES).filter(isAsked);
+  const usesSqlite = texts.flatMap((text) => text.split(/[=,?]/)).some(importsSqlite);
+  return Object.keys(LIBRARIES).filter(
+    (name) => isAsked(name) || (name === "sqlite" && usesSqlite),
+  );
+}
+
+/** Whether this is the path of a module that needs SQLite's library, as the example does. */
+function importsSqlite(path) {
+  const file = resolve(root, path);
+  if (!/\.[cm]?js$/.test(path) || !statSync(file, { throwIfNoEntry: false })?.isFile())
+    return false;
+  return readFileSync(file, "utf8").includes("better-sqlite3");
 }
