@@ -3,6 +3,7 @@ export { loadZstd } from "./compression/load-zstd.js";
 export { COMPRESSED_FORMAT_VERSION } from "./compression/value-encoding.js";
 export { type DefinedEngine, defineEngine } from "./define/define-engine.js";
 export type { EngineDefinition, Store } from "./define/definition.js";
+export { ENGINE_NAMES, isEngineName, OPTIONAL_ENGINE_NAMES } from "./engine-names.js";
 export type {
   CommitInParts,
   CompressedOp,
@@ -12,13 +13,7 @@ export type {
   FastView,
   FillingStore,
 } from "./fast-paths.js";
-export {
-  checkedEngine,
-  ENGINE_NAMES,
-  isEngineName,
-  loadEngine,
-  OPTIONAL_ENGINE_NAMES,
-} from "./load-engine.js";
+export { checkedEngine, loadEngine } from "./load-engine.js";
 export { MemoryDisk } from "./memory/disk.js";
 export { createMemoryEngine, type MemoryEngineOptions } from "./memory/engine.js";
 export { claimFile } from "./os/claim-file.js";
@@ -44,3 +39,4 @@ export {
   type View,
 } from "./port.js";
 export { packedOf } from "./scan/packed-batch.js";
+export { redactorOf, shownBackend } from "./secret-settings.js";

@@ -5,7 +5,8 @@ import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { afterAll, describe, expect, test } from "vitest";
 import { testEngine } from "./conformance/index.js";
-import { ENGINE_NAMES, loadEngine } from "./load-engine.js";
+import { ENGINE_NAMES } from "./engine-names.js";
+import { loadEngine } from "./load-engine.js";
 import { BackendError } from "./port.js";
 
 const directory = mkdtempSync(join(tmpdir(), "kvorum-load-"));

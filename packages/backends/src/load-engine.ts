@@ -4,20 +4,13 @@ import { isAbsolute, join, resolve } from "node:path";
 import { pathToFileURL } from "node:url";
 import { messageOf } from "@kvorum/base";
 import { exportedEngine, faultOf } from "./engine-module.js";
+import { type EngineName, isEngineName } from "./engine-names.js";
+import { whereThrown } from "./errors/where-thrown.js";
 import type { FastEngine } from "./fast-paths.js";
 import { loadNative } from "./os/native-library.js";
 import { BackendError, type Engine } from "./port.js";
 import { portOnly } from "./port-only.js";
-
-/** The engines of this package, in the order in which help texts name them. */
-export const ENGINE_NAMES = ["lmdb", "leveldb", "sqlite", "memory"] as const;
-
-/**
- * Engines in their own packages, which use only the public engine API. Users install the library.
- */
-export const OPTIONAL_ENGINE_NAMES = ["rocksdb"] as const;
-
-type EngineName = (typeof ENGINE_NAMES | typeof OPTIONAL_ENGINE_NAMES)[number];
+import { redactError, redactorOf, shownBackend, withRedactedErrors } from "./secret-settings.js";
 
 const BY_NAME: Readonly<Record<EngineName, () => Promise<unknown>>> = {
   lmdb: () => loadNative("lmdb", () => import("./lmdb/engine.js")),
@@ -42,18 +35,21 @@ export async function loadEngine(backend: string): Promise<Engine> {
   const { nameOrModule, settings } = splitSettings(backend);
   const engine = await load(nameOrModule);
   if (settings === undefined) return engine;
-  try {
-    if (engine.configure !== undefined) {
-      const configured: FastEngine = engine.configure(settingsOf(settings));
-      // A data directory records these. A module's settings may hold secrets, so they are left out.
-      return isEngineName(nameOrModule) ? Object.assign({}, configured, { settings }) : configured;
-    }
-  } catch (error) {
-    const text = `--backend ${JSON.stringify(backend)}: ${messageOf(error)}`;
-    throw new BackendError("ENGINE", text, { cause: error });
+  const flag = `--backend ${JSON.stringify(shownBackend(backend, engine))}`;
+  if (engine.configure === undefined) {
+    const text = `${flag}: the engine "${engine.name}" has no settings`;
+    throw new BackendError("ENGINE", `${text}; give "${nameOrModule}" alone`);
   }
-  const text = `--backend ${JSON.stringify(backend)}: the engine "${engine.name}" has no settings`;
-  throw new BackendError("ENGINE", `${text}; give "${nameOrModule}" alone`);
+  const redact = redactorOf(backend, engine);
+  try {
+    const configured: FastEngine = engine.configure(settingsOf(settings));
+    // A data directory records these. A module's settings may hold secrets, so they are left out.
+    if (isEngineName(nameOrModule)) return Object.assign({}, configured, { settings });
+    return redact === undefined ? configured : withRedactedErrors(configured, redact);
+  } catch (error) {
+    const cause = redact === undefined ? error : redactError(error, redact);
+    throw new BackendError("ENGINE", `${flag}: ${messageOf(cause)}`, { cause });
+  }
 }
 
 /**
@@ -82,8 +78,10 @@ function settingsOf(text: string): Readonly<Record<string, string>> {
   return Object.fromEntries(
     parts.map((part) => {
       const [name = "", ...value] = part.split("=");
-      if (value.length === 0)
-        throw new BackendError("ENGINE", `"${part}" has no value: NAME=VALUE`);
+      if (value.length === 0) {
+        const remedy = 'NAME=VALUE; write an "&" inside a value as %26';
+        throw new BackendError("ENGINE", `"${part}" has no value: ${remedy}`);
+      }
       return [name, decodeURIComponent(value.join("="))];
     }),
   );
@@ -102,17 +100,12 @@ async function load(nameOrModule: string): Promise<Engine> {
     }
     // Node adds lines about which module asked for it.
     const [reason] = messageOf(error).split("\n", 1);
-    throw unusable(nameOrModule, `it can't be loaded: ${reason}`, error);
+    throw unusable(nameOrModule, `it can't be loaded: ${reason}${whereThrown(error)}`, error);
   }
   const engine = exportedEngine(module);
   const fault = faultOf(engine);
   if (fault !== undefined) throw unusable(nameOrModule, fault);
   return isEngineName(nameOrModule) ? (engine as Engine) : portOnly(engine as Engine);
-}
-
-/** Whether this is the name of an engine that comes with Kvorum. */
-export function isEngineName(text: string): text is EngineName {
-  return Object.hasOwn(BY_NAME, text);
 }
 
 /** The URL of a path or module, seen from the working directory and not from this package. */

@@ -43,7 +43,7 @@ export {
 } from "./fs/remove-in-steps.js";
 export { syncNames, syncPath } from "./fs/sync-names.js";
 export { writeGathered } from "./fs/write-gathered.js";
-export { isError, messageOf } from "./message-of.js";
+export { isError, messageOf, stackOf } from "./message-of.js";
 export { type DecodedPem, decodePem, type PemContent } from "./pem/decode-pem.js";
 export { type DerElement, DerTag, derChildren, readDer } from "./pem/der.js";
 export { createPrng, type Prng } from "./prng.js";

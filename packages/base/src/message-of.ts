@@ -9,6 +9,14 @@ export function messageOf(error: unknown): string {
   return message === "" && Array.isArray(errors) ? errors.map(messageOf).join("; ") : message;
 }
 
+/** The stack of a thrown value, followed by the stacks of its causes. */
+export function stackOf(error: unknown): string {
+  const chain = new Set([error]);
+  for (const each of chain) if (isError(each) && each.cause !== undefined) chain.add(each.cause);
+  const stacks = [...chain].map((each) => (isError(each) && each.stack) || messageOf(each));
+  return stacks.join("\nCaused by: ");
+}
+
 /**
  * Like `instanceof Error`, but also true for errors of another realm, such as Node's under Jest.
  */

@@ -1,5 +1,5 @@
 import { resolve } from "node:path";
-import { checkedEngine, type Engine, loadEngine } from "@kvorum/backends";
+import { checkedEngine, type Engine, loadEngine, shownBackend } from "@kvorum/backends";
 import { MemoryFileSystem, messageOf } from "@kvorum/base";
 import { checkOptions, nodeClock, type OptionKinds, warnOfMisuse } from "@kvorum/base/node";
 import type { Config, TlsConfig } from "./config/config.js";
@@ -206,7 +206,7 @@ async function memoryDisk(config: Config, given: Engine | undefined): Promise<No
   const { capabilities } = given ?? (await loadEngine(engine));
   const hasAutoTls = config.clientTls.autoTls || config.peerTls.autoTls;
   if (capabilities.persistent || hasAutoTls) {
-    const why = hasAutoTls ? "generated certificates are" : `the engine ${engine} is`;
+    const why = hasAutoTls ? "generated certificates are" : `the engine ${shownBackend(engine)} is`;
     throw new Error(`dataDir is missing: ${why} kept in files; only "memory" does without`);
   }
   const lockDirectory = async () => ({ release: async () => {} });

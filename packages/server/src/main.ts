@@ -1,6 +1,7 @@
 import { readFileSync } from "node:fs";
 import { getHeapStatistics } from "node:v8";
-import { messageOf } from "@kvorum/base";
+import { isEngineName, redactorOf } from "@kvorum/backends";
+import { messageOf, stackOf } from "@kvorum/base";
 import { findReplacedText, memoryLimitBytes, nodeClock } from "@kvorum/base/node";
 import type { Config, LoggingConfig } from "./config/config.js";
 import { detectDefaultHost } from "./config/default-host.js";
@@ -96,9 +97,10 @@ async function run({ config, notices }: Extract<ParseResult, { kind: "run" }>): 
   writeNotices(logger, notices);
   // What nobody may catch: the state can't be trusted, so the process ends with what is durable.
   const end = (error: unknown) => {
-    const detail = error instanceof Error ? (error.stack ?? error.message) : String(error);
-    logger.fatal("the node can't go on", { error: detail });
-    operator.say(explainFault(messageOf(error)));
+    // A module may throw outside any call of ours, as when its connection breaks.
+    const redact = redactorOf(config.backend.engine) ?? String;
+    logger.fatal("the node can't go on", { error: redact(stackOf(error)) });
+    operator.say(explainFault(redact(messageOf(error))));
     exit(1);
   };
   process.on("uncaughtException", end);
@@ -120,7 +122,8 @@ async function run({ config, notices }: Extract<ParseResult, { kind: "run" }>): 
     conversionDisplay: conversionDisplay(operator, notify),
   }).catch((error: unknown) => {
     const line = error instanceof StartError ? error.line : "discovery failed";
-    logger[error instanceof StartError ? error.level : "fatal"](line, { error: messageOf(error) });
+    const fields = { error: messageOf(error), stack: moduleStack(error, config) };
+    logger[error instanceof StartError ? error.level : "fatal"](line, fields);
     operator.say(explainFailedStart(messageOf(error), config));
     return exit(1);
   });
@@ -132,6 +135,12 @@ async function run({ config, notices }: Extract<ParseResult, { kind: "run" }>): 
   if (process.stdout.isTTY || process.env.KVORUM_BANNER === "1") {
     process.stdout.write(banner(config, node, notices));
   }
+}
+
+/** With an engine module, a start may have failed in the user's own code. */
+function moduleStack(error: unknown, { backend }: Config): string | undefined {
+  const names = [backend.engine, backend.previousEngine].flatMap((it) => it?.split("?", 1) ?? []);
+  return names.every(isEngineName) ? undefined : stackOf(error);
 }
 
 /** As `startNode`, but a signal during a conversion first lets it remove its half-built store. */

@@ -1,4 +1,4 @@
-import type { SentError } from "../scan/scan-messages.js";
+import type { SentError } from "../errors/sent-error.js";
 
 /** A store's requests to its commit thread, which answers them in order. */
 export type CommitRequest<Work> =

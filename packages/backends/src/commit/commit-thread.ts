@@ -1,5 +1,6 @@
 import type { Worker } from "node:worker_threads";
 import { onThreadMessage, startThread } from "@kvorum/base/node";
+import { receivedError } from "../errors/sent-error.js";
 import { THREAD_RESOURCE_LIMITS } from "../limits.js";
 import { BackendError } from "../port.js";
 import type { CommitAnswer, CommitRequest, CommitWarning } from "./commit-messages.js";
@@ -111,7 +112,7 @@ export class CommitThread<Work, Result> {
     if ("result" in answer) {
       waiter?.resolve(answer.result);
     } else if ("error" in answer) {
-      waiter?.end(new BackendError(answer.error.code, answer.error.message));
+      waiter?.end(receivedError(answer.error));
     } else waiter?.end(undefined);
   }
 

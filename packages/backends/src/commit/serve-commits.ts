@@ -1,5 +1,6 @@
 import type { MessagePort } from "node:worker_threads";
 import { toBackendError } from "../errors/backend-errors.js";
+import { sentError } from "../errors/sent-error.js";
 import type { BackendError } from "../port.js";
 import type { CommitAnswer, CommitRequest, CommitWarning } from "./commit-messages.js";
 
@@ -48,7 +49,7 @@ export function serveCommits<Work, Result>(
       else send({ id, result });
     } catch (error) {
       failure ??= toBackendError(error, file);
-      send({ id, error: { code: failure.code, message: failure.message } });
+      send({ id, error: sentError(failure, file) });
     }
   });
 }

@@ -41,7 +41,7 @@ test.each([
   [{ constructor: "1" }, 'it has no setting "constructor"'],
 ])("%j is refused, with those that there are", (given, message) => {
   const known =
-    "there are, with defaults: cache=64MB, rest=1.5s, level=3, sync=true, mode=wal, codec=zstd";
+    "there are, with defaults: cache=64MB, rest=1.5s, level=3, sync=true, mode=TEXT, codec=zstd";
   expect(() => readSettings(declared, given)).toThrow(`${message}; ${known}`);
 });
 

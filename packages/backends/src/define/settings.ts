@@ -67,8 +67,16 @@ export function readSettings<Settings extends SettingsDeclaration>(
   return values as SettingValues<Settings>;
 }
 
+/** Whether a setting takes any text, and so may hold a secret. */
+export function isFreeText(setting: Setting): boolean {
+  return !isChoice(setting) && kindOf(setting) === "text";
+}
+
+/** A free-text default is left out, since a module may take it from its environment. */
 function listOf(declared: SettingsDeclaration): string {
-  const settings = Object.entries(declared).map(([name, value]) => `${name}=${defaultOf(value)}`);
+  const settings = Object.entries(declared).map(
+    ([name, setting]) => `${name}=${isFreeText(setting) ? "TEXT" : defaultOf(setting)}`,
+  );
   return settings.length === 0 ? "it has none" : `there are, with defaults: ${settings.join(", ")}`;
 }
 

@@ -5,6 +5,7 @@ import type { CommitAnswer, CommitRequest } from "../commit/commit-messages.js";
 import { unpackOps } from "../commit/packed-ops.js";
 import { loadZstd } from "../compression/load-zstd.js";
 import { toEngineError } from "../errors/backend-errors.js";
+import { sentError } from "../errors/sent-error.js";
 import type { BackendError, BackendStat, Op } from "../port.js";
 import type { Store } from "./definition.js";
 import { openInThread } from "./open-in-thread.js";
@@ -52,7 +53,7 @@ async function answer(request: Request): Promise<void> {
     } else send({ id, result });
   } catch (error) {
     failure ??= toEngineError(error, directory);
-    send({ id, error: { code: failure.code, message: failure.message } });
+    send({ id, error: sentError(failure, directory) });
   }
 }
 

@@ -1,5 +1,6 @@
 import { messageOf, REPLACE_MEMBER, systemCode } from "@kvorum/base";
 import { BackendError, type BackendErrorCode } from "../port.js";
+import { whereThrown } from "./where-thrown.js";
 
 /**
  * Turns whatever an engine threw into a `BackendError`, by the codes of Node, SQLite, LMDB and
@@ -32,7 +33,7 @@ function describe(
   reason: unknown,
   { file, error }: { readonly file: string; readonly error: unknown },
 ): BackendError {
-  const text = `${file}: ${ADVICE[code]}: ${messageOf(reason)}`;
+  const text = `${file}: ${ADVICE[code]}: ${messageOf(reason)}${whereThrown(reason)}`;
   return new BackendError(code, isUnmapped(reason) ? `${text}; ${UNMAPPED}` : text, {
     cause: error,
   });

@@ -1,5 +1,6 @@
+import type { SentError } from "../errors/sent-error.js";
 import type { ExpectedRecords, PagesLayout } from "../packed-formats.js";
-import type { BackendErrorCode, Bucket } from "../port.js";
+import type { Bucket } from "../port.js";
 import type { Coding } from "../recordstream/codings.js";
 
 type Expected = readonly ExpectedRecords[] | undefined;
@@ -43,12 +44,6 @@ export type ScanRequest =
     }
   /** The reader has abandoned the scan. */
   | { readonly kind: "stop"; readonly scan: number };
-
-/** An error as it crosses threads. */
-export interface SentError {
-  readonly code: BackendErrorCode;
-  readonly message: string;
-}
 
 export type ScanAnswer =
   | { readonly kind: "view"; readonly view: number; readonly error?: SentError | undefined }

@@ -1,12 +1,13 @@
 import type { Worker } from "node:worker_threads";
 import { freeMemory } from "@kvorum/base";
 import { onThreadMessage, startThread } from "@kvorum/base/node";
+import { receivedError, type SentError } from "../errors/sent-error.js";
 import type { FastBatch } from "../fast-paths.js";
 import { SCAN_PREFETCH_BATCHES, THREAD_RESOURCE_LIMITS } from "../limits.js";
 import type { PagesLayout, PagesMemory, PagesRequest } from "../packed-formats.js";
 import { BackendError, type Bucket, type ScanRange } from "../port.js";
 import { PackedBatch } from "./packed-batch.js";
-import type { ScanAnswer, ScanRequest, SentError, StreamFormat } from "./scan-messages.js";
+import type { ScanAnswer, ScanRequest, StreamFormat } from "./scan-messages.js";
 
 export interface ScanThreadOptions {
   /** The built script, which calls `serveScans`. */
@@ -182,7 +183,7 @@ export class ScanThread {
       this.#views.set(request.view, (error) => {
         this.#release();
         if (error === undefined) resolve();
-        else reject(new BackendError(error.code, error.message));
+        else reject(receivedError(error));
       });
       this.#send(request);
     });
@@ -297,7 +298,7 @@ class RunningScan<Part> {
     }
     const part = this.#ready.shift();
     if (part !== undefined) return part;
-    if (this.#error !== undefined) throw new BackendError(this.#error.code, this.#error.message);
+    if (this.#error !== undefined) throw receivedError(this.#error);
     return undefined;
   }
 }

@@ -2,7 +2,7 @@ import type { MessagePort } from "node:worker_threads";
 import { assert, REPLACE_MEMBER } from "@kvorum/base";
 import { buildPages } from "../boltfile/build-pages.js";
 import { ChunkMemory } from "../boltfile/chunk-memory.js";
-import { toBackendError } from "../errors/backend-errors.js";
+import { type SentError, sentError } from "../errors/sent-error.js";
 import { type SentFile, writePieces } from "../filestream/write-pieces.js";
 import type { ExpectedRecords, PackedRecords, PagesLayout } from "../packed-formats.js";
 import { BackendError, type Bucket, type ScanRange } from "../port.js";
@@ -10,7 +10,7 @@ import { allowsSealed } from "../recordstream/codings.js";
 import { writeBlocks } from "../recordstream/write-blocks.js";
 import { BatchMemory } from "./batch-memory.js";
 import { PackedBatch } from "./packed-batch.js";
-import type { ScanAnswer, ScanRequest, SentError } from "./scan-messages.js";
+import type { ScanAnswer, ScanRequest } from "./scan-messages.js";
 
 /** A view inside the scanning thread. What it throws reaches the reader of the scan. */
 export interface ServedView {
@@ -214,11 +214,6 @@ async function* batchesOf(
   } finally {
     await batches.return?.();
   }
-}
-
-export function sentError(error: unknown, file: string): SentError {
-  const { code, message } = toBackendError(error, file);
-  return { code, message };
 }
 
 /**

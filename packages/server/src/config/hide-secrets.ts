@@ -1,14 +1,20 @@
-import { flags } from "./flags.js";
+import { shownBackend } from "@kvorum/backends";
+import { type Flag, findFlag } from "./flags.js";
 
-/** A command line as anybody may see it: the values of secret flags are "(hidden)". */
+/** A command line as anybody may see it: secret values are "(hidden)". */
 export function hideSecrets(argv: readonly string[]): readonly string[] {
-  const secrets = flags.filter((flag) => flag.secret).map((flag) => flag.name as string);
   return argv.map((argument, index) => {
-    const name = argument.replace(/^--?/, "").split("=", 1)[0]!;
-    if (argument.includes("=") && secrets.includes(name)) {
-      return `${argument.slice(0, argument.indexOf("="))}=(hidden)`;
-    }
-    const previous = argv[index - 1]?.replace(/^--?/, "");
-    return previous !== undefined && secrets.includes(previous) ? "(hidden)" : argument;
+    const previous = findFlag(argv[index - 1]?.replace(/^--?/, "") ?? "");
+    const asValue = previous === undefined ? argument : shownValue(previous, argument);
+    if (asValue !== argument) return asValue;
+    const [start = "", name = ""] = /^-{0,2}([^=]*)=/.exec(argument) ?? [];
+    const flag = findFlag(name);
+    return flag === undefined ? argument : start + shownValue(flag, argument.slice(start.length));
   });
+}
+
+/** A flag's value as anybody may see it. */
+export function shownValue(flag: Flag, text: string): string {
+  if (flag.secret) return "(hidden)";
+  return flag.name === "backend" || flag.name === "previous-backend" ? shownBackend(text) : text;
 }

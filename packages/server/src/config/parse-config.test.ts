@@ -300,3 +300,20 @@ it("--cors has each origin as a browser names it", () => {
     "https://b.example",
   ]);
 });
+
+describe("a module's settings", () => {
+  const value = "./mine.js?url=pg://app:made-up-word@db";
+
+  it.each<[string[], Record<string, string>]>([
+    [["--backend", value], {}],
+    [[`-previous-backend=${value}`], {}],
+    [[`--backend=\u201c${value}\u201d`], {}],
+    [[], { KVORUM_BACKEND: value }],
+    [[], { ETCD_PREVIOUS_BACKEND: value }],
+  ])("are not in the notices: %j %j", (argv, env) => {
+    const result = parse(argv, { env });
+    const text = JSON.stringify(result.kind === "run" && result.notices);
+    expect(text).toContain("mine.js?url=(hidden)");
+    expect(text).not.toContain("made-up-word");
+  });
+});

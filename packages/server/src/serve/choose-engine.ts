@@ -1,5 +1,5 @@
 // Which engine a start uses: the one that the user names, or else the data directory's own.
-import { type Engine, isEngineName, loadEngine } from "@kvorum/backends";
+import { type Engine, isEngineName, loadEngine, shownBackend } from "@kvorum/backends";
 import { type FileSystem, messageOf } from "@kvorum/base";
 import type { Config } from "../config/config.js";
 import { spellSetting } from "../config/sources/setting-source.js";
@@ -18,7 +18,7 @@ export interface EngineObjects {
 
 export interface ChosenEngine {
   readonly engine: Engine;
-  /** The engine and its settings, for the log and the banner. */
+  /** The engine and its settings without secrets, for the log and the banner. */
   readonly label: string;
   /** The directory's engine, if it is another one: the store must be converted first. */
   readonly convertFrom: StoredEngine | undefined;
@@ -36,10 +36,11 @@ export interface ChooseOptions {
 /** Changes nothing on the disk. @throws StartError */
 export async function chooseEngine(options: ChooseOptions): Promise<ChosenEngine> {
   const { config, fs, engines } = options;
-  const { engine: label, isEngineGiven, engineSource } = config.backend;
-  const load = async () => engines?.engine ?? (await loadEngine(label).catch(unusable));
+  const { engine: value, isEngineGiven, engineSource } = config.backend;
+  const load = async () => engines?.engine ?? (await loadEngine(value).catch(unusable));
   // First, so that a wrong name is reported whatever else is wrong.
   const given = isEngineGiven ? await load() : undefined;
+  const label = shownBackend(value, given);
   const { dataDir } = config.member;
   if (await hasEtcdDatabase(fs, dataDirPaths(dataDir)).catch(unreadable)) {
     // An engine.json beside etcd's database is stale. Without adoption, opening the directory fails.
@@ -69,7 +70,7 @@ export function holdsDataOf({ member }: Config, { engine }: StoredEngine): strin
 
 /** The setting with which the directory opens as it is, as the user would write it. */
 export function settingThatKeeps({ backend }: Config, stored: StoredEngine): string {
-  const module = backend.previousEngine ?? "PATH_OR_PACKAGE";
+  const module = shownBackend(backend.previousEngine ?? "PATH_OR_PACKAGE");
   const value = isEngineName(stored.engine) ? backendValueOf(stored) : module;
   return spellSetting(backend.engineSource, "backend", value);
 }

@@ -1,5 +1,5 @@
 // A start whose --backend differs from the data directory's engine converts the store first.
-import { loadEngine } from "@kvorum/backends";
+import { loadEngine, shownBackend } from "@kvorum/backends";
 import { goDuration, humanBytes, messageOf } from "@kvorum/base";
 import { type Terminal, timeLeftText } from "@kvorum/base/progress";
 import type { Config } from "../config/config.js";
@@ -40,7 +40,7 @@ export async function convertAtStart(
   const { clock, logger, dataDir } = member;
   const { engine: value, engineSource } = config.backend;
   const [from, to] = [stored.engine, member.engine.name];
-  const origin = spellSetting(engineSource, "backend", value);
+  const origin = spellSetting(engineSource, "backend", shownBackend(value, member.engine));
   const fields = { "data-dir": dataDir, from, to };
   logger.warn("converting the store to another engine", { ...fields, "requested-by": origin });
   display?.show("begun", `Converting ${dataDir} from ${from} to ${to}, because of ${origin}`);

@@ -1,5 +1,5 @@
 import type { ValueEncoding } from "../../compression/value-encoding.js";
-import type { SentError } from "../../scan/scan-messages.js";
+import type { SentError } from "../../errors/sent-error.js";
 import type { Backlog } from "../format/backlog.js";
 import type { LiveTable } from "../format/version-edit.js";
 import type { LinkedTables } from "../repair/table-links.js";

@@ -7,9 +7,9 @@ import { deletedKeys } from "../../commit/packed-ops.js";
 import { type ServedStore, serveCommits, warnThrough } from "../../commit/serve-commits.js";
 import { loadZstd } from "../../compression/load-zstd.js";
 import type { ValueEncoding } from "../../compression/value-encoding.js";
+import { sentError } from "../../errors/sent-error.js";
 import { BackendError } from "../../port.js";
 import { ReadAhead } from "../../prefetch/read-ahead.js";
-import { sentError } from "../../scan/serve-scans.js";
 import { copyFile } from "../data-file.js";
 import { StoreCopy } from "../defragment/store-copy.js";
 import {

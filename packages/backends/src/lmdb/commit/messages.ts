@@ -1,7 +1,7 @@
 import type { CommitThread } from "../../commit/commit-thread.js";
 import type { ValueEncoding } from "../../compression/value-encoding.js";
+import type { SentError } from "../../errors/sent-error.js";
 import type { BackendStat } from "../../port.js";
-import type { SentError } from "../../scan/scan-messages.js";
 
 /** The store's requests to its commit thread, other than commits. */
 export type Work =

@@ -1,6 +1,7 @@
 import { goQuote } from "@kvorum/base";
 import { type FlagValues, parseFlagValue } from "../flag-value.js";
 import { type Flag, type FlagName, findFlag, flagNamed, flags } from "../flags.js";
+import { shownValue } from "../hide-secrets.js";
 import type { Notice } from "../notice.js";
 import { ignoredInput } from "./ignored-input.js";
 
@@ -87,7 +88,7 @@ function setFromEnvironment(
   notices: Notice[],
 ): string | undefined {
   const parsed = parseFlagValue(flag, text);
-  const shown = flag.secret ? "(hidden)" : text;
+  const shown = shownValue(flag, text);
   if (parsed.kind === "error") {
     return `invalid value ${goQuote(shown)} for ${name}: ${parsed.message}`;
   }

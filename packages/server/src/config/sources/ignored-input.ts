@@ -1,5 +1,6 @@
 import { type FlagValues, quotesProblem } from "../flag-value.js";
 import { type FlagName, flags } from "../flags.js";
+import { shownValue } from "../hide-secrets.js";
 import { configLimits } from "../limits.js";
 import type { Notice } from "../notice.js";
 
@@ -86,7 +87,8 @@ export function pastedQuotes(values: FlagValues): Notice[] {
     const value = values.value(flag.name);
     const [problem] = [value].flat().flatMap((part) => quotesProblem(flag, String(part)) ?? []);
     if (problem === undefined) return [];
-    return ignoredInput("flag's value looks pasted", { flag: flag.name, value, problem });
+    const shown = typeof value === "string" ? shownValue(flag, value) : value;
+    return ignoredInput("flag's value looks pasted", { flag: flag.name, value: shown, problem });
   });
 }
 

@@ -2,6 +2,7 @@ import { warnOfMisuse } from "@kvorum/base/node";
 import type { Config } from "../config.js";
 import { type FlagValueResult, FlagValues, parseFlagValue, quotesProblem } from "../flag-value.js";
 import { type Flag, type FlagName, type FlagType, findFlag, flagNamed } from "../flags.js";
+import { shownValue } from "../hide-secrets.js";
 import { settleConfig } from "../settle-config.js";
 import { usesDiscovery } from "../settle-urls.js";
 import { meantFlag } from "./scan-arguments.js";
@@ -172,5 +173,6 @@ function readSetting(flag: Flag, setting: FlagSetting): FlagValueResult {
 }
 
 function shown(flag: Flag, setting: FlagSetting): FlagSetting {
-  return flag.secret ? "(hidden)" : setting;
+  const text = shownValue(flag, String(setting));
+  return text === String(setting) ? setting : text;
 }
