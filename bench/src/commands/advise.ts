@@ -1,17 +1,16 @@
 import { existsSync, statSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { resolve } from "node:path";
-import { BackendError } from "@kvorum/backends";
-import { freeBytesAt } from "@kvorum/base/node";
 import { type AdviceData, compresses, generatedData, snapshotData } from "../advise/advice-data.js";
 import { PREFERENCES } from "../advise/measures.js";
 import { adviceSetting, runAdvice, type Script } from "../advise/run-advice.js";
 import { BenchError } from "../bench-error.js";
 import { parseMembers } from "../compare/settings.js";
-import { kvorumTarget, type Target } from "../compare/target.js";
-import { formatBytes, shortName } from "../report/format.js";
+import type { Target } from "../compare/target.js";
+import { shortName } from "../report/format.js";
 import { checkLoad, report, withProgress } from "./compare.js";
-import { loadOptions, type OpenEnded, roundsOf, targetsOf } from "./flag-values.js";
+import { checkDisk, memberBytesOf } from "./disk-space.js";
+import { loadOptions, optionalTarget, roundsOf, targetsOf } from "./flag-values.js";
 import type { CommandLine, Flags } from "./flags.js";
 import { type ReportPaths, reportPaths } from "./output-paths.js";
 import { warn } from "./warn.js";
@@ -47,7 +46,9 @@ export async function advise({ flags, text }: CommandLine): Promise<number> {
   };
   const load = { ...asked, ...data.shape, ratePerSecond: undefined };
   const scratchDir = flags["scratch-dir"];
-  await checkDisk(scratchDir ?? tmpdir(), diskBytesOf(data, load, Math.max(...members)));
+  const memberBytes = memberBytesOf(load, data.storeBytes);
+  // The snapshot's private copy takes as much as the store.
+  await checkDisk(scratchDir ?? tmpdir(), data.storeBytes + Math.max(...members) * memberBytes);
   const comparison = await withProgress((options) => runAdvice(options, snapshot), {
     ...{ kind: "advise", command: text, load, rounds, scratchDir, data: data.dataset },
     settings: members.map((count) => adviceSetting(count, script)),
@@ -95,12 +96,8 @@ async function withCompressed(targets: readonly Target[]): Promise<Target[]> {
     const backend = `${plain}${plain.includes("?") ? "&" : "?"}values=zstd`;
     const isKnown = [...targets, ...all].some((other) => other.backend === backend);
     if (isKnown || /[?&]values=/.test(plain)) continue;
-    try {
-      all.push(await kvorumTarget(backend));
-    } catch (error) {
-      if (!(error instanceof BackendError)) throw error;
-      warn(`${backend} is left out: ${error.message}`);
-    }
+    const compressed = await optionalTarget(backend);
+    if (compressed !== undefined) all.push(compressed);
   }
   return all;
 }
@@ -124,29 +121,4 @@ const REQUEST_BYTES_DEFAULT = 1.5 * 2 ** 20;
 function limitArgs({ putBytesMax }: AdviceData): string[] {
   const requestBytes = Math.max(REQUEST_BYTES_DEFAULT, 2 * putBytesMax);
   return ["--quota-backend-bytes=-1", "--max-request-bytes", String(requestBytes)];
-}
-
-/** What a run's puts add to WAL and engine at most. Source: 150 MB/s on two cores, doubled. */
-const WRITE_BYTES_PER_SECOND_MAX = 300e6;
-const PUTS_PER_SECOND_MAX = 200_000;
-/** Two WAL segments, which are allocated in advance. */
-const WAL_BYTES = 128e6;
-
-/** An estimate: the snapshot's copy, and for each member twice the store and the puts. */
-function diskBytesOf({ storeBytes, shape }: AdviceData, load: OpenEnded, members: number): number {
-  const putBytes = shape.keyBytes + shape.valueBytes;
-  const perSecond = Math.min(WRITE_BYTES_PER_SECOND_MAX, PUTS_PER_SECOND_MAX * putBytes);
-  const written = perSecond * (load.warmupSeconds + load.seconds);
-  return storeBytes + members * (2 * (storeBytes + written) + WAL_BYTES);
-}
-
-/** @throws BenchError "USAGE" */
-async function checkDisk(directory: string, neededBytes: number): Promise<void> {
-  const freeBytes = await freeBytesAt(directory);
-  if (freeBytes === undefined || freeBytes >= neededBytes) return;
-  throw new BenchError(
-    "USAGE",
-    `${directory} has ${formatBytes(freeBytes)} free, and this run needs about ` +
-      `${formatBytes(neededBytes)}: free some space, or name another disk with --scratch-dir DIR`,
-  );
 }

@@ -15,10 +15,12 @@ import { warn } from "./warn.js";
 export async function targetsOf(flags: Flags, keeps?: "persistent"): Promise<Target[]> {
   const engines = flags["no-kvorum"] ? [] : (flags.engines?.split(",") ?? ENGINE_NAMES);
   const etcds = flags["no-etcd"] ? [] : await findEtcds(flags.etcd);
-  const all = await Promise.all(engines.map(engineTarget));
+  const isNamed = flags.engines !== undefined;
+  const loaded = await Promise.all(engines.map(isNamed ? namedTarget : optionalTarget));
+  const all = loaded.filter((target) => target !== undefined);
   // An engine that was named is measured, whatever it keeps.
   const isWanted = (target: Target): boolean =>
-    keeps === undefined || flags.engines !== undefined || target.isPersistent;
+    keeps === undefined || isNamed || target.isPersistent;
   const targets = [...etcds, ...numbered(all.filter(isWanted))];
   if (targets.length > 0) return targets.map((target, i) => ({ ...target, isReference: i === 0 }));
   throw new BenchError("USAGE", "there is no server to measure: --etcd PATH names one");
@@ -32,7 +34,18 @@ function numbered(targets: readonly Target[]): Target[] {
   });
 }
 
-async function engineTarget(engine: string): Promise<Target> {
+/** An engine that the user did not name; undefined, with a warning, if it can't be used here. */
+export async function optionalTarget(engine: string): Promise<Target | undefined> {
+  try {
+    return await kvorumTarget(engine);
+  } catch (error) {
+    if (!(error instanceof BackendError)) throw error;
+    warn(`${engine} is left out: ${error.message.replace(/^--backend /, "")}`);
+    return undefined;
+  }
+}
+
+async function namedTarget(engine: string): Promise<Target> {
   try {
     return await kvorumTarget(engine);
   } catch (cause) {
