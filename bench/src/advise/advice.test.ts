@@ -131,7 +131,7 @@ describe("the screen", () => {
     expect(renderHtml(report)).toContain("--backend &#39;lmdb?values=zstd&#39;");
     expect(renderHtml(report)).not.toMatch(/NaN|undefined/);
     expect(readmeText([report])).toContain(
-      "| restart: to the first read | 300 ms | 297 ms (no clear",
+      "| restart: to the first read | 300 ms | 297 ms (no clear difference, 0.",
     );
   });
 });

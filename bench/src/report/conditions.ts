@@ -1,5 +1,7 @@
+import { isEngineName } from "@kvorum/backends";
 import type { Comparison } from "../compare/run-record.js";
 import { median } from "../statistics/median.js";
+import { formatList, shortName } from "./format.js";
 
 /** "etcd 3.7.1"; an engine by its name alone. Undefined without a reference. */
 export function referenceName({ targets }: Pick<Comparison, "targets">): string | undefined {
@@ -14,10 +16,15 @@ export function referenceName({ targets }: Pick<Comparison, "targets">): string 
 export function ratioNote(comparison: Comparison): string {
   const reference = referenceName(comparison);
   if (reference === undefined || comparison.targets.length < 2) return "";
-  const rounds = Number(comparison.options.rounds);
+  const rounds = roundsRun(comparison);
   return rounds > 1
     ? `Ratios are to ${reference}, with a 95 % interval from ${rounds} rounds.`
     : `Ratios are to ${reference}. One round gives no interval, so any difference may be noise.`;
+}
+
+/** The rounds that have a run; after an interruption fewer than were asked for. */
+export function roundsRun({ runs }: Pick<Comparison, "runs">): number {
+  return new Set(runs.map(({ round }) => round)).size;
 }
 
 /** The machine and the commit, for a page that outlives both. */
@@ -31,6 +38,17 @@ export function provenance({ machine, commit }: Comparison): string {
     commit && `commit \`${commit}\``,
   ];
   return `Measured on ${facts.filter(Boolean).join(", ")}.`;
+}
+
+/** What the bench can't tell about engines that don't come with Kvorum; "" if there are none. */
+export function moduleNote({ targets }: Pick<Comparison, "targets">): string {
+  const modules = targets.filter(({ backend }) => backend && !isEngineName(backend.split("?")[0]!));
+  if (modules.length === 0) return "";
+  const names = formatList(modules.map(({ name }) => shortName(name)));
+  return (
+    `The bench does not check the durability of ${names}, and an engine that skips fsync looks ` +
+    "fast. Run kvorumutl check-engine before you rely on one."
+  );
 }
 
 /** Kernel threads that write the bench's files stay below both of these. */

@@ -37,19 +37,32 @@ export function formatRatio(ratio: number | undefined): string {
 
 export const NO_CLEAR_DIFFERENCE = "no clear difference";
 
-/** "3.91-5.40"; `NO_CLEAR_DIFFERENCE` if it includes 1, and "-" if there is none. */
-export function formatInterval(ratio: Ratio | undefined): string {
-  if (ratio?.interval === undefined) return "-";
-  if (isUnclear(ratio)) return NO_CLEAR_DIFFERENCE;
-  const bound = (value: number): string => formatRatio(value).slice(0, -1);
-  return `${bound(ratio.interval.low)}-${bound(ratio.interval.high)}`;
+/** "3.91-5.40". */
+function formatBounds({ low, high }: NonNullable<Ratio["interval"]>): string {
+  return [low, high].map((bound) => formatRatio(bound).slice(0, -1)).join("-");
 }
 
-/** "4.58x, 3.91-5.40"; "4.58x" after one round; no number where it could be noise. */
+/** "3.91-5.40", or "no clear difference, 0.95-1.05" if it includes 1; "-" if there is none. */
+export function formatInterval(ratio: Ratio | undefined): string {
+  if (ratio?.interval === undefined) return "-";
+  const bounds = formatBounds(ratio.interval);
+  return isUnclear(ratio) ? `${NO_CLEAR_DIFFERENCE}, ${bounds}` : bounds;
+}
+
+/** "4.58x, 3.91-5.40"; "4.58x" after one round; only the interval where the ratio could be noise. */
 export function formatFinding(ratio: Ratio): string {
   if (ratio.interval === undefined) return formatRatio(ratio.value);
-  if (isUnclear(ratio)) return NO_CLEAR_DIFFERENCE;
+  if (isUnclear(ratio)) return formatInterval(ratio);
   return `${formatRatio(ratio.value)}, ${formatInterval(ratio)}`;
+}
+
+export const UNCLEAR_LEGEND = `~ ${NO_CLEAR_DIFFERENCE}`;
+
+/** For narrow columns: "3.91-5.40x", "~0.95-1.05x" if it includes 1, or "4.58x" after one round. */
+export function formatBrief(ratio: Ratio | undefined): string {
+  if (ratio === undefined) return "";
+  if (ratio.interval === undefined) return formatRatio(ratio.value);
+  return `${isUnclear(ratio) ? "~" : ""}${formatBounds(ratio.interval)}x`;
 }
 
 function isUnclear(ratio: Ratio): boolean {

@@ -265,12 +265,12 @@ describe("the report", () => {
     expect(renderTable(wrong)).toMatch(/kvorum lmdb.* 7 /);
   });
 
-  it("shows no finding where the rounds disagree", () => {
+  it("shows the interval and no finding where the rounds disagree", () => {
     const noisy = roundsOf({ etcd: [100, 100, 100], "kvorum lmdb": [67, 130, 60] });
     for (const text of [renderText(noisy, 80), renderHtml(noisy), readmeText([noisy])]) {
-      expect(text).toContain("no clear difference");
+      expect(text.replace(/\s+/g, " ")).toContain("no clear difference, 0.27-2.39");
     }
-    expect(readmeText([noisy])).toContain("| put | 100 | 67 (no clear difference) |");
+    expect(readmeText([noisy])).toContain("| put | 100 | 67 (no clear difference, 0.27-2.39) |");
     expect(renderHtml(noisy)).not.toMatch(/class="(best|bad)/);
   });
 

@@ -2,8 +2,8 @@ import Table from "cli-table3";
 import type { Comparison } from "../compare/run-record.js";
 import { aligned } from "./aligned.js";
 import {
+  formatBrief,
   formatBytes,
-  formatFinding,
   formatInterval,
   formatLatency,
   formatNumber,
@@ -11,6 +11,7 @@ import {
   formatRate,
   formatRatio,
   shortName,
+  UNCLEAR_LEGEND,
 } from "./format.js";
 import { failuresOf, type Summary, summarize } from "./summary.js";
 
@@ -63,12 +64,13 @@ function narrowTable(comparison: Comparison): string {
       const { ratePerSecond, unit, ratio, figures, errors } = summary;
       const rate =
         unit === "bytes" ? formatRate(ratePerSecond, unit) : `${formatNumber(ratePerSecond)}/s`;
-      const finding = ratio === undefined ? "-" : formatFinding(ratio);
+      const finding = formatBrief(ratio) || "-";
       return [...names, rate, finding, formatPercent(figures.cacheHitRatio), String(errors)];
     }),
   );
   const head = ["workload", "server", "rate", "to ref.", "cached", "errors"];
-  return aligned([head, ...rows], 2).join("\n");
+  const hasUnclear = rows.some(([, , , finding]) => finding?.startsWith("~"));
+  return [...aligned([head, ...rows], 2), ...(hasUnclear ? [UNCLEAR_LEGEND] : [])].join("\n");
 }
 
 function tableOf(comparison: Comparison, columns: typeof COLUMNS): string {

@@ -15,8 +15,11 @@ it.each(readdirSync(RECORDED))("finds no winner between an engine and itself: %s
   const forms = [renderText(report, 250), readmeText([report]), renderHtml(report)];
   for (const text of forms) {
     expect(text).toContain("no clear difference");
-    // An interval is printed only where it excludes 1.
-    expect(text).not.toMatch(/\d\.\d\d-\d+\.\d\d/);
+    const intervals = [
+      ...text.replace(/\s+/g, " ").matchAll(/(~|no clear difference, )?\d\.\d\d-\d+\.\d\d/g),
+    ];
+    expect(intervals).not.toEqual([]);
+    expect(intervals.filter(([, unclear]) => unclear === undefined)).toEqual([]);
     expect(text).not.toMatch(/Best engine|faster in|slower in|is ahead|class="(best|bad)|\* \d/);
   }
 });
