@@ -15,12 +15,16 @@ import { readWal } from "../storage/wal/read-wal.js";
 import type { WalSnapshot } from "../storage/wal/records.js";
 import { lostEngine, refuseLostRestore } from "./lost-parts.js";
 
-/** The newest snapshot that the engine's content covers: its entries are read from there. */
+/**
+ * The newest snapshot that the engine's content covers: its entries are read from there. That need
+ * not be the last record, since etcd may record a snapshot of its own after a leader's newer one.
+ */
 export function startFor(
   snapshots: readonly WalSnapshot[],
   position: Position,
 ): WalSnapshot | undefined {
-  return snapshots.findLast((snapshot) => snapshot.index <= position.index);
+  const covered = snapshots.filter((snapshot) => snapshot.index <= position.index);
+  return covered.sort((left, right) => left.term - right.term || left.index - right.index).at(-1);
 }
 
 /** The log's snapshot records, and what the engine stands for. */

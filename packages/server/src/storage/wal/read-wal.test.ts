@@ -3,6 +3,7 @@ import type { LogIndex, MemoryFileSystem } from "@kvorum/base";
 import type { HardState } from "@kvorum/raft";
 import { beforeEach, expect, test, vi } from "vitest";
 import { readValidSnapshots } from "./read-wal.js";
+import { parseSegmentName } from "./segment-name.js";
 import { createWal, makeEntries, newFileSystem, WAL_DIRECTORY } from "./test-support.js";
 
 const SYNC = { sync: true };
@@ -54,17 +55,18 @@ test("segments before the one with the snapshot are not read", async () => {
   await expect(found()).rejects.toThrow(path);
 });
 
-test("each segment is read once, and none before the snapshot's record", async () => {
+test("each segment is read once, and none that a start from the snapshot skips", async () => {
   const open = vi.spyOn(fs, "open");
   expect(await found(1_000)).toEqual([300]);
   const opened = open.mock.calls.map(([path]) => path).reverse();
   expect(opened).toEqual(segments.slice(-opened.length).map((name) => join(WAL_DIRECTORY, name)));
+  const first = segments.findLast((name) => parseSegmentName(name)!.index <= 300);
+  expect(opened[0]).toBe(join(WAL_DIRECTORY, first!));
   open.mockClear();
   await found(299);
   const all = open.mock.calls.map(([path]) => path);
   expect(new Set(all).size).toBe(all.length);
-  await fs.remove(all.at(-1)!);
-  for (const name of segments.slice(0, -all.length)) await fs.remove(join(WAL_DIRECTORY, name));
+  for (const name of segments.slice(0, -opened.length)) await fs.remove(join(WAL_DIRECTORY, name));
   expect(await found()).toEqual([300]);
 });
 

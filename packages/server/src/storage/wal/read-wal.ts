@@ -62,9 +62,9 @@ export async function readWal(options: ReadWalOptions): Promise<WalContent> {
 
 /**
  * The snapshot records whose index is committed, oldest first: those that a start may begin from.
- * Segments are read from the newest back, until the newest record at or below `index` is among
- * them, so that segments that only await their purge cost a start nothing. Without `index` the
- * whole WAL is read. A torn tail is left out.
+ * Segments are read from the newest back, as far as a start from a record at or below `index`
+ * reads them, so that segments that only await their purge cost a start nothing. Without `index`
+ * the whole WAL is read. A torn tail is left out.
  */
 export async function readValidSnapshots(
   fs: FileSystem,
@@ -86,7 +86,9 @@ export async function readValidSnapshots(
     // Every segment repeats the commit index at its head, so the newest one knows it.
     commit ??= hardState?.commit;
     found = [...snapshots, ...found];
-    if (index > 0 && valid().some((snapshot) => snapshot.index <= index)) break;
+    // Finding such a record is not enough: etcd may write it after that of a leader's newer snapshot.
+    const first = segments[i]!.index;
+    if (index > 0 && valid().some((each) => first <= each.index && each.index <= index)) break;
   }
   return valid();
 }
@@ -224,6 +226,8 @@ class Collector {
   #metadataBytes: Uint8Array | undefined;
   #hardState = EMPTY_HARD_STATE;
   #lastEntryIndex = 0;
+  /** Where the log ends for etcd, which ignores a truncation at or below the start. */
+  #etcdLastIndex = 0;
   /** Term of the entry at the start's index, or of the snapshot that replaced it. */
   #termAtStart: Term | undefined;
   #newestSnapshotIndex: number;
@@ -277,6 +281,8 @@ class Collector {
     const position = entry.index - this.#start.index - 1;
     const entries = this.#entries;
     if (position > entries.list.length) {
+      const first = this.#start.index + entries.list.length + 1;
+      if (entry.index <= this.#etcdLastIndex + 1) throw revived({ first, last: entry.index - 1 });
       const { index, term } = this.#start;
       throw new StorageError(
         "CORRUPT",
@@ -287,6 +293,7 @@ class Collector {
     }
     // A new leader's entry replaces the one of the same index and all that followed it.
     if (position < entries.list.length) entries.cut(position);
+    this.#etcdLastIndex = entry.index;
     this.#onEntry?.(entry);
     entries.add(entry, this.#hardState.commit);
   }
@@ -319,4 +326,13 @@ class Collector {
     this.#newestSnapshotIndex = Math.max(this.#newestSnapshotIndex, snapshot.index);
     this.#snapshots.push(snapshot);
   }
+}
+
+/** Only etcd appends after entries that were replaced (etcd-io/etcd#22442). */
+function revived({ first, last }: Readonly<Record<"first" | "last", LogIndex>>): StorageError {
+  return new StorageError(
+    "CORRUPT",
+    `etcd has revived the replaced entries ${first} to ${last}, so it may have applied writes that ` +
+      "were never acknowledged. docs/operations/upgrading.md says what to do",
+  );
 }
