@@ -1,5 +1,4 @@
 // The reasons to refuse an etcd directory. Nothing here writes.
-import { join } from "node:path";
 import { hexId, REPLACE_MEMBER } from "@kvorum/base";
 import { etcdVersion, majorMinor } from "../config/version.js";
 import type { MemberOptions } from "../member-options.js";
@@ -8,17 +7,16 @@ import { firstAnswer } from "../peer/first-answer.js";
 import { missingDatabase, receivedDatabasePath } from "../state/install-snapshot.js";
 import type { DataDirPaths } from "../storage/data-dir-paths.js";
 import { bySnapshot } from "../storage/foreign-data.js";
-import { decodeStore, type SnapMembership } from "../storage/snap-files/membership-json.js";
-import { readSnap, snapName } from "../storage/snap-files/snap-store.js";
 import { StorageError } from "../storage/storage-error.js";
 import { isLogForeign, membershipDifference } from "./check-membership.js";
+import { checkV2Store } from "./check-v2-store.js";
 import type { EtcdDatabase } from "./etcd-database.js";
 import { PEER_VERSION_TIMEOUT_MS } from "./limits.js";
 import { eventsOf, type LogSummary, summarizeLog } from "./log-summary.js";
 import { minorOf, type StoreState } from "./store-state.js";
 
 export interface CheckOptions
-  extends Pick<MemberOptions, "fs" | "clock" | "engine" | "learnersMax" | "signal"> {
+  extends Pick<MemberOptions, "fs" | "clock" | "engine" | "logger" | "learnersMax" | "signal"> {
   readonly peerClient: Pick<MemberOptions["peerClient"], "getVersion">;
   /** "reversible" refuses etcd 3.5. */
   readonly scope: "reversible" | "any";
@@ -50,10 +48,10 @@ export async function checkAdoptable(
     throw refusal(`${what}. Start etcd, and run etcdctl downgrade cancel`);
   }
   checkLogFits(paths, database, log);
-  const snap = await readSnapWithoutV2(options, paths, log);
+  const sources = await checkV2Store(options, { paths, position, log, minor: minorOf(version) });
   if (minorOf(version) < 7) {
     const { learnersMax } = options;
-    const difference = membershipDifference({ store: database, log, snap, learnersMax });
+    const difference = membershipDifference({ ...sources, store: database, learnersMax });
     if (difference !== undefined) {
       const remedy = `To get new records, ${bySnapshot(options.engine.name)}`;
       throw refusal(`its membership records disagree: ${difference}. ${remedy}`);
@@ -72,7 +70,8 @@ function checkVersion(options: CheckOptions, version: string): void {
   const found = minor === 0 ? "its cluster has no version yet, and may run" : "its cluster runs";
   throw refusal(
     `${found} etcd 3.5, to which there is no way back. Save a snapshot, stop all members, and ` +
-      "start each with --adopt-etcd-data; or upgrade to etcd 3.6 first",
+      "start each with --adopt-etcd-data (adopt-etcd-data: true in a configuration file); or " +
+      "upgrade to etcd 3.6 first",
   );
 }
 
@@ -96,43 +95,17 @@ function checkLogFits(paths: DataDirPaths, store: StoreState, log: LogSummary): 
     const what = `the log in ${paths.walDirectory} is of cluster ${hexId(log.metadata.clusterId)}`;
     throw refusal(`${what}, and the database knows none of its members. Check --wal-dir`);
   }
-  if (log.snapshotIndex > log.lastIndex) {
-    throw missingDatabase(receivedDatabasePath(paths, log.snapshotIndex));
+  // The entries that a leader's snapshot has replaced can't stand in for it.
+  if (log.newest.index > index && log.termAt(log.newest.index) !== log.newest.term) {
+    throw missingDatabase(receivedDatabasePath(paths, log.newest.index));
   }
-  if (log.appliedTerm === term) return;
+  if (log.termAt(index) === term) return;
   // A follower of etcd may apply committed entries before its own WAL has them.
   throw refusal(
     `the database is at entry ${index} of term ${term}, which the log in ${paths.walDirectory} ` +
       "lacks. Check --wal-dir. If etcd was killed, let it catch up with its cluster and stop it " +
       `with SIGTERM; if it can't, ${REPLACE_MEMBER}`,
   );
-}
-
-/** etcd keeps v2 keys only in the .snap file and the entries after it, where Kvorum would lose them. */
-async function readSnapWithoutV2(
-  { fs, engine }: CheckOptions,
-  { snapDirectory }: DataDirPaths,
-  log: LogSummary,
-): Promise<SnapMembership | undefined> {
-  const remedy =
-    "Copy the v2 keys that you need to v3. Then, to leave the rest behind, " +
-    bySnapshot(engine.name);
-  const [entry] = eventsOf(log, "unreadable");
-  if (entry !== undefined) {
-    const v2Request = /^the entry is (.*) of etcd's v2 API/.exec(entry.reason)?.[1];
-    if (v2Request !== undefined) {
-      throw refusal(`its log has requests of the v2 API, such as ${v2Request}. ${remedy}`);
-    }
-    const what = `entry ${entry.index} of the log can't be read (${entry.reason})`;
-    throw refusal(`${what}. To do without the log, ${bySnapshot(engine.name)}`);
-  }
-  const path = join(snapDirectory, snapName(log.start));
-  if ((await fs.stat(path)) === undefined) return undefined;
-  const { data } = await readSnap(fs, path);
-  if (data.length === 0) return undefined;
-  const { v2Key, ...membership } = decodeStore(data);
-  if (v2Key === undefined) return membership;
-  throw refusal(`it has keys of the v2 API, such as ${JSON.stringify(v2Key)}. ${remedy}`);
 }
 
 /** etcd 3.5 applies some requests differently, so its data and Kvorum's would diverge. */

@@ -11,12 +11,10 @@ export interface LogSummary {
   readonly metadata: WalMetadata;
   /** Index 0 if there is no snapshot. */
   readonly start: WalSnapshot;
-  /** Of the newest committed snapshot, which may be ahead of the store. */
-  readonly snapshotIndex: LogIndex;
-  /** The last entry, committed or not; the start's index if there is none. */
-  readonly lastIndex: LogIndex;
-  /** The term at the store's index; undefined if the log ends before it. */
-  readonly appliedTerm: Term | undefined;
+  /** The newest committed snapshot, which may be ahead of the store. */
+  readonly newest: Position;
+  /** Undefined before the start, and after the last entry. */
+  termAt(index: LogIndex): Term | undefined;
   /** In log order. */
   readonly events: readonly LogEvent[];
 }
@@ -34,15 +32,17 @@ type EventContent =
 /**
  * Reads and checks the WAL without changing it, and without keeping the entries' data.
  * @param position of the store
+ * @param from another snapshot to begin with
  * @throws as `collectWal`
  */
 export async function summarizeLog(
   fs: FileSystem,
   directory: string,
   position: Position,
+  from?: WalSnapshot,
 ): Promise<LogSummary> {
   const snapshots = await readValidSnapshots(fs, directory, position.index);
-  const start = startFor(snapshots, position) ?? { index: 0, term: 0 };
+  const start = from ?? startFor(snapshots, position) ?? { index: 0, term: 0 };
   const events: LogEvent[] = [];
   const onEntry = (entry: Entry): void => {
     const { index, term } = entry;
@@ -57,9 +57,8 @@ export async function summarizeLog(
   return {
     metadata: content.metadata,
     start,
-    snapshotIndex: Math.max(0, ...snapshots.map(({ index }) => index)),
-    lastIndex: start.index + content.entries.length,
-    appliedTerm: termAt(position.index),
+    newest: snapshots.reduce((most, each) => (each.index > most.index ? each : most), start),
+    termAt,
     // A leader's snapshot may have replaced entries, too.
     events: events.filter(({ index, term }) => termAt(index) === term),
   };

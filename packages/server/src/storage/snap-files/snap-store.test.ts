@@ -113,7 +113,7 @@ describe("SnapStore", () => {
     const { found, broken } = await snaps.loadNewest(valid);
     expect(found?.snapshot.metadata.index).toBe(20);
     expect(broken.map(({ path }) => path)).toEqual([newest]);
-    expect(await fs.list(DIRECTORY)).toContain("0000000000000003-0000000000000028.snap.broken");
+    expect(await fs.list(DIRECTORY)).toContain("0000000000000003-0000000000000028.snap");
     expect((await snaps.loadNewest([{ index: 10, term: 2 }])).found).toBeUndefined();
   });
 

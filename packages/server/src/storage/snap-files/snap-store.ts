@@ -33,7 +33,7 @@ export interface LoadedSnap {
 export interface SnapSearch {
   /** The newest usable one. */
   readonly found: LoadedSnap | undefined;
-  /** Files that could not be read and were renamed "<name>.broken": worth a line in the log. */
+  /** The newer files that could not be read. */
   readonly broken: readonly { readonly path: string; readonly error: StorageError }[];
 }
 
@@ -91,7 +91,8 @@ export class SnapStore {
   }
 
   /**
-   * The newest file whose term and index a record of the log confirms.
+   * The newest readable file whose term and index a WAL record confirms: the one that etcd 3.5 and
+   * 3.6 start from. Unlike etcd, it doesn't rename the unreadable ones.
    * @param valid from `readValidSnapshots`
    */
   async loadNewest(valid: readonly WalSnapshot[]): Promise<SnapSearch> {
@@ -104,8 +105,7 @@ export class SnapStore {
         const snapshot = await readSnap(this.#fs, path);
         if (isConfirmed(snapshot)) return { found: { snapshot, path }, broken };
       } catch (error) {
-        if (!(error instanceof StorageError) || error.code !== "CORRUPT") throw error;
-        await this.#fs.rename(path, `${path}.broken`);
+        if (!(error instanceof StorageError)) throw error;
         broken.push({ path, error });
       }
     }
@@ -125,6 +125,20 @@ export class SnapStore {
       return await purged;
     } catch (cause) {
       throw fromSystemError(cause, "purge snapshots in", this.#directory);
+    }
+  }
+
+  /**
+   * Durably removes all .snap files but that of `kept`.
+   * @throws StorageError "IO"
+   */
+  async keepOnly(kept: WalSnapshot): Promise<void> {
+    const others = (await this.#namesNewestFirst()).filter((name) => name !== snapName(kept));
+    try {
+      for (const name of others) await this.#fs.remove(join(this.#directory, name));
+      await this.#fs.syncDirectory(this.#directory);
+    } catch (cause) {
+      throw fromSystemError(cause, "remove snapshots in", this.#directory);
     }
   }
 
