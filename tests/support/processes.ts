@@ -87,7 +87,8 @@ export async function startEtcd(path: string, options: StartOptions = {}): Promi
   return server;
 }
 
-async function launchServer(path: string, options: StartOptions): Promise<LaunchedServer> {
+/** A real etcd or a Kvorum node, by the path of its executable, that may still be starting. */
+export async function launchServer(path: string, options: StartOptions): Promise<LaunchedServer> {
   const port = options.port ?? (await lastingPort());
   const peer = `http://127.0.0.1:${await lastingPort()}`;
   const dataDir = options.dataDir ?? join(scratchDirectory("node"), "data");

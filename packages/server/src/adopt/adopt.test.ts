@@ -12,6 +12,8 @@ import { MessageWriter } from "../storage/message-writer.js";
 import { encodeSnapFile } from "../storage/snap-files/snap-file.js";
 import { snapName } from "../storage/snap-files/snap-store.js";
 import { readValidSnapshots } from "../storage/wal/read-wal.js";
+import { makeEntries, SYNC } from "../storage/wal/test-support.js";
+import { Wal } from "../storage/wal/wal.js";
 import type { AdoptOptions } from "./adopt-data-dir.js";
 import { finishReturn } from "./convert-to-etcd.js";
 import {
@@ -152,6 +154,37 @@ describe("refused, with the directory unchanged:", () => {
     expect(await refusal(fs)).toBe("no refusal");
   });
 
+  async function withMoreLog(content: DirectoryContent, write: (wal: Wal) => Promise<void>) {
+    const fs = await etcdDirectory(content);
+    const snapshot = { index: SNAPSHOT_INDEX, term: TERM };
+    const { wal } = await Wal.open({
+      fs,
+      directory: PATHS.walDirectory,
+      snapshot,
+      segmentBytes: 4096,
+    });
+    await write(wal).finally(() => wal.close());
+    return fs;
+  }
+
+  /** A leader's snapshot at 18, which replaces the entries up to 20. */
+  async function receive(wal: Wal): Promise<void> {
+    await wal.saveSnapshot({ index: 18, term: 3, confState: confStateOf([one!, two!, three!]) });
+    await wal.append({ term: 3, vote: 0n, commit: 18 }, [], SYNC);
+  }
+
+  test("a lost snapshot of the leader, though replaced entries reach its index", async () => {
+    expect(await refusal(await withMoreLog({}, receive))).toContain("failed to find database snap");
+  });
+
+  test("replaced entries that etcd has revived", async () => {
+    const fs = await withMoreLog({ position: { index: 18, term: 3 } }, async (wal) => {
+      await receive(wal);
+      await wal.append(undefined, makeEntries(21, 1, { term: 4, bytes: 0 }), SYNC);
+    });
+    expect(await refusal(fs)).toMatch(/revived the replaced entries 19 to 20.*upgrading.md/);
+  });
+
   test("a v2 key in the .snap file", async () => {
     const fs = await etcdDirectory();
     const keys = { Path: "/1", Children: { a: { Path: "/1/a", Children: null } } };
@@ -279,7 +312,8 @@ describe("the way back", () => {
     const fs = await adopted({ receivedIndex: 18 });
     await goBack(fs);
     expect((await readValidSnapshots(fs, PATHS.walDirectory)).at(-1)?.index).toBe(15);
-    expect(await etcdFinds(fs)).toEqual(expected);
+    expect(await etcdFinds(fs)).toEqual({ ...expected, commit: 18 });
+    expect(await fs.list(PATHS.snapDirectory)).toEqual([snapName({ index: 15, term: TERM }), "db"]);
   });
 
   test("changes nothing in a dry run, above the quota, or with too little disk", async () => {

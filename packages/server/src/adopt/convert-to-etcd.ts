@@ -1,8 +1,8 @@
 // The way back: makes the data directory of a stopped member one of etcd, for the same member.
 //
-//   recover -> read -> estimate -> write the database -> verify -> log a snapshot -> switch
+//   recover -> read -> estimate -> write the database -> verify -> rewrite the WAL -> switch
 //
-// The WAL stays, so etcd replays the entries that the store lacks.
+// The WAL keeps the entries that the store lacks, so etcd replays them.
 import { join } from "node:path";
 import { lockDirectory, type View } from "@kvorum/backends";
 import {
@@ -32,8 +32,10 @@ import { hasEtcdDatabase, refuseCopiedBack, switchMarkPath } from "../storage/fo
 import { SnapStore } from "../storage/snap-files/snap-store.js";
 import { StorageError } from "../storage/storage-error.js";
 import { findLeftovers } from "../storage/unnamed-stores.js";
+import { readValidSnapshots } from "../storage/wal/read-wal.js";
+import { rewriteWal } from "../storage/wal/rewrite-wal.js";
 import { viewOfBolt } from "./etcd-database.js";
-import { eventsOf, summarizeLog } from "./log-summary.js";
+import { eventsOf, type LogSummary, summarizeLog } from "./log-summary.js";
 import { minorOf, readStoreState, type StoreState } from "./store-state.js";
 import {
   keptDatabasePath,
@@ -101,8 +103,9 @@ async function convert(
   const view = await backend.view();
   const state = await readStoreState(view).finally(() => view.close());
   const keptPath = keptDatabasePath(dataDir);
+  const summary = await summarizePending(fs, source);
   const facts = {
-    fitsEtcd36: await fitsEtcd36(fs, dataDir, state),
+    fitsEtcd36: fitsEtcd36(summary, state),
     keptPath: (await fs.stat(keptPath)) && keptPath,
   };
   const reading = { ...(await viewToRead(source, options)), checkpointBytes: 0 };
@@ -114,8 +117,8 @@ async function convert(
   try {
     afterBytes = await writeVerified(conversion, database, digest);
     refuseAboveQuota({ ...plan, afterBytes, margin: 1, quotaBytes: options.quotaBytes });
-    await logSnapshot({ fs, dataDir, log }, state);
     await log.wal.close();
+    await startLogAtStore(options, { dataDir, log }, state);
     await backend.close();
   } catch (error) {
     await removeIfPresent(fs, database);
@@ -129,13 +132,18 @@ async function convert(
   return { ...plan, ...facts, afterBytes };
 }
 
+/** A dry run installs no snapshot of a leader, so the log may continue only after that snapshot. */
+async function summarizePending(fs: FileSystem, source: SourceStore): Promise<LogSummary> {
+  const { dataDir, position, log } = source;
+  if (log !== undefined) return summarizeLog(fs, dataDir.walDirectory, position);
+  const last = (await readValidSnapshots(fs, dataDir.walDirectory, position.index)).at(-1);
+  const isAhead = last !== undefined && last.index > position.index;
+  return summarizeLog(fs, dataDir.walDirectory, isAhead ? last : position);
+}
+
 /** etcd 3.6 panics at a higher version, whether in the database or in an entry that it replays. */
-async function fitsEtcd36(
-  fs: FileSystem,
-  { walDirectory }: DataDirPaths,
-  { position, cluster, storageVersion }: StoreState,
-): Promise<boolean> {
-  const logged = eventsOf(await summarizeLog(fs, walDirectory, position), "clusterVersion");
+function fitsEtcd36(log: LogSummary, { position, cluster, storageVersion }: StoreState): boolean {
+  const logged = eventsOf(log, "clusterVersion");
   const pending = logged.filter(({ index }) => index > position.index);
   const versions = [storageVersion, cluster.version, ...pending.map(({ version }) => version)];
   return versions.every((version) => minorOf(version) <= 6);
@@ -187,28 +195,22 @@ function reporting({ options, progress }: Conversion, view: View): BoltSource {
 }
 
 /**
- * Makes the store's position the snapshot that etcd starts from. etcd 3.6 replays changes of the
- * cluster version even if its database has them, and would panic at the rise to 3.7. To Kvorum this
- * is an ordinary snapshot, so a crash before the switch does no harm.
+ * Makes the store's position the only snapshot, and the entries after it the only ones. etcd 3.6
+ * replays changes of the cluster version even if its database has them, and would panic at the rise
+ * to 3.7. To Kvorum this is an ordinary snapshot, so a crash before the switch does no harm.
  */
-async function logSnapshot(
-  { fs, dataDir, log }: { fs: FileSystem; dataDir: DataDirPaths; log: OpenedRaftLog },
+async function startLogAtStore(
+  { fs, walSegmentBytes: segmentBytes }: ToEtcdOptions,
+  { dataDir, log }: { readonly dataDir: DataDirPaths; readonly log: OpenedRaftLog },
   { position, cluster }: StoreState,
 ): Promise<void> {
-  if (position.index === 0) return;
-  const directory = dataDir.snapDirectory;
-  // A leader's snapshot that the member never installed. etcd 3.6 would ask for its database.
-  for (const name of await fs.list(directory)) {
-    const index = /^[0-9a-f]{16}-([0-9a-f]{16})\.snap$/.exec(name)?.[1];
-    if (index !== undefined && Number.parseInt(index, 16) > position.index) {
-      await fs.remove(join(directory, name));
-    }
-  }
   const members = cluster.members();
   const snapshot = { ...position, confState: confStateOf(members) };
   const membership = { removed: cluster.removed(), clusterVersion: cluster.version || undefined };
-  await new SnapStore({ fs, directory }).save({ ...snapshot, members, ...membership });
-  const commit = Math.max(log.hardState.commit, position.index);
-  await log.wal.append({ ...log.hardState, commit }, [], { sync: true });
-  await log.wal.saveSnapshot(snapshot);
+  const snaps = new SnapStore({ fs, directory: dataDir.snapDirectory });
+  if (position.index > 0) await snaps.save({ ...snapshot, members, ...membership });
+  const directory = dataDir.walDirectory;
+  await rewriteWal({ fs, directory, start: log.compacted, snapshot, segmentBytes });
+  // To check a downgrade, etcd opens the WAL at the newest file, even if no record confirms it.
+  await snaps.keepOnly(snapshot);
 }

@@ -1,5 +1,5 @@
 // A small data directory as etcd leaves it, on a simulated file system.
-import { join } from "node:path";
+import { dirname, join } from "node:path";
 import { mvccpb, raftinternalpb } from "@kvorum/api";
 import { BUCKETS, createMemoryEngine, type Op, type View } from "@kvorum/backends";
 import { writeBoltFileTo } from "@kvorum/backends/boltfile";
@@ -29,6 +29,8 @@ export interface DatabaseContent {
   readonly version?: string;
   readonly members?: readonly ClusterMember[];
   readonly txid?: bigint;
+  /** The bucket "key". Absent: a revision for each entry up to the position. */
+  readonly revisions?: readonly Op[];
   /** Written last. */
   readonly more?: readonly Op[];
 }
@@ -70,30 +72,34 @@ export async function etcdDirectory(content: DirectoryContent = {}): Promise<Mem
   return fs;
 }
 
-/** Has a revision for each entry up to its position. */
 export async function writeDatabase(
   fs: FileSystem,
   path: string,
   content: DatabaseContent,
 ): Promise<void> {
+  const store = await createMemoryEngine().open({ directory: path });
+  await store.commit(databaseOps(content));
+  const file = await fs.open(path, "create");
+  await writeBoltFileTo(await store.view(), file, { txid: content.txid ?? 1n });
+  await file.sync().finally(() => file.close());
+  await fs.syncDirectory(dirname(path));
+}
+
+export function databaseOps(content: DatabaseContent): Op[] {
   const { position = { index: 15, term: TERM }, version = "3.6.0", members = FOUNDERS } = content;
-  const ops: Op[] = Array.from({ length: position.index }, (_, i) => {
+  const revisionOf = (i: number): Op => {
     const revision = { createRevision: i + 2, modRevision: i + 2, version: 1, lease: 0n };
     const value = mvccpb.KeyValue.encode({ key: utf8(`k${i}`), value: utf8("v"), ...revision });
     return { bucket: "key", key: encodeRevisionKey(i + 2, 0), value: value.finish() };
-  });
+  };
+  const { revisions = Array.from({ length: position.index }, (_, i) => revisionOf(i)) } = content;
+  const ops = [...revisions];
   for (const member of members) {
     ops.push({ bucket: "members", key: utf8(hexId(member.id)), value: utf8(memberToJson(member)) });
   }
   if (version) ops.push({ bucket: "cluster", key: utf8("clusterVersion"), value: utf8(version) });
   writePosition((bucket, key, value) => ops.push({ bucket, key, value }), position);
-  const store = await createMemoryEngine().open({ directory: path });
-  await store.commit(ops);
-  await store.commit(content.more ?? []);
-  const file = await fs.open(path, "create");
-  await writeBoltFileTo(await store.view(), file, { txid: content.txid ?? 1n });
-  await file.sync().finally(() => file.close());
-  await fs.syncDirectory(PATHS.snapDirectory);
+  return [...ops, ...(content.more ?? [])];
 }
 
 export function requestEntry(

@@ -1,16 +1,19 @@
 import { readBoltFile } from "@kvorum/backends/boltfile";
-import { assert, type FileSystem, type MemoryFileSystem } from "@kvorum/base";
+import type { FileSystem, MemoryFileSystem } from "@kvorum/base";
 import { nodeClock } from "@kvorum/base/node";
+import type { Entry, HardState } from "@kvorum/raft";
 import { closeDisk, openDisk } from "../../boot/open-disk.js";
 import { bootOptions } from "../../boot/testing/boot-options.js";
 import { fileEngine } from "../../convert/testing/file-engine.js";
 import { recordingLogger } from "../../observe/testing/recording-logger.js";
 import { receivedDatabasePath } from "../../state/install-snapshot.js";
+import { dataDirPaths } from "../../storage/data-dir-paths.js";
 import { hasEtcdDatabase } from "../../storage/foreign-data.js";
-import { SnapStore } from "../../storage/snap-files/snap-store.js";
-import { readValidSnapshots, readWal } from "../../storage/wal/read-wal.js";
+import type { Position } from "../../storage/position.js";
+import { texts } from "../../storage/wal/test-support.js";
 import { type AdoptOptions, adoptDataDir } from "../adopt-data-dir.js";
 import { convertToEtcd, finishReturn, type ToEtcdOptions } from "../convert-to-etcd.js";
+import { readStoreState } from "../store-state.js";
 import {
   DATABASE,
   type DirectoryContent,
@@ -20,6 +23,7 @@ import {
   TERM,
   writeDatabase,
 } from "./etcd-directory.js";
+import { readAsEtcd } from "./etcd-start.js";
 
 export const NO_LOCK = { release: async () => {} };
 export const COMMON = {
@@ -41,15 +45,16 @@ export function goBack(fs: FileSystem, given: Partial<ToEtcdOptions> = {}) {
 }
 
 /** What a start of Kvorum finds, after an adoption if the directory is etcd's. */
-export async function kvorumFinds(fs: FileSystem) {
-  if (await hasEtcdDatabase(fs, PATHS)) await adopt(fs);
-  const disk = await openDisk(bootOptions({ ...COMMON, fs, engine: fileEngine("new", fs) }));
+export async function kvorumFinds(fs: FileSystem, walDir?: string) {
+  if (await hasEtcdDatabase(fs, PATHS)) await adopt(fs, { walDir });
+  const engine = fileEngine("new", fs);
+  const disk = await openDisk(bootOptions({ ...COMMON, fs, walDir, engine }));
   const { memberId, clusterId, hardState, entries, compacted } = disk.log;
   const records = await recordsOf(await disk.backend.view());
   await disk.backend.close();
   await closeDisk(disk);
-  const lastIndex = compacted.index + entries.length;
-  return { memberId, clusterId, term: hardState.term, vote: hardState.vote, lastIndex, records };
+  const log = logOf({ hardState, snapshot: compacted, entries }, disk.position.index);
+  return { memberId, clusterId, ...log, records };
 }
 
 export async function recordsIn(fs: FileSystem, path: string) {
@@ -57,18 +62,27 @@ export async function recordsIn(fs: FileSystem, path: string) {
 }
 
 /** The same for etcd, after the way back if the directory is Kvorum's. */
-export async function etcdFinds(fs: FileSystem) {
-  if (!(await finishReturn({ ...COMMON, fs }))) await goBack(fs);
-  const directory = PATHS.walDirectory;
-  const valid = await readValidSnapshots(fs, directory);
-  const snapshot = valid.at(-1)!;
-  const { found } = await new SnapStore({ fs, directory: PATHS.snapDirectory }).loadNewest(valid);
-  assert(found?.snapshot.metadata.index === snapshot.index, "etcd 3.6 and 3.7 begin alike");
-  const { metadata, hardState, entries } = await readWal({ fs, directory, snapshot });
-  const received = receivedDatabasePath(PATHS, snapshot.index);
-  const records = await recordsIn(fs, (await fs.stat(received)) ? received : DATABASE);
-  const lastIndex = snapshot.index + entries.length;
-  return { ...metadata, term: hardState.term, vote: hardState.vote, lastIndex, records };
+export async function etcdFinds(fs: FileSystem, walDir?: string) {
+  if (!(await finishReturn({ ...COMMON, fs, walDir }))) await goBack(fs, { walDir });
+  const log = await readAsEtcd(fs, dataDirPaths(PATHS.path, walDir));
+  const received = receivedDatabasePath(PATHS, log.snapshot.index);
+  const path = (await fs.stat(received)) ? received : DATABASE;
+  const { position } = await readStoreState(await readBoltFile(await fs.open(path, "read")));
+  return { ...log.metadata, ...logOf(log, position.index), records: await recordsIn(fs, path) };
+}
+
+interface RaftLog {
+  readonly hardState: HardState;
+  readonly snapshot: Position;
+  readonly entries: readonly Entry[];
+}
+
+/** What matters of a Raft log, wherever it begins. What the store has counts as committed. */
+export function logOf({ hardState, snapshot, entries }: RaftLog, applied: number) {
+  const { index: lastIndex, term: lastTerm } = entries.at(-1) ?? snapshot;
+  const pending = texts(entries.filter(({ index }) => index > applied));
+  const commit = Math.max(hardState.commit, applied);
+  return { ...hardState, commit, applied, lastIndex, lastTerm, pending };
 }
 
 export const ownFiles = async (fs: FileSystem) =>

@@ -1,0 +1,129 @@
+import { join } from "node:path";
+import { loadEngine } from "@kvorum/backends";
+import { nodeClock, nodeFileSystem } from "@kvorum/base/node";
+import { Client } from "@kvorum/client";
+import { expect } from "vitest";
+import { convertToEtcd } from "../../packages/server/src/adopt/convert-to-etcd.js";
+import {
+  History,
+  MEMBERS_MAX,
+  seedsToRun,
+} from "../../packages/server/src/adopt/testing/history.js";
+import { startEmbedded } from "../../packages/server/src/embed.js";
+import { recordingLogger } from "../../packages/server/src/observe/testing/recording-logger.js";
+import { dataDirPaths } from "../../packages/server/src/storage/data-dir-paths.js";
+import { eventually } from "../support/cluster.js";
+import { lastingPort } from "../support/cluster-ports.js";
+import { etcdOf } from "../support/etcd-adoption.js";
+import { launchServer, scratchDirectory } from "../support/processes.js";
+
+/**
+ * Seeded histories with leader changes, overwritten tails, received snapshots and
+ * --force-new-cluster go to the real etcd, come back, and go again.
+ * KVORUM_SEED=7 replays one, and KVORUM_SEEDS=200 runs that many.
+ */
+
+const [etcd37, etcd36] = [etcdOf("3.7"), etcdOf("3.6")];
+const TIMEOUT_MS = 180_000;
+const QUICK_ELECTION = ["--heartbeat-interval", "10", "--election-timeout", "100"];
+
+/** Nothing listens there: the other members are down. */
+const peerUrls: string[] = [];
+while (peerUrls.length < MEMBERS_MAX) peerUrls.push(`http://127.0.0.1:${await lastingPort()}`);
+
+interface Member {
+  readonly dataDir: string;
+  readonly walDir: string;
+  /** What was acknowledged, oldest first. */
+  readonly puts: (readonly [key: string, value: string])[];
+}
+
+/** Starts etcd, and returns its Raft state as it logs it before any election. */
+async function launchEtcd(path: string, { dataDir, walDir }: Member, more: string[] = []) {
+  const args = ["--wal-dir", walDir, ...QUICK_ELECTION, ...more];
+  const etcd = await launchServer(path, { dataDir, args });
+  const line = /newRaft .*term: (\d+), commit: (\d+), .*lastindex: (\d+), lastterm: (\d+)/;
+  const [term, commit, lastIndex, lastTerm] = await eventually("newRaft", 60_000, async () => {
+    const found = line.exec(etcd.log())?.slice(1).map(Number);
+    return found ?? (etcd.process.exitCode === null ? undefined : []);
+  });
+  expect(term, etcd.log()).toBeDefined();
+  return { etcd, raft: { term, commit, lastIndex, lastTerm } };
+}
+
+/** Compares the content and the revision with what was acknowledged, and writes some more. */
+async function checkAndWrite(endpoint: string, { puts }: Member, who: string) {
+  const client = new Client({ endpoints: [endpoint] });
+  try {
+    const { header, kvs } = await client.kv.get("", { prefix: true });
+    const found = kvs.map(({ key, value, modRevision }) => [`${key}`, `${modRevision} ${value}`]);
+    const expected = puts.map(([key, value], i) => [key, `${i + 2} ${value}`]);
+    expect(Object.fromEntries(found), who).toEqual(Object.fromEntries(expected));
+    expect(header.revision, who).toBe(puts.length + 1);
+    for (const key of ["k1", "k9", "k1"]) {
+      await client.kv.put(key, who);
+      puts.push([key, who]);
+    }
+    return await client.maintenance.status();
+  } finally {
+    await client.close();
+  }
+}
+
+async function goBack({ dataDir, walDir }: Member): Promise<void> {
+  await convertToEtcd({
+    fs: nodeFileSystem,
+    dataDir,
+    walDir,
+    from: await loadEngine("lmdb"),
+    quotaBytes: undefined,
+    clock: nodeClock,
+    logger: recordingLogger(),
+  });
+}
+
+function adopt({ dataDir, walDir }: Member) {
+  const flags = { "adopt-etcd-data": true, "wal-dir": walDir };
+  return startEmbedded({ dataDir, backend: "lmdb", flags });
+}
+
+async function thereAndBack(firstEtcd: string, seed: number): Promise<void> {
+  const scratch = scratchDirectory("way-back");
+  const paths = dataDirPaths(join(scratch, "data"), seed % 2 ? undefined : join(scratch, "wal"));
+  const owner = await loadEngine("lmdb");
+  const history = await History.write({ fs: nodeFileSystem, paths, seed, owner, peerUrls });
+  const { term, commit, log } = history;
+  // A sole member commits its whole log. Any other needs --force-new-cluster, which drops the tail.
+  const isSole = history.membersAt(commit).length === 1;
+  const puts = history.putsAt(isSole ? log.length : commit);
+  const member = { dataDir: paths.path, walDir: paths.walDirectory, puts };
+
+  await goBack(member);
+  const snapshots = ["--snapshot-count", seed % 3 ? "10000" : "2"];
+  let { etcd, raft } = await launchEtcd(firstEtcd, member, snapshots);
+  const last = { lastIndex: log.length, lastTerm: log.at(-1)!.term };
+  expect(raft, history.events.join(", ")).toEqual({ term, commit, ...last });
+  if (!isSole) {
+    await etcd.stop("SIGKILL");
+    ({ etcd } = await launchEtcd(firstEtcd, member, [...snapshots, "--force-new-cluster"]));
+  }
+  await etcd.serving();
+  await checkAndWrite(etcd.endpoint, member, "etcd");
+  await etcd.stop(seed % 5 < 2 ? "SIGKILL" : "SIGTERM");
+
+  const kvorum = await adopt(member);
+  const status = await checkAndWrite(kvorum.endpoints[0]!, member, "Kvorum").finally(kvorum.stop);
+
+  await goBack(member);
+  ({ etcd, raft } = await launchEtcd(etcd37.path, member));
+  expect(raft).toMatchObject({ term: status.raftTerm, lastTerm: status.raftTerm });
+  // The rise of the cluster version may have followed the status.
+  expect([0, 1]).toContain(raft.lastIndex! - status.raftIndex);
+  await etcd.serving();
+  await checkAndWrite(etcd.endpoint, member, "etcd again").finally(() => etcd.stop());
+}
+
+for (const seed of seedsToRun(4)) {
+  etcd37.test(`seed ${seed}, with etcd 3.7`, () => thereAndBack(etcd37.path, seed), TIMEOUT_MS);
+  etcd36.test(`seed ${seed}, with etcd 3.6`, () => thereAndBack(etcd36.path, seed), TIMEOUT_MS);
+}
