@@ -9,6 +9,7 @@ import { configLimits } from "./limits.js";
 import { defaultLogging } from "./log-config.js";
 import type { Notice } from "./notice.js";
 import { settleConfig } from "./settle-config.js";
+import { ignoredBesideFile } from "./sources/beside-file.js";
 import { parseConfigFile } from "./sources/config-file.js";
 import { applyEnvironment, type Environment } from "./sources/environment.js";
 import { ignoredInput, tinyDurations } from "./sources/ignored-input.js";
@@ -93,8 +94,8 @@ export function parseConfig(input: ParseInput): ParseResult {
     return failed(input, notices, `${input.replacedText} is not UTF-8: write it in UTF-8`);
   }
   const path = values.text("config-file") || input.env.ETCD_CONFIG_FILE || "";
-  if (path !== "") return fromFile(input, path, notices);
-  return fromCommandLine(input, { values, legacy, notices });
+  if (path === "") return fromCommandLine(input, { values, legacy, notices });
+  return fromFile(input, path, ignoredBesideFile(values, { env: input.env, path }));
 }
 
 function fromCommandLine(

@@ -28,7 +28,7 @@ export function environmentName(flagName: string): string {
 }
 
 /** The names a flag answers to, the strongest first. */
-function environmentNames(flag: Flag): readonly string[] {
+export function environmentNames(flag: Flag): readonly string[] {
   const name = environmentName(flag.name);
   return flag.section === "Kvorum" ? [`KVORUM_${suffix(flag.name)}`, name] : [name];
 }

@@ -1,0 +1,25 @@
+import type { FlagValues } from "../flag-value.js";
+import { flags } from "../flags.js";
+import type { Notice } from "../notice.js";
+import { type Environment, environmentNames } from "./environment.js";
+import { ignoredInput } from "./ignored-input.js";
+
+/**
+ * Warnings for Kvorum's own flags and variables beside a configuration file. Like etcd's, they are
+ * ignored; but whoever adds `--backup-url` to a working command expects a backup.
+ * @param commandLine the values of the arguments alone
+ */
+export function ignoredBesideFile(
+  commandLine: FlagValues,
+  { env, path }: { readonly env: Environment; readonly path: string },
+): Notice[] {
+  return flags
+    .filter(({ section }) => section === "Kvorum")
+    .flatMap((flag) => {
+      const variables = environmentNames(flag).filter((name) => env[name]);
+      const written = commandLine.isGiven(flag.name) ? [`--${flag.name}`, ...variables] : variables;
+      const remedy = `set the key "${flag.yaml}" in ${path}`;
+      const message = "setting has no effect beside a configuration file";
+      return written.map((setting) => ignoredInput(message, { setting, key: flag.yaml, remedy }));
+    });
+}
