@@ -1,4 +1,4 @@
-import { Client } from "@kvorum/client";
+import { Client, compare } from "@kvorum/client";
 import { afterAll, beforeAll, expect, onTestFinished, test, vi } from "vitest";
 import { type ServerProcess, startKvorum } from "../support/processes.js";
 
@@ -22,6 +22,14 @@ test("what can't be sent leaves the streams of watches and leases to the others"
   await expect(bad.next()).rejects.toMatchObject(INVALID);
   await expect(client.lease.keepAliveOnce(2n ** 63n)).rejects.toMatchObject(INVALID);
   await expect(client.kv.putJson("a", 1n)).rejects.toMatchObject(INVALID);
+});
+
+test("a wrong sign, comparison or access is named, with what to write", async () => {
+  expect(() => compare.value("a", "==" as never, "b")).toThrow(/"==": write one of "=", "!="/);
+  const handMade = { key: Buffer.from("a"), value: "b" } as never;
+  await expect(client.kv.txn({ compare: [handMade] })).rejects.toThrow(/compare\[0\] is no comp/);
+  const permission = { access: "rw" as never, key: "a" };
+  await expect(client.auth.roleGrantPermission("r", permission)).rejects.toThrow(/"rw": write one/);
 });
 
 test("a time-out that is no number, and a deletion with two ends, are refused", async () => {

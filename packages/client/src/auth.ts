@@ -5,6 +5,7 @@ import {
   type Bytes,
   type KeyRange,
   keyRange,
+  oneOf,
   RANGE_KINDS,
   strictKeyRange,
   wrongType,
@@ -167,7 +168,7 @@ export class Auth {
     permission: { readonly access: Access; readonly key: Bytes } & KeyRange,
     options: CallOptions = {},
   ): Promise<AuthResponse> {
-    const permType = PERMISSION_TYPES[permission.access];
+    const permType = oneOf("a permission's access", permission.access, PERMISSION_TYPES);
     checkOptions("a permission", permission, PERMISSION_KINDS);
     const perm = { permType, ...strictKeyRange("grant", permission.key, permission) };
     const request = { name, perm };

@@ -124,6 +124,18 @@ export function wrongType(what: string, given: unknown, wanted: string): ClientE
   return new ClientError("INVALID_ARGUMENT", `${what} is of the type ${type}: give ${wanted}`);
 }
 
+/** Looks up an argument that is one of a few words. @throws ClientError "INVALID_ARGUMENT" */
+export function oneOf<Word extends string, Value>(
+  what: string,
+  given: Word,
+  table: Readonly<Record<Word, Value>>,
+): Value {
+  if (Object.hasOwn(table, given)) return table[given];
+  const words = Object.keys(table).map((word) => JSON.stringify(word));
+  const text = `${what} can't be ${JSON.stringify(String(given))}: write one of ${words.join(", ")}`;
+  throw new ClientError("INVALID_ARGUMENT", text);
+}
+
 const HALF_PAIR =
   "a key or value holds half of a surrogate pair, as a text has that was cut within a character: " +
   "cut between characters, or give the bytes";

@@ -15,6 +15,7 @@ import {
   type GetOptions,
   type KeyRange,
   keyRange,
+  oneOf,
   type PutOptions,
   putRequest,
   RANGE_KINDS,
@@ -126,7 +127,13 @@ export function txnRequest(txn: Txn) {
   if (txn.compare === undefined) refuseMisplaced(txn, "targetUnion");
   if (txn.success === undefined && txn.failure === undefined) refuseMisplaced(txn, "request");
   checkOptions("a transaction", txn, TXN_KINDS);
-  return { compare: [...compare], success: [...success], failure: [...failure] };
+  const comparisons = [...compare];
+  const wrong = comparisons.findIndex((it) => it?.result === undefined || it.target === undefined);
+  if (wrong >= 0) {
+    const text = `compare[${wrong}] is no comparison: make one as in compare.value(key, "=", value)`;
+    throw new ClientError("INVALID_ARGUMENT", text);
+  }
+  return { compare: comparisons, success: [...success], failure: [...failure] };
 }
 
 /** @param mark the field that identifies a condition or a request */
@@ -163,7 +170,8 @@ function comparison(
   range: KeyRange,
 ): Comparison {
   checkOptions("compare", range, RANGE_KINDS);
-  return { result: SIGNS[sign], target, targetUnion, ...keyRange(key, range) };
+  const result = oneOf("a comparison's sign", sign, SIGNS);
+  return { result, target, targetUnion, ...keyRange(key, range) };
 }
 
 /** Adds `results`, the response to each request, to the received response. */
