@@ -19,6 +19,7 @@ export { createMemoryEngine, type MemoryEngineOptions } from "./memory/engine.js
 export { claimFile } from "./os/claim-file.js";
 export { type DirectoryLock, lockDirectory } from "./os/directory-lock.js";
 export { type FileLocks, fileLocks } from "./os/file-locks.js";
+export { nativeError } from "./os/native-library.js";
 export { reserveSpace } from "./os/reserve-space.js";
 export type { ExpectedRecords, PackedRecords } from "./packed-formats.js";
 export {

@@ -71,7 +71,8 @@ function remedyOf(name: string, reason: string): string {
   if (reason.includes("NODE_MODULE_VERSION")) {
     return `It was compiled for another version of Node: run "npm rebuild ${name}"`;
   }
-  if (/too many open files/i.test(reason)) return "Raise the limit of open files (ulimit -n)";
+  if (/too many open files|EMFILE/i.test(reason))
+    return "Raise the limit of open files (ulimit -n)";
   if (reason.includes("Code generation from strings disallowed")) {
     return "Allow that, or give --backend leveldb";
   }

@@ -1,5 +1,7 @@
 import type { Worker } from "node:worker_threads";
+import { nativeError } from "@kvorum/backends";
 import { onThreadMessage, startThread } from "@kvorum/base/node";
+import { BCRYPT_LIBRARY, isLoadError } from "./bcrypt.js";
 
 export type PasswordJob =
   | { readonly kind: "hash"; readonly password: string; readonly cost: number }
@@ -15,6 +17,14 @@ interface Waiter {
   reject(error: Error): void;
 }
 
+/**
+ * Replaces the library's general message about a binary that can't be loaded by the system's reason.
+ * This runs in the main thread, so that the worker need not load the engines' package.
+ */
+export function withLoadCause(error: unknown): unknown {
+  return isLoadError(error) ? nativeError(BCRYPT_LIBRARY, error) : error;
+}
+
 /** The main thread's handle on a worker that processes one password at a time. */
 export class PasswordThread {
   readonly #worker: Worker;
@@ -28,7 +38,7 @@ export class PasswordThread {
     const script = new URL("../../dist/auth/password-worker.js", import.meta.url);
     this.#worker = startThread(script);
     onThreadMessage(this.#worker, (answer: Numbered<PasswordAnswer>) => this.#settle(answer));
-    this.#worker.on("error", (error) => this.#end(error));
+    this.#worker.on("error", (error) => this.#end(withLoadCause(error)));
     this.#worker.on("exit", () => this.#end(undefined));
     // Only work under way keeps the process alive.
     this.#worker.unref();

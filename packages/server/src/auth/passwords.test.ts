@@ -4,7 +4,7 @@ import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { promisify } from "node:util";
-import { afterAll, expect, onTestFinished, test } from "vitest";
+import { afterAll, expect, onTestFinished, test, vi } from "vitest";
 import { hashNow, Passwords } from "./passwords.js";
 
 const passwords = new Passwords(4);
@@ -82,5 +82,19 @@ test("a library that can't be loaded is not taken for a wrong password", async (
     new Passwords(4).matches("a", Buffer.from(${JSON.stringify(hashNow("a"))})).then(String, String),
   ).then(console.log)`;
   const { stdout } = await promisify(execFile)(process.execPath, ["-r", preload, "-e", program]);
-  expect(stdout).toContain("the thread for passwords failed: EMFILE");
+  expect(stdout).toMatch(/the thread for passwords failed: .*EMFILE\. Raise the limit/);
+});
+
+test("a library that can't be loaded is reported with the system's reason", async () => {
+  const directory = mkdtempSync(join(tmpdir(), "kvorum-bcrypt-"));
+  const binary = join(directory, "broken.node");
+  writeFileSync(binary, "no binary");
+  vi.stubEnv("NAPI_RS_NATIVE_LIBRARY_PATH", binary);
+  const own = new Passwords(4);
+  onTestFinished(() => {
+    own.close();
+    vi.unstubAllEnvs();
+    rmSync(directory, { recursive: true });
+  });
+  await expect(own.hash("secret")).rejects.toThrow(/library @node-rs\/bcrypt: .*broken\.node/);
 });

@@ -4,7 +4,7 @@ import { nodeClock } from "@kvorum/base/node";
 import { Status } from "@kvorum/grpc";
 import { bcrypt } from "./bcrypt.js";
 import { authLimits } from "./limits.js";
-import { type PasswordJob, PasswordThread } from "./password-thread.js";
+import { type PasswordJob, PasswordThread, withLoadCause } from "./password-thread.js";
 
 /**
  * Runs bcrypt, which is slow on purpose, in dedicated threads; further passwords are queued. Node's
@@ -85,7 +85,11 @@ export class Passwords {
 
 /** Hashes on the spot. */
 export function hashNow(password: string): string {
-  return asWrittenByGo(bcrypt().hashSync(password, authLimits.bcryptCost));
+  try {
+    return asWrittenByGo(bcrypt().hashSync(password, authLimits.bcryptCost));
+  } catch (error) {
+    throw withLoadCause(error);
+  }
 }
 
 /** The two names stand for the same algorithm; etcd writes the older one. */
