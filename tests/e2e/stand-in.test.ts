@@ -1,5 +1,5 @@
 import { execFileSync, spawnSync } from "node:child_process";
-import { copyFileSync, existsSync, readFileSync, symlinkSync } from "node:fs";
+import { copyFileSync, existsSync, readFileSync, symlinkSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { beforeAll, describe, expect, onTestFinished, test } from "vitest";
@@ -61,6 +61,24 @@ describe("through a link named etcd", () => {
       expect(commandLine).toMatch(/^etcd --data-dir .* --discovery-password=\(hidden\)\0/);
     },
   );
+
+  test("a terminal gets only log lines, with the stage of v2's deprecation", async () => {
+    const terminal = at("terminal.cjs");
+    writeFileSync(terminal, "process.stdout.isTTY = true;");
+    const toLog = ["sh", "-c", 'exec "$0" "$@" >&2'];
+    const through = ["env", `NODE_OPTIONS=--require ${terminal}`, ...toLog];
+    const logs: string[] = [];
+    for (const program of [ETCD, bin("server/bin/kvorum")]) {
+      const server = await startEtcd(program, { through });
+      // The banner follows this line in the same turn.
+      await expect.poll(server.log).toContain("now serving peer/client/metrics");
+      await fetch(`http://${server.endpoint}/version`);
+      await server.stop();
+      logs.push(server.log());
+    }
+    expect(logs.map((log) => log.includes("Kvorum serves"))).toEqual([false, true]);
+    expect(logs[0]).toMatch(/"starting an etcd server".*"v2-deprecation":"write-only"/);
+  });
 
   test("--version and --help have the lines that kubespray and envtest look for", () => {
     const output = (flag: string) =>

@@ -132,7 +132,9 @@ async function run({ config, notices }: Extract<ParseResult, { kind: "run" }>): 
   boundGarbage(nodeClock, memoryLimitBytes());
   releaseMemoryWhenIdle(node, logger);
   await notify("READY=1");
-  if (process.stdout.isTTY || process.env.KVORUM_BANNER === "1") {
+  // Programs that run `etcd` on a pseudo-terminal expect nothing but log lines.
+  const hasReader = process.stdout.isTTY && programName() !== "etcd";
+  if (hasReader || process.env.KVORUM_BANNER === "1") {
     process.stdout.write(banner(config, node, notices));
   }
 }

@@ -44,6 +44,8 @@ export class StartLog {
       ...this.#urls(),
       ...clusterFields(this.#config, isInitialized),
       ...limitFields(this.#config),
+      // etcd 3.7 enforces this stage, whatever the flag says.
+      "v2-deprecation": "write-only",
     });
   }
 
