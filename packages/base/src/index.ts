@@ -27,6 +27,7 @@ export type {
   Term,
 } from "./flavor.js";
 export { freeMemory } from "./free-memory.js";
+export { cleanUpAfter } from "./fs/clean-up-after.js";
 export type {
   File,
   FileStat,

@@ -5,6 +5,7 @@ import { commitInParts } from "../commit/commit-in-parts.js";
 import { type AnyOps, totalsOf } from "../commit/packed-ops.js";
 import type { ValueEncoding } from "../compression/value-encoding.js";
 import { toBackendError } from "../errors/backend-errors.js";
+import { warnOfUnusedSpace } from "../errors/unused-space.js";
 import type { CommitInParts, DeletedRecords, FastBackend } from "../fast-paths.js";
 import { Defragmentation } from "../lifecycle/defragmentation.js";
 import type { EstimatedSize } from "../lifecycle/estimated-size.js";
@@ -65,6 +66,7 @@ export interface LeveldbBackendOptions extends LeftToDo {
 export class LeveldbBackend implements FastBackend {
   readonly capabilities = CAPABILITIES;
   readonly #directory: string;
+  readonly #warn: OpenOptions["warn"];
   readonly #store: LeveldbStore;
   readonly #values: ValueEncoding;
   readonly #size: EstimatedSize;
@@ -97,13 +99,14 @@ export class LeveldbBackend implements FastBackend {
   ) {
     const { size, unverified, leftovers, warn, values } = options;
     this.#directory = directory;
+    this.#warn = warn;
     this.#values = values;
     this.#store = store;
     this.#size = size;
     this.#health = new Health(directory);
     this.#coldReads = new ColdReads(new ReadAhead({ warn, isUrgent: true }));
     this.#defragmentation = new Defragmentation(directory);
-    this.#leftoversGone = removeLeftovers(leftovers);
+    this.#leftoversGone = this.#removeLeftovers(leftovers);
     this.#links = unverified?.links;
     if (unverified === undefined) return;
     this.#unverified = new UnverifiedTables(directory, unverified, this.#indexes);
@@ -208,10 +211,12 @@ export class LeveldbBackend implements FastBackend {
     this.#unverified?.close();
     await this.#leftoversGone;
     // Includes links that the worker was removing. Must not fail if the directory is gone.
-    await removeLeftovers(await oldLinks(this.#directory, this.#links).catch(() => []));
+    const leftovers = await oldLinks(this.#directory, this.#links).catch(this.#warnOfUnusedSpace);
+    await this.#removeLeftovers(leftovers ?? []);
     await this.#size.close();
     await this.#store.close();
-    if (this.#links !== undefined) await releaseLinks(this.#directory, this.#links);
+    if (this.#links === undefined) return;
+    await releaseLinks(this.#directory, this.#links).catch(this.#warnOfUnusedSpace);
   }
 
   get isCold(): boolean {
@@ -267,7 +272,7 @@ export class LeveldbBackend implements FastBackend {
     // A failure here only costs space. If the disk has failed, the next commit reports it.
     this.#reclaiming = this.#defragmentation
       .run(() => this.#defragment((host) => reclaim(host, isWanted)))
-      .catch(() => {})
+      .catch(this.#warnOfUnusedSpace)
       .finally(() => {
         this.#reclaiming = undefined;
         this.#reclaimWhenDue(0);
@@ -320,6 +325,7 @@ export class LeveldbBackend implements FastBackend {
       directory: this.#directory,
       values: this.#values,
       unverified,
+      onUnusedSpace: this.#warnOfUnusedSpace,
       onVerify: (message) => this.#receive(message),
       onGone: (error) => {
         if (this.#unverified !== undefined) this.#health.fail(error);
@@ -327,9 +333,11 @@ export class LeveldbBackend implements FastBackend {
     });
     return this.#startedThread;
   }
-}
 
-/** Ignores errors: a leftover only takes space, and the next start tries again. */
-async function removeLeftovers(leftovers: readonly string[]): Promise<void> {
-  for (const links of leftovers) await removeLinks(links).catch(() => {});
+  /** A leftover only takes space, and the next start tries again. */
+  async #removeLeftovers(leftovers: readonly string[]): Promise<void> {
+    for (const links of leftovers) await removeLinks(links).catch(this.#warnOfUnusedSpace);
+  }
+
+  readonly #warnOfUnusedSpace = (error: unknown): undefined => warnOfUnusedSpace(this.#warn, error);
 }

@@ -299,3 +299,18 @@ function liveFiles(): LiveFiles {
   manifest.close();
   return live;
 }
+
+test("a reclaim that fails is logged, and the store goes on", async () => {
+  const warn = vi.fn();
+  const live = mkdtempSync(join(parent, "live-"));
+  const backend: FastBackend = await engine.open({ directory: live, warn });
+  const run = vi.spyOn(Defragmentation.prototype, "run").mockRejectedValueOnce(new Error("EIO"));
+  try {
+    backend.noteDeleted!({ bytes: 1e9, leftBytes: 0 });
+    await backend.commit([{ bucket: "meta", key: Buffer.of(1), value: Buffer.of(2) }]);
+    expect(warn.mock.calls).toEqual([["unused space stays: EIO"]]);
+  } finally {
+    run.mockRestore();
+    await backend.close();
+  }
+});

@@ -1,6 +1,7 @@
 import { REPLACE_MEMBER } from "@kvorum/base";
 import { formatOf, type ValueEncoding } from "../compression/value-encoding.js";
 import { toBackendError } from "../errors/backend-errors.js";
+import { warnOfUnusedSpace } from "../errors/unused-space.js";
 import type { FastEngine } from "../fast-paths.js";
 import { type KnownFormat, openWithFallback } from "../lifecycle/open-with-fallback.js";
 import { LEVELDB_FILL_BUFFER_BYTES } from "../limits.js";
@@ -61,6 +62,7 @@ async function open(
   let replaced: string | undefined;
   let store: LeveldbStore | undefined;
   let logs: readonly ReadLog[] = [];
+  const onRemovalError = (error: unknown): void => warnOfUnusedSpace(warn, error);
   try {
     await prepareDirectory(directory);
     const live = await readLiveFiles(directory);
@@ -76,11 +78,12 @@ async function open(
     await syncDirectory(directory);
     if (logs.length > 1) await redoLogs(store, logs);
     const leftovers = await oldLinks(directory, unverified?.links);
-    if (live !== undefined) await joinVersions(store, { directory, live });
+    if (live !== undefined) await joinVersions(store, { directory, live, onRemovalError });
     return await LeveldbBackend.create(directory, store, { unverified, leftovers, warn, values });
   } catch (error) {
     await store?.close();
-    if (unverified !== undefined) await releaseLinks(directory, unverified.links);
+    if (unverified !== undefined)
+      await releaseLinks(directory, unverified.links).catch(onRemovalError);
     // The cause may be a full disk, so remove links that only take space.
     if (replaced !== undefined) await removeLinks(replaced);
     throw explainOpen(toBackendError(error, directory), directory);

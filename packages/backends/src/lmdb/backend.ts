@@ -7,6 +7,7 @@ import type { CommitWarning } from "../commit/commit-messages.js";
 import { type AnyOps, totalsOf } from "../commit/packed-ops.js";
 import type { ValueEncoding } from "../compression/value-encoding.js";
 import { toBackendError } from "../errors/backend-errors.js";
+import { warnOfUnusedSpace } from "../errors/unused-space.js";
 import { explainWrite } from "../errors/write-error.js";
 import type { CommitInParts, FastBackend } from "../fast-paths.js";
 import { Defragmentation } from "../lifecycle/defragmentation.js";
@@ -345,6 +346,8 @@ export class LmdbBackend implements FastBackend {
     await Promise.all(views.map((view) => view.closed));
     await old.root.close();
     // A file that can't be removed now is removed at the next open.
-    await removeDataInSteps(old.file, () => this.#closing).catch(() => {});
+    await removeDataInSteps(old.file, () => this.#closing).catch((error: unknown) =>
+      warnOfUnusedSpace(this.#warn, error),
+    );
   }
 }

@@ -1,6 +1,6 @@
 import { basename, join } from "node:path";
 import type { Backend, Engine } from "@kvorum/backends";
-import { type FileSystem, hex16, type LogIndex, writeGathered } from "@kvorum/base";
+import { cleanUpAfter, type FileSystem, hex16, type LogIndex, writeGathered } from "@kvorum/base";
 import type { ArrivingIndex } from "@kvorum/mvcc";
 import type { Logger } from "../observe/logger.js";
 import type { DataDir } from "../storage/data-dir.js";
@@ -80,8 +80,7 @@ export async function saveReceivedDatabase(
     await writeArriving(new GrowingFile(await fs.open(temporary, "create")), bytes, sync);
   } catch (error) {
     // A leader retries, perhaps for hours, so leftover partial files would fill the disk.
-    await removeLargeFile(fs, temporary).catch(() => undefined);
-    throw error;
+    throw await cleanUpAfter(error, () => removeLargeFile(fs, temporary));
   }
   if ((await fs.stat(path)) === undefined) await fs.rename(temporary, path);
   else await removeLargeFile(fs, temporary);
@@ -179,11 +178,9 @@ export async function buildStore(
     checkPosition(backend, index);
     return { backend, directory };
   } catch (error) {
-    // Report the first error, not those of the cleanup. A leftover partial store would fill the
-    // disk.
+    // A store that has failed reports the same error again when it is closed.
     await backend?.close().catch(() => {});
-    await removeStore({ fs, directory }).catch(() => {});
-    throw error;
+    throw await cleanUpAfter(error, () => removeStore({ fs, directory }));
   }
 }
 

@@ -19,6 +19,13 @@ export interface HeldFiles {
   release(): Promise<void>;
 }
 
+export interface HoldOptions {
+  readonly directory: string;
+  readonly manifest: Manifest;
+  /** Called if the tables that were replaced during the hold can't be removed after it. */
+  readonly onRemovalError?: (error: unknown) => void;
+}
+
 interface Hold {
   close(): Promise<void>;
 }
@@ -41,10 +48,8 @@ interface Hold {
  * changes once its table count in each level matches the manifest's, since every change of tables
  * alters one of those counts.
  */
-export async function holdFiles(
-  store: LeveldbStore,
-  { directory, manifest }: { readonly directory: string; readonly manifest: Manifest },
-): Promise<HeldFiles> {
+export async function holdFiles(store: LeveldbStore, options: HoldOptions): Promise<HeldFiles> {
+  const { directory, manifest } = options;
   for (let attempt = 0; attempt < LEVELDB_HOLD_ATTEMPTS_MAX; attempt++) {
     if (attempt > 0) await pause(Math.min(attempt, 20));
     const live = manifest.read();
@@ -58,14 +63,7 @@ export async function holdFiles(
       throw error;
     }
     if (logs !== undefined && manifest.isRead) {
-      return heldFiles({
-        directory,
-        store,
-        manifest,
-        hold,
-        tables: [...live.tables.values()],
-        logs,
-      });
+      return heldFiles({ ...options, store, hold, tables: [...live.tables.values()], logs });
     }
     closeLogs(logs ?? []);
     await hold.close();
@@ -76,14 +74,14 @@ export async function holdFiles(
   );
 }
 
-function heldFiles(parts: {
-  readonly directory: string;
-  readonly store: LeveldbStore;
-  readonly manifest: Manifest;
-  readonly hold: Hold;
-  readonly tables: readonly LiveTable[];
-  readonly logs: readonly OpenLog[];
-}): HeldFiles {
+function heldFiles(
+  parts: HoldOptions & {
+    readonly store: LeveldbStore;
+    readonly hold: Hold;
+    readonly tables: readonly LiveTable[];
+    readonly logs: readonly OpenLog[];
+  },
+): HeldFiles {
   const { directory, store, manifest, hold, tables, logs } = parts;
   const release = async (): Promise<void> => {
     closeLogs(logs);
@@ -95,8 +93,10 @@ function heldFiles(parts: {
     } finally {
       await hold.close();
     }
-    // Nobody waits for it: it fails when the store is closed, and the next start removes them then.
-    void removeReplaced(store, links).catch(() => {});
+    // Nobody waits for it. If the store is closed meanwhile, the next start removes them.
+    void removeReplaced(store, links).catch((error: unknown) => {
+      if (store.status === "open") parts.onRemovalError?.(error);
+    });
   };
   return { tables, logs, manifest: manifest.records, release };
 }

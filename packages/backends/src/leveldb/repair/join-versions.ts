@@ -7,7 +7,7 @@ import { StoreFiles } from "../format/store-files.js";
 import type { LiveFiles, LiveTable } from "../format/version-edit.js";
 import { FIRST_KEY, LAST_KEY } from "../key-codec.js";
 import type { LeveldbStore } from "../open-store.js";
-import { holdFiles } from "./held-files.js";
+import { type HoldOptions, holdFiles } from "./held-files.js";
 
 /** All buckets but that of revisions, which is nearly all of a store. */
 const SMALL_BUCKETS: readonly StoredRange[] = [
@@ -29,12 +29,13 @@ const SMALL_BUCKETS: readonly StoredRange[] = [
  */
 export async function joinVersions(
   store: LeveldbStore,
-  { directory, live }: { readonly directory: string; readonly live: LiveFiles },
+  options: Omit<HoldOptions, "manifest"> & { readonly live: LiveFiles },
 ): Promise<void> {
+  const { directory, live } = options;
   const manifest = Manifest.open(directory);
   assert(manifest !== undefined, "an open store has a manifest");
   const openFiles = async (): Promise<StoreFiles> => {
-    return new StoreFiles(directory, await holdFiles(store, { directory, manifest }));
+    return new StoreFiles(directory, await holdFiles(store, { ...options, manifest }));
   };
   try {
     const parted = partedKeys(live);

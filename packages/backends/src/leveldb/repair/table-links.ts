@@ -94,15 +94,11 @@ export async function* replacedUnchecked(
  * anyway, and leaves the others for `replacedUnchecked`.
  */
 export async function releaseLinks(directory: string, links: string): Promise<void> {
-  try {
-    const names = await namesIn(links);
-    const live = names.length === 0 ? undefined : await readLiveFiles(directory);
-    const released = names.filter((name) => live?.tables.has(fileNumber(name)));
-    if (released.length === names.length) await removeLinks(links);
-    else for (const name of released) await rm(join(links, name), { force: true });
-  } catch {
-    // A leftover only takes space until the next start. A store whose directory is gone must close.
-  }
+  const names = await namesIn(links);
+  const live = names.length === 0 ? undefined : await readLiveFiles(directory);
+  const released = names.filter((name) => live?.tables.has(fileNumber(name)));
+  if (released.length === names.length) await removeLinks(links);
+  else for (const name of released) await rm(join(links, name), { force: true });
 }
 
 async function namesIn(links: string): Promise<string[]> {

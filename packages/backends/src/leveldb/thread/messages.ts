@@ -49,3 +49,9 @@ export interface ThreadAnswer {
   readonly tables?: readonly LiveTable[] | undefined;
   readonly error?: SentError | undefined;
 }
+
+/** Unsolicited: the thread could not remove tables that are no longer used. */
+export interface UnusedSpace {
+  readonly kind: "unusedSpace";
+  readonly error: SentError;
+}

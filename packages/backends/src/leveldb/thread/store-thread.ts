@@ -1,14 +1,15 @@
 import { asBuffer } from "@kvorum/base";
 import { type AnyOps, packOps } from "../../commit/packed-ops.js";
 import type { ValueEncoding } from "../../compression/value-encoding.js";
-import { BackendError } from "../../port.js";
+import { receivedError } from "../../errors/sent-error.js";
+import type { BackendError } from "../../port.js";
 import { ScanThread } from "../../scan/scan-thread.js";
 import type { VerifyMessage } from "../../scan/serve-verification.js";
 import type { Backlog } from "../format/backlog.js";
 import type { StoredRange } from "../format/record-cursor.js";
 import { type LiveTable, withBuffers } from "../format/version-edit.js";
 import type { LinkedTables } from "../repair/table-links.js";
-import type { StoreThreadData, ThreadAnswer, ThreadRequest } from "./messages.js";
+import type { StoreThreadData, ThreadAnswer, ThreadRequest, UnusedSpace } from "./messages.js";
 
 interface Waiter {
   resolve(answer: ThreadAnswer): void;
@@ -30,6 +31,7 @@ export class StoreThread {
     readonly values: ValueEncoding;
     /** The tables whose large part remains to be verified, if any. */
     readonly unverified: LinkedTables | undefined;
+    readonly onUnusedSpace: (error: BackendError) => void;
     readonly onVerify: (message: VerifyMessage) => void;
     readonly onGone: (error: BackendError) => void;
   }) {
@@ -42,8 +44,10 @@ export class StoreThread {
       reusesMemory: true,
       file: directory,
       onOther: (other) => {
-        const message = other as ThreadAnswer | VerifyMessage;
+        const message = other as ThreadAnswer | VerifyMessage | UnusedSpace;
         if (message.kind === "done") this.#receive(message);
+        else if (message.kind === "unusedSpace")
+          options.onUnusedSpace(receivedError(message.error));
         else if (message.kind === "verified" || message.kind === "corrupt")
           options.onVerify(message);
       },
@@ -107,7 +111,7 @@ export class StoreThread {
     const waiter = this.#waiters.get(id);
     this.#waiters.delete(id);
     if (error === undefined) waiter?.resolve(answer);
-    else waiter?.reject(new BackendError(error.code, error.message));
+    else waiter?.reject(receivedError(error));
   }
 
   #fail(error: BackendError): void {

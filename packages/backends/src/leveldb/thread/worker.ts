@@ -19,7 +19,7 @@ import { holdFiles } from "../repair/held-files.js";
 import type { LinkedTables } from "../repair/table-links.js";
 import { UnverifiedTables } from "../repair/unverified-tables.js";
 import { BatchWriter } from "./batch-writer.js";
-import type { StoreThreadData, ThreadAnswer, ThreadRequest } from "./messages.js";
+import type { StoreThreadData, ThreadAnswer, ThreadRequest, UnusedSpace } from "./messages.js";
 import { StoreView, type TableVerification } from "./store-view.js";
 
 /** The worker thread for commits and scans. It shares the LevelDB that the store has opened. */
@@ -61,8 +61,8 @@ let verification = unverified && startVerification(port, unverified);
 
 serveScans(port, directory, () => {
   const view = last.then(async () => {
-    const files = new StoreFiles(directory, await holdFiles(store, { directory, manifest }));
-    return new StoreView(directory, files, verification);
+    const held = await holdFiles(store, { directory, manifest, onRemovalError });
+    return new StoreView(directory, new StoreFiles(directory, held), verification);
   });
   last = view.catch(() => {});
   return view;
@@ -72,6 +72,13 @@ port.on("message", (request: ThreadRequest) => {
   if (!OWN_REQUESTS.has(request.kind)) return;
   last = last.then(() => answer(request));
 });
+
+function onRemovalError(error: unknown): void {
+  port!.postMessage({
+    kind: "unusedSpace",
+    error: sentError(error, directory),
+  } satisfies UnusedSpace);
+}
 
 function startVerification(to: MessagePort, linked: LinkedTables): TableVerification {
   const tables = new UnverifiedTables(directory, linked);

@@ -1,5 +1,5 @@
 import { type FileHandle, open, rename } from "node:fs/promises";
-import { Pacer } from "@kvorum/base";
+import { cleanUpAfter, Pacer } from "@kvorum/base";
 import { nodeClock } from "@kvorum/base/node";
 import { toBackendError } from "../../errors/backend-errors.js";
 import { explainWrite } from "../../errors/write-error.js";
@@ -56,8 +56,7 @@ export async function defragment(
       bytes: LMDB_COPY_SYNC_BYTES,
     });
     await ask(host, { kind: "endCopy" }).catch(() => {});
-    await removeData(path).catch(() => {});
-    throw reason;
+    throw await cleanUpAfter(reason, () => removeData(path));
   }
   try {
     return await openCopy(directory, environment);

@@ -1,4 +1,4 @@
-import { pause, rethrowInvariant } from "@kvorum/base";
+import { cleanUpAfter, pause, rethrowInvariant } from "@kvorum/base";
 import { isLoss } from "../../error.js";
 import type { StoreState } from "../../store-state.js";
 import { type CheckpointLocation, INDEX_ENDING, removeIfPresent } from "./checkpoint-location.js";
@@ -54,7 +54,7 @@ export async function checkRecords(
       }
       // Without the checkpoint, the next start reads everything and fails with the cause. Keep it
       // after a loss, though: only the checkpoint reveals lost records.
-      if (!isLoss(error)) await removeIfPresent(fs, path + INDEX_ENDING).catch(() => {});
+      if (!isLoss(error)) await cleanUpAfter(error, () => removeIfPresent(fs, path + INDEX_ENDING));
       onCorruption?.(error);
       return;
     }

@@ -1,5 +1,5 @@
 import { dirname } from "node:path";
-import type { File } from "@kvorum/base";
+import { cleanUpAfter, type File } from "@kvorum/base";
 import type { TreeIndex } from "../../key-index/tree-index.js";
 import type { RecordSizes } from "../../record/record-sizes.js";
 import {
@@ -64,9 +64,8 @@ export async function writeCheckpoint(
       return written;
     }
   } catch (error) {
-    // Free the space, in case the disk is full. If that fails too, report the first error.
-    await removeIfPresent(fs, temporary).catch(() => {});
-    throw error;
+    // Free the space, in case the disk is full.
+    throw await cleanUpAfter(error, () => removeIfPresent(fs, temporary));
   }
   await fs.remove(temporary);
   return undefined;

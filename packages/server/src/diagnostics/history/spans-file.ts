@@ -1,6 +1,7 @@
 import { dirname } from "node:path";
 import {
   type Clock,
+  cleanUpAfter,
   type File,
   type FileSystem,
   messageOf,
@@ -86,12 +87,12 @@ export class SpansFile {
       } else await this.#withFile((file) => file.write(bytes.subarray(from), from));
       this.#retryAtMs = undefined;
     } catch (error) {
+      // On a full disk, a partial copy would take space from the WAL. Usually there is none.
+      await cleanUpAfter(error, () => fs.remove(`${path}.tmp`));
       if (this.#retryAtMs === undefined) this.#warn("failed to save the times of revisions", error);
       const canAppend = this.#savedBytes !== undefined && systemCode(error) !== "ENOENT";
       this.#savedBytes = canAppend ? from : undefined;
       this.#retryAtMs = clock.nowMs() + diagnosticsLimits.saveRetryMs;
-      // On a full disk, a partial copy would take space from the WAL. Usually there is none.
-      await fs.remove(`${path}.tmp`).catch(rethrowInvariant);
     }
   }
 
