@@ -4,6 +4,7 @@ export { checkOptions, type OptionKinds, warnOfMisuse } from "./node/check-optio
 export { nodeClock, TIMER_MS_MAX } from "./node/clock.js";
 export { nodeFileSystem } from "./node/file-system.js";
 export { freeBytesAt } from "./node/free-bytes.js";
+export { limitDial } from "./node/limit-dial.js";
 export { makeDirectorySync } from "./node/make-directory-sync.js";
 export { memoryLimitBytes } from "./node/memory-limit.js";
 export { linuxFunction, loadNativeLibrary, type NativeFunction } from "./node/native-calls.js";

@@ -1,6 +1,9 @@
 import { once } from "node:events";
+import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { createServer, type RequestListener } from "node:http";
 import type { AddressInfo } from "node:net";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
 import { afterEach, beforeEach, expect, onTestFinished, test, vi } from "vitest";
 import { openTarget } from "./open-target.js";
 import { namesIn } from "./test-contract.js";
@@ -12,7 +15,12 @@ const BYTES = Buffer.from("bytes");
 beforeEach(() => {
   vi.stubEnv("AWS_ACCESS_KEY_ID", "the-access-key");
   vi.stubEnv("AWS_SECRET_ACCESS_KEY", "the-secret-key");
-  vi.stubEnv("AWS_PROFILE", undefined);
+  for (const name of ["AWS_PROFILE", "AWS_REGION", "AWS_DEFAULT_REGION"])
+    vi.stubEnv(name, undefined);
+  const directory = mkdtempSync(join(tmpdir(), "kvorum-aws-"));
+  onTestFinished(() => rmSync(directory, { recursive: true }));
+  vi.stubEnv("AWS_CONFIG_FILE", join(directory, "config"));
+  vi.stubEnv("AWS_SHARED_CREDENTIALS_FILE", join(directory, "credentials"));
   vi.stubEnv("AWS_EC2_METADATA_DISABLED", "true");
 });
 afterEach(() => void vi.unstubAllEnvs());
@@ -79,6 +87,99 @@ test("a body that stalls can be given up", async () => {
     setTimeout(() => giveUp.abort(new Error("given up")), 100);
   });
   await expect(target.read("a", giveUp.signal)).rejects.toThrow("given up");
+});
+
+test("an upload has the checksum that Object Lock requires", async () => {
+  const sums: unknown[] = [];
+  const target = await targetOn((request, response) => {
+    sums.push(request.headers["content-md5"]);
+    response.end();
+  });
+  await target.create("a", Buffer.from("abc"));
+  // RFC 1321's digest of "abc".
+  expect(sums).toEqual([Buffer.from("900150983cd24fb0d6963f7d28e17f72", "hex").toString("base64")]);
+});
+
+/** Refuses a request unless the scope of its signature holds `wanted()`. */
+function requiring(wanted: () => string, refuse: RequestListener): RequestListener {
+  return (request, response) =>
+    request.headers.authorization!.includes(wanted()) ? response.end() : refuse(request, response);
+}
+
+test.each([
+  [400, "ExpiredToken", "AWS_SHARED_CREDENTIALS_FILE"],
+  [403, "InvalidAccessKeyId", "AWS_CONFIG_FILE"],
+])("after %i %s, the renewed key in %s is used", async (status, code, variable) => {
+  vi.stubEnv("AWS_ACCESS_KEY_ID", undefined);
+  const issue = (key: string) => {
+    const profile = `[default]\naws_access_key_id = ${key}\naws_secret_access_key = secret\n`;
+    writeFileSync(process.env[variable]!, profile);
+  };
+  let valid = "FIRST";
+  const target = await targetOn(requiring(() => `=${valid}/`, refusal(status, code)));
+  await expect(target.create("a", BYTES)).rejects.toThrow("no credentials");
+  issue("FIRST");
+  expect(await target.create("a", BYTES)).toBe("created");
+  valid = "SECOND";
+  await expect(target.create("b", BYTES)).rejects.toThrow(code);
+  issue("SECOND");
+  const results = await Promise.all([target.create("b", BYTES), target.create("c", BYTES)]);
+  expect(results).toEqual(["created", "created"]);
+});
+
+test("a search for credentials that hangs can be given up", async () => {
+  vi.stubEnv("AWS_ACCESS_KEY_ID", undefined);
+  const giveUp = new AbortController();
+  const service = createServer(() => giveUp.abort(new Error("given up"))).listen(0, "127.0.0.1");
+  await once(service, "listening");
+  onTestFinished(() => service.close().closeAllConnections());
+  const { port } = service.address() as AddressInfo;
+  vi.stubEnv("AWS_ENDPOINT_URL_STS", `http://127.0.0.1:${port}`);
+  const role = "role_arn = arn:aws:iam::1:role/backup\nsource_profile = own";
+  const own = "aws_access_key_id = key\naws_secret_access_key = secret";
+  writeFileSync(process.env.AWS_CONFIG_FILE!, `[default]\n${role}\n[profile own]\n${own}\n`);
+  const target = await targetOn(refusal(500, "NotReached"));
+  await expect(target.read("a", giveUp.signal)).rejects.toThrow("given up");
+});
+
+const WRONG_REGION = refusal(400, "AuthorizationHeaderMalformed", "wrong region");
+
+test.each([
+  ["of-default", {}],
+  ["of-other", { AWS_PROFILE: "other" }],
+  ["of-variable", { AWS_DEFAULT_REGION: "of-variable" }],
+  ["first", { AWS_REGION: "first", AWS_DEFAULT_REGION: "second" }],
+  // The profile is meant for AWS, and this server has no region of its own.
+  ["us-east-1", {}],
+])("signs for the region %s with %j", async (region, variables) => {
+  const other = "region = of-other\naws_access_key_id = key\naws_secret_access_key = secret";
+  const config = `[default]\nregion = of-default\n[profile other]\n${other}\n`;
+  writeFileSync(process.env.AWS_CONFIG_FILE!, config);
+  if ("AWS_PROFILE" in variables) vi.stubEnv("AWS_ACCESS_KEY_ID", undefined);
+  for (const [name, value] of Object.entries(variables)) vi.stubEnv(name, value);
+  const target = await targetOn(requiring(() => `/${region}/s3/`, WRONG_REGION));
+  expect(await target.create("a", BYTES)).toBe("created");
+});
+
+test.each([
+  [WRONG_REGION, "check --backup-s3-region"],
+  [refusal(403, "InvalidObjectState"), "archive storage class"],
+])("a refusal comes with its remedy (%#)", async (listener, remedy) => {
+  await expect((await targetOn(listener)).read("a")).rejects.toThrow(remedy);
+});
+
+test.each([
+  [403, "InvalidObjectState", "UNREADABLE", "UNAVAILABLE"],
+  [403, "AccessDenied", "UNREADABLE", "UNAVAILABLE"],
+  [400, "KMS.DisabledException", "UNREADABLE", "UNAVAILABLE"],
+  [400, "KMS.UnavailableException", "UNAVAILABLE", "UNAVAILABLE"],
+  [400, "ExpiredToken", "UNAVAILABLE", "UNAVAILABLE"],
+  [403, "QuotaExceeded", "UNAVAILABLE", "FULL"],
+  [507, "InsufficientStorage", "UNAVAILABLE", "FULL"],
+])("%i %s makes a read %s and a write %s", async (status, name, ofRead, ofWrite) => {
+  const target = await targetOn(refusal(status, name));
+  await expect(target.read("a")).rejects.toMatchObject({ code: ofRead });
+  await expect(target.create("a", BYTES)).rejects.toMatchObject({ code: ofWrite });
 });
 
 test.each([

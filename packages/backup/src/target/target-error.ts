@@ -1,7 +1,11 @@
 /** A backup URL or its options are invalid, or the target failed. The message holds no credential. */
 export class TargetError extends Error {
   override readonly name = "TargetError";
-  readonly code: "INVALID" | "UNAVAILABLE";
+  /**
+   * "FULL": a write was refused for lack of space. "UNREADABLE": the target works, but refuses to
+   * read this object, as in an archive storage class.
+   */
+  readonly code: "INVALID" | "UNAVAILABLE" | "FULL" | "UNREADABLE";
 
   constructor(code: TargetError["code"], message: string, options?: ErrorOptions) {
     super(message, options);
