@@ -1,5 +1,3 @@
-import { stat } from "node:fs/promises";
-import { join } from "node:path";
 import { limits } from "@kvorum/api";
 import { type Engine, isEngineName, loadEngine } from "@kvorum/backends";
 import { goDuration, humanBytes, messageOf, shellWord } from "@kvorum/base";
@@ -11,6 +9,7 @@ import { type FlagValues, flag } from "../cli/flags.js";
 import type { Io } from "../cli/io.js";
 import { consoleLine, consoleWarning } from "./console-line.js";
 import { type UtlContext, utlVerb } from "./context.js";
+import { asOwner } from "./owner/as-owner.js";
 import { lockWithin } from "./stopped-member.js";
 
 const flags = {
@@ -47,8 +46,9 @@ export const convert = utlVerb({
     }
     try {
       const run = given.backend === "etcd" ? toEtcd : toEngine;
-      context.io.stdout.write(await run(context, given));
-      if (!given["dry-run"]) await warnOfOwner(context.io, given["data-dir"]);
+      const backends = [given.backend, given["previous-backend"]];
+      const member = { dataDir: given["data-dir"], walDir: given["wal-dir"], backends };
+      context.io.stdout.write(await asOwner(context.io, member, () => run(context, given)));
     } catch (cause) {
       throw failure("error", cause);
     }
@@ -173,12 +173,4 @@ function configurationFor({ backend }: Given, to: Engine): string {
   const isBuiltIn = backend.split("?", 1)[0] === to.name && isEngineName(to.name);
   const needed = isBuiltIn ? `no --backend, or ${setting}` : setting;
   return `Start the member with ${needed}. Another engine there would convert the store again.`;
-}
-
-/** After `sudo kvorumutl convert`, a member that runs as its own user could not open the new files. */
-async function warnOfOwner(io: Io, dataDir: string): Promise<void> {
-  const { uid, gid } = await stat(join(dataDir, "member"));
-  if (uid === (process.geteuid?.() ?? uid)) return;
-  const command = `chown -R ${uid}:${gid} ${shellWord(dataDir)}`;
-  consoleWarning(io, `the new files belong to you, not to the directory's owner; run ${command}`);
 }

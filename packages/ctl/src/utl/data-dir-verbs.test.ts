@@ -34,7 +34,8 @@ test("a restore names the members of the new cluster", () => {
   const line = (id: string, url: string) =>
     'added member\t{"cluster-id": "ef3eb275133df8b7", "local-member-id": "0", ' +
     `"added-peer-id": "${id}", "added-peer-peer-urls": ["${url}"], "added-peer-is-learner": false}`;
-  const messages = restored.err.trimEnd().split("\n");
+  // Only root gets a line about chown.
+  const messages = restored.err.split("\n").filter((text) => /^(?!.* chown )./.test(text));
   expect(messages.map((text) => text.replace(/^[^\t]*\tinfo\t/, ""))).toEqual([
     expect.stringMatching(/^restoring snapshot\t/),
     line("b71f75320dc06a6c", "http://127.0.0.1:2380"),

@@ -12,6 +12,7 @@ import { flag } from "../cli/flags.js";
 import type { Io } from "../cli/io.js";
 import { type ConsoleField, consoleLine } from "./console-line.js";
 import { utlVerb } from "./context.js";
+import { asOwner } from "./owner/as-owner.js";
 import { backendFlag, stoppedMember } from "./stopped-member.js";
 
 export const defrag = utlVerb({
@@ -26,7 +27,8 @@ export const defrag = utlVerb({
   async run(context, { flags }) {
     const place = stoppedMember(context, flags);
     try {
-      await defragment(context.io, place);
+      const member = { dataDir: place.dataDir, backends: [flags.backend] };
+      await asOwner(context.io, member, () => defragment(context.io, place));
     } catch (cause) {
       throw failure("error", cause, `Failed to defragment etcd data[${place.dataDir}]`);
     }

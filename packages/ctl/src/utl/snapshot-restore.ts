@@ -9,6 +9,7 @@ import { type FlagValues, flag } from "../cli/flags.js";
 import type { Io } from "../cli/io.js";
 import { consoleLine } from "./console-line.js";
 import { utlVerb } from "./context.js";
+import { restoreForOwner } from "./owner/restore-for-owner.js";
 
 export const restoreFlags = {
   "data-dir": flag.string("Path to the output data directory"),
@@ -91,7 +92,7 @@ export async function restoreOptionsOf(file: string, given: Given): Promise<Rest
   };
 }
 
-export async function restoreMember(io: Io, file: string, given: Given): Promise<void> {
+export async function restoreMember(io: Io, file: string, given: Given): Promise<RestoreReport> {
   const options = await restoreOptionsOf(file, given);
   const { dataDir, walDir, engine } = options;
   const places = {
@@ -112,11 +113,10 @@ export async function restoreMember(io: Io, file: string, given: Given): Promise
     bar.update(doneBytes, totalBytes);
   };
   try {
-    report = await restoreSnapshot({ ...options, onProgress });
+    const restore = () => restoreSnapshot({ ...options, onProgress }).finally(() => bar.stop());
+    report = await restoreForOwner(io, options, restore);
   } catch (error) {
     throw interrupted?.aborted ? new CtlError("interrupted", "context canceled") : error;
-  } finally {
-    bar.stop();
   }
   for (const member of report.cluster.members) {
     consoleLine(io, "added member", {
@@ -129,4 +129,5 @@ export async function restoreMember(io: Io, file: string, given: Given): Promise
     });
   }
   consoleLine(io, "restored snapshot", places);
+  return report;
 }

@@ -2,14 +2,15 @@ import { realpath } from "node:fs/promises";
 import { dirname, join, resolve, sep } from "node:path";
 import type { BoltStream } from "@kvorum/backends/boltfile";
 import { ProgressBar } from "@kvorum/base/progress";
-import { type ExportReport, exportStore } from "@kvorum/server/storage";
+import { type ExportOptions, type ExportReport, exportStore } from "@kvorum/server/storage";
 import { badArguments, CtlError, failure } from "../cli/ctl-error.js";
 import { flag } from "../cli/flags.js";
 import type { Io } from "../cli/io.js";
 import { refuseSpecialFile, writeSnapshotFile } from "../output/snapshot-file.js";
 import { consoleWarning } from "./console-line.js";
 import { utlVerb } from "./context.js";
-import { backendFlag, stoppedMember } from "./stopped-member.js";
+import { asOwner } from "./owner/as-owner.js";
+import { backendFlag, lockWithin, stoppedMember } from "./stopped-member.js";
 
 /** etcdutl has no such verb: etcd's data directory holds a db file that can be copied. */
 export const snapshotSave = utlVerb({
@@ -31,8 +32,14 @@ export const snapshotSave = utlVerb({
     await refuseOwnFile(path, [join(place.dataDir, "member"), flags["wal-dir"]]);
     try {
       await refuseSpecialFile(path);
-      const take = (snapshot: BoltStream) => writeSnapshot(io, snapshot, path);
-      warnOfLog(io, await exportStore({ ...place, walDir: flags["wal-dir"], take }));
+      const walDir = flags["wal-dir"];
+      const member = { dataDir: place.dataDir, walDir, backends: [flags.backend] };
+      const lock = (directory: string) =>
+        lockWithin(directory, context.flags.timeout, io.interrupted);
+      const report = await saveStore(io, path, (take) =>
+        asOwner(io, member, () => exportStore({ ...place, lock, walDir, take })),
+      );
+      warnOfLog(io, report);
     } catch (cause) {
       throw failure("error", cause);
     }
@@ -54,28 +61,67 @@ async function refuseOwnFile(path: string, places: readonly (string | undefined)
   }
 }
 
-export function writeSnapshot(
+/**
+ * Creates the file before the store is opened, and renames it after the store is closed. So the file
+ * is the caller's, and may be in a directory that the store's owner can't enter.
+ */
+async function saveStore(
   io: Io,
-  { chunks, memory, totalBytes }: BoltStream,
   path: string,
-): Promise<void> {
-  // Requested only now: until there is a file to remove, a signal may simply end the process.
+  exportTo: (take: ExportOptions["take"]) => Promise<ExportReport>,
+): Promise<ExportReport> {
   const { interrupted } = io;
-  return writeSnapshotFile(path, async function* () {
-    const bar = new ProgressBar(io.stderr, "snapshot");
-    let doneBytes = 0;
+  let exporting!: Promise<ExportReport>;
+  await writeSnapshotFile(path, async function* () {
+    let finishTaking = (): void => {};
+    const taken = new Promise<void>((resolve) => {
+      finishTaking = resolve;
+    });
+    const snapshot = await new Promise<BoltStream>((resolve, reject) => {
+      exporting = exportTo((snapshot) => {
+        resolve(snapshot);
+        return taken;
+      });
+      exporting.catch((error: unknown) => reject(interrupted.aborted ? canceled() : error));
+    });
     try {
-      for await (const chunk of chunks) {
-        if (interrupted.aborted) throw new CtlError("interrupted", "context canceled");
-        yield chunk;
-        doneBytes += chunk.length;
-        memory.give(chunk);
-        bar.update(doneBytes, totalBytes);
-      }
+      yield* withProgress(io, snapshot, interrupted);
     } finally {
-      bar.stop();
+      finishTaking();
+      await exporting;
     }
   });
+  return exporting;
+}
+
+export function writeSnapshot(io: Io, snapshot: BoltStream, path: string): Promise<void> {
+  // Requested only now: until there is a file to remove, a signal may simply end the process.
+  const { interrupted } = io;
+  return writeSnapshotFile(path, () => withProgress(io, snapshot, interrupted));
+}
+
+async function* withProgress(
+  io: Io,
+  { chunks, memory, totalBytes }: BoltStream,
+  interrupted: AbortSignal,
+): AsyncIterable<Uint8Array> {
+  const bar = new ProgressBar(io.stderr, "snapshot");
+  let doneBytes = 0;
+  try {
+    for await (const chunk of chunks) {
+      if (interrupted.aborted) throw canceled();
+      yield chunk;
+      doneBytes += chunk.length;
+      memory.give(chunk);
+      bar.update(doneBytes, totalBytes);
+    }
+  } finally {
+    bar.stop();
+  }
+}
+
+function canceled(): CtlError {
+  return new CtlError("interrupted", "context canceled");
 }
 
 /** The engine follows the log, so after a crash it lacks the last writes. */

@@ -1,0 +1,44 @@
+import { dirname, resolve, sep } from "node:path";
+import type { Io } from "../../cli/io.js";
+import { consoleLine, consoleWarning } from "../console-line.js";
+import { type MemberLocation, warnOfCallersFiles } from "./member-files.js";
+import { NewFiles, topmostMissing } from "./new-files.js";
+import { chownCommand, ownerOf } from "./owner.js";
+
+/**
+ * Gives what root restores to the user whose empty directory it was. If there is none, it prints
+ * the `chown` that the member needs. The restore itself stays root's, who alone may be able to read
+ * the snapshot.
+ */
+export async function restoreForOwner<Result>(
+  io: Io,
+  location: MemberLocation,
+  restore: () => Promise<Result>,
+): Promise<Result> {
+  if (process.geteuid?.() !== 0) return restore();
+  const directories = [location.dataDir, location.walDir ?? []].flat();
+  const owner = ownerOf(directories);
+  if (owner !== undefined) {
+    const newFiles = new NewFiles(owner, directories);
+    const result = await restore().finally(() => newFiles.handOver());
+    warnOfCallersFiles(io, owner, location);
+    return result;
+  }
+  const tops = outermost(directories.map(topmostMissing));
+  const likely = ownerOf(tops.map((path) => dirname(resolve(path))));
+  const leftovers = likely && new NewFiles(likely, directories);
+  const result = await restore().catch((error: unknown) => {
+    // An empty directory of root's would lock that user out.
+    leftovers?.handOver();
+    throw error;
+  });
+  const print = likely === undefined ? consoleLine : consoleWarning;
+  const advice = `unless the member runs as root, run ${chownCommand(likely, tops)}`;
+  print(io, `the restored files belong to root; ${advice}`);
+  return result;
+}
+
+function outermost(paths: readonly string[]): string[] {
+  const isWithin = (path: string, other: string) => resolve(path).startsWith(resolve(other) + sep);
+  return [...new Set(paths)].filter((path) => !paths.some((other) => isWithin(path, other)));
+}

@@ -1,0 +1,158 @@
+import { spawn, spawnSync } from "node:child_process";
+import { once } from "node:events";
+import * as fs from "node:fs";
+import { join } from "node:path";
+import { fileURLToPath } from "node:url";
+import { startEmbedded } from "@kvorum/server";
+import { describe, expect } from "vitest";
+import { owned } from "../support/children.js";
+import { diskEngines } from "../support/engines.js";
+import { utl } from "../support/etcd-adoption.js";
+import { scratchDirectory } from "../support/processes.js";
+import { sampleOf } from "../support/sample.js";
+import { testUnless } from "../support/skip.js";
+
+/** Root runs kvorumutl on the directory of a member that has its own user. */
+
+const pathOf = (path: string) => fileURLToPath(new URL(path, import.meta.url));
+const KVORUMUTL = pathOf("../../packages/ctl/bin/kvorumutl.js");
+const GATED = pathOf("../support/gated-engine.mjs");
+const USER = { uid: 4321, gid: 4322 };
+
+const notRoot = process.getuid?.() === 0 ? undefined : "only root can act for another user";
+const test = testUnless(notRoot);
+const isReadable = !notRoot && spawnSync("test", ["-r", KVORUMUTL], USER).status === 0;
+const testAsOwner = testUnless(isReadable ? undefined : "another user can't read this checkout");
+
+/** @param mode of the directory above the user's: 0o700 keeps the user out, as systemd does */
+function userDirectory(mode: number) {
+  const above = scratchDirectory("root-commands");
+  fs.chmodSync(above, mode);
+  const home = join(above, "home");
+  fs.mkdirSync(home);
+  fs.chownSync(home, USER.uid, USER.gid);
+  const [dataDir, walDir] = [join(home, "data"), join(home, "wal")];
+  return { home, dataDir, walDir, flags: ["--data-dir", dataDir, "--wal-dir", walDir] };
+}
+
+async function stoppedMember(backend: string, mode: number) {
+  const member = userDirectory(mode);
+  const { dataDir, walDir, home } = member;
+  const server = await startEmbedded({ dataDir, backend, flags: { "wal-dir": walDir } });
+  await server[Symbol.asyncDispose]();
+  for (const path of below(home)) fs.chownSync(path, USER.uid, USER.gid);
+  return member;
+}
+
+const below = (directory: string) =>
+  fs.readdirSync(directory, { recursive: true, encoding: "utf8" }).map((n) => join(directory, n));
+
+const notTheUsers = (directory: string) =>
+  below(directory).filter((path) => {
+    const { uid, gid } = fs.lstatSync(path);
+    return uid !== USER.uid || gid !== USER.gid;
+  });
+
+const stderrOf = (...args: string[]) => spawnSync(KVORUMUTL, args, { encoding: "utf8" }).stderr;
+
+/** Signals a conversion that waits in the middle of its work. */
+async function interrupt(mode: number, signal: NodeJS.Signals): Promise<string[]> {
+  const { home, dataDir, flags } = await stoppedMember("leveldb", mode);
+  const gate = join(dataDir, "gate");
+  fs.writeFileSync(gate, "");
+  const child = owned(spawn(KVORUMUTL, ["convert", ...flags, "--backend", GATED]));
+  const isBuilding = () => below(dataDir).some((path) => /db-\w+\/./.test(path));
+  await expect.poll(isBuilding, { timeout: 60_000 }).toBe(true);
+  const ended = once(child, "exit");
+  child.kill(signal);
+  fs.rmSync(gate);
+  await ended;
+  return notTheUsers(home);
+}
+
+describe.each([
+  ["that its user can reach", 0o755],
+  ["below one that only root can enter", 0o700],
+])("in a directory %s", (_, mode) => {
+  test.each(sampleOf(diskEngines()))(
+    "every command leaves the files of %s to their owner",
+    async (engine) => {
+      const { home, dataDir, flags } = await stoppedMember(engine, mode);
+      const convert = ["convert", ...flags, "--backend"];
+      const saved = join(scratchDirectory("saved"), "snapshot.db");
+      const expectKept = async (...args: string[]) => {
+        await utl(...args);
+        expect(notTheUsers(home), args.join(" ")).toEqual([]);
+      };
+      await expectKept(...convert, "leveldb", "--dry-run");
+      await expectKept("defrag", "--data-dir", dataDir);
+      await expectKept("snapshot", "save", saved, ...flags);
+      expect(fs.statSync(saved)).toMatchObject({ uid: 0, gid: process.getgid!() });
+      await expectKept(...convert, "leveldb");
+      await expect(utl(...convert, "lmdb", "--quota-backend-bytes=1000")).rejects.toThrow("quota");
+      expect(notTheUsers(home), "after a refusal").toEqual([]);
+      await expectKept(...convert, engine);
+      await expectKept(...convert, "etcd");
+    },
+    300_000,
+  );
+
+  test("root's own files stay root's, also behind links", async () => {
+    const { home, dataDir, flags } = await stoppedMember("leveldb", mode);
+    const outside = scratchDirectory("outside");
+    const inMember = (name: string) => join(dataDir, "member", name);
+    for (const name of ["a", "b"]) fs.writeFileSync(join(outside, name), "");
+    fs.writeFileSync(inMember("notes"), "");
+    fs.linkSync(join(outside, "a"), inMember("hard"));
+    fs.symlinkSync(join(outside, "b"), inMember("soft"));
+    fs.symlinkSync(outside, inMember("folder"));
+    const before = notTheUsers(home).sort();
+    expect(stderrOf("convert", ...flags, "--backend", "lmdb")).not.toMatch(/chown|Error/);
+    expect(notTheUsers(home).sort()).toEqual(before);
+    expect([outside, ...below(outside)].map((path) => fs.statSync(path).uid)).toEqual([0, 0, 0]);
+  }, 120_000);
+
+  test.each(sampleOf(["SIGINT", "SIGHUP", "SIGQUIT"] as const))(
+    "%s leaves the files to their owner",
+    async (signal) => expect(await interrupt(mode, signal)).toEqual([]),
+    120_000,
+  );
+});
+
+testAsOwner(
+  "so does SIGKILL, where the command runs as the owner",
+  async () => {
+    expect(await interrupt(0o755, "SIGKILL")).toEqual([]);
+  },
+  120_000,
+);
+
+test("files that root had before are usable, and the chown for them covers --wal-dir", async () => {
+  const { dataDir, walDir, flags } = await stoppedMember("lmdb", 0o755);
+  for (const path of below(walDir)) fs.chownSync(path, 0, 0);
+  expect(stderrOf("convert", ...flags, "--backend", "leveldb")).toContain(
+    `run chown -R 4321:4322 ${dataDir} ${walDir}\n`,
+  );
+  expect(notTheUsers(dataDir)).toEqual([]);
+}, 120_000);
+
+test("a restore keeps an empty directory's owner, and else prints the chown", async () => {
+  const saved = join(scratchDirectory("saved"), "snapshot.db");
+  await utl("snapshot", "save", saved, ...(await stoppedMember("lmdb", 0o755)).flags);
+  const restore = (...flags: string[]) => stderrOf("snapshot", "restore", saved, ...flags);
+
+  const prepared = userDirectory(0o755);
+  fs.mkdirSync(prepared.dataDir);
+  fs.chownSync(prepared.dataDir, USER.uid, USER.gid);
+  expect(restore(...prepared.flags)).toMatch(/^(?!.*chown).*restored snapshot/s);
+  expect(notTheUsers(prepared.home)).toEqual([]);
+
+  const { home, dataDir, walDir } = userDirectory(0o755);
+  expect(restore("--data-dir", join(dataDir, "a"), "--wal-dir", walDir)).toContain(
+    `run chown -R 4321:4322 ${dataDir} ${walDir}\n`,
+  );
+  expect(notTheUsers(home)).toEqual(below(home));
+
+  const unknown = join(scratchDirectory("restored"), "data");
+  expect(restore("--data-dir", unknown)).toContain(`run chown -R USER: ${unknown}\n`);
+}, 120_000);
