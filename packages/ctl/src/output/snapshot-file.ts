@@ -1,5 +1,5 @@
 // Writes a snapshot to a file, with etcdctl's error messages.
-import { type File, syncPath, writeGathered } from "@kvorum/base";
+import { cleanUpAfter, type File, syncPath, systemCode, writeGathered } from "@kvorum/base";
 import { nodeFileSystem } from "@kvorum/base/node";
 import { CtlError } from "../cli/ctl-error.js";
 import { systemText } from "./system-text.js";
@@ -32,8 +32,7 @@ export async function writeSnapshotFile(
       throw new CtlError("interrupted", `could not rename ${partial} to ${path} (${why})`);
     });
   } catch (error) {
-    if (isOurs) await nodeFileSystem.remove(partial).catch(() => undefined);
-    throw error;
+    throw isOurs ? await cleanUpAfter(error, () => nodeFileSystem.remove(partial)) : error;
   } finally {
     release();
   }
@@ -61,8 +60,14 @@ async function createPartial(partial: string): Promise<{ file: File; release: ()
   // What is wrong with the path is told below.
   if ((await nodeFileSystem.stat(partial).catch(() => undefined)) !== undefined) {
     const release = claim();
-    await nodeFileSystem.remove(partial).catch(() => undefined);
-    release();
+    await nodeFileSystem
+      .remove(partial)
+      .finally(release)
+      .catch((cause: unknown) => {
+        if (systemCode(cause) === "ENOENT") return;
+        const why = `remove ${partial}: ${systemText(cause)}`;
+        throw new CtlError("interrupted", `could not open ${partial} (${why})`, { cause });
+      });
   }
   const file = await nodeFileSystem.open(partial, "create").catch((cause: unknown) => {
     const why = `open ${partial}: ${systemText(cause)}`;
