@@ -14,6 +14,7 @@ export const VERBS = [
   "page",
   "readme",
   "advise",
+  "engines",
 ] as const;
 export type Verb = (typeof VERBS)[number];
 
@@ -35,20 +36,20 @@ const FLAGS = {
   etcd: { type: "string", multiple: true, verbs: [...STARTING, "guard"] },
   "no-etcd": { type: "boolean", verbs: STARTING },
   "no-kvorum": { type: "boolean", verbs: STARTING },
-  engines: { type: "string", verbs: [...STARTING, "guard", "micro", "advise"] },
+  engines: { type: "string", verbs: [...STARTING, "guard", "micro", "advise", "engines"] },
   members: { type: "string", verbs: ["compare", "kubernetes", "advise"] },
   "round-trip": { type: "string", verbs: ["compare", "kubernetes"] },
   workloads: { type: "string", verbs: ["compare", "kubernetes", "load", "guard"] },
   quick: { type: "boolean", verbs: ["compare", "load", "advise"] },
-  rounds: { type: "string", verbs: [...STARTING, "advise"] },
+  rounds: { type: "string", verbs: [...STARTING, "advise", "engines"] },
   seconds: { type: "string", verbs: [...STARTING, "load", "advise"] },
   warmup: { type: "string", verbs: [...COMPARING, "load", "advise"] },
   connections: { type: "string", verbs: [...COMPARING, "load", "advise"] },
   streams: { type: "string", verbs: [...COMPARING, "load", "advise"] },
   rate: { type: "string", verbs: ["compare", "large", "kubernetes", "load", "advise"] },
-  keys: { type: "string", verbs: [...COMPARING, "load", "advise"] },
+  keys: { type: "string", verbs: [...COMPARING, "load", "advise", "engines"] },
   "key-size": { type: "string", verbs: [...COMPARING, "load", "advise"] },
-  "value-size": { type: "string", verbs: [...STARTING, "load", "advise"] },
+  "value-size": { type: "string", verbs: [...STARTING, "load", "advise", "engines"] },
   snapshot: { type: "string", verbs: ["advise"] },
   prefer: { type: "string", verbs: ["advise"] },
   data: { type: "string", verbs: ["large"] },
@@ -61,7 +62,7 @@ const FLAGS = {
   pods: { type: "string", verbs: ["kubernetes"] },
   workers: { type: "string", verbs: ["kubernetes"] },
   watchers: { type: "string", verbs: ["kubernetes"] },
-  entropy: { type: "string", verbs: [...COMPARING, "load", "advise"] },
+  entropy: { type: "string", verbs: [...COMPARING, "load", "advise", "engines"] },
   sequential: { type: "boolean", verbs: ["compare", "load"] },
   seed: { type: "string", verbs: [...STARTING, "load", "advise"] },
   processes: { type: "string", verbs: [...COMPARING, "load", "guard"] },
@@ -72,15 +73,16 @@ const FLAGS = {
   cert: { type: "string", verbs: REACHING },
   key: { type: "string", verbs: REACHING },
   "insecure-skip-tls-verify": { type: "boolean", verbs: REACHING },
-  json: { type: "string", verbs: [...STARTING, "load", "advise"] },
-  html: { type: "string", verbs: [...STARTING, "page", "advise"] },
-  "scratch-dir": { type: "string", verbs: [...STARTING, "guard", "advise"] },
+  json: { type: "string", verbs: [...STARTING, "load", "advise", "engines"] },
+  html: { type: "string", verbs: [...STARTING, "page", "advise", "engines"] },
+  "scratch-dir": { type: "string", verbs: [...STARTING, "guard", "advise", "engines"] },
   guard: { type: "boolean", verbs: ["guard", "compare"] },
   update: { type: "boolean", verbs: ["guard"] },
   against: { type: "string", verbs: ["guard"] },
   stages: { type: "string", verbs: ["micro"] },
   from: { type: "string", multiple: true, verbs: ["readme", "page"] },
   file: { type: "string", verbs: ["readme"] },
+  chart: { type: "string", verbs: ["readme"] },
   help: { type: "boolean", short: "h", verbs: VERBS },
 } as const satisfies Record<string, Flag>;
 
@@ -221,7 +223,9 @@ function overridden(flags: Flags, tokens: ReturnType<typeof parse>["tokens"]): s
     const isLost = tokens.some(
       (token) => token.kind === "option" && token.name === name && token.value !== last,
     );
-    return isLost ? [`--${name} is given more than once: only --${name} ${last} counts`] : [];
+    // An engine's settings may hold secrets.
+    const kept = name === "engines" ? "the last" : `--${name} ${last}`;
+    return isLost ? [`--${name} is given more than once: only ${kept} counts`] : [];
   });
 }
 

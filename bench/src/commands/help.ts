@@ -20,20 +20,25 @@ Commands
   advise    measures the engines, on your own snapshot if you like, and says which to take
   compare   starts Kvorum on every engine, and etcd where there is one, runs workloads
             on them in turn, and reports rates, latencies and costs (the default)
+  engines   the storage engines alone, without a server: commits, reads, scans, disk
   growth    the same put and range over growing numbers of keys, then of connections
   large     what a store of 1,000,000 keys costs: memory, restart, snapshot, disk,
             and puts while it is compacted and defragmented
   kubernetes  the load of a Kubernetes API server, through etcd's own Go client, on
             servers that it starts or on running ones (--endpoint)
   load      runs workloads against servers that run already (--endpoint)
-  micro     times single stages (engine, WAL, codec, ...) without a server
-  guard     a short comparison that fails when a ratio of bench/guard.json was lost
   page      draws the page and the table of a JSON report again
+
+For Kvorum's maintainers
+  guard     a short comparison that fails when a ratio of bench/guard.json was lost
+  micro     times single stages (WAL, codec, Raft, ...) without a server
   readme    writes the tables of a Markdown page from reports
 
 Start with
-  ${program} advise --quick     which engine to take, in under two minutes
+  ${program} advise --quick     which engine to take, in about two minutes
   ${program} --quick            a first comparison with etcd
+  ${program} engines --engines lmdb,./my-engine.mjs
+  ${" ".repeat(program.length)}                    your own engine beside a built-in one
   ${program} compare --help     all flags of a command
 
 docs/bench.md tells how it is measured and what the columns mean.`;
@@ -74,7 +79,7 @@ const COMPARE_MEMBERS = `  --members LIST      processes of one cluster: 1, 3 or
 
 const CHOICE = `Choice
   --workloads LIST    which ones, by the names below; ycsb is A to F (default: all but those)
-  --rounds N          interleaved repetitions, of which medians are shown (default 3)
+  --rounds N          repetitions on new processes, of which medians are shown (default 5)
   --quick             few workloads, short runs, one round: a few minutes`;
 
 function servers(engines: string): string {
@@ -101,12 +106,12 @@ const SECTIONS: Readonly<Record<Verb, readonly string[]>> = {
   compare: [
     CHOICE,
     `${servers(ALL_ENGINES)}\n${COMPARE_MEMBERS}\n${ROUND_TRIP}`,
-    `${load("3", "100000")}\n${OPEN_LOOP}`,
+    `${load("2", "100000")}\n${OPEN_LOOP}`,
     report("bench-report"),
     workloadList(WORKLOADS),
   ],
   advise: [
-    "Measures one engine at a time, with and without values=zstd if the data compress, and says which\n" +
+    "Measures the engines in turns, with and without values=zstd if the data compress, and says which\n" +
       "to take. docs/choosing-an-engine.md states the rule.",
     `Choice
   --snapshot FILE     your own data: a snapshot of etcd or Kvorum, which is only read
@@ -114,7 +119,7 @@ const SECTIONS: Readonly<Record<Verb, readonly string[]>> = {
   --scratch-dir DIR   a directory on the disk that the member will use (default: the system's)
   --engines LIST      engines, or paths of modules of engines (${PERSISTENT})
   --members LIST      processes of one cluster: 1, 3 or 1,3 (default 1)
-  --quick             short runs and 3 rounds: indicative, in under two minutes
+  --quick             short runs on fewer keys: indicative, in about two minutes
   --rounds N          more rounds tell smaller differences from noise (default 5)
   --tls               clients and peers speak TLS, with certificates made for the run`,
     `Generated data, without a snapshot
@@ -130,6 +135,20 @@ const SECTIONS: Readonly<Record<Verb, readonly string[]>> = {
   --streams N         calls at a time on each connection (default 50)
   --seed N            of everything random (default 1)`,
     report("bench-advice"),
+  ],
+  engines: [
+    "Measures the storage engines alone, with the calls that a member makes, and checks every result.\n" +
+      "In each round every engine gets a new process and a new store.",
+    `Choice
+  --engines LIST      engines, or paths of modules of engines (${PERSISTENT});
+                      the first is the reference
+  --rounds N          more rounds tell smaller differences from noise (default 6)
+  --scratch-dir DIR   a directory on the disk to measure (default: the system's)`,
+    `Data
+  --keys N            records in the store (default 50000, or as many values as make 32 MB)
+  --value-size BYTES  (default 256)
+  --entropy X         share of a value that can't be compressed, 0 to 1 (default 1)`,
+    report("bench-engines"),
   ],
   growth: [
     "Fills every server step by step and measures put, range and resident memory at each; then\n" +
@@ -223,7 +242,8 @@ ${ROUND_TRIP}`,
   ],
   readme: [
     `  --from FILE         a JSON report (default bench-report.json); may be repeated: one member,
-                      three members, large, advise; those of one measurement become one table
-  --file FILE         what to write into, between its marks (default docs/bench.md)`,
+                      three members, large, advise, engines; those of one measurement become one table
+  --file FILE         what to write into, between its marks (default docs/bench.md)
+  --chart FILE        also writes an SVG of the first report's rates, as ratios with intervals`,
   ],
 };

@@ -7,6 +7,7 @@ import { makeIdentity } from "../compare/identity.js";
 import { startServer } from "../compare/server-process.js";
 import { kvorumTarget } from "../compare/target.js";
 import { tlsOptions } from "./flag-values.js";
+import { VERBS } from "./flags.js";
 import { runCommand } from "./run-command.js";
 
 /** Runs a command line; `refusal` is the message of a usage error. */
@@ -36,8 +37,9 @@ function scratch(): string {
 it.each([
   ["--workloads put --workloads range", "only --workloads range counts"],
   ["--seconds=1 --seconds 2 --seconds 3", "only --seconds 3 counts"],
+  ["--engines lmdb --engines ./a.mjs?password=made-up", "more than once: only the last counts"],
 ])("warns that the last value of %s counts", async (flags, warning) => {
-  const { refusal, stderr } = await run(`load ${flags} --help`);
+  const { refusal, stderr } = await run(`compare ${flags} --help`);
   expect(refusal).toBeUndefined();
   expect(stderr).toContain(warning);
 });
@@ -208,4 +210,23 @@ it("refuses a --scratch-dir that is missing", async () => {
   const line = `compare --no-etcd --engines memory --scratch-dir ${directory}/no`;
   const { refusal } = await run(`${line} --json ${directory}/x --html ${directory}/y`);
   expect(refusal).toContain(`--scratch-dir ${directory}/no can't be written`);
+});
+
+it.each([
+  ["engines --engines lmbd", '--engines "lmbd" is no storage engine'],
+  ["micro --stages codec --engines lmbd", '--engines "lmbd" is no storage engine'],
+  ["micro --engines lmdb?colour=red", "colour"],
+  ["engines --keys 1", "--keys 1: must be at least 5"],
+  ["engines --entropy 2", "--entropy must be from 0 to 1"],
+  ["engines --keys 1e9 --value-size 1e6", "free some space"],
+  ["engines --seconds 1", "--seconds means nothing to engines"],
+])("refuses %s before it measures", async (line, refusal) => {
+  expect((await run(line)).refusal).toContain(refusal);
+});
+
+it("lists the maintainers' commands apart", async () => {
+  const [users, maintainers] = (await run("--help")).stdout!.split("For Kvorum's maintainers");
+  const commandsOf = (text = "") => text.match(/(?<=^ {2})[a-z]+(?= {2})/gm);
+  expect(commandsOf(maintainers)).toEqual(["guard", "micro", "readme"]);
+  expect([...commandsOf(users)!, ...commandsOf(maintainers)!].sort()).toEqual(VERBS.toSorted());
 });

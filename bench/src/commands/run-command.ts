@@ -1,6 +1,8 @@
 import { runMicro } from "../micro/run-micro.js";
 import { advise } from "./advise.js";
 import { compare } from "./compare.js";
+import { engines } from "./engines.js";
+import { targetsOf } from "./flag-values.js";
 import { type CommandLine, parseCommandLine, type Verb } from "./flags.js";
 import { growth } from "./growth.js";
 import { runGuard } from "./guard.js";
@@ -14,8 +16,17 @@ import { readme } from "./readme.js";
 import { warn } from "./warn.js";
 
 const COMMANDS: Readonly<Record<Verb, (line: CommandLine) => Promise<number>>> = {
-  ...{ compare, advise, growth, large, kubernetes, load, page, readme },
-  micro: ({ flags }) => runMicro({ engines: flags.engines, stages: flags.stages }),
+  compare,
+  advise,
+  engines,
+  growth,
+  large,
+  kubernetes,
+  load,
+  page,
+  readme,
+  micro: async ({ flags }) =>
+    runMicro({ engines: await targetsOf({ ...flags, "no-etcd": true }), stages: flags.stages }),
   guard: (line) => runGuard(line),
 };
 

@@ -80,7 +80,8 @@ export type ReportKind =
   | "large"
   | "kubernetes"
   | "kubernetes-load"
-  | "advise";
+  | "advise"
+  | "engines";
 
 export interface Comparison {
   /** What was asked for; a comparison unless given. */

@@ -1,11 +1,13 @@
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { ENGINE_NAMES, loadEngine } from "@kvorum/backends";
+import { loadEngine } from "@kvorum/backends";
+import { messageOf } from "@kvorum/base";
 import Table from "cli-table3";
 import { Bench } from "tinybench";
 import { BenchError } from "../bench-error.js";
-import { formatNumber } from "../report/format.js";
+import type { Target } from "../compare/target.js";
+import { formatNumber, shortName } from "../report/format.js";
 import { CODEC_STAGE } from "./codec-stage.js";
 import { ENGINE_STAGE } from "./engine-stage.js";
 import { GRPC_STAGE } from "./grpc-stage.js";
@@ -23,22 +25,27 @@ const STAGES: readonly Stage[] = [
 /** Milliseconds of one case, beside its warm-up. */
 const TIME_MS = 400;
 
-/** Times the stages of a node one by one, on every engine where the engine matters. */
+/**
+ * Times the stages of a node one by one, on every engine where the engine matters.
+ * @throws BenchError
+ */
 export async function runMicro(options: {
-  /** Names, paths or modules, with commas between; default: all built-in ones. */
-  readonly engines: string | undefined;
+  readonly engines: readonly Target[];
   readonly stages: string | undefined;
 }): Promise<number> {
-  const engines = options.engines?.split(",") ?? ENGINE_NAMES;
   const table = new Table({
     head: ["stage", "engine", "case", "median, us", "mean +- %", "a second"],
     colAligns: ["left", "left", "left", "right", "right", "right"],
     style: { head: [], border: [], compact: true },
   });
   for (const stage of chooseStages(options.stages)) {
-    for (const name of stage.isPerEngine ? engines : ["memory"]) {
-      const rows = await runStage(stage, name);
-      const engine = stage.isPerEngine ? name : "";
+    for (const target of stage.isPerEngine ? options.engines : [undefined]) {
+      const engine = shortName(target?.name ?? "");
+      const rows = await runStage(stage, target?.backend ?? "memory").catch((cause: unknown) => {
+        if (target === undefined) throw cause;
+        const message = `${engine}: the stage ${stage.name} failed: ${messageOf(cause)}`;
+        throw new BenchError("CHECK", message, { cause });
+      });
       table.push(...rows.map((row) => [stage.name, engine, ...row]));
     }
   }
@@ -60,20 +67,28 @@ function chooseStages(names: string | undefined): readonly Stage[] {
 async function runStage(stage: Stage, engineName: string): Promise<string[][]> {
   const engine = await loadEngine(engineName);
   const directory = mkdtempSync(join(tmpdir(), "kvorum-micro-"));
+  const remove = (): void => rmSync(directory, { recursive: true, force: true, maxRetries: 5 });
+  // A signal ends the process without running `finally`.
+  process.once("exit", remove);
   try {
     const open = await stage.open({ directory: join(directory, "data"), engine });
-    const bench = new Bench({ time: TIME_MS, warmupTime: TIME_MS / 4, iterations: 5 });
+    const bench = new Bench({
+      time: TIME_MS,
+      warmupTime: TIME_MS / 4,
+      iterations: 5,
+      throws: true,
+    });
     for (const { name, run } of open.cases) bench.add(name, run);
     await bench.run();
     await open.close();
     return open.cases.map((timed, i) => cells(timed, bench.tasks[i]!.result));
   } finally {
-    rmSync(directory, { recursive: true, force: true });
+    process.off("exit", remove);
+    remove();
   }
 }
 
 function cells(timed: MicroCase, result: Bench["tasks"][number]["result"]): string[] {
-  if (result.state === "errored") throw result.error;
   if (result.state !== "completed") return [timed.name, "-", "-", "-"];
   const eachUs = (result.latency.p50 * 1000) / timed.operations;
   return [

@@ -1,11 +1,13 @@
 import type { Engine } from "@kvorum/backends";
+import type { Fn } from "tinybench";
 
 /** One thing to time. */
 export interface MicroCase {
   readonly name: string;
   /** Operations that one call of `run` makes. */
   readonly operations: number;
-  readonly run: () => void | Promise<void>;
+  /** Throws if a result is wrong. */
+  readonly run: Fn;
 }
 
 export interface OpenStage {

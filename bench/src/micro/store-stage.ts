@@ -24,12 +24,18 @@ export const STORE_STAGE: Stage = {
       await fixture.keepUp();
     };
     const put = (): void => void store.put(fixture.putRequest());
-    const range = (): void => void store.range(RangeRequest.fromPartial({ key: key() }));
+    const ranges = async (): Promise<void> => {
+      for (let i = 0; i < CALLS; i++) {
+        const found = store.range(RangeRequest.fromPartial({ key: key() }));
+        const { count } = found instanceof Promise ? await found : found;
+        if (count !== 1) throw new Error(`a range of one key found ${count}`);
+      }
+    };
     const txn = (): void => void store.txn(compareAndPut(fixture.putRequest()));
     return {
       cases: [
         { name: "put", operations: CALLS, run: many(put) },
-        { name: "range of one key", operations: CALLS, run: many(range) },
+        { name: "range of one key", operations: CALLS, run: ranges },
         { name: "range of 100 keys", operations: 1, run: hundred },
         { name: "compare and put", operations: CALLS, run: many(txn) },
       ],

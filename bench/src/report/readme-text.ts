@@ -1,6 +1,7 @@
 import { adviceMarkdown } from "../advise/advice-markdown.js";
 import type { Comparison } from "../compare/run-record.js";
-import { busyMachineNote, provenance, ratioNote } from "./conditions.js";
+import { enginesHeading, labelledLines } from "../engines/engines-report.js";
+import { busyMachineNote, moduleNote, provenance, ratioNote } from "./conditions.js";
 import { type Figure, type FigureLine, figureLine } from "./figure-cells.js";
 import { formatPercent, shortName } from "./format.js";
 import { joinReports } from "./join-reports.js";
@@ -20,6 +21,7 @@ export function readmeText(reports: readonly Comparison[]): string {
 
 function sectionsOf(report: Comparison): string[] {
   if (report.kind === "advise") return [...adviceMarkdown(report), ...faultText(report)];
+  if (report.kind === "engines") return enginesText(report);
   if (report.kind === "large") return largeText(report);
   if (report.kind === "kubernetes") return storeText(report);
   if (report.kind === "kubernetes-load") return clientText(report);
@@ -80,6 +82,11 @@ function withHitRatio(report: Comparison, { label, workload, isLessBetter }: Fig
   if (ratios.length === 0 || isLessBetter !== false) return label;
   const bounds = new Set([Math.min(...ratios), Math.max(...ratios)].map(formatPercent));
   return `${label} (${[...bounds].join(" to ")} cache hits)`;
+}
+
+function enginesText(report: Comparison): string[] {
+  const opening = `**${enginesHeading(report)}** ${ratioNote(report)} ${provenance(report)}`;
+  return [opening, markdownTable(report, "figure", labelledLines(report)), ...faultText(report)];
 }
 
 function largeText(report: Comparison): string[] {
@@ -152,7 +159,8 @@ function behindText(lines: readonly FigureLine[]): string[] {
 function faultText(report: Comparison): string[] {
   const lines = renderFaults(report);
   const errors = `Errors in this run, which no rate counts: ${lines.map(oneLine).join("; ")}.`;
-  return [busyMachineNote(report), lines.length === 0 ? "" : errors].filter((text) => text !== "");
+  const notes = [moduleNote(report), busyMachineNote(report), lines.length === 0 ? "" : errors];
+  return notes.filter((text) => text !== "");
 }
 
 /** Characters of one fault: a server's last words may be a page. */

@@ -1,11 +1,12 @@
 import type { Comparison } from "../../compare/run-record.js";
+import { enginesHeading, labelledLines } from "../../engines/engines-report.js";
 import { escapeHtml } from "../format.js";
 import { isTableOfFigures } from "../large-lines.js";
 import { adviceSections } from "./advice-sections.js";
 import { glance } from "./glance.js";
 import { growthSections } from "./growth-sections.js";
 import { conditions, faults, introduction } from "./introduction.js";
-import { largeSection } from "./large-section.js";
+import { figureTable, largeSection } from "./large-section.js";
 import { PAGE_STYLE } from "./page-style.js";
 import { familiesOf, type Part } from "./parts.js";
 import { seriesClasses } from "./series.js";
@@ -15,6 +16,7 @@ import { workloadSection } from "./workload-section.js";
 const TITLES = {
   compare: "Kvorum: engines side by side",
   advise: "Kvorum: which engine to take",
+  engines: "Kvorum: the engines alone",
   growth: "Kvorum: growth",
   large: "Kvorum: a large store",
   kubernetes: "Kvorum: a store of Kubernetes' objects",
@@ -47,6 +49,11 @@ function partsOf(comparison: Comparison): Part[] {
   const classes = seriesClasses(comparison);
   const kind = comparison.kind ?? "compare";
   if (kind === "growth") return growthSections(comparison, classes);
+  if (kind === "engines") {
+    const table = figureTable(comparison, labelledLines(comparison));
+    const content = `<p>${escapeHtml(enginesHeading(comparison))}</p>${table}`;
+    return [{ heading: "Results", content }];
+  }
   const sections = familiesOf(comparison).map(({ heading, workloads }) => ({
     heading,
     content: workloads.map((one) => workloadSection(comparison, one, classes)).join(""),

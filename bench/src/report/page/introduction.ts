@@ -1,5 +1,5 @@
 import type { Comparison } from "../../compare/run-record.js";
-import { busyMachineNote } from "../conditions.js";
+import { busyMachineNote, moduleNote } from "../conditions.js";
 import { escapeHtml, formatList } from "../format.js";
 import { renderFaults } from "../table.js";
 import type { Part } from "./parts.js";
@@ -15,22 +15,29 @@ export function introduction({ kind, ...comparison }: Comparison): string {
   );
   const when = `${startedAt.slice(0, 10)} ${startedAt.slice(11, 16)} UTC`;
   const rounds = Number(options.rounds);
+  const whiskers = kind === "engines" ? "" : "; whiskers show the slowest and the fastest";
+  const order = kind === "engines" ? ENGINES_ALONE : kind === "kubernetes" ? ALONE : IN_TURNS;
   const medians =
     rounds > 1
-      ? `Figures are medians of ${rounds} interleaved rounds; whiskers show the slowest and the ` +
-        `fastest. A ratio to the reference is taken within each round; their geometric mean is shown.`
-      : `One round, in which ${kind === "kubernetes" ? ALONE : IN_TURNS}: no figure has been ` +
-        `repeated, so read small differences as none.`;
-  const busy = busyMachineNote(comparison);
-  const warning = busy === "" ? "" : `<p class="status faults">${busy}</p>`;
+      ? `Figures are medians of ${rounds} interleaved rounds${whiskers}. A ratio to the reference ` +
+        `is taken within each round; their geometric mean is shown.`
+      : `One round, in which ${order}: no figure has been repeated, so read small differences as none.`;
+  const warnings = [moduleNote(comparison), busyMachineNote(comparison)]
+    .filter((note) => note !== "")
+    .map((note) => `<p class="status faults">${escapeHtml(note)}</p>`);
   const where = [machine.processor, machine.memory].filter(Boolean).join(", ");
   return (
     `<p>${escapeHtml(formatList(names))} on one machine (${escapeHtml(where)}), ${escapeHtml(when)}. ` +
-    `Servers, load generator and disk share it, so figures say how the servers compare there and ` +
-    `nothing about a network.</p><p class="dim">${medians}</p>${warning}`
+    `${kind === "engines" ? NO_SERVER : SHARED}</p><p class="dim">${medians}</p>${warnings.join("")}`
   );
 }
 
+const SHARED =
+  "Servers, load generator and disk share it, so figures say how the servers compare there and " +
+  "nothing about a network.";
+const NO_SERVER =
+  "No server ran: behind a member's cache and write buffer, engines differ less than here.";
+const ENGINES_ALONE = "one engine ran after the other";
 const IN_TURNS = "every workload ran on one server after the other";
 const ALONE = "one server ran after the other, each from its start to the removal of its data";
 
