@@ -127,7 +127,14 @@ describe("a member's archive", () => {
   test("is left alone by the restored member, which begins a timeline", async () => {
     const [dataDir, before] = [join(scratchDirectory("restored"), "data"), files()];
     const bump = ["--bump-revision", "100", "--mark-compacted"];
-    const { timeline } = await backupJson("restore", url, "--data-dir", dataDir, ...bump);
+    const { timeline, ...result } = await backupJson(
+      "restore",
+      url,
+      "--data-dir",
+      dataDir,
+      ...bump,
+    );
+    expect(result).toMatchObject({ revision: 4, bumpedRevision: 104 });
     const node = await startKvorum("lmdb", { dataDir, args: ["--backup-url", url] });
     await expect.poll(async () => (await backupMetrics(node.endpoint)).revision).toBe(104);
     await node.stop();

@@ -3,7 +3,7 @@ import { kvorumctl } from "./ctl/kvorumctl-tool.js";
 
 // Node's deprecations are notices to developers, and no output of a command.
 process.noDeprecation = true;
-void runProcess(
-  kvorumctl,
-  '; other bytes can stand in a transaction (txn), as "\\xfc", or come as a value from standard input',
-).then(exitWhenWritten);
+void runProcess(kvorumctl, {
+  otherBytes:
+    '; other bytes can stand in a transaction (txn), as "\\xfc", or come as a value from standard input',
+}).then(exitWhenWritten);

@@ -25,7 +25,10 @@ export interface Io {
   takeLine?(): Promise<Uint8Array>;
   /** No SIGINT or SIGTERM ends the process until `work` has settled. */
   outlast?<Result>(work: Promise<Result>): Promise<Result>;
-  /** Fires on SIGINT and SIGTERM. If nobody reads this property, those signals end the process. */
+  /**
+   * Fires on SIGINT and SIGTERM, and in kvorumutl on the other signals that end a process. If nobody
+   * reads this property, they do end it.
+   */
   readonly interrupted: AbortSignal;
 }
 

@@ -9,13 +9,37 @@ import type { Io, Sink } from "./io.js";
 import { takeLine } from "./take-line.js";
 
 const INTERRUPTS = ["SIGINT", "SIGTERM"] as const;
+/** Those that end a process by default, except the faults, and those that Node uses or ignores. */
+const OTHER_ENDING_SIGNALS = [
+  "SIGHUP",
+  "SIGQUIT",
+  "SIGUSR2",
+  "SIGALRM",
+  "SIGVTALRM",
+  "SIGXCPU",
+  "SIGIO",
+  "SIGPWR",
+  "SIGSTKFLT",
+] as const;
+
+export interface ProcessOptions {
+  /** For a tool whose commands must remove their files: any signal that ends a process interrupts. */
+  readonly interruptsOnAnySignal?: boolean;
+}
 
 /** The process's own standard streams, environment and signals. */
-export function processIo(): Io & { leaveInput(): void } {
+export function processIo(options: ProcessOptions = {}): Io & { leaveInput(): void } {
   let input: NodeJS.ReadStream | undefined;
+  let interrupted: AbortSignal | undefined;
   process.stdout.on("error", endWithOutput);
+  // After a terminal or a pipe has closed there is nobody to tell, and the command must clean up.
+  process.stderr.on("error", () => {});
   // Set by the executables if SIGHUP was ignored at startup, as under nohup: keep ignoring it.
-  if (process.env.KVORUM_NOHUP === "1") process.on("SIGHUP", () => {});
+  const ignoresHangup = process.env.KVORUM_NOHUP === "1";
+  if (ignoresHangup) process.on("SIGHUP", () => {});
+  const others = OTHER_ENDING_SIGNALS.filter(
+    (signal) => options.interruptsOnAnySignal && !(signal === "SIGHUP" && ignoresHangup),
+  );
   return {
     stdout: sink(process.stdout),
     stderr: sink(process.stderr),
@@ -28,7 +52,9 @@ export function processIo(): Io & { leaveInput(): void } {
     leaveInput: () => void input?.unref?.(),
     env: process.env,
     get interrupted() {
-      return onInterrupt();
+      // One for all steps of a command, or a signal between two of them would be lost.
+      interrupted ??= onInterrupt(others);
+      return interrupted;
     },
     askSecret,
     takeLine,
@@ -43,9 +69,11 @@ function endWithOutput(error: NodeJS.ErrnoException): never {
   process.exit(ExitCode.error);
 }
 
-/** From the first call on, the first SIGINT or SIGTERM is the command's to answer. */
-function onInterrupt(): AbortSignal {
+/** From now on, the first SIGINT or SIGTERM is the command's to answer, and each of `others`. */
+function onInterrupt(others: readonly NodeJS.Signals[]): AbortSignal {
   const interrupted = new AbortController();
+  // These repeat without anybody insisting: both the shell and the kernel send a hang-up.
+  for (const signal of others) process.on(signal, () => interrupted.abort(signal));
   for (const signal of INTERRUPTS) {
     process.on(signal, function interrupt() {
       ignoreSignalEcho(signal);

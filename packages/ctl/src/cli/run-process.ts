@@ -1,14 +1,17 @@
 import { findReplacedText, nodeClock } from "@kvorum/base/node";
 import { ExitCode } from "./ctl-error.js";
-import { processIo } from "./process-io.js";
+import { type ProcessOptions, processIo } from "./process-io.js";
 import { runTool, type Tool } from "./program.js";
 
-/**
- * Runs the tool as this process, with its arguments.
- * @param otherBytes how it takes what is no UTF-8, if it does
- */
-export async function runProcess<Context>(tool: Tool<Context>, otherBytes = ""): Promise<void> {
-  const io = processIo();
+interface RunOptions extends ProcessOptions {
+  /** How the tool takes what is no UTF-8, if it does. */
+  readonly otherBytes?: string;
+}
+
+/** Runs the tool as this process, with its arguments. */
+export async function runProcess<Context>(tool: Tool<Context>, options: RunOptions): Promise<void> {
+  const { otherBytes = "" } = options;
+  const io = processIo(options);
   const words = process.argv.slice(2);
   const replaced = findReplacedText(withoutLogin(words), "arguments");
   if (replaced < 0) {

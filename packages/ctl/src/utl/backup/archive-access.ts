@@ -1,7 +1,16 @@
-import { mkdtemp, rm } from "node:fs/promises";
+import { rmSync } from "node:fs";
+import { mkdtemp, rm, stat } from "node:fs/promises";
 import { join } from "node:path";
 import { loadEngine } from "@kvorum/backends";
-import { Archive, type OpenReplica, openTarget, type Progress, readKeyFile } from "@kvorum/backup";
+import {
+  Archive,
+  type OpenReplica,
+  openTarget,
+  type Progress,
+  parseBackupUrl,
+  readKeyFile,
+} from "@kvorum/backup";
+import { systemCode } from "@kvorum/base";
 import { nodeClock, nodeFileSystem } from "@kvorum/base/node";
 import { ProgressBar } from "@kvorum/base/progress";
 import type { OfflineStore } from "@kvorum/server/backup";
@@ -9,7 +18,7 @@ import { badArguments, CtlError, failure } from "../../cli/ctl-error.js";
 import { type FlagValues, flag } from "../../cli/flags.js";
 import type { Io } from "../../cli/io.js";
 import { systemText } from "../../output/system-text.js";
-import { consoleLine } from "../console-line.js";
+import { consoleLine, consoleWarning } from "../console-line.js";
 
 /** Those that a member has too are named as there. */
 export const archiveFlags = {
@@ -36,6 +45,10 @@ export async function withArchive<Result>(
   }
   const { interrupted: signal } = io;
   try {
+    const parsed = parseBackupUrl(url);
+    // The file target takes a missing directory for an empty one, since a member creates it.
+    if (parsed.kind === "file")
+      await requireDirectory(parsed.directory, `can't read ${parsed.url}`);
     const keyFile = flags["backup-key-file"];
     const key = keyFile === "" ? undefined : await readKeyFile(nodeFileSystem, keyFile);
     const target = await openTarget(url, {
@@ -51,6 +64,16 @@ export async function withArchive<Result>(
       ? new CtlError("interrupted", "context canceled")
       : failure("error", cause);
   }
+}
+
+/** @throws CtlError whose message begins with `prefix` */
+export async function requireDirectory(path: string, prefix: string): Promise<void> {
+  const found = await stat(path).catch((cause: unknown) => {
+    const isMissing = systemCode(cause) === "ENOENT";
+    const why = isMissing ? `the directory ${path} does not exist` : systemText(cause);
+    throw new CtlError("error", `${prefix}: ${why}`, { cause });
+  });
+  if (!found.isDirectory()) throw new CtlError("error", `${prefix}: ${path} is not a directory`);
 }
 
 export interface Workspace {
@@ -72,7 +95,8 @@ export async function withWorkspace<Result>(
   const { OfflineStore } = await import("@kvorum/server/backup");
   const engine = await loadEngine("lmdb");
   const directory = await mkdtemp(join(parent, "kvorum-replay-")).catch((cause: unknown) => {
-    const why = `can't create a working directory in ${parent}: ${systemText(cause)}`;
+    const reason = systemCode(cause) === "ENOENT" ? "it does not exist" : systemText(cause);
+    const why = `can't create a working directory in ${parent}: ${reason}`;
     throw new CtlError("error", `${why}; choose another with --work-dir`, { cause });
   });
   const progress = progressDisplay(io);
@@ -81,11 +105,23 @@ export async function withWorkspace<Result>(
     const place = { fs: nodeFileSystem, directory: join(directory, `store${++stores}`) };
     return OfflineStore.open({ ...place, engine, clock: nodeClock }, manifest, content);
   };
+  // The stores are not encrypted. A second signal or a crash would skip the orderly removal.
+  const removeAtOnce = (): void => {
+    try {
+      rmSync(directory, { recursive: true, force: true, maxRetries: 2 });
+    } catch (error) {
+      consoleWarning(io, `can't remove ${directory} yet: ${systemText(error)}`);
+    }
+  };
+  io.interrupted.addEventListener("abort", removeAtOnce);
+  process.on("exit", removeAtOnce);
   try {
     return await work({ directory, openReplica, ...progress });
   } finally {
     progress.endProgress();
     await rm(directory, { recursive: true, force: true });
+    io.interrupted.removeEventListener("abort", removeAtOnce);
+    process.off("exit", removeAtOnce);
   }
 }
 

@@ -1,26 +1,26 @@
-import { access, constants, stat } from "node:fs/promises";
-import { tmpdir } from "node:os";
-import { dirname, join, resolve } from "node:path";
+import { join } from "node:path";
 import { type Archive, type RestorePoint, restore, timeText } from "@kvorum/backup";
 import { nodeClock } from "@kvorum/base/node";
 import { checkRestoreOptions } from "@kvorum/server/storage";
-import { badArguments, CtlError } from "../../cli/ctl-error.js";
+import { badArguments } from "../../cli/ctl-error.js";
 import { type FlagValues, flag } from "../../cli/flags.js";
 import type { Io } from "../../cli/io.js";
 import { parseTimeFlag } from "../../cli/parse-time.js";
-import { refuseSpecialFile } from "../../output/snapshot-file.js";
-import { systemText } from "../../output/system-text.js";
 import { consoleWarning } from "../console-line.js";
 import { formatOf, utlVerb } from "../context.js";
 import { restoreFlags, restoreMember, restoreOptionsOf } from "../snapshot-restore.js";
 import { writeSnapshot } from "../snapshot-save.js";
 import { archiveFlags, withArchive, withWorkspace } from "./archive-access.js";
+import { checkDestinations } from "./check-destinations.js";
 
 const flags = {
   output: flag.string("The snapshot file to write"),
   // Text, since a script's empty variable or 0 must not mean the newest.
   "to-revision": flag.string("The revision to restore", "newest"),
-  "to-time": flag.string("The time to restore: RFC 3339, or 10m for ten minutes ago", "newest"),
+  "to-time": flag.string(
+    "The time to restore: 2027-01-03T14:05Z, @epoch, or 10m for ten minutes ago",
+    "newest",
+  ),
   "work-dir": flag.string("Where to build a temporary store (default: beside the result)"),
   ...archiveFlags,
   ...restoreFlags,
@@ -31,6 +31,8 @@ type Given = FlagValues<typeof flags>;
 interface Outcome {
   readonly timeline: string;
   readonly revision: number;
+  /** The revision of the member in `dataDir`, after --bump-revision. */
+  readonly bumpedRevision: number | undefined;
   /** Null if the backup doesn't know when the cluster had this state. */
   readonly time: string | null;
   readonly replayedEntries: number;
@@ -48,8 +50,9 @@ export const backupRestore = utlVerb({
     const format = formatOf(context, { simple: asText, json: JSON.stringify });
     const point = pointOf(call.flags);
     const outcome = await withArchive(io, call, async (archive) => {
-      await checkDestinations(call.flags);
-      return restoreTo(io, { archive, point }, call.flags);
+      await checkFlags(call.flags);
+      const workDir = await checkDestinations(call.flags);
+      return restoreTo(io, { archive, point }, { ...call.flags, "work-dir": workDir });
     });
     io.stdout.write(`${format(outcome)}\n`);
   },
@@ -70,25 +73,12 @@ function pointOf({ "to-revision": revision, "to-time": time }: Given): RestorePo
 }
 
 /** Before the download, which may take minutes. */
-async function checkDestinations(given: Given): Promise<void> {
+async function checkFlags(given: Given): Promise<void> {
   const { output, "data-dir": dataDir } = given;
   if (output === "" && dataDir === "") throw badArguments("give --output, --data-dir or both");
   if (dataDir !== "") await checkRestoreOptions(await restoreOptionsOf(output, given));
   for (const [name, { initial }] of dataDir === "" ? Object.entries(restoreFlags) : []) {
     if (given[name as keyof Given] !== initial) throw badArguments(`--${name} needs --data-dir`);
-  }
-  if (output === "") return;
-  await refuseSpecialFile(output);
-  await access(dirname(output), constants.W_OK).catch((cause: unknown) => {
-    throw new CtlError("error", `can't write ${output}: ${systemText(cause)}`, { cause });
-  });
-  if (
-    await stat(output).then(
-      (found) => found.isDirectory(),
-      () => false,
-    )
-  ) {
-    throw badArguments(`--output ${output} is a directory: name a file, or use --data-dir`);
   }
 }
 
@@ -98,41 +88,37 @@ async function restoreTo(
   given: Given,
 ): Promise<Outcome> {
   const [output, dataDir] = [given.output || undefined, given["data-dir"] || undefined];
-  return withWorkspace(
-    io,
-    given["work-dir"] || (await beside(output ?? dataDir!)),
-    async (space) => {
-      const { replica, timeline, timeMs, replayedEntries } = await restore({
-        ...{ ...wanted, ...space, timeline: given.timeline || undefined },
-        onWarning(message) {
-          space.endProgress();
-          consoleWarning(io, message);
-        },
-      });
-      space.endProgress();
-      const { revision } = replica;
-      const file = output ?? join(space.directory, "snapshot.db");
-      try {
-        const snapshot = await replica.snapshot();
-        await writeSnapshot(io, snapshot, file).finally(() => snapshot.chunks.return());
-      } finally {
-        await replica.close();
-      }
-      if (dataDir !== undefined) await restoreMember(io, file, given);
-      const time = timeMs === undefined ? null : timeText(timeMs);
-      return { timeline, revision, time, replayedEntries, output, dataDir };
-    },
-  );
+  return withWorkspace(io, given["work-dir"], async (space) => {
+    const { replica, timeline, timeMs, replayedEntries } = await restore({
+      ...wanted,
+      ...space,
+      timeline: given.timeline || undefined,
+      onWarning(message) {
+        space.endProgress();
+        consoleWarning(io, message);
+      },
+    });
+    space.endProgress();
+    const { revision } = replica;
+    const file = output ?? join(space.directory, "snapshot.db");
+    try {
+      const snapshot = await replica.snapshot();
+      await writeSnapshot(io, snapshot, file).finally(() => snapshot.chunks.return());
+    } finally {
+      await replica.close();
+    }
+    const member = dataDir === undefined ? undefined : await restoreMember(io, file, given);
+    const bump = given["bump-revision"];
+    const bumpedRevision = member && bump > 0 ? member.latestRevision + bump : undefined;
+    const time = timeMs === undefined ? null : timeText(timeMs);
+    return { timeline, revision, bumpedRevision, time, replayedEntries, output, dataDir };
+  });
 }
 
-/** A data directory is often a mount in a directory that only root may write to. */
-function beside(path: string): Promise<string> {
-  const parent = dirname(resolve(path));
-  return access(parent, constants.W_OK).then(() => parent, tmpdir);
-}
-
-function asText({ timeline, revision, time, output, dataDir }: Outcome): string {
+function asText({ timeline, revision, bumpedRevision, time, output, dataDir }: Outcome): string {
   const when = time === null ? "whose time is unknown" : `as of ${time}`;
   const where = [output, dataDir].filter((path) => path !== undefined).join(" and ");
-  return `Restored revision ${revision}, ${when}, from timeline ${timeline} to ${where}`;
+  const restored = `Restored revision ${revision}, ${when}, from timeline ${timeline} to ${where}`;
+  if (bumpedRevision === undefined) return restored;
+  return `${restored}\nBumped the revision of ${dataDir} from ${revision} to ${bumpedRevision}`;
 }
