@@ -1,3 +1,5 @@
+import type { ReportedTarget } from "../compare/run-record.js";
+import { roundsRun } from "../report/conditions.js";
 import type { FigureLine } from "../report/figure-cells.js";
 import { formatFinding, formatList, NO_CLEAR_DIFFERENCE, shortName } from "../report/format.js";
 import type { Verdict } from "../statistics/paired-ratio.js";
@@ -9,34 +11,46 @@ type Paragraph = readonly [lead: string, text: string];
 /** The advice in words, for every form of the report. */
 export function adviceText(advice: Advice): Paragraph[] {
   const { choice, comparison } = advice;
-  if (choice === undefined) return [["Take:", "no advice: no engine completed a clean round."]];
+  const failed = comparison.targets.filter(({ name }) => hasFaults(comparison, name));
+  const errors: Paragraph[] =
+    failed.length === 0
+      ? []
+      : [["Errors:", `${namesOf(failed)} had errors, and can't be advised.`]];
+  if (choice === undefined) return [["Take:", `no advice: ${whyNone(advice)}.`], ...errors];
   const isQuick = comparison.options.accuracy === "indicative";
   const caveat = isQuick ? " (indicative: --quick makes short runs)" : "";
-  const failed = comparison.targets.filter(({ name }) => hasFaults(comparison, name));
-  const leftOut = formatList(failed.map(({ name }) => shortName(name)));
   return [
     ["Take:", `${shortName(choice.name)}${caveat}`],
     ["Why:", why(advice)],
     ["Costs:", costs(advice)],
-    ...(leftOut === ""
-      ? []
-      : [["Errors:", `${leftOut} had errors, and can't be advised.`] as const]),
+    ...errors,
     ["Flag:", `--backend ${quoted(choice.backend ?? shortName(choice.name))}`],
   ];
 }
 
 /** What was measured, in one sentence. */
-export function adviceHeading({ comparison: { options }, members }: Advice): string {
+export function adviceHeading({ comparison, members }: Advice): string {
   const size = members === 1 ? "one member" : `${members} members`;
-  const rounds = Number(options.rounds) === 1 ? "one round" : `${options.rounds} rounds`;
-  return `${options.data}; ${size}, ${rounds}.`;
+  const [asked, begun] = [Number(comparison.options.rounds), roundsRun(comparison)];
+  const rounds =
+    asked === 1 ? "one round" : `${begun < asked ? `${begun} of ` : ""}${asked} rounds`;
+  return `${comparison.options.data}; ${size}, ${rounds}.`;
+}
+
+function whyNone({ unfinished, baseline }: Advice): string {
+  if (unfinished.length > 0) return `${namesOf(unfinished)} did not complete a round`;
+  if (baseline === undefined) return "no engine completed a clean round";
+  return `${shortName(baseline.name)} was not compared with another engine`;
+}
+
+function namesOf(targets: readonly ReportedTarget[]): string {
+  return formatList(targets.map(({ name }) => shortName(name)));
 }
 
 function why(advice: Advice): string {
   const { choice, baseline, scores, prefer } = advice;
   const score = prefer === undefined ? "weighted score" : `score weighted for ${prefer}`;
   const base = shortName(baseline!.name);
-  if (scores.size === 0) return "It is the only engine with a clean round.";
   if (choice !== baseline) {
     const gains = rowsWhere(advice, baseline!.name, "worse");
     const where = gains === "" ? "" : ` It is clearly ahead in ${gains}.`;

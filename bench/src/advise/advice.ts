@@ -17,8 +17,10 @@ export interface Advice {
   readonly lines: readonly (FigureLine & { readonly detail: string })[];
   /** Wins a tie: the report's reference, or if that failed, the first engine that did not. */
   readonly baseline: ReportedTarget | undefined;
-  /** Undefined if no engine completed a round without an error. */
+  /** Undefined without a comparison: if an engine is unfinished, or fewer than two had no errors. */
   readonly choice: ReportedTarget | undefined;
+  /** The engines without errors that have not completed a round, as after an interruption. */
+  readonly unfinished: readonly ReportedTarget[];
   /** Of the other engines without errors, relative to `baseline`; above 1 is better. */
   readonly scores: ReadonlyMap<string, Ratio>;
   /** The table's rows with ratios to `choice`. */
@@ -35,12 +37,21 @@ export function adviceOf(report: Comparison): Advice[] {
 }
 
 function advise(report: Comparison, asked: Pick<Advice, "members" | "prefer">): Advice {
-  const measures = MEASURES.map((measure) => ({
-    ...{ ...measure, workload: rowName(measure.workload, asked.members) },
-  })).filter(({ workload, of }) => samplesOf(allRunsOf(report, workload), of).size > 0);
+  const planned = MEASURES.map((measure) => ({
+    ...measure,
+    workload: rowName(measure.workload, asked.members),
+  }));
+  const measures = planned.filter(
+    ({ workload, of }) => samplesOf(allRunsOf(report, workload), of).size > 0,
+  );
+  // The report of an earlier release lacks the rows that were added since.
+  const rows = report.workloads.filter(({ name }) => planned.some((one) => one.workload === name));
+  const clean = report.targets.filter(({ name }) => !hasFaults(report, name));
+  const unfinished = clean.filter((target) =>
+    rows.some(({ name }) => runsOf(report, name, target.name).length === 0),
+  );
   const weights = weightsOf(measures, asked.prefer);
-  const candidates = report.targets
-    .filter(({ name }) => !hasFaults(report, name))
+  const candidates = (unfinished.length === 0 ? clean : [])
     .map((target) => ({ target, merits: meritsOf(report, target.name, { measures, weights }) }))
     .filter(({ merits }) => merits.size > 0);
   const first = candidates.find(({ target }) => target.isReference) ?? candidates[0];
@@ -53,10 +64,16 @@ function advise(report: Comparison, asked: Pick<Advice, "members" | "prefer">): 
   }
   // Of engines that tie with one another the first is taken, so that noise does not pick.
   const name = rank(ahead, MORE_IS_BETTER).level[0];
-  const choice = report.targets.find((target) => target.name === name) ?? first?.target;
+  const best = report.targets.find((target) => target.name === name) ?? first?.target;
+  const choice = scores.size === 0 ? undefined : best;
   const comparison = withReference(report, first?.target);
   return {
-    ...{ ...asked, comparison, baseline: first?.target, choice, scores },
+    ...asked,
+    comparison,
+    baseline: first?.target,
+    choice,
+    unfinished,
+    scores,
     lines: measures.map((measure) => ({
       ...{ ...figureLine(comparison, measure), detail: detailOf(report, measure) },
     })),
