@@ -3,14 +3,14 @@ import { ratioNote } from "../conditions.js";
 import { figureLine, rateFigure } from "../figure-cells.js";
 import { escapeHtml, formatPercent, formatRate } from "../format.js";
 import { failuresOf, summarize } from "../summary.js";
-import { MARKS_NOTE, markedCell } from "./marks.js";
+import { columnHead, MARKS_NOTE, markedCell } from "./marks.js";
 import { familiesOf, type Part } from "./parts.js";
 import { anchorOf } from "./words.js";
 
 /** Every workload against every target: the rate, its ratio, and the best engine. */
 export function glance(comparison: Comparison): Part {
   const { targets } = comparison;
-  const head = targets.map(({ name }) => `<th scope="col">${escapeHtml(name)}</th>`).join("");
+  const head = targets.map(columnHead).join("");
   const rows = familiesOf(comparison).map(({ heading, workloads }) => {
     const title = `<th scope="row" colspan="${targets.length + 1}">${escapeHtml(heading)}</th>`;
     const lines = workloads.map((workload) => row(comparison, workload)).join("");

@@ -3,7 +3,7 @@ import { ratioNote } from "../conditions.js";
 import type { FigureLine } from "../figure-cells.js";
 import { escapeHtml } from "../format.js";
 import { largeHeading, largeLines } from "../large-lines.js";
-import { MARKS_NOTE, markedCell } from "./marks.js";
+import { columnHead, MARKS_NOTE, markedCell } from "./marks.js";
 import type { Part } from "./parts.js";
 
 const LARGE_NOTE =
@@ -41,7 +41,7 @@ export function figureTable(
   note = "",
 ): string {
   const { targets } = comparison;
-  const head = targets.map(({ name }) => `<th scope="col">${escapeHtml(name)}</th>`).join("");
+  const head = targets.map(columnHead).join("");
   const rows = lines.map((line) => {
     const cells = line.cells.map((cell) => markedCell(line, cell)).join("");
     return `<tr><th scope="row">${escapeHtml(line.label)}</th>${cells}</tr>`;

@@ -1,5 +1,5 @@
 import type { FigureCell, FigureLine } from "../figure-cells.js";
-import { escapeHtml, formatFinding } from "../format.js";
+import { escapeHtml, formatFinding, shortName } from "../format.js";
 
 export const MARKS_NOTE =
   "Green marks the best engine of a row, or several that tie and clearly beat the rest; a row " +
@@ -19,4 +19,10 @@ export function markedCell({ ranking }: FigureLine, cell: FigureCell, more = "")
   ];
   const small = notes.flatMap((note) => (note ? [`<small>${note}</small>`] : [])).join("");
   return `<td class="${look.filter(Boolean).join(" ")}">${escapeHtml(text)}${small}${more}</td>`;
+}
+
+/** The head of a target's column. It may break at each setting, so that many columns fit. */
+export function columnHead({ name }: { readonly name: string }): string {
+  const parts = shortName(name).split(/(?=[?&])/);
+  return `<th scope="col">${parts.map(escapeHtml).join("<wbr>")}</th>`;
 }

@@ -38,7 +38,8 @@ tbody tr:last-child > * { border-bottom: 0; }
 th { font-weight: 600; }
 th[scope=row] { text-align: left; position: sticky; left: 0; background: var(--paper);
   min-width: 10rem; max-width: 24rem; white-space: normal; font-weight: 500; }
-thead th { color: var(--dim); font-weight: 500; vertical-align: bottom; background: var(--card); }
+thead th { color: var(--dim); font-weight: 500; vertical-align: bottom; background: var(--card);
+  white-space: normal; }
 thead th:first-child { text-align: left; position: sticky; left: 0; }
 tr.family th { background: var(--card); color: var(--dim); font-size: .8rem; }
 td small { display: block; white-space: normal; color: var(--dim); font-size: .78rem; }
