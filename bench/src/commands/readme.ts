@@ -1,9 +1,12 @@
 import { readFileSync, writeFileSync } from "node:fs";
 import { fileURLToPath } from "node:url";
 import { BenchError } from "../bench-error.js";
+import { renderChart } from "../report/chart.js";
+import { joinReports } from "../report/join-reports.js";
 import { readReport } from "../report/read-report.js";
 import { readmeText } from "../report/readme-text.js";
 import type { CommandLine } from "./flags.js";
+import { writableFile } from "./output-paths.js";
 
 const PAGE = fileURLToPath(new URL("../../../docs/bench.md", import.meta.url));
 const BEGIN = "<!-- bench:begin -->";
@@ -17,6 +20,11 @@ export async function readme({ flags }: CommandLine): Promise<number> {
   const [begin, end] = [text.indexOf(BEGIN), text.indexOf(END)];
   if (begin < 0 || end < begin) {
     throw new BenchError("USAGE", `${file} has no marks ${BEGIN} and ${END}`);
+  }
+  if (flags.chart !== undefined) {
+    const chart = writableFile("chart", flags.chart);
+    writeFileSync(chart, renderChart(joinReports(reports)[0]!));
+    console.log(`Written: ${chart}`);
   }
   const table = readmeText(reports);
   writeFileSync(file, `${text.slice(0, begin)}${BEGIN}\n${table}\n${text.slice(end)}`);

@@ -27,11 +27,18 @@ export function roundsRun({ runs }: Pick<Comparison, "runs">): number {
   return new Set(runs.map(({ round }) => round)).size;
 }
 
+/** Whether `compare` ran with `--rate`. */
+export function isOpenLoop({ options }: Pick<Comparison, "options">): boolean {
+  return String(options.loop).startsWith("open");
+}
+
 /** The machine and the commit, for a page that outlives both. */
-export function provenance({ machine, commit }: Comparison): string {
+export function provenance({ kind, machine, commit }: Comparison): string {
   const [system = ""] = (machine.system ?? "").split(" ");
   const facts = [
-    `${machine.processor} shared by servers and load generator`,
+    kind === "engines"
+      ? machine.processor
+      : `${machine.processor} shared by servers and load generator`,
     machine.memory,
     system.slice(0, 1).toUpperCase() + system.slice(1),
     machine.node?.replace(/^v/, "Node "),

@@ -19,9 +19,7 @@ const memory = (label: string, workload: string): Figure => ({
 /** The lines of the README's table of one member; those that were not measured are left out. */
 export const ONE_MEMBER: readonly Figure[] = [
   rate("put", "put"),
-  p99("put, p99", "put"),
   rate("cached read of one key", "range"),
-  p99("cached read of one key, p99", "range"),
   rate("engine read of one key", "range-uncached"),
   rate("cached read, serializable", "range-serializable"),
   rate("20 % put, 80 % cached read", "mixed"),
@@ -41,7 +39,6 @@ export const ONE_MEMBER: readonly Figure[] = [
 /** The same of three members on one machine. */
 export const THREE_MEMBERS: readonly Figure[] = [
   rate("put at the leader", "put@3-leader"),
-  p99("put at the leader, p99", "put@3-leader"),
   rate("put at a follower", "put@3-follower"),
   rate("cached read at the leader", "range@3-leader"),
   rate("cached read at a follower", "range@3-follower"),
@@ -56,4 +53,20 @@ export const THREE_MEMBERS: readonly Figure[] = [
     ...{ format: formatLatency, of: cpuUsOf },
   },
   memory("resident memory of all members after puts", "put@3-leader"),
+];
+
+/** The lines of a run with `--rate`. A closed loop has none, since its latency is mostly queueing. */
+export const LATENCIES: readonly Figure[] = Object.entries({
+  put: "put",
+  range: "cached read of one key",
+  "range-uncached": "engine read of one key",
+  "put@3-leader": "put at the leader of three members",
+}).flatMap(([workload, label]) => [p50(`${label}, p50`, workload), p99(`${label}, p99`, workload)]);
+
+/** The rows of the chart. */
+export const CHARTED: readonly Figure[] = [
+  rate("put", "put"),
+  rate("cached read", "range"),
+  rate("engine read", "range-uncached"),
+  rate("put, one client", "put-alone"),
 ];

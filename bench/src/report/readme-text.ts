@@ -1,13 +1,20 @@
 import { adviceMarkdown } from "../advise/advice-markdown.js";
 import type { Comparison } from "../compare/run-record.js";
 import { enginesHeading, labelledLines } from "../engines/engines-report.js";
-import { busyMachineNote, moduleNote, provenance, ratioNote } from "./conditions.js";
+import {
+  busyMachineNote,
+  isOpenLoop,
+  moduleNote,
+  provenance,
+  ratioNote,
+  roundsRun,
+} from "./conditions.js";
 import { type Figure, type FigureLine, figureLine } from "./figure-cells.js";
 import { formatPercent, shortName } from "./format.js";
 import { joinReports } from "./join-reports.js";
 import { largeLines } from "./large-lines.js";
 import { markdownTable } from "./markdown-table.js";
-import { ONE_MEMBER, THREE_MEMBERS } from "./readme-figures.js";
+import { LATENCIES, ONE_MEMBER, THREE_MEMBERS } from "./readme-figures.js";
 import { summarize } from "./summary.js";
 import { renderFaults } from "./table.js";
 
@@ -25,6 +32,7 @@ function sectionsOf(report: Comparison): string[] {
   if (report.kind === "large") return largeText(report);
   if (report.kind === "kubernetes") return storeText(report);
   if (report.kind === "kubernetes-load") return clientText(report);
+  if (isOpenLoop(report)) return latencyText(report);
   const sections: string[] = [];
   if (has(report, ONE_MEMBER)) {
     const opening = `Requests (or events) a second of one member${reading(report)}`;
@@ -37,6 +45,12 @@ function sectionsOf(report: Comparison): string[] {
   return [...sections, ...faultText(report)];
 }
 
+function latencyText(report: Comparison): string[] {
+  const rate = Number(/[\d.]+/.exec(String(report.options.loop))).toLocaleString("en-US");
+  const opening = `Latency at ${rate} requests a second, in an open loop${reading(report)}`;
+  return [opening, ...tableText(report, LATENCIES), ...faultText(report)];
+}
+
 /** What the figures are, and how they came about. */
 function reading(report: Comparison): string {
   const { options } = report;
@@ -46,9 +60,9 @@ function reading(report: Comparison): string {
   );
 }
 
-function rounds({ options }: Comparison): string {
-  const count = Number(options.rounds);
-  const runs = Number(options.runs ?? 1);
+function rounds(report: Comparison): string {
+  const count = roundsRun(report);
+  const runs = Number(report.options.runs ?? 1);
   if (count === 1) return "One round";
   return `Medians of ${count} interleaved rounds${runs === 1 ? "" : ` in ${runs} runs`}`;
 }

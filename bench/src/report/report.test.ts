@@ -219,7 +219,7 @@ describe("the report", () => {
     expect(summarize(joined!, "put", "kvorum lmdb")).toMatchObject({
       ...{ ratePerSecond: 700, ratio: { value: expect.closeTo(Math.sqrt(8)) } },
     });
-    expect(readmeText([first, second])).toContain("Medians of 6 interleaved rounds in 2 runs");
+    expect(readmeText([first, second])).toContain("Medians of 2 interleaved rounds in 2 runs");
     expect(joinReports([first, LARGE])).toEqual([first, LARGE]);
     const other = { ...second, options: { ...second.options, keys: 7 } };
     expect(joinReports([first, other])).toEqual([first, other]);

@@ -1,5 +1,5 @@
 import type { Comparison } from "../../compare/run-record.js";
-import { busyMachineNote, moduleNote } from "../conditions.js";
+import { busyMachineNote, moduleNote, roundsRun } from "../conditions.js";
 import { escapeHtml, formatList } from "../format.js";
 import { renderFaults } from "../table.js";
 import type { Part } from "./parts.js";
@@ -7,14 +7,14 @@ import { words } from "./words.js";
 
 /** Who is compared, when, on what, and how to read it. */
 export function introduction({ kind, ...comparison }: Comparison): string {
-  const { targets, startedAt, machine, options } = comparison;
+  const { targets, startedAt, machine } = comparison;
   const names = targets.map(({ name, version }) =>
     version === undefined || version === "unknown" || name.includes(version)
       ? name
       : `${name} ${version}`,
   );
   const when = `${startedAt.slice(0, 10)} ${startedAt.slice(11, 16)} UTC`;
-  const rounds = Number(options.rounds);
+  const rounds = roundsRun(comparison);
   const whiskers = kind === "engines" ? "" : "; whiskers show the slowest and the fastest";
   const order = kind === "engines" ? ENGINES_ALONE : kind === "kubernetes" ? ALONE : IN_TURNS;
   const medians =

@@ -1,0 +1,106 @@
+import { BenchError } from "../bench-error.js";
+import type { Comparison } from "../compare/run-record.js";
+import { isOpenLoop, referenceName, roundsRun } from "./conditions.js";
+import { type FigureCell, type FigureLine, figureLine } from "./figure-cells.js";
+import { escapeHtml, formatFinding, shortName } from "./format.js";
+import { type Axis, linearAxis } from "./page/axis.js";
+import { CHARTED } from "./readme-figures.js";
+
+/** In pixels. `left` and `right` bound the axis; names stand before it, and figures behind it. */
+const LAYOUT = { width: 820, left: 220, right: 600, top: 68, row: 20, gap: 14, bottom: 30 };
+
+/**
+ * The chart has its own background, since a page's theme may differ from the system's. The colours
+ * are those of the report's page.
+ */
+const STYLE = `
+svg { --paper: #fff; --ink: #1b1f24; --dim: #59636e; --rule: #d9dee3;
+  --s0: #56a8d8; --s1: #ee9554; --s2: #47bd9c; --s3: #cf8bbd; }
+@media (prefers-color-scheme: dark) { svg { --paper: #0f1216; --ink: #e6e9ec; --dim: #9da7b1;
+  --rule: #343b44; --s0: #1f77b0; --s1: #b8560f; --s2: #12836a; --s3: #9c4a86; } }
+text { font: 13px system-ui, sans-serif; fill: var(--ink); }
+.head { font-weight: 600; } .title { font-size: 16px; } .dim { fill: var(--dim); }
+.paper { fill: var(--paper); stroke: var(--rule); } .grid { stroke: var(--rule); }
+.whisker { stroke: var(--ink); stroke-width: 1.5; } .one { stroke: var(--ink); stroke-dasharray: 4 3; }
+.s0 { fill: var(--s0); } .s1 { fill: var(--s1); } .s2 { fill: var(--s2); } .s3 { fill: var(--s3); }
+`;
+const COLORS = 4;
+
+/**
+ * An SVG of each server's rates as multiples of the reference's, with their intervals.
+ * @throws BenchError "USAGE" if the report has no such ratios
+ */
+export function renderChart(report: Comparison): string {
+  const isRates = (report.kind ?? "compare") === "compare" && !isOpenLoop(report);
+  const lines = (isRates ? CHARTED : [])
+    .map((figure) => figureLine(report, figure))
+    .filter(({ cells }) => cells.some(({ ratio }) => ratio?.interval !== undefined));
+  if (lines.length === 0) {
+    const workloads = CHARTED.map(({ workload }) => workload).join(", ");
+    const needs = `two servers, two rounds, no --rate, and one of the workloads ${workloads}`;
+    throw new BenchError("USAGE", `--chart needs a report of compare with ${needs}`);
+  }
+  const { width, top, row, gap, bottom } = LAYOUT;
+  const highs = lines.flatMap(({ cells }) => cells.map(({ ratio }) => ratio?.interval?.high ?? 1));
+  const axis = linearAxis(Math.max(...highs), "", (value) => `${Number(value.toFixed(2))}x`);
+  const groupHeight = Math.max(2, report.targets.length - 1) * row + gap;
+  const end = top + lines.length * groupHeight - gap;
+  const reference = shortName(referenceName(report) ?? "");
+  const title = `Requests a second, as multiples of ${reference}`;
+  const legend = `Whiskers are 95 % intervals from ${roundsRun(report)} rounds. The dashed line is ${reference}.`;
+  const size = `width="${width}" height="${end + bottom}" viewBox="0 0 ${width} ${end + bottom}"`;
+  return [
+    `<svg xmlns="http://www.w3.org/2000/svg" ${size} role="img">`,
+    `<title>${escapeHtml(title)}</title><style>${STYLE}</style>`,
+    `<rect class="paper" x="0.5" y="0.5" width="${width - 1}" height="${end + bottom - 1}" rx="6"/>`,
+    text(title, { x: 16, y: 27, look: "head title" }),
+    text(legend, { x: 16, y: 47, look: "dim" }),
+    ...axis.ticks.flatMap(({ value, label }) => [
+      `<path class="grid" d="M${xOf(axis, value)} ${top - 4}V${end + 4}"/>`,
+      text(label, { x: xOf(axis, value), y: end + 19, look: "dim", anchor: "middle" }),
+    ]),
+    ...lines.flatMap((line, i) => group(line, axis, top + i * groupHeight)),
+    `<path class="one" d="M${xOf(axis, 1)} ${top - 4}V${end + 4}"/>`,
+    "</svg>\n",
+  ].join("\n");
+}
+
+/** A workload's name, the reference's rate under it, and a bar for each other server. */
+function group({ label, cells }: FigureLine, axis: Axis, top: number): string[] {
+  const reference = cells.find(({ isReference }) => isReference)!;
+  const rate = `${shortName(reference.target)}: ${reference.text}/s`;
+  return [
+    text(label, { x: 16, y: top + 14, look: "head" }),
+    text(rate, { x: 16, y: top + 14 + LAYOUT.row, look: "dim" }),
+    ...cells
+      .filter((cell) => cell !== reference)
+      .flatMap((cell, i) => bar(cell, axis, { y: top + i * LAYOUT.row, look: `s${i % COLORS}` })),
+  ];
+}
+
+function bar({ target, ratio }: FigureCell, axis: Axis, place: { y: number; look: string }) {
+  const { left, right } = LAYOUT;
+  const { y, look } = place;
+  const name = text(shortName(target), { x: left - 8, y: y + 14, anchor: "end" });
+  if (ratio?.interval === undefined) return [name];
+  const [low, high] = [xOf(axis, ratio.interval.low), xOf(axis, ratio.interval.high)];
+  const width = xOf(axis, ratio.value) - left;
+  return [
+    name,
+    `<rect class="${look}" x="${left}" y="${y + 2}" width="${width}" height="16"/>`,
+    `<path class="whisker" d="M${low} ${y + 6}v8m0 -4H${high}m0 -4v8"/>`,
+    text(formatFinding(ratio), { x: right + 12, y: y + 14 }),
+  ];
+}
+
+function xOf(axis: Axis, value: number): number {
+  return Math.round(LAYOUT.left + axis.place(value) * (LAYOUT.right - LAYOUT.left));
+}
+
+function text(
+  content: string,
+  at: { x: number; y: number; look?: string; anchor?: string },
+): string {
+  const { x, y, look = "", anchor = "start" } = at;
+  return `<text x="${x}" y="${y}" class="${look}" text-anchor="${anchor}">${escapeHtml(content)}</text>`;
+}
