@@ -15,7 +15,8 @@ process.once("message", async (share: Share) => {
     const before = process.cpuUsage();
     const onConnected = (): void =>
       void process.send?.({ kind: "connected" } satisfies TeamMessage);
-    const result = await workload!.run({ load, server: undefined, team, onConnected });
+    const yieldTurn = share.isSliced ? async () => Number(await ask("yield")) : undefined;
+    const result = await workload!.run({ load, server: undefined, team, onConnected, yieldTurn });
     const { user, system } = process.cpuUsage(before);
     const processesCpuSeconds = (user + system) / 1e6;
     answer = { kind: "result", result: { ...result, processesCpuSeconds } };
@@ -30,9 +31,13 @@ process.once("message", async (share: Share) => {
 process.once("disconnect", () => process.exit());
 
 /** Resolves once every process of the load has come so far. */
-function meet(): Promise<void> {
+async function meet(): Promise<void> {
+  await ask("meet");
+}
+
+function ask(kind: "meet" | "yield"): Promise<unknown> {
   return new Promise((resolve) => {
-    process.once("message", () => resolve());
-    process.send?.({ kind: "meet" } satisfies TeamMessage);
+    process.once("message", resolve);
+    process.send?.({ kind } satisfies TeamMessage);
   });
 }

@@ -7,10 +7,11 @@ import { BUCKETS, defineEngine } from "@kvorum/backends/define";
 /**
  * A negative control for the bench: `?read=5` takes 5 ms for each record that it reads, and
  * `?commit=2` takes 2 ms for each that it writes. It saves its data only when it is closed.
+ * `?reports=1000000` makes `stat()` claim that many bytes, and `url` stands for a secret.
  */
 export const engine = defineEngine({
   name: "slow",
-  settings: { read: 0, commit: 0 },
+  settings: { read: 0, commit: 0, reports: 0, url: "" },
 
   open({ directory, settings }) {
     const path = join(directory, "data");
@@ -38,6 +39,8 @@ export const engine = defineEngine({
           else buckets.get(bucket).set(nameOf(key), Buffer.from(value));
         }
       },
+
+      stat: () => ({ sizeBytes: settings.reports, sizeInUseBytes: settings.reports }),
 
       close: () => writeFileSync(path, serialize(buckets)),
     };

@@ -11,13 +11,14 @@ import { MEASURES, weightsOf } from "./measures.js";
 /** An engine's figures as multiples of a common base; `all` makes every one of them that much better. */
 type Profile = Partial<Record<"all" | "writes" | "reads" | "p99" | "disk" | "memory", number>>;
 
+const WORKLOADS = [...new Set(MEASURES.map(({ workload }) => workload))];
 const NOISE = [1, 1.02, 0.97, 1.01, 0.99];
 
 function runsOf(engine: string, profile: Profile, round: number, noise: number): RunRecord[] {
   const { all = 1, writes = 1, reads = 1, p99 = 1, disk = 1, memory = 1 } = profile;
   const good = all * noise;
   const rates = { put: writes, "range-uncached": reads };
-  return [...new Set(MEASURES.map(({ workload }) => workload))].map((workload) => {
+  return WORKLOADS.map((workload) => {
     const tally = new Tally(100);
     tally.measure(0, Number.POSITIVE_INFINITY);
     tally.success(0, (5 * p99) / good);
@@ -40,7 +41,7 @@ function reportOf(engines: Record<string, Profile>, options = {}, rounds = 3): C
     targets: entries.map(([backend]) => ({
       ...{ name: `kvorum ${backend}`, backend, isReference: backend === "lmdb" },
     })),
-    workloads: [{ name: "put", title: "put" }],
+    workloads: WORKLOADS.map((name) => ({ name, title: name })),
     runs: entries.flatMap(([engine, profile], i) =>
       Array.from({ length: rounds }, (_, round) =>
         runsOf(engine, profile, round, NOISE[(round + i) % NOISE.length]!),
@@ -73,7 +74,7 @@ describe("the rule", () => {
 
   it("gives the preferred rows three quarters of the weight", () => {
     const weights = weightsOf(MEASURES, "disk").map((weight) => Math.round(weight * 1000));
-    expect(weights).toEqual([50, 50, 50, 25, 25, 25, 500, 250, 25]);
+    expect(weights).toEqual([45, 45, 45, 23, 23, 23, 23, 500, 250, 23]);
   });
 
   it("gives a tie to the default engine, wherever it stands, and other ties to the first", () => {
@@ -84,7 +85,7 @@ describe("the rule", () => {
   });
 
   it("never takes an engine that failed or gave a wrong reply", () => {
-    const report = reportOf({ lmdb: {}, a: { all: 0.5 }, b: { all: 3 } });
+    const report = reportOf({ lmdb: {}, a: { all: 0.5 }, b: { all: 3 }, c: { all: 0.2 } });
     const failures = [{ workload: "start", target: "kvorum lmdb", round: 0, reason: "no" }];
     const runs = report.runs.map((run) =>
       run.target === "kvorum b" ? { ...run, result: { ...run.result, errors: { odd: 1 } } } : run,
@@ -92,6 +93,44 @@ describe("the rule", () => {
     expect(choiceOf({ ...report, failures, runs })).toBe("a");
     expect(renderText({ ...report, failures, runs }, 100)).toContain("lmdb and b had errors");
     expect(renderText({ ...report, runs: [] }, 100)).toContain("no advice");
+  });
+
+  it.each<[string, (run: RunRecord) => boolean, string]>([
+    ["one engine never ran", (run) => run.target !== "kvorum b", "b did not complete a round"],
+    ["only the first ran", (run) => run.target === "kvorum a", "lmdb and b did not complete"],
+    ["no engine ran the last row", (run) => run.workload !== "put", "a, lmdb and b did not"],
+  ])("gives no advice if %s", (_, isKept, reason) => {
+    const whole = reportOf({ a: { all: 3 }, lmdb: {}, b: {} });
+    const report = { ...whole, runs: whole.runs.filter(isKept) };
+    for (const text of [renderText(report, 200), renderHtml(report), readmeText([report])]) {
+      expect(text).toContain(`no advice: ${reason}`);
+      expect(text).not.toContain("--backend");
+    }
+  });
+
+  it("gives no advice for an engine that is alone, or alone without errors", () => {
+    const failures = [{ workload: "start", target: "kvorum lmdb", round: 0, reason: "no" }];
+    for (const report of [reportOf({ a: {} }), { ...reportOf({ lmdb: {}, a: {} }), failures }]) {
+      expect(choiceOf(report)).toBeUndefined();
+      expect(renderText(report, 100)).toContain("no advice: a was not compared");
+    }
+  });
+
+  it("advises from the complete rounds of an interrupted run, and says how many it began", () => {
+    const report = reportOf({ lmdb: {}, a: { all: 3 } }, { rounds: 5 }, 3);
+    expect(choiceOf(report)).toBe("a");
+    expect(renderText(report, 100)).toContain("3 of 5 rounds");
+  });
+
+  it("advises from the report of a release that had no row for writes in a compaction", () => {
+    const { runs, workloads, ...rest } = reportOf({ lmdb: {}, a: { all: 3 } });
+    const isOld = (name: string): boolean => name !== "put-during-compaction";
+    const report = {
+      ...rest,
+      runs: runs.filter(({ workload }) => isOld(workload)),
+      workloads: workloads.filter(({ name }) => isOld(name)),
+    };
+    expect(choiceOf(report)).toBe("a");
   });
 
   it("leaves out the rows that the system does not measure", () => {

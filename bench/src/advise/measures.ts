@@ -43,6 +43,13 @@ export const MEASURES: readonly Measure[] = [
     ...{ of: figureOf("tookMs"), format: milliseconds, weight: 1 },
   },
   {
+    label: "writes in compaction",
+    detail: "until committed",
+    workload: "put-during-compaction",
+    ...RATE,
+    weight: 1,
+  },
+  {
     ...{ label: "restart", detail: "to the first read", workload: "restart" },
     ...{ of: figureOf("readyMs"), format: milliseconds, weight: 1 },
   },

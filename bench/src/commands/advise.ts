@@ -2,21 +2,22 @@ import { existsSync, statSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { resolve } from "node:path";
 import { type AdviceData, compresses, generatedData, snapshotData } from "../advise/advice-data.js";
+import { adviceSetting, type Script } from "../advise/advice-script.js";
 import { PREFERENCES } from "../advise/measures.js";
-import { adviceSetting, runAdvice, type Script } from "../advise/run-advice.js";
 import { BenchError } from "../bench-error.js";
+import { runComparison } from "../compare/run-comparison.js";
 import { parseMembers } from "../compare/settings.js";
 import type { Target } from "../compare/target.js";
 import { shortName } from "../report/format.js";
 import { checkLoad, report, withProgress } from "./compare.js";
-import { checkDisk, memberBytesOf } from "./disk-space.js";
-import { loadOptions, optionalTarget, roundsOf, targetsOf } from "./flag-values.js";
+import { checkDisk, interleaved, memberBytesOf } from "./disk-space.js";
+import { loadOptions, numbered, optionalTarget, roundsOf, targetsOf } from "./flag-values.js";
 import type { CommandLine, Flags } from "./flags.js";
 import { type ReportPaths, reportPaths } from "./output-paths.js";
 import { warn } from "./warn.js";
 
-/** Three rounds are the fewest that give a usable interval. */
-const QUICK = { rounds: 3, seconds: 1, warmupSeconds: 0.3, keyCount: 25_000, overwrites: 25_000 };
+/** Rounds count for more than their length: five halve the interval of three. */
+const QUICK = { rounds: 5, seconds: 0.4, warmupSeconds: 0.2, keyCount: 25_000, overwrites: 25_000 };
 const FULL = { rounds: 5, seconds: 2, warmupSeconds: 0.5, keyCount: 100_000, overwrites: 100_000 };
 /** Large values get fewer overwrites, so that these stay below this many bytes for each of the above. */
 const OVERWRITE_BYTES = 1_000;
@@ -46,13 +47,23 @@ export async function advise({ flags, text }: CommandLine): Promise<number> {
   };
   const load = { ...asked, ...data.shape, ratePerSecond: undefined };
   const scratchDir = flags["scratch-dir"];
-  const memberBytes = memberBytesOf(load, data.storeBytes);
-  // The snapshot's private copy takes as much as the store.
-  await checkDisk(scratchDir ?? tmpdir(), data.storeBytes + Math.max(...members) * memberBytes);
-  const comparison = await withProgress((options) => runAdvice(options, snapshot), {
-    ...{ kind: "advise", command: text, load, rounds, scratchDir, data: data.dataset },
-    settings: members.map((count) => adviceSetting(count, script)),
-    targets: compresses(data, warn) ? await withCompressed(named) : named,
+  const directory = scratchDir ?? tmpdir();
+  const { storeBytes } = data;
+  // The snapshot's private copy takes as much as a store.
+  await checkDisk(directory, storeBytes + Math.max(...members) * memberBytesOf(load, storeBytes));
+  const targets = compresses(data, warn) ? await withCompressed(named) : named;
+  const settings = members.map((count) => adviceSetting(count, script));
+  const comparison = await withProgress(runComparison, {
+    kind: "advise",
+    command: text,
+    load,
+    rounds,
+    scratchDir,
+    targets,
+    settings: await interleaved(settings, { directory, servers: targets.length, load, storeBytes }),
+    data: data.dataset,
+    snapshotPath: snapshot,
+    watchesMemory: true,
     isSecure: flags.tls ?? false,
     moreArgs: limitArgs(data),
     described: {
@@ -99,7 +110,7 @@ async function withCompressed(targets: readonly Target[]): Promise<Target[]> {
     const compressed = await optionalTarget(backend);
     if (compressed !== undefined) all.push(compressed);
   }
-  return all;
+  return numbered(all);
 }
 
 /** The snapshot is only read, even if a slip names it as a report. @throws BenchError "USAGE" */

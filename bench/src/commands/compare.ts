@@ -1,4 +1,5 @@
 import { writeFileSync } from "node:fs";
+import { tmpdir } from "node:os";
 import type { ComparisonOptions } from "../compare/comparison-session.js";
 import { type inSession, runComparison } from "../compare/run-comparison.js";
 import type { Comparison } from "../compare/run-record.js";
@@ -14,6 +15,7 @@ import {
   USUAL_WORKLOADS,
 } from "../workloads/catalogue.js";
 import type { Workload } from "../workloads/workload.js";
+import { interleaved } from "./disk-space.js";
 import { loadOptions, type OpenEnded, roundsOf, roundTripOf, targetsOf } from "./flag-values.js";
 import type { CommandLine, Flags } from "./flags.js";
 import { warnOfIgnoredFlags } from "./ignored-flags.js";
@@ -21,19 +23,30 @@ import { catchInterruption } from "./interruption.js";
 import { type ReportPaths, reportPaths } from "./output-paths.js";
 import { createProgress } from "./progress.js";
 
+/** Rounds count for more than their length: five halve the interval of three. */
+const ROUNDS = 5;
+const SECONDS = 2;
+
 /** Compares servers as the flags say; returns the exit code. @throws BenchError */
 export async function compare({ flags, text }: CommandLine): Promise<number> {
   const paths = reportPaths(flags, "bench-report");
-  const load = checkLoad(loadOptions(flags));
+  const load = checkLoad(loadOptions(flags, flags.quick ? {} : { seconds: SECONDS }));
   const members = parseMembers(flags.members ?? "1");
   const chosen = (count: number): Workload[] => workloadsOf(flags, count);
   const settings = members.flatMap((count) => settingsOf([count], chosen(count)));
   warnOfIgnoredFlags(flags, members.flatMap(chosen));
+  const roundTripMs = roundTripOf(flags, members);
+  const targets = await targetsOf(flags);
+  const directory = flags["scratch-dir"] ?? tmpdir();
+  const storeBytes = load.keyCount * (load.keyBytes + load.valueBytes);
   const comparison = await withProgress(runComparison, {
-    ...{ kind: "compare", command: text, load, settings },
-    roundTripMs: roundTripOf(flags, members),
-    targets: await targetsOf(flags),
-    rounds: roundsOf(flags, flags.quick ? 1 : 3),
+    kind: "compare",
+    command: text,
+    load,
+    rounds: roundsOf(flags, flags.quick ? 1 : ROUNDS),
+    roundTripMs,
+    targets,
+    settings: await interleaved(settings, { directory, servers: targets.length, load, storeBytes }),
     isSecure: flags.tls ?? false,
     scratchDir: flags["scratch-dir"],
   });

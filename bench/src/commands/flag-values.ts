@@ -1,5 +1,5 @@
 import { readFileSync } from "node:fs";
-import { BackendError, ENGINE_NAMES } from "@kvorum/backends";
+import { BackendError, ENGINE_NAMES, isEngineName, shownBackend } from "@kvorum/backends";
 import { decodePem } from "@kvorum/base";
 import { BenchError } from "../bench-error.js";
 import { findEtcds, kvorumTarget, type Target } from "../compare/target.js";
@@ -27,7 +27,7 @@ export async function targetsOf(flags: Flags, keeps?: "persistent"): Promise<Tar
 }
 
 /** Runs are told apart by the target's name, and an engine may be compared with itself. */
-function numbered(targets: readonly Target[]): Target[] {
+export function numbered(targets: readonly Target[]): Target[] {
   return targets.map((target, i) => {
     const earlier = targets.slice(0, i).filter(({ name }) => name === target.name).length;
     return earlier === 0 ? target : { ...target, name: `${target.name} #${earlier + 1}` };
@@ -40,16 +40,22 @@ export async function optionalTarget(engine: string): Promise<Target | undefined
     return await kvorumTarget(engine);
   } catch (error) {
     if (!(error instanceof BackendError)) throw error;
-    warn(`${engine} is left out: ${error.message.replace(/^--backend /, "")}`);
+    warn(`${shownBackend(engine)} is left out: ${error.message.replace(/^--backend /, "")}`);
     return undefined;
   }
 }
 
-async function namedTarget(engine: string): Promise<Target> {
+async function namedTarget(engine: string, i: number, all: readonly string[]): Promise<Target> {
   try {
     return await kvorumTarget(engine);
   } catch (cause) {
     if (!(cause instanceof BackendError)) throw cause;
+    const followsSettings = all.slice(0, i).some((earlier) => shownBackend(earlier) !== earlier);
+    if (followsSettings && !isEngineName(engine.split("?")[0]!) && !/^\.{0,2}\//.test(engine)) {
+      // It may be the rest of a password, so it is not quoted.
+      const remedy = "If it belongs to the setting before it, write that comma as %2C";
+      throw new BenchError("USAGE", `--engines: entry ${i + 1} is no storage engine. ${remedy}`);
+    }
     throw new BenchError("USAGE", cause.message.replace(/^--backend/, "--engines"), { cause });
   }
 }

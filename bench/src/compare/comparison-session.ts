@@ -17,6 +17,10 @@ export interface ComparisonOptions {
   readonly load: Omit<LoadOptions, "endpoints">;
   /** The user's keys and values in place of generated ones; made anew for each run. */
   readonly data?: (() => Dataset) | undefined;
+  /** The user's snapshot, from which every store is restored. */
+  readonly snapshotPath?: string | undefined;
+  /** Records the peak of anonymous memory in each run. */
+  readonly watchesMemory?: boolean;
   /** Clients and peers speak TLS, with an authority made for this comparison. */
   readonly isSecure: boolean;
   /** Added between the members of a cluster. */

@@ -14,7 +14,10 @@ async function compare(engines: readonly string[], workloads: readonly string[],
   const { runs, failures } = await runComparison({
     ...{ kind: "compare", command: "a test", rounds: 1, isSecure: false },
     targets: await Promise.all(engines.map(kvorumTarget)),
-    settings: settingsOf([1], findWorkloads(workloads)),
+    settings: settingsOf([1], findWorkloads(workloads)).map((one) => ({
+      ...one,
+      interleaving: "slices",
+    })),
     load: { ...DEFAULT_LOAD, connections: 2, streams: 5, keyCount: 30, warmupSeconds: 0, seconds },
     ...{ isInterrupted: () => false, onStep: () => undefined },
   });
@@ -49,4 +52,10 @@ it("gives a workload the same store whatever ran before it", async () => {
     return results("snapshot-save")[0]!.figures.snapshotBytes;
   };
   expect(await sizeAfter(["put"])).toBe(await sizeAfter([]));
+});
+
+it("keeps the commits of a module out of the pauses, where its timers would run on", async () => {
+  const results = await compare([`${SLOW}?commit=1`, "memory"], ["put"], 0.2);
+  // Slices would end with their last response, a little later.
+  expect(results("put").map(({ seconds }) => seconds)).toEqual([0.2, 0.2]);
 });

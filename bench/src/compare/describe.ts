@@ -53,9 +53,19 @@ export function describeTargets({ options, commandLines }: Session): Promise<Rep
     options.targets.map(async (target) => ({
       name: target.name,
       isReference: target.isReference,
-      backend: target.backend,
+      backend: target.backend && (target.redact?.(target.backend) ?? target.backend),
       version: await versionOf(target),
-      commandLines: [...(commandLines.get(target.name)?.values() ?? [])],
+      commandLines: [...(commandLines.get(target.name)?.values() ?? [])].map((line) =>
+        redacted(options, line),
+      ),
     })),
   );
+}
+
+/** `text` without the secret settings of any engine. */
+export function redacted({ targets }: Pick<ComparisonOptions, "targets">, text: string): string {
+  // The longest first, since one engine's value may begin with another's.
+  return targets
+    .toSorted((a, b) => (b.backend?.length ?? 0) - (a.backend?.length ?? 0))
+    .reduce((rest, { redact }) => redact?.(rest) ?? rest, text);
 }

@@ -1,5 +1,6 @@
 import { rmSync } from "node:fs";
 import { join } from "node:path";
+import type { etcdserverpb } from "@kvorum/api";
 import { nodeClock } from "@kvorum/base/node";
 import { BenchError } from "../bench-error.js";
 import { type Proxies, startProxies } from "../distance/start-proxies.js";
@@ -18,7 +19,7 @@ import { type Target, uncachedArgs } from "./target.js";
 
 /** How every server of a comparison is started. */
 export interface HostOptions {
-  /** Its members' data directories are made in it. */
+  /** Its own: its members' data directories are made in it. */
   readonly directory: string;
   readonly members: number;
   /** Added between the members. Default: none. */
@@ -53,7 +54,7 @@ export interface Leadership {
 
 /** Starts a target on fresh data directories. @throws BenchError "SERVER" */
 export function startHost(target: Target, options: HostOptions): Promise<Host> {
-  const dataDir = join(options.directory, target.name.replace(/\W/g, "-"));
+  const dataDir = join(options.directory, "data");
   return whilePortsAreTaken(async () => {
     if (options.members > 1) return startCluster(target, options, dataDir);
     rmSync(dataDir, { recursive: true, force: true });
@@ -145,7 +146,10 @@ export async function findLeader(host: Host): Promise<Leadership> {
 }
 
 /** Undefined from a member that doesn't answer. */
-async function statusOf({ endpoint }: ServerProcess, identity: Identity | undefined) {
+export async function statusOf(
+  { endpoint }: ServerProcess,
+  identity: Identity | undefined,
+): Promise<etcdserverpb.StatusResponse | undefined> {
   let connection: ClientConnection | undefined;
   try {
     const options = { endpoint, tls: identity?.client, nowMs: nodeClock.nowMs };

@@ -1,11 +1,11 @@
 import { BenchError } from "../bench-error.js";
 import type { LoadOptions } from "../load/load-options.js";
 import type { LoadResult } from "../load/load-result.js";
+import type { YieldTurn } from "../load/sliced-load.js";
 import type { Dataset } from "../workloads/dataset.js";
 import { runMetered } from "../workloads/run-metered.js";
 import type { Workload } from "../workloads/workload.js";
-import { findLeader, type Host, type Leadership } from "./host.js";
-import { watchOtherLoad } from "./machine-load.js";
+import { findLeader, type Host, type Leadership, statusOf } from "./host.js";
 import {
   anonymousBytes,
   directoryBytes,
@@ -16,6 +16,7 @@ import {
 import type { RunRecord } from "./run-record.js";
 import { controlOf } from "./server-control.js";
 import type { ServerProcess } from "./server-process.js";
+import { TurnMeter } from "./turn-meter.js";
 import { UsageWatch } from "./usage-watch.js";
 
 /** Which member of a cluster the load goes to; "all" is a client that goes round them. */
@@ -32,11 +33,13 @@ export interface RunOptions {
   readonly load: Omit<LoadOptions, "endpoints">;
   /** The user's keys and values, in place of generated ones. */
   readonly data?: Dataset | undefined;
+  /** Set where servers take turns. */
+  readonly yieldTurn?: YieldTurn | undefined;
 }
 
 /** Runs a workload against a host, and says what it cost all members. @throws BenchError */
 export async function measureRun(host: Host, options: RunOptions): Promise<RunRecord> {
-  const { workload, side, data } = options;
+  const { workload, side, data, yieldTurn } = options;
   const isCluster = host.members.length > 1;
   const leadership = isCluster ? await findLeader(host) : undefined;
   const servers = side === "all" ? host.members : [pickServer(host, leadership, side)];
@@ -44,20 +47,23 @@ export async function measureRun(host: Host, options: RunOptions): Promise<RunRe
   const load = { ...options.load, tls, endpoints: servers.map(({ endpoint }) => endpoint) };
   const server = controlOf(host);
   await workload.prepare?.({ load, server, data });
-  const otherLoad = watchOtherLoad();
+  const meter = new TurnMeter();
   const atStart = host.members.map(({ pid }) => processUsage(pid));
   let before = atStart;
   const onConnected = (): void => {
     before = host.members.map(({ pid }) => processUsage(pid));
   };
   const pids = host.members.map(({ pid }) => pid);
-  const ownBefore = process.cpuUsage();
   const { memory } = host.options;
   memory?.takePeak();
-  const watch = new UsageWatch(() => sumUsage(host.members.map(({ pid }) => processUsage(pid))));
-  const context = { load, server, data, onConnected };
+  const watch = new UsageWatch(
+    () => sumUsage(host.members.map(({ pid }) => processUsage(pid))),
+    () => meter.read().elapsedMs,
+  );
+  const pause = yieldTurn && (() => meter.pause(yieldTurn));
+  const context = { load, server, data, onConnected, yieldTurn: pause };
   const result = await runMetered(workload, context).finally(() => watch.stop());
-  const own = process.cpuUsage(ownBefore);
+  const { generatorSeconds } = meter.read();
   const after = host.members.map(({ pid }) => processUsage(pid));
   const leads = leadership === undefined ? -1 : host.members.indexOf(leadership.leader);
   const userBytes = result.putBytes ?? result.writes * (load.keyBytes + load.valueBytes);
@@ -66,11 +72,13 @@ export async function measureRun(host: Host, options: RunOptions): Promise<RunRe
   const cost = isSame ? usedBetween(sumUsage(before), sumUsage(after)) : undefined;
   const leader = leads < 0 || !isSame ? undefined : usedBetween(before[leads]!, after[leads]!);
   const total = sumUsage(after);
-  const generatorCpuSeconds = (own.user + own.system) / 1e6 + (result.processesCpuSeconds ?? 0);
+  const generatorCpuSeconds = generatorSeconds + (result.processesCpuSeconds ?? 0);
   const { cpuSeconds = Number.NaN } = usedBetween(sumUsage(atStart), total);
   // The servers that a workload starts would count as other processes.
   const otherCores =
-    isSame && !workload.needsControl ? otherLoad(cpuSeconds + generatorCpuSeconds) : undefined;
+    isSame && !workload.needsControl
+      ? meter.otherCores(cpuSeconds + generatorCpuSeconds)
+      : undefined;
   const anonymous = host.members.map(({ pid }) => anonymousBytes(pid) ?? Number.NaN);
   return {
     ...{ workload: options.name, target: host.target.name, round: options.round },
@@ -85,14 +93,31 @@ export async function measureRun(host: Host, options: RunOptions): Promise<RunRe
       anonymousPeakBytes: memory.takePeak(),
     }),
     ...(leader && { leaderCpuSeconds: leader.cpuSeconds, leaderRssBytes: after[leads]!.rssBytes }),
-    ...{ generatorCpuSeconds, otherCores },
+    generatorCpuSeconds,
+    otherCores,
     writeAmplification:
       cost?.writtenBytes === undefined || userBytes === 0
         ? undefined
         : cost.writtenBytes / userBytes,
-    diskBytes: sum(host.members.map(({ dataDir }) => directoryBytes(dataDir))),
-    storeBytes: sum(host.members.map(({ dataDir }) => directoryBytes(dataDir, LOG_DIRECTORY))),
+    ...(await diskUsageOf(host)),
   };
+}
+
+/**
+ * An engine may keep its data outside its directory, on a database server for one. So a store
+ * counts as at least the size that the engine's `stat()` reports.
+ */
+async function diskUsageOf({ target, members, options }: Host) {
+  const hasStat = target.backend !== undefined && target.isPersistent;
+  let [diskBytes, storeBytes] = [0, 0];
+  for (const member of members) {
+    const status = hasStat ? await statusOf(member, options.identity) : undefined;
+    const filesBytes = directoryBytes(member.dataDir, LOG_DIRECTORY);
+    const elsewhereBytes = Math.max(0, (status?.dbSize ?? 0) - filesBytes);
+    diskBytes += directoryBytes(member.dataDir) + elsewhereBytes;
+    storeBytes += filesBytes + elsewhereBytes;
+  }
+  return { diskBytes, storeBytes };
 }
 
 /** Of both servers: the write-ahead log, which is no part of the store. */
@@ -121,8 +146,4 @@ async function withElections(
     ...result,
     errors: { ...result.errors, "the cluster elected a leader during the run": elections },
   };
-}
-
-function sum(values: readonly number[]): number {
-  return values.reduce((total, value) => total + value, 0);
 }

@@ -53,6 +53,19 @@ export function anonymousBytes(pid: number): number | undefined {
   return kilobytes(readProc(pid, "status"), "RssAnon");
 }
 
+/** Whether a thread of the process is neither stopped nor dead; false except on Linux. */
+export function hasRunningThread(pid: number): boolean {
+  let threads: string[];
+  try {
+    threads = readdirSync(`/proc/${pid}/task`);
+  } catch (error) {
+    if (["ENOENT", "ESRCH"].includes((error as NodeJS.ErrnoException).code ?? "")) return false;
+    throw error;
+  }
+  // The state follows the name, which is in brackets: proc_pid_stat(5).
+  return threads.some((id) => /\) [RSD] [^)]*$/.test(readProc(pid, `task/${id}/stat`)));
+}
+
 /** Of all members of a cluster together; undefined where one of them is unknown. */
 export function sumUsage(usages: readonly ProcessUsage[]): ProcessUsage {
   const sum = (pick: (usage: ProcessUsage) => number | undefined): number | undefined =>

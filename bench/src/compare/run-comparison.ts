@@ -3,38 +3,133 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { nodeClock } from "@kvorum/base/node";
 import { BenchError } from "../bench-error.js";
+import type { YieldTurn } from "../load/sliced-load.js";
+import { writePrivateCopy } from "../snapshot/private-copy.js";
 import { prime } from "../workloads/kv-workloads.js";
 import type { ComparisonOptions, Session } from "./comparison-session.js";
-import { describeCommit, describeLoad, describeMachine, describeTargets } from "./describe.js";
+import {
+  describeCommit,
+  describeLoad,
+  describeMachine,
+  describeTargets,
+  redacted,
+} from "./describe.js";
 import { type Host, type HostOptions, startHost, stopHost } from "./host.js";
 import { makeIdentity } from "./identity.js";
-import { measureRun } from "./measure-run.js";
+import { measureRun, type RunOptions } from "./measure-run.js";
+import { MemoryWatch } from "./memory-watch.js";
 import { recordsOf, reportedRows } from "./run-parts.js";
 import type { Comparison, RunRecord } from "./run-record.js";
-import { fillRow, type Row, type Setting } from "./settings.js";
+import type { Snapshot } from "./server-process.js";
+import { fillRow, type Interleaving, type Row, type Setting } from "./settings.js";
 import type { Target } from "./target.js";
+import { inTurns, suspend } from "./turns.js";
 
 /**
- * Compares servers on this machine. In each round every workload runs on one target after the other
- * (A B C, in the next round B C A), so that whatever else the machine does meets all of them alike.
+ * Compares servers on this machine. Every round starts new processes on new stores, so the rounds
+ * are independent samples. Within a round the servers alternate (A B C, in the next round B C A),
+ * so that whatever else the machine does affects them alike.
  */
 export function runComparison(options: ComparisonOptions): Promise<Comparison> {
-  const steps = options.settings.reduce((sum, setting) => sum + stepsOf(setting), 0);
-  const total = steps * options.targets.length * options.rounds;
-  return inSession(options, total, async (session) => {
+  const scripts = options.settings.flatMap(scriptsOf);
+  const steps = scripts.reduce((sum, { rows }) => sum + 1 + rows.length, 0);
+  return inSession(options, steps * options.targets.length * options.rounds, async (session) => {
+    let snapshot: Snapshot | undefined;
+    if (options.snapshotPath !== undefined) {
+      snapshot = { file: join(session.directory, "snapshot.db"), isBare: true };
+      await writePrivateCopy({ from: options.snapshotPath, to: snapshot.file });
+    }
     for (let round = 0; round < options.rounds; round++) {
-      for (const setting of options.settings) {
-        await (setting.isIsolated ? runIsolated : runShared)(session, setting, round);
+      for (const script of scripts) {
+        const targets = targetsFor(session, script, round);
+        const groups = script.interleaving === "servers" ? targets.map((one) => [one]) : [targets];
+        for (const group of groups) await runScript(session, script, { group, round, snapshot });
       }
     }
   });
 }
 
-/** Starts, fills and runs of one target in one round. */
-function stepsOf(setting: Setting): number {
-  if (!setting.isIsolated) return 1 + setting.rows.length;
-  const measured = setting.rows.filter((row) => row !== fillRow(setting));
-  return measured.reduce((sum, { workload }) => sum + (workload.needsFill ? 3 : 2), 0);
+/** Rows that run one after the other on the same servers. */
+interface Script extends Setting {
+  readonly interleaving: Interleaving;
+}
+
+/**
+ * An isolated row gets new processes and a new store, filled if it needs that. So it inherits no
+ * cache, history, compiled code or background work from another.
+ */
+function scriptsOf(setting: Setting): Script[] {
+  const { isIsolated, interleaving = isIsolated ? "servers" : "rows" } = setting;
+  if (!isIsolated) return [{ ...setting, interleaving }];
+  const filling = fillRow(setting);
+  return setting.rows
+    .filter((row) => row !== filling)
+    .map((row) => {
+      const { needsFill, isUncached = false, isWrite } = row.workload;
+      const workload = isWrite && !needsFill ? { ...row.workload, prepare: prime } : row.workload;
+      const rows = [...(needsFill ? [filling!] : []), { ...row, workload }];
+      return { ...setting, interleaving, rows, startsUncached: isUncached };
+    });
+}
+
+/** The targets that take part in a script, in the order of the round. */
+function targetsFor({ failures, options }: Session, script: Script, round: number): Target[] {
+  const needsControl = script.isIsolated && script.rows.at(-1)!.workload.needsControl;
+  return orderOf(options.targets, round).filter(({ name, isPersistent }) => {
+    const own = failures.filter(({ target }) => target === name);
+    // One failure rules an engine out of the advice, so its other rounds would be lost time.
+    if (options.kind === "advise") return own.length === 0;
+    const isBroken = own.some((failure) => failure.workload === "start" && failure.round === round);
+    return !isBroken && (isPersistent || !needsControl);
+  });
+}
+
+interface Lineup {
+  /** The targets that are up at the same time. */
+  readonly group: readonly Target[];
+  readonly round: number;
+  readonly snapshot: Snapshot | undefined;
+}
+
+async function runScript(session: Session, script: Script, lineup: Lineup): Promise<void> {
+  const { group, round, snapshot } = lineup;
+  const { kind, watchesMemory } = session.options;
+  const isSliced = script.interleaving === "slices" && group.length > 1;
+  const start = {
+    targets: group,
+    round,
+    directory: join(session.directory, "store"),
+    members: script.members,
+    isUncached: script.startsUncached,
+    snapshot,
+    watchesMemory,
+    startsSuspended: isSliced,
+  };
+  await withHosts(session, start, async (started) => {
+    let hosts = started;
+    for (const row of script.rows) {
+      const isFill = row === fillRow(script);
+      // A module may commit on a database server, which would go on working during the pauses.
+      const isWhole = row.workload.isWrite && group.some(({ isModule }) => isModule);
+      const run = (host: Host, yieldTurn?: YieldTurn): Promise<boolean> =>
+        isFill
+          ? runFill(session, host, row, round)
+          : runRow(session, host, row, { round, yieldTurn: isWhole ? undefined : yieldTurn });
+      const areRight = isSliced ? await inTurns(hosts, run) : [];
+      if (!isSliced) for (const host of hosts) areRight.push(await run(host));
+      if (isFill || kind === "advise") hosts = hosts.filter((_, i) => areRight[i]);
+    }
+  });
+}
+
+/** The report has one fill a round, and later ones only if they had errors. */
+async function runFill(session: Session, host: Host, row: Row, round: number): Promise<boolean> {
+  const isRepeated = session.runs.some(
+    (run) => run.workload === row.name && run.target === host.target.name && run.round === round,
+  );
+  const isRight = await runRow(session, host, row, { round });
+  if (isRight && isRepeated) session.runs.pop();
+  return isRight;
 }
 
 /** The targets in the order of a round: each round begins with the next one. */
@@ -64,7 +159,10 @@ export async function inSession(
       identity: options.isSecure ? await makeIdentity(directory) : undefined,
       step: (what) => options.onStep(what, done++, steps),
       soFar: async () => ({
-        ...{ kind: options.kind, command: options.command, commit, startedAt },
+        kind: options.kind,
+        command: redacted(options, options.command),
+        commit,
+        startedAt,
         machine: describeMachine(),
         options: {
           ...(options.described ?? describeLoad(options)),
@@ -74,7 +172,10 @@ export async function inSession(
         targets: await describeTargets(session),
         workloads: options.settings.flatMap(({ rows }) => rows.flatMap(reportedRows)),
         runs: session.runs,
-        failures: session.failures,
+        failures: session.failures.map((run) => ({
+          ...run,
+          reason: redacted(options, run.reason),
+        })),
       }),
     };
     await work(session);
@@ -89,93 +190,59 @@ export async function inSession(
   }
 }
 
-/**
- * Every run gets new processes and a new store, filled if it needs that, and has the machine to
- * itself. So it inherits no cache, history, compiled code or background work from another.
- */
-async function runIsolated(session: Session, setting: Setting, round: number): Promise<void> {
-  const { members, rows } = setting;
-  const directory = join(session.directory, `${round}-${members}`);
-  const filling = fillRow(setting);
-  const broken = new Set<Target>();
-  const filled = new Set<Target>();
-  const fill = async (host: Host): Promise<boolean> => {
-    const isRight = await runRow(session, host, filling!, { round });
-    // The report has one fill a round, unless a later one had errors.
-    if (isRight && filled.has(host.target)) session.runs.pop();
-    filled.add(host.target);
-    return isRight;
-  };
-  for (const row of rows.filter((one) => one !== filling)) {
-    const { needsFill, needsControl, isUncached, isWrite } = row.workload;
-    const workload = isWrite && !needsFill ? { ...row.workload, prepare: prime } : row.workload;
-    for (const target of orderOf(session.options.targets, round)) {
-      if (broken.has(target) || (needsControl && !target.isPersistent)) continue;
-      const start = { targets: [target], directory, members, isUncached };
-      const work = async ([host]: readonly Host[]): Promise<void> => {
-        if (host === undefined) broken.add(target);
-        else await runRow(session, host, { ...row, workload }, { round });
-      };
-      await withHosts(session, start, work, needsFill ? fill : undefined);
-    }
-  }
-}
-
-/** For rows that build on one another: every target is started and filled once a round. */
-async function runShared(session: Session, setting: Setting, round: number): Promise<void> {
-  const order = orderOf(session.options.targets, round);
-  const directory = join(session.directory, `${round}-${setting.members}`);
-  const filling = fillRow(setting);
-  await withHosts(
-    session,
-    { targets: order, directory, members: setting.members },
-    async (h) => {
-      for (const row of setting.rows) {
-        if (row === filling) continue;
-        for (const host of h) await runRow(session, host, row, { round });
-      }
-    },
-    filling && ((host) => runRow(session, host, filling, { round })),
-  );
+/** Which servers to start, and how. */
+interface HostsOptions extends Omit<HostOptions, "identity" | "moreArgs" | "memory"> {
+  readonly targets: readonly Target[];
+  /** For the record of a failure. */
+  readonly round?: number;
+  /** Gives each host a `MemoryWatch`. */
+  readonly watchesMemory?: boolean | undefined;
+  /** Each host is suspended as soon as it serves. */
+  readonly startsSuspended?: boolean;
 }
 
 /**
- * Starts `targets` one after the other, prepares each, runs `work` on those that were prepared
- * successfully, and then stops them all. A server that fails is recorded as a failure and does not
- * affect the others.
+ * Starts `targets` one after the other, runs `work` on those that serve, and then stops them all. A
+ * server that fails is recorded as a failure and does not affect the others.
  */
 export async function withHosts(
   session: Session,
-  start: { readonly targets: readonly Target[] } & Omit<HostOptions, "identity" | "moreArgs">,
+  { targets, round = 0, watchesMemory, startsSuspended, ...ofHost }: HostsOptions,
   work: (hosts: readonly Host[]) => Promise<void>,
-  prepare?: (host: Host) => Promise<boolean>,
 ): Promise<void> {
-  const { targets, ...ofHost } = start;
-  const { directory } = start;
   const { identity, options } = session;
-  mkdirSync(directory, { recursive: true });
+  const { moreArgs = [], roundTripMs } = options;
   const hosts: Host[] = [];
-  const ready: Host[] = [];
+  const watches = targets.map(() => (watchesMemory ? new MemoryWatch() : undefined));
   const attempt = async (name: string, target: Target, what: () => Promise<void>) => {
-    await what().catch((error: unknown) => fail(session, error, { name, target, round: 0 }));
+    await what().catch((error: unknown) => fail(session, error, { name, target, round }));
   };
   try {
-    for (const target of targets) {
+    for (const [i, target] of targets.entries()) {
       if (options.isInterrupted()) break;
       session.step(`${target.name}: start`);
       await attempt("start", target, async () => {
-        const { moreArgs = [], roundTripMs } = options;
-        const shared = { identity, moreArgs, roundTripMs };
-        const host = await startHost(target, { ...ofHost, ...shared });
+        const memory = watches[i];
+        const directory = join(ofHost.directory, String(i));
+        mkdirSync(directory, { recursive: true });
+        const host = await startHost(target, {
+          ...ofHost,
+          directory,
+          identity,
+          moreArgs,
+          roundTripMs,
+          memory,
+        });
         hosts.push(host);
         noteCommandLine(session, host);
-        if (prepare === undefined || (await prepare(host))) ready.push(host);
+        if (startsSuspended) await suspend(host);
       });
     }
-    await work(ready);
+    await work(hosts);
   } finally {
-    for (const host of hosts) await attempt("stop", host.target, () => stopHost(host));
-    rmSync(directory, { recursive: true, force: true });
+    for (const watch of watches) watch?.stop();
+    await Promise.all(hosts.map((host) => attempt("stop", host.target, () => stopHost(host))));
+    rmSync(ofHost.directory, { recursive: true, force: true });
   }
 }
 
@@ -184,15 +251,16 @@ export async function runRow(
   session: Session,
   host: Host,
   row: Row,
-  { round }: { readonly round: number },
+  { round, yieldTurn }: Pick<RunOptions, "round" | "yieldTurn">,
 ): Promise<boolean> {
   if (session.options.isInterrupted()) return false;
   session.step(`${host.target.name}: ${row.name}`);
   const { workload, name, side } = row;
   const load = { ...session.options.load, ...row.load };
   if (workload.needsControl && !host.target.isPersistent) return true;
+  const data = session.options.data?.();
   return keepRun(session, { name, target: host.target, round }, () =>
-    measureRun(host, { workload, name, side, round, load, data: session.options.data?.() }),
+    measureRun(host, { workload, name, side, round, load, data, yieldTurn }),
   );
 }
 

@@ -1,7 +1,6 @@
 import { join } from "node:path";
 import type { Phase, PhaseContext } from "../large/phase.js";
 import type { ComparisonOptions, Session } from "./comparison-session.js";
-import { MemoryWatch } from "./memory-watch.js";
 import { inSession, runRow, withHosts } from "./run-comparison.js";
 import type { Comparison } from "./run-record.js";
 import type { Row, Setting } from "./settings.js";
@@ -36,22 +35,17 @@ export function runStore(options: ComparisonOptions, store: StoreOptions): Promi
 /** The phases of one host, from its start to its end. */
 async function runHost(session: Session, target: Target, store: StoreOptions): Promise<void> {
   const { phases } = store;
-  const memory = new MemoryWatch();
   const directory = join(session.directory, "store");
-  const start = { targets: [target], directory, members: 1, memory };
+  const start = { targets: [target], directory, members: 1, watchesMemory: true };
   const share = store.share();
-  try {
-    await withHosts(session, start, async ([host]) => {
-      if (host === undefined) return;
-      for (const phase of phases) {
-        const isRight = await runRow(session, host, rowOf(phase, share), { round: 0 });
-        store.keep(await session.soFar());
-        if (!isRight && phase === phases[0]) return;
-      }
-    });
-  } finally {
-    memory.stop();
-  }
+  await withHosts(session, start, async ([host]) => {
+    if (host === undefined) return;
+    for (const phase of phases) {
+      const isRight = await runRow(session, host, rowOf(phase, share), { round: 0 });
+      store.keep(await session.soFar());
+      if (!isRight && phase === phases[0]) return;
+    }
+  });
 }
 
 function rowOf(phase: Phase, share?: Omit<PhaseContext, "load" | "server">): Row {

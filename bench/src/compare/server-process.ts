@@ -1,4 +1,4 @@
-import { type ChildProcess, spawn } from "node:child_process";
+import type { ChildProcess } from "node:child_process";
 import { nodeClock } from "@kvorum/base/node";
 import { BenchError } from "../bench-error.js";
 import { ClientConnection } from "../wire/connection.js";
@@ -6,6 +6,7 @@ import { RpcClient } from "../workloads/rpc-client.js";
 import { freePorts } from "./free-ports.js";
 import type { Identity } from "./identity.js";
 import type { MemoryWatch } from "./memory-watch.js";
+import { signalGroup, spawnGroup, suspendGroup } from "./process-group.js";
 import type { Target } from "./target.js";
 
 /** Milliseconds until a started server must have answered; a store of 20 GB takes its time. */
@@ -30,6 +31,9 @@ export interface ServerProcess {
   /** @throws BenchError "SERVER" when it had ended by itself */
   stop(): Promise<void>;
   kill(): Promise<void>;
+  /** SIGSTOP; resolves once it does no more work. */
+  suspend(): Promise<void>;
+  resume(): void;
 }
 
 export interface StartOptions {
@@ -80,20 +84,13 @@ export async function startServer(target: Target, options: StartOptions): Promis
   const restoreMs = snapshot === undefined ? 0 : await restore(target, snapshot, place, options);
   const args = [...target.args, ...serverArgs(port, place, options), ...(options.moreArgs ?? [])];
   const startMs = nodeClock.nowMs();
-  // On a terminal the server gets its own process group, so Ctrl-C reaches only the bench, which
-  // stops its servers. Without a terminal, a signal to the whole group is meant for them too.
-  const detached = process.stderr.isTTY === true;
-  const stdio = ["ignore", "ignore", "pipe"] as const;
-  const env = withoutPlaces(target.env ?? process.env);
-  const child = spawn(target.command, args, { stdio: [...stdio], detached, env });
+  const child = spawnGroup(target.command, args, withoutPlaces(target.env ?? process.env));
   if (child.pid !== undefined) options.memory?.add(child.pid);
   const log = keepLog(child);
   const exited = new Promise<void>((resolve) => child.once("close", () => resolve()));
-  children.add(child);
   let hasEnded = false;
   void exited.then(() => {
     hasEnded = true;
-    children.delete(child);
   });
   const failure = (what: string): BenchError =>
     new BenchError("SERVER", `${target.name} ${what}\n${log()}`.trimEnd());
@@ -119,6 +116,7 @@ export async function startServer(target: Target, options: StartOptions): Promis
   const end = async (signal: NodeJS.Signals): Promise<void> => {
     if (hasEnded) throw failure("ended by itself");
     child.kill(signal);
+    signalGroup(child, "SIGCONT");
     const timer = nodeClock.after(STOP_WITHIN_MS, () => child.kill("SIGKILL"));
     await exited;
     timer.clear();
@@ -126,15 +124,15 @@ export async function startServer(target: Target, options: StartOptions): Promis
   const readyMs = nodeClock.nowMs() - startMs;
   const commandLine = [target.command, ...args].join(" ");
   return {
-    ...{
-      endpoint,
-      dataDir: options.dataDir,
-      place,
-      readyMs,
-      restoreMs,
-      pid: child.pid ?? 0,
-      commandLine,
-    },
+    endpoint,
+    dataDir: options.dataDir,
+    place,
+    readyMs,
+    restoreMs,
+    pid: child.pid ?? 0,
+    commandLine,
+    suspend: () => suspendGroup(child),
+    resume: () => signalGroup(child, "SIGCONT"),
     stop: () => end("SIGTERM"),
     kill: () => end("SIGKILL"),
   };
@@ -155,12 +153,9 @@ async function restore(
     ...(isBare ? ["--skip-hash-check"] : []),
     ...memberArgs(place, { dataDir, identity }),
   ];
-  const detached = process.stderr.isTTY === true;
-  const child = spawn(utility.command, args, { stdio: ["ignore", "ignore", "pipe"], detached });
+  const child = spawnGroup(utility.command, args);
   const log = keepLog(child);
-  children.add(child);
   const code = await new Promise((resolve) => child.once("close", resolve));
-  children.delete(child);
   if (code !== 0) throw new BenchError("SERVER", `${name} was not restored\n${log()}`.trimEnd());
   return nodeClock.nowMs() - startMs;
 }
@@ -175,12 +170,6 @@ const PLACES = /^(ETCD|KVORUM)_(NAME$|INITIAL_CLUSTER|DISCOVERY|LOG_OUTPUTS|.*_(
 function withoutPlaces(env: NodeJS.ProcessEnv): NodeJS.ProcessEnv {
   return Object.fromEntries(Object.entries(env).filter(([name]) => !PLACES.test(name)));
 }
-
-/** Servers that run; none outlives this process, however it ends. */
-const children = new Set<ChildProcess>();
-process.once("exit", () => {
-  for (const child of children) child.kill("SIGKILL");
-});
 
 /** Of a server's port, for clients or peers. */
 export function urlOf(port: number, identity: Identity | undefined): string {

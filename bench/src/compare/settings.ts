@@ -22,7 +22,19 @@ export interface Setting {
   readonly rows: readonly Row[];
   /** Each row gets servers of its own, so that no result depends on the rows before it. */
   readonly isIsolated?: boolean;
+  /** Default: "servers" if the rows are isolated, otherwise "rows". */
+  readonly interleaving?: Interleaving;
+  /** The servers start without their cache of records, which a restart turns on. */
+  readonly startsUncached?: boolean;
 }
+
+/**
+ * What alternates within a round.
+ * - "slices": all servers are up and take short turns; those that wait are suspended.
+ * - "rows": all servers are up, and each row runs on one after the other.
+ * - "servers": one server at a time is started, runs its rows, and is removed.
+ */
+export type Interleaving = "slices" | "rows" | "servers";
 
 /** How many members a comparison may have: one, or the least that outlives a failure. */
 const MEMBERS: readonly number[] = [1, 3];

@@ -3,7 +3,7 @@ import { accessSync, constants, existsSync } from "node:fs";
 import { delimiter, dirname, join, resolve } from "node:path";
 import { fileURLToPath } from "node:url";
 import { promisify } from "node:util";
-import { loadEngine } from "@kvorum/backends";
+import { isEngineName, loadEngine, redactorOf, shownBackend } from "@kvorum/backends";
 import { BenchError } from "../bench-error.js";
 
 /** A server that a comparison starts: what to run, and what it is called in the report. */
@@ -12,6 +12,10 @@ export interface Target {
   readonly command: string;
   /** The value of `--backend`; undefined for etcd, and for a server that runs already. */
   readonly backend?: string;
+  /** True for an engine that does not come with Kvorum. */
+  readonly isModule?: boolean;
+  /** Hides the secret settings of `backend` in a text. Whatever a report quotes goes through it. */
+  readonly redact?: (text: string) => string;
   /** Before those that every server gets (data directory, addresses). */
   readonly args: readonly string[];
   /** Its environment; that of this process when absent. */
@@ -39,10 +43,18 @@ const KVORUMUTL = fileURLToPath(new URL("../../../packages/ctl/bin/kvorumutl.js"
  * @throws BackendError "ENGINE"
  */
 export async function kvorumTarget(engine: string): Promise<Target> {
-  const { capabilities } = await loadEngine(engine);
+  const loaded = await loadEngine(engine);
+  const { capabilities } = loaded;
+  const shown = shownBackend(engine, loaded);
+  const redactSecrets = redactorOf(engine, loaded) ?? String;
+  // A command line quotes its words as JSON does.
+  const escaped = (text: string): string => JSON.stringify(text).slice(1, -1);
   return {
-    name: `kvorum ${engine.replace(/^.*[\\/]/, "").replace(/\.[cm]?js$/, "")}`,
+    name: `kvorum ${shown.replace(/^[^?]*[\\/]/, "").replace(/^([^?]*)\.[cm]?js$/, "$1")}`,
     backend: engine,
+    isModule: !isEngineName(engine.split("?")[0]!),
+    redact: (text) =>
+      redactSecrets(text.split(engine).join(shown).split(escaped(engine)).join(escaped(shown))),
     // As when it is run by name: the script's header sets up Node and the C library, and finds this
     // Node on PATH.
     command: "/bin/sh",

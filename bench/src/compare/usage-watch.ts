@@ -16,13 +16,17 @@ const INTERVAL_MS = 500;
 /** Looks again and again at what a server uses, until it is stopped. */
 export class UsageWatch {
   readonly #look: () => ProcessUsage | Promise<ProcessUsage>;
-  readonly #startMs = nodeClock.nowMs();
+  readonly #nowMs: () => number;
+  readonly #startMs: number;
   readonly #timer = nodeClock.every(INTERVAL_MS, () => void this.#next());
   readonly #points: UsagePoint[] = [];
   #before: { readonly atMs: number; readonly cpuSeconds: number } | undefined;
   #isLooking = false;
 
-  constructor(look: () => ProcessUsage | Promise<ProcessUsage>) {
+  /** @param nowMs the run's clock, which may stand still while the server is suspended */
+  constructor(look: () => ProcessUsage | Promise<ProcessUsage>, nowMs = nodeClock.nowMs) {
+    this.#nowMs = nowMs;
+    this.#startMs = nowMs();
     this.#look = look;
     void this.#next();
   }
@@ -38,7 +42,8 @@ export class UsageWatch {
   }
 
   async #next(): Promise<void> {
-    if (this.#isLooking) return;
+    const sinceMs = this.#nowMs() - this.#startMs - (this.#before?.atMs ?? -INTERVAL_MS);
+    if (this.#isLooking || sinceMs < INTERVAL_MS / 2) return;
     this.#isLooking = true;
     const usage = await this.#look();
     this.#isLooking = false;
@@ -47,7 +52,7 @@ export class UsageWatch {
 
   #note({ cpuSeconds, rssBytes }: ProcessUsage): void {
     if (cpuSeconds === undefined || rssBytes === undefined) return;
-    const atMs = nodeClock.nowMs() - this.#startMs;
+    const atMs = this.#nowMs() - this.#startMs;
     const before = this.#before;
     this.#before = { atMs, cpuSeconds };
     // A restarted server begins at zero.

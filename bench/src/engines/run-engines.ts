@@ -6,11 +6,11 @@ import { fileURLToPath } from "node:url";
 import { redactorOf } from "@kvorum/backends";
 import { nodeFileSystem } from "@kvorum/base/node";
 import type { ComparisonOptions, Session } from "../compare/comparison-session.js";
-import { watchOtherLoad } from "../compare/machine-load.js";
 import { processUsage } from "../compare/process-usage.js";
 import { inSession, orderOf } from "../compare/run-comparison.js";
 import type { Comparison, RunRecord } from "../compare/run-record.js";
 import type { Target } from "../compare/target.js";
+import { TurnMeter } from "../compare/turn-meter.js";
 import { resultOf } from "../load/load-result.js";
 import { Tally } from "../load/tally.js";
 import type { EngineMessage, EngineRequest } from "./engine-process.js";
@@ -89,7 +89,7 @@ interface Outcome {
 
 /** Resolves once the process has exited. */
 async function runProcess(task: EngineRequest): Promise<Outcome> {
-  const otherLoad = watchOtherLoad();
+  const meter = new TurnMeter();
   const child = fork(SCRIPT, { execArgv: MEMBER_FLAGS, env: { ...MEMBER_ENV, ...process.env } });
   const kill = (): void => void child.kill("SIGKILL");
   // It goes before the listener that removes the scratch directory.
@@ -103,7 +103,7 @@ async function runProcess(task: EngineRequest): Promise<Outcome> {
     else if (message.kind === "end") {
       hasEnded = true;
       outcome.failure = message.failure;
-      outcome.otherCores = otherLoad(processUsage(child.pid!).cpuSeconds ?? Number.NaN);
+      outcome.otherCores = meter.otherCores(processUsage(child.pid!).cpuSeconds ?? Number.NaN);
       kill();
     }
   });

@@ -29,7 +29,9 @@ async function runSnapshot(context: PhaseContext): Promise<LoadResult> {
   const normal = await runObjectLoad({ load, choose, goesOn });
   // In a process of its own: here each answer would wait behind the hashing of what has arrived.
   const receiver = { workload: SNAPSHOT_SAVE.name, load, index: 0, size: 1 };
-  const disturbed = await beside({ load, choose }, (onBegin) => runTeam([receiver], onBegin));
+  const disturbed = await beside({ load, choose }, (onConnected) =>
+    runTeam([receiver], { onConnected }),
+  );
   const { result, answer, tookMs } = disturbed;
   return {
     ...joinedWithBefore(normal, disturbed),

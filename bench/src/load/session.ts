@@ -7,11 +7,12 @@ import type { LoadOptions } from "./load-options.js";
 import { type LoadResult, resultOf } from "./load-result.js";
 import { runOpenLoop } from "./open-loop.js";
 import type { Operation } from "./operation.js";
-import { Tally } from "./tally.js";
+import { runSliced, type YieldTurn } from "./sliced-load.js";
+import { SLICE_MS, Tally } from "./tally.js";
 import { ValuePool } from "./value-pool.js";
 
-/** Width of a point of the timeline. */
-export const SLICE_MS = 100;
+export { SLICE_MS };
+
 /** Enough for ten seconds of a stalled server at 100,000 calls a second. */
 const OPEN_CALLS_MAX = 1_000_000;
 
@@ -38,14 +39,19 @@ export interface LoadHooks {
   readonly onConnected?: (() => void) | undefined;
   /** The warm-up is over. */
   readonly onMeasuring?: () => void;
+  /** If given, a closed loop runs in slices. An open loop never does: pauses would shift its tail. */
+  readonly yieldTurn?: YieldTurn | undefined;
 }
 
 /** Runs a load of unary calls: connects, warms up, measures, ends every call, disconnects. */
 export async function runLoad(
   options: LoadOptions,
   choose: () => Operation,
-  { onConnected, onMeasuring = () => undefined }: LoadHooks = {},
+  { onConnected, onMeasuring = () => undefined, yieldTurn }: LoadHooks = {},
 ): Promise<LoadResult> {
+  if (yieldTurn !== undefined && options.ratePerSecond === undefined) {
+    return runSliced(options, choose, { yieldTurn, onConnected });
+  }
   const connections = await connectAll(options);
   onConnected?.();
   try {

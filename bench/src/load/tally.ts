@@ -10,6 +10,9 @@ export interface TimelinePoint {
   readonly p99Us: number;
 }
 
+/** Width of a point of the timeline. */
+export const SLICE_MS = 100;
+
 /** Kinds of errors told apart; further ones are counted together. */
 const ERROR_KINDS_MAX = 32;
 
@@ -46,6 +49,12 @@ export class Tally {
     this.#endMs = endMs;
     this.#basis = basis;
     this.#sliceEndMs = startMs + this.#sliceMs;
+  }
+
+  /** Cuts a pause out of the timeline. No call may have been in flight during it. */
+  skip(pausedMs: number): void {
+    this.#startMs += pausedMs;
+    this.#sliceEndMs += pausedMs;
   }
 
   success(startedMs: number, nowMs: number): void {

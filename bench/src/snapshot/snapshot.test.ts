@@ -163,7 +163,8 @@ it.each([1, 3])("advises on a snapshot with %d members, and shows none of it", a
   const before = fs.readFileSync(file);
   const log = vi.spyOn(console, "log").mockImplementation(() => undefined);
   vi.spyOn(process.stderr, "write").mockImplementation(() => true);
-  const engines = "--engines=lmdb?values=plain";
+  // A second cluster would show nothing new.
+  const engines = `--engines=lmdb?values=plain${members === 1 ? ",leveldb?values=plain" : ""}`;
   await runCommand(argsOf(...SHORT.slice(1), engines, "--streams=5", `--members=${members}`));
   const screen = log.mock.calls.join("\n");
   const [json, html] = ["json", "html"].map((end) =>
@@ -175,8 +176,8 @@ it.each([1, 3])("advises on a snapshot with %d members, and shows none of it", a
   // On a machine that is busy enough a cluster elects, which ends its round.
   expect(errors.filter((error) => !error.includes("elected"))).toEqual([]);
   if (errors.length === 0) {
-    expect(screen).toContain("Flag:   --backend 'lmdb?values=plain'");
-    expect(screen).toMatch(/sustained writes.*engine reads.* 0 % cached.*compaction.*disk/s);
+    expect(screen).toContain(members === 1 ? "Flag:   --backend 'lmdb?values=plain'" : "no advice");
+    expect(screen).toMatch(/sustained writes.*engine reads.* 0 % cached.*in compaction.*disk/s);
   }
   for (const text of [screen, json, html]) expect(text).not.toMatch(/secret/);
   expect(fs.readFileSync(file).equals(before)).toBe(true);

@@ -4,6 +4,7 @@ import { BenchError } from "../bench-error.js";
 import type { LoadOptions } from "../load/load-options.js";
 import type { LoadResult } from "../load/load-result.js";
 import { mergeResults } from "../load/merge-results.js";
+import type { LoadHooks } from "../load/session.js";
 
 /** What a generator process is told to do. */
 export interface Share {
@@ -12,11 +13,13 @@ export interface Share {
   /** Which of the `size` processes of the load it is, from 0. */
   readonly index: number;
   readonly size: number;
+  readonly isSliced?: boolean;
 }
 
 /**
  * What it says: that it came to a point where all must meet, which is answered by "go" once the last
- * one has come; in the end what it measured, or why it could not.
+ * one has come; in the end what it measured, or why it could not. Between slices it says "yield", which
+ * is answered in the same way by the length of the pause.
  *
  *     parent              process 0     process 1
  *       | -- Share ---------> |             |
@@ -29,7 +32,7 @@ export interface Share {
  *       | <------- result ----------------- |
  */
 export type TeamMessage =
-  | { readonly kind: "meet" | "connected" }
+  | { readonly kind: "meet" | "yield" | "connected" }
   | { readonly kind: "result"; readonly result: LoadResult }
   | { readonly kind: "failure"; readonly code: BenchError["code"]; readonly message: string };
 
@@ -42,7 +45,7 @@ const WORKER = fileURLToPath(new URL("../../dist/generator-process.js", import.m
  */
 export async function runTeam(
   shares: readonly Share[],
-  onConnected?: () => void,
+  { onConnected, yieldTurn }: Pick<LoadHooks, "onConnected" | "yieldTurn"> = {},
 ): Promise<LoadResult> {
   const children = shares.map(() => fork(WORKER, { serialization: "advanced" }));
   let met = 0;
@@ -50,10 +53,17 @@ export async function runTeam(
     met++;
     if (met % children.length === 0) for (const child of children) child.send("go");
   };
+  let yielded = 0;
+  let pause: Promise<void> | undefined;
+  const onYield = async (): Promise<void> => {
+    const pausedMs = await yieldTurn!();
+    for (const child of children) if (child.connected) child.send(pausedMs);
+  };
   let connected = 0;
   for (const child of children) {
     child.on("message", ({ kind }: TeamMessage) => {
       if (kind === "connected" && ++connected === children.length) onConnected?.();
+      if (kind === "yield" && ++yielded % children.length === 0) pause = onYield();
     });
   }
   try {
@@ -61,6 +71,8 @@ export async function runTeam(
     return mergeResults(await Promise.all(results));
   } finally {
     for (const child of children) if (child.exitCode === null) child.kill();
+    // If a process has died during a pause, the run must not end in the turn of another server.
+    await pause;
   }
 }
 

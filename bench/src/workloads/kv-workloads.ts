@@ -5,6 +5,7 @@ import type { LoadOptions } from "../load/load-options.js";
 import { type LoadResult, sumOfErrors } from "../load/load-result.js";
 import type { Operation } from "../load/operation.js";
 import { createSource, runCount, runLoad, type Source } from "../load/session.js";
+import { runSliced } from "../load/sliced-load.js";
 import { datasetOf, PAGE_KEYS } from "./dataset.js";
 import { ALONE, portionOf } from "./portion.js";
 import { putOperation } from "./put-operation.js";
@@ -73,9 +74,9 @@ function single(
 ): Workload {
   return {
     ...{ name, title, ...UNARY, ...traits },
-    run({ load, onConnected }) {
+    run({ load, onConnected, yieldTurn }) {
       const chosen = operation(createSource(load), load);
-      return runLoad(load, () => chosen, { onConnected });
+      return runLoad(load, () => chosen, { onConnected, yieldTurn });
     },
   };
 }
@@ -90,9 +91,10 @@ function alone(workload: Workload, name: string, title: string): Workload {
     takesRate: false,
     takesStreams: false,
     connectionsMax: 1,
-    run: ({ load, server }) =>
+    run: ({ load, server, yieldTurn }) =>
       workload.run({
         server,
+        yieldTurn,
         load: { ...load, connections: 1, streams: 1, ratePerSecond: undefined },
       }),
   };
@@ -104,8 +106,12 @@ function narrow(workload: Workload): Workload {
     ...workload,
     takesStreams: false,
     hasFixedConnections: true,
-    run: ({ load, server, team }) =>
-      workload.run({ server, load: { ...load, connections: wideConnections(team), streams: 1 } }),
+    run: ({ load, server, team, yieldTurn }) =>
+      workload.run({
+        server,
+        yieldTurn,
+        load: { ...load, connections: wideConnections(team), streams: 1 },
+      }),
   };
 }
 
@@ -118,12 +124,12 @@ function mixed(
 ): Workload {
   return {
     ...{ name, title, ...UNARY, ...CACHED_READS, isWrite: true },
-    run({ load, onConnected }) {
+    run({ load, onConnected, yieldTurn }) {
       const source = createSource(load);
       const writes = write(source);
       const reads = range(source, load, { isSerializable: false });
       const choose = () => (source.prng.below(100) < writePercent ? writes : reads);
-      return runLoad(load, choose, { onConnected });
+      return runLoad(load, choose, { onConnected, yieldTurn });
     },
   };
 }
@@ -153,7 +159,7 @@ function wide(name: string, title: string, { span, streams, isStream }: Wide): W
     canSplit: true,
     takesRate: streams > 1,
     connectionsMax: WIDE_CONNECTIONS,
-    run({ load, team }) {
+    run({ load, team, yieldTurn }) {
       const { keys, prng } = createSource(load);
       const operation = (isStream ? rangeStreamOperation : rangeOperation)({
         ...{ keys, prng, isSerializable: false, valueBytes: load.valueBytes },
@@ -161,7 +167,8 @@ function wide(name: string, title: string, { span, streams, isStream }: Wide): W
       });
       const connections = Math.min(load.connections, wideConnections(team));
       const narrowed = { ...load, streams, connections };
-      return streams === 1 ? runWhole(narrowed, operation) : runLoad(narrowed, () => operation);
+      if (streams === 1) return runWhole(narrowed, operation);
+      return runLoad(narrowed, () => operation, { yieldTurn });
     },
   };
 }
@@ -207,7 +214,12 @@ const list: Workload = {
   async run(context) {
     const connections = Math.min(context.load.connections, WIDE_CONNECTIONS);
     const load = { ...context.load, connections, streams: 1 };
-    return { ...(await runWhole(load, datasetOf(context).page)), unit: "pages" };
+    const { page } = datasetOf(context);
+    const { yieldTurn } = context;
+    const result = await (yieldTurn === undefined
+      ? runWhole(load, page)
+      : runSliced(load, page, { yieldTurn, callsMin: WIDE_CALLS_MIN }));
+    return { ...result, unit: "pages" };
   },
 };
 

@@ -17,9 +17,13 @@ export async function runWorkload(
   const load = { ...context.load, processes };
   if (processes === 1 || !workload.canSplit) return workload.run({ ...context, load });
   const shares = Array.from({ length: processes }, (_, index) => ({
-    ...{ workload: workload.name, load: shareOf(load, index), index, size: processes },
+    workload: workload.name,
+    load: shareOf(load, index),
+    index,
+    size: processes,
+    isSliced: context.yieldTurn !== undefined,
   }));
-  return runTeam(shares, context.onConnected);
+  return runTeam(shares, context);
 }
 
 /** The part of process `index`: the remainder of a division goes to the first ones. */

@@ -1,5 +1,6 @@
 import type { LoadOptions } from "../load/load-options.js";
 import type { LoadResult } from "../load/load-result.js";
+import type { YieldTurn } from "../load/sliced-load.js";
 import type { Dataset } from "./dataset.js";
 
 /** What a workload may do to the server beyond its requests, where the run owns it. */
@@ -48,6 +49,8 @@ export interface WorkloadContext {
   readonly team?: Team;
   /** Loads of unary calls call this once connected, so they are not charged for connecting. */
   readonly onConnected?: (() => void) | undefined;
+  /** Set where servers take turns. A workload that does not use it runs in one turn. */
+  readonly yieldTurn?: YieldTurn | undefined;
 }
 
 /** The generator processes of one load, as one of them sees them. */

@@ -23,7 +23,7 @@ export const YCSB_WORKLOADS: readonly Workload[] = Object.entries<Mix>(CORE_MIXE
       isWrite: mix.percent.read !== 100,
       // Processes would insert the same keys.
       canSplit: mix.percent.insert === undefined,
-      run: ({ load, onConnected }) => runLoad(load, mixOf(mix, load), { onConnected }),
+      run: (context) => runLoad(context.load, mixOf(mix, context.load), context),
     };
   },
 );

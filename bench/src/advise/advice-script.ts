@@ -1,0 +1,38 @@
+import { type Row, rowAlone, rowAt, type Setting } from "../compare/settings.js";
+import { findWorkloads } from "../workloads/catalogue.js";
+import { COMPACTION, overwrite, PUT_DURING_COMPACTION } from "../workloads/compaction.js";
+import { FILL } from "../workloads/kv-workloads.js";
+import type { Workload } from "../workloads/workload.js";
+
+export interface Script {
+  /** False where the store is restored from a snapshot. */
+  readonly fills: boolean;
+  /** Puts that make the history to compact. */
+  readonly overwrites: number;
+  /** Puts a second while the latency is measured. */
+  readonly steadyRate: number;
+}
+
+/**
+ * What every engine goes through in one round. It starts without a cache, which the restart turns
+ * on. Up to `put` all engines have made the same writes, so each row finds the same store. The last
+ * row compacts the history that `put` has left.
+ */
+export function adviceSetting(members: number, script: Script): Setting {
+  const [read, list, restart, put] = findWorkloads(["range-uncached", "list", "restart", "put"]);
+  const rowOf = (workload: Workload): Row => ({
+    ...(members === 1 ? rowAlone(workload) : rowAt(workload, members, "leader")),
+    family: members === 1 ? "The runs behind it" : `The runs of ${members} members`,
+  });
+  const steady = rowOf({ ...put!, name: "put-steady", title: "put at a steady rate" });
+  const before = [...(script.fills ? [FILL] : []), read!, list!, restart!];
+  return {
+    members,
+    startsUncached: true,
+    rows: [
+      ...[...before, overwrite(script.overwrites)].map(rowOf),
+      { ...steady, load: { ratePerSecond: script.steadyRate } },
+      ...[COMPACTION, put!, PUT_DURING_COMPACTION].map(rowOf),
+    ],
+  };
+}

@@ -1,0 +1,100 @@
+import { mkdtempSync, readdirSync, readFileSync, rmSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { fileURLToPath } from "node:url";
+import { expect, it, onTestFinished, vi } from "vitest";
+import { settingsOf } from "../compare/settings.js";
+import { DEFAULT_LOAD } from "../load/load-options.js";
+import { readReport } from "../report/read-report.js";
+import { interleaved } from "./disk-space.js";
+import { targetsOf } from "./flag-values.js";
+import { runCommand } from "./run-command.js";
+
+const SLOW = fileURLToPath(new URL("../../testdata/slow-engine.mjs", import.meta.url));
+const SHORT = ["--rounds=1", "--keys=50", "--seconds=0.3", "--warmup=0", "--connections=2"];
+
+// Without SQLite's library, as in a package that was installed on Node 20.
+vi.mock("@kvorum/backends", async (original) => {
+  const backends = await original<typeof import("@kvorum/backends")>();
+  const missing = new backends.BackendError("ENGINE", "--backend sqlite can't be used here");
+  return {
+    ...backends,
+    loadEngine: (name: string) =>
+      name === "sqlite" ? Promise.reject(missing) : backends.loadEngine(name),
+  };
+});
+
+/** Returns a function that gives all that was printed since. */
+function captureOutput(): () => string {
+  const spies = [
+    vi.spyOn(console, "log").mockImplementation(() => undefined),
+    vi.spyOn(console, "error").mockImplementation(() => undefined),
+    vi.spyOn(process.stderr, "write").mockImplementation(() => true),
+  ];
+  onTestFinished(() => void vi.restoreAllMocks());
+  return () => spies.flatMap((spy) => spy.mock.calls.flat()).join("\n");
+}
+
+async function compare(...flags: string[]) {
+  const directory = mkdtempSync(join(tmpdir(), "kvorum-compare-"));
+  onTestFinished(() => rmSync(directory, { recursive: true }));
+  const printed = captureOutput();
+  const paths = ["json", "html"].map((kind) => `--${kind}=${join(directory, kind)}`);
+  const code = await runCommand(["--no-etcd", "--streams=3", ...SHORT, ...paths, ...flags]);
+  expect(code, printed()).toBe(0);
+  const files = readdirSync(directory).map((name) => readFileSync(join(directory, name), "utf8"));
+  return { report: readReport(join(directory, "json")), screen: printed(), files };
+}
+
+it("reports a module by its stat(), without its secrets, and as unchecked for durability", async () => {
+  const engines = ["made-up-word", "other-word"].map(
+    (password) => `${SLOW}?reports=900000000&url=postgres://app:${password}@db/kv`,
+  );
+  const { report, screen, files } = await compare(`--engines=${engines}`, "--workloads=put");
+  const name = "kvorum slow-engine.mjs?reports=900000000&url=(hidden)";
+  expect(report.runs.map(({ target, storeBytes }) => [target, storeBytes])).toEqual([
+    [name, 9e8],
+    [`${name} #2`, 9e8],
+  ]);
+  for (const { diskBytes } of report.runs) expect(diskBytes).toBeGreaterThan(9e8);
+  for (const text of [screen, ...files]) expect(text).not.toMatch(/(made-up|other)-word|postgres/);
+  expect(screen).toMatch(/kvorumutl\s+check-engine/);
+  expect(files.join()).toContain("kvorumutl check-engine");
+});
+
+it("does not quote the rest of a setting that has a comma", async () => {
+  const refusal = targetsOf({ engines: `${SLOW}?url=db://app:made,up-word@db`, "no-etcd": true });
+  await expect(refusal).rejects.toThrow(/^--engines: entry 2 is no storage engine\. [^@]*%2C$/);
+});
+
+it.each([1, 2])("merges the slices of %d generator processes into one run", async (processes) => {
+  const flags = ["--engines=memory,memory", "--workloads=put", `--processes=${processes}`];
+  const { report, screen } = await compare(...flags);
+  expect(report.runs).toHaveLength(2);
+  for (const { result } of report.runs) {
+    // Without a warm-up every call counts, also those that end a slice.
+    expect(result.count).toBe(result.writes);
+    expect(result.seconds).toBeGreaterThan(0.3);
+  }
+  expect(screen).not.toContain("check-engine");
+});
+
+it("leaves out a default engine that can't be loaded, but not one that was named", async () => {
+  const printed = captureOutput();
+  const targets = await targetsOf({ "no-etcd": true }, "persistent");
+  expect(targets.map(({ backend }) => backend)).toEqual(["lmdb", "leveldb"]);
+  expect(printed()).toContain("sqlite is left out");
+  await expect(targetsOf({ engines: "lmdb,sqlite" })).rejects.toThrow("--engines sqlite can't");
+});
+
+it("suspends no cluster, and no servers that don't fit on the machine together", async () => {
+  const printed = captureOutput();
+  const chosen = async (storeBytes: number) => {
+    const footprint = { directory: tmpdir(), servers: 2, load: DEFAULT_LOAD, storeBytes };
+    const settings = await interleaved(settingsOf([1, 3], []), footprint);
+    return settings.map(({ interleaving }) => interleaving);
+  };
+  expect(await chosen(1e3)).toEqual(["slices", "servers"]);
+  expect(await chosen(1e15)).toEqual(["servers", "servers"]);
+  expect(printed()).toContain("so they run one at a time");
+});

@@ -1,0 +1,36 @@
+import { mkdtempSync, rmSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { setTimeout } from "node:timers/promises";
+import { expect, it, onTestFinished } from "vitest";
+import { startServer } from "../compare/server-process.js";
+import { kvorumTarget } from "../compare/target.js";
+import { generatedDataset } from "../workloads/dataset.js";
+import { DEFAULT_LOAD } from "./load-options.js";
+import { runSliced } from "./sliced-load.js";
+import { SLICE_MS } from "./tally.js";
+
+it("cuts its pauses out of the measured time and the timeline", async () => {
+  const dataDir = mkdtempSync(join(tmpdir(), "kvorum-slices-"));
+  const server = await startServer(await kvorumTarget("memory"), { dataDir });
+  onTestFinished(() => server.stop().finally(() => rmSync(dataDir, { recursive: true })));
+  const endpoints = [server.endpoint];
+  const load = { ...DEFAULT_LOAD, endpoints, connections: 2, streams: 3, seconds: 0.3 };
+  const pausesMs: number[] = [];
+  const yieldTurn = async (): Promise<number> => {
+    const fromMs = performance.now();
+    await setTimeout(300);
+    pausesMs.push(performance.now() - fromMs);
+    return pausesMs.at(-1)!;
+  };
+  const startMs = performance.now();
+  const result = await runSliced(load, generatedDataset(load).put, { yieldTurn });
+  const activeMs = pausesMs.reduce((rest, ms) => rest - ms, performance.now() - startMs);
+  expect(result.errors).toEqual({});
+  expect(pausesMs.length).toBeGreaterThan(1);
+  // These bounds hold however slow the machine is.
+  expect(result.seconds).toBeGreaterThanOrEqual(load.seconds);
+  expect((load.warmupSeconds + result.seconds) * 1000).toBeLessThanOrEqual(activeMs);
+  expect(result.timeline).toHaveLength(Math.floor((result.seconds * 1000) / SLICE_MS));
+  expect(result.count).toBeLessThan(result.total);
+});
