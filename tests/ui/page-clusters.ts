@@ -57,7 +57,7 @@ export async function startRealEtcd(): Promise<PageCluster> {
   };
 }
 
-function callOf(url: string): PageCluster["call"] {
+export function callOf(url: string): PageCluster["call"] {
   return async <Answer>(path: string, request: object, token?: string) => {
     const body = JSON.stringify(request);
     const headers: Record<string, string> = token === undefined ? {} : { Authorization: token };

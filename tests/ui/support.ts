@@ -14,10 +14,14 @@ export const noBrowser =
   path === undefined ? "no Chromium on PATH and none named in KVORUM_TEST_CHROMIUM" : undefined;
 
 /** Chromium without a window. Names of `hosts` lead to this machine. */
-export function launchBrowser(hosts: readonly string[] = []): Promise<Browser> {
+export function launchBrowser(
+  hosts: readonly string[] = [],
+  { hasPageCache = false } = {},
+): Promise<Browser> {
   const rules = hosts.map((host) => `MAP ${host} 127.0.0.1`).join(",");
   return chromium.launch({
     executablePath: path!,
+    ignoreDefaultArgs: hasPageCache ? ["--disable-back-forward-cache"] : [],
     // Its sandbox does not start for root, as whom containers run.
     args: ["--no-sandbox", ...(rules === "" ? [] : [`--host-resolver-rules=${rules}`])],
   });

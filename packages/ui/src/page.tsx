@@ -27,7 +27,7 @@ const TITLES: Readonly<Record<PageName, string>> = {
 
 /** The frame around all views. */
 export function Page() {
-  const { place, keys, revert } = useShell();
+  const { place, keys, revert, session } = useShell();
   const { page } = place.value;
   const summary = useSummary();
   useEffect(() => {
@@ -62,7 +62,7 @@ export function Page() {
       </header>
       {/* The Cluster view shows the alarms itself, with a button to disarm them. */}
       <AlarmBanner alarms={page === "cluster" ? [] : (summary?.alarms ?? [])} />
-      <main>
+      <main class={session.isLocked ? "locked" : undefined}>
         <PageBody page={page} />
       </main>
       <SignIn />
@@ -93,19 +93,19 @@ function PageBody({ page }: { readonly page: PageName }) {
 
 /** What the page is connected to, and who is signed in. */
 function Connection({ revision }: { readonly revision: number | undefined }) {
-  const shell = useShell();
-  const { host, session, userName } = shell;
+  const { host, session, userName, activity } = useShell();
   const user = userName.value;
   const isAuthEnabled = host.value?.isAuthEnabled === true;
   return (
     <div class="connection">
       <span class="quiet">{host.value?.endpoints.join(", ")}</span>
+      {activity.isPaused.value ? <strong>Updates paused while you are away</strong> : null}
       {revision === undefined ? null : (
         <span class="revision">revision {integerText(revision)}</span>
       )}
       {user === undefined ? null : <span>{user}</span>}
       {session.token.value !== undefined ? (
-        <button type="button" class="plain" onClick={() => shell.signOut()}>
+        <button type="button" class="plain" onClick={() => session.signOut()}>
           Sign out
         </button>
       ) : isAuthEnabled ? (

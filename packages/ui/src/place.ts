@@ -1,6 +1,7 @@
 import { type Signal, signal } from "@preact/signals";
 import type { Bytes } from "./api/bytes.js";
 import { bytesOfKeyText, keyText } from "./api/key-text.js";
+import type { Session } from "./api/session.js";
 
 export const PAGES = [
   "keys",
@@ -32,12 +33,29 @@ export function fragmentOfPlace({ page, key }: Place): string {
   return `#/${page}${key === undefined ? "" : `/${encodeURIComponent(keyText(key))}`}`;
 }
 
-/** Tracks the URL, so that the browser's back and forward buttons work. */
-export function followPlace(window: Window): Signal<Place> {
-  const place = signal(placeOfFragment(window.location.hash));
-  window.addEventListener("hashchange", () => {
-    place.value = placeOfFragment(window.location.hash);
-  });
+/**
+ * Tracks the URL until the session ends, so that the browser's back and forward buttons work. A page
+ * can't delete entries of the tab's history. So each entry records its user, and loses its key when
+ * anybody else gets to it.
+ */
+export function followPlace(
+  window: Window,
+  { user, ended }: Pick<Session, "user" | "ended">,
+): Signal<Place> {
+  const { history, location } = window;
+  const enter = (): Place => {
+    const found = placeOfFragment(location.hash);
+    const owner = (history.state as { readonly user?: string } | null)?.user;
+    const isForeign = owner !== undefined && owner !== user;
+    const place = isForeign ? { ...found, key: undefined } : found;
+    history.replaceState({ user }, "", isForeign ? fragmentOfPlace(place) : undefined);
+    return place;
+  };
+  const place = signal(enter());
+  const follow = () => {
+    place.value = enter();
+  };
+  window.addEventListener("hashchange", follow, { signal: ended });
   return place;
 }
 

@@ -6,8 +6,9 @@ import { Access } from "./access/access.js";
 import { Diagnostics } from "./api/diagnostics.js";
 import { Gateway } from "./api/gateway.js";
 import { GuardedWrites } from "./api/guarded-writes.js";
-import { Session, type TabStorage } from "./api/session.js";
+import type { Session } from "./api/session.js";
 import { Store } from "./api/store.js";
+import { UserActivity } from "./api/user-activity.js";
 import { ClusterState } from "./cluster/cluster-state.js";
 import { MemberTasks } from "./cluster/member-tasks.js";
 import type { HostAnswer } from "./host-api.js";
@@ -16,11 +17,12 @@ import { LiveState } from "./live/live-state.js";
 import { fragmentOfPlace, type Place } from "./place.js";
 import { RevertState } from "./revert/revert-state.js";
 
-/** The state that lives as long as the web console. `main.tsx` builds it once. */
+/** All state of the web console. `main.tsx` builds one for each session. */
 export class Shell {
   readonly clock: Clock;
   readonly place: Signal<Place>;
   readonly session: Session;
+  readonly activity: UserActivity;
   readonly gateway: Gateway;
   readonly store: Store;
   readonly diagnostics: Diagnostics;
@@ -33,17 +35,18 @@ export class Shell {
   readonly access: Access;
   readonly host = signal<HostAnswer | undefined>(undefined);
   /** In whose name the page asks; undefined: nobody's. */
-  readonly userName = computed(() => this.session.user.value ?? this.host.value?.user ?? undefined);
+  readonly userName = computed(() => this.session.user ?? this.host.value?.user ?? undefined);
 
   constructor(options: {
     readonly clock: Clock;
     readonly place: Signal<Place>;
-    readonly storage: TabStorage;
+    readonly session: Session;
   }) {
     this.clock = options.clock;
     this.place = options.place;
-    this.session = new Session(options.storage);
-    this.gateway = new Gateway(this.session);
+    this.session = options.session;
+    this.activity = new UserActivity(this.clock);
+    this.gateway = new Gateway(this.session, this.activity);
     this.store = new Store(this.gateway);
     this.diagnostics = new Diagnostics(this.gateway, async () => (await this.#knownHost()).kind);
     this.writes = new GuardedWrites(this.gateway);
@@ -60,7 +63,9 @@ export class Shell {
     this.place.subscribe(() => {
       this.keys.drafts.isCreating.value = false;
     });
-    this.live = new LiveState(this.clock, (request, call) => this.gateway.watch(request, call));
+    this.live = new LiveState(this.clock, (request, call) =>
+      this.gateway.watch(request, { ...call, isPolling: true }),
+    );
     this.revert = new RevertState({
       ...{ gateway: this.gateway, diagnostics: this.diagnostics },
       onWritten: () => this.keys.refresh(),
@@ -78,13 +83,6 @@ export class Shell {
 
   async signIn(name: string, password: string): Promise<void> {
     this.session.signedIn(name, await this.gateway.authenticate(name, password));
-    this.keys.forgetRights();
-  }
-
-  signOut(): void {
-    this.session.signOut();
-    this.revert.discard();
-    this.keys.forgetRights();
   }
 
   go(place: Place): void {

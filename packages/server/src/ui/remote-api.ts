@@ -2,6 +2,7 @@ import { ApiError, type DecodableType, decodeMessage } from "@kvorum/api";
 import type { Clock } from "@kvorum/base";
 import type { Relay } from "@kvorum/client/relay";
 import type { Metadata } from "@kvorum/grpc";
+import { IDLE } from "../auth/tokens/tokens.js";
 import { JsonGateway } from "../gateway/json-gateway.js";
 import type { Pages } from "../http/page.js";
 import type { Asker, MemberAccess } from "./cluster-access.js";
@@ -64,6 +65,7 @@ export class RemoteApi implements MemberAccess {
     return {
       ...(token === undefined ? {} : { token }),
       ...(given.get(POLLING) === "1" ? { [POLLING]: "1" } : {}),
+      ...(given.get(IDLE) === "1" ? { [IDLE]: "1" } : {}),
       ...(this.#options.isGateway ? { "grpcgateway-accept": "application/json" } : {}),
     };
   }

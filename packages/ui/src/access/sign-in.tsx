@@ -1,11 +1,13 @@
 import { useSignal } from "@preact/signals";
 import { useEffect, useRef } from "preact/hooks";
 import { type CallError, callErrorOf } from "../api/call-error.js";
+import { nameText } from "../api/key-text.js";
 import { Failure } from "../parts/failure.js";
 import { useShell } from "../shell.js";
 
 /**
- * Prompts for a sign-in when a call needs a user. The call then continues, and no input is lost.
+ * Prompts for a sign-in when a call needs a user. If the session's own user signs in again, the
+ * call continues and no input is lost.
  */
 export function SignIn() {
   const shell = useShell();
@@ -13,8 +15,7 @@ export function SignIn() {
   const dialog = useRef<HTMLDialogElement>(null);
   const error = useSignal<CallError | undefined>(undefined);
   const isBusy = useSignal(false);
-  const reason = session.asksBecause.value;
-  const isAsked = reason !== undefined;
+  const isAsked = session.isAsking.value;
   useEffect(() => {
     if (isAsked) dialog.current?.showModal();
     else dialog.current?.close();
@@ -25,15 +26,21 @@ export function SignIn() {
     error.value = undefined;
     try {
       await shell.signIn(String(fields.get("name")), String(fields.get("password")));
-      form.reset();
     } catch (cause) {
       error.value = callErrorOf(cause);
     } finally {
       isBusy.value = false;
     }
   };
+  const onClose = () => {
+    dialog.current?.querySelector("form")?.reset();
+    error.value = undefined;
+    // A stray Escape must not cost the user of a locked session their unsaved text.
+    if (session.isLocked) dialog.current?.showModal();
+    else session.giveUp();
+  };
   return (
-    <dialog ref={dialog} aria-labelledby="sign-in" onCancel={() => session.giveUp()}>
+    <dialog ref={dialog} aria-labelledby="sign-in" onClose={onClose}>
       <form
         onSubmit={(event) => {
           event.preventDefault();
@@ -42,8 +49,9 @@ export function SignIn() {
       >
         <h2 id="sign-in">Sign in</h2>
         <p class="quiet">
-          {reason ? "The session is over. " : ""}This cluster asks who you are. What you were doing
-          goes on afterwards.
+          {session.isLocked
+            ? `The session is over. Sign in as ${nameText(session.user ?? "")} to go on where you were. Cancel, or another user's sign-in, discards what is unsaved.`
+            : "This cluster asks who you are."}
         </p>
         <label class="field">
           <span>User</span>

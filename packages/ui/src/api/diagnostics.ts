@@ -109,7 +109,9 @@ export class Diagnostics {
     this.#route ??= this.#hostKind()
       .then(async (kind) => {
         if (kind === "member") return {};
-        const { memberId } = await this.#gateway.host<DiagnosticsAnswer>("diagnostics");
+        const { memberId } = await this.#gateway.host<DiagnosticsAnswer>("diagnostics", {
+          isPolling: true,
+        });
         return memberId === null ? undefined : { member: memberId };
       })
       .catch((error: unknown) => {

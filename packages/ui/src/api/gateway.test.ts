@@ -1,6 +1,8 @@
+import { SimulatedClock } from "@kvorum/base";
 import { afterEach, expect, test, vi } from "vitest";
 import { Gateway } from "./gateway.js";
 import { Session } from "./session.js";
+import { UserActivity } from "./user-activity.js";
 
 interface Answer {
   readonly status?: number;
@@ -9,7 +11,10 @@ interface Answer {
 
 /** A page of a tab that has signed in before, and a cluster that gives these answers in turn. */
 function pageWith(...answers: readonly Answer[]) {
-  const kept = new Map([["kvorum-token", "old"]]);
+  const kept = new Map([
+    ["kvorum-token", "old.1"],
+    ["kvorum-user", "ana"],
+  ]);
   const session = new Session({
     getItem: (name) => kept.get(name) ?? null,
     setItem: (name, value) => void kept.set(name, value),
@@ -20,7 +25,9 @@ function pageWith(...answers: readonly Answer[]) {
     const { status = 200, body } = answers[sent.push(init.headers.Authorization) - 1]!;
     return new Response(JSON.stringify(body), { status });
   });
-  return { session, gateway: new Gateway(session), sent };
+  const clock = new SimulatedClock();
+  const activity = new UserActivity(clock);
+  return { session, gateway: new Gateway(session, activity), sent, clock, activity };
 }
 
 afterEach(() => {
@@ -29,26 +36,47 @@ afterEach(() => {
 
 const expired = { status: 401, body: { code: 16, message: "etcdserver: invalid auth token" } };
 
-test("a call that needs a user is made again once somebody has signed in", async () => {
+test("a call that needs a user is made again once that user has signed in again", async () => {
   const { session, gateway, sent } = pageWith(
     expired,
     { body: { token: "new" } },
     { body: { n: 1 } },
   );
   const answer = gateway.call("kv/range", {});
-  await vi.waitFor(() => expect(session.asksBecause.value).toMatch("invalid auth token"));
+  await vi.waitFor(() => expect(session.isAsking.value).toBe(true));
   // Etcd 3.4 would refuse even this with the old token.
   session.signedIn("ana", await gateway.authenticate("ana", "secret"));
   expect(await answer).toEqual({ n: 1 });
-  expect(sent).toEqual(["old", undefined, "new"]);
+  expect(sent).toEqual(["old.1", undefined, "new"]);
 });
 
 test("a call fails when nobody wants to sign in", async () => {
   const { session, gateway } = pageWith(expired);
   const answer = gateway.call("kv/range", {});
-  await vi.waitFor(() => expect(session.asksBecause.value).toBeDefined());
+  await vi.waitFor(() => expect(session.isAsking.value).toBe(true));
   session.giveUp();
   await expect(answer).rejects.toMatchObject({ code: 16 });
+});
+
+test("a call is not made again in the name of another user", async () => {
+  const { session, gateway, sent } = pageWith(expired);
+  const answer = gateway.call("kv/put", {});
+  await vi.waitFor(() => expect(session.isLocked).toBe(true));
+  session.signedIn("bob", "new");
+  await expect(answer).rejects.toMatchObject({ code: 16 });
+  await expect(gateway.call("kv/put", {})).rejects.toMatchObject({ code: 16 });
+  expect(sent).toEqual(["old.1"]);
+  expect(session.ended.aborted).toBe(true);
+});
+
+test("polling pauses in a tab that nobody has used for long, and other calls don't", async () => {
+  const { gateway, sent, clock, activity } = pageWith({ body: { n: 1 } }, { body: { n: 2 } });
+  clock.advance(601_000);
+  const polled = gateway.host("summary", { isPolling: true });
+  expect(await gateway.call("kv/txn", {})).toEqual({ n: 1 });
+  expect([sent.length, activity.isPaused.value]).toEqual([1, true]);
+  activity.noteInput();
+  expect(await polled).toEqual({ n: 2 });
 });
 
 test("a refusal says its code, that of a stream as well", async () => {

@@ -2,27 +2,30 @@ import { CallError, Code } from "./call-error.js";
 import { readJsonLines } from "./json-lines.js";
 import type { WatchCreateRequest, WatchResponse } from "./messages.js";
 import type { Session } from "./session.js";
+import type { UserActivity } from "./user-activity.js";
 
 export interface CallOptions {
   readonly signal?: AbortSignal;
   /** The id of the member to ask; by default, the member that the page is connected to. */
   readonly member?: string;
-  /** The page repeats this call by itself, so members don't count it as a client's load. */
+  /** The page makes this call by itself, so it must not keep an unattended tab signed in. */
   readonly isPolling?: boolean;
-  /** Fail instead of asking the user to sign in. */
+  /** Fail instead of asking for a sign-in, unless the host has refused the session's token. */
   readonly neverPrompts?: boolean;
 }
 
 /**
  * Calls etcd's JSON API and the host's own endpoints, at the web console's origin. A call that
- * needs a user waits for a sign-in and is then retried transparently. Every failure is a
- * `CallError`.
+ * needs a new token waits for a sign-in and is then retried transparently. All calls and streams
+ * end with the session. Every failure is a `CallError`.
  */
 export class Gateway {
   readonly #session: Session;
+  readonly #activity: UserActivity;
 
-  constructor(session: Session) {
+  constructor(session: Session, activity: UserActivity) {
     this.#session = session;
+    this.#activity = activity;
   }
 
   /** A method of etcd's API: `kv/range`. */
@@ -34,7 +37,10 @@ export class Gateway {
   /** @returns a token for this user. An old one is not sent along: etcd 3.4 would refuse it. */
   async authenticate(name: string, password: string): Promise<string> {
     const request = { name, password };
-    const response = await fetchOnce("../v3/auth/authenticate", { request, token: undefined });
+    const response = await fetchOnce("../v3/auth/authenticate", {
+      request,
+      ended: this.#session.ended,
+    });
     if (!response.ok) throw errorOf(await refusalOf(response));
     return (await readAnswer<{ token: string }>(response)).token;
   }
@@ -53,23 +59,30 @@ export class Gateway {
     }
   }
 
-  /** Watches a range. The cluster checks the user only after the response has begun. */
+  /**
+   * Watches a range. The cluster checks the user only once, after the response has begun. So the
+   * watch is ended here when the session is locked.
+   */
   async *watch(
     request: WatchCreateRequest,
     options: CallOptions = {},
   ): AsyncGenerator<WatchResponse, void, undefined> {
     for (;;) {
-      const token = this.#session.token.value;
+      const token = await this.#token(options);
+      const signal = anyOf(this.#session.locked, options.signal);
       let refusal: CallError | undefined;
       const body = { create_request: request };
-      for await (const response of this.stream<WatchResponse>("watch", body, options)) {
+      for await (const response of this.stream<WatchResponse>("watch", body, {
+        ...options,
+        signal,
+      })) {
         refusal = refusalOfWatch(response);
         if (refusal !== undefined) break;
         yield response;
       }
       if (refusal === undefined) return;
       if (!needsUser(refusal)) throw refusal;
-      await this.#session.renew(token, refusal);
+      await this.#session.renew(token);
     }
   }
 
@@ -80,14 +93,38 @@ export class Gateway {
 
   async #fetch(path: string, options: CallOptions & { request?: object }): Promise<Response> {
     for (;;) {
-      const token = this.#session.token.value;
-      const response = await fetchOnce(path, { ...options, token });
+      const token = await this.#token(options);
+      const isIdle = options.isPolling === true && this.#activity.isIdle;
+      const { ended } = this.#session;
+      const response = await fetchOnce(path, { ...options, token, isIdle, ended });
       if (response.ok) return response;
       const refusal = errorOf(await refusalOf(response));
-      if (!needsUser(refusal) || options.neverPrompts === true) throw refusal;
-      await this.#session.renew(token, refusal);
+      // Each member expires a simple token by itself, so only the host's refusal ends a session.
+      const isExpired = token !== undefined && options.member === undefined;
+      if (!needsUser(refusal) || (options.neverPrompts === true && !isExpired)) throw refusal;
+      await this.#session.renew(token);
     }
   }
+
+  /** Waits until the call may be sent. */
+  async #token({ isPolling }: CallOptions): Promise<string | undefined> {
+    const session = this.#session;
+    if (isPolling === true && isSimpleToken(session.token.peek())) {
+      await this.#activity.pauseIfAway();
+    }
+    // Without a token, `kvorumctl ui` would make the call in the name of its own user.
+    while (session.isLocked) await session.renew(undefined);
+    return session.token.peek();
+  }
+}
+
+/** A simple token is extended by each use. A JWT, which has three parts, is not. */
+function isSimpleToken(token: string | undefined): boolean {
+  return token?.split(".").length === 2;
+}
+
+function anyOf(always: AbortSignal, optional: AbortSignal | undefined): AbortSignal {
+  return optional === undefined ? always : AbortSignal.any([always, optional]);
 }
 
 function addressOf(path: string, { member }: CallOptions): string {
@@ -99,21 +136,26 @@ interface Refusal {
   readonly message?: string;
 }
 
-async function fetchOnce(
-  path: string,
-  options: CallOptions & { request?: object; token: string | undefined },
-): Promise<Response> {
-  const { signal, request, token, isPolling } = options;
-  const headers: Record<string, string> = {};
+interface FetchOptions extends CallOptions {
+  readonly request?: object;
+  readonly token?: string | undefined;
+  readonly isIdle?: boolean;
+  readonly ended: AbortSignal;
+}
+
+async function fetchOnce(path: string, options: FetchOptions): Promise<Response> {
+  const { signal, request, token, isIdle, ended } = options;
+  // Members keep reads with this mark out of the traffic's totals. They count writes all the same.
+  const headers: Record<string, string> = { "Grpc-Metadata-Kvorum-Console": "1" };
   if (token !== undefined) headers.Authorization = token;
-  if (isPolling === true) headers["Grpc-Metadata-Kvorum-Console"] = "1";
+  if (isIdle === true) headers["Grpc-Metadata-Kvorum-Idle"] = "1";
   if (request !== undefined) headers["Content-Type"] = "application/json";
   try {
     return await fetch(path, {
       method: request === undefined ? "GET" : "POST",
       headers,
       ...(request === undefined ? {} : { body: JSON.stringify(request) }),
-      ...(signal === undefined ? {} : { signal }),
+      signal: anyOf(ended, signal),
       cache: "no-store",
     });
   } catch (cause) {

@@ -14,3 +14,21 @@ export const browserClock: Clock = {
   },
   soon: (callback) => void setTimeout(callback, 0),
 };
+
+/** The browser's clock, whose timers no longer fire once `ended` has aborted. */
+export function clockUntil(ended: AbortSignal): Clock {
+  const unlessEnded = (callback: () => void) => () => {
+    if (!ended.aborted) callback();
+  };
+  return {
+    ...browserClock,
+    after: (delayMs, callback) => browserClock.after(delayMs, unlessEnded(callback)),
+    every(periodMs, callback) {
+      const timer = browserClock.every(periodMs, () =>
+        ended.aborted ? timer.clear() : callback(),
+      );
+      return timer;
+    },
+    soon: (callback) => browserClock.soon(unlessEnded(callback)),
+  };
+}

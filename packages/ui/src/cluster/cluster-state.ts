@@ -28,14 +28,17 @@ export class ClusterState {
     this.error.value = undefined;
     this.#aborter = new AbortController();
     void this.#repeat(async (signal) => {
-      this.answer.value = await this.#gateway.host<MembersAnswer>("members", { signal });
+      this.answer.value = await this.#gateway.host<MembersAnswer>("members", {
+        signal,
+        isPolling: true,
+      });
       return MEMBERS_EVERY_MS;
     });
     void this.#repeat(async (signal) => {
       const known = this.curves.value.flatMap(({ samples }) => samples.at(-1)?.timeMs ?? 0);
       // A member that was away may have fewer than the others.
       const path = `samples?after=${known.length === 0 ? 0 : Math.min(...known)}`;
-      const answer = await this.#gateway.host<SamplesAnswer>(path, { signal });
+      const answer = await this.#gateway.host<SamplesAnswer>(path, { signal, isPolling: true });
       this.curves.value = mergeSamples(this.curves.value, answer);
       this.intervalMs.value = answer.intervalMs;
       return answer.intervalMs;

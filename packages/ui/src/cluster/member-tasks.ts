@@ -55,7 +55,7 @@ export class MemberTasks {
       const chunks = this.#gateway.stream<SnapshotChunk>("maintenance/snapshot", {}, { member });
       const pieces = await readSnapshot(chunks, (part) => say(`${Math.floor(100 * part)} %`));
       const bytes = pieces.reduce((sum, { length }) => sum + length, 0);
-      saveFile(this.#clock, `${name}.db`, pieces);
+      saveFile(`${name}.db`, pieces);
       return `Snapshot of ${bytesText(bytes)} saved as ${name}.db`;
     });
   }

@@ -10,11 +10,12 @@ const EVERY_MS = 3_000;
  * view's own calls fail for the same reason, and report it.
  */
 export function useSummary(): SummaryAnswer | undefined {
-  const { gateway, clock, session, place } = useShell();
+  const { gateway, clock, place } = useShell();
   const ask = useCallback(
-    (signal: AbortSignal) => gateway.host<SummaryAnswer>("summary", { signal, neverPrompts: true }),
-    // Ask again after a sign-in, and on leaving the Cluster view, where alarms are disarmed.
-    [gateway, session.token.value, place.value.page === "cluster"],
+    (signal: AbortSignal) =>
+      gateway.host<SummaryAnswer>("summary", { signal, isPolling: true, neverPrompts: true }),
+    // Ask again on leaving the Cluster view, where alarms are disarmed.
+    [gateway, place.value.page === "cluster"],
   );
   const last = useRef<SummaryAnswer | undefined>(undefined);
   last.current = usePolledAnswer(ask, { clock, everyMs: EVERY_MS }).value.value ?? last.current;

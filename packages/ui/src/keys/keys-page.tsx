@@ -61,7 +61,7 @@ function KeyList({ chosen, onChoose }: PaneProps) {
   const rows = tree.rows.value;
   // Members group sizes at "/", and know only the newest.
   const hasSizes = tree.options.separator === "/" && tree.options.revision === 0;
-  const sizes = hasSizes ? keys.sizes.value : undefined;
+  const sizes = hasSizes ? keys.sizes : undefined;
   useEffect(() => {
     const entries = rows.filter(({ kind }) => kind === "folder" || kind === "key");
     void sizes?.load(entries.map(({ folder }) => folder));

@@ -35,7 +35,7 @@ export class KeysState {
   /** Whether another tree is about to take its place. */
   readonly isReading = signal(false);
   readonly drafts: Drafts;
-  readonly sizes: Signal<TreeSizes>;
+  readonly sizes: TreeSizes;
   /** The search by part of a key, while its results are shown in place of the tree. */
   readonly partSearch = signal<KeySearch | undefined>(undefined);
   /** The folder of the tree's current row. */
@@ -44,7 +44,6 @@ export class KeysState {
   readonly atRevision = computed(() => parseInteger(this.revision.value) ?? 0);
   readonly #clock: Clock;
   readonly #store: Store;
-  readonly #diagnostics: Diagnostics;
   readonly #readable: KeysStateOptions["readable"];
   readonly #changes = signal<ReadonlyMap<Bytes, number>>(new Map());
   #typing: Timer | undefined;
@@ -57,19 +56,9 @@ export class KeysState {
     this.#clock = options.clock;
     this.#store = options.store;
     this.#readable = options.readable;
-    this.#diagnostics = options.diagnostics;
-    this.sizes = signal(new TreeSizes(options.diagnostics));
+    this.sizes = new TreeSizes(options.diagnostics);
     this.drafts = new Drafts(options.writes);
     this.tree = signal(new KeyTree(this.#store, this.#options()));
-  }
-
-  /** Another user may read other keys. */
-  forgetRights(): void {
-    this.#allowed = undefined;
-    this.#endSearch();
-    this.sizes.value = new TreeSizes(this.#diagnostics);
-    this.#show(new KeyTree(this.#store, this.#options()));
-    this.reload();
   }
 
   /** Begins a new key in the folder of another one, or with what is searched for. */
@@ -110,7 +99,7 @@ export class KeysState {
 
   /** Reads the tree and its sizes anew. */
   refresh(): void {
-    this.sizes.peek().expire();
+    this.sizes.expire();
     this.reload();
   }
 

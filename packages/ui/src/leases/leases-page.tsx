@@ -18,7 +18,7 @@ const KEYS_OF_ONE_MAX = 1_000;
 
 /** The leases with their keys, a page at a time, or the one that the URL names. */
 export function LeasesPage() {
-  const { gateway, place, session } = useShell();
+  const { gateway, place } = useShell();
   const chosen = place.value.key;
   const offset = useSignal(0);
   const first = chosen === undefined ? offset.value : 0;
@@ -30,7 +30,7 @@ export function LeasesPage() {
       const leases = await Promise.all(page.map((id) => readLease(gateway, id, { signal })));
       return { count: ids.length, leases };
     },
-    [gateway, chosen, first, session.user.value],
+    [gateway, chosen, first],
   );
   const [answer, askAgain] = useAnswer(ask);
   const { value, error } = answer.value;

@@ -28,7 +28,7 @@ export function usePolledAnswer<T>(
   useEffect(() => {
     const timer = clock.every(everyMs, () => {
       const { isLoading, error } = answer.peek();
-      // These last until somebody else signs in, which makes a new `ask`.
+      // These last until somebody else signs in, which starts a new session.
       const isRefused =
         error?.code === Code.unauthenticated || error?.code === Code.permissionDenied;
       if (!isLoading && !isRefused && !document.hidden) void askAgain();

@@ -15,11 +15,11 @@ const EVERY_MS = 2_000;
 
 /** Who has loaded the cluster in the last minute: the view of `kvorumctl top`. */
 export function TrafficPage() {
-  const { gateway, diagnostics, clock, session } = useShell();
+  const { gateway, diagnostics, clock } = useShell();
   const reader = useMemo(() => new TrafficReader(clock, gateway), [clock, gateway]);
   const ask = useCallback(
     async (signal: AbortSignal) => ((await diagnostics.isAvailable()) ? reader.read(signal) : null),
-    [diagnostics, reader, session.user.value],
+    [diagnostics, reader],
   );
   const { value: traffic, error } = usePolledAnswer(ask, { clock, everyMs: EVERY_MS }).value;
   return (

@@ -15,14 +15,14 @@ const KEYS_MAX = 10;
 
 /** What fills the store, one level of prefixes at a time: the view of `kvorumctl du`. */
 export function UsagePage() {
-  const { diagnostics, place, session } = useShell();
+  const { diagnostics, place } = useShell();
   const prefix = place.value.key ?? "";
   const ask = useCallback(
     async (signal: AbortSignal) =>
       (await diagnostics.isAvailable())
         ? diagnostics.usage(prefix, PREFIXES_MAX, { signal })
         : null,
-    [diagnostics, prefix, session.user.value],
+    [diagnostics, prefix],
   );
   const [answer, askAgain] = useAnswer(ask);
   const { value: usage, error, isLoading } = answer.value;

@@ -36,6 +36,17 @@ test("a token lives as long as it is used", () => {
   expect(tokens.holder(token, revision, waiter)).toBeUndefined();
 });
 
+test("calls that are marked as idle are served, but let the token expire", () => {
+  const token = tokens.issue(login(5));
+  const idle = { ...waiter, metadata: new Map([["kvorum-idle", "1"]]) };
+  const served = Array.from({ length: 20 }, () => {
+    clock.advance(TTL_MS / 10);
+    return tokens.holder(token, revision, idle);
+  });
+  expect(served.slice(0, 10)).toEqual(Array(10).fill(ann));
+  expect(served.at(-1)).toBeUndefined();
+});
+
 test("what is no token is refused at once", () => {
   tokens.issue(login(5));
   for (const text of ["", "abc", "abc.", "abc.5.", "abc.x", "abc.-5", "xyz.5", "abc.4"]) {

@@ -2,7 +2,7 @@ import { randomInt } from "node:crypto";
 import type { Clock, LogIndex, Timer } from "@kvorum/base";
 import type { AuthInfo } from "../auth-info.js";
 import { authLimits } from "../limits.js";
-import type { Tokens, Waiter } from "./tokens.js";
+import { IDLE, type Tokens, type Waiter } from "./tokens.js";
 
 interface Held {
   readonly username: string;
@@ -68,9 +68,11 @@ export class SimpleTokens implements Tokens {
     waiter: Waiter,
   ): AuthInfo | undefined | Promise<AuthInfo | undefined> {
     // If the token is held, its login entry has already been applied here.
-    if (this.#held.has(token)) return this.#use(token, revision());
+    if (this.#held.has(token)) return this.#use(token, revision(), waiter);
     if (!this.isAhead(token)) return undefined;
-    return this.#applied(indexOf(token)! + 1, waiter).then(() => this.#use(token, revision()));
+    return this.#applied(indexOf(token)! + 1, waiter).then(() =>
+      this.#use(token, revision(), waiter),
+    );
   }
 
   nameOf(token: string): string | undefined {
@@ -92,7 +94,7 @@ export class SimpleTokens implements Tokens {
     this.#held.clear();
   }
 
-  #use(token: string, revision: number): AuthInfo | undefined {
+  #use(token: string, revision: number, waiter: Waiter): AuthInfo | undefined {
     const held = this.#held.get(token);
     if (held === undefined) return undefined;
     const nowMs = this.#clock.nowMs();
@@ -103,6 +105,8 @@ export class SimpleTokens implements Tokens {
     }
     // Reinsert at most once a second: each reinsertion slows lookups until V8 rebuilds the map.
     if (Math.floor(expiresMs / 1_000) !== Math.floor(held.expiresMs / 1_000)) {
+      // Checked only here, to cost nothing: an idle call may extend a token to the end of its second.
+      if (waiter.metadata?.get(IDLE) === "1") return { username: held.username, revision };
       this.#held.delete(token);
       this.#held.set(token, held);
     }

@@ -8,7 +8,15 @@ export interface Waiter {
   readonly cancelled: boolean;
   /** When it will go at the latest, on the clock's `nowMs`. */
   readonly deadlineMs?: number;
+  /** The call's metadata, where `IDLE` is looked up. */
+  readonly metadata?: { get(name: string): string | undefined };
 }
+
+/**
+ * A call with "1" in this metadata does not extend its token. The web console sends it when it polls
+ * in a tab that nobody uses.
+ */
+export const IDLE = "kvorum-idle";
 
 /**
  * A token stands for a user who logged in with a password. Each member keeps its own tokens; they
