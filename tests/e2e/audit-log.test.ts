@@ -124,6 +124,31 @@ test("changes of users and members, and refused calls, are logged without secret
   expect(text()).not.toContain("secret");
 });
 
+test("a call that is refused before its JWT is read names its user, unless it is forged", async () => {
+  const key = join(scratchDirectory("audit"), "key");
+  writeFileSync(key, "a key that signs");
+  const tokens = { "auth-token": `jwt,priv-key=${key},sign-method=HS256` };
+  const { server, url, clientAs, lines } = await start(tokens);
+  const { auth } = clientAs();
+  for (const name of ["root", "ann"]) await auth.userAdd(name, "secret");
+  await auth.userGrantRole("root", "root");
+  await auth.enable();
+  const post = (route: string, body: object, Authorization = "") =>
+    fetch(`${url}/v3/${route}`, {
+      method: "POST",
+      body: JSON.stringify(body),
+      headers: Authorization ? { Authorization } : {},
+    });
+  const login = await post("auth/authenticate", { name: "ann", password: "secret" });
+  const { token } = (await login.json()) as { token: string };
+  const claims = Buffer.from('{"username":"root","revision":1}').toString("base64url");
+  const forged = token.replace(/\..*\./, `.${claims}.`);
+  for (const sent of [forged, token]) expect((await post("kv/put", {}, sent)).status).toBe(400);
+  await server.stop();
+  const refused = lines().filter(({ result }) => result === "refused");
+  expect(refused.map(({ user }) => user).sort()).toEqual(["ann", undefined]);
+});
+
 test("the file rotates, is reopened after a move, and its lines are counted", async () => {
   const rotation = { "audit-log-rotation-config-json": '{"maxsize": 0.0001, "maxbackups": 2}' };
   const { url, directory, path, clientAs, text } = await start(rotation);

@@ -1,6 +1,7 @@
 import type { Socket } from "node:net";
 import type { Metadata, Peer } from "@kvorum/grpc";
 import type { AuthStore } from "../auth/auth-store.js";
+import type { Waiter } from "../auth/tokens/tokens.js";
 import { tokenOf } from "../rpc/call/identities.js";
 import { commonNameOf } from "../tls/common-name.js";
 import type { Row } from "./traffic/top-table.js";
@@ -22,13 +23,15 @@ export interface Client {
   skipsLeft: number;
 }
 
-/** Names the clients of calls. It decides no permissions, and never waits or extends a token. */
+export type TokenNames = Pick<AuthStore, "nameOf" | "holderOf">;
+
+/** Names the clients of calls. It decides no permissions. */
 export class Clients {
-  readonly #auth: Pick<AuthStore, "nameOf">;
+  readonly #auth: TokenNames;
   /** By socket, because each HTTP request has a new `Peer`, and reading a certificate is slow. */
   readonly #bySocket = new WeakMap<Socket, Client>();
 
-  constructor(auth: Pick<AuthStore, "nameOf">) {
+  constructor(auth: TokenNames) {
     this.#auth = auth;
   }
 
@@ -41,6 +44,13 @@ export class Clients {
   userOf(metadata: Metadata): string | undefined {
     const token = tokenOf(metadata);
     return token === undefined ? undefined : this.#auth.nameOf(token);
+  }
+
+  /** Verifies a token that `userOf` doesn't know. @returns undefined if it is plainly nobody's */
+  verify(metadata: Metadata, waiter: Waiter): Promise<string | undefined> | undefined {
+    const token = tokenOf(metadata);
+    const holder = token === undefined ? undefined : this.#auth.holderOf(token, waiter);
+    return holder && Promise.resolve(holder).then((who) => who?.username);
   }
 
   #add({ socket, address }: Peer): Client {

@@ -2,6 +2,7 @@ import type { ApiError, etcdserverpb, RawResponse } from "@kvorum/api";
 import { type Clock, lastingCopy } from "@kvorum/base";
 import { Status, type StatusCode } from "@kvorum/grpc";
 import type { AppliedResponse } from "../apply/applied-response.js";
+import type { Waiter } from "../auth/tokens/tokens.js";
 import type { Logger } from "../observe/logger.js";
 import type { CallRecord, HookedCall, Watchers } from "../rpc/call/call-hook.js";
 import type { AuditedCall, AuditLog, Outcome } from "./audit/audit-log.js";
@@ -82,6 +83,10 @@ export class ObservedCall implements CallRecord, CountedCall, AuditedCall {
   user(): string | undefined {
     this.#user ??= this.#observers.clients.userOf(this.#call.metadata);
     return this.#user;
+  }
+
+  verifyUser(waiter: Waiter): Promise<string | undefined> | undefined {
+    return this.#observers.clients.verify(this.#call.metadata, waiter);
   }
 
   identity(): string {

@@ -21,12 +21,13 @@ export async function openRequestOutputs(
     queue = new AuditQueue({ file: await AuditThread.open(audit), counters, clock, logger });
     logger.info("opened the audit log", { path: audit.path });
   }
+  const log = queue && new AuditLog(queue, clock);
   let closed: Promise<unknown> | undefined;
   return {
-    audit: queue && new AuditLog(queue, clock),
+    audit: log,
     tracer,
     async close() {
-      closed ??= Promise.all([queue?.close(), tracer?.close()]);
+      closed ??= Promise.all([log?.close().then(() => queue?.close()), tracer?.close()]);
       await closed;
     },
   };

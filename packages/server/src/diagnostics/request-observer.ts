@@ -1,18 +1,17 @@
 import type { Clock } from "@kvorum/base";
 import type { UnaryCall } from "@kvorum/grpc";
-import type { AuthStore } from "../auth/auth-store.js";
 import type { LeaseExpiry } from "../lease/lease-expirer.js";
 import type { Logger } from "../observe/logger.js";
 import type { CallHook, CallRecord, MethodHook } from "../rpc/call/call-hook.js";
 import type { AuditLog } from "./audit/audit-log.js";
-import { Clients } from "./clients.js";
+import { Clients, type TokenNames } from "./clients.js";
 import { ObservedCall, type Observers } from "./observed-call.js";
 import { isWrite, methodName, observedMethod } from "./observed-method.js";
 import type { CallTracer } from "./tracing/call-tracer.js";
 import { Traffic } from "./traffic/traffic.js";
 
 export interface RequestObserverOptions {
-  readonly auth: Pick<AuthStore, "nameOf">;
+  readonly auth: TokenNames;
   readonly clock: Clock;
   readonly logger: Logger;
   /** --warning-unary-request-duration */

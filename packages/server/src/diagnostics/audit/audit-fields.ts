@@ -9,13 +9,14 @@ import {
   decodePutRequest,
   decodeRangeRequest,
   decodeTxnRequest,
+  kvorumpb,
   etcdserverpb as pb,
   type RawResponse,
   v3electionpb,
   v3lockpb,
   WireError,
 } from "@kvorum/api";
-import { asBuffer, hexId, latin1ToBytes } from "@kvorum/base";
+import { asBuffer, hexId, latin1ToBytes, prefixEnd } from "@kvorum/base";
 import type { AppliedResponse } from "../../apply/applied-response.js";
 
 /** JSON leaves out a field that is undefined. */
@@ -101,6 +102,27 @@ function txnKeys(txn: pb.TxnRequest, response: RawResponse | undefined): Fields[
   });
 }
 
+/** The keys that a transaction compares, at any depth. One of them may be why it was refused. */
+function comparedKeys({ compare, success, failure }: pb.TxnRequest): Fields[] {
+  const nested = [...success, ...failure].flatMap(({ request }) =>
+    request?.$case === "requestTxn" ? comparedKeys(request.value) : [],
+  );
+  return [...compare.map((one) => rangeFields("compare", one)), ...nested];
+}
+
+function txnFields(request: Buffer, response: AppliedResponse | undefined): Fields {
+  const txn = decodeTxnRequest(request);
+  if (response?.kind === "txn") return { keys: txnKeys(txn, response) };
+  const compared = comparedKeys(txn);
+  return { keys: txnKeys(txn, undefined), compared: compared.length > 0 ? compared : undefined };
+}
+
+/** As in a range request, "\0" stands for the first key and for no end. */
+function usageFields({ prefix }: kvorumpb.UsageRequest): Fields {
+  const key = prefix.length > 0 ? prefix : Uint8Array.of(0);
+  return { keys: [rangeFields("usage", { key, rangeEnd: prefixEnd(prefix) })] };
+}
+
 type Describer = (request: Buffer, response: AppliedResponse | undefined) => Fields;
 
 function decoded<Request>(type: DecodableType<Request>, pick: (request: Request) => Fields) {
@@ -133,8 +155,10 @@ const DESCRIBERS = new Map<string, Describer>([
   ["KV/RangeStream", get],
   ["KV/Put", (request) => ({ keys: [putFields(decodePutRequest(request))] })],
   ["KV/DeleteRange", (request) => ({ keys: [rangeFields("delete", decodeDeleteRangeRequest(request))] })],
-  ["KV/Txn", (request, response) => ({ keys: txnKeys(decodeTxnRequest(request), response?.kind === "txn" ? response : undefined) })],
+  ["KV/Txn", txnFields],
   ["KV/Compact", decoded(pb.CompactionRequest, (r) => ({ compact_revision: r.revision }))],
+  ["Diagnostics/KeyHistory", decoded(kvorumpb.KeyHistoryRequest, (r) => ({ ...oneKey("history", r.key) }))],
+  ["Diagnostics/Usage", decoded(kvorumpb.UsageRequest, usageFields)],
   ["Lease/LeaseGrant", decoded(pb.LeaseGrantRequest, (r) => ({ ...lease(r), ttl: r.TTL }))],
   ["Lease/LeaseRevoke", decoded(pb.LeaseRevokeRequest, lease)],
   ["Lease/LeaseTimeToLive", decoded(pb.LeaseTimeToLiveRequest, lease)],
@@ -142,9 +166,11 @@ const DESCRIBERS = new Map<string, Describer>([
   ["Lock/Unlock", decoded(v3lockpb.UnlockRequest, (r) => ({ ...oneKey("delete", r.key) }))],
   ["Election/Campaign", decoded(v3electionpb.CampaignRequest, election)],
   ["Election/Leader", decoded(v3electionpb.LeaderRequest, election)],
+  ["Election/Observe", decoded(v3electionpb.LeaderRequest, election)],
   ["Election/Proclaim", decoded(v3electionpb.ProclaimRequest, leader)],
   ["Election/Resign", decoded(v3electionpb.ResignRequest, leader)],
   ["v2/GET", v2("get")],
+  ["v2/HEAD", v2("get")],
   ["v2/PUT", v2("put")],
   ["v2/POST", v2("put")],
   ["v2/DELETE", v2("delete")],
@@ -157,11 +183,13 @@ const DESCRIBERS = new Map<string, Describer>([
   ["Maintenance/Downgrade", decoded(pb.DowngradeRequest, (r) => ({ action: enumName(pb.DowngradeRequest_DowngradeAction, r.action), version: r.version }))],
   ["Auth/Authenticate", decoded(pb.AuthenticateRequest, targetUser)],
   ["Auth/UserAdd", decoded(pb.AuthUserAddRequest, targetUser)],
+  ["Auth/UserGet", decoded(pb.AuthUserGetRequest, targetUser)],
   ["Auth/UserDelete", decoded(pb.AuthUserDeleteRequest, targetUser)],
   ["Auth/UserChangePassword", decoded(pb.AuthUserChangePasswordRequest, targetUser)],
   ["Auth/UserGrantRole", decoded(pb.AuthUserGrantRoleRequest, (r) => ({ target_user: r.user, role: r.role }))],
   ["Auth/UserRevokeRole", decoded(pb.AuthUserRevokeRoleRequest, (r) => ({ ...targetUser(r), role: r.role }))],
   ["Auth/RoleAdd", decoded(pb.AuthRoleAddRequest, (r) => ({ role: r.name }))],
+  ["Auth/RoleGet", decoded(pb.AuthRoleGetRequest, (r) => ({ role: r.role }))],
   ["Auth/RoleDelete", decoded(pb.AuthRoleDeleteRequest, (r) => ({ role: r.role }))],
   ["Auth/RoleGrantPermission", decoded(pb.AuthRoleGrantPermissionRequest, ({ name, perm }) => ({ role: name, keys: perm && [rangeFields(`grant ${enumName(authpb.Permission_Type, perm.permType)}`, perm)] }))],
   ["Auth/RoleRevokePermission", decoded(pb.AuthRoleRevokePermissionRequest, (r) => ({ role: r.role, keys: [rangeFields("revoke", r)] }))],

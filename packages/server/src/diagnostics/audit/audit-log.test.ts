@@ -1,7 +1,8 @@
-import { apiError, etcdserverpb as pb } from "@kvorum/api";
+import { apiError, kvorumpb, etcdserverpb as pb, v3electionpb } from "@kvorum/api";
 import { Status } from "@kvorum/grpc";
 import { expect, test } from "vitest";
 import { encoded, observed, rangeOf } from "../testing/observed.js";
+import { auditLimits } from "./limits.js";
 
 const putOf = (key: Buffer) => encoded(pb.PutRequest, { key, value: Buffer.from("secret") });
 const put = putOf(Buffer.from("k"));
@@ -51,6 +52,45 @@ test("a read gets a line only if it is refused", () => {
     ask("KV/Range", rangeOf("k"), { code, metadata: { "kvorum-console": "1" } });
   }
   expect(parsed()).toMatchObject([{ result: "refused", keys: [{ op: "get", key: "k" }] }]);
+});
+
+const name = Buffer.from("/k/");
+const compare = [{ key: name }];
+const nestedCompare = { success: [{ request: { $case: "requestTxn", value: { compare } } }] };
+
+test.each([
+  [
+    "Diagnostics/KeyHistory",
+    encoded(kvorumpb.KeyHistoryRequest, { key: name }),
+    { keys: [{ op: "history", key: "/k/" }] },
+  ],
+  [
+    "Diagnostics/Usage",
+    encoded(kvorumpb.UsageRequest, { prefix: name }),
+    { keys: [{ op: "usage", key: "/k/", range_end: "/k0" }] },
+  ],
+  ["Diagnostics/Usage", Buffer.alloc(0), { keys: [{ key: "\0", range_end: "\0" }] }],
+  ["Election/Observe", encoded(v3electionpb.LeaderRequest, { name }), { keys: [{ key: "/k/" }] }],
+  ["v2/HEAD", rangeOf("/k/"), { keys: [{ key: "/k/" }] }],
+  ["KV/Txn", encoded(pb.TxnRequest, { compare }), { compared: [{ key: "/k/" }] }],
+  ["KV/Txn", encoded(pb.TxnRequest, nestedCompare), { compared: [{ key: "/k/" }] }],
+  ["Auth/UserGet", encoded(pb.AuthUserGetRequest, { name: "bob" }), { target_user: "bob" }],
+  ["Auth/RoleGet", encoded(pb.AuthRoleGetRequest, { role: "ops" }), { role: "ops" }],
+])("a refused %s says what was asked for", (method, request, fields) => {
+  const { ask, parsed } = audited();
+  ask(method, request, { code: Status.PERMISSION_DENIED });
+  expect(parsed()).toMatchObject([fields]);
+});
+
+test("only so many lines wait for their tokens, and none is lost at a stop", async () => {
+  const holderOf = async (username: string) => ({ username, revision: 1 });
+  const tokens = { nameOf: () => undefined, holderOf };
+  const { ask, lines, audit } = observed({ isAudited: true, tokens });
+  const refused = { code: Status.INVALID_ARGUMENT, metadata: { token: "ann" } };
+  for (let i = 0; i <= auditLimits.unverifiedLinesMax; i++) ask("KV/Put", put, refused);
+  await audit!.close();
+  const users = lines.map((line) => JSON.parse(line).user);
+  expect(users).toEqual([undefined, ...Array(auditLimits.unverifiedLinesMax).fill("ann")]);
 });
 
 test("a transaction names the writes of the branches that it took", () => {

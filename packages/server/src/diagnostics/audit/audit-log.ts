@@ -2,6 +2,7 @@ import { type ApiError, apiErrorName, type etcdserverpb } from "@kvorum/api";
 import type { Clock } from "@kvorum/base";
 import { Status } from "@kvorum/grpc";
 import type { AppliedResponse } from "../../apply/applied-response.js";
+import { IDLE, type Waiter } from "../../auth/tokens/tokens.js";
 import type { LeaseExpiry } from "../../lease/lease-expirer.js";
 import type { Client } from "../clients.js";
 import { isWrite, type ObservedMethod, writesLocally } from "../observed-method.js";
@@ -13,6 +14,7 @@ import {
   responseFields,
 } from "./audit-fields.js";
 import type { AuditQueue } from "./audit-queue.js";
+import { auditLimits } from "./limits.js";
 
 /** A call as the audit log sees it. */
 export interface AuditedCall {
@@ -22,7 +24,10 @@ export interface AuditedCall {
   /** For a local request: the method that the client called. */
   readonly via: string | undefined;
   readonly isProposed: boolean;
+  /** The user of its token, if that has been verified. */
   user(): string | undefined;
+  /** Verifies its token now. Undefined if it has none, or one that is plainly nobody's. */
+  verifyUser(waiter: Waiter): Promise<string | undefined> | undefined;
 }
 
 /** How a call or its proposal ended. */
@@ -41,6 +46,9 @@ export class AuditLog {
   /** Formatting a time costs as much as the rest of a line, so it is done once a millisecond. */
   #timeMs = 0;
   #time = "";
+  readonly #unverified = new Set<Promise<void>>();
+  /** A look-up for the log must not extend a token. */
+  readonly #waiter = { cancelled: false, metadata: new Map([[IDLE, "1"]]) };
 
   constructor(queue: Pick<AuditQueue, "push">, clock: Clock) {
     this.#queue = queue;
@@ -54,12 +62,13 @@ export class AuditLog {
     if (result !== "refused" && (writesLocally(method) || !isWrite(method, request))) return false;
     const fields = this.#head(call, result);
     if (request !== undefined) requestFields(fields, method.name, request, outcome.response);
-    this.#finish(fields, outcome);
+    this.#finishCall(call, fields, outcome);
     return true;
   }
 
   watchDenied(call: AuditedCall, request: etcdserverpb.WatchCreateRequest, error: ApiError): void {
-    this.#finish({ ...this.#head(call, "refused"), keys: [rangeFields("watch", request)] }, error);
+    const fields = { ...this.#head(call, "refused"), keys: [rangeFields("watch", request)] };
+    this.#finishCall(call, fields, error);
   }
 
   /** No client asks for an expiry, so its line has no address. */
@@ -72,6 +81,34 @@ export class AuditLog {
       { time: this.#now(), method: "Lease/Expire", result, lease: leaseText(id) },
       ended,
     );
+  }
+
+  /** Resolves once every line is in the queue. */
+  async close(): Promise<void> {
+    this.#waiter.cancelled = true;
+    await Promise.all(this.#unverified);
+  }
+
+  /**
+   * A call can be refused before anybody has looked at its token. The line then waits for the
+   * token's signature to be verified, or for its login to be applied.
+   */
+  #finishCall(call: AuditedCall, fields: Fields, outcome: Outcome): void {
+    const needsUser =
+      fields.user === undefined &&
+      outcome.code !== Status.OK &&
+      apiErrorName(outcome.message) !== "invalidAuthToken" &&
+      this.#unverified.size < auditLimits.unverifiedLinesMax;
+    const verified = needsUser ? call.verifyUser(this.#waiter) : undefined;
+    if (verified === undefined) {
+      this.#finish(fields, outcome);
+      return;
+    }
+    const written = verified.then((user) => {
+      this.#unverified.delete(written);
+      this.#finish({ ...fields, user }, outcome);
+    });
+    this.#unverified.add(written);
   }
 
   #head(call: AuditedCall, result: Result): Fields {

@@ -6,6 +6,8 @@ export const auditLimits = {
   queuedCharactersMax: 8 * 1024 * 1024,
   /** The server log reports dropped lines at most this often. */
   reportIntervalMs: 10_000,
+  /** Lines that may wait for their token to be verified. Further lines name no user. */
+  unverifiedLinesMax: 1_000,
   /** How long a stop waits for the disk. */
   closeMsMax: 3_000,
 } as const;

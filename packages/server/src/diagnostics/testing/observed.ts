@@ -4,6 +4,7 @@ import { type Peer, Status, type StatusCode } from "@kvorum/grpc";
 import type { LogFields } from "../../observe/logger.js";
 import { recordingLogger } from "../../observe/testing/recording-logger.js";
 import { AuditLog } from "../audit/audit-log.js";
+import type { TokenNames } from "../clients.js";
 import { RequestObserver } from "../request-observer.js";
 
 export function peerAt(remoteAddress: string): Peer {
@@ -32,14 +33,18 @@ export interface Asked {
 }
 
 /** The hook without a member. A token is its user's name. */
-export function observed({ isAudited = false, isDebug = false } = {}) {
+export function observed({
+  isAudited = false,
+  isDebug = false,
+  tokens = {} as Partial<TokenNames>,
+} = {}) {
   const clock = new SimulatedClock();
   const logged: LogFields[] = [];
   const logger = {
     ...recordingLogger((level, msg, fields) => logged.push({ level, msg, ...fields })),
     isDebug,
   };
-  const auth = { nameOf: (token: string) => token };
+  const auth = { nameOf: (token: string) => token, holderOf: () => undefined, ...tokens };
   const hook = new RequestObserver({ auth, clock, logger, slowRequestMs: 300 });
   const lines: string[] = [];
   const audit = isAudited ? new AuditLog(lines, clock) : undefined;
@@ -60,6 +65,7 @@ export function observed({ isAudited = false, isDebug = false } = {}) {
   return {
     clock,
     hook,
+    audit,
     logged,
     lines,
     begin,
