@@ -1,4 +1,7 @@
 // Work on whole prefixes without IO, shared by the server, kvorumctl and the browser.
+
+// The target of a revert. A browser can't load the package's main entry, which has it too.
+export { parseTime } from "../text/parse-time.js";
 export {
   type KeyPage,
   type KeySpan,
@@ -19,6 +22,7 @@ export {
 } from "./revert.js";
 export {
   BYTES_PER_REQUEST,
+  isRemainder,
   PREFIX_SEGMENTS_MAX,
   parentOfPrefix,
   type RankingOptions,

@@ -17,6 +17,13 @@ export function parentOfPrefix(prefix: string): string | undefined {
   return slash > 0 ? prefix.slice(0, slash + 1) : undefined;
 }
 
+/** Each request counts in one row, so a prefix's row leaves out those of the prefixes below it. */
+export function isRemainder(prefix: string, listed: readonly string[]): boolean {
+  return (
+    prefix.endsWith("/") && listed.some((other) => other !== prefix && other.startsWith(prefix))
+  );
+}
+
 export type NamedRow<Row> = readonly [name: string, row: Row];
 
 export interface RankingOptions<Row> {

@@ -4,13 +4,14 @@
  * @param mark the quotation mark; "'" for a single character
  */
 export function goQuote(text: string | Uint8Array, mark: '"' | "'" = '"'): string {
-  const bytes = typeof text === "string" ? Buffer.from(text) : Buffer.from(text);
+  // No Buffer here: the web console reaches this through the parser of times.
+  const bytes = typeof text === "string" ? new TextEncoder().encode(text) : text;
   let quoted = "";
   for (let i = 0; i < bytes.length; ) {
     const start = i;
     while (i < bytes.length && isPlain(bytes[i]!)) i++;
     if (i > start) {
-      quoted += bytes.toString("latin1", start, i);
+      quoted += STRICT.decode(bytes.subarray(start, i));
       continue;
     }
     const size = runeSize(bytes, i);
@@ -19,7 +20,8 @@ export function goQuote(text: string | Uint8Array, mark: '"' | "'" = '"'): strin
       i++;
       continue;
     }
-    const rune = size === 1 ? String.fromCharCode(bytes[i]!) : bytes.toString("utf8", i, i + size);
+    const rune =
+      size === 1 ? String.fromCharCode(bytes[i]!) : STRICT.decode(bytes.subarray(i, i + size));
     quoted += rune === mark ? `\\${mark}` : escaped(rune);
     i += size;
   }

@@ -1,10 +1,20 @@
 // Swedish dates are those of ISO 8601.
 const dates = new Intl.DateTimeFormat("sv-SE", { dateStyle: "short" });
 const times = new Intl.DateTimeFormat("en-GB", { timeStyle: "medium" });
+const offsets = new Intl.DateTimeFormat("en-US", { timeZoneName: "longOffset" });
 
 /** "2027-01-03 13:10:36", in the browser's time zone. */
 export function timeText(timeMs: number): string {
   return `${dates.format(timeMs)} ${times.format(timeMs)}`;
+}
+
+/** "Europe/Berlin" */
+export const zoneName = dates.resolvedOptions().timeZone;
+
+/** "2027-01-03 13:10:36 GMT+01:00", with the offset that the browser's zone had then. */
+export function zonedTimeText(timeMs: number): string {
+  const offset = offsets.formatToParts(timeMs).find(({ type }) => type === "timeZoneName");
+  return `${timeText(timeMs)} ${offset?.value}`;
 }
 
 /** A time in the browser's zone, with UTC as its tooltip. */

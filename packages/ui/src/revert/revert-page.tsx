@@ -7,6 +7,7 @@ import { Failure } from "../parts/failure.js";
 import { KeyLink } from "../parts/key-link.js";
 import { countText, integerText, secondsText } from "../parts/number-text.js";
 import { TextField } from "../parts/text-field.js";
+import { zonedTimeText, zoneName } from "../parts/time.js";
 import { useShell } from "../shell.js";
 import type { PlannedStep, WritingStep } from "./revert-state.js";
 
@@ -44,7 +45,7 @@ export function RevertPage() {
         />
         <TextField
           {...field}
-          label="To revision or time"
+          label={`To revision or time (${zoneName})`}
           value={revert.target}
           placeholder="3,159 or 10m or 2027-01-03 14:05"
           isWide
@@ -78,8 +79,13 @@ export function RevertPage() {
 const writesOf = ({ plan }: PlannedStep) => plan.create + plan.update + plan.delete;
 
 function PlanSummary(step: PlannedStep) {
-  const { plan, toRevision, clockStepMs } = step;
-  const revision = <strong>revision {integerText(toRevision)}</strong>;
+  const { plan, toRevision, timeMs, clockStepMs } = step;
+  const revision = (
+    <>
+      <strong>revision {integerText(toRevision)}</strong>
+      {timeMs === undefined ? null : ` (${zonedTimeText(timeMs)})`}
+    </>
+  );
   if (writesOf(step) === 0) return <p>There is nothing to write to get back to {revision}.</p>;
   return (
     <p>

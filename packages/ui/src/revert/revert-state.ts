@@ -14,7 +14,7 @@ import { bytesOfKeyText, keyText } from "../api/key-text.js";
 import type { RangeResponse } from "../api/messages.js";
 import { integerText } from "../parts/number-text.js";
 import { revertStore } from "./revert-store.js";
-import { parseTarget } from "./revert-target.js";
+import { parseTarget, type RevertTarget } from "./revert-target.js";
 
 /** Keys that are kept of each list; the counts cover all. */
 const LISTED_KEYS_MAX = 1_000;
@@ -25,6 +25,8 @@ export interface PlannedStep {
   readonly kind: "planned";
   readonly revert: Revert;
   readonly toRevision: number;
+  /** The time that was typed, since 1970; undefined for a revision or an age. */
+  readonly timeMs: number | undefined;
   /** By how much the member's clock was stepped since the time that was asked for. */
   readonly clockStepMs: number;
   readonly plan: RevertPlan;
@@ -126,19 +128,20 @@ export class RevertState {
     const { gateway } = this.#options;
     const prefix = bytesOfKeyText(this.prefix.peek());
     const span = { start: firstKeyFrom(prefix), end: prefixEnd(prefix) };
-    const { revision: toRevision, clockStepMs } = await this.#resolveTarget(signal);
+    const target = parseTarget(this.target.peek());
+    const timeMs = "timeMs" in target ? target.timeMs : undefined;
+    const { revision: toRevision, clockStepMs } = await this.#resolveTarget(target, signal);
     const probe = { key: bytesToBase64(span.start), count_only: true };
     const { header } = await gateway.call<RangeResponse>("kv/range", probe, { signal });
     const options = { ...span, toRevision, plannedAt: Number(header?.revision) };
     const revert = new Revert(revertStore(gateway, { signal }), options);
     const keys: KeyLists<RevertAction> = {};
     const plan = await revert.plan((key, action) => list(keys, action, key));
-    return { kind: "planned", revert, toRevision, clockStepMs, plan, keys };
+    return { kind: "planned", revert, toRevision, timeMs, clockStepMs, plan, keys };
   }
 
-  async #resolveTarget(signal: AbortSignal) {
+  async #resolveTarget(target: RevertTarget, signal: AbortSignal) {
     const { diagnostics } = this.#options;
-    const target = parseTarget(this.target.peek());
     if ("revision" in target) return { ...target, clockStepMs: 0 };
     return diagnostics.revisionAt(target, { signal }).catch((cause: unknown) => {
       const { code, message } = callErrorOf(cause);
