@@ -164,11 +164,37 @@ describe("against one member", () => {
     ["revert k --to-time=2999-01-01T00:00:00Z", "in the future"],
     ["revert k --to-revision=99999", "in the future"],
     ["revert k --to-revision=1 --resume=x", "doesn't fit"],
+    ["history --escaped a\\q", "can't read the key a\\q"],
+    ['revert --escaped "" --to-revision=1', "needs one argument"],
     ["r nonsense", "kvorumctl role"],
   ])("%s is refused: %s", async (line, text) => {
     const { code, err } = await node.ctl.text(line.split(" "));
     expect([code > 0, err]).toEqual([true, expect.stringContaining(text)]);
   });
+
+  test.each([[[]], [["--hex"]]])(
+    "history and revert take any key as du %j prints it",
+    async (flags) => {
+      const key = Buffer.concat([Buffer.from('/bin/ü\u200b"\\x41 \0\n'), Buffer.of(0xff)]);
+      const { revision } = (await node.kv.put(key, "old")).header;
+      await node.kv.put(key, "new");
+      const { out } = await node.ctl.text(["du", "/bin/", ...flags]);
+      const [, name = ""] = /LARGEST KEYS\n.* B {2}(.*)/.exec(out) ?? [];
+      expect(out).toContain("--escaped");
+      expect((await node.ctl.text(["history", name])).out).toContain("add --escaped");
+      const { versions } = await node.ctl.json("history", name, "--escaped");
+      expect(versions[1]).toMatchObject({ revision });
+      expect((await node.ctl.json("du", name, "--escaped")).total.keys).toBe(1);
+      const planned = await node.ctl.text([
+        "revert",
+        name,
+        "--escaped",
+        `--to-revision=${revision}`,
+      ]);
+      expect((await run(kvorumctl, pasted(planned.err))).code).toBe(0);
+      expect(String((await node.kv.get(key)).kvs[0]!.value)).toBe("old");
+    },
+  );
 
   test("history pages through all versions, and shows values as text", async () => {
     await Promise.all(Array.from({ length: 1_050 }, () => node.kv.put("hot", "a\x07")));
@@ -214,6 +240,23 @@ describe("against one member", () => {
     expect([pasted(err).includes("--user=ann"), err.includes("hush")]).toEqual([true, false]);
   });
 
+  test("du promises of a compaction what it then frees", async () => {
+    await lose(node, "/gone/old/", 5);
+    const revision = (await lose(node, "/gone/new/", 10)) + 1;
+    const before = await node.ctl.json("du", "/gone/");
+    expect((await node.ctl.text(["du", "/gone/"])).out).toContain("in 20 old records");
+    await node.ctl.text(["compaction", "--physical", String(revision)]);
+    const { total } = await node.ctl.json("du", "/gone/");
+    expect([total.revisions, total.history_bytes]).toEqual([10, before.retained_bytes]);
+    const { out } = await node.ctl.text(["du", "/gone/"]);
+    expect(out).toContain(`already compacted at revision ${revision}.\n`);
+    expect(out).toContain("in 10 tombstones");
+    await node.kv.put("next", "");
+    expect((await node.ctl.text(["du", "/gone/"])).out).toMatch(
+      /in 10 old records of these keys.\n$/,
+    );
+  });
+
   test("times survive a kill, a conversion and a torn file, but not a rollback", async () => {
     const { member, client, kv } = node;
     const file = join(member.spec.dataDir, "member", "revision-times");
@@ -249,7 +292,7 @@ describe("against one member", () => {
     };
     await expect(fill()).rejects.toThrow("space exceeded");
     const { out } = await node.ctl.text(["du"]);
-    expect(out).toMatch(/^SHARE.*\n +9\d% +1 .* \/full\/\n.*would free \d\.\d MB/s);
+    expect(out).toMatch(/^SHARE.*\n +(9\d|100)% +1 .* \/full\/\n.*would free \d\.\d MB/s);
     const { err } = await node.ctl.text(["revert", "/lost/0", `--to-revision=${revision}`, "-y"]);
     expect(err).toMatch(/space exceeded\n.*To resume it:\n {2}kvorumctl/);
   });

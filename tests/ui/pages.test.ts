@@ -222,7 +222,27 @@ describe.each([
     await button("Refresh").click();
     await row("/big/ 1 key").waitFor();
     if (!isEtcd()) await row("/big/ 1 key").getByText("50.0 kB").waitFor();
+    const legend = page.getByText("Sizes include each key's name and metadata");
+    expect(await legend.count()).toBe(isEtcd() ? 0 : 1);
     expect(await page.getByRole("alert").count()).toBe(0);
+  });
+
+  inBrowser("takes a time without a zone as the browser's, and shows that zone", async () => {
+    const abroad = await browser.newPage({ timezoneId: "Asia/Tokyo" });
+    await cluster.open(abroad, "/revert/plain");
+    const target = abroad.getByLabel("To revision or time (Asia/Tokyo)");
+    // The member has no record of a time that this test could know beforehand.
+    const asked: unknown[] = [];
+    await abroad.route("**/diagnostics/revisionat", (route) => {
+      asked.push(route.request().postDataJSON());
+      return route.fulfill({ json: { revision: "2" } });
+    });
+    await target.fill("2027-01-03 14:05");
+    await target.press("Enter");
+    if (isEtcd()) await abroad.getByRole("alert").waitFor();
+    else await abroad.getByText("(2027-01-03 14:05:00 GMT+09:00)").waitFor();
+    expect(asked).toEqual(isEtcd() ? [] : [{ time_ms: String(Date.UTC(2027, 0, 3, 5, 5)) }]);
+    await abroad.close();
   });
 
   inBrowser("takes a revision as it prints it, and dates a replayed change", async () => {

@@ -5,5 +5,6 @@ import { kvorumctl } from "./ctl/kvorumctl-tool.js";
 process.noDeprecation = true;
 void runProcess(kvorumctl, {
   otherBytes:
-    '; other bytes can stand in a transaction (txn), as "\\xfc", or come as a value from standard input',
+    '; other bytes can stand in a transaction (txn), as "\\xfc", or come as a value from standard input; ' +
+    "du, history and revert take them with --escaped",
 }).then(exitWhenWritten);

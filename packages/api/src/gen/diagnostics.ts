@@ -44,7 +44,7 @@ export interface UsageResponse {
   header:
     | ResponseHeader
     | undefined;
-  /** Its history_bytes is what a compaction at the header's revision would free. */
+  /** A compaction at the header's revision would free its history_bytes, less retained_bytes. */
   total:
     | PrefixUsage
     | undefined;
@@ -57,6 +57,9 @@ export interface UsageResponse {
   compactRevision: number;
   /** The caller may read only some keys under the prefix. */
   partial: boolean;
+  /** The tombstones that the header's revision wrote. Only a compaction at a later one frees them. */
+  retainedTombstones: number;
+  retainedBytes: number;
 }
 
 export interface TrafficRequest {
@@ -395,6 +398,8 @@ function createBaseUsageResponse(): UsageResponse {
     mostRewrittenKeys: [],
     compactRevision: 0,
     partial: false,
+    retainedTombstones: 0,
+    retainedBytes: 0,
   };
 }
 
@@ -426,6 +431,20 @@ export const UsageResponse: MessageFns<UsageResponse> = {
     }
     if (message.partial !== false) {
       writer.uint32(64).bool(message.partial);
+    }
+    if (message.retainedTombstones !== 0) {
+      if (BigInt.asIntN(64, BigInt(message.retainedTombstones)) !== BigInt(message.retainedTombstones)) {
+        throw new globalThis.Error(
+          "value provided for field BigInt(message.retainedTombstones) of type int64 too large",
+        );
+      }
+      writer.uint32(72).int64(BigInt(message.retainedTombstones));
+    }
+    if (message.retainedBytes !== 0) {
+      if (BigInt.asIntN(64, BigInt(message.retainedBytes)) !== BigInt(message.retainedBytes)) {
+        throw new globalThis.Error("value provided for field BigInt(message.retainedBytes) of type int64 too large");
+      }
+      writer.uint32(80).int64(BigInt(message.retainedBytes));
     }
     return writer;
   },
@@ -507,6 +526,22 @@ export const UsageResponse: MessageFns<UsageResponse> = {
             message.partial = reader.bool();
             continue;
           }
+          case 9: {
+            if (tag !== 72) {
+              break;
+            }
+
+            message.retainedTombstones = longToNumber(reader.int64());
+            continue;
+          }
+          case 10: {
+            if (tag !== 80) {
+              break;
+            }
+
+            message.retainedBytes = longToNumber(reader.int64());
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -538,6 +573,8 @@ export const UsageResponse: MessageFns<UsageResponse> = {
     message.mostRewrittenKeys = object.mostRewrittenKeys?.map((e) => PrefixUsage.fromPartial(e)) || [];
     message.compactRevision = object.compactRevision ?? 0;
     message.partial = object.partial ?? false;
+    message.retainedTombstones = object.retainedTombstones ?? 0;
+    message.retainedBytes = object.retainedBytes ?? 0;
     return message;
   },
 };

@@ -14,8 +14,12 @@ export interface KeySizes {
   readonly revisions: number;
 }
 
-/** Gets the keys in order, as latin1 strings. `sizes` is reused. */
-export type KeySizesVisitor = (key: string, sizes: KeySizes) => void;
+/**
+ * Gets the keys in order, as latin1 strings. `sizes` is reused.
+ * @param retainedBytes of the key's tombstone if the scanned revision wrote it, else 0. It is part
+ * of the history, but as in etcd a compaction keeps the tombstones of its own revision.
+ */
+export type KeySizesVisitor = (key: string, sizes: KeySizes, retainedBytes: number) => void;
 
 interface KeySizesQuery {
   /** Ascending and disjoint. */
@@ -76,9 +80,11 @@ class KeySizesScan implements SteppedRead<MainRevision> {
     const sizes = this.#sizes;
     if (after > 0) cursor.skipTowards(after);
     else sizes.liveBytes = sizes.historyBytes = sizes.revisions = 0;
+    let retainedBytes = 0;
     for (let main = after; cursor.next(); ) {
       if (cursor.main <= after) continue;
-      if (this.#unitsLeft <= 0 && cursor.main !== main) {
+      // After the scanned revision the key is complete, and a pause would lose `retainedBytes`.
+      if (this.#unitsLeft <= 0 && cursor.main !== main && main !== this.#at) {
         this.#paused = { key, main };
         return false;
       }
@@ -89,8 +95,9 @@ class KeySizesScan implements SteppedRead<MainRevision> {
       sizes.historyBytes += sizes.liveBytes + (cursor.isTombstone ? bytes : 0);
       sizes.liveBytes = cursor.isTombstone ? 0 : bytes;
       sizes.revisions++;
+      retainedBytes = cursor.isTombstone && main === this.#at ? bytes : 0;
     }
-    if (sizes.revisions > 0) this.#query.visitor(key, sizes);
+    if (sizes.revisions > 0) this.#query.visitor(key, sizes, retainedBytes);
     return true;
   }
 }

@@ -81,11 +81,20 @@ export class DiagnosticsService {
         },
         sharesTurns: true,
       };
-      const at = await store.visitKeySizes(ranges, (key, sizes) => tally.add(key, sizes), reader);
+      const retained = { retainedTombstones: 0, retainedBytes: 0 };
+      const at = await store.visitKeySizes(
+        ranges,
+        (key, sizes, retainedBytes) => {
+          tally.add(key, sizes);
+          if (retainedBytes > 0) retained.retainedTombstones++;
+          retained.retainedBytes += retainedBytes;
+        },
+        reader,
+      );
       if (call.cancelled) return;
       refuse(auth.staleRefusal(who));
       const compactRevision = Math.max(0, store.compactRevision);
-      const body = { header: undefined, ...tally.end(), compactRevision, partial };
+      const body = { header: undefined, ...tally.end(), ...retained, compactRevision, partial };
       call.respond(replier.withHeader(kvorumpb.UsageResponse.encode(body).finish(), at));
     }, call);
   }

@@ -25,6 +25,10 @@ export interface Usage {
   readonly others: PrefixUsage;
   readonly largestKeys: readonly PrefixUsage[];
   readonly mostRewrittenKeys: readonly PrefixUsage[];
+  /** The part of the total's history that only a compaction at a later revision frees. */
+  readonly retainedBytes: number;
+  /** The store has been compacted at `revision`. */
+  readonly isCompacted: boolean;
   /** The user may read only some of the keys. */
   readonly isPartial: boolean;
 }
@@ -66,6 +70,8 @@ export class Diagnostics {
       others: prefixUsageOf(answer.others),
       largestKeys: (answer.largest_keys ?? []).map(prefixUsageOf),
       mostRewrittenKeys: (answer.most_rewritten_keys ?? []).map(prefixUsageOf),
+      retainedBytes: Number(answer.retained_bytes ?? 0),
+      isCompacted: Number(answer.compact_revision ?? 0) >= Number(answer.header?.revision),
       isPartial: answer.partial === true,
     };
   }
@@ -135,6 +141,8 @@ interface UsageResponse {
   readonly others?: WirePrefixUsage;
   readonly largest_keys?: readonly WirePrefixUsage[];
   readonly most_rewritten_keys?: readonly WirePrefixUsage[];
+  readonly compact_revision?: string;
+  readonly retained_bytes?: string;
   readonly partial?: boolean;
 }
 

@@ -14,7 +14,7 @@ export function KeyFacts({ kv }: { readonly kv: KeyValue }) {
       <Fact name="Modified" text={`revision ${integerText(kv.modRevision)}`} />
       <Fact name="Created" text={`revision ${integerText(kv.createRevision)}`} />
       <Fact name="Version" text={integerText(kv.version)} />
-      <Fact name="Size" text={bytesText(kv.value.length)} />
+      <Fact name="Value size" text={bytesText(kv.value.length)} />
       {kv.lease === "0" ? null : <LeaseFact id={kv.lease} />}
     </dl>
   );

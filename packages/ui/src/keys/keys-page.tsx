@@ -7,7 +7,7 @@ import { useShell } from "../shell.js";
 import { DraftForm } from "./draft-form.js";
 import { KeyPane } from "./key-pane.js";
 import { TreeBar } from "./tree-bar.js";
-import { TreeView } from "./tree-view.js";
+import { TreeView, usageOf } from "./tree-view.js";
 
 export function KeysPage() {
   const shell = useShell();
@@ -76,6 +76,9 @@ function KeyList({ chosen, onChoose }: PaneProps) {
         isBusy={keys.isReading.value}
         onFolder={(prefix) => (keys.folder.value = prefix)}
       />
+      {rows.some((row) => usageOf(row, sizes) !== undefined) ? (
+        <p class="quiet legend">Sizes include each key's name and metadata.</p>
+      ) : null}
       {sizes?.error.value === undefined ? null : (
         <p class="note">The sizes can't be read: {sizes.error.value.message}</p>
       )}

@@ -115,14 +115,15 @@ interface TreeRowProps {
   readonly onAct: (row: Row) => void;
 }
 
-function usageOf(row: Row, sizes: TreeSizes | undefined): PrefixUsage | undefined {
+export function usageOf(row: Row, sizes: TreeSizes | undefined): PrefixUsage | undefined {
   if (row.kind !== "folder" && row.kind !== "key") return undefined;
   return sizes?.of({ folder: row.folder, name: row.kind === "key" ? row.key : row.prefix });
 }
 
 function TreeRow({ row, usage, isActive, isChosen, onAct }: TreeRowProps) {
   const size =
-    usage && `${bytesText(usage.liveBytes)}, and ${bytesText(usage.historyBytes)} of history`;
+    usage &&
+    `${bytesText(usage.liveBytes)} with names and metadata, and ${bytesText(usage.historyBytes)} of history`;
   return (
     <div
       role="treeitem"

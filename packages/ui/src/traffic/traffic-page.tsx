@@ -1,3 +1,4 @@
+import { isRemainder } from "@kvorum/base/keyspace";
 import type { ComponentChildren } from "preact";
 import { useCallback, useMemo } from "preact/hooks";
 import { CallError, Code } from "../api/call-error.js";
@@ -59,6 +60,7 @@ function Report({ traffic }: { readonly traffic: ClusterTraffic }) {
     { title: "Errors", cell: (load) => integerText(load.errors) },
     { title: "Watchers", cell: (load) => integerText(load.watchers) },
   ];
+  const prefixes = traffic.prefixes.map(({ prefix }) => prefix);
   const counted = members.flatMap(({ id, name, load }) =>
     load === "unsupported" || load instanceof CallError
       ? []
@@ -83,7 +85,11 @@ function Report({ traffic }: { readonly traffic: ClusterTraffic }) {
         ) : null,
       )}
       <Table title="By client" rows={traffic.clients} columns={columns("Client", clientOf)} />
-      <Table title="By prefix" rows={traffic.prefixes} columns={columns("Prefix", prefixOf)} />
+      <Table
+        title="By prefix"
+        rows={traffic.prefixes}
+        columns={columns("Prefix", (load) => prefixOf(load, prefixes))}
+      />
       <Table
         title="By method"
         rows={traffic.methods}
@@ -103,9 +109,15 @@ function clientOf({ address, user }: Load) {
   );
 }
 
-function prefixOf({ prefix }: Load) {
+function prefixOf({ prefix }: Load, listed: readonly string[]) {
   if (prefix === "\0") return <Quiet text="ranges from the first key on" />;
-  return prefix === "" ? <Quiet text="no prefix" /> : <KeyLink page="live" name={prefix} />;
+  if (prefix === "") return <Quiet text="no prefix" />;
+  return (
+    <>
+      <KeyLink page="live" name={prefix} />
+      {isRemainder(prefix, listed) ? <Quiet text=" (the rest)" /> : null}
+    </>
+  );
 }
 
 function Quiet({ text }: { readonly text: string }) {

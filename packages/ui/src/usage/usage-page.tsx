@@ -89,6 +89,25 @@ const REVISIONS: Column<PrefixUsage> = {
   cell: (row) => integerText(row.revisions),
 };
 
+function Compaction({ usage }: { readonly usage: Usage }) {
+  const { total, retainedBytes, isCompacted } = usage;
+  return (
+    <>
+      {isCompacted ? (
+        "The store is already compacted at this revision."
+      ) : (
+        <>
+          A compaction would free <strong>{bytesText(total.historyBytes - retainedBytes)}</strong>{" "}
+          of history.
+        </>
+      )}
+      {retainedBytes === 0
+        ? null
+        : ` Only a compaction after the next write frees this revision's ${bytesText(retainedBytes)} of tombstones.`}
+    </>
+  );
+}
+
 function Report({ usage }: { readonly usage: Usage }) {
   const { total, others } = usage;
   const nameOf = (row: PrefixUsage) => {
@@ -100,8 +119,7 @@ function Report({ usage }: { readonly usage: Usage }) {
     <>
       <p>
         <strong>{bytesText(total.liveBytes)}</strong> in {countText(total.keys, "key")} at revision{" "}
-        {integerText(usage.revision)}. A compaction would free{" "}
-        <strong>{bytesText(total.historyBytes)}</strong> of history.
+        {integerText(usage.revision)}. <Compaction usage={usage} />
       </p>
       {usage.isPartial ? <p class="note">Only the keys that you may read are counted.</p> : null}
       <Table

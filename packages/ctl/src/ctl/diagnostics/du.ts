@@ -1,5 +1,5 @@
 import { mvccpb } from "@kvorum/api";
-import { bytesToLatin1, humanBytes, latin1ToBytes, utf8 } from "@kvorum/base";
+import { bytesToLatin1, humanBytes, latin1ToBytes } from "@kvorum/base";
 import { type PrefixUsage, readKeys, type Usage, UsageTally } from "@kvorum/base/keyspace";
 import type { ResponseHeader } from "@kvorum/client";
 import { badArguments, CtlError } from "../../cli/ctl-error.js";
@@ -7,6 +7,7 @@ import { flag } from "../../cli/flags.js";
 import { type GoJson, goJson, omitEmpty } from "../../output/go-json.js";
 import { type CtlContext, ctlVerb } from "../context.js";
 import { askMembers, hasCode } from "./ask-members.js";
+import { escapedFlag, keyArgument } from "./key-argument.js";
 import { counted, Report } from "./report.js";
 import { isRefusal, PAGE_BYTES_MAX, pageReader, spanOf } from "./revert-store.js";
 
@@ -29,6 +30,9 @@ interface Found extends Usage {
   readonly partial: boolean;
   /** Undefined from etcd, which tells nothing of its history. */
   readonly compactRevision: number | undefined;
+  /** The part of the history that a compaction at the header's revision keeps. */
+  readonly retainedTombstones: number;
+  readonly retainedBytes: number;
 }
 
 export const du = ctlVerb({
@@ -39,8 +43,9 @@ export const du = ctlVerb({
   flags: {
     depth: flag.int('group keys by this many "/"-separated segments after the prefix', 1),
     limit: flag.int(`rows in each list (0 means ${PREFIX_ROWS} prefixes and ${KEY_ROWS} keys)`),
+    escaped: escapedFlag,
   },
-  async run(context, { args, flags: { depth, limit } }) {
+  async run(context, { args, flags: { depth, limit, escaped } }) {
     if (args.length > 1) throw badArguments("du command takes at most one argument, a prefix");
     if (depth < 1) throw badArguments(`--depth is ${depth}, but must be at least 1`);
     if (limit < 0 || limit > ROWS_MAX) {
@@ -48,7 +53,7 @@ export const du = ctlVerb({
     }
     const report = new Report(context);
     const all = await usage(context, {
-      prefix: utf8(args[0] ?? ""),
+      prefix: keyArgument(args[0] ?? "", { escaped }),
       depth,
       limit: limit || PREFIX_ROWS,
     });
@@ -95,7 +100,8 @@ async function liveUsage(context: CtlContext, { prefix, depth, limit }: Query): 
     const text = `revision ${header.revision} was compacted while it was read`;
     throw new CtlError("error", `${text}: try again, or give a longer prefix`, { cause });
   }
-  return { header, ...tally.end(), partial: false, compactRevision: undefined };
+  const noHistory = { compactRevision: undefined, retainedTombstones: 0, retainedBytes: 0 };
+  return { header, ...tally.end(), partial: false, ...noHistory };
 }
 
 function printUsage(report: Report, found: Found): void {
@@ -132,11 +138,28 @@ function printUsage(report: Report, found: Found): void {
     });
   }
   report.line();
-  if (hasHistory) {
-    const old = `${humanBytes(total.historyBytes)} in ${counted(total.revisions - total.keys, "old record")}`;
-    report.line(`A compaction at revision ${header.revision} would free ${old} of these keys.`);
-  } else report.line("This server reports no history, so only live keys are counted.");
+  const listed = [...found.prefixes, ...found.largestKeys, ...found.mostRewrittenKeys];
+  if (listed.some((row) => nameOf(row).includes("\\"))) {
+    report.line(
+      "To give du, history or revert a name with a \\, put it in '...' and add --escaped.",
+    );
+  }
+  if (hasHistory) report.line(compactionText(found));
+  else report.line("This server reports no history, so only live keys are counted.");
   if (found.partial) report.line("Only the keys that you may read are counted.");
+}
+
+function compactionText(found: Found): string {
+  const { header, total, compactRevision, retainedTombstones, retainedBytes } = found;
+  const records = total.revisions - total.keys - retainedTombstones;
+  const old = `${humanBytes(total.historyBytes - retainedBytes)} in ${counted(records, "old record")}`;
+  const now =
+    compactRevision !== header.revision
+      ? `A compaction at revision ${header.revision} would free ${old} of these keys.`
+      : `The store is already compacted at revision ${header.revision}${records > 0 ? `, and still holds ${old} of these keys` : ""}.`;
+  if (retainedTombstones === 0) return now;
+  const retained = `${humanBytes(retainedBytes)} in ${counted(retainedTombstones, "tombstone")}`;
+  return `${now}\nOnly a compaction after the next write frees the ${retained} of that revision.`;
 }
 
 function usageJson(report: Report, found: Found): GoJson {
@@ -158,6 +181,8 @@ function usageJson(report: Report, found: Found): GoJson {
     largest_keys: found.largestKeys.map(row),
     most_rewritten_keys: ifHistory(found.mostRewrittenKeys.map(row)),
     compact_revision: found.compactRevision,
+    retained_tombstones: ifHistory(found.retainedTombstones),
+    retained_bytes: ifHistory(found.retainedBytes),
     partial: found.partial,
   };
 }

@@ -1,4 +1,4 @@
-import { hexId, humanBytes, utf8 } from "@kvorum/base";
+import { hexId, humanBytes } from "@kvorum/base";
 import type { Client, KeyHistoryResponse } from "@kvorum/client";
 import { badArguments, CtlError, errorText } from "../../cli/ctl-error.js";
 import { flag } from "../../cli/flags.js";
@@ -8,10 +8,12 @@ import { clusterEndpoints } from "../cluster-endpoints.js";
 import { type CtlContext, ctlVerb } from "../context.js";
 import { isSerializable } from "../kv/consistency.js";
 import { askMembers, hasCode } from "./ask-members.js";
+import { escapedFlag, keyArgument } from "./key-argument.js";
 import { Report, timeText } from "./report.js";
 
 /** The server's limit for one request. */
 const PAGE_VERSIONS = 1_000;
+const BACKSLASH = 0x5c;
 
 type Version = KeyHistoryResponse["versions"][number];
 
@@ -25,13 +27,14 @@ export const history = ctlVerb({
     values: flag.bool("show the values too"),
     consistency: flag.string("Linearizable(l) or Serializable(s)", "l"),
     cluster: flag.bool("ask all members of the cluster for times that are unknown"),
+    escaped: escapedFlag,
   },
   async run(context, { args, flags }) {
-    if (args.length !== 1 || args[0] === "") {
+    const key = keyArgument(args[0] ?? "", flags);
+    if (args.length !== 1 || key.length === 0) {
       throw badArguments("history command needs one argument, a key");
     }
     const report = new Report(context);
-    const key = utf8(args[0]!);
     const query = {
       key,
       withValues: flags.values,
@@ -60,6 +63,7 @@ interface History {
   readonly found: KeyHistoryResponse;
   readonly values: boolean;
   readonly cluster: boolean;
+  readonly escaped: boolean;
 }
 
 function explainUnimplemented(cause: unknown): never {
@@ -90,7 +94,7 @@ async function addTimes(context: CtlContext, client: Client, page: KeyHistoryRes
   await Promise.all(client.endpoints.map(ask));
 }
 
-function printHistory(report: Report, { key, found, values, cluster }: History): void {
+function printHistory(report: Report, { key, found, values, cluster, escaped }: History): void {
   const { versions, more, compactRevision } = found;
   const row = (one: Version) => [
     String(one.revision),
@@ -110,6 +114,9 @@ function printHistory(report: Report, { key, found, values, cluster }: History):
   ];
   if (versions.length === 0) report.line(`No version of ${report.text(key)} is stored.`);
   else report.columns({ head, rows: versions.map(row) });
+  if (versions.length === 0 && !escaped && key.includes(BACKSLASH)) {
+    report.line("If its backslashes are escapes, as du prints them, add --escaped.");
+  }
   if (more) report.line("There are older versions; --limit 0 shows all.");
   else if (compactRevision > 0) {
     report.line(

@@ -11,6 +11,7 @@ const CONNECTION_FLAGS = [
 export interface Resumption {
   readonly key: string;
   readonly prefix: boolean;
+  readonly escaped: boolean;
   readonly toRevision: number;
   readonly plannedAt: number;
   readonly position: number;
@@ -29,6 +30,7 @@ export function resumeCommand(context: CtlContext, at: Resumption): string {
     words.push(`--${name}=${name === "user" ? value.split(":")[0] : value}`);
   }
   words.push("revert", ...(at.prefix ? ["--prefix"] : []), `--to-revision=${at.toRevision}`);
+  if (at.escaped) words.push("--escaped");
   words.push(`--resume=${at.plannedAt}:${at.position}`, "--yes", "--", at.key);
   return words.map(quoted).join(" ");
 }

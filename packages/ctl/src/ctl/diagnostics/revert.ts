@@ -1,4 +1,4 @@
-import { goQuote, utf8 } from "@kvorum/base";
+import { goQuote } from "@kvorum/base";
 import { Revert, type RevertPlan } from "@kvorum/base/keyspace";
 import { ClientError } from "@kvorum/client";
 import { badArguments, CtlError, errorText } from "../../cli/ctl-error.js";
@@ -7,6 +7,7 @@ import { readLines } from "../../cli/io.js";
 import { warn } from "../../cli/warn.js";
 import { clusterEndpoints } from "../cluster-endpoints.js";
 import { type CtlContext, ctlVerb } from "../context.js";
+import { escapedFlag, keyArgument } from "./key-argument.js";
 import { counted } from "./report.js";
 import { resumeCommand } from "./resume-command.js";
 import { planText, RevertReport } from "./revert-report.js";
@@ -16,10 +17,13 @@ import { parseToTime, revisionAtTime } from "./revision-at-time.js";
 const revertFlags = {
   prefix: flag.bool("revert all keys with this prefix"),
   "to-revision": flag.int("the revision whose state to bring back"),
-  "to-time": flag.string("the same by time: RFC 3339, or a duration such as 10m for that long ago"),
+  "to-time": flag.string(
+    "the same by time: one with a zone, such as 2027-01-03T14:05+01:00 or @1798981500, or an age such as 10m",
+  ),
   yes: flag.bool("don't ask for confirmation", false, { shorthand: "y" }),
   resume: flag.string("continue an earlier revert, which prints this value"),
   cluster: flag.bool("ask all members of the cluster for the revision at --to-time"),
+  escaped: escapedFlag,
 } as const;
 
 export const revert = ctlVerb({
@@ -34,7 +38,7 @@ export const revert = ctlVerb({
     const report = new RevertReport(context);
     const client = await context.client(context.endpoints, { receiveBytesMax: PAGE_BYTES_MAX });
     const timeout = { timeoutMs: context.timeoutMs };
-    const span = spanOf(utf8(key), flags);
+    const span = spanOf(keyArgument(key, flags), flags);
     const target = time
       ? await revisionAtTime(
           context,
@@ -58,6 +62,7 @@ export const revert = ctlVerb({
       resumeCommand(context, {
         key,
         prefix: flags.prefix,
+        escaped: flags.escaped,
         toRevision,
         plannedAt,
         ...work.progress,
@@ -124,7 +129,11 @@ async function confirms({ io, display }: CtlContext, plan: RevertPlan): Promise<
 function readArguments(args: readonly string[], flags: FlagValues<typeof revertFlags>) {
   const [key] = args;
   const { "to-revision": revision, "to-time": time, resume } = flags;
-  if (key === undefined || args.length > 1 || (key === "" && !flags.prefix)) {
+  if (
+    key === undefined ||
+    args.length > 1 ||
+    (keyArgument(key, flags).length === 0 && !flags.prefix)
+  ) {
     throw badArguments('revert command needs one argument: a key, or a prefix ("" for all keys)');
   }
   if (revision < 0 || (revision === 0) === (time === "")) {

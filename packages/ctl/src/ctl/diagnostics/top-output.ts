@@ -1,5 +1,6 @@
 import { isUtf8 } from "node:buffer";
 import { goQuote, hexId, humanBytes, latin1ToBytes, utf8 } from "@kvorum/base";
+import { isRemainder } from "@kvorum/base/keyspace";
 import { counted, type Report } from "./report.js";
 import type { MemberTraffic } from "./top-members.js";
 import { COUNTS, type Counts, sumOf, type TopList, type TrafficSum } from "./top-sum.js";
@@ -31,7 +32,11 @@ export function printTop(report: Report, sum: TrafficSum, members: readonly Memb
     return user === "" ? escaped(address) : `${escaped(address)} ${report.text(utf8(user))}`;
   });
   list("method", sum.methods, escaped);
-  list("prefix", sum.prefixes, (name) => report.text(latin1ToBytes(name)));
+  const prefixes = sum.prefixes.rows.map(([name]) => name);
+  list("prefix", sum.prefixes, (name) => {
+    const text = report.text(latin1ToBytes(name));
+    return isRemainder(name, prefixes) ? `${text} (the rest)` : text;
+  });
   print("member", [
     ...answered.map((member) => cells(sumOf([member.traffic.total]), nameOf(member))),
     cells(sum.total, "(in total)"),
@@ -51,6 +56,7 @@ export function topJson(sum: TrafficSum, members: readonly MemberTraffic[]): str
     ...rows.map(([name, counts]) => ({ ...label(name), ...countsJson(counts) })),
     ...(isZero(others) ? [] : [{ others: true, ...countsJson(others) }]),
   ];
+  const prefixes = sum.prefixes.rows.map(([name]) => name);
   const report = {
     window_ms: sum.windowMs,
     approximate: sum.isApproximate,
@@ -63,6 +69,7 @@ export function topJson(sum: TrafficSum, members: readonly MemberTraffic[]): str
       return {
         prefix: bytes.toString("base64"),
         text: isUtf8(bytes) ? bytes.toString() : undefined,
+        remainder: isRemainder(name, prefixes) || undefined,
       };
     }),
     members: members.map((member) => ({

@@ -5,7 +5,7 @@ import { memorySink } from "../../test-support.js";
 import type { CtlContext } from "../context.js";
 import { Report } from "./report.js";
 import type { MemberTraffic } from "./top-members.js";
-import { printTop } from "./top-output.js";
+import { printTop, topJson } from "./top-output.js";
 import { sumTraffic } from "./top-sum.js";
 
 function member(
@@ -37,6 +37,19 @@ test("a bulky client makes the list, and light prefixes show as their parent", (
     others: { requests: 78, sentBytes: 0 },
   });
   expect(prefixes.rows[0]).toMatchObject(["/pods/", { requests: 198 }]);
+});
+
+test("a prefix that leaves out other rows is marked as the rest", () => {
+  const names = ["/a/", "/a/b/c/", "/d/", "key", "key2"];
+  const prefixes = names.map((name) => ({ prefix: Buffer.from(name), requests: 1 }));
+  const members = [member({ total: { requests: 5 }, prefixes })];
+  const sum = sumTraffic(members, 10);
+  const stdout = memorySink();
+  const context = { display: { format: "simple" }, flags: {}, io: { stdout } };
+  printTop(new Report(context as unknown as CtlContext), sum, members);
+  expect(String(stdout.bytes()).match(/\S+ \(the rest\)/g)).toEqual(["/a/ (the rest)"]);
+  const rows: { remainder?: true }[] = JSON.parse(topJson(sum, members)).prefixes;
+  expect(rows.filter((row) => row.remainder)).toMatchObject([{ text: "/a/" }]);
 });
 
 test("the report says which members are etcd, and when it is an estimate", () => {
