@@ -1,11 +1,19 @@
 import { setMaxListeners } from "node:events";
 import { type Clock, equalBytes, goDuration, type LogIndex } from "@kvorum/base";
-import { objectError } from "./backup-error.js";
+import { BackupError, objectError } from "./backup-error.js";
 import type { Segment } from "./format/entries.js";
 import { type Content, seal, unseal } from "./format/envelope.js";
 import { isManifest, isSegmentHeader, type Manifest } from "./format/headers.js";
 import type { BackupKey } from "./format/key.js";
-import { type BaseId, MARKERS, manifestName, parseName, segmentName } from "./format/names.js";
+import {
+  type BaseId,
+  isWindowName,
+  MARKERS,
+  manifestName,
+  markerName,
+  parseName,
+  segmentName,
+} from "./format/names.js";
 import { backupLimits } from "./limits.js";
 import type { ListedObject, Target } from "./target/target.js";
 import { TargetError } from "./target/target-error.js";
@@ -21,6 +29,10 @@ export interface ArchiveOptions {
 export interface ListedSegment extends ListedObject {
   readonly first: LogIndex;
 }
+
+/** What desktops, file servers and copy tools leave in folders: .DS_Store, Thumbs.db, @eaDir. */
+const CLUTTER =
+  /(^|\/)([.@#][^/]*|thumbs\.db|desktop\.ini|lost\+found|icon\r|[^/]*(_\$folder\$|:zone\.identifier))\/?$/i;
 
 /**
  * Reads and writes an archive's objects. Every call has a timeout. A BackupError blames an object;
@@ -57,7 +69,7 @@ export class Archive {
 
   async read(name: string): Promise<Content<unknown>> {
     const { target, key } = this.#options;
-    const bytes = await this.#call((signal) => target.read(name, signal));
+    const bytes = await this.#call((signal) => target.read(name, signal)).catch(blame(name));
     if (bytes === undefined) throw objectError("MISSING", name, "is missing");
     return unseal(name, bytes, key);
   }
@@ -69,7 +81,7 @@ export class Archive {
     throw objectError("ALTERED", name, "has an invalid header");
   }
 
-  async readSegment({ name, first }: ListedSegment): Promise<Segment> {
+  async readSegment({ name, first }: Omit<ListedSegment, "sizeBytes">): Promise<Segment> {
     const { header, body } = await this.read(name);
     if (isSegmentHeader(header) && header.last >= first) return { name, first, header, body };
     throw objectError("ALTERED", name, "has an invalid header");
@@ -79,29 +91,41 @@ export class Archive {
     return this.#call((signal) => this.#options.target.remove(name, signal));
   }
 
+  /** Undefined if there is no such object. */
+  sizeOf(name: string): Promise<number | undefined> {
+    return this.#call((signal) => this.#options.target.sizeOf(name, signal));
+  }
+
+  /** The objects whose names begin with `prefix` and sort after `after`, in order. */
   async *list(prefix: string, after = ""): AsyncGenerator<ListedObject, void> {
-    const controller = new AbortController();
-    const listing = this.#options.target.list({ prefix, after, signal: controller.signal });
-    const objects = listing[Symbol.asyncIterator]();
-    try {
-      for (;;) {
-        const next = await this.#call(() => objects.next(), controller);
-        if (next.done) return;
-        yield next.value;
-      }
-    } finally {
-      await objects.return?.();
+    for (const object of await this.#level(prefix)) {
+      const { name } = object;
+      if (!name.endsWith("/")) {
+        if (name > after) yield object;
+      } else if (name > after || after.startsWith(name)) yield* this.list(name, after);
     }
   }
 
-  /** Each marked window with the index of its oldest retained base, ordered by name. */
-  async markers(): Promise<Map<string, LogIndex>> {
-    const windows = new Map<string, LogIndex>();
+  /**
+   * Each window with the index of its oldest retained base, ordered by name. The index is undefined
+   * if the window has a folder, but no marker.
+   */
+  async windows(): Promise<Map<string, LogIndex | undefined>> {
+    const windows = new Map<string, LogIndex | undefined>();
+    for (const { name } of await this.#level("")) {
+      const window = name.slice(0, -1);
+      if (name.endsWith("/") && isWindowName(window)) windows.set(window, undefined);
+    }
     for await (const { name } of this.list(MARKERS)) {
       const parsed = parseName(name);
       if (parsed?.kind === "marker") windows.set(parsed.window, parsed.from);
     }
-    return windows;
+    return new Map([...windows.keys()].sort().map((name) => [name, windows.get(name)]));
+  }
+
+  async writeMarker(window: string, from: LogIndex): Promise<void> {
+    const name = markerName(window, from);
+    await this.create(name, this.seal(name, {}));
   }
 
   /** The complete bases from index `from` on, oldest first. */
@@ -117,21 +141,51 @@ export class Archive {
   /** The segments that begin after `index`, in order. */
   async *segments(window: string, index: LogIndex): AsyncGenerator<ListedSegment, void> {
     for await (const object of this.list(`${window}/log/`, segmentName(window, index))) {
-      const parsed = parseName(object.name);
-      if (parsed?.kind === "segment") yield { ...object, first: parsed.first };
+      const segment = asSegment(object);
+      if (segment !== undefined) yield segment;
     }
   }
 
   /** The last segment that begins by `index`. Looks back in growing steps, to list few names. */
   async segmentAt(window: string, index: LogIndex): Promise<ListedSegment | undefined> {
-    for (let span = 64; ; span *= 16) {
-      let found: ListedSegment | undefined;
-      for await (const segment of this.segments(window, Math.max(0, index - span))) {
-        if (segment.first > index) break;
-        found = segment;
-      }
-      if (found !== undefined || span >= index) return found;
+    const limit = segmentName(window, index);
+    // These prefixes of "log/00000000/0012/3456" cover 10^2 to 10^5, 10^8 and all indexes.
+    for (const dropped of [2, 3, 4, 6, 9, 18]) {
+      const found = await this.#lastUnder(limit.slice(0, -dropped), limit);
+      if (found !== undefined) return found;
     }
+    return undefined;
+  }
+
+  lastSegment(window: string): Promise<ListedSegment | undefined> {
+    return this.#lastUnder(`${window}/log/`, segmentName(window, Number.MAX_SAFE_INTEGER));
+  }
+
+  /** The last segment under `prefix` whose name doesn't sort after `limit`. */
+  async #lastUnder(prefix: string, limit: string): Promise<ListedSegment | undefined> {
+    for (const object of (await this.#level(prefix)).reverse()) {
+      const { name } = object;
+      if (name > limit) continue;
+      const found = name.endsWith("/") ? await this.#lastUnder(name, limit) : asSegment(object);
+      if (found !== undefined) return found;
+    }
+    return undefined;
+  }
+
+  /** One level of names, sorted here, since some S3 servers list in another order. */
+  async #level(prefix: string): Promise<ListedObject[]> {
+    const controller = new AbortController();
+    const listing = this.#options.target.list({ prefix, signal: controller.signal });
+    const objects = listing[Symbol.asyncIterator]();
+    const level = new Map<string, ListedObject>();
+    for (;;) {
+      const next = await this.#call(() => objects.next(), controller).catch(blame(prefix));
+      if (next.done) break;
+      const end = next.value.name.indexOf("/", prefix.length) + 1;
+      const object = end === 0 ? next.value : { name: next.value.name.slice(0, end), sizeBytes: 0 };
+      if (!CLUTTER.test(object.name)) level.set(object.name, object);
+    }
+    return [...level.keys()].sort().map((name) => level.get(name)!);
   }
 
   async #call<Result>(
@@ -153,4 +207,17 @@ export class Archive {
       signal?.removeEventListener("abort", abort);
     }
   }
+}
+
+function asSegment(object: ListedObject): ListedSegment | undefined {
+  const parsed = parseName(object.name);
+  return parsed?.kind === "segment" ? { ...object, first: parsed.first } : undefined;
+}
+
+/** For `catch`: an object that the target won't read is that object's problem, not an outage. */
+function blame(object: string): (cause: unknown) => never {
+  return (cause) => {
+    if (!(cause instanceof TargetError) || cause.code !== "UNREADABLE") throw cause;
+    throw new BackupError("UNREADABLE", cause.message, { object, cause });
+  };
 }

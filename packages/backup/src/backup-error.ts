@@ -3,6 +3,7 @@ export type BackupErrorCode =
   | "ALTERED" // an object fails its checksum, or can't be parsed
   | "FOREIGN" // an object belongs to another name or another history
   | "KEY" // the key is absent, unreadable or wrong
+  | "UNREADABLE" // the target refuses to read an object, as one in cold storage
   | "VERSION" // an object has a newer format
   | "DIVERGED" // replay gives another state than the cluster had
   | "UNRESTORABLE"; // the archive doesn't hold what was asked for
@@ -35,6 +36,16 @@ export class BackupError extends Error {
 /** @param problem follows the object's name: "is missing" */
 export function objectError(code: BackupErrorCode, object: string, problem: string): BackupError {
   return new BackupError(code, `object ${object} ${problem}`, { object });
+}
+
+/** The object may well be intact, but this reader can't get at it. */
+export function isAccessProblem({ code }: BackupError): boolean {
+  return code === "KEY" || code === "UNREADABLE";
+}
+
+/** For `catch`: turns a missing object into undefined. */
+export function ignoreMissing(error: unknown): undefined {
+  if (asBackupError(error).code !== "MISSING") throw error;
 }
 
 /** Returns a BackupError as a value. Any other error is thrown again. */

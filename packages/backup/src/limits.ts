@@ -28,6 +28,15 @@ export const backupLimits = {
   baseRetryMs: 10_000,
   retentionIntervalMsMax: 10 * MINUTE_MS,
 
+  /** Retention gives up a run after this many refused deletions. */
+  refusedRemovalsMax: 256,
+  /** How often an idle leader checks that the target still has its last object. */
+  headCheckIntervalMs: 10_000,
+  /** The time between two audits grows from this to retention's interval, since listings cost. */
+  auditIntervalMsMin: 5_000,
+  /** How often a reader starts over because retention has removed what it was reading. */
+  readAttemptsMax: 5,
+
   /** Marks of unshipped entries in memory. Beyond this, every second one is dropped. */
   marksMax: 50_000,
   /** Objects that are read or removed concurrently, to hide the target's latency. */

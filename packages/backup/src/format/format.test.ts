@@ -77,9 +77,7 @@ test("mutated objects are read or refused with a BackupError, and nothing else",
     try {
       if (parsed.kind === "manifest") await site.archive.readManifest(parsed.window, parsed.base);
       if (parsed.kind === "segment") {
-        await entriesOf(
-          await site.archive.readSegment({ name, first: parsed.first, sizeBytes: 0 }),
-        );
+        await entriesOf(await site.archive.readSegment({ name, first: parsed.first }));
       }
       outcomes.add("read");
     } catch (error) {

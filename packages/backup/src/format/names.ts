@@ -68,6 +68,10 @@ export function timelineOf(window: string): string {
   return window.slice(0, window.lastIndexOf("-"));
 }
 
+export function firstIndexOf(window: string): LogIndex {
+  return Number(window.slice(window.lastIndexOf("-") + 1));
+}
+
 export function markerName(window: string, from: LogIndex): string {
   return `${MARKERS}${window}-${digits(from)}`;
 }

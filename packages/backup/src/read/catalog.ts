@@ -1,15 +1,10 @@
 import type { LogIndex } from "@kvorum/base";
-import type { Archive, ListedSegment } from "../archive.js";
+import type { Archive } from "../archive.js";
 import { asBackupError, BackupError, objectError } from "../backup-error.js";
-import type { Mark } from "../format/headers.js";
-import {
-  type BaseId,
-  isWindowName,
-  manifestPrefix,
-  RETIRED,
-  segmentName,
-  timelineOf,
-} from "../format/names.js";
+import type { Mark, SegmentHeader } from "../format/headers.js";
+import { type BaseId, firstIndexOf, manifestPrefix, RETIRED, timelineOf } from "../format/names.js";
+import { despiteRetention } from "./despite-retention.js";
+import { checkParts, missingSegment, segmentAfter } from "./read-objects.js";
 
 /** A stretch of one timeline without a gap: bases, and the log from the first of them on. */
 export interface Window {
@@ -17,14 +12,21 @@ export interface Window {
   readonly timeline: string;
   /** The index of the oldest base, as the marker says; undefined if the marker is missing. */
   readonly from: LogIndex | undefined;
-  /** Oldest first. Empty only if they were lost. */
+  /** Oldest first. Empty only if they were lost, or can't be listed. */
   readonly bases: readonly BaseId[];
+  /** Why the bases can't be listed. */
+  readonly problem?: BackupError;
 }
 
 export interface Catalog {
   /** By timeline, then oldest first. */
   readonly windows: readonly Window[];
   /** Windows whose first base is being uploaded or was never finished. */
+  readonly unfinished: readonly string[];
+}
+
+export interface Listing {
+  readonly summaries: readonly WindowSummary[];
   readonly unfinished: readonly string[];
 }
 
@@ -43,17 +45,13 @@ export interface WindowSummary {
  * @throws BackupError "UNRESTORABLE" if there is nothing to restore
  */
 export async function readCatalog(archive: Archive, timeline?: string): Promise<Catalog> {
-  const markers = await archive.markers();
-  const names = [...new Set([...markers.keys(), ...(await windowFolders(archive))])].sort();
   const windows: Window[] = [];
   const unfinished: string[] = [];
-  for (const name of names) {
-    const from = markers.get(name);
+  for (const [name, from] of await archive.windows()) {
     if (from === RETIRED || (timeline !== undefined && timelineOf(name) !== timeline)) continue;
-    const bases = await archive.bases(name, from ?? 0);
-    // The log begins only after the first base.
-    if (bases.length === 0 && !(await hasLog(archive, name))) unfinished.push(name);
-    else windows.push({ name, timeline: timelineOf(name), from, bases });
+    const window = await readWindow(archive, name, from);
+    if (window === undefined) unfinished.push(name);
+    else windows.push(window);
   }
   if (windows.length > 0) return { windows, unfinished };
   let lack = "holds no backup";
@@ -65,15 +63,51 @@ export async function readCatalog(archive: Archive, timeline?: string): Promise<
   throw new BackupError("UNRESTORABLE", `${archive.url} ${lack}`);
 }
 
-/** Reads two objects. Only `verifyArchive` finds a problem in the middle of a window. */
-export async function summarize(archive: Archive, window: Window): Promise<WindowSummary> {
-  const { timeline, bases } = window;
-  const summary = { timeline, first: bases[0], bases: bases.length };
+/** @returns undefined if the window's first base was never completed */
+export async function readWindow(
+  archive: Archive,
+  name: string,
+  from: LogIndex | undefined,
+): Promise<Window | undefined> {
+  const window = { name, timeline: timelineOf(name), from };
   try {
-    const { mark } = await readEnd(archive, window);
-    return { ...summary, last: mark, problem: lostFirstBase(window) };
+    const bases = await archive.bases(name, from ?? 0);
+    // The marker moves, and the log begins, only after the first base.
+    const isFinished = bases.length > 0 || (from ?? 0) > firstIndexOf(name);
+    if (isFinished) return { ...window, bases };
+    if ((await archive.lastSegment(name)) === undefined) return undefined;
+    return { ...window, bases: await archive.bases(name, from ?? 0) };
   } catch (error) {
-    return { ...summary, last: undefined, problem: asBackupError(error) };
+    return { ...window, bases: [], problem: asBackupError(error) };
+  }
+}
+
+/** What `backup list` shows. @throws BackupError "UNRESTORABLE" if there is nothing to restore */
+export function listArchive(archive: Archive, timeline?: string): Promise<Listing> {
+  const read = async (): Promise<Listing> => {
+    const { windows, unfinished } = await readCatalog(archive, timeline);
+    const summaries: WindowSummary[] = [];
+    for (const window of windows) summaries.push(await summarize(archive, window));
+    return { summaries, unfinished };
+  };
+  const isFinal = ({ summaries, unfinished }: Listing) =>
+    unfinished.length === 0 && summaries.every(({ problem }) => problem === undefined);
+  return despiteRetention(archive, read, { isFinal });
+}
+
+/** Checks a window's ends. Only `verifyArchive` finds a problem in the middle. */
+export async function summarize(archive: Archive, window: Window): Promise<WindowSummary> {
+  const { name, timeline, bases } = window;
+  const summary = { timeline, first: bases[0], bases: bases.length };
+  let last: Mark | undefined;
+  try {
+    last = (await readEnd(archive, window)).mark;
+    for (const base of new Set([bases[0]!, bases.at(-1)!])) {
+      await checkParts(archive, name, await archive.readManifest(name, base));
+    }
+    return { ...summary, last, problem: lostFirstBase(window) };
+  } catch (error) {
+    return { ...summary, last, problem: asBackupError(error) };
   }
 }
 
@@ -82,52 +116,31 @@ export async function readEnd(
   archive: Archive,
   window: Window,
 ): Promise<{ readonly index: LogIndex; readonly mark: Mark }> {
-  const base = window.bases.at(-1);
-  if (base === undefined) throw missingBase(window, window.from ?? 0);
-  let last: ListedSegment | undefined;
-  for await (const segment of archive.segments(window.name, base.index)) last = segment;
-  if (last === undefined && base.index > (window.from ?? 0)) {
-    last = await archive.segmentAt(window.name, base.index);
+  const { name, bases } = window;
+  const base = bases.at(-1);
+  if (base === undefined) throw lostFirstBase(window);
+  const listed = await archive.lastSegment(name);
+  let header: SegmentHeader | undefined = listed && (await archive.readSegment(listed)).header;
+  // Some servers list a new object late.
+  for (;;) {
+    const next = await segmentAfter(archive, name, header?.last ?? base.index);
+    if (next === undefined) break;
+    header = next.header;
   }
-  const header = last && (await archive.readSegment(last)).header;
   if (header !== undefined && header.last > base.index) {
     return { index: header.last, mark: header.marks.at(-1)! };
   }
-  if (header !== undefined && header.last < base.index) {
-    throw objectError("MISSING", segmentName(window.name, header.last + 1), "is missing");
-  }
-  return { index: base.index, mark: (await archive.readManifest(window.name, base)).mark };
+  if (header !== undefined && header.last < base.index) throw missingSegment(name, header.last);
+  return { index: base.index, mark: (await archive.readManifest(name, base)).mark };
 }
 
 /** Retention moves the marker before it removes a base, so this is not its work. */
 export function lostFirstBase(window: Window): BackupError | undefined {
   const { from, bases } = window;
   if (bases.length > 0 && (from === undefined || bases[0]!.index === from)) return undefined;
-  return missingBase(window, from ?? 0);
+  return window.problem ?? missingBase(window, from ?? 0);
 }
 
 export function missingBase(window: Window, index: LogIndex): BackupError {
   return objectError("MISSING", `${manifestPrefix(window.name, index)}*`, "is missing");
-}
-
-async function hasLog(archive: Archive, window: string): Promise<boolean> {
-  for await (const _ of archive.segments(window, 0)) return true;
-  return false;
-}
-
-/** Finds windows that have lost their marker, too. Lists one page of each folder, then skips it. */
-async function windowFolders(archive: Archive): Promise<string[]> {
-  const folders: string[] = [];
-  for (let after = ""; ; ) {
-    let folder: string | undefined;
-    for await (const { name } of archive.list("", after)) {
-      if (!name.includes("/")) continue;
-      folder = name.slice(0, name.indexOf("/"));
-      break;
-    }
-    if (folder === undefined) return folders;
-    if (isWindowName(folder)) folders.push(folder);
-    // "0" is the character after "/".
-    after = `${folder}0`;
-  }
 }

@@ -1,6 +1,6 @@
 import type { LogIndex } from "@kvorum/base";
 import type { Archive, ListedSegment } from "../archive.js";
-import { objectError } from "../backup-error.js";
+import { type BackupError, ignoreMissing, objectError } from "../backup-error.js";
 import type { Segment } from "../format/entries.js";
 import type { Manifest } from "../format/headers.js";
 import { partName, segmentName } from "../format/names.js";
@@ -18,16 +18,57 @@ export async function* readLog(
   const start = await archive.segmentAt(window, index + 1);
   const listed = archive.segments(window, start === undefined ? index : start.first - 1);
   let end: LogIndex | undefined;
+  const reached = () => Math.max(index, end ?? 0);
+  // A listing is no snapshot: it may lack a segment that was written meanwhile.
+  async function* unlisted(before: LogIndex): AsyncGenerator<Segment, void> {
+    while (reached() + 1 < before) {
+      const segment = await segmentAfter(archive, window, end ?? index);
+      if (segment === undefined) return;
+      end = segment.header.last;
+      if (end > index) yield segment;
+    }
+  }
   const read = (segment: ListedSegment) => archive.readSegment(segment);
   for await (const [{ first }, reading] of prefetch(listed, read)) {
-    const reached = Math.max(index, end ?? 0);
-    if (first > reached + 1) {
-      throw objectError("MISSING", segmentName(window, (end ?? index) + 1), "is missing");
-    }
+    yield* unlisted(first);
+    const before = reached();
+    if (first > before + 1) throw missingSegment(window, end ?? index);
     const segment = await reading;
     end = Math.max(end ?? 0, segment.header.last);
-    if (end > reached) yield segment;
+    if (end > before) yield segment;
   }
+  yield* unlisted(Number.POSITIVE_INFINITY);
+}
+
+/** Reads by name the segment that begins right after `index`, if there is one. */
+export function segmentAfter(
+  archive: Archive,
+  window: string,
+  index: LogIndex,
+): Promise<Segment | undefined> {
+  const first = index + 1;
+  return archive.readSegment({ name: segmentName(window, first), first }).catch(ignoreMissing);
+}
+
+/** @param after the last entry before the hole */
+export function missingSegment(window: string, after: LogIndex): BackupError {
+  return objectError("MISSING", segmentName(window, after + 1), "is missing");
+}
+
+/** Checks the presence and the size of a base's parts, without reading them. @throws BackupError */
+export async function checkParts(archive: Archive, window: string, base: Manifest): Promise<void> {
+  const { mark, parts } = base;
+  const folder = partName(window, mark, 0).replace(/\d+$/, "");
+  const sizes = new Map<string, number>();
+  for await (const { name, sizeBytes } of archive.list(folder)) sizes.set(name, sizeBytes);
+  let bodyBytes = 0;
+  for (let part = 0; part < parts; part++) {
+    const name = partName(window, mark, part);
+    const sizeBytes = sizes.get(name) ?? (await archive.sizeOf(name));
+    if (sizeBytes === undefined) throw objectError("MISSING", name, "is missing");
+    bodyBytes += sizeBytes - archive.seal(name, {}).length;
+  }
+  if (bodyBytes !== base.sizeBytes) throw objectError("ALTERED", `${folder}*`, "has a wrong size");
 }
 
 /** The bodies of a base's parts, in order. @throws BackupError */

@@ -1,6 +1,9 @@
 import type { LogIndex, MainRevision } from "@kvorum/base";
 import type { Manifest } from "../format/headers.js";
 
+/** What an entry may do, unless it is refused: make a revision, change users or roles, and so on. */
+export type EntryEffect = "revision" | "users" | "authEnable" | "other";
+
 /** The port to an offline store, into which an archive is replayed. No lease expires in it. */
 export interface Replica {
   readonly revision: MainRevision;
@@ -10,6 +13,11 @@ export interface Replica {
    * @returns a promise for backpressure: the next entry waits for it
    */
   apply(entry: Uint8Array, index: LogIndex): Promise<void> | undefined;
+  /**
+   * Judges an entry without applying it. "users" is whatever moves the auth revision, as disabling
+   * authentication does. Enabling doesn't, and counts only while authentication is off.
+   */
+  effectOf(entry: Uint8Array): EntryEffect;
   /** A hash of each part of the replicated state, by a name for messages, such as "keys". */
   digest(): Promise<Readonly<Record<string, string>>>;
   /** Discards the store. */

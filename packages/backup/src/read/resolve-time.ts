@@ -2,7 +2,7 @@ import type { Archive } from "../archive.js";
 import { asBackupError, BackupError } from "../backup-error.js";
 import type { BaseId } from "../format/names.js";
 import type { Window } from "./catalog.js";
-import { readLog } from "./read-objects.js";
+import { missingSegment, readLog } from "./read-objects.js";
 import type { Goal } from "./replay.js";
 
 /**
@@ -17,9 +17,11 @@ export async function resolveTime(
 ): Promise<Goal> {
   let { revision, index, timeMs: knownMs } = base;
   let undatedTo = 0;
-  let isCovered = window.bases.some((other) => other.timeMs >= timeMs);
+  let isCovered = false;
+  let end = base.index;
   try {
     for await (const { header } of readLog(archive, window.name, base.index)) {
+      end = header.last;
       let laterFrom = Number.POSITIVE_INFINITY;
       for (const [last, runMs] of header.times) {
         if (last <= revision) continue;
@@ -41,6 +43,12 @@ export async function resolveTime(
     }
   } catch (error) {
     throw withRestorable(asBackupError(error), revision);
+  }
+  // A later base shows that nothing else was written, but only if the log leads up to it.
+  const later = [base, ...window.bases].find((other) => other.timeMs >= timeMs);
+  if (!isCovered && later !== undefined) {
+    if (end < later.index) throw withRestorable(missingSegment(window.name, end), revision);
+    isCovered = true;
   }
   if (undatedTo > revision) {
     const message =

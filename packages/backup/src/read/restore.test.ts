@@ -1,8 +1,9 @@
 import { describe, expect, test, vi } from "vitest";
 import { importKey } from "../format/key.js";
 import { parseName } from "../format/names.js";
-import { startedSite, TestSite, ToyStore } from "../testing/cluster.js";
-import { readCatalog, summarize } from "./catalog.js";
+import { startedSite, TestCluster, TestSite, ToyStore } from "../testing/cluster.js";
+import { FaultyTarget } from "../testing/faulty-target.js";
+import { listArchive, readCatalog, summarize } from "./catalog.js";
 
 /** Three bases, with puts and users between them. */
 async function filledSite(site = new TestSite()) {
@@ -76,8 +77,11 @@ describe("a restore", () => {
   });
 
   test("and a take-over read few objects of a long log", async () => {
-    const { site, cluster, leader } = await startedSite();
-    await cluster.load(150);
+    // A listing takes in a whole folder, which has 10,000 indexes. The last segments begin a new one.
+    const site = new TestSite();
+    const cluster = new TestCluster(site, Array(9_550).fill(""));
+    const leader = cluster.elect(cluster.start());
+    await cluster.load(155);
     leader.rules.release = "2";
     await cluster.load(5);
     const list = site.target.list.bind(site.target);
@@ -94,7 +98,7 @@ describe("a restore", () => {
     const next = cluster.elect(cluster.start());
     next.rules.release = "2";
     await site.run(1);
-    expect(listed).toBeLessThan(100);
+    expect(listed).toBeLessThan(site.names(/log/).length);
     expect(read.mock.calls.length).toBeLessThan(20);
   });
 });
@@ -139,8 +143,87 @@ test("a corrupt base is replaced by the one before, with a warning", async () =>
   expect(site.warnings).toEqual([`object ${part} is missing; using another base`]);
 });
 
+describe("a restore to a revision", () => {
+  test.each([
+    ["put enable", /lacks the enabling of authentication.*will answer anybody/],
+    [
+      "put txn user put",
+      /lacks changes of users, roles or authentication, which came after revision 2/,
+    ],
+    ["put lease put user enable", /^$/],
+    ["user put txn", /^$/],
+  ])("warns only of changes before the next one: %s", async (kinds, warning) => {
+    const { site, cluster } = await startedSite();
+    for (const kind of kinds.split(" ")) cluster.propose(kind);
+    await site.run(1);
+    const { replica } = await site.restore({ kind: "revision", revision: 2 });
+    expect(replica.entries).toEqual(cluster.logAt(2));
+    expect(site.warnings.join()).toMatch(warning);
+  });
+
+  test("says so if such changes may lie in a gap", async () => {
+    const { site, cluster, leader } = await startedSite();
+    await cluster.load(1);
+    cluster.propose("user", 2);
+    leader.floor = cluster.log.length;
+    await site.run(3);
+    await site.restore({ kind: "revision", revision: 4 });
+    expect(site.warnings).toEqual([expect.stringContaining("the backup has a gap there")]);
+  });
+});
+
+test("a segment that no listing shows yet is read by its name", async () => {
+  const { site, cluster } = await filledSite();
+  const hidden = site.names(/log/).filter((_, i, { length }) => i % 3 === 1 || i === length - 1);
+  const list = site.target.list.bind(site.target);
+  vi.spyOn(site.target, "list").mockImplementation(async function* (options) {
+    for await (const object of list(options)) if (!hidden.includes(object.name)) yield object;
+  });
+  expect((await site.restore()).replica.entries).toEqual(cluster.log);
+  expect((await site.verify()).problems).toEqual([]);
+});
+
+test("list names a lost part of the first or the last base", async () => {
+  for (const at of [0, -1]) {
+    const { site } = await filledSite();
+    const part = site.names(/parts/).at(at)!;
+    site.target.objects.delete(part);
+    expect((await listArchive(site.archive)).summaries[0]!.problem?.object).toBe(part);
+  }
+});
+
+test("what desktops and file servers leave in folders is no problem", async () => {
+  const { site } = await filledSite();
+  const clutter = [".DS_Store", "._0001", "Thumbs.db", "desktop.ini", "@eaDir/x", ".snapshot/a/b"];
+  for (const name of site.names(/./)) {
+    const folder = name.slice(0, name.lastIndexOf("/"));
+    for (const file of clutter) site.target.objects.set(`${folder}/${file}`, Buffer.from("x"));
+    site.target.objects.set(`${folder}_$folder$`, Buffer.alloc(0));
+  }
+  expect((await site.verify()).problems).toEqual([]);
+});
+
+test("a timeline in cold storage is listed, and hinders no later cluster", async () => {
+  const target = new FaultyTarget();
+  const { site } = await filledSite(new TestSite(target));
+  const cold = site.names(/./);
+  target.isCold = (name) => cold.includes(name);
+  const { cluster, leader } = await startedSite(site);
+  await cluster.load(2);
+  expect(leader.archiver.status).toMatchObject({ revision: 7, errors: 0, gaps: 0 });
+  const { summaries } = await listArchive(site.archive);
+  expect(summaries.map(({ problem }) => problem?.code)).toEqual(["UNREADABLE", undefined]);
+  await expect(site.restore()).rejects.toThrow(/with --timeline:.*is cold.*ends at revision 7/s);
+  const { replica } = await site.restore({ kind: "newest" }, summaries[1]!.timeline);
+  expect(replica.entries).toEqual(cluster.log);
+  expect((await site.verify()).problems.map(({ code }) => code)).toEqual(
+    Array(2).fill("UNREADABLE"),
+  );
+});
+
 test("a well-formed segment of another history is refused", async () => {
-  const [{ site }, other] = [await filledSite(), await filledSite()];
+  const elsewhere = Object.assign(new TestSite(), { proposals: 1000 });
+  const [{ site }, other] = [await filledSite(), await filledSite(elsewhere)];
   const name = site.names(/log/).at(-2)!;
   const { header, body } = await other.site.archive.read(other.site.names(/log/).at(-2)!);
   site.target.objects.set(name, site.archive.seal(name, header as object, [body]));
@@ -172,6 +255,16 @@ test("verify compares each base with the replay, and reports what is restorable"
     [10, 10],
     [19, 28],
   ]);
+});
+
+test("a verify that retention outruns says so, and blames no object", async () => {
+  const { site, cluster } = await startedSite(
+    Object.assign(new TestSite(), { retentionMs: 4_000 }),
+  );
+  await cluster.load(7);
+  const close = vi.spyOn(ToyStore.prototype, "close").mockImplementation(() => cluster.load(9));
+  const report = await site.verify().finally(() => close.mockRestore());
+  expect(report).toMatchObject({ problems: [], ranges: [], expired: [expect.any(String)] });
 });
 
 test("an encrypted archive shows no entry, and needs its key", async () => {

@@ -1,8 +1,10 @@
 import type { MainRevision } from "@kvorum/base";
 import type { Archive } from "../archive.js";
-import { asBackupError, BackupError } from "../backup-error.js";
+import { asBackupError, BackupError, isAccessProblem } from "../backup-error.js";
 import type { BaseId } from "../format/names.js";
 import { lostFirstBase, readCatalog, readEnd, summarize, type Window } from "./catalog.js";
+import { despiteRetention } from "./despite-retention.js";
+import { laterAuthWarning } from "./later-auth.js";
 import { type Goal, Replay, type ReplayOptions } from "./replay.js";
 import type { Replica } from "./replica.js";
 import { resolveTime, timeText, withRestorable } from "./resolve-time.js";
@@ -29,10 +31,15 @@ export interface Restored<Opened extends Replica> {
   readonly replayedEntries: number;
 }
 
-interface Plan {
+/** A base to replay from. */
+interface Start {
   readonly window: Window;
+  readonly base: BaseId;
+}
+
+interface Plan {
   /** Each leads to the goal. The best comes first, and the others stand in if it is corrupt. */
-  readonly bases: readonly BaseId[];
+  readonly starts: readonly Start[];
   readonly goal: Goal;
   readonly lastRevision: MainRevision;
 }
@@ -44,6 +51,25 @@ interface Plan {
 export async function restore<Opened extends Replica>(
   options: RestoreOptions<Opened>,
 ): Promise<Restored<Opened>> {
+  // Only the last attempt's warnings are true.
+  let warnings: string[] = [];
+  const attempt = () => {
+    warnings = [];
+    return restoreOnce({ ...options, onWarning: (message) => warnings.push(message) });
+  };
+  try {
+    return await despiteRetention(options.archive, attempt, {
+      isFinal: () => warnings.length === 0,
+      discard: ({ replica }) => replica.close(),
+    });
+  } finally {
+    for (const message of warnings) options.onWarning(message);
+  }
+}
+
+async function restoreOnce<Opened extends Replica>(
+  options: RestoreOptions<Opened>,
+): Promise<Restored<Opened>> {
   const { archive, point, onWarning } = options;
   const { windows, unfinished } = await readCatalog(archive, options.timeline);
   // The newest may be another cluster's, or that of a member that restarted without its data.
@@ -51,9 +77,26 @@ export async function restore<Opened extends Replica>(
   for (const name of unfinished.filter((other) => other > windows.at(-1)!.name)) {
     onWarning(`the cluster may have gone on after this backup: ${name} has no complete base`);
   }
-  if (point.kind === "time") return follow(options, await planTime(archive, windows, point.timeMs));
   const revision = point.kind === "revision" ? point.revision : undefined;
-  return follow(options, await planRevision(archive, windows, revision));
+  const plan = await (point.kind === "time"
+    ? planTime(archive, windows, point.timeMs)
+    : planRevision(archive, windows, revision));
+  const { replay, window, base } = await follow(options, plan);
+  const { replica, timeMs, index } = replay;
+  // A new store's auth revision is 1.
+  if (base.revision === revision && replica.authRevision > 1) {
+    const when = timeText(base.timeMs);
+    onWarning(`users, roles and authentication are as of ${when}, when a base had this revision`);
+  }
+  try {
+    const position = { archive, window, endsInGap: window !== windows.at(-1), replica, index };
+    const warning = point.kind === "newest" ? undefined : await laterAuthWarning(position);
+    if (warning !== undefined) onWarning(warning);
+  } catch (error) {
+    await replica.close();
+    throw error;
+  }
+  return { replica, timeline: window.timeline, timeMs, replayedEntries: index - base.index };
 }
 
 async function ambiguous(archive: Archive, windows: readonly Window[]): Promise<BackupError> {
@@ -82,7 +125,7 @@ async function planRevision(
   const end = await readEnd(archive, window).catch((error) => void asBackupError(error));
   if (revision === undefined) {
     const goal = { revision: 0, index: end?.index ?? Number.POSITIVE_INFINITY };
-    return { window, bases: usable, goal, lastRevision: end?.mark.revision ?? 0 };
+    return { starts: startsIn(window, usable), goal, lastRevision: end?.mark.revision ?? 0 };
   }
   if (end !== undefined && end.mark.index === end.index && end.mark.revision < revision) {
     const next = windows[windows.indexOf(window) + 1];
@@ -91,11 +134,15 @@ async function planRevision(
     const error = new BackupError("UNRESTORABLE", `revision ${revision} is ${where}`);
     throw withRestorable((next && lostFirstBase(next)) ?? error, end.mark.revision);
   }
-  // A base at this very revision may hold later changes of leases and users.
-  const [best, ...older] = usable.filter((base) => base.revision < revision);
-  const equal = usable.filter((base) => base.revision === revision).reverse();
-  const bases = best === undefined ? equal : [best, ...older, ...equal];
-  return { window, bases, goal: { revision, index: 0 }, lastRevision: revision };
+  // A base at this very revision may hold later changes of leases and users, so it comes last.
+  const all = windows.flatMap((each) => startsIn(each, each.bases));
+  const before = all.findLast(({ base }) => base.revision < revision)?.window;
+  const older = all.filter((start) => start.window === before && start.base.revision < revision);
+  const equal = all.filter(({ base }) => base.revision === revision);
+  const last = before === window ? undefined : before && (await summarize(archive, before)).last;
+  const isReached = before === window || (last !== undefined && last.revision >= revision);
+  const starts = [...(isReached ? older.reverse() : []), ...equal];
+  return { starts, goal: { revision, index: 0 }, lastRevision: revision };
 
   async function endBefore(lost: Window): Promise<MainRevision | undefined> {
     const previous = windows[windows.indexOf(lost) - 1];
@@ -113,7 +160,11 @@ async function planTime(
   if (window === undefined) throw tooEarly(windows, timeText(timeMs));
   const bases = window.bases.slice(0, window.bases.findLastIndex(isEarlyEnough) + 1).reverse();
   const goal = await resolveTime(archive, { window, base: bases[0]! }, timeMs);
-  return { window, bases, goal, lastRevision: goal.revision };
+  return { starts: startsIn(window, bases), goal, lastRevision: goal.revision };
+}
+
+function startsIn(window: Window, bases: readonly BaseId[]): Start[] {
+  return bases.map((base) => ({ window, base }));
 }
 
 function windowWith(
@@ -135,12 +186,12 @@ function tooEarly(windows: readonly Window[], point: string): BackupError {
 
 async function follow<Opened extends Replica>(
   options: RestoreOptions<Opened>,
-  { window, bases, goal, lastRevision }: Plan,
-): Promise<Restored<Opened>> {
+  { starts, goal, lastRevision }: Plan,
+): Promise<Start & { readonly replay: Replay<Opened> }> {
   const problems: BackupError[] = [];
   let failure: BackupError | undefined;
   let brokenAt = 0;
-  for (const base of bases) {
+  for (const { window, base } of starts) {
     if (base.index < brokenAt) continue;
     const replay = await Replay.open(options, window.name, base).catch(asBackupError);
     if (replay instanceof BackupError) {
@@ -151,8 +202,7 @@ async function follow<Opened extends Replica>(
       options.onWarning(`${message}; using another base`);
     try {
       await replay.run(goal, lastRevision);
-      const { replica, timeMs, index } = replay;
-      return { replica, timeline: window.timeline, timeMs, replayedEntries: index - base.index };
+      return { replay, window, base };
     } catch (error) {
       await replay.replica.close();
       const problem = asBackupError(error);
@@ -162,5 +212,5 @@ async function follow<Opened extends Replica>(
     }
   }
   const first = problems[0]!;
-  throw failure ?? (first.code === "KEY" ? first : withRestorable(first, undefined));
+  throw failure ?? (isAccessProblem(first) ? first : withRestorable(first, undefined));
 }

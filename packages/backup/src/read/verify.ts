@@ -1,8 +1,10 @@
 import type { LogIndex, MainRevision } from "@kvorum/base";
 import type { Archive } from "../archive.js";
-import { asBackupError, type BackupError, objectError } from "../backup-error.js";
-import { MARKERS, manifestName, markerName, parseName, segmentName } from "../format/names.js";
+import { asBackupError, type BackupError, isAccessProblem, objectError } from "../backup-error.js";
+import { MARKERS, manifestName, markerName, parseName, RETIRED } from "../format/names.js";
 import { missingBase, readCatalog, readEnd, type Window } from "./catalog.js";
+import { despiteRetention, outrun } from "./despite-retention.js";
+import { missingSegment } from "./read-objects.js";
 import { Replay, type ReplayOptions } from "./replay.js";
 import type { Replica } from "./replica.js";
 
@@ -25,16 +27,48 @@ export interface VerifyReport {
   /** How many bases were compared with the replay from the base before. */
   comparedBases: number;
   readonly unfinished: readonly string[];
+  /** Windows of which retention removed all that was checked. What they hold now is unchecked. */
+  readonly expired: string[];
 }
 
 /**
  * Replays every window from its first base to its end, and compares the state with each later base.
- * After a problem it goes on from the next base.
+ * After a problem it goes on from the next base. What expires meanwhile is left out of the report.
  */
 export async function verifyArchive(options: VerifyOptions): Promise<VerifyReport> {
-  const { windows, unfinished } = await readCatalog(options.archive, options.timeline);
-  const report: VerifyReport = { ranges: [], problems: [], comparedBases: 0, unfinished };
-  for (const window of windows) await new WindowCheck(options, window, report).run();
+  const first = await verifyOnce(options);
+  if (first.expired.length === 0) return first;
+  const second = await verifyOnce(options);
+  const { ranges, problems, comparedBases } = second;
+  const hasVerdict = ranges.length + problems.length + comparedBases + first.comparedBases > 0;
+  if (!hasVerdict) throw outrun(options.archive);
+  return second;
+}
+
+async function verifyOnce(options: VerifyOptions): Promise<VerifyReport> {
+  const { archive, timeline } = options;
+  const { windows, unfinished } = await despiteRetention(
+    archive,
+    () => readCatalog(archive, timeline),
+    { isFinal: () => false },
+  );
+  const report: VerifyReport = {
+    ranges: [],
+    problems: [],
+    comparedBases: 0,
+    unfinished,
+    expired: [],
+  };
+  for (const window of windows) {
+    const check = new WindowCheck(options, window);
+    await check.run();
+    const now = await archive.windows();
+    const from = now.has(window.name) ? now.get(window.name) : RETIRED;
+    const isLast = window === windows.findLast((other) => other.timeline === window.timeline);
+    // A window that a later one has replaced needs no verdict.
+    if (!check.addTo(report, from) && (from !== RETIRED || isLast))
+      report.expired.push(window.name);
+  }
   return report;
 }
 
@@ -42,38 +76,68 @@ class WindowCheck {
   readonly #options: VerifyOptions;
   readonly #archive: Archive;
   readonly #window: Window;
-  readonly #report: VerifyReport;
+  readonly #ranges: VerifiedRange[] = [];
+  /** Each with the index of the base in whose stretch it was met. */
+  readonly #problems: { readonly problem: BackupError; readonly base: LogIndex }[] = [];
+  #comparedBases = 0;
   readonly #namedBases = new Set<LogIndex>();
   /** Undefined before the first base, and after a problem in the log. */
   #replay: Replay | undefined;
+  #base: LogIndex = 0;
 
-  constructor(options: VerifyOptions, window: Window, report: VerifyReport) {
+  constructor(options: VerifyOptions, window: Window) {
     this.#options = options;
     this.#archive = options.archive;
     this.#window = window;
-    this.#report = report;
   }
 
   async run(): Promise<void> {
     const { name, from, bases } = this.#window;
     if (from === undefined) this.#note(objectError("MISSING", `${MARKERS}${name}-*`, "is missing"));
     else await this.#archive.read(markerName(name, from)).catch(this.#note);
+    this.#base = bases.at(-1)?.index ?? 0;
     const end = await readEnd(this.#archive, this.#window).catch(this.#note);
-    // With the wrong key every object would be named.
-    if (this.#report.problems.filter((one) => this.#isKeyProblem(one)).length === 2) return;
+    // With the wrong key, or in cold storage, every object would be named.
+    if (this.#problems.filter(({ problem }) => isAccessProblem(problem)).length === 2) return;
     try {
       for (const [i, base] of bases.entries()) {
+        this.#base = base.index;
         const loaded = await Replay.open(this.#options, name, base).catch(this.#note);
         if (loaded !== undefined) await this.#continueFrom(loaded);
         const next = bases[i + 1];
         const index = next?.index ?? end?.index ?? Number.POSITIVE_INFINITY;
         await this.#replayTo(index, next?.revision ?? end?.mark.revision ?? 0);
-        if (this.#replay === undefined) await this.#checkSegments(base.index, index);
+        if (this.#replay === undefined) {
+          await this.#checkSegments(base.index, index).catch(this.#note);
+        }
       }
     } finally {
       await this.#replay?.replica.close();
     }
-    await this.#checkNames();
+    await this.#checkNames().catch(this.#note);
+  }
+
+  /**
+   * @param from where the window's marker is now
+   * @returns false if all bases that were checked have expired meanwhile
+   */
+  addTo(report: VerifyReport, from: LogIndex | undefined): boolean {
+    const hasMoved = from !== undefined && from !== this.#window.from;
+    const first = this.#window.bases.find(({ index }) => index === from);
+    const start = hasMoved
+      ? (first ?? { index: from, revision: Number.POSITIVE_INFINITY })
+      : { index: 0, revision: 0 };
+    for (const { problem, base } of this.#problems) {
+      if (problem.code === "MISSING" && base < start.index) continue;
+      if (report.problems.some(({ object }) => object === problem.object)) continue;
+      report.problems.push(problem);
+    }
+    for (const range of this.#ranges) {
+      const firstRevision = Math.max(range.firstRevision, start.revision);
+      if (firstRevision <= range.lastRevision) report.ranges.push({ ...range, firstRevision });
+    }
+    report.comparedBases += this.#comparedBases;
+    return !hasMoved || first !== undefined;
   }
 
   async #continueFrom(loaded: Replay): Promise<void> {
@@ -84,15 +148,15 @@ class WindowCheck {
       const differing = await differencesOf(replayed, loaded).finally(() =>
         replayed.replica.close(),
       );
-      this.#report.comparedBases++;
+      this.#comparedBases++;
       if (differing.length === 0) return;
       const problem = `differs from the replay of the base before it, in: ${differing.join(", ")}`;
       this.#note(objectError("DIVERGED", manifestName(this.#window.name, mark), problem));
       // Nothing says where in between the replay went wrong.
-      this.#report.ranges.at(-1)!.lastRevision = replayed.base.mark.revision;
+      this.#ranges.at(-1)!.lastRevision = replayed.base.mark.revision;
     }
     const { timeline } = this.#window;
-    this.#report.ranges.push({
+    this.#ranges.push({
       timeline,
       firstRevision: mark.revision,
       lastRevision: mark.revision,
@@ -104,7 +168,7 @@ class WindowCheck {
     if (replay === undefined) return;
     const problem = await replay.run({ revision: 0, index }, lastRevision).catch(asBackupError);
     for (const base of replay.namedBases) this.#namedBases.add(base);
-    const range = this.#report.ranges.at(-1)!;
+    const range = this.#ranges.at(-1)!;
     range.lastRevision = problem ? replay.restorableBefore(problem) : replay.replica.revision;
     if (!problem) return;
     this.#note(problem);
@@ -119,7 +183,7 @@ class WindowCheck {
     for await (const listed of this.#archive.segments(name, after)) {
       if (listed.first > upTo) return;
       if (end !== undefined && listed.first > end + 1) {
-        this.#note(objectError("MISSING", segmentName(name, end + 1), "is missing"));
+        this.#note(missingSegment(name, end));
       }
       const segment = await this.#archive.readSegment(listed).catch(this.#note);
       end = segment && Math.max(end ?? 0, segment.header.last);
@@ -139,19 +203,13 @@ class WindowCheck {
     }
     for (const index of [from, ...this.#namedBases]) {
       if (index > 0 && index >= from && !present.has(index)) {
-        this.#note(missingBase(this.#window, index));
+        this.#problems.push({ problem: missingBase(this.#window, index), base: index });
       }
     }
   }
 
-  #isKeyProblem({ code, object = "" }: BackupError): boolean {
-    return code === "KEY" && object.includes(this.#window.name);
-  }
-
   readonly #note = (error: unknown): undefined => {
-    const problem = asBackupError(error);
-    const { problems } = this.#report;
-    if (!problems.some(({ object }) => object === problem.object)) problems.push(problem);
+    this.#problems.push({ problem: asBackupError(error), base: this.#base });
   };
 }
 

@@ -47,6 +47,32 @@ test("removing objects removes empty folders, and nobody else's files", async ()
   expect(fs.readdirSync(join(root, "a"))).toEqual(["notes.txt"]);
 });
 
+test("a volume that is unmounted is a failure, too", async () => {
+  const { root, target } = await opened();
+  // A link to a mount point stands in for the mount. Nothing is written there.
+  fs.symlinkSync("/dev", root);
+  expect(await target.sizeOf("a/1")).toBeUndefined();
+  fs.unlinkSync(root);
+  fs.mkdirSync(root);
+  await expect(target.create("a/1", BYTES)).rejects.toThrow("its volume is unmounted");
+  expect(fs.readdirSync(root)).toEqual([]);
+});
+
+test("a linked folder is followed, and one whose link is broken is not empty", async () => {
+  const { root, target } = await opened();
+  await target.create("a/b/1", BYTES);
+  fs.renameSync(join(root, "a"), `${root}.moved`);
+  fs.symlinkSync(`${root}.moved`, join(root, "a"));
+  await target.create("a/b/2", BYTES);
+  expect(await namesIn(target, { prefix: "" })).toEqual(["a/b/1", "a/b/2"]);
+  for (const name of ["a/b/1", "a/b/2"]) await target.remove(name);
+  fs.rmdirSync(`${root}.moved`);
+  for (const prefix of ["", "a/b/"]) {
+    await expect(namesIn(target, { prefix })).rejects.toThrow("/a is a broken link");
+  }
+  await expect(target.read("a/b/1")).rejects.toMatchObject({ code: "UNREADABLE" });
+});
+
 test("partial files of a crash go after a day", async () => {
   const { root, target } = await opened();
   const partial = join(root, ".partial");

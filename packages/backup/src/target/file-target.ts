@@ -1,5 +1,5 @@
 import { randomUUID } from "node:crypto";
-import { link, readdir, readFile, rename, rmdir, stat, unlink } from "node:fs/promises";
+import { link, lstat, readdir, readFile, rename, rmdir, stat, unlink } from "node:fs/promises";
 import { dirname, join } from "node:path";
 import { assert, messageOf, Semaphore, syncNames, systemCode } from "@kvorum/base";
 import { nodeClock, nodeFileSystem } from "@kvorum/base/node";
@@ -13,8 +13,13 @@ const PARTIAL_NAME = /^[0-9a-f-]{36}$/;
 const PARTIAL_AGE_MS_MAX = 24 * 3_600_000;
 /** What `link` fails with on file systems without hard links, such as SMB and FUSE mounts. */
 const NO_LINKS = ["EPERM", "ENOTSUP", "EOPNOTSUPP", "ENOSYS"];
+/** What `rmdir` fails with for a folder that must stay, such as a link or a mount point. */
+const STAYS = ["ENOTEMPTY", "EEXIST", "ENOENT", "ENOTDIR", "EBUSY"];
 
-/** A directory, usually on another machine's disk. An object is a file that only its owner can read. */
+/**
+ * A directory, usually on another machine's disk. An object is a file that only its owner can read.
+ * Symbolic links are followed.
+ */
 export class FileTarget implements Target {
   readonly url: string;
   readonly #root: string;
@@ -25,6 +30,9 @@ export class FileTarget implements Target {
   readonly #calls = new Semaphore("backup_files", 1, nodeClock);
   /** Once true, a missing root is an unmounted volume: it is neither empty nor created again. */
   #hasSeenRoot = false;
+  /** Once true, a root that is no mount point is the empty directory below an unmounted volume. */
+  #hasSeenMount = false;
+  #device: number | undefined;
   #hasSwept = false;
   /** Its path is known to be durable. */
   #lastDirectory: string | undefined;
@@ -41,12 +49,12 @@ export class FileTarget implements Target {
       await nodeFileSystem.makeDirectory(join(this.#root, PARTIAL));
       this.#hasSeenRoot = true;
       if (!this.#hasSwept) await this.#sweep();
-      const partial = join(this.#root, PARTIAL, randomUUID());
       try {
-        await nodeFileSystem.writeFile(partial, bytes);
-        return await this.#publish(partial, path);
-      } finally {
-        await unlessMissing(unlink(partial));
+        return await this.#write(bytes, { partial: join(this.#root, PARTIAL, randomUUID()), path });
+      } catch (error) {
+        if (systemCode(error) !== "EXDEV") throw error;
+        // The object's folder has been moved to another disk.
+        return this.#write(bytes, { partial: join(dirname(path), `.${randomUUID()}`), path });
       }
     });
   }
@@ -55,13 +63,38 @@ export class FileTarget implements Target {
     const path = this.#pathOf(name);
     return this.#call(`read ${name}`, signal, async () => {
       await this.#findRoot();
-      return unlessMissing(readFile(path));
+      return (await unlessMissing(readFile(path))) ?? this.#absent(path);
     });
   }
 
-  list(options: ListOptions): AsyncIterable<ListedObject> {
-    const { prefix } = options;
-    return this.#walk(prefix.slice(0, prefix.lastIndexOf("/") + 1), options);
+  sizeOf(name: string, signal?: AbortSignal): Promise<number | undefined> {
+    const path = this.#pathOf(name);
+    return this.#call(`find ${name}`, signal, async () => {
+      await this.#findRoot();
+      return (await unlessMissing(stat(path)))?.size;
+    });
+  }
+
+  async *list({ prefix, signal }: ListOptions): AsyncGenerator<ListedObject> {
+    const folder = prefix.slice(0, prefix.lastIndexOf("/") + 1);
+    const what = `list ${folder}`.trim();
+    const directory = join(this.#root, folder.slice(0, -1));
+    const entries = await this.#call(what, signal, async () => {
+      await this.#findRoot();
+      const found = await unlessMissing(readdir(directory, { withFileTypes: true }));
+      return found ?? this.#absent(directory);
+    });
+    for (const entry of entries ?? []) {
+      const name = folder + entry.name;
+      if (!name.startsWith(prefix) || name === PARTIAL || name === "lost+found") continue;
+      const path = join(this.#root, name);
+      const found = entry.isDirectory()
+        ? undefined
+        : await this.#call(what, signal, () => unlessMissing(stat(path)));
+      if (found?.isFile()) yield { name, sizeBytes: found.size };
+      // A broken link counts as a folder, so that only a reader who needs it fails.
+      else if (found?.isDirectory() ?? !entry.isFile()) yield { name: `${name}/`, sizeBytes: 0 };
+    }
   }
 
   remove(name: string, signal?: AbortSignal): Promise<void> {
@@ -77,6 +110,18 @@ export class FileTarget implements Target {
 
   close(): void {}
 
+  async #write(
+    bytes: Uint8Array,
+    { partial, path }: { readonly partial: string; readonly path: string },
+  ): Promise<"created" | "exists"> {
+    try {
+      await nodeFileSystem.writeFile(partial, bytes);
+      return await this.#publish(partial, path);
+    } finally {
+      await unlessMissing(unlink(partial));
+    }
+  }
+
   async #publish(partial: string, path: string): Promise<"created" | "exists"> {
     const directory = dirname(path);
     const isNew = (await unlessMissing(stat(directory))) === undefined;
@@ -89,30 +134,31 @@ export class FileTarget implements Target {
     return result;
   }
 
-  /** @param folder empty, or a name that ends with "/" */
-  async *#walk(folder: string, options: ListOptions): AsyncGenerator<ListedObject> {
-    const { prefix, after = "", signal } = options;
-    const entries = await this.#call("list", signal, async () => {
-      await this.#findRoot();
-      return unlessMissing(readdir(join(this.#root, folder), { withFileTypes: true }));
-    });
-    // With its "/", a folder sorts where its objects do.
-    const names = (entries ?? []).map((one) => folder + one.name + (one.isDirectory() ? "/" : ""));
-    for (const name of names.sort()) {
-      if (!name.startsWith(prefix) || name === `${PARTIAL}/` || name === "lost+found/") continue;
-      if (name.endsWith("/")) {
-        if (name > after || after.startsWith(name)) yield* this.#walk(name, options);
-      } else if (name > after) {
-        const path = join(this.#root, name);
-        const found = await this.#call("list", signal, () => unlessMissing(stat(path)));
-        if (found?.isFile()) yield { name, sizeBytes: found.size };
-      }
+  /** What lies behind a broken link is unknown, so it must not pass for absent. */
+  async #absent(path: string): Promise<undefined> {
+    for (let at = path; at.length >= this.#root.length; at = dirname(at)) {
+      const found = await unlessMissing(lstat(at));
+      if (found === undefined) continue;
+      if (!found.isSymbolicLink() || (await unlessMissing(stat(at))) !== undefined) break;
+      const message = `${at} is a broken link; mount or restore what it points to`;
+      throw Object.assign(new Error(message), { code: "ENOLINK" });
     }
+    return undefined;
   }
 
   async #findRoot(): Promise<void> {
-    if ((await unlessMissing(stat(this.#root))) !== undefined) this.#hasSeenRoot = true;
-    else if (this.#hasSeenRoot) throw new Error("the directory is gone; mount or create it again");
+    const root = await unlessMissing(stat(this.#root));
+    if (root === undefined) {
+      if (this.#hasSeenRoot) throw new Error("the directory is gone; mount or create it again");
+      return;
+    }
+    this.#hasSeenRoot = true;
+    if (root.dev === this.#device) return;
+    // Not with `join`: the parent of a link's target is wanted.
+    const isMount = root.dev !== (await stat(`${this.#root}/..`)).dev;
+    if (this.#hasSeenMount && !isMount) throw new Error("its volume is unmounted; mount it again");
+    this.#hasSeenMount = isMount;
+    this.#device = root.dev;
   }
 
   async #sweep(): Promise<void> {
@@ -141,7 +187,7 @@ export class FileTarget implements Target {
       signal?.throwIfAborted();
       const fail = (cause: unknown): void => {
         const message = `${this.url}: cannot ${what}: ${messageOf(cause)}`;
-        reject(new TargetError("UNAVAILABLE", message, { cause }));
+        reject(new TargetError(codeOf(what, cause), message, { cause }));
       };
       const onAbort = (): void => {
         leaveQueue?.();
@@ -159,6 +205,13 @@ export class FileTarget implements Target {
       const leaveQueue = this.#calls.tryAcquire() ? void run() : this.#calls.enqueue(run);
     });
   }
+}
+
+function codeOf(what: string, error: unknown): TargetError["code"] {
+  const code = systemCode(error) ?? "";
+  if (["ENOSPC", "EDQUOT"].includes(code)) return "FULL";
+  const isReading = /^(read|list)/.test(what);
+  return isReading && ["EACCES", "ENOLINK"].includes(code) ? "UNREADABLE" : "UNAVAILABLE";
 }
 
 async function linkUnlessExists(from: string, to: string): Promise<"created" | "exists"> {
@@ -179,7 +232,7 @@ async function removeIfEmpty(directory: string): Promise<boolean> {
     await rmdir(directory);
     return true;
   } catch (error) {
-    if (["ENOTEMPTY", "EEXIST", "ENOENT"].includes(systemCode(error) ?? "")) return false;
+    if (STAYS.includes(systemCode(error) ?? "")) return false;
     throw error;
   }
 }

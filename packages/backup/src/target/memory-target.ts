@@ -22,13 +22,20 @@ export class MemoryTarget implements Target {
     return bytes && Buffer.from(bytes);
   }
 
-  async *list({ prefix, after = "" }: ListOptions): AsyncGenerator<ListedObject> {
+  async sizeOf(name: string): Promise<number | undefined> {
     this.#check();
-    const names = [...this.objects.keys()].filter((one) => one.startsWith(prefix) && one > after);
-    for (const name of names.sort()) {
-      const bytes = this.objects.get(name);
-      if (bytes !== undefined) yield { name, sizeBytes: bytes.length };
+    return this.objects.get(name)?.length;
+  }
+
+  async *list({ prefix }: ListOptions): AsyncGenerator<ListedObject> {
+    this.#check();
+    const level = new Map<string, number>();
+    for (const [name, { length }] of this.objects) {
+      if (!name.startsWith(prefix)) continue;
+      const end = name.indexOf("/", prefix.length) + 1;
+      level.set(end === 0 ? name : name.slice(0, end), end === 0 ? length : 0);
     }
+    for (const [name, sizeBytes] of level) yield { name, sizeBytes };
   }
 
   async remove(name: string): Promise<void> {

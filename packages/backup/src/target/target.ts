@@ -14,7 +14,12 @@ export interface Target {
   create(name: string, bytes: Uint8Array, signal?: AbortSignal): Promise<"created" | "exists">;
   /** @returns undefined if there is no such object */
   read(name: string, signal?: AbortSignal): Promise<Uint8Array | undefined>;
-  /** The objects whose names begin with the prefix, ordered by name. */
+  /** @returns the object's size in bytes; undefined if there is no such object */
+  sizeOf(name: string, signal?: AbortSignal): Promise<number | undefined>;
+  /**
+   * The objects and folders whose names begin with the prefix and have no "/" after it, except the
+   * one that ends a folder's name. Any order is allowed, and so are a folder's objects in its place.
+   */
   list(options: ListOptions): AsyncIterable<ListedObject>;
   /** Succeeds if there is no such object, too. */
   remove(name: string, signal?: AbortSignal): Promise<void>;

@@ -1,9 +1,16 @@
+import { nodeClock } from "@kvorum/base/node";
 import { expect, test } from "vitest";
-import type { ListOptions, Target } from "./target.js";
+import { Archive } from "../archive.js";
+import type { Target } from "./target.js";
 
-export async function namesIn(target: Target, options: ListOptions): Promise<string[]> {
+/** At every depth and in order, as the archive lists them. */
+export async function namesIn(
+  target: Target,
+  { prefix, after }: { readonly prefix: string; readonly after?: string },
+): Promise<string[]> {
+  const archive = new Archive({ target, key: undefined, clock: nodeClock });
   const names: string[] = [];
-  for await (const { name } of target.list(options)) names.push(name);
+  for await (const { name } of archive.list(prefix, after)) names.push(name);
   return names;
 }
 
@@ -15,9 +22,10 @@ export function testTarget(open: () => Promise<Target>): void {
     expect(await target.create("a/b", Buffer.from("first"))).toBe("created");
     expect(await target.create("a/b", Buffer.from("second"))).toBe("exists");
     expect(Buffer.from((await target.read("a/b"))!).toString()).toBe("first");
-    for await (const listed of target.list({ prefix: "" })) {
+    for await (const listed of target.list({ prefix: "a/" })) {
       expect(listed).toEqual({ name: "a/b", sizeBytes: 5 });
     }
+    expect([await target.sizeOf("a/b"), await target.sizeOf("a/c")]).toEqual([5, undefined]);
     await target.remove("a/b");
     await target.remove("a/b");
     expect(await namesIn(target, { prefix: "" })).toEqual([]);

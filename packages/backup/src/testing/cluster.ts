@@ -1,13 +1,20 @@
-import { randomUUID } from "node:crypto";
 import { SimulatedClock } from "@kvorum/base";
 import { Archive } from "../archive.js";
 import type { BackupKey } from "../format/key.js";
-import type { Replica } from "../read/replica.js";
+import type { EntryEffect, Replica } from "../read/replica.js";
 import { type RestorePoint, restore } from "../read/restore.js";
 import { verifyArchive } from "../read/verify.js";
 import { MemoryTarget } from "../target/memory-target.js";
 import { Archiver } from "../write/archiver.js";
 import type { BackupSource } from "../write/source.js";
+
+/** "txn" stands for a write that changes nothing. */
+const EFFECTS: Readonly<Record<string, EntryEffect>> = {
+  put: "revision",
+  txn: "revision",
+  user: "users",
+  enable: "authEnable",
+};
 
 /** A state machine for tests: "put" makes a revision, "user" an auth revision. */
 export class ToyStore implements Replica {
@@ -18,7 +25,12 @@ export class ToyStore implements Replica {
   }
 
   get authRevision() {
-    return this.entries.filter((entry) => entry.startsWith("user")).length;
+    return 1 + this.entries.filter((entry) => entry.startsWith("user")).length;
+  }
+
+  effectOf(entry: Uint8Array): EntryEffect {
+    const kind = Buffer.from(entry).toString().split(" ")[0]!;
+    return EFFECTS[kind] ?? "other";
   }
 
   apply(entry: Uint8Array) {
@@ -39,6 +51,8 @@ export class TestSite {
   readonly members = new Set<TestMember>();
   readonly warnings: string[] = [];
   retentionMs = 7 * 86_400_000;
+  /** Makes each proposal unique. */
+  proposals = 0;
 
   constructor(
     readonly target = new MemoryTarget(),
@@ -70,7 +84,7 @@ export class TestSite {
   }
 }
 
-async function openReplica(_: unknown, content: AsyncIterable<Buffer>) {
+export async function openReplica(_: unknown, content: AsyncIterable<Buffer>) {
   const parts: Buffer[] = [];
   for await (const part of content) parts.push(part);
   return new ToyStore(JSON.parse(Buffer.concat(parts).toString()));
@@ -80,6 +94,8 @@ async function openReplica(_: unknown, content: AsyncIterable<Buffer>) {
 export class TestCluster {
   /** By revision; a hole is an unknown time. */
   readonly times: (number | undefined)[] = [];
+  /** When each proposal was made, by its position in the log. */
+  readonly proposedMs: number[] = [];
   leader: TestMember | undefined;
   term = 0;
 
@@ -96,7 +112,8 @@ export class TestCluster {
 
   propose(kind: string, count = 1) {
     for (let i = 0; i < count; i++) {
-      this.log.push(`${kind} ${randomUUID()}`);
+      this.proposedMs[this.log.length] = this.site.clock.wallMs();
+      this.log.push(`${kind} ${this.site.proposals++}`);
       if (kind === "put") this.times[this.revision] = this.site.clock.wallMs();
     }
   }

@@ -130,11 +130,12 @@ describe("the leader", () => {
 
 describe("a follower", () => {
   test("keeps entries until it sees them archived, and asks nothing while idle", async () => {
-    const { site, cluster } = await startedSite();
+    const { site, cluster, leader } = await startedSite();
     const follower = cluster.start();
     await cluster.load(15);
     await site.run(12);
     expect([follower.retained, follower.archiver.lagMs]).toEqual([cluster.log.length, 0]);
+    await leader.archiver.stop();
     const list = vi.spyOn(site.target, "list");
     await site.run(30);
     expect(list).not.toHaveBeenCalled();
@@ -195,6 +196,38 @@ describe("a gap", () => {
     await cluster.load(2);
     expect(leader.logged).toContainEqual(GAP);
     await expectWhole(site, cluster);
+  });
+});
+
+describe("a loss", () => {
+  const LOSS = expect.stringContaining("has lost a part of the backup");
+
+  test.each(["busy", "idle"])(
+    "of the log's end is refilled from the WAL while %s",
+    async (load) => {
+      const { site, cluster, leader } = await startedSite();
+      await cluster.load(5);
+      for (const name of site.names(/log/).slice(-2)) site.target.objects.delete(name);
+      await (load === "busy" ? cluster.load(3) : site.run(14));
+      expect(leader.logged).toContainEqual(LOSS);
+      const { revision } = cluster;
+      expect(leader.archiver.status).toMatchObject({ revision, errors: 1, gaps: 0 });
+      await expectWhole(site, cluster);
+    },
+  );
+
+  test("in the middle is reported until a new base makes up for it", async () => {
+    const { site, cluster, leader } = await startedSite();
+    await cluster.load(5);
+    site.target.objects.delete(site.names(/log/)[2]!);
+    const create = vi.spyOn(site.target, "create").mockRejectedValue(new Error("refused"));
+    await site.run(8);
+    expect(leader.archiver.status).toMatchObject({ revision: 0, gaps: 1, lastError: "refused" });
+    create.mockRestore();
+    await site.run(12);
+    const { revision } = cluster;
+    expect(leader.archiver.status).toMatchObject({ revision, gaps: 1, lastError: undefined });
+    expect((await site.restore()).replica.entries).toEqual(cluster.log);
   });
 });
 

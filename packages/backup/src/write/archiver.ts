@@ -1,13 +1,14 @@
 import type { Clock, Term, Timer } from "@kvorum/base";
 import type { Archive } from "../archive.js";
-import { markerName, newTimeline, timelineOf, windowName } from "../format/names.js";
+import { newTimeline, timelineOf, windowName } from "../format/names.js";
 import { backupLimits } from "../limits.js";
 import { type Head, headOfBase, type Located, locate } from "./locate.js";
 import { Marks } from "./marks.js";
+import { applyRetention, retentionIntervalMs } from "./retention.js";
 import type { BackupLogger, BackupSource } from "./source.js";
 import { BackupStatus } from "./status.js";
 import { uploadBase } from "./upload-base.js";
-import { WindowWriter, type WindowWriterOptions } from "./window-writer.js";
+import { type Interruption, WindowWriter, type WindowWriterOptions } from "./window-writer.js";
 
 export interface ArchiverOptions {
   readonly archive: Archive;
@@ -23,9 +24,10 @@ interface Session {
   readonly term: Term | undefined;
   readonly controller: AbortController;
   writer?: WindowWriter;
-  /** When the log's job and the maintenance may run again. */
+  /** When each job may run again. */
   logDueMs: number;
   maintenanceDueMs: number;
+  retentionDueMs: number;
 }
 
 /**
@@ -46,8 +48,11 @@ export class Archiver {
   #gapReason: string | undefined;
   /** The timeline that this member has begun, while that has no base yet. */
   #begun: string | undefined;
+  /** By the wall clock. No base that began earlier is still being uploaded. */
+  #abandonedBeforeMs = 0;
   #logJob: Promise<void> | undefined;
   #maintenanceJob: Promise<void> | undefined;
+  #retentionJob: Promise<void> | undefined;
   #retaining: Promise<void> | undefined;
 
   constructor(options: ArchiverOptions) {
@@ -74,7 +79,7 @@ export class Archiver {
     const { controller } = session;
     const timer = this.#options.clock.after(backupLimits.stopTimeoutMs, () => controller.abort());
     if (session.term !== undefined) {
-      await this.#logJob;
+      await this.shipped();
       this.#mark();
       const canShip = session.writer !== undefined && !controller.signal.aborted;
       if (canShip) await this.#runLog(session);
@@ -84,9 +89,14 @@ export class Archiver {
     await this.settled();
   }
 
+  /** Resolves when the log's job has ended, if it is running. A base may still wait for the log. */
+  async shipped(): Promise<void> {
+    await this.#logJob;
+  }
+
   /** Resolves when the jobs that are running now have ended. */
   async settled(): Promise<void> {
-    await Promise.all([this.#logJob, this.#maintenanceJob, this.#retaining]);
+    await Promise.all([this.#logJob, this.#maintenanceJob, this.#retentionJob, this.#retaining]);
   }
 
   #tick(): void {
@@ -95,7 +105,7 @@ export class Archiver {
     const term = source.leaderTerm();
     if (term !== this.#session.term) {
       this.#gapReason = undefined;
-      this.status.forget("maintenance");
+      this.status.forgetLeadership();
       this.#endSession(term);
     }
     const session = this.#session;
@@ -114,6 +124,13 @@ export class Archiver {
         this.#maintenanceJob = undefined;
       });
     }
+    // It needs no writer and waits for no upload, since on a full target they wait for it.
+    const head = this.#head;
+    if (term !== undefined && head !== undefined && clock.nowMs() >= session.retentionDueMs) {
+      this.#retentionJob ??= this.#runRetention(session, timelineOf(head.window)).finally(() => {
+        this.#retentionJob = undefined;
+      });
+    }
   }
 
   #mark(): void {
@@ -126,6 +143,7 @@ export class Archiver {
   #endSession(nextTerm: Term | undefined): void {
     this.#session.controller.abort();
     this.#session = newSession(nextTerm);
+    this.#abandonedBeforeMs = Math.round(this.#options.clock.wallMs());
   }
 
   async #retain(): Promise<void> {
@@ -149,9 +167,28 @@ export class Archiver {
     try {
       await writer.maintain();
       this.status.succeeded("maintenance");
+      if (!session.controller.signal.aborted) this.#progressed(writer);
     } catch (error) {
+      if (session === this.#session) this.#abandonedBeforeMs = this.#options.clock.wallMs() + 1;
       session.maintenanceDueMs = this.#options.clock.nowMs() + backupLimits.baseRetryMs;
       if (!session.controller.signal.aborted) this.status.failed("maintenance", error, this.lagMs);
+    }
+  }
+
+  async #runRetention(session: Session, timeline: string): Promise<void> {
+    const { archive, clock, logger, retentionMs } = this.#contextOf(session);
+    const cutoffMs = clock.wallMs() - retentionMs;
+    const intervalMs = retentionIntervalMs(retentionMs);
+    try {
+      const expiry = { timeline, cutoffMs, abandonedBeforeMs: this.#abandonedBeforeMs };
+      const { removed, problem } = await applyRetention(archive, expiry);
+      if (removed > 0) logger.info("removed expired backup objects", { objects: removed });
+      session.retentionDueMs = clock.nowMs() + intervalMs;
+      if (problem === undefined) this.status.succeeded("retention");
+      else if (session === this.#session) this.status.failed("retention", problem, this.lagMs);
+    } catch (error) {
+      session.retentionDueMs = clock.nowMs() + Math.min(intervalMs, backupLimits.baseRetryMs);
+      if (!session.controller.signal.aborted) this.status.failed("retention", error, this.lagMs);
     }
   }
 
@@ -159,40 +196,41 @@ export class Archiver {
     if (this.#marks.oldest === undefined) return;
     session.logDueMs = this.#options.clock.nowMs() + backupLimits.followIntervalMs;
     const located = await this.#locate(session);
-    if (located.kind === "found") this.#reached(located.head);
+    if (located.kind !== "found") return;
+    this.#reached(located.head);
+    this.status.archived(located.head.mark.revision);
   }
 
   async #lead(session: Session): Promise<void> {
     session.writer ??= new WindowWriter(this.#contextOf(session), await this.#takeOver(session));
     const { writer } = session;
-    let { lostReason: reason } = writer;
-    while (reason === undefined) {
+    let interruption: Interruption | undefined = writer.interruption;
+    while (interruption === undefined) {
+      this.#progressed(writer);
       const last = this.#marks.newest;
       if (last === undefined) return;
-      const interruption = await writer.ship(last.index);
-      if (interruption?.kind === "conflict") break;
-      reason = interruption?.reason ?? writer.lostReason;
-      this.#reached(writer.head);
+      interruption = (await writer.ship(last.index)) ?? writer.interruption;
     }
     session.controller.signal.throwIfAborted();
-    this.#gapReason = reason;
+    if (interruption.kind === "rollback") this.status.lost(interruption.reason);
+    this.#gapReason = interruption.kind === "gap" ? interruption.reason : undefined;
     this.#endSession(session.term);
   }
 
-  async #takeOver(session: Session): Promise<Head> {
+  async #takeOver(session: Session): Promise<{ head: Head; isNew: boolean }> {
     const { source, logger } = this.#options;
     await source.catchUp(session.controller.signal);
     const located = await this.#locate(session);
     if (located.kind === "found" && this.#gapReason === undefined) {
       const { window, index } = located.head;
       logger.info("continuing the backup", { timeline: timelineOf(window), index });
-      return this.#reached(located.head);
+      return { head: located.head, isNew: false };
     }
     // To a leader that was deposed meanwhile, its successor's uploads look like another history.
     await source.catchUp(session.controller.signal);
     if (source.leaderTerm() !== session.term) session.controller.abort();
     session.controller.signal.throwIfAborted();
-    return this.#reached(await this.#beginWindow(session, located));
+    return { head: await this.#beginWindow(session, located), isNew: true };
   }
 
   /** After a gap the timeline goes on only if it is known to be this cluster's. */
@@ -206,21 +244,18 @@ export class Archiver {
     timeline ??= this.#begun ??= newTimeline(clock.wallMs());
     const windowFor = async (index: number): Promise<string> => {
       const window = windowName(timeline, index);
-      const marker = markerName(window, index);
-      await context.archive.create(marker, context.archive.seal(marker, {}));
+      await context.archive.writeMarker(window, index);
       return window;
     };
     const { window, manifest } = await uploadBase({ ...context, windowFor }).catch((error) => {
       session.logDueMs = clock.nowMs() + backupLimits.baseRetryMs;
+      if (session === this.#session) this.#abandonedBeforeMs = clock.wallMs() + 1;
       throw error;
     });
     const reason = this.#gapReason ?? (located.kind === "gap" ? located.reason : undefined);
     const fields = { timeline, "first-revision": manifest.mark.revision };
-    if (reason !== undefined) {
-      this.status.gaps++;
-      const message = "the backup has a gap; revisions before the new base may not be restorable";
-      logger.warn(message, { ...fields, "previous-timeline": previous, reason });
-    } else logger.info("began a backup timeline", fields);
+    if (reason === undefined) logger.info("began a backup timeline", fields);
+    else this.status.gap({ ...fields, "previous-timeline": previous, reason });
     this.#gapReason = undefined;
     this.#begun = undefined;
     return headOfBase(window, manifest);
@@ -232,12 +267,15 @@ export class Archiver {
     return locate({ ...this.#contextOf(session), known, trustsKnown, foreign: this.#foreign });
   }
 
-  #reached(head: Head): Head {
+  #progressed({ head, isRestorable, interruption }: WindowWriter): void {
+    this.#reached(head);
+    if (isRestorable && interruption === undefined) this.status.archived(head.mark.revision);
+  }
+
+  #reached(head: Head): void {
     this.#head = head;
     this.#marks.dropUpTo(head.index);
-    this.status.revision = head.mark.revision;
     this.status.baseTimeMs = head.base.mark.timeMs;
-    return head;
   }
 
   #contextOf({ controller: { signal } }: Session): WindowWriterOptions {
@@ -247,5 +285,6 @@ export class Archiver {
 }
 
 function newSession(term: Term | undefined): Session {
-  return { term, controller: new AbortController(), logDueMs: 0, maintenanceDueMs: 0 };
+  const controller = new AbortController();
+  return { term, controller, logDueMs: 0, maintenanceDueMs: 0, retentionDueMs: 0 };
 }

@@ -1,9 +1,10 @@
 import type { LogIndex } from "@kvorum/base";
 import type { Archive } from "../archive.js";
-import { BackupError } from "../backup-error.js";
+import { BackupError, isAccessProblem } from "../backup-error.js";
 import { fingerprintOf } from "../format/entries.js";
 import type { Manifest, Mark } from "../format/headers.js";
-import { timelineOf } from "../format/names.js";
+import { manifestName, RETIRED, timelineOf } from "../format/names.js";
+import { lostFirstBase, readWindow, type Window } from "../read/catalog.js";
 import type { BackupSource } from "./source.js";
 
 /** The end of a window, with all that a writer needs to continue it. */
@@ -16,6 +17,8 @@ export interface Head {
   /** The newest base, and the cost of replay from there. */
   readonly base: Manifest;
   readonly replayBytes: number;
+  /** The object that ends at `index`: a segment with its size, or the base's manifest. */
+  readonly object: { readonly name: string; readonly sizeBytes?: number };
 }
 
 export type Located =
@@ -43,10 +46,11 @@ export async function locate(options: LocateOptions): Promise<Located> {
   const { archive, known, foreign } = options;
   const seen = new Set<string>();
   let gap: Located | undefined;
-  const windows = [...(await archive.markers())].reverse();
+  // The windows that a restore sees: it takes the last, so only that may be continued.
+  const windows = [...(await archive.windows())].reverse();
   for (const [window, from] of windows) {
     const timeline = timelineOf(window);
-    if (seen.has(timeline) || foreign.has(timeline)) continue;
+    if (from === RETIRED || seen.has(timeline) || foreign.has(timeline)) continue;
     const verdict = await examine(options, window, from);
     if (verdict === undefined) continue;
     seen.add(timeline);
@@ -62,21 +66,22 @@ export async function locate(options: LocateOptions): Promise<Located> {
 /** @returns undefined for a window whose first base was never completed */
 async function examine(
   { archive, source, known, trustsKnown, foreign }: LocateOptions,
-  window: string,
-  from: LogIndex,
+  name: string,
+  from: LogIndex | undefined,
 ): Promise<Located | undefined> {
-  const timeline = timelineOf(window);
+  const window = await readWindow(archive, name, from);
+  if (window === undefined) return undefined;
+  const { timeline } = window;
   const applied = source.applied()?.index ?? 0;
-  let head: Head | undefined;
+  let head: Head;
   try {
-    head = await readHead(archive, window, { from, applied });
+    head = await readHead(archive, window, applied);
   } catch (error) {
     if (!(error instanceof BackupError)) throw error;
-    // Another cluster on this URL may well have another key.
-    if (timeline !== known && error.code === "KEY") return { kind: "none" };
+    // Another cluster on this URL may well have another key, and an old one be in cold storage.
+    if (timeline !== known && isAccessProblem(error)) return { kind: "none" };
     return { kind: "gap", timeline, reason: error.message };
   }
-  if (head === undefined) return undefined;
   if (trustsKnown && timeline === known) return { kind: "found", head };
   if (Math.max(head.index, head.base.mark.index) > applied) return { kind: "none" };
   const [entry] = (await source.read(head.index, head.index)) ?? [];
@@ -92,13 +97,10 @@ async function examine(
 }
 
 /** Ignores segments that begin after `applied`, so another cluster's long log isn't listed. */
-async function readHead(
-  archive: Archive,
-  window: string,
-  { from, applied }: { readonly from: LogIndex; readonly applied: LogIndex },
-): Promise<Head | undefined> {
-  const newest = (await archive.bases(window, from)).at(-1);
-  if (newest === undefined) return undefined;
+async function readHead(archive: Archive, found: Window, applied: LogIndex): Promise<Head> {
+  const { name: window, bases } = found;
+  const newest = bases.at(-1);
+  if (newest === undefined) throw lostFirstBase(found);
   const base = await archive.readManifest(window, newest);
   const listed = await archive.segmentAt(window, applied);
   if (listed === undefined) return headOfBase(window, base);
@@ -107,10 +109,12 @@ async function readHead(
   let replayBytes = header.base === newest.index ? header.replayBytes : 0;
   if (header.base > newest.index) replayBytes = 2 ** 50;
   const { last: index, fingerprint } = header;
-  return { window, index, fingerprint, mark: header.marks.at(-1)!, base, replayBytes };
+  const mark = header.marks.at(-1)!;
+  return { window, index, fingerprint, mark, base, replayBytes, object: listed };
 }
 
 export function headOfBase(window: string, base: Manifest): Head {
   const { mark, fingerprint } = base;
-  return { window, index: mark.index, fingerprint, mark, base, replayBytes: 0 };
+  const object = { name: manifestName(window, mark) };
+  return { window, index: mark.index, fingerprint, mark, base, replayBytes: 0, object };
 }

@@ -1,5 +1,6 @@
-import type { LogIndex } from "@kvorum/base";
+import { freeMemory, type LogIndex, messageOf } from "@kvorum/base";
 import type { Archive } from "../archive.js";
+import { asBackupError } from "../backup-error.js";
 import {
   type BaseId,
   MARKERS,
@@ -10,107 +11,191 @@ import {
   timelineOf,
 } from "../format/names.js";
 import { backupLimits } from "../limits.js";
+import { checkParts, readParts } from "../read/read-objects.js";
+
+export interface Expiry {
+  readonly timeline: string;
+  /** Every point from this time on must stay restorable. */
+  readonly cutoffMs: number;
+  /** An upload of a base that began before this time will not be completed. */
+  readonly abandonedBeforeMs: number;
+}
+
+export interface RetentionResult {
+  readonly removed: number;
+  /** Why something that has expired is still there, or a marker isn't. */
+  readonly problem: Error | undefined;
+}
 
 /**
- * Removes what no restore to `cutoffMs` or later needs: all before the last base that is that old.
- * Touches only this window's timeline, and only names that an archiver writes. An interrupted run
- * leaves the archive valid, and the next one finishes it.
- * @returns the number of objects removed
+ * Removes what no restore to the cutoff or later needs: all before the last intact base that is that
+ * old. Touches only one timeline, and only names that an archiver writes. An interrupted run leaves
+ * the archive valid, and the next one finishes it.
  */
-export async function applyRetention(
-  archive: Archive,
-  current: string,
-  cutoffMs: number,
-): Promise<number> {
-  const windows = [...(await archive.markers())].filter(
-    ([window]) => timelineOf(window) === timelineOf(current) && window <= current,
-  );
-  let removed = 0;
-  let isCovered = false;
-  for (const [window, from] of windows.reverse()) {
-    if (isCovered) {
-      removed += await removeWindow(archive, window);
-      continue;
-    }
-    const bases = await archive.bases(window, from);
-    const oldest = bases.findLast(({ timeMs }) => timeMs <= cutoffMs);
-    isCovered = oldest !== undefined;
-    if (oldest !== undefined && oldest.index > from) {
-      await archive.readManifest(window, oldest);
-      const marker = markerName(window, oldest.index);
-      await archive.create(marker, archive.seal(marker, {}));
-    }
-    const retained = { window, from: oldest?.index ?? from, bases };
-    removed += await removeAll(
-      archive,
-      expired(archive, { ...retained, isLive: window === current }),
+export function applyRetention(archive: Archive, expiry: Expiry): Promise<RetentionResult> {
+  return new RetentionRun(archive, expiry).run();
+}
+
+export function retentionIntervalMs(retentionMs: number): number {
+  return Math.min(backupLimits.retentionIntervalMsMax, retentionMs / 4);
+}
+
+class RetentionRun {
+  readonly #archive: Archive;
+  readonly #expiry: Expiry;
+  #removed = 0;
+  #refused = 0;
+  #problem: Error | undefined;
+
+  constructor(archive: Archive, expiry: Expiry) {
+    this.#archive = archive;
+    this.#expiry = expiry;
+  }
+
+  async run(): Promise<RetentionResult> {
+    const windows = [...(await this.#archive.windows())].filter(
+      ([window]) => timelineOf(window) === this.#expiry.timeline,
     );
+    const oldest = windows.find(([, from]) => from !== RETIRED)?.[0];
+    let isCovered = false;
+    for (const [window, marked] of windows.reverse()) {
+      if (isCovered || marked === RETIRED) {
+        await this.#removeWindow(window);
+        continue;
+      }
+      const bases = await this.#archive.bases(window, marked ?? 0);
+      const first = await this.#firstToKeep(window, bases, { hasOlderWindow: window !== oldest });
+      isCovered = first !== undefined;
+      const from = first?.index ?? marked ?? 0;
+      const names = this.#expired(window, { from, first, bases });
+      if (first === undefined || from === marked) await this.#removeAll(names);
+      else if (!(await this.#moveMarker({ window, from }, names))) continue;
+      await this.#removeAll(this.#markersBefore(window, from));
+    }
+    return { removed: this.#removed, problem: this.#problem };
   }
-  return removed;
-}
 
-interface Retained {
-  readonly window: string;
-  readonly from: LogIndex;
-  readonly bases: readonly BaseId[];
-  /** Whether a base may still be uploaded to the window. */
-  readonly isLive: boolean;
-}
-
-async function* expired(
-  archive: Archive,
-  { window, from, bases, isLive }: Retained,
-): AsyncGenerator<string, void> {
-  for await (const { name } of archive.list(`${MARKERS}${window}-`)) {
-    const parsed = parseName(name);
-    if (parsed?.kind === "marker" && parsed.from < from) yield name;
-  }
-  for (const base of await archive.bases(window, 0)) {
-    if (base.index < from) yield manifestName(window, base);
-  }
-  // Parts without a manifest are from uploads that failed, unless they are newer than all bases.
-  const complete = new Set(bases.map((base) => manifestName(window, base)));
-  const newest = isLive ? (bases.at(-1)?.index ?? 0) : Number.POSITIVE_INFINITY;
-  for await (const { name } of archive.list(`${window}/parts/`)) {
-    const parsed = parseName(name);
-    if (parsed?.kind !== "part") continue;
-    const { base } = parsed;
-    const isOrphan = base.index <= newest && !complete.has(manifestName(window, base));
-    if (base.index < from || isOrphan) yield name;
-  }
-  // Only the next segment's name says where one ends, so the last one always stays.
-  let previous: string | undefined;
-  for await (const { name, first } of archive.segments(window, 0)) {
-    if (first > from + 1) break;
-    if (previous !== undefined) yield previous;
-    previous = name;
-  }
-}
-
-/** Readers skip a retired window. That marker goes last, so that a later run finds what is left. */
-async function removeWindow(archive: Archive, window: string): Promise<number> {
-  const retired = markerName(window, RETIRED);
-  await archive.create(retired, archive.seal(retired, {}));
-  async function* names(): AsyncGenerator<string, void> {
-    for (const prefix of [`${window}/`, `${MARKERS}${window}-`]) {
-      for await (const { name } of archive.list(prefix)) {
-        if (name !== retired && parseName(name) !== undefined) yield name;
+  /** A base that takes over from older ones is read first: a restore may still be using those. */
+  async #firstToKeep(
+    window: string,
+    bases: readonly BaseId[],
+    { hasOlderWindow }: { readonly hasOlderWindow: boolean },
+  ): Promise<BaseId | undefined> {
+    for (const base of bases.filter(({ timeMs }) => timeMs <= this.#expiry.cutoffMs).reverse()) {
+      if (base === bases[0] && !hasOlderWindow) return base;
+      try {
+        const manifest = await this.#archive.readManifest(window, base);
+        await checkParts(this.#archive, window, manifest);
+        for await (const body of readParts(this.#archive, window, manifest)) freeMemory(body);
+        return base;
+      } catch (error) {
+        const cause = asBackupError(error);
+        this.#problem ??= new Error(`retention keeps older bases: ${cause.message}`, { cause });
       }
     }
+    return undefined;
   }
-  const removed = await removeAll(archive, names());
-  await archive.remove(retired);
-  return removed;
-}
 
-async function removeAll(archive: Archive, names: AsyncIterable<string>): Promise<number> {
-  let removed = 0;
-  const batch: string[] = [];
-  const flush = () => Promise.all(batch.splice(0).map((name) => archive.remove(name)));
-  for await (const name of names) {
-    removed++;
-    if (batch.push(name) === backupLimits.requestsInFlight) await flush();
+  async *#expired(
+    window: string,
+    kept: { from: LogIndex; first: BaseId | undefined; bases: readonly BaseId[] },
+  ): AsyncGenerator<string, void> {
+    const archive = this.#archive;
+    const { from, first, bases } = kept;
+    const nameOf = (base: BaseId) => manifestName(window, base);
+    // By name, since a base that replaces a corrupt one may have its index.
+    const isExpired = (base: BaseId) => base.index < from || nameOf(base) < nameOf(first ?? base);
+    for (const base of await archive.bases(window, 0)) if (isExpired(base)) yield nameOf(base);
+    // Parts without a manifest are from a failed upload, or from the one in flight.
+    const complete = new Set(bases.map(nameOf));
+    const isOver = (base: BaseId) =>
+      base.timeMs < this.#expiry.abandonedBeforeMs || nameOf(base) < nameOf(bases.at(-1) ?? base);
+    for await (const { name } of archive.list(`${window}/parts/`)) {
+      const parsed = parseName(name);
+      if (parsed?.kind !== "part") continue;
+      const { base } = parsed;
+      if (isExpired(base) || (!complete.has(nameOf(base)) && isOver(base))) yield name;
+    }
+    // Only the next segment's name says where one ends, so the last one always stays.
+    let previous: string | undefined;
+    for await (const segment of archive.segments(window, 0)) {
+      if (segment.first > from + 1) break;
+      if (previous !== undefined) yield previous;
+      previous = segment.name;
+    }
   }
-  await flush();
-  return removed;
+
+  async *#markersBefore(window: string, from: LogIndex): AsyncGenerator<string, void> {
+    for await (const { name } of this.#archive.list(`${MARKERS}${window}-`)) {
+      const parsed = parseName(name);
+      if (parsed?.kind === "marker" && parsed.from < from) yield name;
+    }
+  }
+
+  /** Readers skip a retired window. That marker goes last, so that a later run finds what is left. */
+  async #removeWindow(window: string): Promise<void> {
+    const archive = this.#archive;
+    const retired = markerName(window, RETIRED);
+    async function* names(): AsyncGenerator<string, void> {
+      for (const prefix of [`${window}/`, `${MARKERS}${window}-`]) {
+        for await (const { name } of archive.list(prefix)) {
+          if (name !== retired && parseName(name) !== undefined) yield name;
+        }
+      }
+    }
+    const refused = this.#refused;
+    await this.#moveMarker({ window, from: RETIRED }, names());
+    if (this.#refused === refused && !this.#hasGivenUp) await this.#remove(retired);
+  }
+
+  /**
+   * The marker comes first, since it tells readers that the objects have expired. A full target
+   * refuses even a marker, which is then tried again after each batch of removals.
+   * @returns whether the marker was written
+   */
+  async #moveMarker(
+    { window, from }: { readonly window: string; readonly from: LogIndex },
+    names: AsyncIterable<string>,
+  ): Promise<boolean> {
+    const write = () =>
+      this.#archive.writeMarker(window, from).then(
+        () => undefined,
+        (cause: unknown) =>
+          new Error(`retention can't move a marker: ${messageOf(cause)}`, { cause }),
+      );
+    let failure = await write();
+    await this.#removeAll(names, async () => {
+      failure &&= await write();
+    });
+    this.#problem ??= failure;
+    return failure === undefined;
+  }
+
+  async #removeAll(names: AsyncIterable<string>, afterBatch?: () => Promise<void>): Promise<void> {
+    const batch: string[] = [];
+    const flush = async () => {
+      await Promise.all(batch.splice(0).map((name) => this.#remove(name)));
+      await afterBatch?.();
+    };
+    for await (const name of names) {
+      if (this.#hasGivenUp) return;
+      if (batch.push(name) === backupLimits.requestsInFlight) await flush();
+    }
+    await flush();
+  }
+
+  get #hasGivenUp(): boolean {
+    return this.#refused >= backupLimits.refusedRemovalsMax;
+  }
+
+  /** An object that is locked must not keep the others. */
+  async #remove(name: string): Promise<void> {
+    try {
+      await this.#archive.remove(name);
+      this.#removed++;
+    } catch (cause) {
+      this.#refused++;
+      this.#problem ??= new Error(messageOf(cause), { cause });
+    }
+  }
 }

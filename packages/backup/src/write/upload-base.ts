@@ -1,10 +1,11 @@
-import { type Clock, freeMemory, type LogIndex } from "@kvorum/base";
+import { type Clock, cleanUpAfter, freeMemory, type LogIndex } from "@kvorum/base";
 import type { Archive } from "../archive.js";
 import { objectError } from "../backup-error.js";
 import { fingerprintOf } from "../format/entries.js";
 import type { Manifest, Mark } from "../format/headers.js";
-import { manifestName, partName } from "../format/names.js";
+import { type BaseId, manifestName, partName } from "../format/names.js";
 import { backupLimits } from "../limits.js";
+import { checkParts } from "../read/read-objects.js";
 import type { BackupLogger, BackupSource, BaseStream } from "./source.js";
 import type { BackupStatus } from "./status.js";
 
@@ -14,6 +15,8 @@ export interface BaseUpload {
   readonly clock: Clock;
   readonly status: BackupStatus;
   readonly logger: BackupLogger;
+  /** The newest base so far. One that replaces it at the same index must sort after it. */
+  readonly after?: BaseId;
   /** Called once the base's index is known. @returns the window that it goes into */
   readonly windowFor: (index: LogIndex) => Promise<string>;
   /** Awaited before the manifest is written. */
@@ -26,7 +29,8 @@ export async function uploadBase(
 ): Promise<{ readonly window: string; readonly manifest: Manifest }> {
   const { archive, source, clock, status, logger } = upload;
   const stream = await source.openBase();
-  const mark: Mark = { ...stream.state, timeMs: Math.round(clock.wallMs()) };
+  const earliestMs = upload.after?.index === stream.state.index ? upload.after.timeMs + 1 : 0;
+  const mark: Mark = { ...stream.state, timeMs: Math.max(earliestMs, Math.round(clock.wallMs())) };
   const names: string[] = [];
   const put = async (name: string, header: object, body: readonly Uint8Array[]): Promise<void> => {
     const sealed = archive.seal(name, header, body);
@@ -50,12 +54,16 @@ export async function uploadBase(
     const { rules } = source;
     manifest = { mark, fingerprint: fingerprintOf(entry), rules, parts: names.length, sizeBytes };
   } catch (error) {
-    await removeParts(archive, names);
-    throw error;
+    // Repeated failures, as on a nearly full target, must not pile up parts.
+    throw await cleanUpAfter(error, async () => {
+      for (const name of names) await archive.remove(name);
+    });
   } finally {
     await stream.close();
   }
   await upload.beforeManifest?.(mark.index);
+  // An upload takes long, and the target may have lost its first parts meanwhile.
+  await checkParts(archive, window, manifest);
   await put(manifestName(window, mark), manifest, []);
   status.baseTimeMs = mark.timeMs;
   const { revision } = mark;
@@ -76,13 +84,4 @@ async function* partsOf(stream: BaseStream): AsyncGenerator<readonly Buffer[], v
     bytes = 0;
   }
   if (chunks.length > 0) yield chunks;
-}
-
-/** Repeated failures, as on a nearly full target, must not pile up parts. */
-async function removeParts(archive: Archive, names: readonly string[]): Promise<void> {
-  try {
-    for (const name of names) await archive.remove(name);
-  } catch {
-    // The caller reports the first error, and retention removes the rest after the next base.
-  }
 }

@@ -1,14 +1,15 @@
 import { isDeepStrictEqual } from "node:util";
 import { type Clock, freeMemory, type LogIndex } from "@kvorum/base";
 import type { Archive } from "../archive.js";
-import { BackupError } from "../backup-error.js";
 import { compressEntries, fingerprintOf, packEntries } from "../format/entries.js";
 import type { SegmentHeader } from "../format/headers.js";
-import { segmentName } from "../format/names.js";
+import { segmentName, timelineOf } from "../format/names.js";
 import { backupLimits } from "../limits.js";
+import { readWindow } from "../read/catalog.js";
+import { Audit } from "./audit.js";
 import type { Head } from "./locate.js";
 import { type Marks, timeRuns } from "./marks.js";
-import { applyRetention } from "./retention.js";
+import { retentionIntervalMs } from "./retention.js";
 import type { BackupLogger, BackupSource } from "./source.js";
 import type { BackupStatus } from "./status.js";
 import { uploadBase } from "./upload-base.js";
@@ -25,9 +26,13 @@ export interface WindowWriterOptions {
   readonly retentionMs: number;
 }
 
-/** Why a writer can't go on: another has taken the next name, or the window has to end. */
+/** Why a writer can't go on. */
 export type Interruption =
+  /** Another writer has taken the next name, or begun a later window. */
   | { readonly kind: "conflict" }
+  /** The archive ends earlier than it did, so its end must be located again. */
+  | { readonly kind: "rollback"; readonly reason: string }
+  /** The window has to end. */
   | { readonly kind: "gap"; readonly reason: string };
 
 interface SealedSegment {
@@ -49,14 +54,24 @@ export class WindowWriter {
   #head: Head;
   #isFirstSegment = true;
   #unconfirmed: SealedSegment | undefined;
-  #retentionDueMs = 0;
-  #lostReason: string | undefined;
+  readonly #audit: Audit;
+  readonly #startMs: number;
+  #auditDueMs = 0;
+  #headCheckDueMs = 0;
+  #isRestorable: boolean;
+  /** What the audit has found lost, until a new base makes up for it. */
+  #loss: string | undefined;
+  #interruption: Interruption | undefined;
   /** Tells a base that waits for the log to look again. */
   #wake: (() => void) | undefined;
 
-  constructor(options: WindowWriterOptions, head: Head) {
+  /** @param isNew whether this member has just written the head's base */
+  constructor(options: WindowWriterOptions, { head, isNew }: { head: Head; isNew: boolean }) {
     this.#options = options;
     this.#head = head;
+    this.#isRestorable = isNew;
+    this.#audit = new Audit(options.archive, head.index);
+    this.#startMs = options.clock.nowMs();
     options.signal.addEventListener("abort", () => this.#wake?.());
   }
 
@@ -64,9 +79,21 @@ export class WindowWriter {
     return this.#head;
   }
 
+  /** False until an earlier leader's objects are audited, and from a loss until the next base. */
+  get isRestorable(): boolean {
+    return this.#isRestorable;
+  }
+
+  /** Set once `maintain` finds that this writer can't go on. */
+  get interruption(): Interruption | undefined {
+    return this.#interruption;
+  }
+
   /** Uploads one segment, with entries up to `last` at most. */
   async ship(last: LogIndex): Promise<Interruption | undefined> {
     const { archive, status } = this.#options;
+    const rollback = await this.#checkHead();
+    if (rollback !== undefined) return rollback;
     this.#unconfirmed ??= await this.#cut(last);
     if (this.#unconfirmed === undefined) {
       return { kind: "gap", reason: `the entries after ${this.#head.index} have left the WAL` };
@@ -76,40 +103,76 @@ export class WindowWriter {
     this.#unconfirmed = undefined;
     this.#isFirstSegment = false;
     status.uploadedBytes += bytes.length;
+    const sizeBytes = bytes.length;
     freeMemory(bytes);
+    this.#audit.uploaded({ first: this.#head.index + 1, sizeBytes });
     this.#head = {
       ...this.#head,
-      ...{ index: header.last, fingerprint: header.fingerprint, mark: header.marks.at(-1)! },
+      index: header.last,
+      fingerprint: header.fingerprint,
+      mark: header.marks.at(-1)!,
+      object: { name, sizeBytes },
       replayBytes: this.#head.replayBytes + costBytes,
     };
     this.#wake?.();
     return undefined;
   }
 
-  /** Set once `maintain` finds that the target has lost what this window needs. */
-  get lostReason(): string | undefined {
-    return this.#lostReason;
+  /** Audits the window and takes a base, if they are due. May run while `ship` does. */
+  async maintain(): Promise<void> {
+    const { clock } = this.#options;
+    if (clock.nowMs() >= Math.min(this.#headCheckDueMs, this.#auditDueMs)) {
+      this.#interruption ??= await this.#checkHead();
+    }
+    if (this.#interruption === undefined && clock.nowMs() >= this.#auditDueMs) {
+      this.#interruption = await this.#checkWindows();
+      if (this.#interruption === undefined) await this.#runAudit();
+    }
+    if (this.#interruption === undefined && this.#isBaseDue()) await this.#takeBase();
   }
 
-  /** Takes a base and applies retention, if they are due. May run while `ship` does. */
-  async maintain(): Promise<void> {
-    const { archive, clock, logger, retentionMs } = this.#options;
-    if (this.#isBaseDue()) await this.#takeBase();
-    if (clock.nowMs() < this.#retentionDueMs) return;
+  /** A volume that was away, or a target that was rolled back, accepts the next segment too. */
+  async #checkHead(): Promise<Interruption | undefined> {
+    const { archive, clock } = this.#options;
+    const { name, sizeBytes } = this.#head.object;
+    const found = await archive.sizeOf(name);
+    this.#headCheckDueMs = clock.nowMs() + backupLimits.headCheckIntervalMs;
+    if (found !== undefined && found === (sizeBytes ?? found)) return undefined;
+    const problem = found === undefined ? "is missing" : "was replaced";
+    return { kind: "rollback", reason: `object ${name} ${problem}` };
+  }
+
+  /** A restore takes a timeline's last window, from its marker on. */
+  async #checkWindows(): Promise<Interruption | undefined> {
+    const { archive, logger } = this.#options;
     const { window, base } = this.#head;
-    try {
-      // Segments without a base are useless, and nothing else would notice an emptied target.
-      await archive.readManifest(window, base.mark);
-      if (!(await archive.markers()).has(window)) this.#lostReason = "its marker is missing";
-    } catch (error) {
-      if (!(error instanceof BackupError)) throw error;
-      this.#lostReason = error.message;
+    const windows = await archive.windows();
+    for (const [name, from] of windows) {
+      if (name <= window || timelineOf(name) !== timelineOf(window)) continue;
+      if ((await readWindow(archive, name, from)) !== undefined) return { kind: "conflict" };
     }
-    if (this.#lostReason !== undefined) return;
-    const objects = await applyRetention(archive, window, clock.wallMs() - retentionMs);
-    if (objects > 0) logger.info("removed expired backup objects", { objects });
-    const intervalMs = Math.min(backupLimits.retentionIntervalMsMax, retentionMs / 4);
-    this.#retentionDueMs = clock.nowMs() + intervalMs;
+    const from = windows.get(window);
+    if (from !== undefined) return from > base.mark.index ? { kind: "conflict" } : undefined;
+    const [first = base.mark] = await archive.bases(window, 0);
+    await archive.writeMarker(window, first.index);
+    logger.warn("replaced a lost marker of the backup", { window });
+    return undefined;
+  }
+
+  async #runAudit(): Promise<void> {
+    const { clock, status, retentionMs } = this.#options;
+    const loss = await this.#audit.run(this.#head);
+    const intervalMs = Math.max(
+      backupLimits.auditIntervalMsMin,
+      (clock.nowMs() - this.#startMs) / 4,
+    );
+    this.#auditDueMs = clock.nowMs() + Math.min(intervalMs, retentionIntervalMs(retentionMs));
+    if (loss !== undefined && this.#loss === undefined) {
+      status.lost(loss);
+      status.gap({ timeline: timelineOf(this.#head.window), reason: loss });
+    }
+    this.#loss = loss;
+    this.#isRestorable = loss === undefined;
   }
 
   async #cut(last: LogIndex): Promise<SealedSegment | undefined> {
@@ -158,6 +221,7 @@ export class WindowWriter {
   #isBaseDue(): boolean {
     const { source, clock, retentionMs } = this.#options;
     const { index, base, replayBytes } = this.#head;
+    if (this.#loss !== undefined) return true;
     if (index === base.mark.index) return false;
     return (
       replayBytes >= Math.max(backupLimits.replayBytesMin, source.storeBytes()) ||
@@ -168,9 +232,10 @@ export class WindowWriter {
 
   async #takeBase(): Promise<void> {
     const { signal } = this.#options;
-    const { window, replayBytes: coveredBytes } = this.#head;
+    const { window, base, replayBytes: coveredBytes } = this.#head;
     const { manifest } = await uploadBase({
       ...this.#options,
+      after: base.mark,
       windowFor: async () => window,
       // Then a base beyond the end of the log proves that segments are missing.
       beforeManifest: async (index) => {
@@ -184,5 +249,8 @@ export class WindowWriter {
     });
     const replayBytes = this.#head.replayBytes - coveredBytes;
     this.#head = { ...this.#head, base: manifest, replayBytes };
+    // The audit, not the upload, says whether the loss is made up for.
+    this.#loss = undefined;
+    this.#auditDueMs = 0;
   }
 }

@@ -3,7 +3,7 @@ import { decodeProposal, HeaderEncoder } from "@kvorum/api";
 import { BackendError, type Bucket, type Engine } from "@kvorum/backends";
 import type { BoltStream } from "@kvorum/backends/boltfile";
 import type { ByteSource } from "@kvorum/backends/recordstream";
-import type { Manifest, Replica } from "@kvorum/backup";
+import type { EntryEffect, Manifest, Replica } from "@kvorum/backup";
 import { type Clock, type FileSystem, type LogIndex, turn } from "@kvorum/base";
 import { Applier, isRefusal } from "../apply/applier.js";
 import { Cluster } from "../cluster/cluster.js";
@@ -39,6 +39,20 @@ const COMPARED: Readonly<Record<string, Bucket>> = {
   authentication: "auth",
   alarms: "alarm",
 };
+
+/** The requests that move the auth revision. */
+const USER_CHANGES = [
+  "authDisable",
+  "authUserAdd",
+  "authUserDelete",
+  "authUserChangePassword",
+  "authUserGrantRole",
+  "authUserRevokeRole",
+  "authRoleAdd",
+  "authRoleDelete",
+  "authRoleGrantPermission",
+  "authRoleRevokePermission",
+] as const;
 
 /**
  * A member's store and applier without the member, for replay. The quota is off, because it only
@@ -137,6 +151,15 @@ export class OfflineStore implements Replica {
     if (buffered.pressure) return buffered.flush();
     const endsTurn = buffered.isCommitFull || index % memberBackupLimits.replayEntriesPerTurn === 0;
     return endsTurn ? turn(this.#options.clock) : undefined;
+  }
+
+  effectOf(entry: Uint8Array): EntryEffect {
+    if (entry.length === 0) return "other";
+    const { put, deleteRange, txn, other } = decodeProposal(entry);
+    // Revoking a lease deletes its keys.
+    if (put ?? deleteRange ?? txn ?? other?.leaseRevoke) return "revision";
+    if (other?.authEnable) return this.#opened.auth.isEnabled ? "other" : "authEnable";
+    return USER_CHANGES.some((request) => other?.[request]) ? "users" : "other";
   }
 
   async digest(): Promise<Record<string, string>> {

@@ -1,4 +1,4 @@
-import { readCatalog, summarize, timeText, type WindowSummary } from "@kvorum/backup";
+import { listArchive, timeText, type WindowSummary } from "@kvorum/backup";
 import { CtlError } from "../../cli/ctl-error.js";
 import { drawTable } from "../../output/table.js";
 import { consoleWarning } from "../console-line.js";
@@ -16,15 +16,19 @@ export const backupList = utlVerb({
   async run(context, call) {
     const { io } = context;
     const format = formatOf(context, { simple: asTable, table: asTable, json: asJson });
-    const summaries = await withArchive(io, call, async (archive) => {
-      const { windows, unfinished } = await readCatalog(archive, call.flags.timeline || undefined);
-      for (const name of unfinished) consoleWarning(io, `${name} has no complete base`);
-      const all: WindowSummary[] = [];
-      for (const window of windows) all.push(await summarize(archive, window));
-      return all;
-    });
+    const { summaries, unfinished } = await withArchive(io, call, (archive) =>
+      listArchive(archive, call.flags.timeline || undefined),
+    );
+    for (const name of unfinished) consoleWarning(io, `${name} has no complete base`);
     io.stdout.write(`${format(summaries)}\n`);
-    const problems = summaries.flatMap(({ problem }) => problem?.message ?? []);
+    // An old timeline in cold storage is no fault, as long as there is one that can be read.
+    const canRead = summaries.some(({ problem }) => problem === undefined);
+    const problems: string[] = [];
+    for (const { timeline, problem } of summaries) {
+      if (problem?.code === "UNREADABLE" && canRead) {
+        consoleWarning(io, `timeline ${timeline} can't be read: ${problem.message}`);
+      } else if (problem !== undefined) problems.push(problem.message);
+    }
     if (problems.length > 0) throw new CtlError("error", problems.join("\n"));
   },
 });

@@ -24,6 +24,14 @@ export const backupVerify = utlVerb({
       ),
     );
     for (const name of report.unfinished) consoleWarning(io, `${name} has no complete base`);
+    for (const name of report.expired) {
+      const unchecked =
+        "its newer objects are unchecked; raise --backup-retention, or verify a copy";
+      consoleWarning(
+        io,
+        `all that was verified of ${name} has expired meanwhile, and ${unchecked}`,
+      );
+    }
     io.stdout.write(`${format(report)}\n`);
     const { length } = report.problems;
     if (length === 0) return;
@@ -47,7 +55,12 @@ function asText({ ranges, problems, comparedBases }: VerifyReport): string {
   ].join("\n");
 }
 
-function asJson({ ranges, problems, comparedBases }: VerifyReport): string {
+function asJson({ ranges, problems, comparedBases, expired }: VerifyReport): string {
   const named = problems.map(({ code, object, message }) => ({ code, object, message }));
-  return JSON.stringify({ ranges, comparedBases, problems: named });
+  return JSON.stringify({
+    ranges,
+    comparedBases,
+    problems: named,
+    ...(expired.length > 0 && { expired }),
+  });
 }

@@ -1,0 +1,98 @@
+import type { LogIndex } from "@kvorum/base";
+import type { Archive } from "../archive.js";
+import { asBackupError } from "../backup-error.js";
+import { entriesOf } from "../format/entries.js";
+import type { Mark } from "../format/headers.js";
+import type { Window } from "./catalog.js";
+import { missingSegment, readLog } from "./read-objects.js";
+import type { EntryEffect, Replica } from "./replica.js";
+import { timeText } from "./resolve-time.js";
+
+export interface RestoredPosition {
+  readonly archive: Archive;
+  readonly window: Window;
+  /** Whether the timeline goes on in a later window. */
+  readonly endsInGap: boolean;
+  readonly replica: Replica;
+  /** The last entry that the replica has applied. */
+  readonly index: LogIndex;
+}
+
+/**
+ * A warning if users, roles or the auth switch changed between the restored state and the next
+ * revision. Such changes have no revision, and the archive only knows a time by which they were
+ * made, which may be long after them. So the operator may well expect them in the result.
+ */
+export async function laterAuthWarning(position: RestoredPosition): Promise<string | undefined> {
+  const { archive, window, endsInGap, replica } = position;
+  const unknown = `users, roles or authentication may have changed after revision ${replica.revision}`;
+  const changes = new AuthChanges(replica);
+  let { index } = position;
+  try {
+    for await (const segment of readLog(archive, window.name, index)) {
+      const entries = await entriesOf(segment);
+      const marks = new Map(segment.header.marks.map((mark) => [mark.index, mark]));
+      while (index < segment.header.last) {
+        changes.add(replica.effectOf(entries[++index - segment.first]!));
+        const mark = marks.get(index);
+        if (mark !== undefined && changes.isSettledBy(mark)) return changes.warning();
+      }
+    }
+    if (index < window.bases.at(-1)!.index) throw missingSegment(window.name, index);
+  } catch (error) {
+    const { message } = asBackupError(error);
+    return changes.warning() ?? `${unknown}: ${message}`;
+  }
+  return changes.warning() ?? (endsInGap ? `${unknown}: the backup has a gap there` : undefined);
+}
+
+/** Tells from the entries' kinds and the marks, without applying anything, what came first. */
+class AuthChanges {
+  readonly #replica: Replica;
+  /** Of the entries since the last mark. */
+  #pending: EntryEffect[] = [];
+  readonly #found = new Set<EntryEffect>();
+  #byMs: number | undefined;
+
+  constructor(replica: Replica) {
+    this.#replica = replica;
+  }
+
+  add(effect: EntryEffect): void {
+    if (effect !== "other") this.#pending.push(effect);
+  }
+
+  /** @returns whether the mark is at or after the next revision */
+  isSettledBy({ revision, authRevision, timeMs }: Mark): boolean {
+    let revisions = revision - this.#replica.revision;
+    const isSettled = revisions > 0;
+    // At the latest, the last entries that can make a revision made these.
+    while (revisions > 0 && this.#pending.length > 0) {
+      if (this.#pending.pop() === "revision") revisions--;
+    }
+    const usersChanged = authRevision !== this.#replica.authRevision;
+    for (const effect of this.#pending) {
+      if (effect === "revision" || (effect === "users" && !usersChanged)) continue;
+      this.#found.add(effect);
+      this.#byMs = timeMs;
+    }
+    this.#pending = [];
+    return isSettled;
+  }
+
+  warning(): string | undefined {
+    const effects = new Set([...this.#found, ...this.#pending]);
+    const changes = [
+      ...(effects.has("users") ? ["changes of users, roles or authentication"] : []),
+      ...(effects.has("authEnable") ? ["the enabling of authentication"] : []),
+    ];
+    if (changes.length === 0) return undefined;
+    const isDated = this.#byMs !== undefined && this.#pending.length === 0;
+    const when = isDated ? `, at ${timeText(this.#byMs!)} or earlier` : "";
+    const access = effects.has("authEnable") ? "; the restored cluster will answer anybody" : "";
+    return (
+      `the result lacks ${changes.join(" and ")}, which came after revision ` +
+      `${this.#replica.revision} and before any later one${when}${access}`
+    );
+  }
+}

@@ -1,0 +1,73 @@
+import type { LogIndex } from "@kvorum/base";
+import type { Archive } from "../archive.js";
+import { asBackupError, objectError } from "../backup-error.js";
+import { manifestName } from "../format/names.js";
+import { checkParts, missingSegment, readLog } from "../read/read-objects.js";
+import type { Head } from "./locate.js";
+
+/**
+ * Checks that the target still has what a restore of a window's newest state needs: the newest base
+ * and the log from there on. It compares names and sizes with what it knows, and reads the segments
+ * only if they differ, or are an earlier leader's.
+ */
+export class Audit {
+  readonly #archive: Archive;
+  /** The size of each segment, by its first index. Together they have no hole after `#from`. */
+  readonly #segments = new Map<LogIndex, number>();
+  #from: LogIndex;
+
+  /** @param from where this writer's own segments begin */
+  constructor(archive: Archive, from: LogIndex) {
+    this.#archive = archive;
+    this.#from = from;
+  }
+
+  uploaded(segment: { readonly first: LogIndex; readonly sizeBytes: number }): void {
+    this.#segments.set(segment.first, segment.sizeBytes);
+  }
+
+  /** @returns what is lost, if anything */
+  async run(head: Head): Promise<string | undefined> {
+    const { window, base } = head;
+    try {
+      const name = manifestName(window, base.mark);
+      const isThere = (await this.#archive.sizeOf(name)) !== undefined;
+      if (!isThere) throw objectError("MISSING", name, "is missing");
+      await checkParts(this.#archive, window, base);
+      if (head.index > base.mark.index) await this.#checkLog(head);
+      return undefined;
+    } catch (error) {
+      return asBackupError(error).message;
+    }
+  }
+
+  async #checkLog({ window, index, base }: Head): Promise<void> {
+    const from = base.mark.index;
+    const start = (await this.#archive.segmentAt(window, from + 1))?.first ?? from + 1;
+    const listed = new Map<LogIndex, number>();
+    for await (const { first, sizeBytes } of this.#archive.segments(window, start - 1)) {
+      if (first > index) break;
+      listed.set(first, sizeBytes);
+    }
+    // The segment with the base's next entry is the first that matters.
+    const known = [...this.#segments.keys()].filter((first) => first <= index);
+    const needed = known.reduce(
+      (last, first) => (first <= from + 1 ? Math.max(last, first) : last),
+      0,
+    );
+    const isListed = (first: LogIndex) => listed.get(first) === this.#segments.get(first);
+    if (this.#from <= from && known.every((first) => first < needed || isListed(first))) {
+      for (const first of known) if (first < needed) this.#segments.delete(first);
+      return;
+    }
+    let end = from;
+    for await (const { header } of readLog(this.#archive, window, from)) {
+      end = header.last;
+      if (end >= index) break;
+    }
+    if (end < index) throw missingSegment(window, end);
+    for (const first of known) this.#segments.delete(first);
+    for (const [first, sizeBytes] of listed) this.#segments.set(first, sizeBytes);
+    this.#from = from;
+  }
+}
