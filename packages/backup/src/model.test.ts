@@ -1,0 +1,334 @@
+import * as fs from "node:fs";
+import { tmpdir } from "node:os";
+import { dirname, join } from "node:path";
+import { expect, test } from "vitest";
+import { Archive } from "./archive.js";
+import { asBackupError, BackupError } from "./backup-error.js";
+import { timelineOf } from "./format/names.js";
+import { listArchive } from "./read/catalog.js";
+import { type RestorePoint, restore } from "./read/restore.js";
+import { verifyArchive } from "./read/verify.js";
+import { openTarget } from "./target/open-target.js";
+import type { Target } from "./target/target.js";
+import { openReplica } from "./testing/cluster.js";
+import { NOTICE_SECONDS, RETENTION_SECONDS, World } from "./testing/world.js";
+
+/**
+ * The backup's three invariants, against a target with every fault that we know of:
+ *
+ * 1. A restore gives the state that was asked for, or fails, and `list` and `verify` agree with it.
+ * 2. What the leader reports as archived can be restored.
+ * 3. Retention removes what has expired, nothing else, and misleads no reader.
+ *
+ * `World` checks 2 and 3 each second. KVORUM_SEEDS=2000 makes a long run.
+ */
+
+const firstSeed = Number(process.env.KVORUM_SEED ?? Date.now() % 1_000_000);
+const seeds = Number(process.env.KVORUM_SEEDS ?? 12);
+console.log(`backup model: KVORUM_SEED=${firstSeed}`);
+
+type Step = (world: World) => Promise<void> | void;
+
+const isAuth = (entry: string) => /^(user|enable)/.test(entry);
+
+/** None of these loses an object, so the archive must stay healthy. */
+const HARMLESS: Step[] = [
+  (world) => world.run(1 + world.prng.below(15)),
+  (world) => world.elect(),
+  (world) => world.restart(),
+  function toggleLoad(world) {
+    world.isIdle = !world.isIdle;
+  },
+  async function outage(world) {
+    world.tell("outage");
+    world.target.isDown = true;
+    await world.run(1 + world.prng.below(8));
+    if (world.chance(2)) await world.restart();
+    if (world.chance(4)) world.purgeWal();
+    world.target.isDown = false;
+  },
+  async function refuseDeletions(world) {
+    const pattern = world.pick([/./, /bases/, /parts/, /log/, /^windows/, /[05]$/]);
+    world.tell(`locked ${pattern}`);
+    world.target.isLocked = (name) => pattern.test(name);
+    await world.run(1 + world.prng.below(20));
+    await checkReaders(world);
+    world.target.isLocked = () => false;
+  },
+  fillUp,
+  readDuringRetention,
+];
+
+const ROLLBACKS: Step[] = [
+  async function rollBack(world) {
+    const copy = new Map(world.target.objects);
+    await world.run(1 + world.prng.below(15));
+    disturb(world, "rolled back", () => world.target.replaceWith(copy));
+    world.hasRolledBack = true;
+  },
+  async function unmount(world) {
+    const volume = new Map(world.target.objects);
+    world.hasRolledBack = true;
+    disturb(world, "unmounted", () => world.target.objects.clear());
+    await world.run(1 + world.prng.below(12));
+    disturb(world, "mounted", () => world.target.replaceWith(volume));
+  },
+];
+
+const LOSSES: Step[] = [
+  (world) => lose(world, someOf(world, world.pick([/./, /log/, /bases/, /^windows/]))),
+  (world) => lose(world, world.site.names(/parts/).slice(-1)),
+  (world) => lose(world, world.site.names(/log/).slice(-1 - world.prng.below(12))),
+  function loseFolder(world) {
+    const [name = ""] = someOf(world, /./);
+    const folder = name.split("/", 1 + world.prng.below(2)).join("/");
+    lose(world, world.site.names(new RegExp(`^${folder}`)));
+  },
+  function truncate(world) {
+    const [name] = someOf(world, /parts|log/);
+    if (name === undefined) return;
+    const bytes = world.target.objects.get(name)!.subarray(0, -1);
+    world.hasLost = true;
+    disturb(world, `truncated ${name}`, () => world.target.objects.set(name, bytes));
+  },
+  async function flipBit(world) {
+    // The audit compares sizes, so only `verify` and retention find this.
+    const { objects } = world.target;
+    const [name] = world.site.names(/parts/).slice(-1);
+    if (name === undefined) return;
+    const intact = objects.get(name)!;
+    const flipped = Buffer.from(intact);
+    flipped[60]! ^= 1;
+    world.hasLost = world.hasHiddenFault = true;
+    disturb(world, `flipped a bit of ${name}`, () => objects.set(name, flipped));
+    await world.run(RETENTION_SECONDS + 10);
+    await checkReaders(world);
+    if (objects.has(name)) disturb(world, "flipped it back", () => objects.set(name, intact));
+    world.hasHiddenFault = false;
+  },
+  async function loseWhileWriting(world) {
+    let calls = 1 + world.prng.below(20);
+    world.target.beforeChange = () => {
+      if (--calls === 0) lose(world, [...world.target.objects.keys()].slice(-2));
+    };
+    await world.run(10);
+    world.target.beforeChange = () => {};
+  },
+];
+
+test.each(Array.from({ length: seeds }, (_, i) => firstSeed + i))("seed %i", async (seed) => {
+  const world = new World(seed);
+  const faults = [[], ROLLBACKS, LOSSES, [...ROLLBACKS, ...LOSSES]][seed % 4]!;
+  try {
+    await world.run(1 + world.prng.below(30));
+    for (let step = 0; step < 12; step++) {
+      await world.pick(faults.length > 0 && world.chance(2) ? faults : HARMLESS)(world);
+      if (world.chance(2)) await checkReaders(world);
+      await world.run(world.prng.below(world.chance(4) ? 30 : 4));
+    }
+    await checkRecovery(world);
+    await checkLinkedCopy(world);
+  } catch (error) {
+    console.log([`KVORUM_SEED=${seed} KVORUM_SEEDS=1`, ...world.story].join("\n"));
+    throw error;
+  }
+});
+
+function someOf(world: World, pattern: RegExp): string[] {
+  const names = world.site.names(pattern);
+  return names.length === 0 ? [] : [world.pick(names)];
+}
+
+function disturb(world: World, event: string, change: () => void): void {
+  world.tell(event);
+  change();
+  world.disturbedAt = world.second;
+}
+
+function lose(world: World, names: readonly string[]): void {
+  world.hasLost = true;
+  disturb(world, `lost ${names}`, () => {
+    for (const name of names) world.target.objects.delete(name);
+  });
+}
+
+function isHealthy(world: World): boolean {
+  return !world.hasLost && !world.hasRolledBack;
+}
+
+async function timelinesOf(world: World): Promise<string[]> {
+  return [...new Set([...(await world.site.archive.windows()).keys()].map(timelineOf))];
+}
+
+async function fillUp(world: World): Promise<void> {
+  const { target } = world;
+  // The space is used up, or leaves room for a few segments, or others take all that is freed.
+  target.quotaBytes = world.pick([target.usedBytes, target.usedBytes + 1500, 0]);
+  world.tell(`full at ${target.quotaBytes} bytes`);
+  if (world.chance(4)) world.purgeWal();
+  await world.run(RETENTION_SECONDS + NOTICE_SECONDS);
+  const { archiver } = world.leader;
+  if (isHealthy(world) && (await timelinesOf(world)).length === 1) {
+    expect(world.expiredBases(NOTICE_SECONDS), "expired on a full target").toBe(0);
+  }
+  if (archiver.lagMs > 12_000) expect(archiver.status.lastError).toContain("the target is full");
+  target.quotaBytes = Number.POSITIVE_INFINITY;
+  // Retention writes the marker for which it had no room.
+  await world.run(RETENTION_SECONDS / 4 + 1);
+}
+
+/** The cluster runs on in the middle of a reader's calls. */
+async function readDuringRetention(world: World): Promise<void> {
+  const { target, site } = world;
+  let calls = 0;
+  let pause: Promise<void> | undefined;
+  const wait = async () => {
+    if (--calls === 0) pause = world.run(5 + world.prng.below(40));
+    await pause;
+  };
+  const slow: Target = {
+    url: target.url,
+    create: expect.unreachable,
+    remove: expect.unreachable,
+    close() {},
+    read: (name) => wait().then(() => target.read(name)),
+    sizeOf: (name) => wait().then(() => target.sizeOf(name)),
+    async *list(options) {
+      await wait();
+      for await (const object of target.list(options)) yield await wait().then(() => object);
+    },
+  };
+  const archive = new Archive({ target: slow, key: site.key, clock: site.clock });
+  const timelines = await timelinesOf(world);
+  if (!isHealthy(world) || timelines.length !== 1 || world.holdings.restorable.size === 0) return;
+  world.tell("read during retention");
+  calls = 1 + world.prng.below(250);
+  expect((await verifyArchive({ archive, openReplica })).problems, "verify").toEqual([]);
+  calls = 1 + world.prng.below(60);
+  for (const { problem } of (await listArchive(archive)).summaries) expect(problem).toBeUndefined();
+  calls = 1 + world.prng.below(80);
+  const result = await checkRestore(world, { archive, point: somePoint(world) });
+  if (result instanceof BackupError) expect(result.code, result.message).toBe("UNRESTORABLE");
+  else expect(result.warnings.join(), "restore").not.toContain("is missing");
+  await pause;
+}
+
+function somePoint(world: World): RestorePoint {
+  const revision = Math.max(2, world.cluster.revision - world.prng.below(50));
+  const timeMs = world.site.clock.wallMs() - 250 * world.prng.below(6 * RETENTION_SECONDS);
+  return world.pick<RestorePoint>([
+    { kind: "newest" },
+    { kind: "revision", revision },
+    { kind: "time", timeMs },
+    { kind: "time", timeMs },
+  ]);
+}
+
+/** A restore that succeeds has the state that was asked for, or warns of the difference. */
+async function checkRestore(
+  world: World,
+  wanted: { archive: Archive; point: RestorePoint; timeline?: string },
+) {
+  const { point } = wanted;
+  const { log, proposedMs } = world.cluster;
+  const { ends } = world.holdings;
+  const warnings: string[] = [];
+  const onWarning = (message: string) => warnings.push(message);
+  const restored = await restore({ ...wanted, openReplica, onWarning }).catch(asBackupError);
+  if (restored instanceof BackupError) return restored;
+  const { entries, revision } = restored.replica;
+  const what = `${JSON.stringify(point)} gave entry ${entries.length}, with [${warnings}]`;
+  const end = ends.get(restored.timeline)!;
+  const hasWarned = (pattern: RegExp) => warnings.some((message) => pattern.test(message));
+  expect(entries, what).toEqual(log.slice(0, entries.length));
+  const next = log.findIndex((entry, i) => i >= entries.length && entry.startsWith("put"));
+  let expected = Math.min(end, next < 0 ? log.length : next);
+  if (point.kind === "newest") {
+    if (!hasWarned(/may have gone on/)) expect(entries.length, what).toBeGreaterThanOrEqual(end);
+    return { revision, warnings };
+  }
+  if (point.kind === "revision") {
+    expect(revision, what).toBe(point.revision);
+    const later = entries.slice(world.cluster.logAt(revision).length);
+    if (later.some(isAuth) && !hasWarned(/as of/)) expect(later.filter(isAuth), what).toEqual([]);
+  } else {
+    expected = proposedMs.findLastIndex((timeMs) => timeMs <= point.timeMs) + 1;
+    expect(revision, what).toBe(world.revisionAt(expected));
+    expect(entries.length, what).toBeLessThanOrEqual(expected);
+  }
+  if (log.slice(entries.length, expected).some(isAuth)) {
+    expect(hasWarned(/lacks|may have changed|may have gone on/), `users: ${what}`).toBe(true);
+  }
+  return { revision, warnings };
+}
+
+async function checkReaders(world: World): Promise<void> {
+  const { archive } = world.site;
+  for (const timeline of await timelinesOf(world)) {
+    const report = await verifyArchive({ archive, openReplica, timeline }).catch(asBackupError);
+    const listing = await listArchive(archive, timeline).catch(asBackupError);
+    const restoreTo = (point: RestorePoint) => checkRestore(world, { archive, point, timeline });
+    const newest = await restoreTo({ kind: "newest" });
+    if (report instanceof BackupError || listing instanceof BackupError) {
+      expect([report, listing, newest].map((each) => each instanceof Error)).not.toContain(false);
+      continue;
+    }
+    const { ranges, problems } = report;
+    if (isHealthy(world)) expect(problems, "verify of a healthy archive").toEqual([]);
+    if (problems.length === 0) {
+      expect(newest, "verify passes").toMatchObject({ revision: ranges.at(-1)!.lastRevision });
+      const listed = listing.summaries.map(({ first, problem }) => problem ?? first?.revision);
+      expect(listed, "list").toEqual(ranges.map(({ firstRevision }) => firstRevision));
+    }
+    for (const { firstRevision, lastRevision } of ranges) {
+      const revision = world.pick([firstRevision, lastRevision]);
+      if (revision < 2) continue;
+      const result = await restoreTo({ kind: "revision", revision });
+      expect(result, "in a range of verify").toMatchObject({ revision });
+    }
+    for (let i = 0; i < 4; i++) {
+      const result = await restoreTo(somePoint(world));
+      if (result instanceof BackupError) continue;
+      const { revision } = result;
+      const range = ranges.find((r) => r.firstRevision <= revision && revision <= r.lastRevision);
+      expect(range, `revision ${revision} is outside the ranges of verify`).toBeDefined();
+    }
+  }
+}
+
+/** Once the target works, the leader makes up for every fault, with or without new writes. */
+async function checkRecovery(world: World): Promise<void> {
+  world.isIdle = true;
+  await world.run(2 * NOTICE_SECONDS);
+  const { archive } = world.site;
+  const { revision } = world.cluster;
+  expect(world.leader.archiver.status.revision, "recovery").toBe(revision);
+  const results = [];
+  for (const timeline of await timelinesOf(world)) {
+    results.push(await checkRestore(world, { archive, point: { kind: "newest" }, timeline }));
+  }
+  expect(results, "recovery").toContainEqual(expect.objectContaining({ revision }));
+  await checkReaders(world);
+}
+
+/** A copy in a directory, with one folder moved behind a link, reads like the original. */
+async function checkLinkedCopy(world: World): Promise<void> {
+  const { key, clock, archive: original } = world.site;
+  const scratch = fs.mkdtempSync(join(tmpdir(), "kvorum-model-"));
+  try {
+    const root = join(scratch, "backup");
+    for (const [name, bytes] of world.target.objects) {
+      fs.mkdirSync(dirname(join(root, name)), { recursive: true });
+      fs.writeFileSync(join(root, name), bytes);
+    }
+    const path = world.pick(world.site.names(/./)).split("/");
+    const folder = join(root, ...path.slice(0, 1 + world.prng.below(path.length - 1)));
+    fs.renameSync(folder, join(scratch, "moved"));
+    fs.symlinkSync(join(scratch, "moved"), folder);
+    const copy = new Archive({ target: await openTarget(`file://${root}`), key, clock });
+    const verify = (archive: Archive) => verifyArchive({ archive, openReplica });
+    expect(await verify(copy), "linked folder").toEqual(await verify(original));
+  } finally {
+    fs.rmSync(scratch, { recursive: true });
+  }
+}
