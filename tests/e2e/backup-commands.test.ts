@@ -1,13 +1,15 @@
-import { spawn } from "node:child_process";
+import { spawn, spawnSync } from "node:child_process";
 import { once } from "node:events";
-import { mkdirSync, readdirSync, symlinkSync } from "node:fs";
+import { mkdirSync, readdirSync, readFileSync, symlinkSync, writeFileSync } from "node:fs";
 import { createServer } from "node:http";
 import type { AddressInfo } from "node:net";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
+import { shellWord } from "@kvorum/base";
 import { afterAll, expect, onTestFinished, test } from "vitest";
 import { backupVerb } from "../support/backup.js";
 import { removeScratch, scratchDirectory } from "../support/scratch.js";
+import { testUnless } from "../support/skip.js";
 
 /** What `kvorumutl backup` does before it reads an archive, and when it is ended. */
 
@@ -37,14 +39,14 @@ test.each([
 });
 
 /** Starts the verb, and resolves once it has a workspace and waits for a silent S3 server. */
-async function waitingVerb(verb: "restore" | "verify", wrapper: readonly string[] = []) {
+async function waitingVerb(verb: "restore" | "verify", wrap = (words: string[]) => words) {
   const scratch = scratchDirectory("backup");
   const server = createServer().listen(0, "127.0.0.1");
   await once(server, "listening");
   const endpoint = `http://127.0.0.1:${(server.address() as AddressInfo).port}`;
   const where = verb === "restore" ? ["--output", join(scratch, "db")] : ["--work-dir", scratch];
   const s3 = ["s3://bucket", "--backup-s3-endpoint", endpoint, "--backup-s3-path-style"];
-  const [program, ...args] = [...wrapper, KVORUMUTL, "backup", verb, ...s3, ...where];
+  const [program, ...args] = wrap([KVORUMUTL, "backup", verb, ...s3, ...where]);
   const env = {
     PATH: process.env.PATH,
     AWS_ACCESS_KEY_ID: "key",
@@ -77,8 +79,30 @@ test.each([
 });
 
 test("under nohup, a hang-up doesn't interrupt", async () => {
-  const { child, exited, response, left } = await waitingVerb("restore", ["nohup"]);
+  const { child, exited, response, left } = await waitingVerb("restore", (words) => [
+    "nohup",
+    ...words,
+  ]);
   child.kill("SIGHUP");
   response.writeHead(404).end("<Error><Code>NoSuchBucket</Code></Error>");
   expect([await exited, left()]).toEqual([1, []]);
 });
+
+const hasScript = process.platform === "linux" && spawnSync("script", ["--version"]).status === 0;
+
+testUnless(hasScript ? undefined : "terminals: needs script(1) of Linux")(
+  "a command that outlives its terminal cleans up, and exits with its own status",
+  async () => {
+    const status = join(scratchDirectory("backup"), "status");
+    writeFileSync(status, "");
+    const { child, exited, response, left } = await waitingVerb("restore", (words) => {
+      const command = `trap : HUP; ${words.map(shellWord).join(" ")}; echo $? > ${shellWord(status)}`;
+      return ["script", "-qc", command, "/dev/null"];
+    });
+    child.kill("SIGKILL");
+    await exited;
+    response.writeHead(404).end("<Error><Code>NoSuchBucket</Code></Error>");
+    await expect.poll(() => readFileSync(status, "utf8"), { timeout: 20_000 }).not.toBe("");
+    expect([readFileSync(status, "utf8"), left()]).toEqual(["1\n", []]);
+  },
+);

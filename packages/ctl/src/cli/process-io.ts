@@ -1,4 +1,4 @@
-import { writeSync } from "node:fs";
+import { closeSync, writeSync } from "node:fs";
 import { createInterface } from "node:readline";
 import { Writable } from "node:stream";
 import { isatty } from "node:tty";
@@ -34,6 +34,7 @@ export function processIo(options: ProcessOptions = {}): Io & { leaveInput(): vo
   process.stdout.on("error", endWithOutput);
   // After a terminal or a pipe has closed there is nobody to tell, and the command must clean up.
   process.stderr.on("error", () => {});
+  closeLostTerminalsAtExit();
   // Set by the executables if SIGHUP was ignored at startup, as under nohup: keep ignoring it.
   const ignoresHangup = process.env.KVORUM_NOHUP === "1";
   if (ignoresHangup) process.on("SIGHUP", () => {});
@@ -67,6 +68,14 @@ function endWithOutput(error: NodeJS.ErrnoException): never {
   if (error.code === "EPIPE") process.exit(0);
   writeSync(2, `Error: cannot write to standard output: ${error.message}\n`);
   process.exit(ExitCode.error);
+}
+
+/** At exit Node restores the terminal's modes, and aborts with a core dump if it has been closed. */
+function closeLostTerminalsAtExit(): void {
+  const terminals = [0, 1, 2].filter(isatty);
+  process.on("exit", () => {
+    for (const fd of terminals) if (!isatty(fd)) closeSync(fd);
+  });
 }
 
 /** From now on, the first SIGINT or SIGTERM is the command's to answer, and each of `others`. */
