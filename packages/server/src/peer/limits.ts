@@ -14,6 +14,13 @@ export const peerLimits = {
   redialMs: 100,
   /** Added to the election time-out for the time a connection may take. Source: etcd peerDialTimeout. */
   dialTimeoutBaseMs: 1_000,
+  /** For TLS, and for the probe before a snapshot. Source: etcd's TLSHandshakeTimeout. */
+  handshakeTimeoutMs: 10_000,
+  /**
+   * After this much silence the system asks whether the peer's machine is still there. Source:
+   * Node then gives it ten seconds to answer, which makes `snapshotStallMs`.
+   */
+  tcpKeepAliveMs: 20_000,
   /**
    * Connect time-out for one of a name's several addresses: the smaller of the two shares, so that
    * the next address is tried in time.
@@ -46,11 +53,6 @@ export const peerLimits = {
   snapshotStallMs: 30_000,
   /** From a snapshot's last byte to the answer: the receiver syncs the file first. */
   snapshotAnswerTimeoutMs: 300_000,
-  /**
-   * After this much silence the system asks whether the receiver's machine is still there. Source:
-   * Node then gives it ten seconds to answer, which makes `snapshotStallMs`.
-   */
-  snapshotSilenceMs: 20_000,
   /** Members known only from the headers of their requests. */
   remotesMax: 128,
   /** Body of an answer that is either empty or an error's text. */

@@ -1,11 +1,13 @@
 import { once } from "node:events";
-import { copyFileSync, mkdtempSync, rmSync, utimesSync } from "node:fs";
+import { copyFileSync, mkdtempSync, readFileSync, rmSync, utimesSync } from "node:fs";
+import { type AddressInfo, createServer } from "node:net";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { connect } from "node:tls";
+import { connect, createServer as createTlsServer } from "node:tls";
 import { fileURLToPath } from "node:url";
+import { nodeClock } from "@kvorum/base/node";
 import { MessageType } from "@kvorum/raft";
-import { afterEach, beforeEach, describe, expect, it } from "vitest";
+import { afterEach, beforeEach, describe, expect, it, onTestFinished } from "vitest";
 import type { TlsConfig } from "../config/config.js";
 import type { LogFields } from "../observe/logger.js";
 import { recordingLogger } from "../observe/testing/recording-logger.js";
@@ -13,6 +15,7 @@ import { createDialTls } from "../tls/dial-tls.js";
 import type { HostResolver } from "../tls/san-check.js";
 import { createServerTls } from "../tls/server-tls.js";
 import { MUTUAL_TLS, SERVER_TLS, tlsFile } from "../tls/testing/test-tls.js";
+import { PeerClient } from "./peer-client.js";
 import { messageOf } from "./testing/messages.js";
 import {
   areConnected,
@@ -205,5 +208,39 @@ describe("a dialing member", () => {
     };
     await dial(BASE);
     await expect(dial({ ...BASE, ...change })).rejects.toThrow(reason);
+  });
+});
+
+describe.each(["TLS1.2", "TLS1.3"] as const)("over %s, the error of a member", (maxVersion) => {
+  const HINT = /refused this member's certificate.*log.*rejected connection on peer endpoint/;
+  const errorAt = (url: string, dial: Partial<TlsConfig>) => {
+    const dialTls = createDialTls({ ...BASE, ...dial, maxVersion }, recordingLogger());
+    const client = new PeerClient({ clock: nodeClock, electionTimeoutMs: 20_000, dialTls });
+    return client.getVersion({ url, timeoutMs: 20_000 }).then(String, ({ message }) => message);
+  };
+  const urlOf = async (server: ReturnType<typeof createServer>) => {
+    await once(server.listen(0, "127.0.0.1"), "listening");
+    onTestFinished(() => void server.close());
+    return `https://127.0.0.1:${(server.address() as AddressInfo).port}`;
+  };
+
+  it.each([
+    ["a stranger's certificate", as("stranger")],
+    ["another common name", as("client")],
+    ["no certificate", { certFile: undefined, keyFile: undefined }],
+  ])("with %s names the likely cause", async (_, dial) => {
+    const { url } = await start(1n, { server: { ...BASE, allowedCommonNames: ["bob"] } });
+    expect(await errorAt(url, dial)).toMatch(HINT);
+  });
+
+  it("blames no certificate for a proxy without a backend, or a response that breaks off", async () => {
+    const proxy = createServer((socket) => socket.once("data", () => socket.destroy()));
+    const [cert, key] = [BASE.certFile, BASE.keyFile].map((path) => readFileSync(path!));
+    const broken = createTlsServer({ cert, key }, (socket) => socket.resume().end("HTTP/1.1 2"));
+    for (const server of [proxy, broken]) {
+      const error = await errorAt(await urlOf(server), {});
+      expect(error).toMatch(/^GET .*(disconnected|hang up)/);
+      expect(error).not.toMatch(HINT);
+    }
   });
 });

@@ -7,17 +7,19 @@ import {
 import { Agent as HttpsAgent, request as requestHttps } from "node:https";
 import type { TcpSocketConnectOpts } from "node:net";
 import type { TLSSocket } from "node:tls";
-import { type Clock, waitForSign } from "@kvorum/base";
+import type { Clock } from "@kvorum/base";
+import { limitDial } from "@kvorum/base/node";
 import type { DialTls } from "../../tls/dial-tls.js";
 import { peerLimits } from "../limits.js";
 import { PeerError } from "../peer-error.js";
+import { explainRefusal } from "./explain-refusal.js";
 import { sharedLookup } from "./shared-lookup.js";
 
 export interface DialerOptions {
   /** For https URLs; undefined: Node's certificate authorities, no certificate of its own. */
   readonly tls: DialTls | undefined;
   readonly clock: Clock;
-  /** Until the connection stands. */
+  /** For the name's lookup and the TCP connection. The TLS handshake has a limit of its own. */
   readonly dialTimeoutMs: number;
 }
 
@@ -83,12 +85,20 @@ export class Dialer {
     const request = target.isSecure
       ? requestHttps({ ...options, ...this.#options.tls?.options() })
       : requestHttp(options);
-    if (target.isSecure) {
-      request.once("socket", (socket) => {
-        if (!request.reusedSocket) this.#options.tls?.attach?.(socket as TLSSocket);
+    request.setSocketKeepAlive(true, peerLimits.tcpKeepAliveMs);
+    request.once("socket", (socket) => {
+      if (request.reusedSocket) return;
+      socket.setNoDelay(true);
+      limitDial(socket, {
+        clock: this.#options.clock,
+        connectMs: this.#options.dialTimeoutMs,
+        handshakeMs: peerLimits.handshakeTimeoutMs,
+        errorOf: (what) => new PeerError("TIMED_OUT", `dial ${url}: ${what}`),
       });
-    }
-    this.#limitDial(request, url);
+      if (!target.isSecure) return;
+      this.#options.tls?.attach?.(socket as TLSSocket);
+      explainRefusal(request, socket);
+    });
     return request;
   }
 
@@ -97,19 +107,6 @@ export class Dialer {
     const { msMin, shareOfDial, shareOfCall } = peerLimits.addressTimeout;
     const shareMs = Math.min(shareOfDial * this.#options.dialTimeoutMs, shareOfCall * timeoutMs);
     return Math.round(Math.max(msMin, shareMs));
-  }
-
-  #limitDial(request: ClientRequest, url: string): void {
-    const { clock, dialTimeoutMs } = this.#options;
-    const timer = waitForSign(clock, dialTimeoutMs, () => {
-      request.destroy(new PeerError("TIMED_OUT", `dial ${url}: i/o timeout`));
-    });
-    request.once("socket", (socket) => {
-      if (request.reusedSocket) return timer.clear();
-      socket.setNoDelay(true);
-      socket.once("connect", () => timer.clear());
-    });
-    request.once("close", () => timer.clear());
   }
 }
 

@@ -2,7 +2,8 @@ import type { ClientRequest, IncomingMessage } from "node:http";
 import { hexId, type Timer, waitForSign } from "@kvorum/base";
 import type { Message } from "@kvorum/raft";
 import { frameMessage } from "../codec/message-stream-codec.js";
-import { answerOf, readBody, toPeerError } from "../http/http-call.js";
+import { KeptConnections } from "../http/dialer.js";
+import { answerOf, callPeer, readBody, toPeerError } from "../http/http-call.js";
 import { requestHeaders } from "../http/peer-headers.js";
 import type { PeerRoute } from "../http/peer-route.js";
 import { peerLimits } from "../limits.js";
@@ -96,10 +97,11 @@ async function attempt(
   if (url === undefined) return new PeerError("UNREACHABLE", "the peer has no URL");
   const path = SNAPSHOT_PATHS[content.form];
   const headers = { ...requestHeaders(local), "Content-Type": "application/octet-stream" };
-  const target = { url, path, method: "POST", headers, signal } as const;
+  const kept = new KeptConnections();
+  const target = { url, path, method: "POST", headers, signal, kept } as const;
   try {
+    await probe(options, url, kept);
     const request = dialer.open(target);
-    request.setSocketKeepAlive(true, peerLimits.snapshotSilenceMs);
     try {
       const response = await upload(request, { head: frameMessage(message), content, options });
       const body = await readBody(response, peerLimits.answerBytesMax);
@@ -116,7 +118,28 @@ async function attempt(
     }
   } catch (error) {
     return toPeerError(error, target);
+  } finally {
+    kept.close();
   }
+}
+
+/**
+ * Waits for any response on the connection that the snapshot will use. A small snapshot fits into
+ * the socket buffers, so a proxy that accepts and stays silent would look like a receiver that
+ * syncs, and be waited for as long.
+ */
+async function probe(route: PeerRoute, url: string, kept: KeptConnections): Promise<void> {
+  await callPeer(route, {
+    url,
+    path: "/raft/probing",
+    method: "GET",
+    headers: {},
+    signal: route.signal,
+    kept,
+    body: undefined,
+    timeoutMs: peerLimits.handshakeTimeoutMs,
+    answerBytesMax: peerLimits.answerBytesMax,
+  });
 }
 
 async function upload(

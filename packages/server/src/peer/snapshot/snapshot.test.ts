@@ -1,5 +1,7 @@
 import { createHash } from "node:crypto";
-import { createServer, type Server, Socket } from "node:net";
+import { once } from "node:events";
+import { createServer as createHttpServer } from "node:http";
+import { type AddressInfo, createServer, type Server, Socket } from "node:net";
 import { BEST_CODING } from "@kvorum/backends/recordstream";
 import { MessageType } from "@kvorum/raft";
 import { afterEach, beforeEach, describe, expect, it, onTestFinished, vi } from "vitest";
@@ -112,7 +114,21 @@ describe("a snapshot", () => {
     onTestFinished(() => setKeepAlive.mockRestore());
     one.transport.sendSnapshot(message, dbOf(CHUNK_BYTES).db);
     await expect.poll(() => one.host.snapshots).toHaveLength(1);
-    expect(setKeepAlive).toHaveBeenCalledWith(true, peerLimits.snapshotSilenceMs);
+    expect(setKeepAlive).toHaveBeenCalledWith(true, peerLimits.tcpKeepAliveMs);
+  });
+
+  it("goes over a connection on which the receiver has answered", async () => {
+    const paths = new Map<Socket, string[]>();
+    const server = createHttpServer((request, response) => {
+      paths.set(request.socket, [...(paths.get(request.socket) ?? []), request.url!]);
+      request.resume().once("end", () => response.writeHead(204).end());
+    });
+    await once(server.listen(0, "127.0.0.1"), "listening");
+    onTestFinished(() => server.close().closeAllConnections());
+    one.transport.addPeer(3n, [`http://127.0.0.1:${(server.address() as AddressInfo).port}`]);
+    one.transport.sendSnapshot({ ...message, to: 3n }, dbOf(CHUNK_BYTES).db);
+    await expect.poll(() => one.host.snapshots).toEqual([{ id: 3n, arrived: true }]);
+    expect([...paths.values()]).toContainEqual(["/raft/probing", "/raft/snapshot"]);
   });
 
   it("that can't be saved is reported, and read no further than needed", async () => {
