@@ -2,7 +2,7 @@ import { Server, ServerCredentials, type sendUnaryData } from "@grpc/grpc-js";
 import { etcdserverpb, WireReader } from "@kvorum/api";
 import { reservePort } from "@kvorum/base/testing";
 import { startEmbedded } from "@kvorum/server";
-import { expect, onTestFinished, test } from "vitest";
+import { expect, onTestFinished, test, vi } from "vitest";
 import { startKvorum } from "../support/processes.js";
 import { grpcFrame, rawCall } from "../support/raw-grpc.js";
 
@@ -102,6 +102,20 @@ test("the sampling rate applies to calls without a parent", async () => {
     child,
     { ...root, "rpc.response.status_code": "INVALID_ARGUMENT" },
   ]);
+});
+
+test("spans carry OTEL_RESOURCE_ATTRIBUTES, below the flags", async () => {
+  const list = " pod = a%2Cb ,query=a=b,stray,load=100%,service.name=other,service.instance.id=i,";
+  vi.stubEnv("OTEL_RESOURCE_ATTRIBUTES", list);
+  onTestFinished(() => void vi.unstubAllEnvs());
+  const { address, spans } = await startCollector();
+  const log: string[] = [];
+  const server = await embedded(address, {}, (line) => log.push(line));
+  await callWithParents(server.endpoints[0]!);
+  await server.stop();
+  const service = { "service.name": "etcd", "service.instance.id": "i" };
+  expect(spans).toMatchObject([{ pod: "a,b", query: "a=b", load: "100%", ...service }]);
+  expect(log.filter((line) => line.includes("OTEL_RESOURCE_ATTRIBUTES"))).toHaveLength(2);
 });
 
 test("a collector that is down costs only a warning, and bad flags fail the start", async () => {

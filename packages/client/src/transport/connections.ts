@@ -36,7 +36,7 @@ interface Connection {
   probe?: { cancel(): void };
   /** Runs from the first use without a connection until the endpoint answers. */
   dialTimer: Timer | undefined;
-  /** How long a dial may take. Doubled at each replacement: grpc-js leaves the silent socket open. */
+  /** How long a dial may take. Doubled at each replacement: grpc-js can't cancel a TCP connect. */
   dialMs: number;
 }
 
@@ -155,9 +155,8 @@ export class Connections {
   }
 
   /**
-   * Replaces a channel that does not connect in time. grpc-js waits forever on a connection that is
-   * accepted but stays silent, as at a proxy without a server. It also shares that connection with
-   * all channels of the process.
+   * Replaces a channel that does not connect in time. grpc-js has no deadline for a dial, and
+   * shares it with all channels of the process.
    */
   #boundDial(connection: Connection): void {
     const isReady = stateOf(connection.channel!) === READY;

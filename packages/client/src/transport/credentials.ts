@@ -6,6 +6,7 @@ import { checkServerName, type DirectTrust, warnOfMisuse } from "@kvorum/base/no
 import { ClientError } from "../client-error.js";
 import type { TlsOptions } from "../client-options.js";
 import type { Endpoint } from "./endpoint.js";
+import { limitHandshake, plainCredentials } from "./limit-handshake.js";
 import { prepareTls, reloadTls, sameCertificates, warnIfExpired } from "./prepare-tls.js";
 
 /**
@@ -19,7 +20,7 @@ export function credentials(
   onWarning: (text: string) => void = warnOfMisuse,
 ): ChannelCredentials {
   const isTls = endpoint.tls === "require" || (endpoint.tls !== "never" && given !== undefined);
-  if (!isTls) return ChannelCredentials.createInsecure();
+  if (!isTls) return plainCredentials();
   const tls = { ...given };
   const warned = new Set<string>();
   const warn = (text: string) => {
@@ -87,6 +88,7 @@ function handshake(plain: Socket, given: ConnectionOptions, trust: DirectTrust) 
   return new Promise<TLSSocket>((resolve, reject) => {
     const socket = nodeTls.connect(options, () => resolve(socket));
     trust.attach(socket, "serverAuth");
+    limitHandshake(socket);
     socket.on("error", (error) => {
       reject(error);
       // TLS 1.3 refuses a client after the handshake, and grpc-js leaves that socket open.

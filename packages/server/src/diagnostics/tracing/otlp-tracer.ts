@@ -1,4 +1,4 @@
-import { credentials } from "@grpc/grpc-js";
+import { plainCredentials } from "@kvorum/client/relay";
 import { type Metadata, Status, type StatusCode } from "@kvorum/grpc";
 import {
   ROOT_CONTEXT,
@@ -23,6 +23,7 @@ import type { Logger } from "../../observe/logger.js";
 import type { HookedCall } from "../../rpc/call/call-hook.js";
 import type { ObservedMethod } from "../observed-method.js";
 import type { CallSpan, CallTracer } from "./call-tracer.js";
+import { parseResourceAttributes } from "./resource-attributes.js";
 
 /** Also the longest that an unreachable collector delays a stop. */
 const EXPORT_TIMEOUT_MS = 3_000;
@@ -42,8 +43,10 @@ export class OtlpTracer implements CallTracer {
 
   constructor({ address, serviceName, instanceId, samplingRatio }: TracingConfig, logger: Logger) {
     const instance = instanceId === "" ? {} : { "service.instance.id": instanceId };
+    // As in etcd, the flags win, so OTEL_SERVICE_NAME has no effect.
+    const given = parseResourceAttributes(process.env.OTEL_RESOURCE_ATTRIBUTES ?? "", logger);
     this.#provider = new TracerProvider({
-      resource: resourceFromAttributes({ "service.name": serviceName, ...instance }),
+      resource: resourceFromAttributes({ ...given, "service.name": serviceName, ...instance }),
       sampler: new ParentBasedSampler({ root: new TraceIdRatioBasedSampler(samplingRatio) }),
       spanProcessors: [new BatchSpanProcessor({ exporter: exporterTo(address, logger) })],
     });
@@ -99,10 +102,13 @@ function endSpan(span: Span, code: StatusCode, message: string): void {
 
 /** Logs when exports begin to fail; the SDK would only tell its global handler. */
 function exporterTo(address: string, logger: Logger): SpanExporter {
+  const credentials = plainCredentials();
+  // After six timeouts the exporter opens a new channel, which must not share the dead connection.
+  credentials._equals = () => false;
   const exporter = new OTLPTraceExporter({
     // The exporter parses this as a URL, and "http:" would lose port 80.
     url: address.startsWith("unix:") ? address : `grpc://${address}`,
-    credentials: credentials.createInsecure(),
+    credentials,
     timeoutMillis: EXPORT_TIMEOUT_MS,
   });
   let isFailing = false;
