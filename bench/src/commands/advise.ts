@@ -10,9 +10,10 @@ import { parseMembers } from "../compare/settings.js";
 import type { Target } from "../compare/target.js";
 import { shortName } from "../report/format.js";
 import { checkLoad, report, withProgress } from "./compare.js";
-import { checkDisk, interleaved, memberBytesOf } from "./disk-space.js";
+import { checkDisk, memberBytesOf } from "./disk-space.js";
 import { loadOptions, numbered, optionalTarget, roundsOf, targetsOf } from "./flag-values.js";
 import type { CommandLine, Flags } from "./flags.js";
+import { interleaved } from "./interleaving.js";
 import { type ReportPaths, reportPaths } from "./output-paths.js";
 import { warn } from "./warn.js";
 

@@ -6,8 +6,8 @@ import { expect, it, onTestFinished, vi } from "vitest";
 import { settingsOf } from "../compare/settings.js";
 import { DEFAULT_LOAD } from "../load/load-options.js";
 import { readReport } from "../report/read-report.js";
-import { interleaved } from "./disk-space.js";
 import { targetsOf } from "./flag-values.js";
+import { interleaved } from "./interleaving.js";
 import { runCommand } from "./run-command.js";
 
 const SLOW = fileURLToPath(new URL("../../testdata/slow-engine.mjs", import.meta.url));

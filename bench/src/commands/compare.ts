@@ -15,10 +15,10 @@ import {
   USUAL_WORKLOADS,
 } from "../workloads/catalogue.js";
 import type { Workload } from "../workloads/workload.js";
-import { interleaved } from "./disk-space.js";
 import { loadOptions, type OpenEnded, roundsOf, roundTripOf, targetsOf } from "./flag-values.js";
 import type { CommandLine, Flags } from "./flags.js";
 import { warnOfIgnoredFlags } from "./ignored-flags.js";
+import { interleaved } from "./interleaving.js";
 import { catchInterruption } from "./interruption.js";
 import { type ReportPaths, reportPaths } from "./output-paths.js";
 import { createProgress } from "./progress.js";
