@@ -145,6 +145,26 @@ test("a scan in another order than that of the bytes is told", async () => {
   await store.close();
 });
 
+test.each([
+  ["before the start", ["a", "c"]],
+  ["at the end", ["b", "d"]],
+  ["beyond the end", ["b", "c", "da"]],
+  ["twice", ["b", "b"]],
+  ["before its own prefix", ["bb", "b"]],
+  ["in the order of signed bytes", ["b\xff", "b\x01"]],
+])("a scan that returns a key %s fails", async (_, texts) => {
+  const inner = storeInMemory();
+  const keys = texts.map(latin1ToBytes);
+  const scan: Store["scan"] = (bucket) => keys.map((key) => [key, inner.get(bucket, key)!]);
+  const engine = defineEngine({ name: "odd", persistent: false, open: () => ({ ...inner, scan }) });
+  const store = await engine.open({ directory: join(parent, "odd") });
+  await store.commit(keys.map((key) => ({ bucket: "key", key, value: key })));
+  const range = { start: Buffer.from("b"), end: Buffer.from("d") };
+  const batches = (await store.view()).scan("key", range)[Symbol.asyncIterator]();
+  await expect(batches.next()).rejects.toThrow(/out of order or outside the range/);
+  await store.close();
+});
+
 test("a module that doesn't export its engine is told", async () => {
   const directory = join(parent, "unexported");
   const module = new URL("../../dist/limits.js", import.meta.url).href;

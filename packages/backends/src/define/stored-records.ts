@@ -1,4 +1,4 @@
-import { asBuffer, compareBytes } from "@kvorum/base";
+import { asBuffer } from "@kvorum/base";
 import { corruptRecord, unseal } from "../checksum/record-checksum.js";
 import { KEY_BYTES_MAX } from "../limits.js";
 import { BackendError, type Bucket, type ScanBatch, type ScanRange } from "../port.js";
@@ -75,11 +75,14 @@ export async function readPart(
 const ZERO = Buffer.alloc(1);
 
 function isAfter(key: Uint8Array, last: Uint8Array | undefined, start: Uint8Array): boolean {
-  return last === undefined ? compareBytes(key, start) >= 0 : compareBytes(key, last) > 0;
+  return last === undefined ? !isBefore(key, start) : isBefore(last, key);
 }
 
-function isBefore(key: Uint8Array, end: Uint8Array): boolean {
-  return compareBytes(key, end) < 0;
+/** Keys are short, for which a loop is faster than a native call. */
+function isBefore(left: Uint8Array, right: Uint8Array): boolean {
+  const length = Math.min(left.length, right.length);
+  for (let i = 0; i < length; i++) if (left[i] !== right[i]) return left[i]! < right[i]!;
+  return left.length < right.length;
 }
 
 function outOfOrder(file: string, bucket: Bucket, key: unknown): BackendError {
