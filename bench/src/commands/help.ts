@@ -242,7 +242,7 @@ ${ROUND_TRIP}`,
   ],
   readme: [
     `  --from FILE         a JSON report (default bench-report.json); may be repeated: one member,
-                      three members, large, advise, engines; those of one measurement become one table
+                      three members, large, advise, engines; those of one measurement are joined
   --file FILE         what to write into, between its marks (default docs/bench.md)
   --chart FILE        also writes an SVG of the first report's rates, as ratios with intervals`,
   ],

@@ -1,4 +1,3 @@
-import { setImmediate, setTimeout } from "node:timers/promises";
 import type { Engine } from "@kvorum/backends";
 import { assert } from "@kvorum/base";
 import { nodeClock } from "@kvorum/base/node";
@@ -116,7 +115,8 @@ async function readBesideCommits(store: CheckedStore, commitRecords: number): Pr
   let isCommitting = true;
   const write = async (): Promise<void> => {
     for (let i = 0; i < BESIDE.commits; i++) {
-      await Promise.all([store.append(commitRecords), setTimeout(BESIDE.intervalMs)]);
+      const interval = new Promise<void>((resolve) => nodeClock.after(BESIDE.intervalMs, resolve));
+      await Promise.all([store.append(commitRecords), interval]);
     }
   };
   const read = async (): Promise<void> => {
@@ -124,7 +124,7 @@ async function readBesideCommits(store: CheckedStore, commitRecords: number): Pr
       result.ms += store.readRandom(GETS_PER_SAMPLE);
       result.count += GETS_PER_SAMPLE;
       const startMs = nodeClock.nowMs();
-      await setImmediate();
+      await new Promise<void>((resolve) => nodeClock.soon(resolve));
       result.ms += nodeClock.nowMs() - startMs;
     }
   };
