@@ -73,6 +73,23 @@ test("without conditional writes, an object is still not overwritten", async () 
   expect([results, puts]).toEqual([["created", "exists"], 1]);
 });
 
+test("a listing asks for one level, and names its folders", async () => {
+  const target = await targetOn((request, response) => {
+    const folders = ["prefix/a/", "prefix/a/b/"].map(
+      (name) => `<CommonPrefixes><Prefix>${name}</Prefix></CommonPrefixes>`,
+    );
+    const object = "<Contents><Key>prefix/a/c</Key><Size>3</Size></Contents>";
+    const content = request.url!.includes("delimiter=%2F") ? folders.join("") + object : "";
+    response.end(`<ListBucketResult>${content}</ListBucketResult>`);
+  });
+  const listed = [];
+  for await (const each of target.list({ prefix: "a/" })) listed.push(each);
+  expect(listed).toEqual([
+    { name: "a/c", sizeBytes: 3 },
+    { name: "a/b/", sizeBytes: 0 },
+  ]);
+});
+
 test("a listing that breaks off is a failure", async () => {
   const target = await targetOn((_, response) =>
     response.end("<ListBucketResult><IsTruncated>true</IsTruncated></ListBucketResult>"),
@@ -87,6 +104,14 @@ test("a body that stalls can be given up", async () => {
     setTimeout(() => giveUp.abort(new Error("given up")), 100);
   });
   await expect(target.read("a", giveUp.signal)).rejects.toThrow("given up");
+});
+
+test.each<[string, RequestListener, number | undefined]>([
+  ["has a length", (_, response) => response.writeHead(200, { "Content-Length": 7 }).end(), 7],
+  ["has no length", (_, response) => response.end(BYTES), BYTES.length],
+  ["is 404", refusal(404, "NoSuchKey"), undefined],
+])("finds an object's size if the response to HEAD %s", async (_, listener, sizeBytes) => {
+  expect(await (await targetOn(listener)).sizeOf("a")).toBe(sizeBytes);
 });
 
 test("an upload has the checksum that Object Lock requires", async () => {

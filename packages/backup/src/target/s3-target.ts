@@ -92,9 +92,8 @@ class S3Target implements Target {
     return head.ContentLength ?? (await this.read(name, signal))?.length;
   }
 
-  async *list({ prefix, after, signal }: ListOptions): AsyncGenerator<ListedObject> {
-    const start = after ? { StartAfter: this.#prefix + after } : {};
-    const query = { Bucket: this.#bucket, Prefix: this.#prefix + prefix, ...start };
+  async *list({ prefix, signal }: ListOptions): AsyncGenerator<ListedObject> {
+    const query = { Bucket: this.#bucket, Prefix: this.#prefix + prefix, Delimiter: "/" };
     for (let token: string | undefined; ; ) {
       const command = new ListObjectsV2Command({ ...query, ContinuationToken: token });
       const page = await this.#session.call("list", signal, (client, abortSignal) =>
@@ -103,6 +102,11 @@ class S3Target implements Target {
       for (const { Key = "", Size = 0 } of page.Contents ?? []) {
         // Consoles and some servers show a folder as an empty object.
         if (!Key.endsWith("/")) yield { name: Key.slice(this.#prefix.length), sizeBytes: Size };
+      }
+      for (const { Prefix = "" } of page.CommonPrefixes ?? []) {
+        // A folder that held itself would be walked without end.
+        if (Prefix.length <= query.Prefix.length) continue;
+        yield { name: Prefix.slice(this.#prefix.length), sizeBytes: 0 };
       }
       if (!page.IsTruncated) return;
       if (!page.NextContinuationToken || page.NextContinuationToken === token) {

@@ -28,8 +28,6 @@ export interface Target {
 
 export interface ListOptions {
   readonly prefix: string;
-  /** Only names that sort after this one. */
-  readonly after?: string;
   readonly signal?: AbortSignal;
 }
 
