@@ -17,5 +17,7 @@ export const DISK_FACTOR = 1.2;
 export const DISK_EXTRA_BYTES = 4 * 1024 * 1024;
 /** Time between two status reports. */
 export const STATUS_INTERVAL_MS = 3_000;
+/** The time left is unknown until a step has run this long: its first batches run unoptimized code. */
+export const RATE_WINDOW_MS_MIN = 1_000;
 /** Copying takes about this many times as long as reading. Only the time left depends on it. */
 export const COPY_TO_READ_TIME = 3;

@@ -1,6 +1,6 @@
 import { type Clock, humanBytes, type Timer } from "@kvorum/base";
 import { ProgressBar, type Terminal, timeLeftText } from "@kvorum/base/progress";
-import { COPY_TO_READ_TIME, STATUS_INTERVAL_MS } from "./limits.js";
+import { COPY_TO_READ_TIME, RATE_WINDOW_MS_MIN, STATUS_INTERVAL_MS } from "./limits.js";
 
 /** Each step passes over the whole store once, in this order. */
 export type ConversionStep = "reading" | "copying" | "verifying";
@@ -30,28 +30,35 @@ export class ConversionProgress {
   #step: ConversionStep = "reading";
   #doneBytes = 0;
   #totalBytes = 0;
-  #stepStartMs: number;
+  /**
+   * The rate is measured from a step's first batch to its latest. Starting threads, opening files
+   * and building the sample take as long for a small store as for a large one.
+   */
+  #first: { readonly atMs: number; readonly doneBytes: number } | undefined;
+  #measuredMs = 0;
   #readingMs = 0;
 
   constructor(options: ProgressOptions) {
-    const { clock, terminal } = options;
+    const { terminal } = options;
     this.#options = options;
     this.#bar = terminal && new ProgressBar(terminal, "convert");
-    this.#stepStartMs = clock.nowMs();
     this.#timer = this.#reportLater();
   }
 
   begin(step: ConversionStep, totalBytes: number): void {
-    const nowMs = this.#options.clock.nowMs();
-    if (step === "copying") this.#readingMs = nowMs - this.#stepStartMs;
+    if (step === "copying") this.#readingMs = this.#measuredMs;
     this.#step = step;
     this.#doneBytes = 0;
     this.#totalBytes = totalBytes;
-    this.#stepStartMs = nowMs;
+    this.#first = undefined;
+    this.#measuredMs = 0;
   }
 
   advance(bytes: number): void {
+    const nowMs = this.#options.clock.nowMs();
     this.#doneBytes += bytes;
+    this.#first ??= { atMs: nowMs, doneBytes: this.#doneBytes };
+    this.#measuredMs = nowMs - this.#first.atMs;
     const { step, doneBytes, totalBytes, leftMs } = this.#status();
     this.#bar?.update(doneBytes, totalBytes, { name: step, leftMs });
   }
@@ -73,16 +80,18 @@ export class ConversionProgress {
     const step = this.#step;
     const doneBytes = this.#doneBytes;
     const totalBytes = Math.max(this.#totalBytes, doneBytes);
-    if (doneBytes === 0) return { step, doneBytes, totalBytes, leftMs: undefined };
-    const elapsedMs = this.#options.clock.nowMs() - this.#stepStartMs;
-    const stepMs = (elapsedMs * totalBytes) / doneBytes;
+    const measuredBytes = doneBytes - (this.#first?.doneBytes ?? 0);
+    if (measuredBytes === 0 || this.#measuredMs < RATE_WINDOW_MS_MIN) {
+      return { step, doneBytes, totalBytes, leftMs: undefined };
+    }
+    const msPerByte = this.#measuredMs / measuredBytes;
     // Verifying reads as much as the first step did.
     const laterMs = {
-      reading: stepMs * (COPY_TO_READ_TIME + 1),
+      reading: totalBytes * msPerByte * (COPY_TO_READ_TIME + 1),
       copying: this.#readingMs,
       verifying: 0,
     }[step];
-    return { step, doneBytes, totalBytes, leftMs: stepMs - elapsedMs + laterMs };
+    return { step, doneBytes, totalBytes, leftMs: (totalBytes - doneBytes) * msPerByte + laterMs };
   }
 }
 
