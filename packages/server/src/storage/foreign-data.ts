@@ -62,7 +62,8 @@ export async function refuseForeignData(
   const message =
     `${paths.path} is the data directory of an etcd member (${database} is a bbolt file). ` +
     "To take it over as the same member, stop etcd and start Kvorum with --adopt-etcd-data " +
-    `(docs/migration.md). Or ${bySnapshot(engine)}. Nothing was changed.`;
+    "(docs/migration.md); in a configuration file, write adopt-etcd-data: true. " +
+    `Or ${bySnapshot(engine)}. Nothing was changed.`;
   throw new StorageError("FOREIGN_DATA", message, { path: database });
 }
 
