@@ -4,6 +4,7 @@ import { BackendError, lockDirectory } from "@kvorum/backends";
 import { verifySnapshotFile } from "@kvorum/backends/boltfile";
 import {
   bigintToBytes,
+  cleanUpAfter,
   type File,
   type FileSystem,
   goQuote,
@@ -117,8 +118,9 @@ async function restoreVerified(
   } catch (cause) {
     // Another restore has come first, and the directory is that one's.
     if (!isLocked && cause instanceof BackendError && cause.code === "LOCKED") made.length = 0;
-    for (const path of made) await fs.remove(path, { recursive: true }).catch(() => undefined);
-    throw asStorageError(cause, "restore into", dataDir);
+    const error = asStorageError(cause, "restore into", dataDir);
+    for (const path of made) await cleanUpAfter(error, () => fs.remove(path, { recursive: true }));
+    throw error;
   }
 }
 
