@@ -28,6 +28,10 @@ export interface FileStat {
   /** A device, a pipe or a socket. It must never be replaced by a file. */
   readonly isSpecial: boolean;
   readonly modifiedMs: number;
+  /** Identifies the file system that holds it. Absent if there is only one. */
+  readonly device?: number;
+  /** The disk space that removing it frees; 0 if it has another hard link. Absent if unknown. */
+  readonly freeableBytes?: number;
 }
 
 /** Asks for the newest large files below a directory. */
@@ -66,6 +70,8 @@ export interface FileSystem {
   rename(from: string, to: string): Promise<void>;
   /** Gives a file a second name: a hard link. Absent if the file system has no links. */
   link?(existing: string, added: string): Promise<void>;
+  /** Creates a symbolic link at `added`. Absent if the file system has no links. */
+  symlink?(target: string, added: string): Promise<void>;
   remove(path: string, options?: { readonly recursive: boolean }): Promise<void>;
   /** Undefined if `path` does not exist. */
   stat(path: string): Promise<FileStat | undefined>;

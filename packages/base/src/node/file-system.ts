@@ -11,6 +11,7 @@ import {
   rename,
   rm,
   stat,
+  symlink,
 } from "node:fs/promises";
 import { dirname } from "node:path";
 import type { File, FileSystem, OpenMode } from "../fs/file-system.js";
@@ -20,6 +21,8 @@ import { pinFiles } from "./pin-files.js";
 
 const OWNER_ONLY_FILE = 0o600;
 const OWNER_ONLY_DIRECTORY = 0o700;
+/** The unit of `st_blocks`. Source: inode(7). */
+const STAT_BLOCK_BYTES = 512;
 
 const FLAGS: Record<OpenMode, number> = {
   read: constants.O_RDONLY,
@@ -148,6 +151,7 @@ export const nodeFileSystem: FileSystem = {
   makeDirectory: (path) => makeDirectory(path),
   rename,
   link,
+  symlink,
   remove: (path, options) => rm(path, { recursive: options?.recursive ?? false }),
   async stat(path) {
     try {
@@ -157,6 +161,8 @@ export const nodeFileSystem: FileSystem = {
         isDirectory: found.isDirectory(),
         isSpecial: !found.isDirectory() && !found.isFile(),
         modifiedMs: found.mtimeMs,
+        device: found.dev,
+        freeableBytes: found.nlink === 1 ? found.blocks * STAT_BLOCK_BYTES : 0,
       };
     } catch (error) {
       const { code } = error as NodeJS.ErrnoException;

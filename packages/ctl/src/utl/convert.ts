@@ -2,7 +2,12 @@ import { limits } from "@kvorum/api";
 import { type Engine, isEngineName, loadEngine } from "@kvorum/backends";
 import { goDuration, humanBytes, messageOf, shellWord } from "@kvorum/base";
 import { nodeClock, nodeFileSystem } from "@kvorum/base/node";
-import type { ConversionPlan, ConversionReport, ConvertOptions } from "@kvorum/server/convert";
+import type {
+  ConversionPlan,
+  ConversionReport,
+  ConvertOptions,
+  DiskSpace,
+} from "@kvorum/server/convert";
 import { engineOf, loadStoredEngine, readStoredEngine } from "@kvorum/server/storage";
 import { CtlError, failure } from "../cli/ctl-error.js";
 import { type FlagValues, flag } from "../cli/flags.js";
@@ -163,9 +168,15 @@ function conclusion(what: string, report: ConversionReport, tookMs: number): str
   return `Converted ${what} in ${goDuration(tookMs)}: ${sizes}.\n`;
 }
 
-function spaceNeeded({ neededBytes, freeBytes }: ConversionPlan): string {
-  const free = freeBytes === undefined ? "" : `; ${humanBytes(freeBytes)} are free`;
-  return `That needs ${humanBytes(neededBytes)} (${neededBytes} bytes) of free space${free}.`;
+function spaceNeeded(plan: ConversionPlan): string {
+  const amount = ({ neededBytes, freeBytes }: DiskSpace, where = ""): string => {
+    const free = freeBytes === undefined ? "" : `; ${humanBytes(freeBytes)} are free`;
+    return `${humanBytes(neededBytes)} (${neededBytes} bytes) of free space${where}${free}.`;
+  };
+  const others = plan.otherDisks.map(
+    (disk) => ` It also needs ${amount(disk, ` in ${disk.directory}`)}`,
+  );
+  return `That needs ${amount(plan)}${others.join("")}`;
 }
 
 function configurationFor({ backend }: Given, to: Engine): string {

@@ -7,13 +7,14 @@
 import { join } from "node:path";
 import { type DirectoryLock, type FileLocks, fileLocks, lockDirectory } from "@kvorum/backends";
 import { readBoltFile } from "@kvorum/backends/boltfile";
-import { type LogIndex, messageOf } from "@kvorum/base";
+import { type LogIndex, messageOf, shellWord } from "@kvorum/base";
 import type { Conversion } from "../convert/conversion.js";
 import { refuseVolatile } from "../convert/convert-data-dir.js";
 import { copyToEngine, type NewStore } from "../convert/copy-to-engine.js";
 import { measureSample } from "../convert/estimate.js";
 import { type ConversionPlan, planCopy } from "../convert/plan.js";
 import { ConversionProgress, type ProgressOptions } from "../convert/progress.js";
+import { kvorumStartDemands } from "../convert/start-demands.js";
 import type { MemberOptions } from "../member-options.js";
 import { type DataDirPaths, dataDirPaths } from "../storage/data-dir-paths.js";
 import { storedEngineOf } from "../storage/engine-file.js";
@@ -23,7 +24,8 @@ import { StorageError } from "../storage/storage-error.js";
 import { hasWal, listSegments } from "../storage/wal/read-wal.js";
 import { type CheckOptions, checkAdoptable } from "./check-adoptable.js";
 import { type EtcdDatabase, openEtcdDatabase, viewOfBolt } from "./etcd-database.js";
-import { keptDatabasePath, removeKvorumFiles, switchToKvorum } from "./switch-owner.js";
+import { refuseUnkeepable } from "./keep-database.js";
+import { removeKvorumFiles, switchToKvorum } from "./switch-owner.js";
 
 export interface AdoptOptions
   extends CheckOptions,
@@ -68,9 +70,9 @@ export async function adoptDataDir(options: AdoptOptions): Promise<AdoptionRepor
     const database = await openEtcdDatabase(fs, paths);
     try {
       const clusterVersion = await checkAdoptable(options, paths, database);
+      await refuseUnkeepable(fs, paths);
       const adoption = { options, paths, database, progress };
-      const kept = { path: keptDatabasePath(paths), index: database.position.index };
-      return { ...(await withMemberLock(adoption, convert)), clusterVersion, kept };
+      return { ...(await withMemberLock(adoption, convert)), clusterVersion };
     } finally {
       await database.file.close();
     }
@@ -89,9 +91,11 @@ async function lockEtcdOut(options: AdoptOptions, paths: DataDirPaths): Promise<
   const { fs, fileLocks: locks = fileLocks } = options;
   const { walDirectory } = paths;
   if (!(await hasWal(fs, walDirectory))) {
+    const restore = `kvorumutl snapshot restore ${shellWord(etcdDatabasePath(paths))}`;
     const message =
-      `there is no log in ${walDirectory}. Give the --wal-dir that etcd had. If etcd never served ` +
-      `here, remove ${paths.memberDirectory}`;
+      `there is no log in ${walDirectory}. Give the --wal-dir that etcd had. If the log is lost, ` +
+      `run ${restore} --skip-hash-check --data-dir NEW_DIR; that founds a new cluster, without ` +
+      "the last writes";
     throw new StorageError("NOT_FOUND", message, { path: walDirectory });
   }
   const segment = join(walDirectory, (await listSegments(fs, walDirectory)).at(-1)!.name);
@@ -143,7 +147,7 @@ async function withMemberLock<Result>(
   }
 }
 
-async function convert(adoption: Adoption): Promise<ConversionPlan & { afterBytes: number }> {
+async function convert(adoption: Adoption): Promise<Omit<AdoptionReport, "clusterVersion">> {
   const { options, paths, database, progress } = adoption;
   const { fs, engine, logger } = options;
   const { bolt, position, unknownBuckets } = database;
@@ -165,12 +169,14 @@ async function convert(adoption: Adoption): Promise<ConversionPlan & { afterByte
     expectedBytes: bolt.sizeBytes,
     checkpointBytes: 0,
     measure: (sample) => measureSample(target, { sample, name }),
+    directory: memberDirectory,
+    demands: await kvorumStartDemands({ fs, paths, applied: position.index }),
   });
   const afterBytes = await copyToEngine(conversion, target, planned);
   await refuseIfUsed(adoption);
   const store = { ...storedEngineOf(engine), directory: name };
-  await switchToKvorum(locked, { store, database: database.file.path });
-  return { ...planned.plan, afterBytes };
+  const path = await switchToKvorum(locked, { store, database: database.file.path });
+  return { ...planned.plan, afterBytes, kept: { path, index: position.index } };
 }
 
 /** An etcd that starts meanwhile may commit to the database before it finds the WAL locked. */

@@ -249,7 +249,18 @@ describe("refused, with the directory unchanged:", () => {
 
   test("too little disk", async () => {
     const fs = Object.assign(await etcdDirectory(), { freeBytes: async () => 1e6 });
-    expect(await refusal(fs)).toMatch(/needs about 4.2 MB .* only 1.0 MB are free/);
+    expect(await refusal(fs)).toMatch(/needs about 15 MB .* only 1.0 MB are free/);
+  });
+
+  test("a disk that something else fills during the copy", async () => {
+    const fs = await etcdDirectory();
+    let opened = 0;
+    const engine = fileEngine("new", fs);
+    const { open } = engine;
+    // The sample's store is opened twice, before the plan is made.
+    engine.open = (options) => open(options).finally(() => opened++);
+    Object.assign(fs, { freeBytes: async () => (opened > 2 ? 5e6 : 1e9) });
+    expect(await refusal(fs, { engine })).toMatch(/next start needs .* only 5.0 MB are free/);
   });
 
   test("a store that would outgrow the quota", async () => {
@@ -274,7 +285,9 @@ describe("refused, with the directory unchanged:", () => {
   test("a forgotten --wal-dir", async () => {
     const fs = await etcdDirectory();
     await fs.rename(PATHS.walDirectory, "/wal");
-    expect(await refusal(fs)).toContain("Give the --wal-dir that etcd had");
+    expect(await refusal(fs)).toMatch(
+      /Give the --wal-dir that etcd had.* restore \/data\/member\/snap\/db --skip-hash-check.* new cluster/,
+    );
     expect(await refusal(fs, { walDir: "/wal" })).toBe("no refusal");
   });
 
@@ -334,5 +347,5 @@ test("a start that waited for the lock refuses what has become etcd's meanwhile"
     return NO_LOCK;
   };
   const options = bootOptions({ ...COMMON, fs, engine: fileEngine("new", fs), lockDirectory });
-  await expect(openDisk(options)).rejects.toThrow("--adopt-etcd-data");
+  await expect(openDisk(options)).rejects.toThrow(/--adopt-etcd-data .* adopt-etcd-data: true/);
 });

@@ -11,7 +11,7 @@ import {
   snapshotStream,
   writeBoltFileTo,
 } from "@kvorum/backends/boltfile";
-import { type FileSystem, messageOf } from "@kvorum/base";
+import { cleanUpAfter, type FileSystem, messageOf } from "@kvorum/base";
 import type { OpenedRaftLog } from "../consensus/log/open-raft-log.js";
 import { confStateOf } from "../consensus/open-raft-node.js";
 import { type Conversion, verifyCopy } from "../convert/conversion.js";
@@ -25,8 +25,15 @@ import { bytesOf } from "../convert/copy-to-engine.js";
 import { type StoreDigest, totalOf } from "../convert/digest.js";
 import { refuseAboveQuota } from "../convert/estimate.js";
 import { type SourceStore, viewToRead } from "../convert/open-source.js";
-import { type ConversionReport, explainFullDisk, planCopy } from "../convert/plan.js";
+import {
+  type ConversionReport,
+  explainFullDisk,
+  type PlannedCopy,
+  planCopy,
+  recheckSpace,
+} from "../convert/plan.js";
 import type { RecordSample } from "../convert/sample.js";
+import { etcdStartDemands, removalCredit } from "../convert/start-demands.js";
 import { type DataDirPaths, dataDirPaths } from "../storage/data-dir-paths.js";
 import { hasEtcdDatabase, refuseCopiedBack, switchMarkPath } from "../storage/foreign-data.js";
 import { SnapStore } from "../storage/snap-files/snap-store.js";
@@ -35,14 +42,10 @@ import { findLeftovers } from "../storage/unnamed-stores.js";
 import { readValidSnapshots } from "../storage/wal/read-wal.js";
 import { rewriteWal } from "../storage/wal/rewrite-wal.js";
 import { viewOfBolt } from "./etcd-database.js";
+import { findKeptDatabase } from "./keep-database.js";
 import { eventsOf, type LogSummary, summarizeLog } from "./log-summary.js";
 import { minorOf, readStoreState, type StoreState } from "./store-state.js";
-import {
-  keptDatabasePath,
-  removeIfPresent,
-  removeKvorumFiles,
-  switchToEtcd,
-} from "./switch-owner.js";
+import { removeIfPresent, removeKvorumFiles, switchToEtcd } from "./switch-owner.js";
 
 export type ToEtcdOptions = Omit<ConvertOptions, "to">;
 
@@ -102,27 +105,28 @@ async function convert(
   }
   const view = await backend.view();
   const state = await readStoreState(view).finally(() => view.close());
-  const keptPath = keptDatabasePath(dataDir);
   const summary = await summarizePending(fs, source);
   const facts = {
     fitsEtcd36: fitsEtcd36(summary, state),
-    keptPath: (await fs.stat(keptPath)) && keptPath,
+    keptPath: await findKeptDatabase(fs, dataDir),
   };
-  const reading = { ...(await viewToRead(source, options)), checkpointBytes: 0 };
-  const { plan, digest } = await planCopy(conversion, { ...reading, measure: measureBolt });
+  const planned = await planDatabase(options, source, conversion);
+  const { plan, digest } = planned;
   if (log === undefined) return { ...plan, ...facts, afterBytes: undefined };
   // Both etcd and Kvorum remove files with such a name when they start.
   const database = join(dataDir.snapDirectory, "tmp-etcd-db");
   let afterBytes: number;
   try {
-    afterBytes = await writeVerified(conversion, database, digest);
+    afterBytes = await writeVerified(conversion, database, digest).catch((error: unknown) => {
+      throw explainFullDisk(error, plan);
+    });
     refuseAboveQuota({ ...plan, afterBytes, margin: 1, quotaBytes: options.quotaBytes });
+    await recheckSpace(conversion, planned);
     await log.wal.close();
     await startLogAtStore(options, { dataDir, log }, state);
     await backend.close();
   } catch (error) {
-    await removeIfPresent(fs, database);
-    throw explainFullDisk(error, conversion, plan);
+    throw await cleanUpAfter(error, () => removeIfPresent(fs, database));
   }
   await switchToEtcd({ fs, dataDir }, database);
   await removeKvorumFiles({ fs, dataDir }).catch((error: unknown) => {
@@ -130,6 +134,24 @@ async function convert(
     logger.warn(message, { path: dataDir.engineDirectory, error: messageOf(error) });
   });
   return { ...plan, ...facts, afterBytes };
+}
+
+async function planDatabase(
+  options: ToEtcdOptions,
+  source: SourceStore,
+  conversion: Conversion,
+): Promise<PlannedCopy> {
+  const { fs } = options;
+  const { dataDir: paths, position } = source;
+  const demands = await etcdStartDemands({ fs, paths, applied: position.index });
+  demands.push(await removalCredit(fs, paths.engineDirectory));
+  return planCopy(conversion, {
+    ...(await viewToRead(source, options)),
+    checkpointBytes: 0,
+    measure: measureBolt,
+    directory: paths.snapDirectory,
+    demands,
+  });
 }
 
 /** A dry run installs no snapshot of a leader, so the log may continue only after that snapshot. */

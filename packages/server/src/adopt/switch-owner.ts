@@ -5,8 +5,7 @@
 //   to etcd:    mark -> database onto snap/db -> remove engine.json and the store -> unmark
 //
 // The mark tells an interrupted switch from files that somebody copied back (storage/foreign-data.ts).
-import { join } from "node:path";
-import { type FileSystem, systemCode } from "@kvorum/base";
+import type { FileSystem } from "@kvorum/base";
 import type { DataDirPaths } from "../storage/data-dir-paths.js";
 import { type EngineFile, writeEngineFile } from "../storage/engine-file.js";
 import {
@@ -17,6 +16,7 @@ import {
 } from "../storage/foreign-data.js";
 import { readReceivedMarks, removeMark } from "../storage/received-marks.js";
 import { findLeftovers } from "../storage/unnamed-stores.js";
+import { keepDatabase } from "./keep-database.js";
 
 /** A data directory whose lock the caller holds. */
 export interface LockedDirectory {
@@ -24,22 +24,15 @@ export interface LockedDirectory {
   readonly dataDir: DataDirPaths;
 }
 
-/** How file systems without hard links refuse one. Source: link(2). */
-const NO_LINK_CODES = ["EPERM", "ENOTSUP", "ENOSYS", "EXDEV", "EMLINK"];
-
-/** Where adoption keeps etcd's database. */
-export function keptDatabasePath({ memberDirectory }: DataDirPaths): string {
-  return join(memberDirectory, "etcd-backup.db");
-}
-
 /**
  * @param store must be durable
  * @param database the path of the file that it was made from
+ * @returns where that file is kept
  */
 export async function switchToKvorum(
   locked: LockedDirectory,
   { store, database }: { readonly store: EngineFile; readonly database: string },
-): Promise<void> {
+): Promise<string> {
   const { fs, dataDir } = locked;
   // A leader's snapshot. etcd's next start would rename it just so.
   if (database !== etcdDatabasePath(dataDir)) {
@@ -49,26 +42,11 @@ export async function switchToKvorum(
   await mark(locked);
   await writeEngineFile(fs, dataDir, store);
   await fs.syncDirectory(dataDir.memberDirectory);
-  await keepDatabase(locked);
+  const kept = await keepDatabase(fs, dataDir);
   await writeKeepOut(fs, dataDir);
   await keepEtcdOut(fs, dataDir);
   await fs.syncDirectory(dataDir.memberDirectory);
-}
-
-/**
- * Links the file, since etcd would create an empty database if snap/db were missing. Without links
- * it is missing for a moment, and Kvorum owns the directory from then on.
- */
-async function keepDatabase({ fs, dataDir }: LockedDirectory): Promise<void> {
-  const [database, kept] = [etcdDatabasePath(dataDir), keptDatabasePath(dataDir)];
-  await removeIfPresent(fs, kept);
-  try {
-    await (fs.link ? fs.link(database, kept) : fs.rename(database, kept));
-  } catch (error) {
-    if (!NO_LINK_CODES.includes(systemCode(error) ?? "")) throw error;
-    await fs.rename(database, kept);
-  }
-  await fs.syncDirectory(dataDir.memberDirectory);
+  return kept;
 }
 
 /**

@@ -71,6 +71,8 @@ type BegunLog = Pick<OpenedDisk, "log" | "remotes">;
 interface OpeningOptions extends DiskOptions {
   /** Creates the log, if the directory has none. */
   readonly beginLog: (walDir: string) => Promise<BegunLog>;
+  /** May refuse before the WAL is changed. After "NO_SPACE" leftovers go, and it is called again. */
+  readonly beforeLogRecovery?: (dataDir: DataDir, stored: Position) => Promise<void>;
 }
 
 /**
@@ -87,7 +89,7 @@ export function openDisk(options: MemberOptions): Promise<OpenedDisk> {
  * Recovers a stopped member's disk as a start would, but never creates a log.
  * @throws as `openDisk`; StorageError "NOT_FOUND" if there is no log
  */
-export function reopenDisk(options: DiskOptions): Promise<OpenedDisk> {
+export function reopenDisk(options: Omit<OpeningOptions, "beginLog">): Promise<OpenedDisk> {
   const refuse = async (path: string): Promise<never> => {
     throw new StorageError("NOT_FOUND", `there is no log in ${path}`, { path });
   };
@@ -195,6 +197,7 @@ async function openParts(options: OpeningOptions, dataDir: DataDir): Promise<Ope
     await dataDir.lockLog();
     const stored = positionOf(backend);
     await refuseOldLog(fs, dataDir, stored);
+    await options.beforeLogRecovery?.(dataDir, stored);
     if (!options.unsafeNoSync) await secureLog(fs, dataDir.walDirectory);
     const snapshots = await readValidSnapshots(fs, dataDir.walDirectory, stored.index);
     await refuseOtherLog(dataDir, backend, { snapshots, position: stored });

@@ -208,9 +208,9 @@ describe("refused, with the directory as it was:", () => {
   });
 
   test("too little disk, before the copy", async () => {
-    const fs = Object.assign(await member(), { freeBytes: async () => 1e6 });
+    const fs = Object.assign(await member(), { freeBytes: async () => 12e6 });
     const { to, given } = wasteful(fs);
-    expect(await refusal(fs, { to })).toMatch(/needs about 4.2 MB .* only 1.0 MB are free/);
+    expect(await refusal(fs, { to })).toMatch(/needs about 15 MB .* only 12 MB are free/);
     expect(given.records, "the sample alone").toBe(23);
   });
 

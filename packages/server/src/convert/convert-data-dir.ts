@@ -21,6 +21,7 @@ import { measureSample } from "./estimate.js";
 import { type OpenSourceOptions, openSource, type SourceStore, viewToRead } from "./open-source.js";
 import { type ConversionReport, planCopy } from "./plan.js";
 import { ConversionProgress, type ProgressOptions } from "./progress.js";
+import { kvorumStartDemands, removalCredit } from "./start-demands.js";
 
 export interface ConvertOptions extends Omit<OpenSourceOptions, "engine">, ProgressOptions {
   /** The directory's engine. */
@@ -81,10 +82,15 @@ async function convert(
   const context = installContext({ ...options, engine: options.to }, dataDir);
   const target: NewStore = { ...context, name, index: position.index };
   const checkpoint = await options.fs.stat(checkpointPath(dataDir.engineDirectory) + INDEX_ENDING);
+  const member = { fs: options.fs, paths: dataDir, applied: position.index };
+  const demands = dataDir.hasWal ? await kvorumStartDemands(member) : [];
+  demands.push(await removalCredit(options.fs, dataDir.engineDirectory));
   const planned = await planCopy(conversion, {
     ...(await viewToRead(source, options)),
     checkpointBytes: checkpoint?.sizeBytes ?? 0,
     measure: (sample) => measureSample(target, { sample, name }),
+    directory: dataDir.memberDirectory,
+    demands,
   });
   if (options.isDryRun) return { ...planned.plan, afterBytes: undefined };
   const afterBytes = await copyToEngine(conversion, target, planned);

@@ -11,9 +11,9 @@ import { openerOfRecords } from "../state/received-stores.js";
 import { removeStore } from "../state/remove-store.js";
 import { DiskReserve } from "../storage/snapshot/disk-reserve.js";
 import { type Conversion, verifyCopy } from "./conversion.js";
-import { type StoreDigest, totalOf } from "./digest.js";
+import { totalOf } from "./digest.js";
 import { refuseAboveQuota } from "./estimate.js";
-import { explainFullDisk, type PlannedCopy } from "./plan.js";
+import { explainFullDisk, type PlannedCopy, recheckSpace } from "./plan.js";
 
 /** The store that a conversion builds. */
 export interface NewStore extends BuildContext {
@@ -30,11 +30,9 @@ export interface NewStore extends BuildContext {
 export async function copyToEngine(
   conversion: Conversion,
   target: NewStore,
-  { plan, digest }: PlannedCopy,
+  planned: PlannedCopy,
 ): Promise<number> {
-  const sizeBytes = await buildVerified(conversion, target, digest).catch((error: unknown) => {
-    throw explainFullDisk(error, conversion, plan);
-  });
+  const sizeBytes = await buildVerified(conversion, target, planned);
   await target.fs.syncDirectory(conversion.memberDirectory);
   return sizeBytes;
 }
@@ -42,8 +40,9 @@ export async function copyToEngine(
 async function buildVerified(
   conversion: Conversion,
   target: NewStore,
-  digest: StoreDigest,
+  planned: PlannedCopy,
 ): Promise<number> {
+  const { plan, digest } = planned;
   const { options, source, progress } = conversion;
   const { fs, engine, warn, name, index } = target;
   const totalBytes = totalOf(digest, "bytes");
@@ -54,15 +53,21 @@ async function buildVerified(
     // Opened anew, so that the comparison sees what a start would find.
     return engine.open({ directory, warn });
   };
-  const { backend, directory } = await buildStore(target, name, { index, open });
+  const explain = (error: unknown): never => {
+    throw explainFullDisk(error, plan);
+  };
+  const { backend, directory } = await buildStore(target, name, { index, open }).catch(explain);
   const verifiedSize = async (): Promise<number> => {
     await verifyCopy(conversion, await backend.view(), digest);
     return backend.stat().sizeBytes;
   };
   try {
-    const afterBytes = await verifiedSize().finally(() => backend.close());
+    const afterBytes = await verifiedSize()
+      .finally(() => backend.close())
+      .catch(explain);
     const beforeBytes = source.stat().sizeBytes;
     refuseAboveQuota({ beforeBytes, afterBytes, margin: 1, quotaBytes: options.quotaBytes });
+    await recheckSpace(conversion, planned);
     return afterBytes;
   } catch (error) {
     await removeStore({ fs, directory, skipsPauses: () => true });

@@ -1,4 +1,4 @@
-// Whether the converted store will fit the disk and the quota.
+// How large the converted store will be, and whether it will fit the quota.
 import { join } from "node:path";
 import { humanBytes } from "@kvorum/base";
 import type { BuildContext } from "../state/install-snapshot.js";
@@ -63,21 +63,4 @@ export function refuseAboveQuota(sizes: {
       `the quota is ${humanBytes(quotaBytes)}, so NOSPACE would stop the cluster's writes. Raise ` +
       `--quota-backend-bytes to ${enoughBytes}, compact the history, or add ?values=zstd to the engine`,
   );
-}
-
-/** @param freeBytes undefined if unknown */
-export function tooLittleDisk(
-  path: string,
-  {
-    neededBytes,
-    freeBytes,
-  }: { readonly neededBytes: number; readonly freeBytes: number | undefined },
-  cause?: unknown,
-): StorageError {
-  const isShort = freeBytes !== undefined && freeBytes < neededBytes;
-  const found = isShort ? `only ${humanBytes(freeBytes)} are free` : "the disk ran full";
-  const message =
-    `the new store needs about ${humanBytes(neededBytes)} beside the old one in ${path}, but ` +
-    `${found}. Free some space there, or enlarge the volume`;
-  return new StorageError("NO_SPACE", message, { path, cause });
 }

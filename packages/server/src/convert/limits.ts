@@ -15,6 +15,13 @@ export const ESTIMATE_MARGIN = 1.05;
  */
 export const DISK_FACTOR = 1.2;
 export const DISK_EXTRA_BYTES = 4 * 1024 * 1024;
+/**
+ * How much a store grows by replaying entries, as a multiple of their size. Values may fill only
+ * half of their pages, and an engine with its own WAL holds them twice for a while.
+ */
+export const REPLAY_FACTOR = 3;
+/** Space for the first writes of a start, in the WAL and again in the store. */
+export const START_EXTRA_BYTES = 1024 * 1024;
 /** Time between two status reports. */
 export const STATUS_INTERVAL_MS = 3_000;
 /** The time left is unknown until a step has run this long: its first batches run unoptimized code. */

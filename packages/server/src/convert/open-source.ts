@@ -11,7 +11,9 @@ import { readEngineFile } from "../storage/engine-file.js";
 import { type Position, readPosition } from "../storage/position.js";
 import { StorageError } from "../storage/storage-error.js";
 import { hasWal } from "../storage/wal/read-wal.js";
+import { refuseShortStart, spaceByDisk } from "./disk-space.js";
 import type { PlanOptions } from "./plan.js";
+import { recoveryDemand } from "./start-demands.js";
 
 /** The store to convert, in a locked data directory. */
 export interface SourceStore {
@@ -45,7 +47,9 @@ export async function openSource(options: OpenSourceOptions): Promise<SourceStor
   const hasLog = await hasWal(fs, dataDirPaths(dataDir, walDir).walDirectory);
   if (options.isDryRun || !hasLog) return openWithoutLog(options);
   const metrics = createServerHistograms();
-  const disk = await reopenDisk({ ...options, metrics, unsafeNoSync: false });
+  const beforeLogRecovery = async (paths: DataDir, { index }: Position): Promise<void> =>
+    refuseShortStart(await spaceByDisk(fs, [await recoveryDemand({ fs, paths, applied: index })]));
+  const disk = await reopenDisk({ ...options, metrics, unsafeNoSync: false, beforeLogRecovery });
   // Their space is needed now.
   await disk.leftovers?.close();
   return { ...disk, release: () => closeDisk(disk) };

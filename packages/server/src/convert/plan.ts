@@ -2,20 +2,27 @@
 import type { FastView } from "@kvorum/backends";
 import { type Conversion, digestAndClose } from "./conversion.js";
 import { type StoreDigest, totalOf } from "./digest.js";
-import { refuseAboveQuota, tooLittleDisk } from "./estimate.js";
+import {
+  type DiskSpace,
+  isShort,
+  refuseShortStart,
+  type SpaceDemand,
+  spaceByDisk,
+  tooLittleDisk,
+} from "./disk-space.js";
+import { refuseAboveQuota } from "./estimate.js";
 import { DISK_EXTRA_BYTES, DISK_FACTOR, ESTIMATE_MARGIN } from "./limits.js";
 import { RecordSample } from "./sample.js";
 
-export interface ConversionPlan {
+/** Its `DiskSpace` is that of the new store's disk. */
+export interface ConversionPlan extends DiskSpace {
   readonly records: number;
   /** The old store's size. */
   readonly beforeBytes: number;
   /** The new store's size. */
   readonly estimatedBytes: number;
-  /** Free space that the conversion needs. */
-  readonly neededBytes: number;
-  /** Undefined if the file system does not tell. */
-  readonly freeBytes: number | undefined;
+  /** Other disks that the member uses, such as that of --wal-dir. */
+  readonly otherDisks: readonly DiskSpace[];
 }
 
 export interface ConversionReport extends ConversionPlan {
@@ -27,6 +34,7 @@ export interface PlannedCopy {
   readonly plan: ConversionPlan;
   /** Of the source. */
   readonly digest: StoreDigest;
+  readonly demands: PlanOptions["demands"];
 }
 
 export interface PlanOptions {
@@ -38,14 +46,18 @@ export interface PlanOptions {
   readonly checkpointBytes: number;
   /** The size of a new store that holds just the sample. */
   readonly measure: (sample: RecordSample) => Promise<number>;
+  /** Where the new store is built. */
+  readonly directory: string;
+  /** All that takes or frees space until the member serves, except the new store. */
+  readonly demands: readonly SpaceDemand[];
 }
 
 /** @throws StorageError "INVALID" above the quota, "NO_SPACE"; errors of the view */
 export async function planCopy(
   conversion: Conversion,
-  { view, expectedBytes, checkpointBytes, measure }: PlanOptions,
+  { view, expectedBytes, checkpointBytes, measure, directory, demands }: PlanOptions,
 ): Promise<PlannedCopy> {
-  const { options, source, memberDirectory, progress } = conversion;
+  const { options, source, progress } = conversion;
   const { fs, quotaBytes } = options;
   const sample = new RecordSample();
   progress.begin("reading", expectedBytes);
@@ -53,38 +65,43 @@ export async function planCopy(
     sample.add(bucket, records),
   );
   const recordBytes = totalOf(digest, "bytes");
-  const freeBytes = await fs.freeBytes?.(memberDirectory);
-  const neededFor = (storeBytes: number): number =>
-    Math.ceil(DISK_FACTOR * (storeBytes + checkpointBytes)) + DISK_EXTRA_BYTES;
-  const sampleBytes = await measure(sample).catch((error: unknown) => {
-    throw explainFullDisk(error, conversion, { neededBytes: neededFor(recordBytes), freeBytes });
+  const disksFor = (storeBytes: number): Promise<DiskSpace[]> => {
+    const bytes = Math.ceil(DISK_FACTOR * (storeBytes + checkpointBytes)) + DISK_EXTRA_BYTES;
+    return spaceByDisk(fs, [{ directory, convertingBytes: bytes, startBytes: bytes }, ...demands]);
+  };
+  const sampleBytes = await measure(sample).catch(async (error: unknown) => {
+    throw explainFullDisk(error, (await disksFor(recordBytes))[0]!);
   });
   const isWhole = sample.bytes === recordBytes;
   const estimatedBytes = isWhole
     ? sampleBytes
     : Math.ceil((sampleBytes * recordBytes) / sample.bytes);
+  const [storeDisk, ...otherDisks] = await disksFor(estimatedBytes);
   const plan: ConversionPlan = {
     records: totalOf(digest, "records"),
     beforeBytes: source.stat().sizeBytes,
     estimatedBytes,
-    neededBytes: neededFor(estimatedBytes),
-    freeBytes,
+    ...storeDisk!,
+    otherDisks: otherDisks.filter(({ neededBytes }) => neededBytes > 0),
   };
   const margin = isWhole ? 1 : ESTIMATE_MARGIN;
   refuseAboveQuota({ ...plan, afterBytes: estimatedBytes, margin, quotaBytes });
-  if (freeBytes !== undefined && freeBytes < plan.neededBytes) {
-    throw tooLittleDisk(memberDirectory, plan);
-  }
-  return { plan, digest };
+  if (isShort(plan)) throw tooLittleDisk(plan);
+  refuseShortStart(plan.otherDisks);
+  return { plan, digest, demands };
+}
+
+/**
+ * Call it between the copy and the switch. The store may have outgrown its estimate, and other
+ * programs may have taken space meanwhile.
+ * @throws StorageError "NO_SPACE"
+ */
+export async function recheckSpace({ options }: Conversion, planned: PlannedCopy): Promise<void> {
+  refuseShortStart(await spaceByDisk(options.fs, planned.demands));
 }
 
 /** Adds the space needed to the error of a full disk; returns other errors unchanged. */
-export function explainFullDisk(
-  error: unknown,
-  { memberDirectory }: Conversion,
-  space: Pick<ConversionPlan, "neededBytes" | "freeBytes">,
-): unknown {
+export function explainFullDisk(error: unknown, disk: DiskSpace): unknown {
   const { code = "" } = error as { readonly code?: string };
-  const isFull = ["NO_SPACE", "ENOSPC", "EDQUOT"].includes(code);
-  return isFull ? tooLittleDisk(memberDirectory, space, error) : error;
+  return ["NO_SPACE", "ENOSPC", "EDQUOT"].includes(code) ? tooLittleDisk(disk, error) : error;
 }

@@ -1,0 +1,164 @@
+import { execFileSync } from "node:child_process";
+import { randomBytes } from "node:crypto";
+import { mkdirSync, rmSync, statfsSync } from "node:fs";
+import { join } from "node:path";
+import { Client } from "@kvorum/client";
+import { expect, onTestFinished } from "vitest";
+import { diskEngines } from "../support/engines.js";
+import { ADOPT, convertToEtcd, etcdOf, utl } from "../support/etcd-adoption.js";
+import {
+  type ServerProcess,
+  scratchDirectory,
+  startEtcd,
+  startKvorum,
+} from "../support/processes.js";
+import { sampleOf, sampleSize } from "../support/sample.js";
+import { testUnless } from "../support/skip.js";
+
+/** At any free space, a conversion ends in a serving member, or is refused and does no harm. */
+
+const MEBIBYTE = 1024 * 1024;
+const AMPLE_MEBIBYTES = 256;
+const STEP_MEBIBYTES = sampleSize({ whole: 64, sample: 128 });
+/** They fill the last WAL segment so far that a start reserves the next. */
+const VALUES = 20;
+
+const etcd = etcdOf("3.7");
+const isRootOnLinux = process.platform === "linux" && process.getuid?.() === 0;
+const test = isRootOnLinux ? etcd.test : testUnless("only root on Linux can mount a small disk");
+
+interface Member {
+  readonly dataDir: string;
+  readonly args: readonly string[];
+}
+
+interface Scenario {
+  readonly name: string;
+  /** etcd, or an engine. */
+  readonly from: string;
+  /** Rejects with the refusal, or resolves to the new program once it serves. */
+  readonly convert: (member: Member) => Promise<ServerProcess>;
+}
+
+const start = (program: string, member: Member) =>
+  program === "etcd" ? startEtcd(etcd.path, member) : startKvorum(program, member);
+
+const [first, second = first, third = first] = sampleOf(diskEngines(), 3) as [string, ...string[]];
+
+const SCENARIOS: readonly Scenario[] = [
+  {
+    name: `adoption by ${first}`,
+    from: "etcd",
+    convert: ({ dataDir, args }) => start(first, { dataDir, args: [...args, ADOPT] }),
+  },
+  { name: `a restart with ${second}`, from: first, convert: (member) => start(second, member) },
+  {
+    name: `kvorumutl convert to ${third}`,
+    from: second,
+    async convert(member) {
+      await utl("convert", "--data-dir", member.dataDir, ...member.args, "--backend", third);
+      return start(third, member);
+    },
+  },
+  {
+    name: "the way back",
+    from: third,
+    async convert(member) {
+      await convertToEtcd(member.dataDir, ...member.args);
+      return start("etcd", member);
+    },
+  },
+];
+
+async function using(server: ServerProcess, use: (client: Client) => Promise<void>) {
+  const client = new Client({ endpoints: [server.endpoint] });
+  try {
+    await use(client);
+  } finally {
+    client.close();
+    await server.stop("SIGKILL");
+  }
+}
+
+/** The member is killed before its store has the last values, so a start must replay them. */
+async function killedMember(program: string): Promise<string> {
+  const template = scratchDirectory("template");
+  const args = ["--wal-dir", join(template, "wal"), "--backend-batch-interval", "1h"];
+  await using(await start(program, { dataDir: join(template, "data"), args }), async (client) => {
+    for (let i = 0; i < VALUES; i++) {
+      // A hash makes the store commit.
+      if (i === VALUES - 3) await client.maintenance.hashKv(0);
+      await client.kv.put(`k${i}`, randomBytes(MEBIBYTE));
+    }
+  });
+  return template;
+}
+
+function expectAllData(server: ServerProcess): Promise<void> {
+  return using(server, async (client) => {
+    await client.kv.put("new", "v");
+    await client.maintenance.hashKv(0);
+    expect((await client.kv.get("k", { prefix: true, countOnly: true })).count).toBe(VALUES);
+  });
+}
+
+/** @returns a function that lays out a fresh copy of the member, with that much free space */
+function smallDisk(template: string, holds: "everything" | "only --wal-dir") {
+  const [disk, ample] = [scratchDirectory("small"), scratchDirectory("ample")];
+  execFileSync("mount", ["-t", "tmpfs", "tmpfs", disk]);
+  onTestFinished(() => void execFileSync("umount", ["-l", disk]));
+  const resize = (bytes: number) => execFileSync("mount", ["-o", `remount,size=${bytes}`, disk]);
+  const [dataDir, walDir] = [
+    join(holds === "everything" ? disk : ample, "data"),
+    join(disk, "wal"),
+  ];
+  return (freeMebibytes: number): Member => {
+    resize(1024 * MEBIBYTE);
+    for (const [name, path] of Object.entries({ data: dataDir, wal: walDir })) {
+      rmSync(path, { recursive: true, force: true });
+      mkdirSync(path);
+      // The copy frees what was preallocated, so no start can live on that.
+      execFileSync("cp", ["-a", "--sparse=always", `${template}/${name}/.`, path]);
+    }
+    const { blocks, bfree, bsize } = statfsSync(disk);
+    resize((blocks - bfree) * bsize + freeMebibytes * MEBIBYTE);
+    return { dataDir, args: ["--wal-dir", walDir] };
+  };
+}
+
+const CASES = SCENARIOS.flatMap((scenario) =>
+  (["everything", "only --wal-dir"] as const).map((holds) => ({ ...scenario, holds })),
+);
+
+test.each(sampleOf(CASES, 2))(
+  "$name, on a small disk that holds $holds",
+  async ({ from, convert, holds }) => {
+    const layOut = smallDisk(await killedMember(from), holds);
+    const isAllowed = async (freeMebibytes: number): Promise<boolean> => {
+      const member = layOut(freeMebibytes);
+      const [converted] = await Promise.allSettled([convert(member)]);
+      if (converted.status === "fulfilled") return expectAllData(converted.value).then(() => true);
+      const at = `with ${freeMebibytes} MiB free`;
+      expect(String(converted.reason), at).toMatch(/not (converted|adopted).* needs about .* free/);
+      const [old] = await Promise.allSettled([start(from, member).then(expectAllData)]);
+      if (old.status === "fulfilled") return false;
+      const untouched = start(from, layOut(freeMebibytes)).then(expectAllData);
+      await expect(untouched, `${at}, the refusal did harm: ${old.reason}`).rejects.toThrow();
+      return false;
+    };
+
+    let allowed = AMPLE_MEBIBYTES;
+    expect(await isAllowed(allowed)).toBe(true);
+    // The second size holds one copy of the WAL, but not two in a row.
+    for (const free of [1, VALUES + 4]) expect(await isAllowed(free)).toBe(false);
+    for (let free = allowed - STEP_MEBIBYTES; free > VALUES + 4; free -= STEP_MEBIBYTES) {
+      if (await isAllowed(free)) allowed = free;
+    }
+    // The smallest size that is allowed is the one most likely to fail.
+    for (let step = STEP_MEBIBYTES / 2; step >= 1; step /= 2) {
+      if (allowed > step && (await isAllowed(allowed - step))) allowed -= step;
+    }
+    console.log(`allowed from ${allowed} MiB on`);
+  },
+  900_000,
+);
