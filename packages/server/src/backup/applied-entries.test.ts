@@ -1,4 +1,4 @@
-import type { Entry } from "@kvorum/raft";
+import { type Entry, EntryType } from "@kvorum/raft";
 import { expect, test } from "vitest";
 import {
   CONF_STATE,
@@ -83,5 +83,23 @@ test("has nothing before a snapshot that is installed while it runs, or a purge"
   wal.retainedSequence = Number.POSITIVE_INFINITY;
   await wal.purge(1);
   expect(await entries.read(51, 60)).toBeUndefined();
+  await wal.close();
+});
+
+test.each([
+  ["the start that forced it", 11],
+  ["a start between its conf changes", 12],
+  ["a later start", 15],
+])("reads no entry that --force-new-cluster has discarded, in %s", async (_, firstApplied) => {
+  const { wal, log, entries, write } = await openWal();
+  await write(1, 60, 2);
+  const forced = makeEntries(11, 2, { term: 2 }).map((entry) => {
+    return { ...entry, type: EntryType.ConfChange };
+  });
+  await wal.append(hardState(12), forced, SYNC);
+  log.splice(10, 50, ...forced);
+  await write(13, 5, 3);
+  for (const entry of log.slice(firstApplied - 1)) entries.applied(entry);
+  expect(await readAll(entries, 8, 17)).toEqual(texts(log.slice(7)));
   await wal.close();
 });

@@ -1,7 +1,7 @@
 import { join } from "node:path";
 import { WireReader } from "@kvorum/api";
 import type { FileSystem, LogIndex, Term } from "@kvorum/base";
-import type { Entry } from "@kvorum/raft";
+import { type Entry, EntryType } from "@kvorum/raft";
 import { decodeEntry } from "../storage/decode-entry.js";
 import type { Position } from "../storage/position.js";
 import { StorageError } from "../storage/storage-error.js";
@@ -16,7 +16,8 @@ import { memberBackupLimits } from "./limits.js";
  *
  * The WAL also holds entries that a leader has replaced, and only the terms tell them apart. The
  * Raft core forgets terms when it compacts, so this class notes them as entries are applied, and
- * scans the WAL once for those from before the member's start.
+ * scans the WAL once for those from before the member's start. It notes conf changes too, since
+ * --force-new-cluster gives them the term of the entries that they replace.
  */
 export class AppliedEntries {
   readonly #fs: FileSystem;
@@ -24,6 +25,8 @@ export class AppliedEntries {
   readonly #reader: EntryReader;
   /** Where each term begins, ascending. Entries before the first are unknown. */
   #terms: Position[] = [];
+  /** Those among the entries whose terms are known. */
+  readonly #confChanges = new Map<LogIndex, Entry>();
   #lastIndex: LogIndex = 0;
   /** A moving average. */
   #entryBytes = 1024;
@@ -37,7 +40,8 @@ export class AppliedEntries {
   }
 
   /** Call for each entry, in order. */
-  applied({ index, term, data }: Entry): void {
+  applied(entry: Entry): void {
+    const { index, term, data } = entry;
     this.#entryBytes += (data.length - this.#entryBytes) / 64;
     if (this.#lastIndex !== 0 && index !== this.#lastIndex + 1) {
       this.#terms = [];
@@ -45,6 +49,7 @@ export class AppliedEntries {
     }
     this.#lastIndex = index;
     if (term !== this.#terms.at(-1)?.term) this.#terms.push({ index, term });
+    if (entry.type !== EntryType.Normal) this.#confChanges.set(index, copyOf(entry));
   }
 
   /** One or more applied entries from `first` on; undefined if the WAL doesn't have that one. */
@@ -57,7 +62,8 @@ export class AppliedEntries {
     const expectedBytes = Math.ceil(2 * (last - first + 1) * this.#entryBytes);
     const bytesMax = Math.min(memberBackupLimits.readBytesMax, expectedBytes);
     try {
-      return await this.#reader.read({ first, last, termAt, bytesMax });
+      const entries = await this.#reader.read({ first, last, termAt, bytesMax });
+      return entries.map((entry) => this.#confChanges.get(entry.index) ?? entry);
     } catch (error) {
       const isCorrupt = error instanceof StorageError && error.code === "CORRUPT";
       const [oldest] = await listSegments(this.#fs, this.#directory);
@@ -71,7 +77,7 @@ export class AppliedEntries {
     const segments = await listSegments(this.#fs, this.#directory);
     const start = segments.findLastIndex(({ index }) => index <= first);
     if (known === undefined || start < 0) return;
-    const scan = new TermScan(known);
+    const scan = new TermScan(known, this.#confChanges.get(known.index));
     for (const { name } of segments.slice(start)) {
       const path = join(this.#directory, name);
       const reader = await FrameReader.open(this.#fs, path, { reusesMemory: true });
@@ -79,6 +85,7 @@ export class AppliedEntries {
       // A snapshot or another scan may have come meanwhile.
       if (this.#terms[0] !== known) return;
       this.#terms = [...scan.terms, ...this.#terms];
+      for (const entry of scan.confChanges) this.#confChanges.set(entry.index, entry);
       this.#hasEarlier = !scan.hasMetSnapshot;
       return;
     }
@@ -88,12 +95,16 @@ export class AppliedEntries {
 /** Replays the WAL's overwrites up to a committed entry. The log before that entry is then final. */
 class TermScan {
   terms: Position[] = [];
+  readonly confChanges: Entry[] = [];
   hasMetSnapshot = false;
   readonly #end: Position;
+  readonly #endChange: Entry | undefined;
   #lastIndex: LogIndex = 0;
 
-  constructor(end: Position) {
+  /** @param endChange the entry at `end`, if it is a conf change */
+  constructor(end: Position, endChange: Entry | undefined) {
     this.#end = end;
+    this.#endChange = endChange;
   }
 
   /** @returns whether the end was in this segment */
@@ -111,9 +122,13 @@ class TermScan {
     }
   }
 
-  #entry({ index, term }: Position): boolean {
+  #entry(entry: Entry): boolean {
+    const { index, term, data } = entry;
+    while ((this.confChanges.at(-1)?.index ?? 0) >= index) this.confChanges.pop();
     while ((this.terms.at(-1)?.index ?? 0) >= index) this.terms.pop();
-    if (index === this.#end.index && term === this.#end.term) return true;
+    const isAtEnd = index === this.#end.index && term === this.#end.term;
+    if (isAtEnd && Buffer.compare(data, this.#endChange?.data ?? data) === 0) return true;
+    if (entry.type !== EntryType.Normal) this.confChanges.push(copyOf(entry));
     if (term !== this.terms.at(-1)?.term) this.terms.push({ index, term });
     this.#lastIndex = index;
     return false;
@@ -124,6 +139,7 @@ class TermScan {
     const logged = termIn(this.terms, index);
     if (logged === undefined || (logged === term && index <= this.#lastIndex)) return;
     this.terms = [];
+    this.confChanges.length = 0;
     this.hasMetSnapshot = true;
   }
 }
@@ -131,4 +147,9 @@ class TermScan {
 function termIn(terms: readonly Position[], index: LogIndex): Term | undefined {
   for (let i = terms.length - 1; i >= 0; i--) if (terms[i]!.index <= index) return terms[i]!.term;
   return undefined;
+}
+
+/** The data are a view of a large buffer, which may be reused. */
+function copyOf(entry: Entry): Entry {
+  return { ...entry, data: Uint8Array.from(entry.data) };
 }

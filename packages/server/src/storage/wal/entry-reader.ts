@@ -14,7 +14,10 @@ import type { SegmentName } from "./segment-name.js";
 export interface WantedEntries {
   readonly first: LogIndex;
   readonly last: LogIndex;
-  /** The WAL also holds entries that a leader has replaced. Their terms tell them apart. */
+  /**
+   * The WAL also holds entries that a leader has replaced. Their terms tell them apart, except from
+   * the conf changes of --force-new-cluster, so the caller must substitute its own conf changes.
+   */
   readonly termAt: (index: LogIndex) => Term | undefined;
   /** Limit on the entries' data. At least one entry is read. */
   readonly bytesMax: number;
