@@ -1,6 +1,7 @@
 import { join } from "node:path";
 import {
   type Clock,
+  cleanUpAfter,
   type FileSystem,
   hex16,
   type LogIndex,
@@ -85,8 +86,7 @@ export class SnapStore {
       if (clock) saved?.({ encodeMs: encodedMs - startMs, syncMs: clock.nowMs() - encodedMs });
       return path;
     } catch (cause) {
-      await this.#fs.remove(path).catch(() => undefined);
-      throw fromSystemError(cause, "write", path);
+      throw await cleanUpAfter(fromSystemError(cause, "write", path), () => this.#fs.remove(path));
     }
   }
 

@@ -12,7 +12,7 @@
 // (etcd-io/etcd#22442). It also reads every segment, and fails on corruption that a start of Kvorum
 // never looks at.
 import { join } from "node:path";
-import { assert, type FileSystem } from "@kvorum/base";
+import { assert, cleanUpAfter, type FileSystem } from "@kvorum/base";
 import type { Entry, HardState } from "@kvorum/raft";
 import { BATCH_BUFFER_KEPT_BYTES, BATCH_BUFFER_START_BYTES, SEGMENT_BYTES } from "../limits.js";
 import { fromSystemError, StorageError } from "../storage-error.js";
@@ -75,9 +75,8 @@ export async function rewriteWal(options: RewriteOptions): Promise<void> {
       await fs.syncDirectory(directory);
     }
   } catch (cause) {
-    // Report the first error, not that of the cleanup.
-    await fs.remove(temporary).catch(() => {});
-    throw fromSystemError(cause, "rewrite the WAL in", directory);
+    const error = fromSystemError(cause, "rewrite the WAL in", directory);
+    throw await cleanUpAfter(error, () => fs.remove(temporary));
   }
 }
 

@@ -1,5 +1,5 @@
 import { join } from "node:path";
-import { type File, type FileSystem, syncNames } from "@kvorum/base";
+import { cleanUpAfter, type File, type FileSystem, syncNames } from "@kvorum/base";
 import { fromSystemError } from "../storage-error.js";
 import { copySegment } from "./copy-segment.js";
 import { listSegments } from "./read-wal.js";
@@ -53,9 +53,7 @@ async function copyAnew(fs: FileSystem, directory: string, name: string): Promis
   try {
     await withFile(await fs.open(path, "read"), (file) => copySegment(fs, file, temporary));
   } catch (error) {
-    // Report the first error, not that of the cleanup.
-    await fs.remove(temporary).catch(() => {});
-    throw error;
+    throw await cleanUpAfter(error, () => fs.remove(temporary));
   }
   await fs.rename(temporary, path);
 }

@@ -1,4 +1,4 @@
-import type { File, FileSystem } from "@kvorum/base";
+import { cleanUpAfter, type File, type FileSystem } from "@kvorum/base";
 
 export interface NewSegmentOptions {
   readonly fs: FileSystem;
@@ -24,8 +24,7 @@ export async function createSegmentFile(options: NewSegmentOptions): Promise<Fil
     return file;
   } catch (error) {
     await file.close();
-    await fs.remove(path).catch(() => undefined);
-    throw error;
+    throw await cleanUpAfter(error, () => fs.remove(path));
   }
 }
 
