@@ -310,6 +310,28 @@ etcd35.test.for([
   expect(await refusal(etcd.dataDir)).toContain(text);
 });
 
+etcd35.test(
+  "a v2 key of etcd 3.5 is refused if the newest .snap file is empty or gone",
+  async () => {
+    const etcd = await startEtcd(etcd35.path, { args: ["--enable-v2", "--snapshot-count", "5"] });
+    const put = { method: "PUT", body: new URLSearchParams({ value: "v" }) };
+    expect((await fetch(`http://${etcd.endpoint}/v2/keys/a`, put)).ok).toBe(true);
+    await using(etcd, fill);
+    await etcd.stop();
+    const snap = join(etcd.dataDir, "member", "snap");
+    const files = fs
+      .readdirSync(snap)
+      .filter((name) => name.endsWith(".snap"))
+      .sort()
+      .map((name) => join(snap, name));
+    fs.truncateSync(files.at(-1)!);
+    expect(await refusal(etcd.dataDir)).toContain("it has keys of the v2 API");
+    for (const file of files) fs.rmSync(file);
+    expect(await refusal(etcd.dataDir)).toContain("its log has requests of the v2 API");
+  },
+  TIMEOUT_MS,
+);
+
 withV2.test(
   "etcd 3.4 is refused",
   async ({ skip }) => {

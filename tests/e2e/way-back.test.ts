@@ -1,9 +1,11 @@
 import { join } from "node:path";
 import { loadEngine } from "@kvorum/backends";
+import { type FileSystem, MemoryFileSystem } from "@kvorum/base";
 import { nodeClock, nodeFileSystem } from "@kvorum/base/node";
 import { Client } from "@kvorum/client";
 import { expect } from "vitest";
 import { convertToEtcd } from "../../packages/server/src/adopt/convert-to-etcd.js";
+import { readAsEtcd } from "../../packages/server/src/adopt/testing/etcd-start.js";
 import {
   History,
   MEMBERS_MAX,
@@ -127,3 +129,39 @@ for (const seed of seedsToRun(4)) {
   etcd37.test(`seed ${seed}, with etcd 3.7`, () => thereAndBack(etcd37.path, seed), TIMEOUT_MS);
   etcd36.test(`seed ${seed}, with etcd 3.6`, () => thereAndBack(etcd36.path, seed), TIMEOUT_MS);
 }
+
+/** A stopped sole member of etcd whose WAL has replaced entries after its last snapshot. */
+async function etcdWithReplacedTail(): Promise<Member> {
+  const paths = dataDirPaths(join(scratchDirectory("replaced"), "data"));
+  const write = (fs: FileSystem, seed: number) =>
+    History.write({ fs, paths, seed, owner: "etcd", peerUrls });
+  for (let seed = 1; ; seed++) {
+    const fs = new MemoryFileSystem();
+    const history = await write(fs, seed);
+    const { log, commit, events } = history;
+    if (history.membersAt(commit).length > 1 || events.includes("snapshots out of order")) continue;
+    const { snapshot, entries } = await readAsEtcd(fs, paths);
+    if (snapshot.index + entries.length === log.length) continue;
+    await write(nodeFileSystem, seed);
+    return { dataDir: paths.path, walDir: paths.walDirectory, puts: history.putsAt(log.length) };
+  }
+}
+
+etcd37.test("a WAL that etcd would misread is adopted without the replaced entries", async () => {
+  const member = await etcdWithReplacedTail();
+  const kvorum = await adopt(member);
+  await checkAndWrite(kvorum.endpoints[0]!, member, "Kvorum").finally(kvorum.stop);
+});
+
+etcd37.test("once etcd has revived them, it is adopted only after a snapshot", async () => {
+  const member = await etcdWithReplacedTail();
+  const serveOnce = async (flags: string[]) => {
+    const { etcd } = await launchEtcd(etcd37.path, member, flags);
+    await etcd.serving();
+    await etcd.stop();
+  };
+  await serveOnce([]);
+  await expect(adopt(member)).rejects.toThrow("etcd has revived the replaced entries");
+  await serveOnce(["--snapshot-count", "1"]);
+  await (await adopt(member)).stop();
+});

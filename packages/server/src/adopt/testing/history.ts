@@ -41,7 +41,8 @@ interface Step extends EntryContent {
 }
 
 const NO_OP: Step = { type: EntryType.Normal, data: new Uint8Array(0) };
-const SEGMENT_BYTES = 2_048;
+/** Small segments, so that truncations cross them. No history is cut off by a power loss. */
+const WAL = { segmentBytes: 2_048, isDurable: false };
 const SELF = 1;
 /** How many members a history has at most, counting the removed ones. */
 export const MEMBERS_MAX = 7;
@@ -82,7 +83,7 @@ export class History {
       await openDataDir({ fs, dataDir: paths.path, engine: owner.name, lock });
     }
     const metadata = { memberId: BigInt(SELF), clusterId: 77n };
-    const wal = { fs, directory: paths.walDirectory, segmentBytes: SEGMENT_BYTES };
+    const wal = { ...WAL, fs, directory: paths.walDirectory };
     const history = new History(options, await Wal.create({ ...wal, metadata }));
     await history.#live();
     await history.#writeStore();
@@ -207,7 +208,7 @@ export class History {
   async #restart(): Promise<void> {
     const { fs, paths } = this.#options;
     await this.#wal.close();
-    const wal = { fs, directory: paths.walDirectory, segmentBytes: SEGMENT_BYTES };
+    const wal = { ...WAL, fs, directory: paths.walDirectory };
     this.#wal = (await Wal.open({ ...wal, snapshot: this.#snapshot })).wal;
     this.#uninstalled = undefined;
   }
