@@ -125,7 +125,8 @@ async function thereAndBack(firstEtcd: string, seed: number): Promise<void> {
   await checkAndWrite(etcd.endpoint, member, "etcd again").finally(() => etcd.stop());
 }
 
-for (const seed of seedsToRun(4)) {
+// Without the rewrite of the WAL, etcd revives entries in these.
+for (const seed of seedsToRun([8, 9, 12, 14])) {
   etcd37.test(`seed ${seed}, with etcd 3.7`, () => thereAndBack(etcd37.path, seed), TIMEOUT_MS);
   etcd36.test(`seed ${seed}, with etcd 3.6`, () => thereAndBack(etcd36.path, seed), TIMEOUT_MS);
 }

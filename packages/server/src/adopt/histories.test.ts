@@ -11,7 +11,8 @@ import { etcdFinds, goBack, kvorumFinds, logOf } from "./testing/starts.js";
  * KVORUM_SEED=7 replays one, and KVORUM_SEEDS=2000 runs that many.
  */
 
-const seeds = seedsToRun(40);
+const DEFAULT_SEEDS = Array.from({ length: 40 }, (_, i) => i + 1);
+const seeds = seedsToRun(DEFAULT_SEEDS);
 
 async function begin(seed: number, owner: "etcd" | "Kvorum") {
   const fs = new MemoryFileSystem({ seed, hasJournal: false });
@@ -46,7 +47,7 @@ test.each(seeds)("seed %i: etcd's log is adopted without what was replaced", asy
 
 test("the default seeds reach every kind of event", async () => {
   const events = new Set<string>();
-  for (let seed = 1; seed <= 40; seed++) {
+  for (const seed of DEFAULT_SEEDS) {
     const { history } = await begin(seed, seed % 2 === 0 ? "etcd" : "Kvorum");
     for (const event of history.events) events.add(event);
   }

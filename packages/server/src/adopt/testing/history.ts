@@ -116,6 +116,13 @@ export class History {
       else if (this.#chance(0.5)) this.#apply(this.commit);
       if (this.#chance(0.25)) await this.#takeSnapshot();
     }
+    // Replaced entries matter most if the member stops before its log has grown past them.
+    if (this.#chance(0.6)) {
+      await this.#append(this.#newPuts(20));
+      await this.#happen();
+      this.#apply(this.commit);
+      if (this.#chance(0.5)) await this.#takeSnapshot();
+    }
     await this.#wal.close();
   }
 
@@ -309,8 +316,8 @@ export class History {
 }
 
 /** `KVORUM_SEEDS` seeds from `KVORUM_SEED` on; a lone `KVORUM_SEED` is one. */
-export function seedsToRun(byDefault: number): number[] {
+export function seedsToRun(byDefault: readonly number[]): readonly number[] {
   const { KVORUM_SEED, KVORUM_SEEDS } = process.env;
-  const length = Number(KVORUM_SEEDS ?? (KVORUM_SEED === undefined ? byDefault : 1));
-  return Array.from({ length }, (_, i) => Number(KVORUM_SEED ?? 1) + i);
+  if (KVORUM_SEED === undefined && KVORUM_SEEDS === undefined) return byDefault;
+  return Array.from({ length: Number(KVORUM_SEEDS ?? 1) }, (_, i) => Number(KVORUM_SEED ?? 1) + i);
 }

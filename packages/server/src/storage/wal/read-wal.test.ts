@@ -45,6 +45,17 @@ test("all committed snapshots of a log are found, or those from the index on", a
   expect(await found(99)).toEqual([0, 100, 300]);
 });
 
+test("a leader's snapshot is found if etcd has recorded an older one in the next segment", async () => {
+  fs = await newFileSystem();
+  const wal = await createWal(fs, 4096);
+  await wal.append(committed(5), makeEntries(1, 9), SYNC);
+  await wal.saveSnapshot({ index: 20, term: 1, confState: CONF_STATE });
+  await wal.append(committed(20), makeEntries(21, 1, { bytes: 4096 }), SYNC);
+  await wal.saveSnapshot({ index: 5, term: 1, confState: CONF_STATE });
+  await wal.close();
+  expect(await found(20)).toEqual([0, 20, 5]);
+});
+
 test("segments before the one with the snapshot are not read", async () => {
   const path = join(WAL_DIRECTORY, segments[0]!);
   const bytes = Buffer.from(await fs.readFile(path));
