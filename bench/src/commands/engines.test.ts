@@ -83,7 +83,8 @@ it("reports an engine that throws, crashes or hangs, without its secret settings
     "its process was ended by SIGKILL",
     expect.stringContaining("may never settle"),
   ]);
-  expect(output).not.toContain("made-up-word");
+  const files = ["json", "html"].map((end) => readFileSync(run.pathOf(`bench-engines.${end}`)));
+  expect([output, ...files].join()).not.toContain("made-up-word");
 });
 
 it.each([
@@ -102,7 +103,9 @@ it.each([
 });
 
 it("gives no rate in micro for an engine with a wrong result", async () => {
-  const { code, output } = await start("micro", "--stages", "engine", "--engines", FAULTY).ended;
+  const engine = `${FAULTY}?url=postgres://app:made-up-word@db/kv`;
+  const { code, output } = await start("micro", "--stages", "engine", "--engines", engine).ended;
   expect(code).toBe(1);
-  expect(output).toMatch(/^faulty-engine: the stage engine failed: get returned nothing.*\n$/);
+  expect(output).toMatch(/^faulty-engine\S*: the stage engine failed: get returned nothing.*\n$/);
+  expect(output).not.toContain("made-up-word");
 });

@@ -8,7 +8,7 @@ import type { CommandLine } from "./flags.js";
 import { reportPaths } from "./output-paths.js";
 
 /** Chosen so that three built-in engines take under a minute on two cores. */
-const ROUNDS = 6;
+const ROUNDS = 5;
 const KEYS = 50_000;
 /** Large values get fewer keys by default, so that a round takes about as long. */
 const STORE_BYTES = 32e6;

@@ -142,7 +142,7 @@ const SECTIONS: Readonly<Record<Verb, readonly string[]>> = {
     `Choice
   --engines LIST      engines, or paths of modules of engines (${PERSISTENT});
                       the first is the reference
-  --rounds N          more rounds tell smaller differences from noise (default 6)
+  --rounds N          more rounds tell smaller differences from noise (default 5)
   --scratch-dir DIR   a directory on the disk to measure (default: the system's)`,
     `Data
   --keys N            records in the store (default 50000, or as many values as make 32 MB)

@@ -30,6 +30,8 @@ export type RunStep = (name: EngineStep, measure: () => Promise<StepResult>) => 
 /** A row that repeats an operation is short, since processes differ more than repetitions do. */
 const REPEAT = { time: 100, warmupTime: 30, iterations: 1, warmupIterations: 1, throws: true };
 const GETS_PER_SAMPLE = 250;
+/** V8 optimizes a get after some thousands of calls; a very slow engine need not wait for that. */
+const GET_WARMUP = { samples: 40, msMax: 1000 };
 const SINGLE_COMMITS_MAX = 200;
 /** Beside the reads, a tenth of a full commit starts at this interval. */
 const BESIDE = { commits: 8, intervalMs: 20 };
@@ -60,7 +62,7 @@ export async function measureEngine(
   };
   const before = processUsage(process.pid);
   await step("commit-many", () => commit(store, { total: keyCount, each: commitRecords }));
-  await step("get", () => repeat("gets", GETS_PER_SAMPLE, () => store.readRandom(GETS_PER_SAMPLE)));
+  await step("get", () => readRandom(store));
   await step("scan", () => repeat("records", store.revisions, () => store.scan()));
   await step("get-beside-commits", () => readBesideCommits(store, Math.ceil(commitRecords / 10)));
   if (persistent) {
@@ -104,6 +106,12 @@ async function commit(
     while (store.revisions < end) await store.append(Math.min(each, end - store.revisions));
     return total - each;
   });
+}
+
+function readRandom(store: CheckedStore): Promise<StepResult> {
+  const sample = (): number => store.readRandom(GETS_PER_SAMPLE);
+  for (let i = 0, ms = 0; i < GET_WARMUP.samples && ms < GET_WARMUP.msMax; i++) ms += sample();
+  return repeat("gets", GETS_PER_SAMPLE, sample);
 }
 
 /**

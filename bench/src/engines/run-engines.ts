@@ -3,7 +3,6 @@ import { once } from "node:events";
 import { mkdtempSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
-import { redactorOf } from "@kvorum/backends";
 import { nodeFileSystem } from "@kvorum/base/node";
 import type { ComparisonOptions, Session } from "../compare/comparison-session.js";
 import { processUsage } from "../compare/process-usage.js";
@@ -74,8 +73,7 @@ async function runRound(session: Session, target: Target, round: number): Promis
     }
   } else if (!session.options.isInterrupted()) {
     // A Ctrl-C reaches the engine's process too, which is no fault of the engine.
-    const reason = redactorOf(task.backend)?.(failure) ?? failure;
-    session.failures.push({ ...run, workload: step, reason });
+    session.failures.push({ ...run, workload: step, reason: failure });
   }
 }
 
