@@ -1,6 +1,8 @@
 import assert from "node:assert/strict";
 import { bytesToLatin1, equalBytes, latin1ToBytes } from "@kvorum/base";
-import { BackendError, type BackendErrorCode, type Op } from "../port.js";
+import { type Backend, BackendError, type BackendErrorCode, BUCKETS, type Op } from "../port.js";
+import { collectNow } from "./context.js";
+import type { Model } from "./model.js";
 
 /**
  * Assertions for people who write an engine: a failure says in a few lines what was expected of the
@@ -67,6 +69,25 @@ export function assertKeys(
     expected.map((key) => [key, ""]),
     what,
   );
+}
+
+/**
+ * Asserts that scans and `get` find exactly the model's records.
+ * @param what was read, such as "the reopened store"
+ */
+export async function assertHolds(store: Backend, model: Model, what: string): Promise<void> {
+  for (const bucket of BUCKETS) {
+    const expected = model.scan(bucket);
+    assertRecords(await collectNow(store, bucket), expected, `${what}, bucket "${bucket}"`);
+    for (const [key, value] of expected) {
+      const found = store.get(bucket, latin1ToBytes(key));
+      assertBytes(found, latin1ToBytes(value), `${what}: the value of ${shown(key)}`);
+    }
+  }
+  for (const { bucket, key } of model.deletions) {
+    if (model.get(bucket, key) !== undefined || store.get(bucket, key) === undefined) continue;
+    assert.fail(`${what}: get finds the deleted key ${shown(bytesToLatin1(key))}`);
+  }
 }
 
 /**

@@ -1,113 +1,89 @@
-import { rmSync } from "node:fs";
+import assert from "node:assert/strict";
+import { existsSync } from "node:fs";
 import { mkdtemp, rm } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { bytesToLatin1 } from "@kvorum/base";
+import { bytesToLatin1, type Timer } from "@kvorum/base";
+import { nodeClock } from "@kvorum/base/node";
 import { loadEngine } from "../load-engine.js";
 import {
   type Backend,
   BUCKETS,
   type Bucket,
   type Engine,
-  type Op,
   type ScanRange,
   type View,
 } from "../port.js";
+import { Scratch } from "./process/scratch.js";
 
-export interface ConformanceOptions {
-  /**
-   * What `--backend` would be given: a name, a path or a module. An engine object also works, but
-   * then the tests that kill a process are skipped, because a child process can't load it.
-   */
+/** Something that a member relies on: one line of a verdict, decided by one or more checks. */
+export interface Rule {
+  readonly id: string;
+  /** What holds if the rule is passed. */
+  readonly text: string;
+  /** What usually breaks it. */
+  readonly likelyCause: string;
+  /** If it fails, no other rule is checked: that would be unsafe, or only repeat the failure. */
+  readonly isPrecondition?: boolean;
+  /** Registers the rule's checks. */
+  define(context: ConformanceContext): void;
+}
+
+export interface Check {
+  readonly name: string;
+  /** It starts processes or mounts file systems, and takes many seconds. */
+  readonly isSlow: boolean;
+  /** @throws Skipped; anything else is a failure */
+  run(): Promise<void>;
+}
+
+/** Ends a check that has proved nothing. Its message is the reason. */
+export class Skipped extends Error {
+  /** The check applies to the engine, so a verdict without it is incomplete. */
+  readonly isGap: boolean;
+
+  constructor(reason: string, { isGap }: { readonly isGap: boolean }) {
+    super(reason);
+    this.isGap = isGap;
+  }
+}
+
+export interface ContextOptions {
   readonly engine: string | Engine;
-  /**
-   * Registers a test: `test` of vitest, of node:test or of any runner with this shape. A test that
-   * does not apply calls `skip` on the context that the runner passes to `run`, if there is one.
-   */
-  readonly test: (name: string, run: () => Promise<void>) => unknown;
-  /** The seed of the random tests, which is printed. Default: KVORUM_SEED, or else a random one. */
-  readonly seed?: number;
-}
-
-const PARENT = join(tmpdir(), "kvorum-conformance-");
-
-/**
- * A store is not reused beyond this: some engines keep deleted data, and reread it for each view.
- */
-const REUSED_BYTES_MAX = 64 << 20;
-
-/** Ends a test that does not apply. Its message is the reason. */
-class Skipped extends Error {}
-
-/** What vitest and node:test pass to a test, and Mocha has as `this`. */
-interface RunnerContext {
-  skip?(reason: string): void;
-}
-
-function storeIn(parent: string): string {
-  return join(parent, "store");
-}
-
-/** An open store in a directory of its own. */
-class SharedStore {
-  readonly store: Backend;
-  readonly directory: string;
-  readonly #parent: string;
-  /** Nobody says which test is the last. */
-  readonly #removeAtExit = () => rmSync(this.#parent, { recursive: true, force: true });
-
-  private constructor(store: Backend, parent: string) {
-    this.store = store;
-    this.directory = storeIn(parent);
-    this.#parent = parent;
-    process.once("exit", this.#removeAtExit);
-  }
-
-  static async open(engine: Engine): Promise<SharedStore> {
-    const parent = await mkdtemp(PARENT);
-    return new SharedStore(await engine.open({ directory: storeIn(parent) }), parent);
-  }
-
-  /** Removes the records; or the store, if it holds so much that it is quicker to begin anew. */
-  async renew(): Promise<boolean> {
-    if (this.store.stat().sizeBytes > REUSED_BYTES_MAX) {
-      await this.close();
-      return false;
-    }
-    const ops: Op[] = [];
-    const view = await this.store.view();
-    for (const bucket of BUCKETS) {
-      for await (const { keys } of view.scan(bucket)) {
-        for (const key of keys) ops.push({ bucket, key, value: undefined });
-      }
-    }
-    await view.close();
-    await this.store.commit(ops);
-    return true;
-  }
-
-  async close(): Promise<void> {
-    await this.store.close();
-    process.off("exit", this.#removeAtExit);
-    await rm(this.#parent, { recursive: true, force: true });
-  }
-}
-
-/** What the groups of tests share: the engine, directories, and how to register a test. */
-export class ConformanceContext {
-  readonly #options: ConformanceOptions;
   readonly seed: number;
-  #shared: SharedStore | undefined;
+  /** A directory that the caller cleans up, however this process ends. Default: temporary ones. */
+  readonly scratch?: string;
+  /** Called between the steps of a long check, so that it is not taken for a hang. */
+  readonly onProgress?: () => void;
+}
 
-  constructor(options: ConformanceOptions) {
+/** The given seed, or else KVORUM_SEED, or else a random one. */
+export function seedOf(given: number | undefined): number {
+  const seed = given ?? Number(process.env.KVORUM_SEED);
+  return Number.isSafeInteger(seed) ? seed : Math.floor(Math.random() * 2 ** 31);
+}
+
+/** @param directory does not exist yet; the check may also use paths that begin with it */
+type Body = (engine: Engine, directory: string) => Promise<void>;
+
+/** How long a failed check waits for its stores to close; a broken engine may never close them. */
+const CLOSE_AFTER_FAILURE_MS = 5_000;
+
+/** What the checks share: the engine, the seed, directories, and how to register a check. */
+export class ConformanceContext {
+  readonly seed: number;
+  readonly #options: ContextOptions;
+  #registered: { readonly name: string; readonly isSlow: boolean; readonly body: Body }[] = [];
+  #stopReason: string | undefined;
+
+  constructor(options: ContextOptions) {
     this.#options = options;
-    const given = options.seed ?? Number(process.env.KVORUM_SEED);
-    this.seed = Number.isSafeInteger(given) ? given : Math.floor(Math.random() * 2 ** 31);
+    this.seed = options.seed;
   }
 
-  /** What a child process can load, if there is such a thing. */
-  get loadable(): string | undefined {
-    return typeof this.#options.engine === "string" ? this.#options.engine : undefined;
+  /** Why no further check may run, if that is so. */
+  get stopReason(): string | undefined {
+    return this.#stopReason;
   }
 
   engine(): Promise<Engine> {
@@ -115,84 +91,117 @@ export class ConformanceContext {
     return typeof engine === "string" ? loadEngine(engine) : Promise.resolve(engine);
   }
 
-  /** Registers a test that gets the engine and an empty directory, which is removed afterwards. */
-  test(name: string, run: (engine: Engine, directory: string) => Promise<void>): void {
-    this.#register(name, async () => {
-      await this.#shared?.close();
-      this.#shared = undefined;
-      await this.#runInDirectory(run);
-    });
+  /** What a child process can load. Skips the running check if there is no such thing. */
+  loadable(): string {
+    const { engine } = this.#options;
+    return typeof engine === "string"
+      ? engine
+      : this.cannotCheck("the engine was given as an object");
   }
 
-  /**
-   * Like `test`, for a test that mostly waits for other processes.
-   * @returns a function that starts it early, alongside a test that measures no time
-   */
-  testAside(name: string, run: (engine: Engine, directory: string) => Promise<void>): () => void {
-    let begun: Promise<void> | undefined;
-    this.#register(name, async () => {
-      const running = begun ?? this.#runInDirectory(run);
-      // A runner may try again.
-      begun = undefined;
-      await running;
-    });
-    return () => {
-      begun ??= this.#runInDirectory(run);
-      // It fails in its turn.
-      begun.catch(() => {});
-    };
+  checksOf(rule: Rule): Check[] {
+    this.#registered = [];
+    rule.define(this);
+    return this.#registered.map(({ name, isSlow, body }) => ({
+      name,
+      isSlow,
+      run: async () => {
+        if (this.#stopReason !== undefined) this.cannotCheck(this.#stopReason);
+        try {
+          await this.#runInDirectory(body, { isSlow });
+        } catch (error) {
+          if (rule.isPrecondition) this.#stopReason ??= `the rule "${rule.id}" failed`;
+          throw error;
+        }
+      },
+    }));
   }
 
-  /**
-   * Registers a test that gets an open store without records. Tests of this kind share one, because
-   * most engines take longer to open than the test does.
-   */
-  testStore(name: string, run: (store: Backend, directory: string) => Promise<void>): void {
-    this.#register(name, async () => {
-      const shared = this.#shared ?? (await SharedStore.open(await this.engine()));
-      // Meanwhile it is nobody else's, if the runner runs tests side by side.
-      this.#shared = undefined;
-      try {
-        await run(shared.store, shared.directory);
-        if (!(await shared.renew())) return;
-      } catch (error) {
-        await shared.close().catch(() => {});
-        throw error;
-      }
-      if (this.#shared === undefined) this.#shared = shared;
-      else await shared.close();
-    });
+  /** Registers a check that gets the engine and a directory, which is removed afterwards. */
+  test(name: string, body: Body): void {
+    this.#registered.push({ name, isSlow: false, body });
   }
 
-  async #runInDirectory(run: (engine: Engine, directory: string) => Promise<void>): Promise<void> {
+  /** Like `test`, for a check that starts processes or mounts file systems. */
+  testSlow(name: string, body: Body): void {
+    this.#registered.push({ name, isSlow: true, body });
+  }
+
+  /** Registers a check that gets a new, open store. */
+  testStore(name: string, body: (store: Backend, directory: string) => Promise<void>): void {
+    this.test(name, async (engine, directory) => body(await engine.open({ directory }), directory));
+  }
+
+  noteProgress(): void {
+    this.#options.onProgress?.();
+  }
+
+  /** Ends the running check, because there is nothing that it could prove about this engine. */
+  skip(reason: string): never {
+    throw new Skipped(reason, { isGap: false });
+  }
+
+  /** Ends the running check, which applies to this engine, because something is missing for it. */
+  cannotCheck(reason: string): never {
+    throw new Skipped(reason, { isGap: true });
+  }
+
+  skipUnlessPersistent(engine: Engine): void {
+    if (!engine.capabilities.persistent) this.skip("the engine is not persistent");
+  }
+
+  async #runInDirectory(body: Body, { isSlow }: { readonly isSlow: boolean }): Promise<void> {
     const engine = await this.engine();
-    const parent = await mkdtemp(PARENT);
+    const { scratch: given } = this.#options;
+    const scratch = isSlow && given === undefined ? await Scratch.create(tmpdir()) : undefined;
+    const parent = await mkdtemp(join(scratch?.path ?? given ?? tmpdir(), "kvorum-conformance-"));
+    const stores = new Map<string, Backend>();
+    const closeAll = () => Promise.all([...stores.values()].map(async (store) => store.close()));
     try {
-      await run(engine, storeIn(parent));
+      await body(this.#guarded(engine, stores), join(parent, "store"));
+      await closeAll();
+    } catch (error) {
+      // The first error is the one to report.
+      let timer: Timer | undefined;
+      await new Promise((resolve) => {
+        timer = nodeClock.after(CLOSE_AFTER_FAILURE_MS, () => resolve(undefined));
+        closeAll().then(resolve, resolve);
+      });
+      timer?.clear();
+      throw error;
     } finally {
-      await rm(parent, { recursive: true, force: true });
+      await (scratch?.remove() ?? rm(parent, { recursive: true, force: true, maxRetries: 3 }));
     }
   }
 
-  /** Ends the running test as skipped, because it proves nothing here. */
-  skip(reason: string): never {
-    throw new Skipped(reason);
+  /**
+   * The engine as a check gets it. A new store that has records may be somebody's database, which
+   * the engine opens whatever the directory is, so nothing more is written after that.
+   * @param stores receives the latest store of each directory
+   */
+  #guarded(engine: Engine, stores: Map<string, Backend>): Engine {
+    const open: Engine["open"] = async (options) => {
+      const isNew = !stores.has(options.directory) && !existsSync(options.directory);
+      const store = await engine.open(options);
+      stores.set(options.directory, store);
+      const bucket = isNew ? await firstBucketWithRecords(store) : undefined;
+      if (bucket === undefined) return store;
+      this.#stopReason = "a new store was not empty, so nothing more was written";
+      assert.fail(`a new store already has records in bucket "${bucket}"; it was left untouched`);
+    };
+    return Object.create(engine, { open: { value: open } });
   }
+}
 
-  #register(name: string, run: () => Promise<void>): void {
-    // No named parameter: Jest and Mocha would take it for a `done` callback, and wait for its
-    // call.
-    this.#options.test(name, async function (this: RunnerContext | undefined) {
-      try {
-        await run();
-      } catch (error) {
-        if (!(error instanceof Skipped)) throw error;
-        console.log(`conformance: skipped "${name}": ${error.message}`);
-        // biome-ignore lint/complexity/noArguments: vitest refuses a rest parameter beside fixtures.
-        const runner: RunnerContext | undefined = arguments[0] ?? this;
-        runner?.skip?.(error.message);
-      }
-    });
+async function firstBucketWithRecords(store: Backend): Promise<Bucket | undefined> {
+  const view = await store.view();
+  try {
+    for (const bucket of BUCKETS) {
+      for await (const { keys } of view.scan(bucket)) if (keys.length > 0) return bucket;
+    }
+    return undefined;
+  } finally {
+    await view.close();
   }
 }
 

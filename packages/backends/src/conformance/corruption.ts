@@ -5,6 +5,7 @@ import { latin1ToBytes } from "@kvorum/base";
 import { type Backend, BackendError, type Bucket, type Engine, type Op } from "../port.js";
 import { assertBytes, assertRecords, type TextRecord } from "./assertions.js";
 import { type ConformanceContext, collectNow } from "./context.js";
+import { requireDataInDirectory } from "./directory.js";
 import { Model, noise, revisionKey } from "./model.js";
 
 const NAME = "damage to a file is reported, never passed on";
@@ -21,12 +22,10 @@ const FILLED: readonly Bucket[] = ["key", "lease", "authUsers"];
  */
 export function testCorruption(context: ConformanceContext): void {
   context.test(NAME, async (engine, directory) => {
-    if (!engine.capabilities.persistent) {
-      return context.skip("the engine is not persistent");
-    }
+    context.skipUnlessPersistent(engine);
+    await requireDataInDirectory(context, engine, directory);
     const expected = await build(engine, directory);
     const files = await filesWithin(directory);
-    if (files.length === 0) return context.skip("the engine has no files");
     let reported = 0;
     for (const file of files) {
       const { size } = await stat(join(directory, file));
@@ -40,6 +39,7 @@ export function testCorruption(context: ConformanceContext): void {
       // Each is left to its end, as it works in the directory that goes with the test.
       await Promise.allSettled(inspections);
       await Promise.all(inspections);
+      context.noteProgress();
     }
     assert.ok(
       reported > 0,
@@ -70,7 +70,7 @@ async function build(engine: Engine, directory: string): Promise<Content> {
 }
 
 async function filesWithin(directory: string): Promise<string[]> {
-  const names = await readdir(directory, { recursive: true }).catch(() => []);
+  const names = await readdir(directory, { recursive: true });
   const files: string[] = [];
   for (const name of names.sort()) {
     const found = await stat(join(directory, name));

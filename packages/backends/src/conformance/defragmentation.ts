@@ -2,13 +2,14 @@ import assert from "node:assert/strict";
 import { BackendError, type DefragmentProgress, type Op } from "../port.js";
 import {
   assertBytes,
+  assertHolds,
   assertRecords,
   assertRefused,
   type TextRecord,
   textRecord,
 } from "./assertions.js";
 import { type ConformanceContext, collect, collectNow } from "./context.js";
-import { noise, revisionKey } from "./model.js";
+import { Model, mixedOps, noise, revisionKey } from "./model.js";
 
 const RECORDS = 5_000;
 
@@ -38,13 +39,34 @@ export function testDefragmentation(context: ConformanceContext): void {
       assertBytes(store.get("meta", Buffer.from("last")), value);
     }
     await defragmentation;
-    assert.equal((await collect(view, "key")).length, RECORDS / 2);
+    const kept = ops.slice(RECORDS / 2).map(textRecord);
+    assertRecords(await collect(view, "key"), kept, "a view from before the defragmentation");
     assertRecords(await collect(view, "meta"), []);
     await view.close();
     for (let i = 1; i <= written; i++) {
       assert.equal(store.get("lease", Buffer.from(String(i)))?.length, String(i).length);
     }
-    assert.equal((await collectNow(store, "key")).length, RECORDS / 2);
+    assertRecords(await collectNow(store, "key"), kept, "a scan after the defragmentation");
+  });
+
+  context.test("a defragmentation loses and revives nothing", async (engine, directory) => {
+    const model = new Model();
+    let store = await engine.open({ directory });
+    const verify = async (when: string): Promise<void> => {
+      await assertHolds(store, model, `the store ${when}`);
+      if (!engine.capabilities.persistent) return;
+      await store.close();
+      store = await engine.open({ directory });
+      await assertHolds(store, model, `the store, reopened ${when}`);
+    };
+    for (const generation of [1, 2]) await model.commit(store, mixedOps(generation));
+    await store.defragment(() => {});
+    await verify("after a defragmentation");
+    await Promise.all([store.defragment(() => {}), model.commit(store, mixedOps(3))]);
+    await verify("after a commit during a defragmentation");
+    await store.defragment(() => {});
+    await model.commit(store, mixedOps(4));
+    await verify("after a defragmentation and a commit");
   });
 
   context.testStore("what the caller throws ends a defragmentation alone", async (store) => {
@@ -85,7 +107,10 @@ export function testDefragmentation(context: ConformanceContext): void {
     const last = steps.at(-1)!;
     assert.equal(last.doneBytes, last.totalBytes);
     const after = store.stat();
-    assert.ok(after.sizeBytes < before.sizeBytes / 2, `${before.sizeBytes} -> ${after.sizeBytes}`);
+    assert.ok(
+      after.sizeBytes < before.sizeBytes / 2,
+      `most records were deleted, but the size only went from ${before.sizeBytes} to ${after.sizeBytes} bytes`,
+    );
     const expected = ops.slice(RECORDS - 800).map(textRecord);
     assertRecords(await collectNow(store, "key"), expected);
     await store.close();

@@ -1,12 +1,13 @@
 import assert from "node:assert/strict";
 import { execFile } from "node:child_process";
-import { existsSync } from "node:fs";
 import { mkdir, rm, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { promisify } from "node:util";
+import { messageOf } from "@kvorum/base";
 import { type Backend, BackendError, type Engine, type Op } from "../port.js";
 import { assertRecords, assertRefused, type TextRecord, textRecord } from "./assertions.js";
 import { type ConformanceContext, collectNow } from "./context.js";
+import { requireDataInDirectory } from "./directory.js";
 import { noise, revisionKey } from "./model.js";
 
 const NAME = "a full disk is reported, and the store opens again with all that settled";
@@ -22,41 +23,38 @@ const run = promisify(execFile);
  * ENOSPC.
  */
 export function testFullDisk(context: ConformanceContext): void {
-  context.test(NAME, async (engine, directory) => {
-    if (!engine.capabilities.persistent) {
-      return context.skip("the engine is not persistent");
-    }
-    if (process.platform !== "linux") {
-      return context.skip(`no small file system can be mounted on ${process.platform}`);
-    }
+  context.testSlow(NAME, async (engine, directory) => {
+    context.skipUnlessPersistent(engine);
+    requireMounts(context);
+    await requireDataInDirectory(context, engine, directory);
     const mountPoint = `${directory}-disk`;
-    await mkdir(mountPoint, { recursive: true });
+    await mkdir(mountPoint);
     try {
       await run("mount", ["-t", "tmpfs", "-o", `size=${DISK_BYTES}`, "tmpfs", mountPoint]);
     } catch (error) {
-      const reason = error instanceof Error ? error.message.trim() : String(error);
-      return context.skip(`mounting a small file system needs root: ${reason}`);
+      context.cannotCheck(`no file system can be mounted here: ${messageOf(error).trim()}`);
     }
     try {
-      const keepsFiles = await fillAndReopen(engine, mountPoint);
-      if (!keepsFiles) context.skip("the engine keeps no files in its directory");
+      await fillAndReopen(engine, mountPoint);
     } finally {
       await run("umount", ["-l", mountPoint]);
     }
   });
 }
 
-/** False when there is nothing to fill, because the engine keeps no files. */
-async function fillAndReopen(engine: Engine, mountPoint: string): Promise<boolean> {
+/** Ends the running check unless this process may expect to mount a file system. */
+export function requireMounts(context: ConformanceContext): void {
+  if (process.platform !== "linux") context.cannotCheck("this needs Linux, to mount a file system");
+  if (process.geteuid?.() !== 0) context.cannotCheck("this needs root, to mount a file system");
+}
+
+async function fillAndReopen(engine: Engine, mountPoint: string): Promise<void> {
   const directory = join(mountPoint, "store");
   const ballast = join(mountPoint, "ballast");
   await writeFile(ballast, Buffer.alloc(BALLAST_BYTES, 1));
   let store = await engine.open({ directory });
-  if (!existsSync(directory)) {
-    await store.close();
-    return false;
-  }
   const { settled, failure } = await fill(store);
+  assert.ok(failure !== undefined, "commits of twice the disk's size were all acknowledged");
   assert.ok(failure instanceof BackendError, `not a BackendError: ${String(failure)}`);
   assert.equal(failure.code, "NO_SPACE", failure.message);
   assert.ok(failure.message.includes(directory), `doesn't name the store: ${failure.message}`);
@@ -79,7 +77,6 @@ async function fillAndReopen(engine: Engine, mountPoint: string): Promise<boolea
   await store.commit(commitOps(settled + 1));
   assert.ok(store.get("key", revisionKey(settled + 1, 0)) !== undefined);
   await store.close();
-  return true;
 }
 
 async function fill(

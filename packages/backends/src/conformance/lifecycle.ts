@@ -1,20 +1,23 @@
 import type { Op } from "../port.js";
-import { assertBytes, assertRefused } from "./assertions.js";
+import { assertHolds, assertRefused } from "./assertions.js";
 import { type ConformanceContext, collect } from "./context.js";
+import { Model, mixedOps } from "./model.js";
 
 export function testLifecycle(context: ConformanceContext): void {
   const name = "a store that is opened again holds what was committed";
   context.test(name, async (engine, directory) => {
-    if (!engine.capabilities.persistent) {
-      return context.skip("the engine is not persistent");
-    }
-    const op: Op = { bucket: "meta", key: Buffer.of(1), value: Buffer.of(2) };
+    context.skipUnlessPersistent(engine);
+    const model = new Model();
     let store = await engine.open({ directory });
-    await store.commit([op]);
-    await store.close();
-    store = await engine.open({ directory });
-    assertBytes(store.get("meta", op.key), op.value!);
-    await store.close();
+    for (const generation of [1, 3, 5]) {
+      await model.commit(store, mixedOps(generation));
+      // The second commit is in flight when the store is closed, and the third one queued.
+      const last: Op = { bucket: "meta", key: Buffer.from("last"), value: Buffer.of(generation) };
+      const commits = [mixedOps(generation + 1), [last]].map((ops) => model.commit(store, ops));
+      await Promise.all([...commits, store.close()]);
+      store = await engine.open({ directory });
+      await assertHolds(store, model, "the reopened store");
+    }
   });
 
   context.test('close waits for commits; then all answers "CLOSED"', async (engine, directory) => {

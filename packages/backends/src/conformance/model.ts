@@ -1,5 +1,5 @@
 import { bytesToLatin1 } from "@kvorum/base";
-import { BUCKETS, type Bucket, type Op, type ScanRange } from "../port.js";
+import { type Backend, BUCKETS, type Bucket, type Op, type ScanRange } from "../port.js";
 
 /**
  * The reference store that every engine must agree with. Keys and values are strings, one character
@@ -10,11 +10,22 @@ export class Model {
     BUCKETS.map((bucket) => [bucket, new Map()]),
   );
 
+  /** Every deletion so far, including those of keys that were put again. */
+  readonly deletions: Op[] = [];
+
   apply(ops: readonly Op[]): void {
-    for (const { bucket, key, value } of ops) {
+    for (const op of ops) {
+      const { bucket, key, value } = op;
+      if (value === undefined) this.deletions.push(op);
       if (value === undefined) this.#bucket(bucket).delete(bytesToLatin1(key));
       else this.#bucket(bucket).set(bytesToLatin1(key), bytesToLatin1(value));
     }
+  }
+
+  /** Applies the operations here and in the store. */
+  commit(store: Backend, ops: readonly Op[]): Promise<void> {
+    this.apply(ops);
+    return store.commit(ops);
   }
 
   get(bucket: Bucket, key: Uint8Array): string | undefined {
@@ -41,6 +52,42 @@ export class Model {
   #bucket(bucket: Bucket): Map<string, string> {
     return this.#buckets.get(bucket)!;
   }
+}
+
+/**
+ * One commit with every kind of record that engines get wrong. Each generation overwrites some of
+ * the keys of the one before it, deletes others, and leaves the rest alone.
+ */
+export function mixedOps(number: number): Op[] {
+  const keys = [
+    ...Array.from({ length: 256 }, (_, byte) => Buffer.of(byte)),
+    // These collide if a bucket's name is simply put in front of the key.
+    ...["Roles\0", "Users\0", "_removed\0"].map((text) => Buffer.from(text)),
+    ...[255, 256, 2_000, 32_768].map((length) => Buffer.alloc(length, 0xff)),
+  ];
+  const ops = BUCKETS.flatMap((bucket, b) =>
+    keys.flatMap((key, k): Op[] => {
+      const turn = (number + b + k) % 5;
+      if (turn === 0) return [];
+      const value = turn === 3 ? undefined : noise(turn === 4 ? 0 : 1 + k, number + 7 * b + k);
+      return [{ bucket, key, value }];
+    }),
+  );
+  for (const length of [70_000, 1_600_000]) {
+    ops.push({ bucket: "key", key: revisionKey(length, number % 2), value: noise(length, number) });
+  }
+  return ops;
+}
+
+/** Puts of the same `count` keys, whose values tell the generation. */
+export function generation(number: number, count: number): Op[] {
+  return Array.from({ length: count }, (_, i) => {
+    return { bucket: "key", key: revisionKey(i, 0), value: valueOfGeneration(number) };
+  });
+}
+
+export function valueOfGeneration(number: number): Buffer {
+  return Buffer.alloc(50, number);
 }
 
 /** The key of a revision: main (8, BE), '_', sub (8, BE). */

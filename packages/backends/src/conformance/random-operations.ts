@@ -12,13 +12,9 @@ const VIEWS_MAX = 3;
 /** After so many operations the store is closed and opened. */
 const REOPENED_OPS = 40_000;
 
-/**
- * Random operations on few keys, so that they collide; compared with the model all along.
- * @param onStart is called when the test begins
- */
-export function testRandomOperations(context: ConformanceContext, onStart: () => void): void {
+/** Random operations on few keys, so that they collide; compared with the model all along. */
+export function testRandomOperations(context: ConformanceContext): void {
   context.test("100,000 random operations agree with the model", async (engine, directory) => {
-    onStart();
     console.log(`conformance: KVORUM_SEED=${context.seed} (${engine.name})`);
     const prng = createPrng(context.seed);
     const model = new Model();
@@ -34,6 +30,7 @@ export function testRandomOperations(context: ConformanceContext, onStart: () =>
       model.apply(ops);
       next = randomOps(prng);
       await committed;
+      context.noteProgress();
       checkGets(store, model, prng);
       if (views.length < VIEWS_MAX && prng.below(4) === 0) {
         views.push({ view: await store.view(), model: model.copy() });

@@ -55,9 +55,7 @@ export function testScans(context: ConformanceContext): void {
     }
     await view.close();
   });
-}
 
-export function testLongScans(context: ConformanceContext): void {
   context.testStore("batches are bounded, never empty and lose nothing", async (store) => {
     const count = 2 * SCAN_BATCH_RECORDS_MAX + 17;
     const ops: Op[] = [];

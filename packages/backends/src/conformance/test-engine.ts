@@ -1,35 +1,54 @@
-import { testCommits, testLargeCommits } from "./commits.js";
-import { ConformanceContext, type ConformanceOptions } from "./context.js";
-import { testCorruption } from "./corruption.js";
-import { testDefragmentation } from "./defragmentation.js";
-import { testEventLoop } from "./event-loop.js";
-import { testFiles } from "./files.js";
-import { testFullDisk } from "./full-disk.js";
-import { testKill } from "./kill.js";
-import { testLifecycle } from "./lifecycle.js";
-import { testRandomOperations } from "./random-operations.js";
-import { testLongScans, testScans } from "./scans.js";
-import { testViews } from "./views.js";
+import type { Engine } from "../port.js";
+import { type Check, ConformanceContext, Skipped, seedOf } from "./context.js";
+import { PORT_RULES } from "./rules.js";
+
+export interface ConformanceOptions {
+  /**
+   * What `--backend` would be given: a name, a path or a module. An engine object also works, but
+   * then the tests that kill a process are skipped, because a child process can't load it.
+   */
+  readonly engine: string | Engine;
+  /**
+   * Registers a test: `test` of vitest, of node:test or of any runner with this shape. A test that
+   * does not apply calls `skip` on the context that the runner passes to `run`, if there is one.
+   */
+  readonly test: (name: string, run: () => Promise<void>) => unknown;
+  /** The seed of the random tests, which is printed. Default: KVORUM_SEED, or else a random one. */
+  readonly seed?: number;
+}
+
+/** What vitest and node:test pass to a test, and Mocha has as `this`. */
+interface RunnerContext {
+  skip?(reason: string): void;
+}
+
+/** vitest and Jest take a timeout as a third argument; their default of 5 s is too short for some. */
+const SLOW_TIMEOUT_MS = 600_000;
 
 /**
- * The conformance kit: tests for everything that Kvorum relies on in a storage engine. An engine
- * that passes can back a member. It works in temporary directories, asserts with node:assert, and
- * takes some ten seconds on two idle cores.
+ * The conformance kit: registers the checks of the port that `kvorumutl check-engine` runs as
+ * tests. It works in temporary directories, asserts with node:assert, and takes about a minute
+ * on two idle cores. A skipped test has proved nothing, and prints why.
  */
 export function testEngine(options: ConformanceOptions): void {
-  const context = new ConformanceContext(options);
-  // Tests that need their own store come last, after those that leave much in the shared one.
-  testCommits(context);
-  testEventLoop(context);
-  testScans(context);
-  testViews(context);
-  testLargeCommits(context);
-  testLongScans(context);
-  testDefragmentation(context);
-  testLifecycle(context);
-  testFiles(context);
-  testRandomOperations(context, () => beginKill());
-  const beginKill = testKill(context);
-  testFullDisk(context);
-  testCorruption(context);
+  const context = new ConformanceContext({ engine: options.engine, seed: seedOf(options.seed) });
+  for (const check of PORT_RULES.flatMap((rule) => context.checksOf(rule))) {
+    const timeout = check.isSlow ? [SLOW_TIMEOUT_MS] : [];
+    Reflect.apply(options.test, options, [check.name, asTest(check), ...timeout]);
+  }
+}
+
+function asTest({ name, run }: Check): () => Promise<void> {
+  // No named parameter: Jest and Mocha would take it for a `done` callback, and wait for its call.
+  return async function (this: RunnerContext | undefined) {
+    try {
+      await run();
+    } catch (error) {
+      if (!(error instanceof Skipped)) throw error;
+      console.log(`conformance: skipped "${name}": ${error.message}`);
+      // biome-ignore lint/complexity/noArguments: vitest refuses a rest parameter beside fixtures.
+      const runner: RunnerContext | undefined = arguments[0] ?? this;
+      runner?.skip?.(error.message);
+    }
+  };
 }

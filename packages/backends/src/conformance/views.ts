@@ -1,9 +1,9 @@
 import assert from "node:assert/strict";
 import { bytesToLatin1 } from "@kvorum/base";
-import type { Backend, Op } from "../port.js";
+import type { Backend } from "../port.js";
 import { assertBytes, assertRefused } from "./assertions.js";
-import { type ConformanceContext, collect } from "./context.js";
-import { revisionKey } from "./model.js";
+import { type ConformanceContext, collect, collectNow } from "./context.js";
+import { generation, revisionKey, valueOfGeneration } from "./model.js";
 
 export function testViews(context: ConformanceContext): void {
   context.testStore("a view doesn't show later commits", async (store) => {
@@ -15,7 +15,7 @@ export function testViews(context: ConformanceContext): void {
       await store.commit(generation(2, 9_000));
       await store.commit([{ bucket: "key", key: revisionKey(8_999, 0), value: undefined }]);
     }
-    assert.equal(seen.length, 9_000);
+    assert.ok(seen.length === 9_000, `the view shows ${seen.length} of its 9000 records`);
     const isFrozen = seen.every((value) => value === bytesToLatin1(valueOfGeneration(1)));
     assert.ok(isFrozen, "the view shows values that were committed after it was opened");
     assertBytes(store.get("key", revisionKey(0, 0)), valueOfGeneration(2));
@@ -43,16 +43,15 @@ export function testViews(context: ConformanceContext): void {
   context.testStore("a view holds each commit wholly or not at all", async (store) => {
     await store.commit(generation(0, 300));
     let running = true;
-    const writer = writeGenerations(store, () => running);
-    for (let i = 0; i < 30; i++) {
-      const view = await store.view();
-      const records = await collect(view, "key");
-      await view.close();
-      assert.equal(records.length, 300);
-      assert.equal(new Set(records.map(([, value]) => value)).size, 1, "parts of two commits");
-    }
-    running = false;
-    await writer;
+    const read = async () => {
+      for (let i = 0; i < 30; i++) {
+        const records = await collectNow(store, "key");
+        assert.equal(records.length, 300);
+        assert.equal(new Set(records.map(([, value]) => value)).size, 1, "parts of two commits");
+      }
+      running = false;
+    };
+    await Promise.all([writeGenerations(store, () => running), read()]);
   });
 
   context.testStore("a view that is taken after a commit settled shows it", async (store) => {
@@ -81,16 +80,4 @@ export function testViews(context: ConformanceContext): void {
 
 async function writeGenerations(store: Backend, running: () => boolean): Promise<void> {
   for (let i = 1; running(); i++) await store.commit(generation(i, 300));
-}
-
-function generation(number: number, count: number): Op[] {
-  const ops: Op[] = [];
-  for (let i = 0; i < count; i++) {
-    ops.push({ bucket: "key", key: revisionKey(i, 0), value: valueOfGeneration(number) });
-  }
-  return ops;
-}
-
-function valueOfGeneration(generation: number): Buffer {
-  return Buffer.alloc(50, generation);
 }

@@ -3,8 +3,8 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { describe, expect, onTestFinished, test } from "vitest";
-import { testEngine } from "../conformance/index.js";
 import { loadEngine } from "../load-engine.js";
+import { testKit } from "../testing/test-kit.js";
 
 /** The engines in examples/, unchanged: they import `kvorum/engine` from the built package. */
 
@@ -12,7 +12,7 @@ const inRoot = (path: string) => fileURLToPath(new URL(`../../../../${path}`, im
 const sqlite = inRoot("examples/sqlite-engine.mjs");
 
 describe.each(["bitcask", "sqlite"])("the %s example", (name) => {
-  testEngine({ engine: inRoot(`examples/${name}-engine.mjs`), test });
+  testKit(inRoot(`examples/${name}-engine.mjs`));
 });
 
 test("the guide shows the SQLite example as it is tested", () => {

@@ -1,4 +1,3 @@
-import { test } from "vitest";
-import { testEngine } from "../conformance/index.js";
+import { testKit } from "../testing/test-kit.js";
 
-testEngine({ engine: "sqlite", test });
+testKit("sqlite");

@@ -1,0 +1,122 @@
+import assert from "node:assert/strict";
+import { systemCode, type Timer } from "@kvorum/base";
+import { nodeClock } from "@kvorum/base/node";
+import type { ConformanceContext } from "../context.js";
+import { type Child, startChild } from "../process/child.js";
+import { type Cost, type Round, type Step, type WriterReport, writtenBytesOf } from "./round.js";
+import { EMPTY, type State } from "./workload.js";
+
+/** When the last step is interrupted. Default: not at all; the process is killed right after it. */
+export interface CrashPoint {
+  /** Before this call to node:fs. */
+  readonly call?: number;
+  /** When it has done this fraction of what it cost before. */
+  readonly progress?: { readonly fraction: number; readonly of: Cost };
+  /** Right after it, by cutting the power of this `PowerDisk`. */
+  readonly powerDisk?: string;
+}
+
+/** With fewer bytes than this, a step's writes are not this process's, and time is the only scale. */
+const MEASURABLE_BYTES = 16 << 10;
+
+/**
+ * A store that a series of child processes write to. Each one first checks what the crash of the
+ * one before has left, so recovery is always followed by more writes, and never by a clean close.
+ */
+export class CrashingStore {
+  readonly #context: ConformanceContext;
+  readonly #directory: string;
+  /** The state after the last acknowledged commit, and after each one in flight. */
+  #allowed: State[] = [EMPTY];
+  #nextCommit = 1;
+  #lastCrash = "in a new store";
+
+  constructor(context: ConformanceContext, directory: string) {
+    this.#context = context;
+    this.#directory = directory;
+  }
+
+  /**
+   * @param what names the crash in a failure, as in "a kill during a commit"
+   * @returns the cost of the last step, or undefined if the crash interrupted it
+   */
+  async crash(
+    what: string,
+    steps: readonly Step[],
+    point: CrashPoint = {},
+  ): Promise<Cost | undefined> {
+    const reports = await this.#runWriter(steps, point);
+    let cost: Cost | undefined;
+    for (const report of reports) {
+      if (report.kind === "found") this.#allowed = [report.state];
+      if (report.kind === "committing") this.#allowed.push(report.state);
+      if (report.kind === "committing") this.#nextCommit++;
+      if (report.kind === "acknowledged") this.#allowed.shift();
+      if (report.kind === "done") cost = report.cost;
+      if (report.kind === "no power cut") this.#context.cannotCheck(report.message);
+      if (report.kind === "failed") {
+        assert.fail(`${this.#lastCrash} (seed ${this.#context.seed}): ${report.message}`);
+      }
+    }
+    this.#lastCrash = `after ${what}`;
+    this.#context.noteProgress();
+    return cost;
+  }
+
+  /** Checks what the last crash has left. */
+  async verify(): Promise<void> {
+    await this.crash("a close", ["close"]);
+  }
+
+  async #runWriter(steps: readonly Step[], point: CrashPoint): Promise<WriterReport[]> {
+    const input: Round = {
+      backend: this.#context.loadable(),
+      directory: this.#directory,
+      allowed: this.#allowed,
+      firstCommit: this.#nextCommit,
+      steps,
+      crashAtCall: point.call,
+      powerDisk: point.powerDisk,
+    };
+    const reports: WriterReport[] = [];
+    let isEndExpected = false;
+    let watch: Timer | undefined;
+    const script = new URL("../../../dist/conformance/crash/writer.js", import.meta.url);
+    const child = startChild<WriterReport>(script, {
+      input,
+      onReport(report) {
+        reports.push(report);
+        isEndExpected ||= ["crashing", "done", "failed", "no power cut"].includes(report.kind);
+        if (report.kind !== "last step" || point.progress === undefined) return;
+        const { fraction, of } = point.progress;
+        const progress = progressOf(child, of, report.writtenBytes);
+        watch = nodeClock.every(1, () => {
+          if (progress() < fraction) return;
+          isEndExpected = true;
+          child.kill();
+        });
+      },
+    });
+    const ending = await child.ended.finally(() => watch?.clear());
+    if (!isEndExpected) reports.push({ kind: "failed", message: `the process ${ending}` });
+    return reports;
+  }
+}
+
+/**
+ * Measures a step that begins now, as a fraction of its earlier cost. Written bytes find the middle
+ * of a commit however loaded the machine is, and however long the engine prepares its writes.
+ */
+function progressOf(child: Child, cost: Cost, startBytes: number): () => number {
+  const startMs = nodeClock.nowMs();
+  if (cost.writtenBytes < MEASURABLE_BYTES) return () => (nodeClock.nowMs() - startMs) / cost.ms;
+  return () => {
+    try {
+      return (writtenBytesOf(child.pid) - startBytes) / cost.writtenBytes;
+    } catch (error) {
+      // The child has just ended.
+      if (["ESRCH", "ENOENT", "EACCES"].includes(systemCode(error) ?? "")) return 0;
+      throw error;
+    }
+  };
+}

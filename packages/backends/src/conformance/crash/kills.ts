@@ -1,0 +1,123 @@
+import { createPrng } from "@kvorum/base";
+import type { ConformanceContext } from "../context.js";
+import { CrashingStore } from "./crashing-store.js";
+import type { Commits, Step } from "./round.js";
+
+/** What a member commits under a light load. */
+export const USUAL: Commits = { puts: 200, valueBytes: 300, deletes: true, setsIndex: true };
+/** Records that stay, so that a defragmentation has something to copy. */
+export const BALLAST: Commits = { puts: 3_000, valueBytes: 1_000 };
+
+/**
+ * A member's commits usually end at 10,000 operations or 8 MiB, but a revision is never split, and
+ * one request may delete any number of keys. These have 120,000 operations, and 36 MiB.
+ */
+const MANY_OPERATIONS: Commits = { ...USUAL, puts: 60_000, valueBytes: 20 };
+const MANY_BYTES: Commits = { ...USUAL, puts: 24, valueBytes: 1_572_864 };
+
+/** Further kills, each earlier than the last, if none has come before its step was done. */
+const RETRIES_MAX = 5;
+
+interface Plan {
+  readonly what: string;
+  /** The first round takes these before `steps`. */
+  readonly setup: readonly Step[];
+  /** Each round takes these, and is killed during the last. */
+  readonly steps: readonly Step[];
+  /** Kills that are spread over the step's progress. */
+  readonly kills: number;
+  /** Kills between the step's calls to node:fs, if it makes any. */
+  readonly callKillsMax: number;
+}
+
+export function testKills(context: ConformanceContext): void {
+  const stream = { ...USUAL, times: 30 };
+  define(
+    context,
+    "a process killed during commits and defragmentations loses nothing that settled",
+    [
+      {
+        what: "a series of commits",
+        setup: [USUAL, "reopen"],
+        steps: [stream],
+        kills: 3,
+        callKillsMax: 0,
+      },
+      {
+        what: "commits beside a defragmentation",
+        setup: [
+          { ...BALLAST, puts: 300 },
+          { ...USUAL, deletes: false },
+        ],
+        steps: ["keep defragmenting", stream],
+        kills: 2,
+        callKillsMax: 0,
+      },
+    ],
+  );
+}
+
+export function testAtomicity(context: ConformanceContext): void {
+  const plan = (what: string, commit: Commits): Plan => {
+    return { what, setup: [commit], steps: [commit], kills: 3, callKillsMax: 1 };
+  };
+  define(context, "a kill leaves all of a commit's operations or none", [
+    // It is over too soon for a kill from outside.
+    { ...plan("a small commit", USUAL), kills: 0, callKillsMax: 3 },
+    plan("a commit of 120,000 operations", MANY_OPERATIONS),
+  ]);
+  define(context, "a kill leaves all of a commit's bytes or none", [
+    plan("a commit of 36 MiB", MANY_BYTES),
+  ]);
+}
+
+export function testKilledDefragmentation(context: ConformanceContext): void {
+  const garbage = { ...BALLAST, deletes: true };
+  define(context, "a kill during a defragmentation changes no record", [
+    {
+      what: "a defragmentation",
+      setup: [BALLAST, BALLAST],
+      steps: [garbage, "defragment"],
+      kills: 3,
+      callKillsMax: 6,
+    },
+  ]);
+}
+
+function define(context: ConformanceContext, name: string, plans: readonly Plan[]): void {
+  context.testSlow(name, async (engine, directory) => {
+    context.skipUnlessPersistent(engine);
+    for (const [i, plan] of plans.entries()) await killDuring(context, `${directory}-${i}`, plan);
+  });
+}
+
+async function killDuring(context: ConformanceContext, directory: string, plan: Plan) {
+  const { what, setup, steps, kills, callKillsMax } = plan;
+  const prng = createPrng(context.seed);
+  const store = new CrashingStore(context, directory);
+  const cost = (await store.crash(`a kill right after ${what}`, [...setup, ...steps]))!;
+  let hits = 0;
+  const killAt = async (fraction: number): Promise<void> => {
+    const progress = { fraction, of: cost };
+    if ((await store.crash(`a kill during ${what}`, steps, { progress })) === undefined) hits++;
+  };
+  // The last is near the end, to catch an engine that splits off only a small remainder.
+  for (let i = 1; i <= kills; i++) await killAt((i - 0.1 - 0.25 * prng.float()) / kills);
+  for (const call of callsToCrashAt(cost.calls).slice(0, callKillsMax)) {
+    if ((await store.crash(`a kill during ${what}`, steps, { call })) === undefined) hits++;
+  }
+  for (let i = 1; kills > 0 && hits === 0 && i <= RETRIES_MAX; i++) await killAt(0.3 / 2 ** i);
+  // A step that runs to its end once more must not pick up what the killed ones have left.
+  if (hits > 0) await store.crash(`kills during ${what}, and a complete one`, steps);
+  await store.verify();
+  if (kills > 0 && hits === 0) context.cannotCheck(`${what} always ended before the kill`);
+}
+
+/**
+ * The most telling first: the middle lies between the parts of a split commit, and files are
+ * swapped in the last calls. Before the first call nothing has happened.
+ */
+function callsToCrashAt(calls: number): number[] {
+  const fromLast = Array.from({ length: calls }, (_, i) => calls - i);
+  return [...new Set([Math.floor(calls / 2) + 1, ...fromLast])].filter((call) => call > 1);
+}

@@ -1,0 +1,119 @@
+// What a crashing process writes. A commit's records follow from its number, so a few numbers
+// describe a whole store, and tell exactly which records must exist after a crash.
+import assert from "node:assert/strict";
+import { asBuffer } from "@kvorum/base";
+import type { Backend, Bucket, Op } from "../../port.js";
+import { assertBytes } from "../assertions.js";
+import { noise, revisionKey } from "../model.js";
+
+/** What a commit consists of. */
+export interface Shape {
+  readonly puts: number;
+  readonly valueBytes: number;
+  /** It deletes the newest records that are left of an earlier commit. */
+  readonly deletes?: boolean;
+  /** It overwrites one key with its own number, as a member does with the applied index. */
+  readonly setsIndex?: boolean;
+}
+
+/** The puts of one commit. */
+interface Records {
+  readonly commit: number;
+  readonly count: number;
+  readonly valueBytes: number;
+}
+
+export interface State {
+  readonly records: readonly Records[];
+  /** 0 if no commit has set it. */
+  readonly index: number;
+}
+
+export const EMPTY: State = { records: [], index: 0 };
+
+const INDEX_KEY = Buffer.from("consistent_index");
+
+/** The operations of commit number `commit`, and the state that they lead to. */
+export function nextCommit(
+  state: State,
+  shape: Shape,
+  commit: number,
+): { ops: Op[]; state: State } {
+  const records = [...state.records];
+  const ops: Op[] = [];
+  const old = shape.deletes ? records.pop() : undefined;
+  for (let i = 0; old !== undefined && i < old.count; i++) {
+    ops.push({ bucket: bucketOf(i), key: revisionKey(old.commit, i), value: undefined });
+  }
+  const added = { commit, count: shape.puts, valueBytes: shape.valueBytes };
+  if (added.count > 0) records.push(added);
+  for (let i = 0; i < added.count; i++) {
+    ops.push({ bucket: bucketOf(i), key: revisionKey(commit, i), value: valueAt(added, i) });
+  }
+  if (shape.setsIndex)
+    ops.push({ bucket: "meta", key: INDEX_KEY, value: Buffer.from(`${commit}`) });
+  return { ops, state: { records, index: shape.setsIndex ? commit : state.index } };
+}
+
+/**
+ * Asserts that the store is exactly in one of the states, and returns that.
+ * @param allowed the state after the last acknowledged commit, and after each one in flight
+ */
+export async function findState(store: Backend, allowed: readonly State[]): Promise<State> {
+  const known = new Map(allowed.flatMap(({ records }) => records.map((one) => [one.commit, one])));
+  const counts = await countRecords(store, known);
+  const index = Number(Buffer.from(store.get("meta", INDEX_KEY) ?? []).toString());
+  const found = describe([...counts], index);
+  const expected = allowed.map((state) => {
+    return describe(
+      state.records.map(({ commit, count }) => [commit, count]),
+      state.index,
+    );
+  });
+  const state = allowed[expected.indexOf(found)];
+  if (state !== undefined) return state;
+  const isPartial = [...counts].some(([commit, count]) => count < (known.get(commit)?.count ?? 0));
+  const what = isPartial
+    ? "the store holds part of a commit"
+    : "the store lacks an acknowledged commit, or part of a commit";
+  assert.fail(`${what}\n  found     ${found}\n  expected  ${expected.join("\n  or        ")}`);
+}
+
+/** How many records of each commit the store has. Their values are checked on the way. */
+async function countRecords(
+  store: Backend,
+  known: ReadonlyMap<number, Records>,
+): Promise<Map<number, number>> {
+  const counts = new Map<number, number>();
+  const view = await store.view();
+  for (const bucket of ["key", "lease"] as const) {
+    for await (const { keys, values } of view.scan(bucket)) {
+      for (const [at, key] of keys.entries()) {
+        const commit = Number(asBuffer(key).readBigUInt64BE(0));
+        counts.set(commit, (counts.get(commit) ?? 0) + 1);
+        const records = known.get(commit);
+        if (records === undefined) continue;
+        const expected = valueAt(records, Number(asBuffer(key).readBigUInt64BE(9)));
+        assertBytes(values[at], expected, "a value in a scan");
+        if (at % 100 === 0) assertBytes(store.get(bucket, key), expected);
+      }
+    }
+  }
+  await view.close();
+  return counts;
+}
+
+function describe(counts: readonly (readonly [commit: number, count: number])[], index: number) {
+  const sorted = counts.toSorted(([left], [right]) => left - right);
+  const parts = sorted.map(([commit, count]) => `${count} records of commit ${commit}`);
+  return [...parts, index === 0 ? "no index" : `the index of commit ${index}`].join(", ");
+}
+
+/** A member's commits span buckets, so an engine with a transaction for each must be caught. */
+function bucketOf(i: number): Bucket {
+  return i % 4 === 3 ? "lease" : "key";
+}
+
+function valueAt({ commit, valueBytes }: Records, i: number): Buffer {
+  return noise(valueBytes, 1_000 * commit + i);
+}

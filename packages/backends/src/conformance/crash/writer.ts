@@ -1,0 +1,103 @@
+// The process that crashes; see `Round`.
+import { messageOf } from "@kvorum/base";
+import { nodeClock } from "@kvorum/base/node";
+import { loadEngine } from "../../load-engine.js";
+import type { Backend, Engine } from "../../port.js";
+import { openPowerSwitch } from "../disk/power-disk.js";
+import { childInput, report } from "../process/child.js";
+import { interceptFileCalls } from "./file-calls.js";
+import { type Commits, type Round, type Step, type WriterReport, writtenBytesOf } from "./round.js";
+import { findState, nextCommit, type State } from "./workload.js";
+
+const COMMITS_IN_FLIGHT = 3;
+
+const round = childInput<Round>();
+const { directory } = round;
+let engine: Engine;
+let store: Backend;
+let state: State;
+let commitNumber = round.firstCommit;
+/** Calls to node:fs in the last step; undefined before it, and while a report is written. */
+let calls: number | undefined;
+
+// A writer that hangs must not outlive a test runner that has given up on it.
+const parent = process.ppid;
+nodeClock.every(1_000, () => process.ppid === parent || crash());
+
+await run().catch(fail);
+
+async function run(): Promise<void> {
+  const cutPower = orReportNoCut(() => round.powerDisk && openPowerSwitch(round.powerDisk));
+  await interceptFileCalls(() => {
+    if (calls !== undefined && ++calls === round.crashAtCall) crash({ kind: "crashing" });
+  });
+  engine = await loadEngine(round.backend);
+  store = await engine.open({ directory });
+  state = await findState(store, round.allowed);
+  say({ kind: "found", state });
+  for (const step of round.steps.slice(0, -1)) await take(step);
+  const before = writtenBytesOf(process.pid);
+  const startMs = nodeClock.nowMs();
+  say({ kind: "last step", writtenBytes: before });
+  calls = 0;
+  await take(round.steps.at(-1)!);
+  const made = calls;
+  calls = undefined;
+  if (cutPower) {
+    // At once, before a sync that the engine has not waited for can finish.
+    say({ kind: "crashing" });
+    orReportNoCut(cutPower);
+  }
+  const writtenBytes = writtenBytesOf(process.pid) - before;
+  crash({ kind: "done", cost: { writtenBytes, ms: nodeClock.nowMs() - startMs, calls: made } });
+}
+
+async function take(step: Step): Promise<void> {
+  if (typeof step === "object") await commit(step);
+  else if (step === "defragment") await store.defragment(() => {});
+  else if (step === "keep defragmenting") defragmentForever().catch(fail);
+  else if (step === "keep a view") await store.view();
+  else await store.close();
+  if (step === "reopen") store = await engine.open({ directory });
+}
+
+async function commit(commits: Commits): Promise<void> {
+  const inFlight: Promise<void>[] = [];
+  for (let i = 0; i < (commits.times ?? 1); i++) {
+    const next = nextCommit(state, commits, commitNumber++);
+    state = next.state;
+    say({ kind: "committing", state });
+    inFlight.push(store.commit(next.ops).then(() => say({ kind: "acknowledged" }), fail));
+    if (inFlight.length === COMMITS_IN_FLIGHT) await inFlight.shift();
+  }
+  await Promise.all(inFlight);
+}
+
+async function defragmentForever(): Promise<void> {
+  for (;;) await store.defragment(() => {});
+}
+
+function orReportNoCut<Result>(work: () => Result): Result | undefined {
+  try {
+    return work();
+  } catch (error) {
+    crash({ kind: "no power cut", message: messageOf(error) });
+    return undefined;
+  }
+}
+
+function say(message: WriterReport): void {
+  const counted = calls;
+  calls = undefined;
+  report(message);
+  calls = counted;
+}
+
+function fail(error: unknown): void {
+  crash({ kind: "failed", message: messageOf(error) });
+}
+
+function crash(lastReport?: WriterReport): void {
+  if (lastReport !== undefined) say(lastReport);
+  process.kill(process.pid, "SIGKILL");
+}

@@ -1,0 +1,50 @@
+import assert from "node:assert/strict";
+import type { DefinedEngine } from "../define/define-engine.js";
+import { BUCKETS, type Op } from "../port.js";
+import { assertBytes, assertRecords, textRecord } from "./assertions.js";
+import { type ConformanceContext, collectNow } from "./context.js";
+
+const RECORD = { bucket: "meta", key: Buffer.from("conformance"), value: Buffer.of(1) } as const;
+const DELETION: Op = { ...RECORD, value: undefined };
+
+export function testNewStore(context: ConformanceContext): void {
+  context.testStore("a new store is empty and has all buckets", async (store) => {
+    for (const bucket of BUCKETS) {
+      assert.equal(store.get(bucket, Buffer.of(1)), undefined);
+      assertRecords(await collectNow(store, bucket), []);
+    }
+  });
+
+  context.testStore("capabilities of the store are those of the engine", async (store) => {
+    assert.deepEqual(store.capabilities, (await context.engine()).capabilities);
+  });
+
+  context.test("two directories are two stores", async (engine, directory) => {
+    const first = await engine.open({ directory });
+    await first.commit([RECORD]);
+    try {
+      // The context fails this if the second store has the record.
+      await engine.open({ directory: `${directory}-second` });
+    } finally {
+      await first.commit([DELETION]);
+    }
+  });
+}
+
+export function testFirstCommit(context: ConformanceContext): void {
+  context.test("a first commit is seen by get and by a scan", async (engine, directory) => {
+    const store = await engine.open({ directory });
+    await store.commit([RECORD]);
+    const value = store.get(RECORD.bucket, RECORD.key);
+    const records = await collectNow(store, RECORD.bucket);
+    const hasModule = (engine as Partial<DefinedEngine>).definition?.module !== undefined;
+    assert.ok(
+      !hasModule || (value !== undefined && records.length > 0),
+      "a commit is invisible to reads. The engine sets `module`, so its store is opened twice: a " +
+        "worker thread writes, and an index in this thread's memory never sees that. Remove " +
+        "`module` and make `write` asynchronous, or read from the files",
+    );
+    assertBytes(value, RECORD.value);
+    assertRecords(records, [textRecord(RECORD)]);
+  });
+}

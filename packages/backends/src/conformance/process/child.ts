@@ -1,0 +1,72 @@
+// A child process that gets its input as JSON on stdin, and reports in lines of JSON on descriptor
+// 3. Reports are written synchronously, so those before a crash arrive; an engine may use stdout.
+import { spawn } from "node:child_process";
+import { once } from "node:events";
+import { readFileSync, writeSync } from "node:fs";
+import { createInterface } from "node:readline";
+import type { Readable } from "node:stream";
+import { fileURLToPath } from "node:url";
+import { systemCode } from "@kvorum/base";
+
+const REPORTS = 3;
+const STDERR_KEPT_CHARACTERS = 2_000;
+/** Node's exit code if a top-level await is pending and nothing is left that could settle it. */
+const UNSETTLED = 13;
+
+export interface Child {
+  readonly pid: number;
+  kill(): void;
+  /** Resolves after the last report, with how the process ended and the end of its stderr. */
+  readonly ended: Promise<string>;
+}
+
+export interface ChildOptions<Report> {
+  readonly input: unknown;
+  readonly onReport: (report: Report) => void;
+  /** The child leads a process group, so that `killGroup` also ends what it starts. */
+  readonly leadsGroup?: boolean;
+}
+
+/** @param script a built file, even when this runs from source: a child can't run TypeScript */
+export function startChild<Report>(script: URL, options: ChildOptions<Report>): Child {
+  const child = spawn(process.execPath, [fileURLToPath(script)], {
+    stdio: ["pipe", "ignore", "pipe", "pipe"],
+    detached: options.leadsGroup === true,
+  });
+  // A child that ends before it has read its input is reported by `ended`.
+  child.stdin!.on("error", () => {}).end(JSON.stringify(options.input));
+  let stderr = "";
+  child.stderr!.setEncoding("utf8").on("data", (text: string) => {
+    stderr = (stderr + text).slice(-STDERR_KEPT_CHARACTERS);
+  });
+  const lines = createInterface(child.stdio[REPORTS] as Readable);
+  lines.on("line", (line) => options.onReport(JSON.parse(line)));
+  const ended = Promise.all([once(child, "exit"), once(lines, "close")]).then(
+    ([[code, signal]]) => {
+      child.stderr!.destroy();
+      if (code === UNSETTLED) return "waited for a promise that nothing could settle";
+      return `ended with ${signal ?? `exit code ${code}`}\n${stderr}`.trim();
+    },
+  );
+  return { pid: child.pid!, kill: () => void child.kill("SIGKILL"), ended };
+}
+
+export function childInput<Input>(): Input {
+  return JSON.parse(readFileSync(0, "utf8"));
+}
+
+export function report<Report>(message: Report): void {
+  writeSync(REPORTS, `${JSON.stringify(message)}\n`);
+}
+
+/** Kills what is left of the process group that `pid` leads, or led. */
+export function killGroup(pid: number): void {
+  // As a group, 0 would be this process's own, and 1 every process.
+  if (!(pid > 1)) return;
+  try {
+    process.kill(process.platform === "win32" ? pid : -pid, "SIGKILL");
+  } catch (error) {
+    // macOS answers EPERM for a group of zombies.
+    if (systemCode(error) !== "ESRCH" && systemCode(error) !== "EPERM") throw error;
+  }
+}
