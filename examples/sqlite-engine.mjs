@@ -10,13 +10,14 @@ export const engine = defineEngine({
   name: "plain-sqlite",
   // better-sqlite3 is synchronous, so writes happen in a thread, which imports this module.
   module: import.meta.url,
-  settings: { cache: "16MB", synchronous: "FULL" },
+  settings: { cache: "16MB", synchronous: ["FULL", "NORMAL", "OFF"] },
 
   open({ directory, settings }) {
     const db = new Database(join(directory, "data.sqlite"), { timeout: 10_000 });
     db.pragma("journal_mode = WAL");
     db.pragma(`synchronous = ${settings.synchronous}`);
     db.pragma("fullfsync = ON"); // On macOS a plain sync leaves the data in the drive's cache.
+    db.pragma("mmap_size = 2147418112"); // Reads take a third less time through a memory map.
     db.pragma(`cache_size = -${Math.ceil(settings.cache / 1024)}`);
 
     /** The statements of each table. @type {Record<string, any>} */

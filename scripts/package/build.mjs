@@ -18,7 +18,11 @@ const MODULES = {
   index: "packages/server/src/embed",
   client: "packages/client/src/index",
   engine: "packages/backends/src/define/index",
-  conformance: "packages/backends/src/conformance/index",
+  conformance: "packages/backends/src/conformance/test-engine",
+};
+/** A script that only a command names, which the modules' bundle would not find by itself. */
+const SCRIPTS = {
+  "scripts/ctl-utl-check-engine-runner": "packages/ctl/src/utl/check-engine/runner",
 };
 const BENCH = { "kvorum-bench": "bench/src/main" };
 
@@ -46,7 +50,7 @@ async function bundleModules() {
   const bundle = await rolldown({
     ...options,
     external: [],
-    input: inputs(root, { ...MODULES, ...BENCH }),
+    input: inputs(root, { ...MODULES, ...SCRIPTS, ...BENCH }),
     plugins: [
       workspace(root, ".ts"),
       scriptsByUrl(root),

@@ -4,6 +4,7 @@ import type { Tool } from "../cli/program.js";
 import { backupList } from "./backup/list.js";
 import { backupRestore } from "./backup/restore.js";
 import { backupVerify } from "./backup/verify.js";
+import { checkEngine } from "./check-engine/verb.js";
 import { globals, type UtlContext } from "./context.js";
 import { convert } from "./convert.js";
 import { defrag } from "./defrag.js";
@@ -25,6 +26,7 @@ export const kvorumutl: Tool<UtlContext> = {
       summary: "Lists, restores and verifies a continuous backup",
       verbs: [backupList, backupRestore, backupVerify],
     },
+    checkEngine,
     convert,
     defrag,
     hashKv,

@@ -1,0 +1,90 @@
+// The process that loads the engine and checks one rule. An engine may crash or hang it, so it tells
+// the supervisor of each step. The supervisor kills it once it has reported its result.
+import { loadEngine, redactorOf, shownBackend } from "@kvorum/backends";
+import {
+  ConformanceContext,
+  childInput,
+  PORT_RULES,
+  type Rule,
+  report,
+  Skipped,
+} from "@kvorum/backends/conformance";
+import { messageOf, stackOf } from "@kvorum/base";
+import { MEMBER_RULES } from "./member-rules.js";
+import type { Outcome } from "./verdict.js";
+
+export interface RunnerInput {
+  readonly backend: string;
+  readonly seed: number;
+  readonly scratch: string;
+  /** The rule's id. Without one, the runner only loads the engine and lists the rules. */
+  readonly rule: string | undefined;
+}
+
+export type RuleInfo = Omit<Rule, "define">;
+
+export type RunnerResult =
+  | { readonly kind: "rules"; readonly engine: string; readonly rules: readonly RuleInfo[] }
+  /** The rule is passed or not checked. */
+  | { readonly kind: "outcome"; readonly outcome: Outcome }
+  | {
+      readonly kind: "failure";
+      readonly check: string;
+      readonly reason: string;
+      readonly stopReason: string | undefined;
+    };
+
+export type RunnerReport = RunnerResult | { readonly kind: "progress"; readonly check: string };
+
+const { backend, seed, scratch, rule: id } = childInput<RunnerInput>();
+const say = report<RunnerReport>;
+let check = "loading the engine";
+const onProgress = () => say({ kind: "progress", check });
+const context = new ConformanceContext({ engine: backend, seed, scratch, onProgress });
+let redact = redactorOf(backend);
+
+process.on("uncaughtException", (error) => fail(`uncaught exception: ${stackOf(error)}`));
+await run().then(say, (error: unknown) => fail(reasonOf(error)));
+
+async function run(): Promise<RunnerResult> {
+  const engine = await loadEngine(backend);
+  redact = redactorOf(backend, engine);
+  const rules = [...PORT_RULES, ...MEMBER_RULES];
+  const rule = rules.find((each) => each.id === id);
+  if (rule === undefined) return { kind: "rules", engine: shownBackend(backend, engine), rules };
+  return { kind: "outcome", outcome: await checkRule(rule) };
+}
+
+/** A rule is passed only if every one of its checks has run. */
+async function checkRule(rule: Rule): Promise<Outcome> {
+  let outcome: Outcome = { status: "passed" };
+  for (const each of context.checksOf(rule)) {
+    check = each.name;
+    onProgress();
+    try {
+      await each.run();
+    } catch (error) {
+      if (!(error instanceof Skipped)) throw error;
+      outcome = { status: "not checked", reason: redacted(error.message), isGap: error.isGap };
+    }
+  }
+  return outcome;
+}
+
+/** A bug in the engine's code, unlike a broken rule, is found by its stack. */
+function reasonOf(error: unknown): string {
+  for (let cause = error; cause instanceof Error; cause = cause.cause) {
+    if (!["TypeError", "RangeError", "ReferenceError"].includes(cause.name)) continue;
+    const frames = (cause.stack ?? "").split("\n").filter((line) => /^\s+at /.test(line));
+    return [messageOf(error), ...frames.slice(0, 3)].join("\n");
+  }
+  return messageOf(error);
+}
+
+function redacted(text: string): string {
+  return redact?.(text) ?? text;
+}
+
+function fail(reason: string): void {
+  say({ kind: "failure", check, reason: redacted(reason).trim(), stopReason: context.stopReason });
+}

@@ -1,0 +1,132 @@
+import { redactorOf } from "@kvorum/backends";
+import { killGroup, Scratch, seedOf, startChild } from "@kvorum/backends/conformance";
+import { assert, goDuration, messageOf } from "@kvorum/base";
+import { nodeClock } from "@kvorum/base/node";
+import type { RuleInfo, RunnerInput, RunnerReport, RunnerResult } from "./runner.js";
+import { conclusionOf, type Outcome, type Verdict } from "./verdict.js";
+
+export interface CheckOptions {
+  /** What `--backend` takes. */
+  readonly backend: string;
+  readonly seed: number | undefined;
+  readonly scratchDir: string;
+  readonly stepTimeoutMs: number;
+  /** The ids of the rules to check. Default: all. */
+  readonly only?: readonly string[];
+  readonly signal?: AbortSignal;
+  /** Called as each rule begins, which is counted from 1. */
+  readonly onRule?: (id: string, number: number, count: number) => void;
+}
+
+/**
+ * Checks an engine in other processes, so that its crashes and hangs become failed rules. All that
+ * they started or mounted is gone when this settles.
+ * @throws Error if the engine can't be loaded; the signal's reason if that aborts
+ */
+export async function superviseChecks(options: CheckOptions): Promise<Verdict> {
+  const scratch = await Scratch.create(options.scratchDir).catch((cause: unknown) => {
+    const remedy = "give --scratch-dir an existing directory that you may write to";
+    throw new Error(`${options.scratchDir} can't be used: ${messageOf(cause)}; ${remedy}`, {
+      cause,
+    });
+  });
+  try {
+    return await new Supervisor(options, scratch).run();
+  } finally {
+    await scratch.remove();
+  }
+}
+
+/** Rules that are checked at once. Each keeps about one core busy. */
+const RUNNERS = 2;
+
+class Supervisor {
+  readonly #options: CheckOptions;
+  readonly #scratch: Scratch;
+  readonly #seed: number;
+  readonly #outcomes = new Map<RuleInfo, Outcome>();
+  /** Why no further rule is checked, if that is so. */
+  #stopReason: string | undefined;
+
+  constructor(options: CheckOptions, scratch: Scratch) {
+    this.#options = options;
+    this.#scratch = scratch;
+    this.#seed = seedOf(options.seed);
+  }
+
+  async run(): Promise<Verdict> {
+    const { only, onRule } = this.#options;
+    const loaded = await this.#runRunner(undefined);
+    if (loaded.kind === "failure") throw new Error(loaded.reason);
+    assert(loaded.kind === "rules", "a runner without a rule lists them");
+    const all = loaded.rules.filter(({ id }) => only?.includes(id) ?? true);
+    let begun = 0;
+    const checkEach = async (queue: RuleInfo[]): Promise<void> => {
+      for (let rule = queue.shift(); rule !== undefined; rule = queue.shift()) {
+        if (this.#stopReason === undefined) onRule?.(rule.id, ++begun, all.length);
+        this.#outcomes.set(rule, await this.#check(rule));
+      }
+    };
+    await checkEach(all.filter((rule) => rule.isPrecondition));
+    const others = all.filter((rule) => !rule.isPrecondition);
+    await Promise.all(Array.from({ length: RUNNERS }, () => checkEach(others)));
+    const rules = all.map((rule) => ({
+      id: rule.id,
+      text: rule.text,
+      ...this.#outcomes.get(rule)!,
+    }));
+    return { engine: loaded.engine, seed: this.#seed, verdict: conclusionOf(rules), rules };
+  }
+
+  async #check({ id, likelyCause, isPrecondition }: RuleInfo): Promise<Outcome> {
+    if (this.#stopReason !== undefined) {
+      return { status: "not checked", reason: this.#stopReason, isGap: true };
+    }
+    const result = await this.#runRunner(id);
+    if (result.kind === "outcome") return result.outcome;
+    assert(result.kind === "failure", "a runner with a rule checks it");
+    this.#stopReason ??=
+      result.stopReason ?? (isPrecondition ? `the rule "${id}" failed` : undefined);
+    return { status: "failed", check: result.check, reason: result.reason, likelyCause };
+  }
+
+  /** Runs a runner until it reports its result, crashes or hangs, and kills all that it started. */
+  async #runRunner(rule: string | undefined): Promise<RunnerResult> {
+    const { backend, stepTimeoutMs, signal } = this.#options;
+    signal?.throwIfAborted();
+    let check = "loading the engine";
+    let result: RunnerResult | undefined;
+    const kill = () => killGroup(runner.pid);
+    const hang = (): void => {
+      const reason = `the engine hangs: a step took over ${goDuration(stepTimeoutMs)} (--step-timeout)`;
+      result ??= { kind: "failure", check, reason, stopReason: "the engine hung in another check" };
+      kill();
+    };
+    let watchdog = nodeClock.after(stepTimeoutMs, hang);
+    const script = new URL("../../../dist/utl/check-engine/runner.js", import.meta.url);
+    const input: RunnerInput = { backend, rule, seed: this.#seed, scratch: this.#scratch.path };
+    const runner = startChild<RunnerReport>(script, {
+      input,
+      leadsGroup: true,
+      onReport(report) {
+        watchdog.clear();
+        watchdog = nodeClock.after(stepTimeoutMs, hang);
+        if (report.kind === "progress") {
+          check = report.check;
+        } else {
+          result ??= report;
+          kill();
+        }
+      },
+    });
+    const release = this.#scratch.guardGroup(runner.pid);
+    signal?.addEventListener("abort", kill);
+    const how = await runner.ended.finally(() => watchdog.clear());
+    signal?.removeEventListener("abort", kill);
+    kill();
+    release();
+    signal?.throwIfAborted();
+    const reason = `the engine's process ${redactorOf(backend)?.(how) ?? how}`;
+    return result ?? { kind: "failure", check, reason, stopReason: undefined };
+  }
+}

@@ -1,0 +1,65 @@
+/** What `-w json` prints. */
+export interface Verdict {
+  /** As it was given, without secrets. */
+  readonly engine: string;
+  readonly seed: number;
+  /** "incomplete": no rule failed, but one that applies could not be checked on this machine. */
+  readonly verdict: "passed" | "failed" | "incomplete";
+  readonly rules: readonly RuleResult[];
+}
+
+export type RuleResult = { readonly id: string; readonly text: string } & Outcome;
+
+export type Outcome =
+  | { readonly status: "passed" }
+  | { readonly status: "not checked"; readonly reason: string; readonly isGap: boolean }
+  | {
+      readonly status: "failed";
+      readonly check: string;
+      readonly reason: string;
+      readonly likelyCause: string;
+    };
+
+export function conclusionOf(rules: readonly RuleResult[]): Verdict["verdict"] {
+  if (rules.some(({ status }) => status === "failed")) return "failed";
+  return rules.some((rule) => rule.status === "not checked" && rule.isGap)
+    ? "incomplete"
+    : "passed";
+}
+
+const STATUS_COLUMNS = 13;
+
+export function verdictText({ engine, seed, verdict, rules }: Verdict): string {
+  const idColumns = Math.max(...rules.map(({ id }) => id.length)) + 2;
+  const indent = " ".repeat(STATUS_COLUMNS);
+  const lines = rules.flatMap((rule) => {
+    const status = rule.status === "failed" ? "FAILED" : rule.status;
+    const head = status.padEnd(STATUS_COLUMNS) + rule.id.padEnd(idColumns);
+    if (rule.status === "passed") return head + rule.text;
+    if (rule.status === "not checked") return head + rule.reason;
+    const details = [
+      `check: ${rule.check}`,
+      ...rule.reason.split("\n"),
+      `likely cause: ${rule.likelyCause}`,
+      `repeat with --seed ${seed}`,
+    ];
+    return [head + rule.text, ...details.map((line) => indent + line)];
+  });
+  const idsOf = (status: Outcome["status"]) =>
+    rules.filter((rule) => rule.status === status).map(({ id }) => id);
+  const failed = idsOf("failed");
+  const counts =
+    `${idsOf("passed").length} passed, ${failed.length} failed, ` +
+    `${idsOf("not checked").length} not checked; seed ${seed}`;
+  const conclusion = {
+    passed: `PASSED: ${engine} broke no rule`,
+    failed: `FAILED: ${engine} broke ${failed.join(", ")}`,
+    incomplete: `INCOMPLETE: ${engine} broke no rule, but some that apply were not checked`,
+  }[verdict];
+  const durability = rules.find(({ id }) => id === "durability");
+  const warning =
+    durability?.status === "not checked"
+      ? [`Durability was not checked: ${durability.reason}.`]
+      : [];
+  return [...lines, "", ...warning, `${conclusion} (${counts}).`].join("\n");
+}

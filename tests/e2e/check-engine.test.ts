@@ -1,0 +1,30 @@
+import { execFile } from "node:child_process";
+import { readdirSync } from "node:fs";
+import { fileURLToPath } from "node:url";
+import { expect, test } from "vitest";
+import { sampleOf } from "../support/sample.js";
+import { scratchDirectory } from "../support/scratch.js";
+
+/** The whole command, from the package. RocksDB's own test runs the same checks of the port. */
+
+const root = fileURLToPath(new URL("../..", import.meta.url));
+const EXAMPLES = ["./examples/bitcask-engine.mjs", "./examples/sqlite-engine.mjs"];
+
+test.each(sampleOf(["lmdb", "leveldb", "sqlite", "memory", ...EXAMPLES]))(
+  "%s breaks no rule",
+  async (engine) => {
+    const scratch = scratchDirectory("check-engine");
+    const args = ["check-engine", engine, "--scratch-dir", scratch, "--step-timeout", "5m"];
+    const { error, output } = await new Promise<{ error: unknown; output: string }>((resolve) => {
+      execFile("dist/bin/kvorumutl.cjs", args, { cwd: root }, (error, output) =>
+        resolve({ error, output }),
+      );
+    });
+    console.log(output.match(/^not checked.*/gm)?.join("\n"));
+    expect(error, output).toBeNull();
+    const isStrict = process.env.KVORUM_TEST_STRICT === "1";
+    expect(output).toMatch(isStrict ? /^PASSED: /m : /^(PASSED|INCOMPLETE): /m);
+    expect(readdirSync(scratch)).toEqual([]);
+  },
+  900_000,
+);
