@@ -4,6 +4,7 @@ import { createServer, type RequestListener } from "node:http";
 import type { AddressInfo } from "node:net";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
+import { setTimeout as sleep } from "node:timers/promises";
 import { afterEach, beforeEach, expect, onTestFinished, test, vi } from "vitest";
 import { openTarget } from "./open-target.js";
 import { namesIn } from "./test-contract.js";
@@ -155,7 +156,11 @@ test.each([
 test("a search for credentials that hangs can be given up", async () => {
   vi.stubEnv("AWS_ACCESS_KEY_ID", undefined);
   const giveUp = new AbortController();
-  const service = createServer(() => giveUp.abort(new Error("given up"))).listen(0, "127.0.0.1");
+  const waiting = new Set<unknown>();
+  const service = createServer((_, response) => {
+    waiting.add(response.once("close", () => waiting.delete(response)));
+    giveUp.abort(new Error("given up"));
+  }).listen(0, "127.0.0.1");
   await once(service, "listening");
   onTestFinished(() => service.close().closeAllConnections());
   const { port } = service.address() as AddressInfo;
@@ -165,6 +170,9 @@ test("a search for credentials that hangs can be given up", async () => {
   writeFileSync(process.env.AWS_CONFIG_FILE!, `[default]\n${role}\n[profile own]\n${own}\n`);
   const target = await targetOn(refusal(500, "NotReached"));
   await expect(target.read("a", giveUp.signal)).rejects.toThrow("given up");
+  // The SDK's own timeout would end the call too, after a minute and with a closed connection.
+  await sleep(100);
+  expect(waiting.size).toBe(1);
 });
 
 const WRONG_REGION = refusal(400, "AuthorizationHeaderMalformed", "wrong region");
