@@ -223,7 +223,9 @@ afterAll(async () => {
 
 describe("behind a silent relay", { timeout: PATIENCE_MS + 10_000 }, () => {
   test.each(CASES)("$name gives up, and closes its socket", async ({ name }) => {
-    expect(await outcomes.get(name)).toMatch(GAVE_UP);
+    // The limit of a whole S3 call would end it too, but only after a minute and without a retry.
+    const expected = name.startsWith("s3") ? "TLS handshake timeout" : GAVE_UP;
+    expect(await outcomes.get(name)).toMatch(expected);
   });
 
   test("tracing replaces a connection that has gone silent", async () => {
