@@ -231,6 +231,11 @@ class Collector {
   /** Term of the entry at the start's index, or of the snapshot that replaced it. */
   #termAtStart: Term | undefined;
   #newestSnapshotIndex: number;
+  /**
+   * An error unless the right record follows. A leader's snapshot that was recorded but never
+   * committed keeps its record, and after --force-new-cluster its index gets another term.
+   */
+  #mismatch: StorageError | undefined;
   knowsSnapshot = false;
 
   constructor({ snapshot: start, loading, onEntry }: ReadWalOptions) {
@@ -257,6 +262,7 @@ class Collector {
   }
 
   finish(directory: string): WalContent {
+    if (this.#mismatch !== undefined) throw this.#mismatch;
     const { commit } = this.#hardState;
     if (this.#metadata === undefined) {
       const message = `${directory} has no metadata record, which opens every segment`;
@@ -311,12 +317,15 @@ class Collector {
     const { index, term } = this.#start;
     if (snapshot.index === index) {
       if (snapshot.term !== term) {
-        throw new StorageError(
+        this.#mismatch = new StorageError(
           "SNAPSHOT_MISMATCH",
           `wal: snapshot mismatch: index ${index} has term ${snapshot.term} here, ` +
             `term ${term} was asked for`,
         );
+        if (this.knowsSnapshot) throw this.#mismatch;
+        return;
       }
+      this.#mismatch = undefined;
       this.knowsSnapshot = true;
       // A leader's snapshot replaced the whole log. The entries after its index were never
       // committed. If kept, they would make the log seem newer than the snapshot in an election.

@@ -41,6 +41,19 @@ describe("a start from a snapshot", () => {
     await wal.close();
   });
 
+  test("passes over a leader's uncommitted snapshot whose index has got another term", async () => {
+    const fs = await newFileSystem();
+    const first = await createWal(fs);
+    await first.append(hardState(2, 2), makeEntries(1, 2), SYNC);
+    await first.saveSnapshot({ index: 5, term: 2, confState: CONF_STATE });
+    await first.append(hardState(5, 3), makeEntries(3, 5, { term: 3 }), SYNC);
+    await first.saveSnapshot({ index: 5, term: 3, confState: CONF_STATE });
+    await first.close();
+    const { wal, entries } = await openWal(fs, { snapshot: { index: 5, term: 3 } });
+    expect(texts(entries)).toEqual(texts(makeEntries(6, 2, { term: 3 })));
+    await wal.close();
+  });
+
   test("keeps what stands behind an own snapshot, before its record and after", async () => {
     const fs = await newFileSystem();
     const first = await createWal(fs);
