@@ -139,7 +139,8 @@ test.each(sampleOf(CASES, 2))(
       const [converted] = await Promise.allSettled([convert(member)]);
       if (converted.status === "fulfilled") return expectAllData(converted.value).then(() => true);
       const at = `with ${freeMebibytes} MiB free`;
-      expect(String(converted.reason), at).toMatch(/not (converted|adopted).* needs about .* free/);
+      // On the smallest disk, the old engine may fail to open before anything is counted.
+      expect(String(converted.reason), at).toMatch(/not (converted|adopted).* (space|is full)/i);
       const [old] = await Promise.allSettled([start(from, member).then(expectAllData)]);
       if (old.status === "fulfilled") return false;
       const untouched = start(from, layOut(freeMebibytes)).then(expectAllData);
