@@ -1,7 +1,7 @@
 import { spawn, spawnSync } from "node:child_process";
 import { once } from "node:events";
 import * as fs from "node:fs";
-import { join } from "node:path";
+import { dirname, join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { startEmbedded } from "@kvorum/server";
 import { describe, expect } from "vitest";
@@ -126,6 +126,18 @@ testAsOwner(
   },
   120_000,
 );
+
+test("an engine that only root can read is usable, as a file and as a package", async () => {
+  const { home, flags } = await stoppedMember("lmdb", 0o755);
+  const cwd = scratchDirectory("engines");
+  const module = join(cwd, "node_modules", "private", "index.mjs");
+  fs.mkdirSync(dirname(module), { recursive: true });
+  fs.writeFileSync(module, `export * from ${JSON.stringify(GATED)};`);
+  await utl("convert", ...flags, "--backend", module);
+  const args = ["convert", ...flags, "--backend=lmdb", "--previous-backend=private/index.mjs"];
+  expect(spawnSync(KVORUMUTL, args, { cwd, encoding: "utf8" }).stdout).toMatch(/^Converted/);
+  expect(notTheUsers(home)).toEqual([]);
+}, 120_000);
 
 test("files that root had before are usable, and the chown for them covers --wal-dir", async () => {
   const { dataDir, walDir, flags } = await stoppedMember("lmdb", 0o755);

@@ -6,7 +6,8 @@
 // That fails if the user can't reach the program or the directory, as under /root or systemd's
 // /var/lib/private. The command then runs as the caller, and hands its new files over at the end.
 import { closeSync, existsSync, openSync, realpathSync } from "node:fs";
-import { join } from "node:path";
+import { createRequire } from "node:module";
+import { join, resolve } from "node:path";
 import { fileURLToPath } from "node:url";
 import { isEngineName } from "@kvorum/backends";
 import { messageOf } from "@kvorum/base";
@@ -58,8 +59,7 @@ export async function asOwner<Result>(
  */
 function become(owner: Owner, member: OwnedMember): () => void {
   if (filesLockedAway(owner, member).length > 0) throw new Error("some files are another user's");
-  const paths = [fileURLToPath(import.meta.url), ...directoriesOf(member)]
-    .concat(member.backends.flatMap(modulePathOf))
+  const paths = [...directoriesOf(member), ...programPaths(member)]
     .filter(existsSync)
     .flatMap((path) => [path, realpathSync(path)]);
   const [uid, gid, groups] = [process.geteuid!(), process.getegid!(), process.getgroups!()];
@@ -80,11 +80,14 @@ function become(owner: Owner, member: OwnedMember): () => void {
   }
 }
 
-/** A package is looked up from the working directory. */
-function modulePathOf(backend: string): string[] {
-  const [name = ""] = backend.split("?", 1);
-  if (name === "" || name === "etcd" || isEngineName(name)) return [];
-  return [[backend, name].find(existsSync) ?? process.cwd()];
+/** An engine's package and RocksDB's library are also looked up from the working directory. */
+function programPaths({ backends }: OwnedMember): string[] {
+  const modules = backends.flatMap((backend) => {
+    const [name = ""] = backend.split("?", 1);
+    return name === "etcd" || isEngineName(name) ? [] : [backend, name];
+  });
+  const packages = createRequire(resolve("package.json")).resolve.paths("any") ?? [];
+  return [fileURLToPath(import.meta.url), ...modules, ...packages];
 }
 
 /** Runs `cleanUp` when `work` settles, and also if a signal or an exit ends the process first. */
