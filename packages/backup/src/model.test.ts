@@ -183,7 +183,7 @@ async function readDuringRetention(world: World): Promise<void> {
   let calls = 0;
   let pause: Promise<void> | undefined;
   const wait = async () => {
-    if (--calls === 0) pause = world.run(5 + world.prng.below(40));
+    if (--calls === 0) pause = world.run(3 + world.prng.below(world.chance(3) ? 40 : 15));
     await pause;
   };
   const slow: Target = {
@@ -202,8 +202,10 @@ async function readDuringRetention(world: World): Promise<void> {
   const timelines = await timelinesOf(world);
   if (!isHealthy(world) || timelines.length !== 1 || world.holdings.restorable.size === 0) return;
   world.tell("read during retention");
-  calls = 1 + world.prng.below(250);
-  expect((await verifyArchive({ archive, openReplica })).problems, "verify").toEqual([]);
+  for (let round = 0; round < 2; round++) {
+    calls = 1 + world.prng.below(120);
+    expect((await verifyArchive({ archive, openReplica })).problems, "verify").toEqual([]);
+  }
   calls = 1 + world.prng.below(60);
   for (const { problem } of (await listArchive(archive)).summaries) expect(problem).toBeUndefined();
   calls = 1 + world.prng.below(80);

@@ -57,18 +57,21 @@ export function missingSegment(window: string, after: LogIndex): BackupError {
 
 /** Checks the presence and the size of a base's parts, without reading them. @throws BackupError */
 export async function checkParts(archive: Archive, window: string, base: Manifest): Promise<void> {
-  const { mark, parts } = base;
+  const { mark, parts, sizeBytes } = base;
   const folder = partName(window, mark, 0).replace(/\d+$/, "");
-  const sizes = new Map<string, number>();
-  for await (const { name, sizeBytes } of archive.list(folder)) sizes.set(name, sizeBytes);
-  let bodyBytes = 0;
-  for (let part = 0; part < parts; part++) {
-    const name = partName(window, mark, part);
-    const sizeBytes = sizes.get(name) ?? (await archive.sizeOf(name));
-    if (sizeBytes === undefined) throw objectError("MISSING", name, "is missing");
-    bodyBytes += sizeBytes - archive.seal(name, {}).length;
+  const names = Array.from({ length: parts }, (_, part) => partName(window, mark, part));
+  const expectedBytes = names.reduce((sum, name) => sum + archive.seal(name, {}).length, sizeBytes);
+  const listed = new Map<string, number>();
+  for await (const object of archive.list(folder)) listed.set(object.name, object.sizeBytes);
+  if (names.reduce((sum, name) => sum + (listed.get(name) ?? 0), 0) === expectedBytes) return;
+  // A listing may be stale, so only the objects themselves can show a loss.
+  let foundBytes = 0;
+  for (const name of names) {
+    const found = await archive.sizeOf(name);
+    if (found === undefined) throw objectError("MISSING", name, "is missing");
+    foundBytes += found;
   }
-  if (bodyBytes !== base.sizeBytes) throw objectError("ALTERED", `${folder}*`, "has a wrong size");
+  if (foundBytes !== expectedBytes) throw objectError("ALTERED", `${folder}*`, "has a wrong size");
 }
 
 /** The bodies of a base's parts, in order. @throws BackupError */

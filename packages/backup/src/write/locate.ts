@@ -17,7 +17,7 @@ export interface Head {
   /** The newest base, and the cost of replay from there. */
   readonly base: Manifest;
   readonly replayBytes: number;
-  /** The object that ends at `index`: a segment with its size, or the base's manifest. */
+  /** The object that ends at `index`: a segment or a manifest, with its size if this member wrote it. */
   readonly object: { readonly name: string; readonly sizeBytes?: number };
 }
 
@@ -110,7 +110,7 @@ async function readHead(archive: Archive, found: Window, applied: LogIndex): Pro
   if (header.base > newest.index) replayBytes = 2 ** 50;
   const { last: index, fingerprint } = header;
   const mark = header.marks.at(-1)!;
-  return { window, index, fingerprint, mark, base, replayBytes, object: listed };
+  return { window, index, fingerprint, mark, base, replayBytes, object: { name: listed.name } };
 }
 
 export function headOfBase(window: string, base: Manifest): Head {
