@@ -35,8 +35,7 @@ try {
 
 if (missing === undefined) {
   testEngine({
-    // The disk that the kit fills has no space for usual buffers: RocksDB goes on when one would fit.
-    engine: `${built}?writeBuffer=2MB`,
+    engine: built,
     // It has a dozen files, and is opened anew for each damage to one.
     test: (name, run) => test(name, run, 180_000),
   });

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { execFile } from "node:child_process";
-import { mkdir, rm, writeFile } from "node:fs/promises";
+import { mkdir } from "node:fs/promises";
 import { join } from "node:path";
 import { promisify } from "node:util";
 import { messageOf } from "@kvorum/base";
@@ -11,8 +11,9 @@ import { requireDataInDirectory } from "./directory.js";
 import { noise, revisionKey } from "./model.js";
 
 const NAME = "a full disk is reported, and the store opens again with all that settled";
-const DISK_BYTES = 24 << 20;
-const BALLAST_BYTES = 12 << 20;
+const DISK_BYTES = 12 << 20;
+/** An engine may wait for much free space: RocksDB, until a whole write buffer would fit. */
+const GROWN_DISK_BYTES = 1 << 30;
 const COMMIT_RECORDS = 300;
 
 const run = promisify(execFile);
@@ -50,11 +51,9 @@ export function requireMounts(context: ConformanceContext): void {
 
 async function fillAndReopen(engine: Engine, mountPoint: string): Promise<void> {
   const directory = join(mountPoint, "store");
-  const ballast = join(mountPoint, "ballast");
-  await writeFile(ballast, Buffer.alloc(BALLAST_BYTES, 1));
   let store = await engine.open({ directory });
   const { settled, failure } = await fill(store);
-  assert.ok(failure !== undefined, "commits of twice the disk's size were all acknowledged");
+  assert.ok(failure !== undefined, "commits of four times the disk's size were all acknowledged");
   assert.ok(failure instanceof BackendError, `not a BackendError: ${String(failure)}`);
   assert.equal(failure.code, "NO_SPACE", failure.message);
   assert.ok(failure.message.includes(directory), `doesn't name the store: ${failure.message}`);
@@ -67,7 +66,7 @@ async function fillAndReopen(engine: Engine, mountPoint: string): Promise<void> 
   for (const call of use) await assertRefused("a call after a commit that failed", call);
   await store.close();
 
-  await rm(ballast);
+  await run("mount", ["-o", `remount,size=${GROWN_DISK_BYTES}`, mountPoint]);
   store = await engine.open({ directory });
   const expected: TextRecord[] = [];
   for (let number = 1; number <= settled; number++) {
@@ -82,7 +81,7 @@ async function fillAndReopen(engine: Engine, mountPoint: string): Promise<void> 
 async function fill(
   store: Backend,
 ): Promise<{ readonly settled: number; readonly failure: unknown }> {
-  const commits = (2 * DISK_BYTES) / (COMMIT_RECORDS * 1_000);
+  const commits = (4 * DISK_BYTES) / (COMMIT_RECORDS * 1_000);
   for (let number = 1; number < commits; number++) {
     try {
       await store.commit(commitOps(number));
