@@ -9,7 +9,7 @@ import { MUTANTS, writeMutant } from "./test-mutants.js";
 
 const cases = MUTANTS.map((mutant) => [`${mutant.rule} catches: ${mutant.bug}`, mutant] as const);
 
-test.for(cases)("%s", async ([, { rule, edits, says }], { skip }) => {
+test.for(cases)("%s", { timeout: 400_000 }, async ([, { rule, edits, says }], { skip }) => {
   const scratchDir = mkdtempSync(join(tmpdir(), "kvorum-mutant-"));
   onTestFinished(() => rmSync(scratchDir, { recursive: true }));
   const backend = writeMutant(scratchDir, edits);

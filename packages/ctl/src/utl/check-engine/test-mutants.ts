@@ -45,7 +45,14 @@ export const ONE_LOG: Mutant["edits"] = [
   [PATH, 'const path = new URL("one.log", import.meta.url);'],
 ];
 
-export const NO_SYNC: Mutant["edits"] = [syncIf("false")];
+const MERGE_DROPS_RECORDS: Mutant["edits"] = [
+  ["await other.commit(ops);\n    // Corruption", "// Corruption"],
+];
+
+const RECOVERY_SKIPS_RECORDS: Mutant["edits"] = [
+  ["this.#index(payload);", "this.isReplay = true; this.#index(payload); this.isReplay = false;"],
+  ["keydir.set(key, { offset", "if (!this.isReplay || length < 1_500) keydir.set(key, { offset"],
+];
 
 export const SPINS: Mutant["edits"] = [write("for (;;);")];
 
@@ -148,7 +155,7 @@ export const MUTANTS: readonly Mutant[] = [
   {
     bug: "a merge drops its last records",
     rule: "defragment",
-    edits: [["await other.commit(ops);\n    // Corruption", "// Corruption"]],
+    edits: MERGE_DROPS_RECORDS,
   },
   {
     bug: "writes during a merge are lost",
@@ -228,7 +235,7 @@ export const MUTANTS: readonly Mutant[] = [
     rule: "defragment-kill",
     edits: [["await rm(mergePath, { force: true });", ""]],
   },
-  { bug: "no sync", rule: "durability", edits: NO_SYNC },
+  { bug: "no sync", rule: "durability", edits: [syncIf("false")] },
   {
     bug: "resolving before the sync",
     rule: "durability",
@@ -272,6 +279,14 @@ export const MUTANTS: readonly Mutant[] = [
     bug: "corruption is taken for the end of the log",
     rule: "corruption",
     edits: [["this.#hasFrameAfter(this.sizeBytes, size)", "false"]],
+  },
+  { bug: "recovery skips long values", rule: "member-kill", edits: RECOVERY_SKIPS_RECORDS },
+  { bug: "recovery skips long values", rule: "member-convert", edits: RECOVERY_SKIPS_RECORDS },
+  { bug: "a merge drops its last records", rule: "member-compact", edits: MERGE_DROPS_RECORDS },
+  {
+    bug: "a key that is put after its deletion in one commit is lost",
+    rule: "model",
+    edits: [write("await log.commit([...ops, ...ops.filter((op) => op.value === undefined)]);")],
   },
   {
     bug: "a large value crashes the process",
