@@ -1,6 +1,7 @@
 // What the bundler must know of this workspace.
 import { readFileSync } from "node:fs";
 import { join, relative } from "node:path";
+import { rolldown } from "rolldown";
 
 /**
  * Finds `@kvorum/…` among the sources, or among declarations that are laid out as they are.
@@ -35,6 +36,39 @@ const DICTIONARY = /new URL\("([./]+)(dictionaries\/[\w.]+)", import\.meta\.url\
 const PAGE = 'new URL("../../../ui/dist-page/", import.meta.url)';
 
 /**
+ * The threads that a start, a commit or a login waits for, with the extension of their scripts. Each
+ * is bundled into one file: loading it as some twenty ES modules took up to half of a thread's start.
+ */
+const THREADS = new Map([
+  ["backends/src/lmdb/commit/commit-worker.ts", "cjs"],
+  ["backends/src/lmdb/scan/scan-worker.ts", "cjs"],
+  ["backends/src/sqlite/commit/commit-worker.ts", "cjs"],
+  ["backends/src/sqlite/scan/scan-worker.ts", "cjs"],
+  ["server/src/auth/password-worker.ts", "cjs"],
+  // CommonJS has no top-level await.
+  ["backends/src/leveldb/thread/worker.ts", "js"],
+]);
+
+/** @returns the code of one of `THREADS`, for a file in scripts/ */
+async function bundleThread(root, source, extension) {
+  const manifest = JSON.parse(readFileSync(join(root, "package.json"), "utf8"));
+  const native = Object.keys({ ...manifest.dependencies, ...manifest.optionalDependencies });
+  const bundle = await rolldown({
+    cwd: root,
+    platform: "node",
+    tsconfig: false,
+    input: source,
+    plugins: [workspace(root, ".ts"), scriptsByPlace(root), lazyRequires(), byRequire(native)],
+    onLog(_level, log) {
+      if (log.code === "UNRESOLVED_IMPORT") throw new Error(log.message);
+    },
+  });
+  const format = extension === "cjs" ? "cjs" : "esm";
+  const { output } = await bundle.generate({ format, codeSplitting: false });
+  return output[0].code;
+}
+
+/**
  * @param place gives the expression for the URL of a script or dictionary, from its source and its file
  * @param page is the expression for the URL of the folder with the page's files
  */
@@ -50,7 +84,8 @@ function scripts(root, { place, page }) {
       return named.replaceAll(SCRIPT, (_, up, path) => {
         const source = join(id, "..", up, "src", `${path}.ts`);
         const name = relative(root, source).replace(/^packages\/|src\/|\.ts$/g, "");
-        return place.call(this, source, `scripts/${name.replaceAll("/", "-")}.js`);
+        const extension = THREADS.get(relative(join(root, "packages"), source)) ?? "js";
+        return place.call(this, source, `scripts/${name.replaceAll("/", "-")}.${extension}`);
       });
     },
   };
@@ -61,16 +96,27 @@ function scripts(root, { place, page }) {
  * bundle, and is named by its place there.
  */
 export function scriptsByUrl(root) {
-  return scripts(root, {
+  const threads = new Map();
+  const plugin = scripts(root, {
     place(source, fileName) {
-      const content = source.endsWith(".ts")
+      const isChunk = source.endsWith(".ts") && !threads.has(source);
+      const content = isChunk
         ? { type: "chunk", id: source }
-        : { type: "asset", source: readFileSync(source) };
+        : { type: "asset", source: threads.get(source) ?? readFileSync(source) };
       const reference = this.emitFile({ ...content, fileName });
       return `new URL(import.meta.ROLLUP_FILE_URL_${reference})`;
     },
     page: 'new URL("dist/ui/", import.meta.resolve("kvorum/package.json"))',
   });
+  return {
+    ...plugin,
+    async buildStart() {
+      for (const [path, extension] of THREADS) {
+        const source = join(root, "packages", path);
+        threads.set(source, await bundleThread(root, source, extension));
+      }
+    },
+  };
 }
 
 /** The same for a bundle in a folder beside those files, which another one makes. */
