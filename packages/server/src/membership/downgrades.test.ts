@@ -18,6 +18,7 @@ let servers: (string | undefined)[];
 let lines: string[];
 let downgrades: Downgrades;
 let caughtUp: number;
+let asked: number;
 
 /** What is proposed is applied at once. */
 beforeEach(() => {
@@ -27,12 +28,16 @@ beforeEach(() => {
   servers = ["3.7.1", "3.7.0"];
   lines = [];
   caughtUp = 0;
+  asked = 0;
   const members = () => servers.map((_, i) => member(BigInt(i)));
   const cluster = Object.assign(state, { members }) as Partial<Cluster> as Cluster;
   const logger = recordingLogger((level, message) => lines.push(`${level} ${message}`));
   const shared = {
     ...{ cluster, clock, logger, isLeader: () => true },
-    serverVersionOf: async ({ id }: ClusterMember) => servers[Number(id)],
+    serverVersionOf: async ({ id }: ClusterMember) => {
+      asked++;
+      return servers[Number(id)];
+    },
   };
   downgrades = new Downgrades({
     ...shared,
@@ -119,4 +124,16 @@ test("a downgrade that no member's release allows is not begun", async () => {
   await clock.run(9_000);
   expect(state.version).toBe("3.7.0");
   expect(lines).toContain("error Cannot downgrade from cluster-version to downgrade-target");
+});
+
+test("the leader asks for versions only while the cluster's is below its own", async () => {
+  state.version = "3.6.0";
+  servers = ["3.7.1", "3.6.5"];
+  await clock.run(9_000);
+  expect([state.version, asked]).toEqual(["3.6.0", 4]);
+  servers = ["3.7.1", "3.7.0"];
+  await clock.run(4_000);
+  expect([state.version, asked]).toEqual(["3.7.0", 6]);
+  await clock.run(60_000);
+  expect(asked).toBe(6);
 });

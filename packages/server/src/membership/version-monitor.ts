@@ -88,6 +88,9 @@ export class VersionMonitor {
 
   async #decide(): Promise<void> {
     const { cluster, serverVersionOf, setClusterVersion, logger } = this.#options;
+    // The lowest version is at most this member's own, so no response could raise the cluster's.
+    const mayRise = cluster.version === "" || isHigher(etcdVersion, cluster.version);
+    if (!mayRise && !cluster.downgrade.enabled) return;
     const answers = await Promise.all(cluster.members().map(serverVersionOf));
     const lowest = answers.includes(undefined)
       ? undefined
