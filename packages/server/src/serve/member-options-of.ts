@@ -14,6 +14,7 @@ import { PeerClient } from "../peer/peer-client.js";
 import { createDialTls, type DialTls } from "../tls/dial-tls.js";
 import { readConfiguredFile } from "../tls/watched-files.js";
 import { memoryBudgetsOf, sharedMemoryBytes } from "./memory-budgets.js";
+import { SharedTicker } from "./shared-ticker.js";
 
 /** What a member is given by its host, beside the configuration. */
 export interface HostParts
@@ -38,6 +39,7 @@ export interface HostParts
  */
 export function memberOptionsOf(config: Config, parts: HostParts): MemberOptions {
   const { logger } = parts;
+  const ticker = new SharedTicker(nodeClock, config.raft.heartbeatIntervalMs);
   return {
     ...parts,
     ...clusterOptions(config, parts),
@@ -48,7 +50,7 @@ export function memberOptionsOf(config: Config, parts: HostParts): MemberOptions
     concurrentStreamsMax: config.grpc.concurrentStreamsMax,
     keepalive: config.grpc.keepalive,
     auth: authOptions(config, logger),
-    clock: nodeClock,
+    clock: { ...nodeClock, every: (periodMs, callback) => ticker.every(periodMs, callback) },
     // Not the time: members that start together would split their votes again and again.
     prng: createPrng(randomInt(2 ** 32)),
   };
