@@ -28,10 +28,12 @@ export const QUICK = [
   "packages/backends/src/lmdb/engine.test.ts",
   "packages/backends/src/memory/engine.test.ts",
   "packages/backends/src/sqlite/engine.test.ts",
+  "packages/backup/src/model.test.ts",
   "packages/mvcc/src/store.model.test.ts",
   "packages/mvcc/src/watch/watch-hub.model.test.ts",
   "packages/raft/src/simulation.test.ts",
   "packages/rocksdb/src/engine.test.ts",
+  "packages/server/src/adopt/histories.test.ts",
   "packages/server/src/storage/wal/crash.test.ts",
   "tests/cluster/faults.test.ts",
   "tests/e2e/kill.test.ts",
@@ -57,6 +59,7 @@ export const RUNTIME = [
   "tests/e2e/cold-store.test.ts",
   "tests/e2e/kill.test.ts",
   "tests/e2e/power-loss.test.ts",
+  "tests/e2e/root-commands.test.ts",
   "tests/integration/differential.test.ts",
 ];
 
