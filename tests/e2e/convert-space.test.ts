@@ -86,8 +86,9 @@ async function killedMember(program: string): Promise<string> {
   const args = ["--wal-dir", join(template, "wal"), "--backend-batch-interval", "1h"];
   await using(await start(program, { dataDir: join(template, "data"), args }), async (client) => {
     for (let i = 0; i < VALUES; i++) {
-      // A hash makes the store commit.
-      if (i === VALUES - 3) await client.maintenance.hashKv(0);
+      // This commits the store. It also leaves LevelDB no compaction to resume: one would race with
+      // every start for the free space, so that the same start succeeds in one run and not the next.
+      if (i === VALUES - 3) await client.maintenance.defragment();
       await client.kv.put(`k${i}`, randomBytes(MEBIBYTE));
     }
   });
@@ -143,8 +144,11 @@ test.each(sampleOf(CASES, 2))(
       expect(String(converted.reason), at).toMatch(/not (converted|adopted).* (space|is full)/i);
       const [old] = await Promise.allSettled([start(from, member).then(expectAllData)]);
       if (old.status === "fulfilled") return false;
-      const untouched = start(from, layOut(freeMebibytes)).then(expectAllData);
-      await expect(untouched, `${at}, the refusal did harm: ${old.reason}`).rejects.toThrow();
+      const [untouched] = await Promise.allSettled([
+        start(from, layOut(freeMebibytes)).then(expectAllData),
+      ]);
+      const harm = `${at}, ${from} failed with ${old.reason} after the refusal ${converted.reason}`;
+      expect(untouched.status, harm).toBe("rejected");
       return false;
     };
 
