@@ -4,10 +4,10 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { afterAll, describe, expect, test } from "vitest";
-import { testEngine } from "./conformance/index.js";
 import { ENGINE_NAMES } from "./engine-names.js";
 import { loadEngine } from "./load-engine.js";
 import { BackendError } from "./port.js";
+import { testKit } from "./testing/test-kit.js";
 
 const directory = mkdtempSync(join(tmpdir(), "kvorum-load-"));
 const example = fileURLToPath(new URL("../testdata/log-engine.mjs", import.meta.url));
@@ -16,7 +16,7 @@ const build = new URL("../dist/index.js", import.meta.url).href;
 afterAll(() => rmSync(directory, { recursive: true }));
 
 describe("an engine of the port alone, given by its path", () => {
-  testEngine({ engine: example, test });
+  testKit(example);
 });
 
 test.each(ENGINE_NAMES)("%s is found by its name", async (name) => {
