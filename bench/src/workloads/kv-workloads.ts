@@ -4,7 +4,7 @@ import { KeySpace } from "../load/key-space.js";
 import type { LoadOptions } from "../load/load-options.js";
 import { type LoadResult, sumOfErrors } from "../load/load-result.js";
 import type { Operation } from "../load/operation.js";
-import { createSource, runCount, runLoad, type Source } from "../load/session.js";
+import { createSource, runCount, runLoad, runWhile, type Source } from "../load/session.js";
 import { runSliced } from "../load/sliced-load.js";
 import { datasetOf, PAGE_KEYS } from "./dataset.js";
 import { ALONE, portionOf } from "./portion.js";
@@ -46,6 +46,21 @@ export async function prime({ load }: WorkloadContext): Promise<void> {
   // Wrong replies are not reported here: the workload makes the same calls next.
   await fill({ ...load, keyCount: Math.min(load.keyCount, PRIMING.puts, byBytes) });
   await awaitCommits(load);
+}
+
+const PRIMING_READS = { count: 40_000, msMax: 1_000 };
+
+/** Compiles the read path of a new process, whose rate doubles over its first reads. */
+async function primeReads(context: WorkloadContext): Promise<void> {
+  // The write buffer answers reads, too.
+  await awaitCommits(context.load);
+  const untilMs = nodeClock.nowMs() + PRIMING_READS.msMax;
+  let left = PRIMING_READS.count;
+  // Wrong replies are not reported here: the workload makes the same calls next.
+  await runWhile(context.load, {
+    choose: datasetOf(context).get,
+    goesOn: () => left-- > 0 && nodeClock.nowMs() < untilMs,
+  });
 }
 
 function range(
@@ -204,8 +219,7 @@ const rangeUncached: Workload = {
   name: "range-uncached",
   title: "engine read of one key, linearizable: the cache is off",
   isUncached: true,
-  // The write buffer answers reads, too.
-  prepare: ({ load }) => awaitCommits(load),
+  prepare: primeReads,
 };
 
 const list: Workload = {
