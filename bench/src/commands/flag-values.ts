@@ -60,7 +60,7 @@ async function namedTarget(engine: string, i: number, all: readonly string[]): P
   }
 }
 
-/** So short that all of a quick comparison ends within two minutes. */
+/** So short that all of a quick comparison ends within a few minutes. */
 const QUICK_LOAD = { ...DEFAULT_LOAD, warmupSeconds: 0.3, seconds: 0.7, keyCount: 10_000 };
 
 export type Defaults = Pick<LoadOptions, "seconds" | "warmupSeconds" | "keyCount">;

@@ -35,7 +35,7 @@ For Kvorum's maintainers
   readme    writes the tables of a Markdown page from reports
 
 Start with
-  ${program} advise --quick     which engine to take, in about two minutes
+  ${program} advise --quick     which engine to take, in a few minutes
   ${program} --quick            a first comparison with etcd
   ${program} engines --engines lmdb,./my-engine.mjs
   ${" ".repeat(program.length)}                    your own engine beside a built-in one
@@ -119,7 +119,7 @@ const SECTIONS: Readonly<Record<Verb, readonly string[]>> = {
   --scratch-dir DIR   a directory on the disk that the member will use (default: the system's)
   --engines LIST      engines, or paths of modules of engines (${PERSISTENT})
   --members LIST      processes of one cluster: 1, 3 or 1,3 (default 1)
-  --quick             short runs on fewer keys: indicative, in about two minutes
+  --quick             short runs on fewer keys: indicative, in a few minutes
   --rounds N          more rounds tell smaller differences from noise (default 5)
   --tls               clients and peers speak TLS, with certificates made for the run`,
     `Generated data, without a snapshot
