@@ -307,7 +307,16 @@ async function checkRecovery(world: World): Promise<void> {
   expect(world.leader.archiver.status.revision, "recovery").toBe(revision);
   const results = [];
   for (const timeline of await timelinesOf(world)) {
-    results.push(await checkRestore(world, { archive, point: { kind: "newest" }, timeline }));
+    const restoreTo = (point: RestorePoint) => checkRestore(world, { archive, point, timeline });
+    const newest = await restoreTo({ kind: "newest" });
+    // A corrupt last segment might reach beyond the newest base. Until the next one is written, a
+    // restore can't know that it doesn't, so it names the revision to ask for.
+    const isEndUnknown =
+      newest instanceof BackupError &&
+      newest.code === "ALTERED" &&
+      newest.object === world.site.names(new RegExp(`^${timeline}.*/log/`)).at(-1) &&
+      newest.restorableRevision === revision;
+    results.push(isEndUnknown ? await restoreTo({ kind: "revision", revision }) : newest);
   }
   expect(results, "recovery").toContainEqual(expect.objectContaining({ revision }));
   await checkReaders(world);
