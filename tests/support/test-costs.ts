@@ -197,7 +197,7 @@ export const CPU_SECONDS: Readonly<Record<string, number>> = {
   "packages/backends/src/memory/disk.test.ts": 30,
   "packages/backends/src/sqlite/by-library.test.ts": 50,
   "packages/backup/src/read/restore.test.ts": 7,
-  "packages/ctl/src/utl/check-engine/mutants.test.ts": 200,
+  "packages/ctl/src/utl/check-engine/mutants.test.ts": 150,
   "packages/ctl/src/utl/check-engine/verb.test.ts": 60,
   "packages/rocksdb/src/engine.test.ts": 120,
   "tests/cluster/certificates.test.ts": 70,
