@@ -188,7 +188,7 @@ export const CPU_SECONDS: Readonly<Record<string, number>> = {
   "bench/src/engines/measure-engine.test.ts": 4,
   "bench/src/kubernetes/client.test.ts": 100,
   "bench/src/load/sliced-load.test.ts": 4,
-  "bench/src/snapshot/snapshot.test.ts": 20,
+  "bench/src/snapshot/snapshot.test.ts": 42,
   "bench/src/workloads/workloads.test.ts": 30,
   "bench/src/ycsb/ycsb.test.ts": 20,
   "packages/backends/src/define/sqlite-example.test.ts": 70,
