@@ -64,7 +64,8 @@ describe("through a link named etcd", () => {
 
   test("a terminal gets only log lines, with the stage of v2's deprecation", async () => {
     const terminal = at("terminal.cjs");
-    writeFileSync(terminal, "process.stdout.isTTY = true;");
+    // On the prototype, since the package replaces a standard stream that is no real terminal.
+    writeFileSync(terminal, 'require("node:stream").prototype.isTTY = true;');
     const toLog = ["sh", "-c", 'exec "$0" "$@" >&2'];
     const through = ["env", `NODE_OPTIONS=--require ${terminal}`, ...toLog];
     const logs: string[] = [];
