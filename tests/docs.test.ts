@@ -19,10 +19,19 @@ const NAMED_FROM = ["", "packages", "packages/server/src", "packages/mvcc/src"];
 
 /** Flags that belong to other programs. */
 const FOREIGN_FLAGS = new Set([
-  ...["disable-console-intercept", "strip-components", "health-cmd"],
-  ...["experimental-vm-modules", "use-openssl-ca", "tls-cipher-list", "allow-build"],
-  ...["etcd-servers", "etcd-cafile", "etcd-certfile", "etcd-keyfile"],
-  ...["etcd-upgrade", "from-file"],
+  "disable-console-intercept",
+  "strip-components",
+  "health-cmd",
+  "experimental-vm-modules",
+  "use-openssl-ca",
+  "tls-cipher-list",
+  "allow-build",
+  "etcd-servers",
+  "etcd-cafile",
+  "etcd-certfile",
+  "etcd-keyfile",
+  "etcd-upgrade",
+  "from-file",
 ]);
 
 function filesIn(folders: string[]): { path: string; text: string }[] {

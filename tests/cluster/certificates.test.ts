@@ -59,7 +59,9 @@ async function underLoad(body: (run: Run) => Promise<void>): Promise<void> {
     args: tlsArgs(certificates),
   });
   const load = new RecordedLoad({
-    ...{ cluster, prng: createPrng(seed), prefix: "tls/" },
+    cluster,
+    prng: createPrng(seed),
+    prefix: "tls/",
     pauseMs: LOAD_PAUSE_MS,
   });
   const progress = () => load.progress(20, PROGRESS_WITHIN_MS);
@@ -221,7 +223,9 @@ async function formAndRestart(programs: readonly Program[]): Promise<void> {
     args: ["--auto-tls", "--peer-auto-tls"],
   });
   const load = new RecordedLoad({
-    ...{ cluster, prng: createPrng(seed), prefix: "auto/" },
+    cluster,
+    prng: createPrng(seed),
+    prefix: "auto/",
     pauseMs: LOAD_PAUSE_MS,
   });
   try {

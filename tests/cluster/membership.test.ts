@@ -78,12 +78,14 @@ describe("a cluster of three", () => {
     expect(await ask(memberUpdate, { ID, peerURLs: [FREE_URL] })).toEqual(notFound);
     const second = await idOf(cluster.at(1));
     expect(await ask(memberUpdate, { ID: second, peerURLs: [peerUrl] })).toEqual([
-      ...[9, "etcdserver: Peer URLs already exists"],
+      9,
+      "etcdserver: Peer URLs already exists",
     ]);
     for (const member of cluster.members) {
       const promotion = () => member.rpc.call(memberPromote, { ID: second }, CHANGE_DEADLINE_MS);
       expect(await changeRefusal(promotion)).toEqual([
-        ...[9, "etcdserver: can only promote a learner member"],
+        9,
+        "etcdserver: can only promote a learner member",
       ]);
     }
   });
@@ -130,7 +132,8 @@ describe("a cluster of three", () => {
     const follower = await cluster.follower();
     const targetID = await idOf(follower);
     expect(await refusal(follower.rpc.call(maintenance.moveLeader, { targetID }))).toEqual([
-      ...[9, "etcdserver: not leader"],
+      9,
+      "etcdserver: not leader",
     ]);
     expect(
       await refusal(leader.rpc.call(maintenance.moveLeader, { targetID: UNKNOWN_MEMBER })),
@@ -173,10 +176,12 @@ describe("a cluster of three", () => {
     await expectLearnerRefusals(learner);
     const second = { peerURLs: [FREE_URL], isLearner: true };
     expect(await changeRefusal(() => leader.rpc.call(memberAdd, second))).toEqual([
-      ...[9, "etcdserver: too many learner members in cluster"],
+      9,
+      "etcdserver: too many learner members in cluster",
     ]);
     expect(await refusal(leader.rpc.call(maintenance.moveLeader, { targetID: ID }))).toEqual([
-      ...[9, "etcdserver: bad leader transferee"],
+      9,
+      "etcdserver: bad leader transferee",
     ]);
     await promoted(learner, follower);
     await learner.serving();
@@ -187,7 +192,8 @@ describe("a cluster of three", () => {
     expect(members.map((member) => member.ID)).not.toContain(ID);
     expect(await learner.exited).toBe(0);
     expect(await changeRefusal(() => leader.rpc.call(memberRemove, { ID }, 3_000))).toEqual([
-      ...[5, "etcdserver: member not found"],
+      5,
+      "etcdserver: member not found",
     ]);
     await cluster.forget(learner);
   }, 120_000);
@@ -243,14 +249,17 @@ describe("strict reconfiguration", () => {
             : undefined,
         );
         expect(await refusal(leader.rpc.call(memberAdd, add))).toEqual([
-          ...[14, "etcdserver: unhealthy cluster"],
+          14,
+          "etcdserver: unhealthy cluster",
         ]);
         const learner = { ...add, isLearner: true };
         expect(await refusal(leader.rpc.call(memberAdd, learner))).toEqual([
-          ...[14, "etcdserver: unhealthy cluster"],
+          14,
+          "etcdserver: unhealthy cluster",
         ]);
         expect(await refusal(leader.rpc.call(memberRemove, { ID: otherId }))).toEqual([
-          ...[14, "etcdserver: unhealthy cluster"],
+          14,
+          "etcdserver: unhealthy cluster",
         ]);
         // The one that is down takes no vote with it.
         await leader.rpc.call(memberRemove, { ID: downId });
@@ -260,7 +269,8 @@ describe("strict reconfiguration", () => {
           await refusal(leader.rpc.call(memberAdd, { ...add, peerURLs: [`${FREE_URL}9`] })),
         ).toEqual([2, "etcdserver: re-configuration failed due to not enough started members"]);
         expect(await refusal(leader.rpc.call(memberRemove, { ID: otherId }))).toEqual([
-          ...[2, "etcdserver: re-configuration failed due to not enough started members"],
+          2,
+          "etcdserver: re-configuration failed due to not enough started members",
         ]);
         await settled(() => leader.rpc.call(memberRemove, { ID: member!.ID }));
         await cluster.forget(down!);

@@ -35,7 +35,10 @@ test("kvorumctl looks at a member without a leader, and saves its store", async 
   const file = join(scratchDirectory("no-quorum"), "saved.db");
   const ctl = (words: string) => run(kvorumctl, ["--endpoints", endpoint, ...words.split(" ")]);
   for (const words of [
-    ...["endpoint status", "endpoint hashkv", "member list --consistency=s", "defrag"],
+    "endpoint status",
+    "endpoint hashkv",
+    "member list --consistency=s",
+    "defrag",
     `snapshot save ${file}`,
   ]) {
     expect(await ctl(words), words).toMatchObject({ code: 0 });

@@ -87,9 +87,12 @@ describe.each(["kvorum", "etcd"])("against %s", (kind) => {
     const before = await stateOf(client, "/r/");
     const unasked = await ctl.text(words, { stdin: "y\n" });
     expect(unasked.out.split("\n").slice(1)).toEqual([
-      ...["  create /r/alive", "  skip   /r/gone (its lease is gone)", '  delete "/r/new "'],
+      "  create /r/alive",
+      "  skip   /r/gone (its lease is gone)",
+      '  delete "/r/new "',
       '  create "/r/\\xff\\x1b[2J"',
-      ...["Plan: 2 to create, 0 to update, 1 to delete, 1 skipped, in one transaction.", ""],
+      "Plan: 2 to create, 0 to update, 1 to delete, 1 skipped, in one transaction.",
+      "",
     ]);
     const refused = await ctl.text(words, { stdin: "n\n", openInput: "terminal" });
     expect([unasked.code, refused.code, await stateOf(client, "/r/")]).toEqual([1, 1, before]);

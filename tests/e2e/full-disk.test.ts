@@ -61,7 +61,10 @@ describe.each(cases)("a full %s under %s", (fileSystem, engine) => {
     const node = await startKvorum(engine, { dataDir });
     const rpc = new Rpc(node.endpoint);
     const load = new KillLoad({
-      ...{ rpc, history, round: 0, valueBytes: VALUE_BYTES },
+      rpc,
+      history,
+      round: 0,
+      valueBytes: VALUE_BYTES,
       prng: createPrng(1),
     });
     const timer = setTimeout(() => node.process.kill("SIGKILL"), FULL_WITHIN_MS);

@@ -52,7 +52,10 @@ describe("the gateway", () => {
     const { revision } = put.header as { revision: string };
     expect(revision).toMatch(/^\d+$/);
     const kv = {
-      ...{ key: base64("a"), create_revision: revision, mod_revision: revision, version: "1" },
+      key: base64("a"),
+      create_revision: revision,
+      mod_revision: revision,
+      version: "1",
       value: base64("1"),
     };
     expect(await json("kv/range", { key: base64("a") })).toMatchObject({ kvs: [kv], count: "1" });

@@ -43,8 +43,10 @@ async function stall(method: string, request = ALL) {
   const session = connect(`http://${node.endpoint}`);
   onTestFinished(() => session.destroy());
   const stream = session.request({
-    ...{ ":method": "POST", ":path": `/etcdserverpb.${method}` },
-    ...{ "content-type": "application/grpc", te: "trailers" },
+    ":method": "POST",
+    ":path": `/etcdserverpb.${method}`,
+    "content-type": "application/grpc",
+    te: "trailers",
   });
   stream.end(grpcFrame(Buffer.from(request)));
   await once(stream, "response");

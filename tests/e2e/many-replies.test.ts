@@ -24,8 +24,10 @@ function range(session: ClientHttp2Session, request: string): ClientHttp2Stream 
 
 function call(session: ClientHttp2Session, path: string, request: string): ClientHttp2Stream {
   const stream = session.request({
-    ...{ ":method": "POST", ":path": path },
-    ...{ "content-type": "application/grpc", te: "trailers" },
+    ":method": "POST",
+    ":path": path,
+    "content-type": "application/grpc",
+    te: "trailers",
   });
   return stream.end(grpcFrame(Buffer.from(request)));
 }

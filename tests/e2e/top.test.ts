@@ -24,9 +24,12 @@ async function startMembers(count: number) {
       backend: "memory",
       listenClientUrl: `http://127.0.0.1:${await reservePort()}`,
       flags: {
-        ...{ name: `m${i}`, "listen-peer-urls": peer, "initial-advertise-peer-urls": peer },
+        name: `m${i}`,
+        "listen-peer-urls": peer,
+        "initial-advertise-peer-urls": peer,
         "initial-cluster": peers.map((url, at) => `m${at}=${url}`).join(),
-        ...{ "enable-v2": true, "bcrypt-cost": 4 },
+        "enable-v2": true,
+        "bcrypt-cost": 4,
       },
     });
     onTestFinished(() => server.stop());

@@ -82,7 +82,8 @@ test("the executable traces only sampled parents by default, and exports them wh
 
 const embedded = (address: string, flags: object, onLogLine = (_: string) => {}) =>
   startEmbedded({
-    ...{ backend: "memory", onLogLine },
+    backend: "memory",
+    onLogLine,
     flags: { "enable-distributed-tracing": true, "distributed-tracing-address": address, ...flags },
   });
 

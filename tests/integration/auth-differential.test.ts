@@ -170,7 +170,9 @@ interface StreamCase {
 const watch = (name: string, rangeEnd: string, startRevision = 0): StreamCase => {
   const create = {
     ...WatchCreateRequest.decode(new Uint8Array()),
-    ...{ key: Buffer.from(name), rangeEnd: Buffer.from(rangeEnd), startRevision },
+    key: Buffer.from(name),
+    rangeEnd: Buffer.from(rangeEnd),
+    startRevision,
   };
   const request = { requestUnion: { $case: "createRequest" as const, value: create } };
   return { path: "/etcdserverpb.Watch/Watch", request, types: [WatchRequest, WatchResponse] };
@@ -187,9 +189,17 @@ const rangeStream = (name: string, rangeEnd: string): StreamCase => ({
 });
 
 const STREAMS: readonly StreamCase[] = [
-  ...[watch("a", ""), watch("a", "c"), watch("a", "d"), watch("", ""), watch("z", "", -1)],
-  ...[keepAlive(1n), keepAlive(2n), keepAlive(99n)],
-  ...[rangeStream("a", "c"), rangeStream("a", "\0"), rangeStream("", "")],
+  watch("a", ""),
+  watch("a", "c"),
+  watch("a", "d"),
+  watch("", ""),
+  watch("z", "", -1),
+  keepAlive(1n),
+  keepAlive(2n),
+  keepAlive(99n),
+  rangeStream("a", "c"),
+  rangeStream("a", "\0"),
+  rangeStream("", ""),
   {
     path: "/etcdserverpb.Maintenance/Snapshot",
     request: {},

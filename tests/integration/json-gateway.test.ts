@@ -31,8 +31,12 @@ const ANSWER_MAX_MS = 15_000;
 const LIKE_ETCD = { args: ["--cors=*"] };
 
 const COMPARED = [
-  ...["content-type", "grpc-metadata-content-type", "www-authenticate", "transfer-encoding"],
-  ...["access-control-allow-origin", "access-control-allow-methods"],
+  "content-type",
+  "grpc-metadata-content-type",
+  "www-authenticate",
+  "transfer-encoding",
+  "access-control-allow-origin",
+  "access-control-allow-methods",
   "access-control-allow-headers",
 ];
 

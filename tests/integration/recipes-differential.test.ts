@@ -39,8 +39,10 @@ async function compare(script: (side: RecipeTranscript, rpc: Rpc) => Promise<voi
 }
 
 const leaderKey = (lease: bigint, rev: number, key = `e/${lease.toString(16)}`) => ({
-  ...{ name: Buffer.from("e"), key: Buffer.from(key) },
-  ...{ rev, lease },
+  name: Buffer.from("e"),
+  key: Buffer.from(key),
+  rev,
+  lease,
 });
 
 needs37(
@@ -168,7 +170,9 @@ needs37(
 );
 
 const user = (name: string) => ({
-  ...{ name, password: "r", hashedPassword: "" },
+  name,
+  password: "r",
+  hashedPassword: "",
   options: undefined,
 });
 

@@ -46,7 +46,11 @@ async function backedUpMember() {
   const start = () => wait(machine.begin(undefined, attach));
   await start();
   return {
-    ...{ machine, target, warnings, start, revision },
+    machine,
+    target,
+    warnings,
+    start,
+    revision,
     archived: () => until(() => running.archiver.status.revision === revision()),
     hash: async () => (await running.member.store.store.hashKv(0)).hash,
     async walSegments() {

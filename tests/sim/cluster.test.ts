@@ -24,11 +24,25 @@ const SEARCHED_SEEDS_MAX = 100;
 
 /** What the default run must reach; otherwise it would pass without testing these. */
 const PATHS = [
-  ...["read", "write", "crash", "partition", "stream broken", "message repeated"],
-  ...["re-proposal", "proposal resent on a new stream", "hand-over", "leader moved"],
-  ...["snapshot received as records", "snapshot received as database", "snapshot installed"],
-  ...["snapshot interrupted", 'crash after "applying snapshot"', "watch compacted"],
-  ...["member added", "learner promoted", "member removed"],
+  "read",
+  "write",
+  "crash",
+  "partition",
+  "stream broken",
+  "message repeated",
+  "re-proposal",
+  "proposal resent on a new stream",
+  "hand-over",
+  "leader moved",
+  "snapshot received as records",
+  "snapshot received as database",
+  "snapshot installed",
+  "snapshot interrupted",
+  'crash after "applying snapshot"',
+  "watch compacted",
+  "member added",
+  "learner promoted",
+  "member removed",
 ];
 
 const reachedBySeed = new Map<number, Map<string, number>>();

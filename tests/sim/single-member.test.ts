@@ -230,7 +230,9 @@ test("a member that is alone holds one election, however long a log it replays m
   // The engine commits nothing, so that all is replayed.
   const never = 1e9;
   const node = new SimulatedMember(createPrng(1), {
-    ...{ commitIntervalMs: never, commitOpsMax: never, snapshotCountEntries: never },
+    commitIntervalMs: never,
+    commitOpsMax: never,
+    snapshotCountEntries: never,
   });
   const { consensus } = await node.start();
   const request = etcdserverpb.PutRequest.encode(put({ key: Buffer.from("k") })).finish();

@@ -38,7 +38,8 @@ type State = Awaited<ReturnType<typeof readState>>;
 /** Their minimum lease TTLs differ, so each new leader takes a base, from its own engine. */
 export function programsWith(flags: readonly string[]): Program[] {
   return ENGINES.map((engine, i) => ({
-    ...{ kind: "kvorum", engine },
+    kind: "kvorum",
+    engine,
     command: () => [KVORUM, "--election-timeout", `${1000 + 600 * i}`, ...flags],
   }));
 }

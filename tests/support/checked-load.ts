@@ -31,8 +31,11 @@ const PROGRESS_WITHIN_MS = 120_000;
 const AWAY = [status.UNAVAILABLE, status.DEADLINE_EXCEEDED, status.CANCELLED];
 /** Of random requests; whether they are right is a matter of the differential test. */
 const REFUSALS = [
-  ...[status.INVALID_ARGUMENT, status.NOT_FOUND, status.FAILED_PRECONDITION],
-  ...[status.OUT_OF_RANGE, status.UNIMPLEMENTED],
+  status.INVALID_ARGUMENT,
+  status.NOT_FOUND,
+  status.FAILED_PRECONDITION,
+  status.OUT_OF_RANGE,
+  status.UNIMPLEMENTED,
 ];
 
 /** Whether a call has failed for want of its member or of a leader, also of one that hands over. */

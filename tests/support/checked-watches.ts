@@ -106,8 +106,10 @@ export class CheckedWatches {
     const prng = this.#prng;
     const creates = Array.from({ length: 1 + prng.below(WATCHERS_MAX) }, (_, i) => this.#draw(i));
     const watchers: Watched[] = creates.map((create) => ({
-      ...{ member: member.name, create },
-      ...{ events: [], revision: 0 },
+      member: member.name,
+      create,
+      events: [],
+      revision: 0,
     }));
     const open = new Map(watchers.map((watched) => [watched.create.watchId, watched]));
     const call = openWatch(member, creates);

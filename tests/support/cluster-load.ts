@@ -206,11 +206,15 @@ function comparison(key: Buffer, expected: RegisterValue): Partial<etcdserverpb.
   const { Compare_CompareResult: result, Compare_CompareTarget: target } = etcdserverpb;
   return expected === undefined
     ? {
-        ...{ key, result: result.EQUAL, target: target.CREATE },
+        key,
+        result: result.EQUAL,
+        target: target.CREATE,
         targetUnion: { $case: "createRevision", value: 0 },
       }
     : {
-        ...{ key, result: result.EQUAL, target: target.VALUE },
+        key,
+        result: result.EQUAL,
+        target: target.VALUE,
         targetUnion: { $case: "value", value: Buffer.from(expected) },
       };
 }

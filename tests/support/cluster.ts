@@ -70,7 +70,11 @@ export class TestCluster {
     const name = `infra${this.#made++}`;
     const peerPort = await lastingPort();
     const member = new ClusterMember({
-      ...{ name, program, scheme, args, peerPort },
+      name,
+      program,
+      scheme,
+      args,
+      peerPort,
       ...(channel === undefined ? {} : { channel }),
       dataDir: join(this.#directory, name),
       clientPort: await lastingPort(),

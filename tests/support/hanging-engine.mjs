@@ -10,8 +10,10 @@ import { loadEngine } from "@kvorum/backends";
 export const engine = {
   name: "hanging",
   capabilities: {
-    ...{ persistent: false, onlineDefragment: true },
-    ...{ compression: false, zeroCopyReads: false },
+    persistent: false,
+    onlineDefragment: true,
+    compression: false,
+    zeroCopyReads: false,
   },
   async open({ directory }) {
     const pipe = join(dirname(directory), "pipe");

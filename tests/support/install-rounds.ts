@@ -61,7 +61,12 @@ export async function runInstallRounds(options: InstallRoundsOptions): Promise<I
   const prng = createPrng(seed);
   const kills = Object.fromEntries(Object.keys(MOMENTS).map((moment) => [moment, 0]));
   const report: InstallReport = {
-    ...{ begun: 0, installs: 0, resumed: 0, lastInstallMs: 0, acknowledged: 0, powerLosses: 0 },
+    begun: 0,
+    installs: 0,
+    resumed: 0,
+    lastInstallMs: 0,
+    acknowledged: 0,
+    powerLosses: 0,
     kills: kills as Record<Moment, number>,
   };
   const cluster = await TestCluster.create({

@@ -54,7 +54,10 @@ export interface KillRoundsReport {
 export async function runKillRounds(options: KillRoundsOptions): Promise<KillRoundsReport> {
   const moments = Object.fromEntries(MOMENTS.map((moment) => [moment, 0]));
   const report: KillRoundsReport = {
-    ...{ acknowledged: 0, survived: 0, compactions: 0, powerLosses: 0 },
+    acknowledged: 0,
+    survived: 0,
+    compactions: 0,
+    powerLosses: 0,
     moments: moments as Record<Moment, number>,
   };
   const prng = createPrng(options.seed);
@@ -157,7 +160,9 @@ class KilledDirectory {
     const rpc = new Rpc(node.endpoint);
     const valueBytes = moment === "large" ? this.#largeBytes : SMALL_VALUE_BYTES;
     const load = new KillLoad({
-      ...{ rpc, round, valueBytes },
+      rpc,
+      round,
+      valueBytes,
       history: this.#history,
       prng: this.#prng,
     });

@@ -26,7 +26,9 @@ export async function startEngines(engines = ["lmdb", "leveldb", "sqlite"]): Pro
   const url = cluster.at(0).clientUrl;
   const relay = await Relay.before(url);
   return {
-    ...{ engines, relay, call: callOf(url) },
+    engines,
+    relay,
+    call: callOf(url),
     async stop() {
       relay.stop();
       await cluster.stop();
@@ -43,7 +45,9 @@ export async function startRealEtcd(): Promise<PageCluster> {
   const relay = await Relay.before(etcd.endpoint);
   const served = await servePage(relay.endpoint);
   return {
-    ...{ engines: ["bbolt"], relay, call: callOf(`http://${etcd.endpoint}`) },
+    engines: ["bbolt"],
+    relay,
+    call: callOf(`http://${etcd.endpoint}`),
     async stop() {
       relay.stop();
       await served.stop();

@@ -39,7 +39,9 @@ export function generatedData(load: Omit<LoadOptions, "endpoints">): AdviceData 
   const kind = entropy === 1 ? "random" : `${Math.round(entropy * 100)} % random`;
   return {
     description: `${keyCount.toLocaleString("en-US")} keys with ${kind} values of ${valueBytes} bytes`,
-    ...{ shape: { keyCount, keyBytes, valueBytes }, examples, dataset: undefined },
+    shape: { keyCount, keyBytes, valueBytes },
+    examples,
+    dataset: undefined,
     storeBytes: keyCount * (keyBytes + valueBytes),
     putBytesMax: keyBytes + valueBytes,
   };

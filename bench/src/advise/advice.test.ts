@@ -25,9 +25,14 @@ function runsOf(engine: string, profile: Profile, round: number, noise: number):
     const count = 1000 * good * (rates[workload as keyof typeof rates] ?? 1);
     const figures = { tookMs: 500 / good, readyMs: 300 / good };
     return {
-      ...{ workload, target: `kvorum ${engine}`, round, cpuSeconds: 1, rssBytes: 1e8 },
+      workload,
+      target: `kvorum ${engine}`,
+      round,
+      cpuSeconds: 1,
+      rssBytes: 1e8,
       result: resultOf(tally, { seconds: 1, untilMs: 0, count, figures }),
-      ...{ storeBytes: (1e8 * disk) / good, anonymousPeakBytes: (1e8 * memory) / good },
+      storeBytes: (1e8 * disk) / good,
+      anonymousPeakBytes: (1e8 * memory) / good,
       writeAmplification: 2 / good,
     };
   });
@@ -36,10 +41,14 @@ function runsOf(engine: string, profile: Profile, round: number, noise: number):
 function reportOf(engines: Record<string, Profile>, options = {}, rounds = 3): Comparison {
   const entries = Object.entries(engines);
   return {
-    ...{ kind: "advise", startedAt: "2026-01-01T00:00:00.000Z", machine: { processor: "2 x any" } },
+    kind: "advise",
+    startedAt: "2026-01-01T00:00:00.000Z",
+    machine: { processor: "2 x any" },
     options: { data: "Some data", rounds, members: "1", steadyRate: 1000, ...options },
     targets: entries.map(([backend]) => ({
-      ...{ name: `kvorum ${backend}`, backend, isReference: backend === "lmdb" },
+      name: `kvorum ${backend}`,
+      backend,
+      isReference: backend === "lmdb",
     })),
     workloads: WORKLOADS.map((name) => ({ name, title: name })),
     runs: entries.flatMap(([engine, profile], i) =>
@@ -144,8 +153,12 @@ describe("the rule", () => {
 describe("the screen", () => {
   const ZSTD = { disk: 0.25, reads: 0.6 };
   const SIX = {
-    ...{ lmdb: {}, "lmdb?values=zstd": ZSTD, leveldb: {}, "leveldb?values=zstd": ZSTD },
-    ...{ sqlite: {}, "sqlite?values=zstd": ZSTD },
+    lmdb: {},
+    "lmdb?values=zstd": ZSTD,
+    leveldb: {},
+    "leveldb?values=zstd": ZSTD,
+    sqlite: {},
+    "sqlite?values=zstd": ZSTD,
   };
   const report = reportOf(SIX, { prefer: "disk", accuracy: "indicative" });
 

@@ -75,7 +75,8 @@ function advise(report: Comparison, asked: Pick<Advice, "members" | "prefer">): 
     unfinished,
     scores,
     lines: measures.map((measure) => ({
-      ...{ ...figureLine(comparison, measure), detail: detailOf(report, measure) },
+      ...figureLine(comparison, measure),
+      detail: detailOf(report, measure),
     })),
     againstChoice: measures.map((measure) => figureLine(withReference(report, choice), measure)),
   };

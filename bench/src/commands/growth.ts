@@ -25,10 +25,16 @@ export async function growth({ flags, text }: CommandLine): Promise<number> {
   for (const count of connections)
     checkLoad({ ...base, connections: count, streams, processes: 1 });
   const stages = growthStages({
-    ...{ keys, connections, streams, workloads: findWorkloads(WORKLOADS) },
+    keys,
+    connections,
+    streams,
+    workloads: findWorkloads(WORKLOADS),
   });
   const comparison = await withProgress((options) => runGrowth(options, stages), {
-    ...{ kind: "growth", command: text, load: base, settings: [growthSetting(stages)] },
+    kind: "growth",
+    command: text,
+    load: base,
+    settings: [growthSetting(stages)],
     targets: await targetsOf(flags, "persistent"),
     rounds: roundsOf(flags, 1),
     isSecure: flags.tls ?? false,

@@ -79,7 +79,11 @@ function measure({ flags, text }: CommandLine, targets: readonly Target[]): Prom
   // The checked-in ratios are those of workloads that share a server, which keeps the guard short.
   const isIsolated = workloads.some((workload) => workload.isUncached);
   return withProgress(runComparison, {
-    ...{ kind: "compare", command: text, targets, rounds: ROUNDS, isSecure: false },
+    kind: "compare",
+    command: text,
+    targets,
+    rounds: ROUNDS,
+    isSecure: false,
     settings: settingsOf([1], workloads).map((setting) => ({ ...setting, isIsolated })),
     load: loadOptions({ ...flags, quick: true }, { seconds: SECONDS }),
     scratchDir: flags["scratch-dir"],

@@ -32,25 +32,30 @@ export async function kubernetes({ flags, text }: CommandLine): Promise<number> 
   });
   const client = clientRows(phases, { program, profile, seed });
   const common = {
-    ...{ kind: "kubernetes-load" as const, command: text, rounds },
+    kind: "kubernetes-load" as const,
+    command: text,
+    rounds,
     load: { ...DEFAULT_LOAD, seed },
     settings: [{ members, rows: client.rows }],
     described: {
       data: `${formatNumber(profile.nodes)} nodes, ${formatNumber(profile.pods)} pods`,
       members,
-      ...{ profile: flags.profile ?? PROFILE, rounds, ...profile, seed },
+      profile: flags.profile ?? PROFILE,
+      rounds,
+      ...profile,
+      seed,
     },
   };
   try {
     const comparison =
       flags.endpoint === undefined
         ? await withProgress(runComparison, {
-            ...{
-              ...common,
-              targets: await targetsOf(flags, "persistent"),
-              isSecure: flags.tls ?? false,
-            },
-            ...{ moreArgs: QUOTA_ARGS, roundTripMs, scratchDir: flags["scratch-dir"] },
+            ...common,
+            targets: await targetsOf(flags, "persistent"),
+            isSecure: flags.tls ?? false,
+            moreArgs: QUOTA_ARGS,
+            roundTripMs,
+            scratchDir: flags["scratch-dir"],
           })
         : await compareEndpoints(flags.endpoint);
     return report(comparison, paths);

@@ -43,7 +43,10 @@ export async function largeCluster({ flags, text }: CommandLine): Promise<number
         keep: (soFar) => writeFileSync(paths.json, JSON.stringify(soFar)),
       }),
     {
-      ...{ kind: "kubernetes", command: text, load, rounds: 1 },
+      kind: "kubernetes",
+      command: text,
+      load,
+      rounds: 1,
       settings: [storeSetting(phases)],
       targets: await targetsOf(flags, "persistent"),
       isSecure: flags.tls ?? false,

@@ -30,7 +30,10 @@ export async function large(line: CommandLine): Promise<number> {
     ratePerSecond: undefined,
   });
   const comparison = await withProgress(runComparison, {
-    ...{ kind: "large", command: text, load, settings: [largeSetting(flags)] },
+    kind: "large",
+    command: text,
+    load,
+    settings: [largeSetting(flags)],
     targets: await targetsOf(flags, "persistent"),
     rounds: roundsOf(flags, 1),
     isSecure: flags.tls ?? false,

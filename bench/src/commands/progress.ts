@@ -18,7 +18,11 @@ export function createProgress(): Progress {
 function createBar(): Progress {
   const format = "{bar} {percentage} % | {value} of {total} steps | {eta_formatted} left | {step}";
   const bar = new SingleBar({
-    ...{ format, clearOnComplete: true, hideCursor: true, barsize: 24, etaBuffer: 30 },
+    format,
+    clearOnComplete: true,
+    hideCursor: true,
+    barsize: 24,
+    etaBuffer: 30,
     stream: process.stderr,
   });
   let isStarted = false;

@@ -50,7 +50,11 @@ async function startLearner(host: Host, dataDir: string) {
   const startMs = nodeClock.nowMs();
   try {
     const server = await startServer(host.target, {
-      ...{ dataDir, identity, memory, port: port!, isLearner: true },
+      dataDir,
+      identity,
+      memory,
+      port: port!,
+      isLearner: true,
       place: { ...self, members: [leader.place, self] },
       moreArgs: [...moreArgs, "--initial-cluster-state", "existing"],
     });

@@ -12,14 +12,18 @@ const SLOW = fileURLToPath(new URL("../../testdata/slow-engine.mjs", import.meta
 
 async function compare(engines: readonly string[], workloads: readonly string[], seconds = 0.3) {
   const { runs, failures } = await runComparison({
-    ...{ kind: "compare", command: "a test", rounds: 1, isSecure: false },
+    kind: "compare",
+    command: "a test",
+    rounds: 1,
+    isSecure: false,
     targets: await Promise.all(engines.map(kvorumTarget)),
     settings: settingsOf([1], findWorkloads(workloads)).map((one) => ({
       ...one,
       interleaving: "slices",
     })),
     load: { ...DEFAULT_LOAD, connections: 2, streams: 5, keyCount: 30, warmupSeconds: 0, seconds },
-    ...{ isInterrupted: () => false, onStep: () => undefined },
+    isInterrupted: () => false,
+    onStep: () => undefined,
   });
   expect(failures).toEqual([]);
   for (const { result } of runs) expect(result.errors).toEqual({});

@@ -26,7 +26,9 @@ export async function findEndpoint(
   const [, name, list = text] = /^([^=]+)=(.*)$/.exec(text) ?? [];
   const addresses = list.split(",").map((one) => one.replace(/^https?:\/\//, ""));
   const connection = await ClientConnection.connect({
-    ...{ endpoint: addresses[0]!, tls, nowMs: nodeClock.nowMs },
+    endpoint: addresses[0]!,
+    tls,
+    nowMs: nodeClock.nowMs,
   });
   try {
     const { version } = await new RpcClient(connection).status();
@@ -49,6 +51,8 @@ export async function endpointUsage(
   return {
     cpuSeconds: value("process_cpu_seconds_total"),
     rssBytes: value("process_resident_memory_bytes"),
-    ...{ rssPeakBytes: undefined, dirtiedBytes: undefined, outputBytes: undefined },
+    rssPeakBytes: undefined,
+    dirtiedBytes: undefined,
+    outputBytes: undefined,
   };
 }

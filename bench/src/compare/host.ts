@@ -82,7 +82,9 @@ async function startCluster(target: Target, options: HostOptions, dataDir: strin
   const proxies =
     roundTripMs > 0 ? await startProxies({ routes: members, roundTripMs }) : undefined;
   const starts = members.map(({ name, peerPort, proxyPort, port }) => ({
-    ...{ ...firstStart(target, options), port, dataDir: `${dataDir}-${name}` },
+    ...firstStart(target, options),
+    port,
+    dataDir: `${dataDir}-${name}`,
     place: { name, peerPort, proxyPort, members },
   }));
   try {

@@ -81,7 +81,9 @@ export async function measureRun(host: Host, options: RunOptions): Promise<RunRe
       : undefined;
   const anonymous = host.members.map(({ pid }) => anonymousBytes(pid) ?? Number.NaN);
   return {
-    ...{ workload: options.name, target: host.target.name, round: options.round },
+    workload: options.name,
+    target: host.target.name,
+    round: options.round,
     result:
       leadership === undefined || !isSame ? result : await withElections(host, leadership, result),
     cpuSeconds: result.startedCpuSeconds ?? cost?.cpuSeconds,

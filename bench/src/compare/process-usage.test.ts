@@ -38,7 +38,8 @@ test("pages that are written anew count as what they are", ({ skip }) => {
 test("what a run wrote does not depend on the runs before it", () => {
   const usage = (dirtiedBytes: number, outputBytes: number) => ({
     ...processUsage(process.pid),
-    ...{ dirtiedBytes, outputBytes },
+    dirtiedBytes,
+    outputBytes,
   });
   expect(usedBetween(usage(0, 9_000), usage(500, 9_020)).writtenBytes).toBe(20);
   expect(usedBetween(usage(9_000, 0), usage(9_020, 500)).writtenBytes).toBe(20);

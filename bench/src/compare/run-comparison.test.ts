@@ -11,8 +11,13 @@ const load = { ...DEFAULT_LOAD, connections: 3, streams: 5, keyCount: 300 };
 
 async function options(changes: Partial<ComparisonOptions>): Promise<ComparisonOptions> {
   return {
-    ...{ kind: "compare", command: "a test", targets: [await kvorumTarget("memory")] },
-    ...{ settings: [], rounds: 1, isSecure: false, isInterrupted: () => false },
+    kind: "compare",
+    command: "a test",
+    targets: [await kvorumTarget("memory")],
+    settings: [],
+    rounds: 1,
+    isSecure: false,
+    isInterrupted: () => false,
     load: { ...load, warmupSeconds: 0.1, seconds: 0.3 },
     onStep: () => undefined,
     ...changes,
@@ -54,8 +59,12 @@ it("lets stores grow, and measures each stage", async () => {
   const comparison = await runGrowth(await options({ kind: "growth", settings }), stages);
   expect(comparison.failures).toEqual([]);
   expect(comparison.runs.map(({ workload }) => workload)).toEqual([
-    ...["fill@100-keys", "range@100-keys", "range@1-connections", "range@4-connections"],
-    ...["fill@300-keys", "range@300-keys"],
+    "fill@100-keys",
+    "range@100-keys",
+    "range@1-connections",
+    "range@4-connections",
+    "fill@300-keys",
+    "range@300-keys",
   ]);
   // A range asks for any of the keys, so that a stage that was not filled would have errors.
   for (const { result } of comparison.runs) expect(result.errors).toEqual({});
@@ -78,7 +87,9 @@ it("ends when it is interrupted, and says that it was", async () => {
   let steps = 0;
   const settings = settingsOf([1], findWorkloads(["put", "range"]));
   const interrupted = await options({
-    ...{ settings, isInterrupted: () => steps >= 2, onStep: () => void steps++ },
+    settings,
+    isInterrupted: () => steps >= 2,
+    onStep: () => void steps++,
   });
   const comparison = await runComparison(interrupted);
   expect(comparison.runs.map(({ workload }) => workload)).toEqual(["put"]);

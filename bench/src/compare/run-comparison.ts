@@ -155,7 +155,11 @@ export async function inSession(
   let done = 0;
   try {
     const session: Session = {
-      ...{ options, directory, runs: [], failures: [], commandLines: new Map() },
+      options,
+      directory,
+      runs: [],
+      failures: [],
+      commandLines: new Map(),
       identity: options.isSecure ? await makeIdentity(directory) : undefined,
       step: (what) => options.onStep(what, done++, steps),
       soFar: async () => ({

@@ -23,11 +23,15 @@ it("compares running servers, which tell themselves what they use", async () => 
     const cleaned: string[] = [];
     const { targets, runs, failures } = await runEndpoints(
       {
-        ...{ kind: "kubernetes-load", command: "a test", rounds: 1, isSecure: false },
+        kind: "kubernetes-load",
+        command: "a test",
+        rounds: 1,
+        isSecure: false,
         targets: endpoints.map((one) => one.target),
         settings: settingsOf([1], findWorkloads(["txn-put"])),
         load: { ...DEFAULT_LOAD, connections: 2, keyCount: 50, warmupSeconds: 0, seconds: 0.2 },
-        ...{ isInterrupted: () => false, onStep: () => undefined },
+        isInterrupted: () => false,
+        onStep: () => undefined,
       },
       { endpoints, clean: async ({ endpoints: [one] }) => void cleaned.push(one!) },
     );

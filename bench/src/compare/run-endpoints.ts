@@ -68,7 +68,10 @@ async function measure(session: Session, { endpoint, row, round }: Run): Promise
   const after = await usage();
   const cpuSeconds = (after.cpuSeconds ?? Number.NaN) - (before.cpuSeconds ?? Number.NaN);
   return {
-    ...{ workload: row.name, target: target.name, round, result },
+    workload: row.name,
+    target: target.name,
+    round,
+    result,
     cpuSeconds: Number.isNaN(cpuSeconds) ? undefined : cpuSeconds,
     rssBytes: after.rssBytes,
     usage: watch.stop(after),

@@ -86,7 +86,10 @@ async function filter(
 
 function fillFrom(first: number): Workload {
   return {
-    ...{ name: "fill", title: "fill", needsFill: false, isWrite: true },
+    name: "fill",
+    title: "fill",
+    needsFill: false,
+    isWrite: true,
     run: ({ load }) => fill(load, first),
   };
 }
@@ -99,7 +102,10 @@ function rowOf(
   const value = axis === "keys" ? load.keyCount! : load.connections!;
   const point: CurvePosition = { axis, value, curve: workload.name };
   return {
-    ...{ workload, side: "leader", load, point },
+    workload,
+    side: "leader",
+    load,
+    point,
     name: `${workload.name}@${value}-${axis}`,
     title: `${workload.title}, ${value.toLocaleString("en-US")} ${axis}`,
   };

@@ -5,9 +5,11 @@ import type { Row } from "./settings.js";
 export function reportedRows({ name, title, family, point, parts = {} }: Row): ReportedWorkload[] {
   const common = { ...(family && { family }) };
   return [
-    { ...{ name, title, ...common }, ...(point && { point }) },
+    { name, title, ...common, ...(point && { point }) },
     ...Object.entries(parts).map(([part, ofPart]) => ({
-      ...{ ...common, name: partName(name, part), title: ofPart },
+      ...common,
+      name: partName(name, part),
+      title: ofPart,
     })),
   ];
 }
@@ -20,7 +22,10 @@ export function recordsOf(record: RunRecord): RunRecord[] {
   return [
     { ...record, result },
     ...Object.entries(parts).map(([part, ofPart]) => ({
-      ...{ ...unknown, workload: partName(workload, part), target, round },
+      ...unknown,
+      workload: partName(workload, part),
+      target,
+      round,
       result: ofPart,
     })),
   ];

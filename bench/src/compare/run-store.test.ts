@@ -19,10 +19,15 @@ it("fills a store with a cluster's objects, reads, restarts and changes it", asy
   const kept: number[] = [];
   const comparison = await runStore(
     {
-      ...{ kind: "kubernetes", command: "a test", targets: [await kvorumTarget("lmdb")] },
-      ...{ settings: [storeSetting(phases)], rounds: 1, isSecure: false },
+      kind: "kubernetes",
+      command: "a test",
+      targets: [await kvorumTarget("lmdb")],
+      settings: [storeSetting(phases)],
+      rounds: 1,
+      isSecure: false,
       load: { ...DEFAULT_LOAD, connections: 3, streams: 5, warmupSeconds: 0.1, seconds: 0.3 },
-      ...{ isInterrupted: () => false, onStep: () => undefined },
+      isInterrupted: () => false,
+      onStep: () => undefined,
       described: { data: "3 MB" },
     },
     {

@@ -51,7 +51,9 @@ async function runHost(session: Session, target: Target, store: StoreOptions): P
 function rowOf(phase: Phase, share?: Omit<PhaseContext, "load" | "server">): Row {
   const { name, title } = phase;
   const workload = {
-    ...{ name, title, needsFill: false },
+    name,
+    title,
+    needsFill: false,
     run: (context: Parameters<Row["workload"]["run"]>[0]) =>
       phase.run({ ...context, ...share } as PhaseContext),
   };

@@ -18,7 +18,11 @@ export function controlOf(host: Host): ServerControl {
     // From here on the peak is that of the new process.
     memory?.takePeak();
     const starts = host.members.map(({ dataDir, endpoint, place }) => ({
-      ...{ dataDir, place, identity, memory, moreArgs },
+      dataDir,
+      place,
+      identity,
+      memory,
+      moreArgs,
       port: Number(endpoint.slice(endpoint.lastIndexOf(":") + 1)),
     }));
     const servers = await whilePortsAreTaken(() => startMembers(host.target, starts));
@@ -70,7 +74,8 @@ async function restore(host: Host, file: string, dataDir: string): Promise<Resto
     return startServer(host.target, { dataDir, identity, moreArgs, snapshot: { file } });
   });
   return {
-    ...{ endpoint: server.endpoint, restoreMs: server.restoreMs },
+    endpoint: server.endpoint,
+    restoreMs: server.restoreMs,
     async stop() {
       await server.stop();
       rmSync(dataDir, { recursive: true, force: true });

@@ -38,7 +38,8 @@ it("ends a cluster's start when a member's port is taken by a program that never
   const [target, directory, taken] = [await kvorumTarget("memory"), scratch(), await silentPort()];
   const members = (await freePorts(2)).map((peerPort, i) => ({ name: `m${i}`, peerPort }));
   const starts = members.map((member, i) => ({
-    ...{ dataDir: join(directory, member.name), place: { ...member, members } },
+    dataDir: join(directory, member.name),
+    place: { ...member, members },
     ...(i === 1 && { port: taken }),
   }));
   await expect(startMembers(target, starts)).rejects.toThrow(TAKEN);

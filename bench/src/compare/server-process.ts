@@ -149,7 +149,11 @@ async function restore(
 ): Promise<number> {
   const startMs = nodeClock.nowMs();
   const args = [
-    ...[...utility.args, "snapshot", "restore", file, ...restoreArgs],
+    ...utility.args,
+    "snapshot",
+    "restore",
+    file,
+    ...restoreArgs,
     ...(isBare ? ["--skip-hash-check"] : []),
     ...memberArgs(place, { dataDir, identity }),
   ];

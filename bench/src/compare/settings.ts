@@ -78,12 +78,14 @@ export function rowName(workload: string, members: number): string {
 
 export function rowAlone(workload: Workload): Row {
   const { name, title, family } = workload;
-  return { ...{ workload, name, title, side: "leader" }, ...(family && { family }) };
+  return { workload, name, title, side: "leader", ...(family && { family }) };
 }
 
 export function rowAt(workload: Workload, members: number, side: Side): Row {
   return {
-    ...{ workload, side, name: `${workload.name}@${members}-${side}` },
+    workload,
+    side,
+    name: `${workload.name}@${members}-${side}`,
     title: `${workload.title}; ${side === "leader" ? "at the leader" : "at a follower"}`,
     family: `Three members, load ${side === "leader" ? "at the leader" : "at a follower"}`,
   };

@@ -96,7 +96,11 @@ export function ofCheckout(target: Target, directory: string): Target {
 /** @param path of the server; its `etcdutl` is expected beside it */
 function etcdTarget(path: string): Target {
   return {
-    ...{ name: "etcd", command: path, args: [], isReference: true, isPersistent: true },
+    name: "etcd",
+    command: path,
+    args: [],
+    isReference: true,
+    isPersistent: true,
     versionArgs: ["--version"],
     utility: { command: join(dirname(path), "etcdutl"), args: [] },
     restoreArgs: [],
@@ -109,7 +113,13 @@ export function runningTarget(
   { version, isReference }: { readonly version: string; readonly isReference: boolean },
 ): Target {
   return {
-    ...{ name, version, isReference, isPersistent: true, command: "", args: [], versionArgs: [] },
+    name,
+    version,
+    isReference,
+    isPersistent: true,
+    command: "",
+    args: [],
+    versionArgs: [],
     utility: { command: "", args: [] },
     restoreArgs: [],
   };

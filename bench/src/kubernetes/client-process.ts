@@ -106,10 +106,14 @@ function settingsOf({ profile, seed }: ClientOptions, { endpoints, tls }: Client
   const scheme = tls === undefined ? "http" : "https";
   const text = (pem: Buffer | undefined): string => pem?.toString("utf8") ?? "";
   return {
-    ...{ ...profile, seed, prefix: PREFIX },
+    ...profile,
+    seed,
+    prefix: PREFIX,
     endpoints: endpoints.map((endpoint) => `${scheme}://${endpoint}`),
     tls: tls && {
-      ...{ ca: text(tls.ca), cert: text(tls.cert), key: text(tls.key) },
+      ca: text(tls.ca),
+      cert: text(tls.cert),
+      key: text(tls.key),
       skipVerify: tls.skipVerify ?? false,
     },
   };

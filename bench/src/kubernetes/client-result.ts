@@ -15,7 +15,9 @@ export function clientResult(phase: ClientPhase, report: ClientReport): LoadResu
   const parts = Object.keys(phase.parts).map((kind) => [kind, ofKind(report, kind)] as const);
   return {
     ...ofKinds(report, phase.calls),
-    ...{ total, figures: report.figures, processesCpuSeconds: report.clientCpuSeconds },
+    total,
+    figures: report.figures,
+    processesCpuSeconds: report.clientCpuSeconds,
     // All there were: a kind without a row of its own has errors, too.
     errors: sumOfErrors(...kinds.map(([, { errors }]) => errors)),
     ...(parts.length > 0 && { parts: Object.fromEntries(parts) }),

@@ -29,7 +29,9 @@ export function clientRows(phases: readonly ClientPhase[], options: ClientOption
   const rows = phases.map((phase, i): Row => {
     const title = phase.title(options.profile);
     const workload = {
-      ...{ name: phase.name, title, needsFill: false },
+      name: phase.name,
+      title,
+      needsFill: false,
       async run({ load }: { readonly load: LoadOptions }) {
         const client = i === 0 ? await start(load) : processes.get(load.endpoints.join());
         if (client === undefined) throw new BenchError("CLIENT", "no pods were created before");

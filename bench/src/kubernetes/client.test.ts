@@ -84,7 +84,9 @@ describe.skipIf(reason !== undefined)("the load through etcd's Go client", () =>
   it("counts a value that somebody else has put", async () => {
     const [endpoint] = load.endpoints;
     const connection = await ClientConnection.connect({
-      ...{ endpoint: endpoint!, tls: undefined, nowMs: nodeClock.nowMs },
+      endpoint: endpoint!,
+      tls: undefined,
+      nowMs: nodeClock.nowMs,
     });
     const key = Buffer.from("/kvorum-bench/pods/default/pod-00000007");
     await new RpcClient(connection).put({ key, value: Buffer.from("other") });

@@ -19,36 +19,51 @@ const EVENT = { event: "from the update until the last watch has its event" };
 /** In the order in which they run: the others need the pods of the first. */
 export const CLIENT_PHASES: readonly ClientPhase[] = [
   {
-    ...{ name: "create", calls: ["create"], parts: {} },
+    name: "create",
+    calls: ["create"],
+    parts: {},
     title: ({ pods, workers }) => `create ${whole(pods)} pods with ${workers} workers`,
   },
   {
-    ...{ name: "update", calls: ["update"], parts: {} },
+    name: "update",
+    calls: ["update"],
+    parts: {},
     title: () => "update each pod at its last revision (GuaranteedUpdate)",
   },
   {
-    ...{ name: "update-watched", calls: ["update"], parts: EVENT },
+    name: "update-watched",
+    calls: ["update"],
+    parts: EVENT,
     title: ({ watchers }) =>
       `update pods while ${watchers} watches, a stream each, follow all with the old values`,
   },
   {
-    ...{ name: "update-shared", calls: ["update"], parts: EVENT },
+    name: "update-shared",
+    calls: ["update"],
+    parts: EVENT,
     title: ({ watchers }) => `the same with all ${watchers} watches on one stream`,
   },
   {
-    ...{ name: "list", calls: ["list"], parts: {} },
+    name: "list",
+    calls: ["list"],
+    parts: {},
     title: () => "list all pods in pages of 500; a call is a page",
   },
   {
-    ...{ name: "list-stream", calls: ["list-stream"], parts: {} },
+    name: "list-stream",
+    calls: ["list-stream"],
+    parts: {},
     title: () => "list all pods with one RangeStream; a call is a list",
   },
   {
-    ...{ name: "get", calls: ["get"], parts: {} },
+    name: "get",
+    calls: ["get"],
+    parts: {},
     title: () => "get one pod",
   },
   {
-    ...{ name: "steady", calls: ["renew", "update", "get", "create", "list"] },
+    name: "steady",
+    calls: ["renew", "update", "get", "create", "list"],
     title: ({ nodes, ratePerSecond }) =>
       `${whole(ratePerSecond)} calls a second, at which ${whole(nodes)} nodes renew their leases`,
     parts: {

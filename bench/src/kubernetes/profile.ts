@@ -18,16 +18,31 @@ export interface Profile {
 /** `large` is as large as Kubernetes supports: 5,000 nodes with 150,000 pods. */
 export const PROFILES = {
   quick: {
-    ...{ nodes: 20, pods: 1000, podBytes: 2048, workers: 10, watchers: 10 },
-    ...{ ratePerSecond: 200, seconds: 3 },
+    nodes: 20,
+    pods: 1000,
+    podBytes: 2048,
+    workers: 10,
+    watchers: 10,
+    ratePerSecond: 200,
+    seconds: 3,
   },
   small: {
-    ...{ nodes: 200, pods: 20_000, podBytes: 2048, workers: 50, watchers: 200 },
-    ...{ ratePerSecond: 1000, seconds: 15 },
+    nodes: 200,
+    pods: 20_000,
+    podBytes: 2048,
+    workers: 50,
+    watchers: 200,
+    ratePerSecond: 1000,
+    seconds: 15,
   },
   large: {
-    ...{ nodes: 5000, pods: 150_000, podBytes: 2048, workers: 200, watchers: 200 },
-    ...{ ratePerSecond: 2000, seconds: 30 },
+    nodes: 5000,
+    pods: 150_000,
+    podBytes: 2048,
+    workers: 200,
+    watchers: 200,
+    ratePerSecond: 2000,
+    seconds: 30,
   },
 } as const satisfies Record<string, Profile>;
 

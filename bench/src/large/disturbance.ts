@@ -28,7 +28,9 @@ export function joinedWithBefore(
 ): LoadResult {
   const fromMs = normal.seconds * 1000;
   return {
-    ...{ ...result, total: normal.total + result.total, timeline: joined(normal, result) },
+    ...result,
+    total: normal.total + result.total,
+    timeline: joined(normal, result),
     bands: [{ fromMs, toMs: fromMs + tookMs }],
     errors: sumOfErrors(normal.errors, result.errors),
   };

@@ -26,7 +26,11 @@ export const FILL: Phase = {
     await new Promise<void>((resolve) => nodeClock.after(COMMIT_WAIT_MS, resolve));
     const { live, liveBytes, putBytes } = objects;
     return {
-      ...{ ...result, unit: "bytes", count: liveBytes, total: liveBytes, putBytes },
+      ...result,
+      unit: "bytes",
+      count: liveBytes,
+      total: liveBytes,
+      putBytes,
       ratePerSecond: liveBytes / result.seconds,
       figures: { objects: live, dataBytes: liveBytes, objectsPerSecond: live / result.seconds },
     };

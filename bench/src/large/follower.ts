@@ -51,7 +51,8 @@ async function runFollower({ load, objects, server }: PhaseContext): Promise<Loa
   const seconds = readyMs / 1000;
   return {
     ...resultOf(tally, { seconds, untilMs: 0, unit: "bytes", count: objects.liveBytes }),
-    ...{ timeline: [], errors: sumOfErrors(changes.errors, meanwhile.errors, wrong) },
+    timeline: [],
+    errors: sumOfErrors(changes.errors, meanwhile.errors, wrong),
     figures: { readyMs, cpuMs, copyMs, timesCopy: readyMs / copyMs, dataBytes: objects.liveBytes },
   };
 }

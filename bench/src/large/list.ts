@@ -80,7 +80,9 @@ async function listPage(
 ): Promise<Page> {
   const { RangeRequest } = etcdserverpb;
   const request = RangeRequest.fromPartial({
-    ...{ key: position?.from ?? FIRST, rangeEnd: END, limit: PAGE },
+    key: position?.from ?? FIRST,
+    rangeEnd: END,
+    limit: PAGE,
     revision: position?.revision ?? 0,
   });
   const path = "/etcdserverpb.KV/Range";

@@ -32,7 +32,11 @@ export class ObjectWatch {
   open(connection: ClientConnection, startRevision = 0): Promise<void> {
     return new Promise((onReady) => {
       const call = new WatchCall({
-        ...{ ...REGISTRY, watchers: 1, prevKv: true, startRevision, onReady },
+        ...REGISTRY,
+        watchers: 1,
+        prevKv: true,
+        startRevision,
+        onReady,
         onEvent: (event) => this.#note(eventFault(this.#objects, event)),
         onEvents: (count, { arrivedMs }) => this.#arrived(count, arrivedMs),
         onFault: (fault) => {

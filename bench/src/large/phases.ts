@@ -18,8 +18,17 @@ import { watchedChanges } from "./watched.js";
  * leaves hardly any for the other compaction.
  */
 export const PHASES: readonly Phase[] = [
-  ...[FILL, RESTART, RANGE, LIST, STEADY_COMPACTION, COMPACTION],
-  ...[watchedChanges(), lateWatch(), SNAPSHOT, CRASH, FOLLOWER],
+  FILL,
+  RESTART,
+  RANGE,
+  LIST,
+  STEADY_COMPACTION,
+  COMPACTION,
+  watchedChanges(),
+  lateWatch(),
+  SNAPSHOT,
+  CRASH,
+  FOLLOWER,
 ];
 
 const namesOf = (phases: readonly Phase[]): string[] => phases.map(({ name }) => name);

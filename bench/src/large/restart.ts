@@ -51,6 +51,8 @@ async function runRestart(
   const seconds = readyMs / 1000;
   return {
     ...resultOf(tally, { seconds, untilMs: 0, unit: "keys", count: objects.live }),
-    ...{ errors, timeline: [], figures: { readyMs, cpuMs, stopMs } },
+    errors,
+    timeline: [],
+    figures: { readyMs, cpuMs, stopMs },
   };
 }

@@ -39,7 +39,8 @@ async function runSnapshot(context: PhaseContext): Promise<LoadResult> {
     figures: {
       undisturbedP99Us: normal.latency.p99Us,
       p99Ratio: result.latency.p99Us / normal.latency.p99Us,
-      ...{ snapshotBytes: answer.count, tookMs },
+      snapshotBytes: answer.count,
+      tookMs,
     },
   };
 }

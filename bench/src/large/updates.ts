@@ -48,7 +48,8 @@ async function runUpdates(context: PhaseContext, minutes: number): Promise<LoadR
     compactEachMinute(context, life),
   ]);
   return {
-    ...{ ...result, putBytes: objects.putBytes - before },
+    ...result,
+    putBytes: objects.putBytes - before,
     figures: { dataBytes: objects.liveBytes, longestCompactionMs: longestMs },
   };
 }

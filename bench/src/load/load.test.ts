@@ -84,7 +84,9 @@ describe("Pace", () => {
 
 describe("runOpenLoop", () => {
   const operation: Operation = {
-    ...{ path: "/x/Y", requestBytesMax: 0, makesRevision: false },
+    path: "/x/Y",
+    requestBytesMax: 0,
+    makesRevision: false,
     write: (_into, at) => at,
     check: () => undefined,
   };
@@ -115,8 +117,13 @@ describe("runOpenLoop", () => {
     };
     const connection = fake as unknown as ClientConnection;
     const done = runOpenLoop({
-      ...{ connections: [connection], ratePerSecond: 1000, choose: () => operation, tally, clock },
-      ...{ openCallsMax: 50, goesOn: () => clock.nowMs() < 1000 },
+      connections: [connection],
+      ratePerSecond: 1000,
+      choose: () => operation,
+      tally,
+      clock,
+      openCallsMax: 50,
+      goesOn: () => clock.nowMs() < 1000,
     });
     await clock.run(3000);
     await done;

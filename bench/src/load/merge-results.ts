@@ -19,7 +19,9 @@ export function mergeResults(results: readonly LoadResult[]): LoadResult {
   const count = sum((result) => result.count);
   return {
     ...results[0]!,
-    ...{ seconds, count, ratePerSecond: count / seconds },
+    seconds,
+    count,
+    ratePerSecond: count / seconds,
     total: sum((result) => result.total),
     writes: sum((result) => result.writes),
     errors,

@@ -17,7 +17,8 @@ export const GRPC_STAGE: Stage = {
   isPerEngine: false,
   async open() {
     const server = new GrpcServer({
-      ...{ clock: nodeClock, maxReceiveMessageBytes: 1 << 20 },
+      clock: nodeClock,
+      maxReceiveMessageBytes: 1 << 20,
       methods: new Map([
         ["/bench/Echo", { kind: "unary", handle: (call, message) => call.respond(message) }],
       ]),
@@ -55,7 +56,10 @@ async function echo(connection: ClientConnection, streams: number): Promise<void
   const tally = new Tally(1000);
   let left = (streams === 1 ? CALLS / 10 : CALLS) - streams;
   await runClosedLoop({
-    ...{ connections: [connection], streams, choose: () => OPERATION, tally },
+    connections: [connection],
+    streams,
+    choose: () => OPERATION,
+    tally,
     goesOn: () => left-- > 0,
   });
   if (tally.errorCount > 0) throw new Error([...tally.errors.keys()].join(", "));

@@ -33,13 +33,24 @@ function cluster(count: number): RawNode[] {
   const voters = Array.from({ length: count }, (_, i) => BigInt(i + 1));
   const nodes = voters.map((id) =>
     createRawNode({
-      ...{ id, electionTicks: 10, heartbeatTicks: 1, preVote: true, checkQuorum: false },
-      ...{ messageBytesMax: 1 << 20, inflightMessagesMax: 512, inflightBytesMax: 0 },
-      ...{ uncommittedBytesMax: 0, committedBytesMax: 1 << 26, disableForwarding: false },
+      id,
+      electionTicks: 10,
+      heartbeatTicks: 1,
+      preVote: true,
+      checkQuorum: false,
+      messageBytesMax: 1 << 20,
+      inflightMessagesMax: 512,
+      inflightBytesMax: 0,
+      uncommittedBytesMax: 0,
+      committedBytesMax: 1 << 26,
+      disableForwarding: false,
       prng: createPrng(Number(id)),
       hardState: { term: 0, vote: 0n, commit: 0 },
       confState: { voters, learners: [], votersOutgoing: [], learnersNext: [], autoLeave: false },
-      ...{ compacted: { index: 0, term: 0 }, entries: [], applied: 0, snapshot: () => undefined },
+      compacted: { index: 0, term: 0 },
+      entries: [],
+      applied: 0,
+      snapshot: () => undefined,
     }),
   );
   nodes[0]!.campaign();

@@ -19,8 +19,14 @@ import { WAL_STAGE } from "./wal-stage.js";
 import { WATCH_STAGE } from "./watch-stage.js";
 
 const STAGES: readonly Stage[] = [
-  ...[CODEC_STAGE, GRPC_STAGE, RAFT_STAGE, WAL_STAGE],
-  ...[TREE_INDEX_STAGE, WATCH_STAGE, STORE_STAGE, ENGINE_STAGE],
+  CODEC_STAGE,
+  GRPC_STAGE,
+  RAFT_STAGE,
+  WAL_STAGE,
+  TREE_INDEX_STAGE,
+  WATCH_STAGE,
+  STORE_STAGE,
+  ENGINE_STAGE,
 ];
 /** Milliseconds of one case, beside its warm-up. */
 const TIME_MS = 400;

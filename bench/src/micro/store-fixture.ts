@@ -39,7 +39,9 @@ export async function openStoreFixture(directory: string, engine: Engine): Promi
   };
   let hub: WatchHub | undefined;
   const store = await Store.open({
-    ...{ backend: buffered, clock: nodeClock, leases },
+    backend: buffered,
+    clock: nodeClock,
+    leases,
     watchSink: {
       get isWatched() {
         return hub?.isWatched ?? false;
@@ -65,7 +67,11 @@ export async function openStoreFixture(directory: string, engine: Engine): Promi
   }
   await buffered.flush();
   return {
-    ...{ store, hub, prng, keys, keepUp },
+    store,
+    hub,
+    prng,
+    keys,
+    keepUp,
     putRequest: () => putRequest(),
     async close() {
       hub.close();

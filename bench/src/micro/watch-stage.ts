@@ -18,7 +18,8 @@ export const WATCH_STAGE: Stage = {
     for (let i = 0; i < 100; i++) {
       const stream = hub.openStream({
         output: { write, writeFramed: write },
-        ...{ fragmentBytes: 1 << 20, progressIntervalMs: HOUR_MS },
+        fragmentBytes: 1 << 20,
+        progressIntervalMs: HOUR_MS,
       });
       const request = etcdserverpb.WatchCreateRequest.fromPartial({ key });
       for (let j = 0; j < WATCHERS / 100; j++) stream.create(request);

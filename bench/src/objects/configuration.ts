@@ -10,7 +10,9 @@ export function configMapTemplate(words: Vocabulary, dataBytes: number): ObjectT
   const [namespace, name] = [words.team(), `${words.service()}-config`];
   const data = { "config.yaml": words.configuration(dataBytes) };
   const metadata = metadataOf({
-    ...{ name, namespace, labels: { "app.kubernetes.io/managed-by": "Helm" } },
+    name,
+    namespace,
+    labels: { "app.kubernetes.io/managed-by": "Helm" },
     managers: [{ name: "helm", apiVersion: "v1", fields: { data } }],
   });
   const value = encodeMessage({ metadata, data }, CONFIG_MAP);
@@ -25,7 +27,9 @@ export function secretTemplate(words: Vocabulary, dataBytes: number): ObjectTemp
   const [namespace, name] = [words.team(), `sh.helm.release.v1.${words.service()}`];
   const data = { release: slot("r").repeat(Math.ceil(dataBytes / slot("r").length)) };
   const metadata = metadataOf({
-    ...{ name, namespace, labels: { owner: "helm", status: "deployed" } },
+    name,
+    namespace,
+    labels: { owner: "helm", status: "deployed" },
     managers: [{ name: "helm", apiVersion: "v1", fields: { data: { release: "" } } }],
   });
   const value = encodeMessage({ metadata, data, type: "helm.sh/release.v1" }, SECRET);
@@ -47,23 +51,36 @@ export function customResourceTemplate(words: Vocabulary): ObjectTemplate {
   const status = {
     health: { status: "Healthy" },
     history: Array.from({ length: words.between(1, 10) }, (_, id) => ({
-      ...{ id, revision: words.hex(40), deployedAt: "2026-12-01T11:20:05Z", source: spec.source },
+      id,
+      revision: words.hex(40),
+      deployedAt: "2026-12-01T11:20:05Z",
+      source: spec.source,
     })),
     reconciledAt: slot("d"),
     resources: Array.from({ length: words.between(5, 40) }, () => ({
-      ...{ group: "apps", kind: "Deployment", name: words.service(), namespace, version: "v1" },
-      ...{ status: "Synced", health: { status: "Healthy" } },
+      group: "apps",
+      kind: "Deployment",
+      name: words.service(),
+      namespace,
+      version: "v1",
+      status: "Synced",
+      health: { status: "Healthy" },
     })),
   };
   const metadata = metadataOf({
-    ...{ name, namespace, labels: { team: namespace } },
+    name,
+    namespace,
+    labels: { team: namespace },
     managers: [{ name: "argocd-controller", apiVersion, fields: { spec, status } }],
   });
   // As JSON the times of the metadata are text, and the managed fields an object.
   const [managed] = metadata.managedFields as readonly { readonly fieldsV1: string }[];
   const managedFields = [{ ...managed, time: slot("d"), fieldsV1: JSON.parse(managed!.fieldsV1) }];
   const object = {
-    ...{ apiVersion, kind, spec, status },
+    apiVersion,
+    kind,
+    spec,
+    status,
     metadata: { ...metadata, creationTimestamp: "2026-12-01T11:20:05Z", managedFields },
   };
   return {

@@ -15,10 +15,15 @@ export function nodeTemplate(words: Vocabulary): ObjectTemplate {
   const zone = `eu-central-1${words.pick(["a", "b", "c"])}`;
   const type = `m6i.${words.between(2, 16)}xlarge`;
   const labels = {
-    ...{ "kubernetes.io/arch": "amd64", "kubernetes.io/os": "linux", pool: words.service() },
-    ...{ "node.kubernetes.io/instance-type": type, "beta.kubernetes.io/instance-type": type },
-    ...{ "topology.kubernetes.io/region": "eu-central-1", "topology.kubernetes.io/zone": zone },
-    ...{ "failure-domain.beta.kubernetes.io/zone": zone, "kubernetes.io/hostname": slot("i") },
+    "kubernetes.io/arch": "amd64",
+    "kubernetes.io/os": "linux",
+    pool: words.service(),
+    "node.kubernetes.io/instance-type": type,
+    "beta.kubernetes.io/instance-type": type,
+    "topology.kubernetes.io/region": "eu-central-1",
+    "topology.kubernetes.io/zone": zone,
+    "failure-domain.beta.kubernetes.io/zone": zone,
+    "kubernetes.io/hostname": slot("i"),
   };
   const annotations = {
     "volumes.kubernetes.io/controller-managed-attach-detach": "true",
@@ -26,7 +31,9 @@ export function nodeTemplate(words: Vocabulary): ObjectTemplate {
   };
   const status = statusOf(words);
   const metadata = metadataOf({
-    ...{ name: POOL, labels, annotations },
+    name: POOL,
+    labels,
+    annotations,
     managers: [
       { name: "kubelet", apiVersion: "v1", fields: { spec: { providerID: "" } } },
       { name: "kubelet", apiVersion: "v1", fields: { status }, subresource: "status" },
@@ -54,19 +61,21 @@ const CONDITIONS = [
 
 function statusOf(words: Vocabulary) {
   const amounts = [
-    ...[
-      { key: "cpu", value: "16" },
-      { key: "ephemeral-storage", value: "104845292Ki" },
-    ],
-    ...[
-      { key: "memory", value: "64816852Ki" },
-      { key: "pods", value: "110" },
-    ],
+    { key: "cpu", value: "16" },
+    { key: "ephemeral-storage", value: "104845292Ki" },
+    { key: "memory", value: "64816852Ki" },
+    { key: "pods", value: "110" },
   ];
   return {
-    ...{ capacity: amounts, allocatable: amounts },
+    capacity: amounts,
+    allocatable: amounts,
     conditions: CONDITIONS.map(([type, status, reason, message]) => ({
-      ...{ type, status, lastProbeTime: slot("s"), lastTransitionTime: slot("t"), reason, message },
+      type,
+      status,
+      lastProbeTime: slot("s"),
+      lastTransitionTime: slot("t"),
+      reason,
+      message,
     })),
     addresses: [
       { type: "InternalIP", address: slot("i") },
@@ -74,10 +83,15 @@ function statusOf(words: Vocabulary) {
     ],
     daemonEndpoints: { kubeletEndpoint: { Port: 10250 } },
     nodeInfo: {
-      ...{ machineID: words.hex(32), systemUUID: slot("u"), bootID: slot("u") },
-      ...{ kernelVersion: "6.8.0-1021-aws", osImage: "Ubuntu 24.04.2 LTS" },
-      ...{ containerRuntimeVersion: "containerd://1.7.27", kubeletVersion: "v1.33.1" },
-      ...{ operatingSystem: "linux", architecture: "amd64" },
+      machineID: words.hex(32),
+      systemUUID: slot("u"),
+      bootID: slot("u"),
+      kernelVersion: "6.8.0-1021-aws",
+      osImage: "Ubuntu 24.04.2 LTS",
+      containerRuntimeVersion: "containerd://1.7.27",
+      kubeletVersion: "v1.33.1",
+      operatingSystem: "linux",
+      architecture: "amd64",
     },
     images: Array.from({ length: IMAGES }, () => {
       const name = `registry.example.com/${words.team()}/${words.service()}`;
@@ -92,7 +106,8 @@ export function leaseTemplate(): ObjectTemplate {
   const namespace = "kube-node-lease";
   const spec = { holderIdentity: `${POOL}-${slot("n")}`, leaseDurationSeconds: 40 };
   const metadata = metadataOf({
-    ...{ name: POOL, namespace },
+    name: POOL,
+    namespace,
     managers: [{ name: "kubelet", apiVersion: "coordination.k8s.io/v1", fields: { spec } }],
   });
   const lease = encodeMessage({ metadata, spec: { ...spec, renewTime: slot("s") } }, LEASE);
@@ -118,19 +133,27 @@ export function eventTemplate(words: Vocabulary): ObjectTemplate {
   const [reason, message, component] = words.pick(REASONS);
   const event = {
     involvedObject: {
-      ...{ kind: "Pod", namespace, name: `${pod}-${slot("m")}`, uid: slot("u"), apiVersion: "v1" },
-      ...{ resourceVersion: slot("f"), fieldPath: `spec.containers{${pod.slice(0, -11)}}` },
+      kind: "Pod",
+      namespace,
+      name: `${pod}-${slot("m")}`,
+      uid: slot("u"),
+      apiVersion: "v1",
+      resourceVersion: slot("f"),
+      fieldPath: `spec.containers{${pod.slice(0, -11)}}`,
     },
-    ...{
-      reason,
-      message: `${message} ${pod}`,
-      source: { component, host: `${POOL}-${slot("m")}` },
-    },
-    ...{ firstTimestamp: slot("t"), lastTimestamp: slot("s"), count: 1, type: "Normal" },
-    ...{ reportingComponent: component, reportingInstance: `${POOL}-${slot("m")}` },
+    reason,
+    message: `${message} ${pod}`,
+    source: { component, host: `${POOL}-${slot("m")}` },
+    firstTimestamp: slot("t"),
+    lastTimestamp: slot("s"),
+    count: 1,
+    type: "Normal",
+    reportingComponent: component,
+    reportingInstance: `${POOL}-${slot("m")}`,
   };
   const metadata = metadataOf({
-    ...{ name: `${pod}.18${words.hex(9)}`, namespace },
+    name: `${pod}.18${words.hex(9)}`,
+    namespace,
     managers: [{ name: component, apiVersion: "v1", fields: event }],
   });
   return {

@@ -13,16 +13,18 @@ export function podTemplate(words: Vocabulary): ObjectTemplate {
   const images = words.prng.below(2) === 0 ? [name] : [name, "mesh-proxy"];
   const containers = images.map((image, i) => container(words, image, i));
   const labels = {
-    ...{ app: name, "app.kubernetes.io/name": name, "app.kubernetes.io/instance": `${name}-prod` },
-    ...{ "app.kubernetes.io/managed-by": "Helm", team: namespace, "pod-template-hash": hash },
+    app: name,
+    "app.kubernetes.io/name": name,
+    "app.kubernetes.io/instance": `${name}-prod`,
+    "app.kubernetes.io/managed-by": "Helm",
+    team: namespace,
+    "pod-template-hash": hash,
   };
   const annotations = {
     "checksum/config": words.hex(64),
-    ...{
-      "prometheus.io/scrape": "true",
-      "prometheus.io/port": "8080",
-      "prometheus.io/path": "/metrics",
-    },
+    "prometheus.io/scrape": "true",
+    "prometheus.io/port": "8080",
+    "prometheus.io/path": "/metrics",
     "kubectl.kubernetes.io/restartedAt": "2026-11-02T10:21:07Z",
   };
   const spec = specOf(containers, `${name}-sa`);
@@ -31,7 +33,10 @@ export function podTemplate(words: Vocabulary): ObjectTemplate {
     images.map(() => `sha256:${words.hex(64)}`),
   );
   const metadata = metadataOf({
-    ...{ name: `${name}-${hash}`, namespace, labels, annotations },
+    name: `${name}-${hash}`,
+    namespace,
+    labels,
+    annotations,
     owner: { apiVersion: "apps/v1", kind: "ReplicaSet", name: `${name}-${hash}`, uid: words.uid() },
     managers: [
       { name: "kube-controller-manager", apiVersion: "v1", fields: { spec } },
@@ -54,15 +59,19 @@ function container(words: Vocabulary, name: string, index: number): JsonObject {
   const secrets = Array.from({ length: words.between(0, 3) }, () => words.setting());
   const probe = (path: string) => ({
     handler: { httpGet: { path, port: 8080 + index, host: "", scheme: "HTTP" } },
-    ...{ initialDelaySeconds: 5, timeoutSeconds: 1, periodSeconds: 10 },
-    ...{ successThreshold: 1, failureThreshold: 3 },
+    initialDelaySeconds: 5,
+    timeoutSeconds: 1,
+    periodSeconds: 10,
+    successThreshold: 1,
+    failureThreshold: 3,
   });
   const amounts = [
     { key: "cpu", value: `${words.between(1, 20) * 100}m` },
     { key: "memory", value: `${words.between(1, 16) * 128}Mi` },
   ];
   return {
-    ...{ name, image: `registry.example.com/${words.team()}/${name}:v1.${words.between(0, 99)}.3` },
+    name,
+    image: `registry.example.com/${words.team()}/${name}:v1.${words.between(0, 99)}.3`,
     args: ["--config=/etc/service/config.yaml", `--name=${name}`, "--log-format=json"],
     ports: [{ name: "http", containerPort: 8080 + index, protocol: "TCP" }],
     env: [
@@ -88,9 +97,11 @@ function container(words: Vocabulary, name: string, index: number): JsonObject {
         mountPath: "/var/run/secrets/kubernetes.io/serviceaccount",
       },
     ],
-    ...{ livenessProbe: probe("/healthz"), readinessProbe: probe("/readyz") },
+    livenessProbe: probe("/healthz"),
+    readinessProbe: probe("/readyz"),
     terminationMessagePath: "/dev/termination-log",
-    ...{ imagePullPolicy: "IfNotPresent", terminationMessagePolicy: "File" },
+    imagePullPolicy: "IfNotPresent",
+    terminationMessagePolicy: "File",
     securityContext: {
       runAsNonRoot: true,
       readOnlyRootFilesystem: true,
@@ -116,39 +127,57 @@ function specOf(containers: readonly JsonObject[], account: string): JsonObject 
       { name: "tmp", volumeSource: { emptyDir: { medium: "" } } },
       { name: TOKEN_VOLUME, volumeSource: { projected: { sources, defaultMode: 420 } } },
     ],
-    ...{ containers, restartPolicy: "Always", terminationGracePeriodSeconds: 30 },
-    ...{ dnsPolicy: "ClusterFirst", serviceAccountName: account, serviceAccount: account },
-    ...{ securityContext: { runAsUser: 1000, fsGroup: 2000 }, schedulerName: "default-scheduler" },
+    containers,
+    restartPolicy: "Always",
+    terminationGracePeriodSeconds: 30,
+    dnsPolicy: "ClusterFirst",
+    serviceAccountName: account,
+    serviceAccount: account,
+    securityContext: { runAsUser: 1000, fsGroup: 2000 },
+    schedulerName: "default-scheduler",
     tolerations: [
       { key: "node.kubernetes.io/not-ready", ...toleration },
       { key: "node.kubernetes.io/unreachable", ...toleration },
     ],
-    ...{ priority: 0, enableServiceLinks: true, preemptionPolicy: "PreemptLowerPriority" },
+    priority: 0,
+    enableServiceLinks: true,
+    preemptionPolicy: "PreemptLowerPriority",
   };
 }
 
 const CONDITIONS = [
-  ...["PodReadyToStartContainers", "Initialized", "Ready", "ContainersReady", "PodScheduled"],
+  "PodReadyToStartContainers",
+  "Initialized",
+  "Ready",
+  "ContainersReady",
+  "PodScheduled",
 ];
 
 function statusOf(containers: readonly JsonObject[], digests: readonly string[]): JsonObject {
   return {
     phase: "Running",
     conditions: CONDITIONS.map((type) => ({
-      ...{ type, status: "True", lastTransitionTime: slot(type.endsWith("Ready") ? "s" : "t") },
-      ...{ reason: "", message: "" },
+      type,
+      status: "True",
+      lastTransitionTime: slot(type.endsWith("Ready") ? "s" : "t"),
+      reason: "",
+      message: "",
     })),
-    ...{ hostIP: slot("i"), podIP: slot("i"), startTime: slot("t") },
+    hostIP: slot("i"),
+    podIP: slot("i"),
+    startTime: slot("t"),
     containerStatuses: containers.map(({ name, image }, i) => ({
-      ...{
-        name: name!,
-        state: { running: { startedAt: slot("t") } },
-        ready: true,
-        restartCount: 0,
-      },
-      ...{ image: image!, imageID: `registry.example.com/${name}@${digests[i]}` },
-      ...{ containerID: `containerd://${slot("h")}`, started: true },
+      name: name!,
+      state: { running: { startedAt: slot("t") } },
+      ready: true,
+      restartCount: 0,
+      image: image!,
+      imageID: `registry.example.com/${name}@${digests[i]}`,
+      containerID: `containerd://${slot("h")}`,
+      started: true,
     })),
-    ...{ qosClass: "Guaranteed", podIPs: [{ ip: slot("i") }], hostIPs: [{ ip: slot("i") }] },
+    qosClass: "Guaranteed",
+    podIPs: [{ ip: slot("i") }],
+    hostIPs: [{ ip: slot("i") }],
   };
 }

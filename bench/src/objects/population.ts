@@ -11,16 +11,19 @@ const KINDS = {
   leases: { share: 20, templates: 1, make: leaseTemplate },
   events: { share: 200, templates: 48, make: eventTemplate },
   configMaps: {
-    ...{ share: 60, templates: 48 },
+    share: 60,
+    templates: 48,
     make: (words: Vocabulary) => configMapTemplate(words, 2 ** words.between(9, 14)),
   },
   secrets: {
-    ...{ share: 19, templates: 12 },
+    share: 19,
+    templates: 12,
     make: (words: Vocabulary) => secretTemplate(words, words.between(4, 60) * 1000),
   },
   customResources: { share: 80, templates: 32, make: customResourceTemplate },
   large: {
-    ...{ share: 1, templates: 2 },
+    share: 1,
+    templates: 2,
     make: (words: Vocabulary) => configMapTemplate(words, words.between(700, 1000) * 1000),
   },
 } as const;

@@ -20,28 +20,42 @@ const ROWS = PHASES.map(({ name, parts }): Row => {
 const calls = (latencyMs: number, more = {}) => ({
   // The ends of calls, in no order.
   samples: [900, 100, 500].flatMap((endMs) => [endMs * 1000, latencyMs * 1000]),
-  ...{ errors: {}, count: 0, seconds: 0, ...more },
+  errors: {},
+  count: 0,
+  seconds: 0,
+  ...more,
 });
 
 /** Of two seconds, in which events took twice as long. */
 const SEEN: ClientReport = {
   seconds: 2,
   calls: {
-    ...{ update: calls(5), get: calls(1), event: calls(8, { count: 300, seconds: 4 }) },
+    update: calls(5),
+    get: calls(1),
+    event: calls(8, { count: 300, seconds: 4 }),
     "client delay": calls(0.5),
   },
-  ...{ figures: {}, clientCpuSeconds: 1.2 },
+  figures: {},
+  clientCpuSeconds: 1.2,
 };
 
 const report: Comparison = {
-  ...{ kind: "kubernetes-load", startedAt: "2026-01-01T00:00:00.000Z", machine: {}, failures: [] },
+  kind: "kubernetes-load",
+  startedAt: "2026-01-01T00:00:00.000Z",
+  machine: {},
+  failures: [],
   options: { rounds: 1, data: "3 pods" },
   targets: [{ name: "etcd", isReference: true }],
   workloads: ROWS.flatMap(reportedRows),
   runs: PHASES.flatMap((phase) =>
     recordsOf({
-      ...{ workload: phase.name, target: "etcd", round: 0, result: clientResult(phase, SEEN) },
-      ...{ cpuSeconds: 0.6, rssBytes: 2 ** 20, writeAmplification: undefined },
+      workload: phase.name,
+      target: "etcd",
+      round: 0,
+      result: clientResult(phase, SEEN),
+      cpuSeconds: 0.6,
+      rssBytes: 2 ** 20,
+      writeAmplification: undefined,
       usage: [1, 2, 3, 4, 5, 6, 7, 8].map((i) => ({ atMs: i, processors: i, rssBytes: i })),
     }),
   ),

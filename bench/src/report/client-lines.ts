@@ -24,12 +24,17 @@ function isKnown(value: number | undefined | null): boolean {
 function pace({ name }: ReportedWorkload): Figure[] {
   return [
     {
-      ...{ label: `${name}: time`, workload: name, format: (s) => formatLatency(s * 1e6) },
+      label: `${name}: time`,
+      workload: name,
+      format: (s) => formatLatency(s * 1e6),
       of: ({ result }) => result.seconds,
     },
     {
-      ...{ label: `${name}: rate`, workload: name, format: (rate) => `${formatNumber(rate)}/s` },
-      ...{ isLessBetter: false, of: ({ result }) => result.ratePerSecond },
+      label: `${name}: rate`,
+      workload: name,
+      format: (rate) => `${formatNumber(rate)}/s`,
+      isLessBetter: false,
+      of: ({ result }) => result.ratePerSecond,
     },
   ];
 }
@@ -37,23 +42,33 @@ function pace({ name }: ReportedWorkload): Figure[] {
 function cost({ name }: ReportedWorkload): Figure[] {
   return [
     {
-      ...{ label: `${name}: p50`, workload: name, format: formatLatency },
+      label: `${name}: p50`,
+      workload: name,
+      format: formatLatency,
       of: latencyOf(({ p50Us }) => p50Us),
     },
     {
-      ...{ label: `${name}: p99`, workload: name, format: formatLatency },
+      label: `${name}: p99`,
+      workload: name,
+      format: formatLatency,
       of: latencyOf(({ p99Us }) => p99Us),
     },
     {
-      ...{ label: `${name}: processor time of a call`, workload: name, format: formatLatency },
+      label: `${name}: processor time of a call`,
+      workload: name,
+      format: formatLatency,
       of: cpuUsOf,
     },
     {
-      ...{ label: `${name}: client: processor time`, workload: name, format: formatLatency },
+      label: `${name}: client: processor time`,
+      workload: name,
+      format: formatLatency,
       of: (run) => cpuUsOf({ ...run, cpuSeconds: run.result.processesCpuSeconds }),
     },
     {
-      ...{ label: `${name}: memory after it`, workload: name, format: formatBytes },
+      label: `${name}: memory after it`,
+      workload: name,
+      format: formatBytes,
       of: ({ rssBytes }) => rssBytes,
     },
   ];

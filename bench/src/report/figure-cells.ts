@@ -49,7 +49,9 @@ export function figureLine(comparison: Comparison, figure: Figure): FigureLine {
     const isHeld = !isReference && reference !== undefined && isShare !== true;
     const ratio = isHeld ? pairedRatio(samples(name), samples(reference)) : undefined;
     return {
-      ...{ target: name, isReference, ratio },
+      target: name,
+      isReference,
+      ratio,
       text: Number.isFinite(value) ? format(value) : "-",
       verdict: verdictOf(ratio, { isLessBetter }),
     };

@@ -26,15 +26,18 @@ interface Quantity {
 }
 
 const RATE = {
-  ...{ quantity: "requests/s" as const, format: formatNumber },
+  quantity: "requests/s" as const,
+  format: formatNumber,
   of: (summary: Summary) => summary.ratePerSecond,
 };
 const P99 = {
-  ...{ quantity: "p99" as const, format: formatLatency },
+  quantity: "p99" as const,
+  format: formatLatency,
   of: (summary: Summary) => summary.p99Us,
 };
 const CPU = {
-  ...{ quantity: "processor time" as const, format: formatLatency },
+  quantity: "processor time" as const,
+  format: formatLatency,
   of: (summary: Summary) => summary.cpuUsPerOperation,
 };
 
@@ -47,12 +50,18 @@ const QUANTITIES: readonly Quantity[] = [
   { curve: "range", title: "range p99", ...P99 },
   { curve: "range", title: "server CPU of a range", ...CPU },
   {
-    ...{ curve: "fill", title: "resident memory after the fill", quantity: "resident memory" },
-    ...{ format: formatBytes, of: (s) => s.rssBytes },
+    curve: "fill",
+    title: "resident memory after the fill",
+    quantity: "resident memory",
+    format: formatBytes,
+    of: (s) => s.rssBytes,
   },
   {
-    ...{ curve: "fill", title: "store on disk after the fill", quantity: "bytes on disk" },
-    ...{ format: formatBytes, of: (s) => s.storeBytes },
+    curve: "fill",
+    title: "store on disk after the fill",
+    quantity: "bytes on disk",
+    format: formatBytes,
+    of: (s) => s.storeBytes,
   },
 ];
 

@@ -2,17 +2,23 @@ import { cpuUsOf, type Figure, latencyOf, rateFigure as rate } from "./figure-ce
 import { formatBytes, formatLatency } from "./format.js";
 
 const p50 = (label: string, workload: string): Figure => ({
-  ...{ label, workload, format: formatLatency },
+  label,
+  workload,
+  format: formatLatency,
   of: latencyOf(({ p50Us }) => p50Us),
 });
 
 const p99 = (label: string, workload: string): Figure => ({
-  ...{ label, workload, format: formatLatency },
+  label,
+  workload,
+  format: formatLatency,
   of: latencyOf(({ p99Us }) => p99Us),
 });
 
 const memory = (label: string, workload: string): Figure => ({
-  ...{ label, workload, format: formatBytes },
+  label,
+  workload,
+  format: formatBytes,
   of: (run) => run.rssBytes,
 });
 
@@ -49,8 +55,10 @@ export const THREE_MEMBERS: readonly Figure[] = [
   rate("one client: put at the leader", "put-alone@3-leader"),
   rate("watch: 1,000 watchers at the leader", "watch-1k@3-leader"),
   {
-    ...{ label: "CPU of all members for a put", workload: "put@3-leader" },
-    ...{ format: formatLatency, of: cpuUsOf },
+    label: "CPU of all members for a put",
+    workload: "put@3-leader",
+    format: formatLatency,
+    of: cpuUsOf,
   },
   memory("resident memory of all members after puts", "put@3-leader"),
 ];

@@ -21,15 +21,13 @@ function result(ratePerSecond: number, errors: Record<string, number> = {}): Loa
   const histogram = new LatencyHistogram();
   for (let i = 1; i <= 1000; i++) histogram.record(i / 100);
   return {
-    ...{
-      unit: "requests",
-      ratePerSecond,
-      count: ratePerSecond,
-      seconds: 1,
-      total: ratePerSecond,
-      writes: 0,
-      errors,
-    },
+    unit: "requests",
+    ratePerSecond,
+    count: ratePerSecond,
+    seconds: 1,
+    total: ratePerSecond,
+    writes: 0,
+    errors,
     latency: histogram.summary(),
     curve: histogram.curve(),
     timeline: [0, 100, 200].map((atMs) => ({ atMs, ratePerSecond, p50Us: 1, p99Us: 2 })),
@@ -40,8 +38,15 @@ function result(ratePerSecond: number, errors: Record<string, number> = {}): Loa
 
 function run(target: string, round: number, rate: number, errors = {}): RunRecord {
   return {
-    ...{ workload: "put", target, round, result: result(rate, errors), cpuSeconds: 1 },
-    ...{ rssBytes: 1e8, generatorCpuSeconds: 0.1, writeAmplification: 2, diskBytes: 1e7 },
+    workload: "put",
+    target,
+    round,
+    result: result(rate, errors),
+    cpuSeconds: 1,
+    rssBytes: 1e8,
+    generatorCpuSeconds: 0.1,
+    writeAmplification: 2,
+    diskBytes: 1e7,
   };
 }
 
@@ -82,23 +87,29 @@ const GROWING: Comparison = {
   ...comparison(
     [10, 1000].flatMap((keys, i) =>
       ["etcd", "kvorum lmdb"].map((target, j) => ({
-        ...{ ...run(target, 0, (1000 * (j + 1)) / (i + 1)), workload: `put@${keys}` },
+        ...run(target, 0, (1000 * (j + 1)) / (i + 1)),
+        workload: `put@${keys}`,
       })),
     ),
   ),
   kind: "growth",
   workloads: [10, 1000].map((value) => ({
-    ...{ name: `put@${value}`, title: "put", point: { axis: "keys", value, curve: "put" } },
+    name: `put@${value}`,
+    title: "put",
+    point: { axis: "keys", value, curve: "put" },
   })),
 };
 
 const LARGE: Comparison = {
   ...comparison(
     ["etcd", "kvorum lmdb"].map((target, j) => ({
-      ...{ ...run(target, 0, 1000), workload: "fill", rssBytes: 1e8 * (j + 1) },
+      ...run(target, 0, 1000),
+      workload: "fill",
+      rssBytes: 1e8 * (j + 1),
     })),
   ),
-  ...{ kind: "large", options: { rounds: 1, keys: 1000, valueBytes: 256, secondsPerRun: 1 } },
+  kind: "large",
+  options: { rounds: 1, keys: 1000, valueBytes: 256, secondsPerRun: 1 },
   workloads: [{ name: "fill", title: "fill" }],
 };
 
@@ -217,7 +228,8 @@ describe("the report", () => {
     const [joined, more] = joinReports([first, second]);
     expect(more).toBeUndefined();
     expect(summarize(joined!, "put", "kvorum lmdb")).toMatchObject({
-      ...{ ratePerSecond: 700, ratio: { value: expect.closeTo(Math.sqrt(8)) } },
+      ratePerSecond: 700,
+      ratio: { value: expect.closeTo(Math.sqrt(8)) },
     });
     expect(readmeText([first, second])).toContain("Medians of 2 interleaved rounds in 2 runs");
     expect(joinReports([first, LARGE])).toEqual([first, LARGE]);
@@ -230,7 +242,8 @@ describe("the report", () => {
       ...comparison(
         Object.entries(rates).map(([workload, rate]) => ({ ...run(target, 0, rate), workload })),
       ),
-      ...{ kind: "kubernetes", options: { data: "1 GB", tookSeconds: 60 } },
+      kind: "kubernetes",
+      options: { data: "1 GB", tookSeconds: 60 },
       targets: [{ name: target, isReference: target === "etcd" }],
       workloads: Object.keys(rates).map((name) => ({ name, title: name })),
     });
@@ -294,7 +307,8 @@ describe("the report", () => {
 
   it("warns if other processes used the machine", () => {
     const withOthers = (otherCores: number) => ({
-      ...{ ...SLOWING, runs: SLOWING.runs.map((one) => ({ ...one, otherCores })) },
+      ...SLOWING,
+      runs: SLOWING.runs.map((one) => ({ ...one, otherCores })),
     });
     const forms = (report: Comparison) => [
       renderText(report, 100),
@@ -328,7 +342,11 @@ describe("the report", () => {
 
   it("writes numbers as people read them", () => {
     expect([0.1234, 12.345, 1234.5, 987_654, Number.NaN].map(formatNumber)).toEqual([
-      ...["0.123", "12.3", "1,230", "988,000", "-"],
+      "0.123",
+      "12.3",
+      "1,230",
+      "988,000",
+      "-",
     ]);
     expect([12, 1500, 2_500_000].map(formatLatency)).toEqual(["12 us", "1.5 ms", "2.5 s"]);
     expect([100, 2048, 5e7, 3e10].map(formatBytes)).toEqual([

@@ -54,7 +54,11 @@ export function summarize(
   const ratePerSecond = median(rates);
   const far = (run: RunRecord): number => Math.abs(run.result.ratePerSecond - ratePerSecond);
   return {
-    ...{ workload, target, unit: first.result.unit, ratePerSecond, spread: spread(rates) },
+    workload,
+    target,
+    unit: first.result.unit,
+    ratePerSecond,
+    spread: spread(rates),
     rateMin: Math.min(...rates),
     rateMax: Math.max(...rates),
     ratio: ratioToReference(comparison, workload, target),

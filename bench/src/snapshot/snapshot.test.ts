@@ -77,12 +77,10 @@ async function writeShares() {
 it("writes to each key as often as the history does", async () => {
   await save([
     ...times(500, () => ({ key: "reborn", value: "old" })),
-    ...[
-      { key: "reborn" },
-      { key: "reborn", value: "new" },
-      { key: "gone", value: "x" },
-      { key: "gone" },
-    ],
+    { key: "reborn" },
+    { key: "reborn", value: "new" },
+    { key: "gone", value: "x" },
+    { key: "gone" },
     ...times(901, (i) => ({ key: "hot", value: `${i}` })),
     ...times(301, (i) => ({ key: "warm", value: `${i}` })),
   ]);
@@ -121,7 +119,8 @@ it.each([
   await save(times(100, (i) => ({ key: `k${i}`, value: "v".repeat(500) })));
   fs.writeFileSync(file, spoil(fs.readFileSync(file)));
   await expect(runCommand(argsOf())).rejects.toMatchObject({
-    ...{ code: "USAGE", message: expect.stringMatching(message) },
+    code: "USAGE",
+    message: expect.stringMatching(message),
   });
   expect(fs.readdirSync(directory).sort()).toEqual(["scratch", "snapshot.db"]);
 });

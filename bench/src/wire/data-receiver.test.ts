@@ -19,7 +19,11 @@ function recorder(streamId: number, takesMany: boolean): Call & { readonly seen:
     seen.push(bytes.toString("latin1", start, end));
   };
   return {
-    ...{ path: "", keepsOpen: true, streamId, requestBytesMax: 0, seen },
+    path: "",
+    keepsOpen: true,
+    streamId,
+    requestBytesMax: 0,
+    seen,
     write: (_into, at) => at,
     onMessage: take,
     onEnd: () => undefined,

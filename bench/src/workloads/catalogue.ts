@@ -58,12 +58,28 @@ export function findWorkloads(names: readonly string[]): Workload[] {
 
 /** Those that the goals of the design name, for a quick look. */
 export const QUICK_WORKLOADS: readonly string[] = [
-  ...["put", "range", "range-uncached", "range-serializable", "mixed", "txn-put", "put-alone"],
-  ...["range-alone", "watch-1k", "watch-10k"],
+  "put",
+  "range",
+  "range-uncached",
+  "range-serializable",
+  "mixed",
+  "txn-put",
+  "put-alone",
+  "range-alone",
+  "watch-1k",
+  "watch-10k",
 ];
 
 /** Those that tell most of a cluster, where each runs at two members. */
 export const CLUSTER_WORKLOADS: readonly string[] = [
-  ...["put", "range", "range-uncached", "range-serializable", "mixed", "txn-put", "put-alone"],
-  ...["range-alone", "watch-1k", "lease-keepalive"],
+  "put",
+  "range",
+  "range-uncached",
+  "range-serializable",
+  "mixed",
+  "txn-put",
+  "put-alone",
+  "range-alone",
+  "watch-1k",
+  "lease-keepalive",
 ];

@@ -29,7 +29,12 @@ interface Disturb {
 function disturbed(name: string, title: string, disturb: Disturb): Workload {
   const family = "Maintenance";
   return {
-    ...{ name, title, family, needsFill: true, touchesWholeStore: true, takesRate: true },
+    name,
+    title,
+    family,
+    needsFill: true,
+    touchesWholeStore: true,
+    takesRate: true,
     takesStreams: true,
     run: ({ load }) => runDisturbed(load, disturb),
   };
@@ -77,9 +82,12 @@ async function runDisturbed(load: LoadOptions, disturb: Disturb): Promise<LoadRe
       disturbanceMs: spentMs / Math.max(1, bands.length),
     };
     return {
-      ...{ ...result, figures, timeline: joined(normal, result) },
+      ...result,
+      figures,
+      timeline: joined(normal, result),
       // What the server spends is counted over both halves.
-      ...{ total: normal.total + result.total, writes: normal.writes + result.writes },
+      total: normal.total + result.total,
+      writes: normal.writes + result.writes,
       errors: sumOfErrors(normal.errors, result.errors, errors),
       bands: bandsOnTimeline(bands, startMs, load),
     };

@@ -20,7 +20,8 @@ interface Response {
 function encode({ watchId, revision, events }: Response, of: Buffer = key): Buffer {
   const header = { clusterId: 2n ** 63n, memberId: 7n, revision, raftTerm: 2 };
   const message = etcdserverpb.WatchResponse.fromPartial({
-    ...{ header, watchId: BigInt(watchId) },
+    header,
+    watchId: BigInt(watchId),
     events: Array.from({ length: events }, (_, i) => {
       const modRevision = revision - events + 1 + i;
       return { kv: { key: of, modRevision, version: 1, value: Buffer.from(valueAt(modRevision)) } };
@@ -42,7 +43,10 @@ function check(messages: readonly Buffer[], known: KnownResponses | undefined) {
   const records: string[] = [];
   let events = 0;
   const call = new WatchCall({
-    ...{ watchers: WATCHERS, key, rangeEnd: Buffer.alloc(0), onReady: () => undefined },
+    watchers: WATCHERS,
+    key,
+    rangeEnd: Buffer.alloc(0),
+    onReady: () => undefined,
     ...(known !== undefined && { known }),
     onEvents: (count) => {
       events += count;
@@ -109,7 +113,9 @@ describe("PutValues", () => {
   it("holds each event against its put", () => {
     const values = new PutValues();
     const put = values.noting({
-      ...{ path: "", makesRevision: true, requestBytesMax: 100 },
+      path: "",
+      makesRevision: true,
+      requestBytesMax: 100,
       write: (into, at) => {
         const bytes = etcdserverpb.PutRequest.encode(
           etcdserverpb.PutRequest.fromPartial({ key, value: Buffer.from("good") }),

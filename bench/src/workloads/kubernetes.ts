@@ -113,7 +113,10 @@ async function openWatches(
   const opened = Array.from({ length: WATCHERS }, (_, i) => {
     const key = Buffer.from(`${PREFIX}${KINDS[i % KINDS.length]}/`);
     return openWatch(clients[i % clients.length]!, {
-      ...{ watchers: 1, key, rangeEnd: prefixEnd(key), onEvents },
+      watchers: 1,
+      key,
+      rangeEnd: prefixEnd(key),
+      onEvents,
       onFault: (fault) => tally.error(fault),
     });
   });

@@ -88,7 +88,10 @@ function single(
   traits: Pick<Workload, "needsFill" | "isRead" | "isWrite" | "prepare">,
 ): Workload {
   return {
-    ...{ name, title, ...UNARY, ...traits },
+    name,
+    title,
+    ...UNARY,
+    ...traits,
     run({ load, onConnected, yieldTurn }) {
       const chosen = operation(createSource(load), load);
       return runLoad(load, () => chosen, { onConnected, yieldTurn });
@@ -138,7 +141,11 @@ function mixed(
   write: (source: Source) => Operation,
 ): Workload {
   return {
-    ...{ name, title, ...UNARY, ...CACHED_READS, isWrite: true },
+    name,
+    title,
+    ...UNARY,
+    ...CACHED_READS,
+    isWrite: true,
     run({ load, onConnected, yieldTurn }) {
       const source = createSource(load);
       const writes = write(source);
@@ -177,7 +184,10 @@ function wide(name: string, title: string, { span, streams, isStream }: Wide): W
     run({ load, team, yieldTurn }) {
       const { keys, prng } = createSource(load);
       const operation = (isStream ? rangeStreamOperation : rangeOperation)({
-        ...{ keys, prng, isSerializable: false, valueBytes: load.valueBytes },
+        keys,
+        prng,
+        isSerializable: false,
+        valueBytes: load.valueBytes,
         span: Math.min(span, load.keyCount),
       });
       const connections = Math.min(load.connections, wideConnections(team));
@@ -205,12 +215,18 @@ async function runWhole(
 }
 
 const put: Workload = {
-  ...{ name: "put", title: "put, until the engine has committed", ...UNARY, ...WRITES },
+  name: "put",
+  title: "put, until the engine has committed",
+  ...UNARY,
+  ...WRITES,
   run: (context) => runLoad(context.load, datasetOf(context).put, context),
 };
 
 const rangeOne: Workload = {
-  ...{ name: "range", title: "cached read of one key, linearizable", ...UNARY, ...CACHED_READS },
+  name: "range",
+  title: "cached read of one key, linearizable",
+  ...UNARY,
+  ...CACHED_READS,
   run: (context) => runLoad(context.load, datasetOf(context).get, context),
 };
 
@@ -223,7 +239,9 @@ const rangeUncached: Workload = {
 };
 
 const list: Workload = {
-  ...{ name: "list", title: `pages of ${PAGE_KEYS} keys from anywhere in the store`, ...READS },
+  name: "list",
+  title: `pages of ${PAGE_KEYS} keys from anywhere in the store`,
+  ...READS,
   connectionsMax: WIDE_CONNECTIONS,
   async run(context) {
     const connections = Math.min(context.load.connections, WIDE_CONNECTIONS);
@@ -259,7 +277,8 @@ export const WIDE_WORKLOADS: readonly Workload[] = [
   list,
   wide("range-100k", "range of all keys (100,000 at most)", { span: 100_000, streams: 1 }),
   wide("range-stream", "RangeStream of all keys (100,000 at most)", {
-    ...{ span: 100_000, streams: 1 },
+    span: 100_000,
+    streams: 1,
     isStream: true,
   }),
   narrow(

@@ -60,7 +60,10 @@ async function runSnapshot({ load, onConnected }: WorkloadContext): Promise<Load
     const tookMs = nodeClock.nowMs() - startMs;
     tally.success(0, tookMs);
     const result = resultOf(tally, {
-      ...{ seconds: tookMs / 1000, untilMs: 0, unit: "bytes", count: bytes },
+      seconds: tookMs / 1000,
+      untilMs: 0,
+      unit: "bytes",
+      count: bytes,
       figures: { snapshotBytes: bytes, tookMs },
     });
     return { ...result, timeline: [] };
@@ -126,7 +129,9 @@ function receiveSnapshot(
   return new Promise((resolve, reject) => {
     const call: Call = {
       path: "/etcdserverpb.Maintenance/Snapshot",
-      ...{ keepsOpen: false, streamId: 0, requestBytesMax: 0 },
+      keepsOpen: false,
+      streamId: 0,
+      requestBytesMax: 0,
       write: (_into, at) => at,
       onMessage(bytes, start, end) {
         scan.reset(bytes, start, end);

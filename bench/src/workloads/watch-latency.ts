@@ -45,8 +45,12 @@ async function runLatency(load: LoadOptions): Promise<LoadResult> {
     tally.measure(startMs, endMs, "begins");
     const operation = numbered(putOperation({ ...source, keys }), sentMs);
     await runOpenLoop({
-      ...{ connections, choose: () => operation, tally: puts, clock: nodeClock },
-      ...{ ratePerSecond: PUTS_PER_SECOND, openCallsMax: 100_000 },
+      connections,
+      choose: () => operation,
+      tally: puts,
+      clock: nodeClock,
+      ratePerSecond: PUTS_PER_SECOND,
+      openCallsMax: 100_000,
       goesOn: () => nodeClock.nowMs() < endMs,
     });
     await awaitEvents(tally, () => puts.total * WATCHERS - tally.total);
@@ -92,7 +96,9 @@ async function openWatchers(
   const record = new ProtoScan();
   const opened = Array.from({ length: WATCHERS }, (_, i) =>
     openWatch(connections[i % connections.length]!, {
-      ...{ watchers: 1, key: keys.key(0), rangeEnd: keys.key(keys.count) },
+      watchers: 1,
+      key: keys.key(0),
+      rangeEnd: keys.key(keys.count),
       onEvents: () => undefined,
       onRecord(bytes, { start, end }, connection) {
         record.reset(bytes, start, end);

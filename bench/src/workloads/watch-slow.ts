@@ -35,7 +35,9 @@ async function runSlow(load: LoadOptions): Promise<LoadResult> {
   const slow = await Promise.all(
     Array.from({ length: SLOW_CONNECTIONS }, () =>
       ClientConnection.connect({
-        ...{ endpoint: endpoint!, tls: load.tls, nowMs: nodeClock.nowMs },
+        endpoint: endpoint!,
+        tls: load.tls,
+        nowMs: nodeClock.nowMs,
         windowBytes: SLOW_WINDOW_BYTES,
       }),
     ),
@@ -57,7 +59,9 @@ async function measure(
   let events = 0;
   const watch = (connection: ClientConnection, watchers: number): Promise<void> =>
     openWatch(connection, {
-      ...{ watchers, key: keys.key(0), rangeEnd: keys.key(keys.count) },
+      watchers,
+      key: keys.key(0),
+      rangeEnd: keys.key(keys.count),
       onEvents(count) {
         if (!slow.includes(connection)) events += count;
       },
@@ -73,13 +77,17 @@ async function measure(
   const endMs = startMs + load.seconds * 1000;
   tally.measure(startMs, endMs);
   await runClosedLoop({
-    ...{ connections: fast, streams: load.streams, choose: () => operation, tally },
+    connections: fast,
+    streams: load.streams,
+    choose: () => operation,
+    tally,
     goesOn: () => nodeClock.nowMs() < endMs,
   });
   const fastEventsPerSecond = events / (load.seconds + load.warmupSeconds);
   await awaitEvents(tally, () => tally.total * FAST_WATCHERS - events);
   return resultOf(tally, {
-    ...{ seconds: load.seconds, untilMs: endMs },
+    seconds: load.seconds,
+    untilMs: endMs,
     figures: { fastEventsPerSecond },
   });
 }

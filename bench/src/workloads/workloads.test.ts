@@ -19,7 +19,9 @@ const directory = mkdtempSync(join(tmpdir(), "kvorum-workloads-"));
 
 beforeAll(async () => {
   host = await startHost(await kvorumTarget("memory"), {
-    ...{ directory, members: 1, identity: undefined },
+    directory,
+    members: 1,
+    identity: undefined,
   });
   await fill(load());
 });
@@ -32,19 +34,45 @@ afterAll(async () => {
 function load(overrides: Partial<LoadOptions> = {}): LoadOptions {
   return {
     ...DEFAULT_LOAD,
-    ...{ endpoints: [host.members[0]!.endpoint], connections: 3, streams: 5, keyCount: 2000 },
-    ...{ warmupSeconds: 0.1, seconds: 0.4 },
+    endpoints: [host.members[0]!.endpoint],
+    connections: 3,
+    streams: 5,
+    keyCount: 2000,
+    warmupSeconds: 0.1,
+    seconds: 0.4,
     ...overrides,
   };
 }
 
 describe("against a node", () => {
   it.each([
-    ...["put", "range", "range-serializable", "mixed", "txn-put", "txn-mixed", "put-alone"],
-    ...["range-10", "range-100k", "range-stream", "range-keys-only", "range-count"],
-    ...["watch-latency", "watch-slow", "lease-keepalive", "lock-contention", "kubernetes"],
-    ...["put-compacting", "put-defragmenting", "snapshot-save", "list"],
-    ...["ycsb-a", "ycsb-b", "ycsb-c", "ycsb-d", "ycsb-e", "ycsb-f"],
+    "put",
+    "range",
+    "range-serializable",
+    "mixed",
+    "txn-put",
+    "txn-mixed",
+    "put-alone",
+    "range-10",
+    "range-100k",
+    "range-stream",
+    "range-keys-only",
+    "range-count",
+    "watch-latency",
+    "watch-slow",
+    "lease-keepalive",
+    "lock-contention",
+    "kubernetes",
+    "put-compacting",
+    "put-defragmenting",
+    "snapshot-save",
+    "list",
+    "ycsb-a",
+    "ycsb-b",
+    "ycsb-c",
+    "ycsb-d",
+    "ycsb-e",
+    "ycsb-f",
   ])("%s", async (name) => {
     const [workload] = findWorkloads([name]);
     // This workload closes its streams at the end, without waiting for late responses.

@@ -18,7 +18,9 @@ export const YCSB_WORKLOADS: readonly Workload[] = Object.entries<Mix>(CORE_MIXE
   ([letter, mix]) => {
     const parts = Object.entries(mix.percent).map(([kind, percent]) => `${percent} % ${kind}`);
     return {
-      ...{ ...UNARY, ...CACHED_READS, name: `ycsb-${letter}` },
+      ...UNARY,
+      ...CACHED_READS,
+      name: `ycsb-${letter}`,
       title: `YCSB ${letter.toUpperCase()}: ${parts.join(", ")}, ${mix.distribution}`,
       isWrite: mix.percent.read !== 100,
       // Processes would insert the same keys.

@@ -30,7 +30,10 @@ export function mixOf({ distribution, percent }: Mix, load: LoadOptions): () => 
       : scrambledZipfian(prng, load.keyCount);
   const range = (span: number): Operation =>
     rangeOperation({
-      ...{ ...source, span, valueBytes: load.valueBytes, isSerializable: false },
+      ...source,
+      span,
+      valueBytes: load.valueBytes,
+      isSerializable: false,
       first: () => Math.min(pick(), inserts.present - span),
     });
   const read = range(1);

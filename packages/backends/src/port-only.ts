@@ -20,7 +20,9 @@ export function portOnly(engine: Engine): Engine {
   const hasSettings = configure !== undefined && !isOwn(configure);
   if (isOwn(engine.open) && !hasSettings) return engine;
   return {
-    ...{ name, capabilities, ...(formatVersion !== undefined && { formatVersion }) },
+    name,
+    capabilities,
+    ...(formatVersion !== undefined && { formatVersion }),
     ...(hasSettings && { configure: (settings) => portOnly(configure.call(engine, settings)) }),
     open: async (options) => plainBackend(await engine.open(options)),
   };

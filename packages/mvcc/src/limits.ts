@@ -34,11 +34,13 @@ export const limits = {
     /** The fraction by which each write moves the estimate of a quick write. */
     quickStep: 0.002,
     /** With these factors, at most one commit in seven makes a WAL write late. */
-    ...{ shrinking: 0.7, growth: 1.05 },
+    shrinking: 0.7,
+    growth: 1.05,
     /** The minimum scale factor, per millisecond that a quick write takes. */
     least: 1 / 32,
     /** A commit may always delete this many times what the last few wrote on average. */
-    ...{ perWritten: 2, averagedCommits: 16 },
+    perWritten: 2,
+    averagedCommits: 16,
   },
   /**
    * Operations of a commit that are gathered in one time slice of about 20 ms. A single request may

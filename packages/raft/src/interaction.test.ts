@@ -27,16 +27,18 @@ it("a large probe is repeated without its entries, which follow once it is answe
   const retry = [...beat, "deliver-msgs 1", "process-ready 1"];
   const transcript = runScript(
     [
-      ...["add-nodes 2", "campaign 1", "stabilize", "report-unreachable 1 2"],
-      ...[`propose 1 ${"x".repeat(raftLimits.repeatedProbeBytesMax + 1)}`, "process-ready 1"],
-      ...[
-        "deliver-msgs 2 drop",
-        ...retry,
-        "deliver-msgs 2 drop",
-        ...retry,
-        "stabilize",
-        "status 1",
-      ],
+      "add-nodes 2",
+      "campaign 1",
+      "stabilize",
+      "report-unreachable 1 2",
+      `propose 1 ${"x".repeat(raftLimits.repeatedProbeBytesMax + 1)}`,
+      "process-ready 1",
+      "deliver-msgs 2 drop",
+      ...retry,
+      "deliver-msgs 2 drop",
+      ...retry,
+      "stabilize",
+      "status 1",
     ].join("\n"),
   );
   const probes = transcript.match(/^ {6}1->2 MsgApp .*/gm)!;

@@ -56,9 +56,17 @@ describe("a leader that applied its own removal, and lost touch before it told s
   function hostsAfter(lastAct: string) {
     const environment = new Environment();
     const script = [
-      ...["add-nodes 2", "campaign 1", "stabilize"],
-      ...["propose-conf-change 1 r1", "process-ready 1", "stabilize 2", lastAct],
-      ...["stabilize 1", "deliver-msgs 2 drop", "restart 1", "stabilize 1"],
+      "add-nodes 2",
+      "campaign 1",
+      "stabilize",
+      "propose-conf-change 1 r1",
+      "process-ready 1",
+      "stabilize 2",
+      lastAct,
+      "stabilize 1",
+      "deliver-msgs 2 drop",
+      "restart 1",
+      "stabilize 1",
     ];
     runScript(script.join("\n"), environment);
     return [...environment.hosts.values()];

@@ -35,7 +35,9 @@ export const engine = defineEngine({
   fileForm: library.versions.rocksdb,
   settings: {
     compression: ["zstd", "lz4", "snappy", "none"],
-    ...{ cache: "32MB", writeBuffer: "32MB", threads: THREADS },
+    cache: "32MB",
+    writeBuffer: "32MB",
+    threads: THREADS,
   },
 
   async open({ directory, settings }) {

@@ -113,8 +113,11 @@ test("a server in memory gives up old entries, and one that joins gets a snapsho
     const server = await startEmbedded({
       backend: "memory",
       flags: {
-        ...{ "listen-peer-urls": url, "initial-advertise-peer-urls": url },
-        ...{ "snapshot-count": 5, "snapshot-catchup-entries": 1, ...flags },
+        "listen-peer-urls": url,
+        "initial-advertise-peer-urls": url,
+        "snapshot-count": 5,
+        "snapshot-catchup-entries": 1,
+        ...flags,
       },
       onLogLine: (line) => log.push(line),
     });

@@ -191,9 +191,13 @@ function withAbsoluteTlsFiles(config: Config): Config {
 function fixedTls(tls: TlsConfig): TlsConfig {
   const fixed = (path: string | undefined) => path && resolve(path);
   return {
-    ...{ ...tls, certFile: fixed(tls.certFile), keyFile: fixed(tls.keyFile) },
-    ...{ clientCertFile: fixed(tls.clientCertFile), clientKeyFile: fixed(tls.clientKeyFile) },
-    ...{ trustedCaFile: fixed(tls.trustedCaFile), crlFile: fixed(tls.crlFile) },
+    ...tls,
+    certFile: fixed(tls.certFile),
+    keyFile: fixed(tls.keyFile),
+    clientCertFile: fixed(tls.clientCertFile),
+    clientKeyFile: fixed(tls.clientKeyFile),
+    trustedCaFile: fixed(tls.trustedCaFile),
+    crlFile: fixed(tls.crlFile),
   };
 }
 

@@ -52,7 +52,9 @@ export class Shell {
     this.writes = new GuardedWrites(this.gateway);
     this.access = new Access(this.gateway);
     this.keys = new KeysState({
-      ...{ clock: this.clock, store: this.store, writes: this.writes },
+      clock: this.clock,
+      store: this.store,
+      writes: this.writes,
       diagnostics: this.diagnostics,
       readable: async () => {
         await this.#knownHost();
@@ -67,7 +69,8 @@ export class Shell {
       this.gateway.watch(request, { ...call, isPolling: true }),
     );
     this.revert = new RevertState({
-      ...{ gateway: this.gateway, diagnostics: this.diagnostics },
+      gateway: this.gateway,
+      diagnostics: this.diagnostics,
       onWritten: () => this.keys.refresh(),
     });
     this.cluster = new ClusterState(this.clock, this.gateway);

@@ -133,7 +133,8 @@ export class Clients {
     const request = this.#begin(key, { kind: "swap", expected, value, swapped: undefined });
     const compare: etcdserverpb.Compare = {
       ...etcdserverpb.Compare.decode(NOTHING),
-      ...{ key: Buffer.from(key), target: etcdserverpb.Compare_CompareTarget.VALUE },
+      key: Buffer.from(key),
+      target: etcdserverpb.Compare_CompareTarget.VALUE,
       targetUnion: { $case: "value", value: Buffer.from(expected) },
     };
     const response = await this.#cluster.call(machine, "KV", kv.txn, {

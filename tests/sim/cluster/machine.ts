@@ -125,7 +125,8 @@ export class Machine {
       this.#options.onLog(this, message);
     };
     return {
-      ...{ name: url, advertisePeerUrls: [url] },
+      name: url,
+      advertisePeerUrls: [url],
       logger: { debug: log, info: log, warn: log, error: log, fatal: log },
       peerClient: new SimulatedPeerClient(this.#network, { url, clock }),
       createTransport: (options) => {

@@ -109,8 +109,13 @@ async function stateOf(cluster: SimulatedCluster, machine: Machine): Promise<str
     .members()
     .map(({ id, name, peerUrls, isLearner }) => [id, name, peerUrls, isLearner]);
   const state = {
-    ...{ hash, compactRevision, hashRevision, members },
-    ...{ removed: [...member.cluster.removed()].sort(), voters, learners },
+    hash,
+    compactRevision,
+    hashRevision,
+    members,
+    removed: [...member.cluster.removed()].sort(),
+    voters,
+    learners,
   };
   return JSON.stringify(state, (_, value) => (typeof value === "bigint" ? `${value}` : value));
 }

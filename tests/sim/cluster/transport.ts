@@ -168,8 +168,12 @@ export class SimulatedTransport implements MemberTransport {
   #remote(id: MemberId, url: string): Remote | undefined {
     if (!this.#isOpen || id === this.options.memberId) return undefined;
     const remote = this.#remotes.get(id) ?? {
-      ...{ id, url, isPeer: false, isDialing: false },
-      ...{ proposals: new NumberedProposals(this.host), receipts: new ProposalReceipts() },
+      id,
+      url,
+      isPeer: false,
+      isDialing: false,
+      proposals: new NumberedProposals(this.host),
+      receipts: new ProposalReceipts(),
     };
     this.#remotes.set(id, remote);
     return remote;

@@ -75,7 +75,8 @@ export class Watches {
     };
     const stream = member.store.watchHub.openStream({
       output: { write },
-      ...{ fragmentBytes: 1 << 20, progressIntervalMs: 600_000 },
+      fragmentBytes: 1 << 20,
+      progressIntervalMs: 600_000,
     });
     const watcher = { next: startRevision, isOpen: true, stream };
     this.#watchers.set(member, watcher);

@@ -48,7 +48,9 @@ function draw(
   classes: ReadonlyMap<string, string>,
 ): string {
   const lines = series.map(({ target, points }) => ({
-    ...{ series: classes.get(target) ?? "", label: target, points },
+    series: classes.get(target) ?? "",
+    label: target,
+    points,
   }));
   const all = series.flatMap(({ points }) => points);
   const values = [...new Set(all.map(([x]) => x))].sort((a, b) => a - b);

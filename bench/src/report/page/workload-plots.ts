@@ -161,7 +161,8 @@ function disturbedPlots(summaries: readonly Summary[], classes: Classes): string
   return shown
     .map(({ target, typical }, i) => {
       const bands = (typical.result.bands ?? []).map(({ fromMs, toMs }) => ({
-        ...{ from: fromMs / 1000, to: toMs / 1000 },
+        from: fromMs / 1000,
+        to: toMs / 1000,
       }));
       const common = { x, bands, mark: typical.result.seconds, height: SMALL_HEIGHT };
       const points = p99s[i]!.points.filter(([, us]) => us > 1);

@@ -26,15 +26,15 @@ test("knows a key and a value alone", () => {
 
 test("leaves every other message to the decoder", () => {
   const others: Partial<PutRequest>[] = [
-    ...[{}, { key }, { value }, { key, value, lease: 1n }, { key, value, prevKv: true }],
-    ...[
-      { key, value, ignoreValue: true },
-      { key, value, ignoreLease: true },
-    ],
-    ...[
-      { key: Buffer.alloc(16_384), value },
-      { key, value: Buffer.alloc(16_384) },
-    ],
+    {},
+    { key },
+    { value },
+    { key, value, lease: 1n },
+    { key, value, prevKv: true },
+    { key, value, ignoreValue: true },
+    { key, value, ignoreLease: true },
+    { key: Buffer.alloc(16_384), value },
+    { key, value: Buffer.alloc(16_384) },
   ];
   for (const request of others) expect(plainPutBytes(encode(request))).toBe(0);
   const whole = encode({ key, value });

@@ -30,15 +30,15 @@ test("leaves every other message to the decoder", () => {
   const others: Partial<RangeRequest>[] = [
     { key: Buffer.alloc(128) },
     { key, rangeEnd: Buffer.from("z") },
-    ...[
-      { limit: 128 },
-      { limit: -1 },
-      { revision: 1 },
-      { sortOrder: 1 },
-      { sortTarget: 1 },
-      { keysOnly: true },
-    ],
-    ...[{ countOnly: true }, { minModRevision: 1 }, { maxCreateRevision: 1 }],
+    { limit: 128 },
+    { limit: -1 },
+    { revision: 1 },
+    { sortOrder: 1 },
+    { sortTarget: 1 },
+    { keysOnly: true },
+    { countOnly: true },
+    { minModRevision: 1 },
+    { maxCreateRevision: 1 },
   ].map((request) => ("key" in request ? request : { ...request, key }));
   for (const request of others) {
     expect(plainRangeKeyEnd(encode(request))).toBe(0);

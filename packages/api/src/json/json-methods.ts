@@ -35,7 +35,9 @@ export class JsonMethods {
     assert(found !== undefined, `${path} is no method`);
     const { input, output, methodKind } = found;
     return {
-      ...{ path, input, output },
+      path,
+      input,
+      output,
       takesStream: methodKind === "client_streaming" || methodKind === "bidi_streaming",
       givesStream: methodKind === "server_streaming" || methodKind === "bidi_streaming",
     };

@@ -91,7 +91,11 @@ describe("jsonToMessage", () => {
     expect(request).toMatchObject({
       key: new Uint8Array([0xff, 0xef]),
       rangeEnd: new Uint8Array(1),
-      ...{ limit: 12, sortOrder: 2, sortTarget: 3, serializable: true, keysOnly: false },
+      limit: 12,
+      sortOrder: 2,
+      sortTarget: 3,
+      serializable: true,
+      keysOnly: false,
       maxModRevision: 12,
     });
     expect(decoded('{"sort_order":"OTHER","key":"YQ"}').sortOrder).toBe(0);
@@ -189,8 +193,10 @@ describe("messageToJson", () => {
     const pick = <T>(values: readonly T[]) => values[Math.floor(prng.float() * values.length)]!;
     for (let round = 0; round < 300; round++) {
       const kv = {
-        ...{ key: Buffer.alloc(pick([0, 1, 2, 3, 300]), 0xfb), lease: pick(ids) },
-        ...{ modRevision: pick([0, 5, 2 ** 40]), version: pick([0, 1]) },
+        key: Buffer.alloc(pick([0, 1, 2, 3, 300]), 0xfb),
+        lease: pick(ids),
+        modRevision: pick([0, 5, 2 ** 40]),
+        version: pick([0, 1]),
       };
       const range = { kvs: pick([[], [kv], [kv, {}, kv]]), more: pick([true, false]) };
       const bytes = etcdserverpb.TxnResponse.encode(

@@ -88,7 +88,11 @@ function fieldShapeOf(field: DescField, index: number): FieldShape {
   }
   const write = isList && !writer.isDelimited ? packed(writer.write) : writer.write;
   return {
-    ...{ index, key, isList, message, write },
+    index,
+    key,
+    isList,
+    message,
+    write,
     leftOut: isList ? "" : field.oneof !== undefined ? undefined : writer.default,
   };
 }
@@ -118,11 +122,13 @@ const SCALARS: Readonly<Record<number, ScalarWriter>> = {
   [ScalarType.UINT64]: { write: (reader) => `"${integer(reader, true)}"`, default: '"0"' },
   [ScalarType.STRING]: {
     write: (reader) => JSON.stringify(reader.utf8()),
-    ...{ default: '""', isDelimited: true },
+    default: '""',
+    isDelimited: true,
   },
   [ScalarType.BYTES]: {
     write: (reader) => `"${reader.bytes().toString("base64")}"`,
-    ...{ default: '""', isDelimited: true },
+    default: '""',
+    isDelimited: true,
   },
 };
 

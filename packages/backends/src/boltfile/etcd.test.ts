@@ -164,7 +164,9 @@ describe.skipIf(tools === undefined)("with a real etcd", () => {
     const bytes = key.reduce((sum, [name, value]) => sum + name.length + value.length, 0);
     const classes = [{ atMostBytes: 320, count: key.length, bytes }];
     const stream = await snapshotStreamWithin(sourceOf({ key }), {
-      ...{ bucket: "key", keyBytesMax: 18, classes },
+      bucket: "key",
+      keyBytesMax: 18,
+      classes,
     });
     const path = join(directory, "within.snap");
     writeFileSync(path, await collectBytes(stream!));

@@ -54,7 +54,9 @@ function engineWith(
   const { settings, values } = settingsOf(definition, given);
   const capabilities: Capabilities = {
     persistent: definition.persistent ?? true,
-    ...{ onlineDefragment: false, compression: false, zeroCopyReads: false },
+    onlineDefragment: false,
+    compression: false,
+    zeroCopyReads: false,
   };
   return ownEngine<DefinedEngine>({
     name: definition.name,
@@ -105,7 +107,13 @@ async function open(
     const { compactsDuringWrites = false } = definition;
     const viewThread = workerData && store.view ? new ViewThread(workerData) : undefined;
     const backend = new DefinedBackend({
-      ...{ store, writer, directory, capabilities, compactsDuringWrites, viewThread, warn },
+      store,
+      writer,
+      directory,
+      capabilities,
+      compactsDuringWrites,
+      viewThread,
+      warn,
     });
     await backend.measure();
     return backend;

@@ -7,8 +7,18 @@ type Setting = string | number | boolean | readonly [string, ...string[]];
 export type SettingsDeclaration = Readonly<Record<string, Setting>>;
 
 const UNITS = {
-  ...{ B: 1, kB: 1e3, KB: 1e3, MB: 1e6, GB: 1e9, KiB: 2 ** 10, MiB: 2 ** 20, GiB: 2 ** 30 },
-  ...{ ms: 1, s: 1e3, m: 60e3, h: 3_600e3 },
+  B: 1,
+  kB: 1e3,
+  KB: 1e3,
+  MB: 1e6,
+  GB: 1e9,
+  KiB: 2 ** 10,
+  MiB: 2 ** 20,
+  GiB: 2 ** 30,
+  ms: 1,
+  s: 1e3,
+  m: 60e3,
+  h: 3_600e3,
 } as const;
 type Unit = keyof typeof UNITS;
 

@@ -49,7 +49,8 @@ async function* packedParts(
   const { start, end } = storedRange(range);
   for (let next: Buffer | undefined = start; next !== undefined; ) {
     const part = await readPart(source, {
-      ...{ bucket, file: data.directory },
+      bucket,
+      file: data.directory,
       range: { start: next, end },
     });
     const { keys, values } = part.batch;

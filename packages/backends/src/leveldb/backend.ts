@@ -42,7 +42,10 @@ import { UnverifiedTables } from "./repair/unverified-tables.js";
 import { StoreThread } from "./thread/store-thread.js";
 
 export const CAPABILITIES: Capabilities = {
-  ...{ persistent: true, onlineDefragment: true, compression: true, zeroCopyReads: false },
+  persistent: true,
+  onlineDefragment: true,
+  compression: true,
+  zeroCopyReads: false,
   blindDeletes: true,
 };
 
@@ -226,7 +229,9 @@ export class LeveldbBackend implements FastBackend {
   readAhead(keys: readonly Buffer[]): void {
     this.#health.check();
     this.#hints ??= new BlockHints({
-      ...{ directory: this.#directory, clock: nodeClock, indexes: this.#indexes },
+      directory: this.#directory,
+      clock: nodeClock,
+      indexes: this.#indexes,
       liveTables: () => this.#thread().liveTables(),
     });
     try {

@@ -24,7 +24,8 @@ const directory = join(parent, "store");
 const totalBytes = 9_000_000;
 /** With LevelDB's own small tables, so that a few megabytes make several. */
 const store: LeveldbStore = new ClassicLevel(directory, {
-  ...{ keyEncoding: "buffer", valueEncoding: "buffer" },
+  keyEncoding: "buffer",
+  valueEncoding: "buffer",
   writeBufferSize: LEVELDB_WRITE_BUFFER_BYTES,
 });
 await store.open();
@@ -130,10 +131,12 @@ test("commits reach to the last key as long as it goes on, and no longer", async
   versions.sort((a, b) => a.sequence - b.sequence);
   // Progress is told before the only part, and when it is over.
   expect(versions.map((one) => one.batch.toString("latin1", one.keyStart, one.keyEnd))).toEqual([
-    ...["\x07during", "\xff"],
+    "\x07during",
+    "\xff",
     // The commit of nothing, which would tell of a compaction that failed.
     "\xff",
-    ...["\x07during", "\x07after"],
+    "\x07during",
+    "\x07after",
   ]);
 });
 

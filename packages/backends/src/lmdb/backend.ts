@@ -42,7 +42,10 @@ import type { ScanThreadData } from "./scan/scan-worker.js";
 import { LmdbView } from "./scan/view.js";
 
 export const CAPABILITIES: Capabilities = {
-  ...{ persistent: true, onlineDefragment: true, compression: false, zeroCopyReads: false },
+  persistent: true,
+  onlineDefragment: true,
+  compression: false,
+  zeroCopyReads: false,
   deletedBytesMax: LMDB_DELETED_BYTES_MAX,
   // Each commit sorts the list of free pages, twice.
   costlyCommits: true,

@@ -23,7 +23,9 @@ export function createMemoryEngine(options: MemoryEngineOptions = {}): Engine {
   const { schedule = queueMicrotask, pause = yieldToEvents } = options;
   const capabilities: Capabilities = {
     persistent: options.disk !== undefined,
-    ...{ onlineDefragment: true, compression: false, zeroCopyReads: false },
+    onlineDefragment: true,
+    compression: false,
+    zeroCopyReads: false,
   };
   return {
     name: "memory",

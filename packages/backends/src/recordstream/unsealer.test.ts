@@ -31,7 +31,9 @@ const TEXT = put(1, textOf(900, 1));
 const TEXTS = 600;
 const OPS: Op[] = [
   ...Array.from({ length: TEXTS }, (_, i) => put(2 * i, textOf(i === 300 ? 2e6 : 400 + 20 * i, i))),
-  ...[put(1, Buffer.alloc(0)), put(3, noise(5_000, 1)), put(5, storedOf(TEXT))],
+  put(1, Buffer.alloc(0)),
+  put(3, noise(5_000, 1)),
+  put(5, storedOf(TEXT)),
   { bucket: "key", key: Buffer.alloc(2_000, 1), value: TEXT.value },
   { ...TEXT, bucket: "lease" },
 ];

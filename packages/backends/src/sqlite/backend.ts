@@ -40,7 +40,10 @@ import {
 import type { Committer, ViewParameters } from "./messages.js";
 
 export const CAPABILITIES: Capabilities = {
-  ...{ persistent: true, onlineDefragment: true, compression: false, zeroCopyReads: false },
+  persistent: true,
+  onlineDefragment: true,
+  compression: false,
+  zeroCopyReads: false,
   deletedBytesMax: SQLITE_DELETED_BYTES_MAX,
 };
 

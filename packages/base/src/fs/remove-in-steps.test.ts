@@ -97,7 +97,10 @@ test("there is a rest after each step, until there is no time for it", async () 
   await create;
   let skipsPauses = false;
   const removed = removeInSteps({
-    ...{ fs: recorded(fs, events), directory: "/", name: "large", clock },
+    fs: recorded(fs, events),
+    directory: "/",
+    name: "large",
+    clock,
     skipsPauses: () => skipsPauses,
   });
   while (events.length < 3) await clock.run(0.1);

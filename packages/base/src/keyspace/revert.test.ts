@@ -79,8 +79,13 @@ test("plans each kind of change, and skips keys whose lease is gone, also at the
   store.leases.delete(1n);
   expect(await revert.apply(note)).toBe(true);
   expect(lines).toEqual([
-    ...["k0 delete", "k1 create", "k2 update", "k4 create", "k5 skip"],
-    ...["k5 lease-gone", "k4 lease-gone"],
+    "k0 delete",
+    "k1 create",
+    "k2 update",
+    "k4 create",
+    "k5 skip",
+    "k5 lease-gone",
+    "k4 lease-gone",
   ]);
   expect([store.revision, store.values()]).toEqual([4, { k1: 1, k2: 1, k3: 1 }]);
 });

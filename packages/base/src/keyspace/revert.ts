@@ -87,8 +87,14 @@ export class Revert {
     this.#store = store;
     this.#options = options;
     this.progress = {
-      ...{ position: options.position ?? 0, written: 0, unchanged: 0 },
-      ...{ conflict: 0, "lease-gone": 0, "too-large": 0, transactions: 0, revision: 0 },
+      position: options.position ?? 0,
+      written: 0,
+      unchanged: 0,
+      conflict: 0,
+      "lease-gone": 0,
+      "too-large": 0,
+      transactions: 0,
+      revision: 0,
     };
   }
 

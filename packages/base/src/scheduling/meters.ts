@@ -4,17 +4,35 @@ import type { Clock } from "../clock.js";
 
 /** The values of the label `queue`. docs/operations/monitor.md explains each. */
 const QUEUES = [
-  ...["connections", "proposals", "reads", "long_replies", "large_reads", "engine_views"],
-  ...["json_requests", "json_bodies", "passwords", "permission_checks"],
-  ...["lease_lists", "lease_replies", "lease_forwards", "v2_reads", "v2_changes"],
+  "connections",
+  "proposals",
+  "reads",
+  "long_replies",
+  "large_reads",
+  "engine_views",
+  "json_requests",
+  "json_bodies",
+  "passwords",
+  "permission_checks",
+  "lease_lists",
+  "lease_replies",
+  "lease_forwards",
+  "v2_reads",
+  "v2_changes",
   "diagnostics",
   "backup_files",
 ] as const;
 
 /** The values of the label `work`; Prometheus reserves `job`. */
 const JOBS = [
-  ...["apply", "compaction", "checkpoint", "background_scan", "snapshot"],
-  ...["defragmentation", "verification", "file_reclaim"],
+  "apply",
+  "compaction",
+  "checkpoint",
+  "background_scan",
+  "snapshot",
+  "defragmentation",
+  "verification",
+  "file_reclaim",
 ] as const;
 
 export type QueueName = (typeof QUEUES)[number];

@@ -18,7 +18,8 @@ async function outcomeOver(members: readonly (readonly [number, string | ClientE
   const clock = new SimulatedClock();
   const silent: unknown[] = [];
   const connections = {
-    ...{ count: members.length, hasChoice: () => true },
+    count: members.length,
+    hasChoice: () => true,
     wasSilent: (channel: unknown) => silent.push(channel),
   } as unknown as Connections;
   const channels = members.map((_, at) => at as unknown as GrpcClient);

@@ -66,7 +66,8 @@ async function toEngine(context: UtlContext, given: Given): Promise<string> {
   const from = await loadSourceEngine(given, to);
   const { convertDataDir } = await import("@kvorum/server/convert");
   const { text } = await convertStore(context, given, {
-    ...{ from, to: to.name },
+    from,
+    to: to.name,
     run: (options) => convertDataDir({ ...options, to }),
   });
   return given["dry-run"] ? text : `${text}${configurationFor(given, to)}\n`;
@@ -107,7 +108,9 @@ async function loadSourceEngine(given: Given, to?: Engine): Promise<Engine> {
 
 function directoryOf({ io, flags: globals }: UtlContext, given: Given) {
   return {
-    ...{ fs: nodeFileSystem, dataDir: given["data-dir"], walDir: given["wal-dir"] || undefined },
+    fs: nodeFileSystem,
+    dataDir: given["data-dir"],
+    walDir: given["wal-dir"] || undefined,
     isDryRun: given["dry-run"],
     lockDirectory: (directory: string) => lockWithin(directory, globals.timeout, io.interrupted),
   };
@@ -134,7 +137,10 @@ async function convertStore<Report extends ConversionReport>(
   try {
     const report = await run({
       ...directoryOf(context, given),
-      ...{ from, signal, clock: nodeClock, terminal: io.stderr },
+      from,
+      signal,
+      clock: nodeClock,
+      terminal: io.stderr,
       quotaBytes: quotaBytes < 0 ? undefined : quotaBytes,
       logger: loggerOf(io),
       onStatus(status) {

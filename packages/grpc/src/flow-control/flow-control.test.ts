@@ -265,7 +265,8 @@ describe("sending", () => {
   it("refuses new streams while too many replies wait, and ends a client that goes on", async () => {
     const methods = echoMethods();
     methods.set("/test.Echo/Write", {
-      ...{ kind: "unary", isRefusedLast: true },
+      kind: "unary",
+      isRefusedLast: true,
       handle: (call) => call.fail(5, "served"),
     });
     methods.set("/test.Echo/Flood", {

@@ -81,7 +81,11 @@ const respondSpliced: Extract<Method, { kind: "unary" }>["handle"] = (call, mess
   const head = Buffer.from(message);
   const body = Buffer.concat([Buffer.from("<"), message, Buffer.from(">")]);
   call.respondSpliced({
-    ...{ head, headBytes: third, body, bodyStart: 1 + third, bodyEnd: 1 + 2 * third },
+    head,
+    headBytes: third,
+    body,
+    bodyStart: 1 + third,
+    bodyEnd: 1 + 2 * third,
     tail: Buffer.from(message.subarray(2 * third)),
   });
   head.fill(0);

@@ -16,7 +16,10 @@ test.each([
 ])("%s", async (_name, later, commitDelayMsMax, expectedMs) => {
   const [manual, clock] = [await ManualBackend.open(), new SimulatedClock()];
   const store = new BufferedBackend({
-    ...{ backend: manual.backend, clock, commitIntervalMs: 100, commitDelayMsMax },
+    backend: manual.backend,
+    clock,
+    commitIntervalMs: 100,
+    commitDelayMsMax,
     onFault: (error) => expect.unreachable(String(error)),
   });
   store.put("meta", utf8("first"), utf8("1"));

@@ -35,8 +35,10 @@ test.each([4, 8, 16])("a buffer of %d MiB keeps the engine busy", (mebibytes) =>
 
 test("a light load does not notice an engine that stalls for 10 s", () => {
   const { longestWaitMs, mostBytes } = run({
-    ...{ writeBytes: 50_000, restMs: 10 },
-    ...{ commitMs: Number.POSITIVE_INFINITY, totalMs: 10_000 },
+    writeBytes: 50_000,
+    restMs: 10,
+    commitMs: Number.POSITIVE_INFINITY,
+    totalMs: 10_000,
   });
   expect([longestWaitMs, mostBytes]).toEqual([0, 50e6]);
 });

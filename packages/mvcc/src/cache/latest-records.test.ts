@@ -10,7 +10,12 @@ const STEPS = 20_000;
 function recordOf(key: Buffer, valueBytes: number, fill: number): Buffer {
   const value = Buffer.alloc(valueBytes, fill);
   return encodeKeyValue({
-    ...{ key, value, createRevision: 1, modRevision: 1 + fill, version: 1, lease: 0n },
+    key,
+    value,
+    createRevision: 1,
+    modRevision: 1 + fill,
+    version: 1,
+    lease: 0n,
   });
 }
 

@@ -55,7 +55,10 @@ test("deletes every key of an index of many nodes, as one revision", async () =>
   const zero = { create: 0, mod: before + 1, version: 0, value: "", lease: 0n };
   expect(sink.told[0]!.events.map(plainEvent)).toEqual(
     [...values.keys()].map((key, sub) => ({
-      ...{ type: "delete", key, isCreate: false, kv: { ...zero, key } },
+      type: "delete",
+      key,
+      isCreate: false,
+      kv: { ...zero, key },
       revision: { main: before + 1, sub },
     })),
   );

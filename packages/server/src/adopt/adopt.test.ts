@@ -50,7 +50,8 @@ test("the member is the same, with the entries that its database lacks", async (
   const fs = await etcdDirectory();
   const database = await fs.readFile(DATABASE);
   expect(await adopt(fs, { scope: "reversible" })).toMatchObject({
-    ...{ records: 21, clusterVersion: "3.6.0" },
+    records: 21,
+    clusterVersion: "3.6.0",
     kept: { path: KEPT, index: 15 },
   });
   expect(await ownFiles(fs)).toEqual(["db-000000000000000fc0", "engine.json"]);

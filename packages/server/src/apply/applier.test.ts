@@ -27,7 +27,9 @@ beforeEach(async () => {
   ({ exceeded, sizeBytes } = { exceeded: 0, sizeBytes: 0 });
   versions = [];
   const real = new Applier({
-    ...{ opened, cluster, logger: recordingLogger() },
+    opened,
+    cluster,
+    logger: recordingLogger(),
     quota: new Quota(QUOTA_BYTES, () => sizeBytes),
     onQuotaExceeded: () => void exceeded++,
     onClusterVersion: (version) => void versions.push(version),
@@ -36,8 +38,14 @@ beforeEach(async () => {
 });
 
 const EMPTY: DecodedProposal = {
-  ...{ idHigh: 1, idLow: 1, username: "", authRevision: 0 },
-  ...{ put: undefined, deleteRange: undefined, txn: undefined, other: undefined },
+  idHigh: 1,
+  idLow: 1,
+  username: "",
+  authRevision: 0,
+  put: undefined,
+  deleteRange: undefined,
+  txn: undefined,
+  other: undefined,
 };
 const put = (key: string, fields: Partial<etcdserverpb.PutRequest> = {}): DecodedProposal => ({
   ...EMPTY,
@@ -96,7 +104,8 @@ test("a user who may only read a key changes it in no way", () => {
   const perm = authpb.Permission.create({ permType: authpb.Permission_Type.READ, key });
   const user = (name: string) => etcdserverpb.AuthUserAddRequest.create({ name });
   for (const proposal of [
-    ...[grant(5n), put("a", { lease: 5n })],
+    grant(5n),
+    put("a", { lease: 5n }),
     other({ authUserAdd: user("root") }),
     other({ authUserGrantRole: { user: "root", role: "root" } }),
     other({ authUserAdd: user("ann") }),
@@ -155,9 +164,7 @@ test("under CORRUPT whatever touches keys and leases is refused, alarms and memb
   applier.apply(grant(5n));
   raise(AlarmType.CORRUPT);
   const compaction = other({ compaction: { revision: 1, physical: false } });
-  for (const proposal of [
-    ...[put("a"), txn(), deleteRange("a"), compaction, grant(6n), revoke(5n)],
-  ]) {
+  for (const proposal of [put("a"), txn(), deleteRange("a"), compaction, grant(6n), revoke(5n)]) {
     expect(() => applier.apply(proposal)).toThrow(CORRUPT);
   }
   applier.apply(other({ clusterVersionSet: { ver: "3.7.0" } }));

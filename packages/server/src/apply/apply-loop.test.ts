@@ -31,7 +31,9 @@ beforeEach(() => {
 
 function open(consistentIndex = 0, overrides: Partial<ApplyLoopOptions> = {}): ApplyLoop {
   return new ApplyLoop({
-    ...{ clock, consistentIndex, consistentTerm: 1 },
+    clock,
+    consistentIndex,
+    consistentTerm: 1,
     apply: (...given) => apply(...given),
     refuse: (owner, error) => owner.failed(error),
     takeOwner: (_high, low) => ({
@@ -145,7 +147,9 @@ test("an entry's position is told before its effects", () => {
 
 test("an empty entry begins a term; a conf change goes its own way", () => {
   const change: ConfChange = {
-    ...{ id: 1n, type: ConfChangeType.AddNode, nodeId: 9n },
+    id: 1n,
+    type: ConfChangeType.AddNode,
+    nodeId: 9n,
     context: new Uint8Array(),
   };
   const loop = open(0, quiet);

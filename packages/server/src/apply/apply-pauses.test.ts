@@ -18,9 +18,16 @@ test("a backlog of large entries reaches the engine in commits of the usual size
   const buffered = new BufferedBackend({ ...common, backend, afterCommit });
   const value = Buffer.alloc(mvccLimits.commitBytesMax / 4);
   const loop = new ApplyLoop({
-    ...{ ...common, consistentIndex: 0, consistentTerm: 1 },
-    ...{ takeOwner: vi.fn(), refuse: vi.fn(), applyConfChange: vi.fn(), onEmptyEntry: vi.fn() },
-    ...{ onEntry: vi.fn(), onApplied: vi.fn(), onOutcome: vi.fn() },
+    ...common,
+    consistentIndex: 0,
+    consistentTerm: 1,
+    takeOwner: vi.fn(),
+    refuse: vi.fn(),
+    applyConfChange: vi.fn(),
+    onEmptyEntry: vi.fn(),
+    onEntry: vi.fn(),
+    onApplied: vi.fn(),
+    onOutcome: vi.fn(),
     ...applyPauses(
       { buffered, watchHub: { isWatched: false } } as OpenedStore,
       Number.POSITIVE_INFINITY,
@@ -66,9 +73,17 @@ test.each([
     const clock = new SimulatedClock();
     const opened = { buffered: { mustWritesWait: () => false }, watchHub: { isWatched } };
     const loop = new ApplyLoop({
-      ...{ clock, consistentIndex: 0, consistentTerm: 1, apply: vi.fn(), onFault: vi.fn() },
-      ...{ refuse: vi.fn(), applyConfChange: vi.fn(), onEmptyEntry: vi.fn() },
-      ...{ onEntry: vi.fn(), onApplied: vi.fn(), onOutcome: vi.fn() },
+      clock,
+      consistentIndex: 0,
+      consistentTerm: 1,
+      apply: vi.fn(),
+      onFault: vi.fn(),
+      refuse: vi.fn(),
+      applyConfChange: vi.fn(),
+      onEmptyEntry: vi.fn(),
+      onEntry: vi.fn(),
+      onApplied: vi.fn(),
+      onOutcome: vi.fn(),
       ...applyPauses(opened as OpenedStore, Number.POSITIVE_INFINITY, () => true),
       takeOwner: () => (isOwn ? { applied: vi.fn(), failed: vi.fn() } : undefined),
     });

@@ -18,9 +18,12 @@ function field(tag: number, content: Buffer): Buffer {
 async function openApplier() {
   const opened = await openContent(nodeClock);
   const applier = new Applier({
-    ...{ opened, cluster: new Cluster({ id: 1n, store: opened.buffered }) },
-    ...{ logger: recordingLogger(), quota: new Quota(0, () => 0) },
-    ...{ onQuotaExceeded: () => {}, onClusterVersion: () => {} },
+    opened,
+    cluster: new Cluster({ id: 1n, store: opened.buffered }),
+    logger: recordingLogger(),
+    quota: new Quota(0, () => 0),
+    onQuotaExceeded: () => {},
+    onClusterVersion: () => {},
   });
   return { opened, applier };
 }

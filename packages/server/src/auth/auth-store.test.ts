@@ -31,7 +31,8 @@ beforeEach(async () => {
 async function open(): Promise<void> {
   const backend = await createMemoryEngine({ disk }).open({ directory: "/test" });
   buffered = new BufferedBackend({
-    ...{ backend, clock: nodeClock },
+    backend,
+    clock: nodeClock,
     onFault: (error) => {
       throw error;
     },

@@ -60,7 +60,9 @@ const ROWS: readonly Row[] = [
 function familiesOf(archiver: () => Archiver | undefined): MetricFamily[] {
   const families = ROWS.map(
     ([name, type, help, value]): MetricFamily => ({
-      ...{ name: `kvorum_backup_${name}`, type, help },
+      name: `kvorum_backup_${name}`,
+      type,
+      help,
       samples() {
         const running = archiver();
         return running === undefined ? [] : [{ labels: {}, value: value(running) }];

@@ -83,7 +83,9 @@ export class OfflineStore implements Replica {
       const { term } = readPosition((bucket, key) => backend.get(bucket, key));
       const position = { index: manifest.mark.index, term };
       const opened = await openStore({
-        ...{ options: settingsOf(options, manifest), backend, afterCommit: ignore },
+        options: settingsOf(options, manifest),
+        backend,
+        afterCommit: ignore,
         header: new HeaderEncoder({ clusterId: 0n, memberId: 0n }),
         term: () => term,
         appliedIndex: () => position.index,
@@ -111,13 +113,11 @@ export class OfflineStore implements Replica {
     this.#opened = opened;
     this.#position = position;
     this.#applier = new Applier({
-      ...{
-        opened,
-        cluster,
-        logger: NO_LOG,
-        quota: new Quota(-1, () => 0),
-        onQuotaExceeded: ignore,
-      },
+      opened,
+      cluster,
+      logger: NO_LOG,
+      quota: new Quota(-1, () => 0),
+      onQuotaExceeded: ignore,
       onClusterVersion(version) {
         if (!isStorageVersion(version)) return;
         writeStorageVersion(
@@ -204,8 +204,12 @@ function settingsOf({ fs, clock }: OfflineStoreOptions, { rules }: Manifest): St
   // An election timeout of a single tick gives a minimum lease TTL of that tick.
   const tickMs = rules.minLeaseTtlSeconds * 1000;
   return {
-    ...{ fs, clock, logger: NO_LOG, metrics: createServerHistograms() },
-    ...{ heartbeatIntervalMs: tickMs, electionTimeoutMs: tickMs },
+    fs,
+    clock,
+    logger: NO_LOG,
+    metrics: createServerHistograms(),
+    heartbeatIntervalMs: tickMs,
+    electionTimeoutMs: tickMs,
     ...(rules.persistsLeaseCheckpoints && { leaseCheckpoints: { intervalMs: 0, persist: true } }),
     auth: { tokens: { kind: "none" }, bcryptCost: 0, takesCommonNames: false },
     commitIntervalMs: configLimits.batchIntervalMsDefault,

@@ -19,7 +19,10 @@ const SELF = memberId(["http://a:1"], TOKEN);
 /** Only what the checks ask of a member's options. */
 function optionsWith(peerClient: Partial<PeerClient>): MemberOptions {
   const options: Partial<MemberOptions> = {
-    ...{ name: "a", initialClusterToken: TOKEN, learnersMax: 1, logger: recordingLogger() },
+    name: "a",
+    initialClusterToken: TOKEN,
+    learnersMax: 1,
+    logger: recordingLogger(),
     clock: new SimulatedClock(),
     peerClient: peerClient as PeerClient,
   };

@@ -36,8 +36,13 @@ function normal(index: number, text: string, term = 2): Entry {
 async function logWith(hardState: HardState, entries: Entry[]): Promise<OpenedRaftLog> {
   const wal = await Wal.create({ fs, ...PLACE, initial: { hardState, entries } });
   return {
-    ...{ wal, ...METADATA, hardState, entries, confState: undefined },
-    ...{ compacted: START, writes: {} as LogWrites },
+    wal,
+    ...METADATA,
+    hardState,
+    entries,
+    confState: undefined,
+    compacted: START,
+    writes: {} as LogWrites,
   };
 }
 
@@ -134,8 +139,11 @@ test("one that has not got as far as its own addition adds itself before the oth
 
 test("the only voter keeps all its entries, up to a change of the members", async () => {
   const entries = [
-    ...[change(1, ConfChangeType.AddNode, SELF), normal(2, "a"), normal(3, "acknowledged")],
-    ...[change(4, ConfChangeType.AddNode, 5n, 2), normal(5, "needs the other")],
+    change(1, ConfChangeType.AddNode, SELF),
+    normal(2, "a"),
+    normal(3, "acknowledged"),
+    change(4, ConfChangeType.AddNode, 5n, 2),
+    normal(5, "needs the other"),
   ];
   const forced = await force(await logWith({ term: 2, vote: SELF, commit: 2 }, entries), 0);
   expect(shown(forced.entries).slice(1)).toEqual(["2 a", "3 acknowledged"]);
@@ -155,7 +163,10 @@ test("an addition that was refused leaves it the only voter", async () => {
 test("after a snapshot its configuration counts, with the changes since", async () => {
   const log = await logWith({ term: 4, vote: 0n, commit: 0 }, []);
   const confState = {
-    ...{ voters: [1n, SELF], learners: [7n], votersOutgoing: [], learnersNext: [] },
+    voters: [1n, SELF],
+    learners: [7n],
+    votersOutgoing: [],
+    learnersNext: [],
     autoLeave: false,
   };
   await log.wal.saveSnapshot({ index: 10, term: 3, confState });

@@ -23,7 +23,8 @@ class Place {
   options(): MemberOptions {
     const engine = createMemoryEngine({ disk: this.#disk });
     return bootOptions({
-      ...{ dataDir: "/data", fs: this.#fs },
+      dataDir: "/data",
+      fs: this.#fs,
       engine: {
         ...engine,
         open: async () => {

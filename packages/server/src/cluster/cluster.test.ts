@@ -13,7 +13,11 @@ beforeEach(async () => {
 });
 
 const member = (id: bigint, isLearner = false) => ({
-  ...{ id, isLearner, name: `m${id}`, peerUrls: [`http://p${id}`], clientUrls: [`http://c${id}`] },
+  id,
+  isLearner,
+  name: `m${id}`,
+  peerUrls: [`http://p${id}`],
+  clientUrls: [`http://c${id}`],
 });
 
 /** What a restart finds. */

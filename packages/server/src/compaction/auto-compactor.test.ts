@@ -25,7 +25,8 @@ beforeEach(() => {
 
 function begin(auto: AutoCompactorOptions["auto"]): AutoCompactor {
   return new AutoCompactor({
-    ...{ auto, clock },
+    auto,
+    clock,
     logger: recordingLogger((level, message) => lines.push(`${level} ${message}`)),
     isLeader: () => isLeader,
     currentRevision: () => revision,

@@ -12,11 +12,22 @@ function consensusOf(options: Partial<ConsensusOptions> = {}) {
   const ids = new ProposalIds({ memberId: 1n, wallMs: 0 });
   const nothing = async () => {};
   const consensus = new Consensus({
-    ...{ node, clock, ids, heartbeatIntervalMs: 100, electionTimeoutMs: 1_000 },
-    ...{ requestBytesMax: 100, members: () => [1n], connectedSinceMs: () => 0 },
+    node,
+    clock,
+    ids,
+    heartbeatIntervalMs: 100,
+    electionTimeoutMs: 1_000,
+    requestBytesMax: 100,
+    members: () => [1n],
+    connectedSinceMs: () => 0,
     isSnapshotAhead: () => true,
-    ...{ log: { append: nothing }, snapshots: { save: nothing, install: nothing } },
-    ...{ apply() {}, send() {}, onSoftState() {}, onLateHeartbeat() {}, onFault() {} },
+    log: { append: nothing },
+    snapshots: { save: nothing, install: nothing },
+    apply() {},
+    send() {},
+    onSoftState() {},
+    onLateHeartbeat() {},
+    onFault() {},
     ...options,
   });
   return { node, clock, ids, consensus };

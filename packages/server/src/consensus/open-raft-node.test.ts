@@ -14,8 +14,10 @@ function readLog(): { readonly log: OpenedRaftLog; readonly data: readonly WeakR
     return { type: EntryType.Normal, term: 1, index: i + 1, data: Buffer.allocUnsafeSlow(100) };
   });
   const log: Partial<OpenedRaftLog> = {
-    ...{ memberId: 1n, hardState: { term: 1, vote: 1n, commit: COUNT } },
-    ...{ compacted: { index: 0, term: 0 }, entries },
+    memberId: 1n,
+    hardState: { term: 1, vote: 1n, commit: COUNT },
+    compacted: { index: 0, term: 0 },
+    entries,
   };
   return { log: log as OpenedRaftLog, data: entries.map(({ data }) => new WeakRef(data)) };
 }
@@ -24,13 +26,20 @@ test("nothing holds the entries of the log that the core has left to the disk", 
   const { log, data } = readLog();
   const logger = { debug() {}, info() {}, warn() {}, error() {}, fatal() {} };
   const member: Partial<MemberOptions> = {
-    ...{ heartbeatIntervalMs: 100, electionTimeoutMs: 1_000, preVote: true },
-    ...{ prng: createPrng(1), logger },
+    heartbeatIntervalMs: 100,
+    electionTimeoutMs: 1_000,
+    preVote: true,
+    prng: createPrng(1),
+    logger,
   };
   const node = openRaftNode({
-    ...{ member: member as MemberOptions, log, consistentIndex: COUNT },
-    ...{ confState: confStateOf([{ id: 1n, isLearner: false }]) },
-    ...{ snapshot: () => undefined, backlog: () => undefined, unloaded: () => undefined },
+    member: member as MemberOptions,
+    log,
+    consistentIndex: COUNT,
+    confState: confStateOf([{ id: 1n, isLearner: false }]),
+    snapshot: () => undefined,
+    backlog: () => undefined,
+    unloaded: () => undefined,
   });
   node.unload(0);
   setFlagsFromString("--expose-gc");

@@ -37,12 +37,18 @@ beforeEach(() => {
   const ids = new ProposalIds({ memberId: 1n, wallMs: 0 });
   const wake = () => loop.wake();
   proposer = new Proposer({
-    ...{ node, ids, clock, wake },
-    ...{ requestBytesMax: 1_000, requestTimeoutMs: 7_000 },
+    node,
+    ids,
+    clock,
+    wake,
+    requestBytesMax: 1_000,
+    requestTimeoutMs: 7_000,
   });
   const names = (messages: readonly Message[]) => messages.map(({ to }) => to).join();
   loop = new ReadyLoop({
-    ...{ node, clock, proposer },
+    node,
+    clock,
+    proposer,
     reads: new ReadIndexQueue({ node, clock, ids, timeoutMs: 7_000, wake }),
     log: {
       append: (hardState, entries, { sync }) =>
@@ -70,7 +76,9 @@ beforeEach(() => {
 });
 
 const entry = (index: number): Entry => ({
-  ...{ type: EntryType.Normal, term: 1, index },
+  type: EntryType.Normal,
+  term: 1,
+  index,
   data: Buffer.from(`${index}`),
 });
 const appending = (...indexes: number[]): Ready =>
@@ -178,7 +186,9 @@ test("nothing waits for a commit index to reach the log, but its failure ends th
 test("messages go at once, or after the sync when they promise something", async () => {
   await turn(
     readyWith({
-      ...{ entries: [entry(1)], mustSync: true, softState: { leader: 1n, role: "leader" } },
+      entries: [entry(1)],
+      mustSync: true,
+      softState: { leader: 1n, role: "leader" },
       messages: [messageTo(2n)],
       messagesAfterSync: [messageTo(3n)],
     }),
@@ -289,8 +299,11 @@ test("of the snapshots that come during an install only the newest is installed"
   expect(writes[1]!.commit).toBe(40);
   // Nothing was promised of what was not written, but each Ready is accounted for, in order.
   expect(events).toEqual([
-    ...["save snapshot 9", "install snapshot 9", "save snapshot 40"],
-    ...["send 2", "install snapshot 40"],
+    "save snapshot 9",
+    "install snapshot 9",
+    "save snapshot 40",
+    "send 2",
+    "install snapshot 40",
   ]);
   const saved = node.savedReadies.map(({ snapshot }) => snapshot?.metadata.index);
   expect(saved).toEqual([9, 20, 30, 40, undefined]);

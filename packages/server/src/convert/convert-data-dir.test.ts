@@ -25,9 +25,15 @@ const DISK = {
 
 function convert(fs: FileSystem, given: Partial<ConvertOptions> = {}) {
   return convertDataDir({
-    ...{ fs, ...DISK, walDir: undefined, quotaBytes: undefined },
-    ...{ clock: nodeClock, logger: recordingLogger() },
-    ...{ from: fileEngine("old", fs), to: fileEngine("new", fs), ...given },
+    fs,
+    ...DISK,
+    walDir: undefined,
+    quotaBytes: undefined,
+    clock: nodeClock,
+    logger: recordingLogger(),
+    from: fileEngine("old", fs),
+    to: fileEngine("new", fs),
+    ...given,
   });
 }
 

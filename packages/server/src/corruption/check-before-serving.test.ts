@@ -21,8 +21,12 @@ test("a signal ends both the question to a peer and the own hash", async () => {
     },
   };
   const options = {
-    ...{ corruptionChecks: { initial: true }, signal: stop.signal, peerClient },
-    ...{ logger: { info() {} }, heartbeatIntervalMs: 100, electionTimeoutMs: 1_000 },
+    corruptionChecks: { initial: true },
+    signal: stop.signal,
+    peerClient,
+    logger: { info() {} },
+    heartbeatIntervalMs: 100,
+    electionTimeoutMs: 1_000,
   };
   await checkBeforeServing(options as never, {
     disk: { dataDir: { hasWal: true }, log: { memberId: 1n, clusterId: 9n } },

@@ -33,7 +33,11 @@ test("followers get time for a store that takes a minute to hash, until a stop",
     opened: { store: { hashKv } },
     consensus: { node: { isLeader: true } },
     askPeers: askPeerHashes({
-      ...{ id: 1n, clusterId: 1n, timeoutMs: 7_000, logger, peerClient: { hashKv: asked } },
+      id: 1n,
+      clusterId: 1n,
+      timeoutMs: 7_000,
+      logger,
+      peerClient: { hashKv: asked },
       members: () => [{ id: 2n, peerUrls: ["u"], isLearner: false, name: "", clientUrls: [] }],
     }),
   } as unknown as CorruptionMonitorOptions);

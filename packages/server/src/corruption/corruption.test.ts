@@ -41,7 +41,12 @@ describe("before serving", () => {
   const check = () => {
     hashed = 0;
     return checkInitially({
-      ...{ id: SELF, revision: 10, compactRevision: 5, askPeers, timeoutMs: 7_000, logger },
+      id: SELF,
+      revision: 10,
+      compactRevision: 5,
+      askPeers,
+      timeoutMs: 7_000,
+      logger,
       hashKv: async () => {
         hashed++;
         return hashes();
@@ -104,7 +109,11 @@ describe("from time to time, on the leader", () => {
   });
   const check = () =>
     checkPeriodically({
-      ...{ id: SELF, askPeers, raiseAlarm, logger, clock: new SimulatedClock() },
+      id: SELF,
+      askPeers,
+      raiseAlarm,
+      logger,
+      clock: new SimulatedClock(),
       hashKv: async () => own.shift()!,
       revisions: () => own[0]!,
       catchUp: async () => void lines.push("catch up"),
@@ -160,7 +169,10 @@ describe("compaction hashes", () => {
       { revision: 20, compactRevision: 10, hash: 7 },
     ];
     checker = new CompactHashChecker({
-      ...{ id: SELF, askPeers, raiseAlarm, logger },
+      id: SELF,
+      askPeers,
+      raiseAlarm,
+      logger,
       compactionHashes: () => own,
     });
   });
@@ -224,10 +236,17 @@ describe("compaction hashes", () => {
 test("every other member is asked at its URLs in turn until one answers", async () => {
   const calls: string[] = [];
   const member = (id: MemberId, peerUrls: string[]) => ({
-    ...{ id, peerUrls, isLearner: false, name: "", clientUrls: [] },
+    id,
+    peerUrls,
+    isLearner: false,
+    name: "",
+    clientUrls: [],
   });
   const ask = askPeerHashes({
-    ...{ id: SELF, clusterId: 1n, timeoutMs: 5, logger },
+    id: SELF,
+    clusterId: 1n,
+    timeoutMs: 5,
+    logger,
     members: () => [member(SELF, ["self"]), member(1n, ["down", "up"]), member(2n, ["old"])],
     peerClient: {
       async hashKv({ url }, { revision }) {

@@ -48,9 +48,20 @@ const [FIRST, SECOND, THIRD] = [0x0a, 0x12, 0x1a];
 
 const KEY_TAGS = new Map<string, readonly (readonly number[])[]>([
   ...[
-    ...["KV/Range", "KV/RangeStream", "KV/Put", "KV/DeleteRange", "Lock/Lock", "Lock/Unlock"],
-    ...["Election/Campaign", "Election/Leader", "Election/Observe"],
-    ...["v2/GET", "v2/HEAD", "v2/PUT", "v2/POST", "v2/DELETE"],
+    "KV/Range",
+    "KV/RangeStream",
+    "KV/Put",
+    "KV/DeleteRange",
+    "Lock/Lock",
+    "Lock/Unlock",
+    "Election/Campaign",
+    "Election/Leader",
+    "Election/Observe",
+    "v2/GET",
+    "v2/HEAD",
+    "v2/PUT",
+    "v2/POST",
+    "v2/DELETE",
   ].map((name) => [name, [[FIRST]]] as const),
   ...["Watch/Watch", "Election/Proclaim", "Election/Resign"].map(
     (name) => [name, [[FIRST, FIRST]]] as const,
@@ -91,16 +102,29 @@ export function writesLocally({ name }: ObservedMethod): boolean {
 }
 
 const LOCAL_WRITES: ReadonlySet<string> = new Set([
-  ...["Lock/Lock", "Lock/Unlock", "Election/Campaign", "Election/Proclaim", "Election/Resign"],
-  ...["v2/PUT", "v2/POST", "v2/DELETE"],
+  "Lock/Lock",
+  "Lock/Unlock",
+  "Election/Campaign",
+  "Election/Proclaim",
+  "Election/Resign",
+  "v2/PUT",
+  "v2/POST",
+  "v2/DELETE",
 ]);
 
 const WRITES: ReadonlySet<string> = new Set([
   ...LOCAL_WRITES,
-  ...["KV/Put", "KV/DeleteRange", "KV/Compact", "Lease/LeaseGrant", "Lease/LeaseRevoke"],
+  "KV/Put",
+  "KV/DeleteRange",
+  "KV/Compact",
+  "Lease/LeaseGrant",
+  "Lease/LeaseRevoke",
   ...["Add", "Remove", "Update", "Promote"].map((change) => `Cluster/Member${change}`),
-  ...["Maintenance/Defragment", "Maintenance/MoveLeader", "Maintenance/Downgrade"],
-  ...["Auth/AuthEnable", "Auth/AuthDisable"],
+  "Maintenance/Defragment",
+  "Maintenance/MoveLeader",
+  "Maintenance/Downgrade",
+  "Auth/AuthEnable",
+  "Auth/AuthDisable",
   ...["Add", "Delete", "ChangePassword", "GrantRole", "RevokeRole"].map((c) => `Auth/User${c}`),
   ...["Add", "Delete", "GrantPermission", "RevokePermission"].map((c) => `Auth/Role${c}`),
 ]);

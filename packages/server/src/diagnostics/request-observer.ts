@@ -44,8 +44,13 @@ export class RequestObserver implements CallHook {
   constructor({ auth, clock, logger, slowRequestMs }: RequestObserverOptions) {
     this.traffic = new Traffic(clock);
     this.#observers = {
-      ...{ clients: new Clients(auth), traffic: this.traffic, clock, logger, slowRequestMs },
-      ...{ audit: undefined, tracer: undefined },
+      clients: new Clients(auth),
+      traffic: this.traffic,
+      clock,
+      logger,
+      slowRequestMs,
+      audit: undefined,
+      tracer: undefined,
     };
   }
 

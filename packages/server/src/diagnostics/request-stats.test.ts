@@ -16,11 +16,17 @@ test("a slow request is a warning with etcd's fields, and a quick one is not log
   record.ended(Status.OK, "", 400);
   expect(logged).toEqual([
     {
-      ...{ level: "warn", msg: "request stats", "start time": new Date(clock.wallMs() - 400) },
-      ...{ "time spent": "400.000ms", remote: "10.0.0.1:7" },
-      ...{ "response type": "/etcdserverpb.KV/Range", "status code": 0 },
-      ...{ "request count": 0, "request size": request.length },
-      ...{ "response count": 9, "response size": 70 },
+      level: "warn",
+      msg: "request stats",
+      "start time": new Date(clock.wallMs() - 400),
+      "time spent": "400.000ms",
+      remote: "10.0.0.1:7",
+      "response type": "/etcdserverpb.KV/Range",
+      "status code": 0,
+      "request count": 0,
+      "request size": request.length,
+      "response count": 9,
+      "response size": 70,
       "request content": 'key:"k\\xff" limit:5 sort_order:DESCEND keys_only:true',
     },
   ]);
@@ -36,7 +42,9 @@ test("the debug level logs every unary call, without values or passwords", () =>
   ask("Auth/Authenticate", encoded(pb.AuthenticateRequest, { name: "a", password: "secret" }));
   expect(logged).toMatchObject([
     {
-      ...{ level: "debug", "request count": 1, "request size": encoded(pb.RequestOp, put).length },
+      level: "debug",
+      "request count": 1,
+      "request size": encoded(pb.RequestOp, put).length,
       "request content":
         'compare:<target:VALUE key:"k\\xff" value_size:6> success:<> failure:<request_put:<key:"k\\xff" value_size:100000>>',
     },

@@ -40,7 +40,8 @@ beforeAll(async () => {
     config: parsed.config,
     logger: recordingLogger(),
     commandLine: [],
-    ...{ onFault: fail, onRemoved: () => {} },
+    onFault: fail,
+    onRemoved: () => {},
   });
 }, START_MS);
 
@@ -52,7 +53,9 @@ afterAll(async () => {
 function kvOf(options: Partial<ClientOptions> = {}): Promise<DiscoveryKv> {
   return openEtcdKv({
     endpoints: [node.addresses[0]!],
-    ...{ dialTimeoutMs: 2_000, requestTimeoutMs: 5_000, clock: nodeClock },
+    dialTimeoutMs: 2_000,
+    requestTimeoutMs: 5_000,
+    clock: nodeClock,
     ...options,
   });
 }

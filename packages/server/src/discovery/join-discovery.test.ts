@@ -70,7 +70,10 @@ test("three find each other, in the order of their registrations, under their id
   const cluster = "m16=http://10.0.0.16:2380,m3=http://10.0.0.3:2380,m2=http://10.0.0.2:2380";
   expect(await Promise.all(joining)).toEqual([cluster, cluster, cluster]);
   expect([...keys.keys()]).toEqual([
-    ...[SIZE_KEY, `${PREFIX}/members/10`, `${PREFIX}/members/3`, `${PREFIX}/members/2`],
+    SIZE_KEY,
+    `${PREFIX}/members/10`,
+    `${PREFIX}/members/3`,
+    `${PREFIX}/members/2`,
   ]);
 });
 
@@ -115,7 +118,16 @@ test("a service that doesn't answer is asked again, ever more seldom", async () 
   await clock.run(3_600_000);
   expect(await joining).toBe("m1=http://10.0.0.1:2380");
   expect(backoffs).toEqual([
-    ...["2s", "4s", "8s", "16s", "32s", "1m4s", "2m8s", "4m16s", "4m16s", "4m16s"],
+    "2s",
+    "4s",
+    "8s",
+    "16s",
+    "32s",
+    "1m4s",
+    "2m8s",
+    "4m16s",
+    "4m16s",
+    "4m16s",
   ]);
 });
 

@@ -159,7 +159,11 @@ export class JsonGateway {
     }
     const { clock } = this.#options;
     const context = {
-      ...{ route, response, clock, limits: this.#limits, traffic: this.#traffic },
+      route,
+      response,
+      clock,
+      limits: this.#limits,
+      traffic: this.#traffic,
       deadlineMs: clock.nowMs() + timeoutMs,
       metadata: new CallMetadata(request.headers),
       peer: { ...peerOf(request), room: this.#longAnswers },

@@ -11,8 +11,10 @@ afterEach(stopServing);
 const { DeleteRangeResponse, RangeResponse, WatchResponse } = etcdserverpb;
 const DELETE = "/etcdserverpb.KV/DeleteRange";
 const limits: Partial<GatewayLimits> = {
-  ...{ wholeReplyBytesMax: 1_000, wholeMessageBytesMax: 1_000 },
-  ...{ jsonPieceBytes: 100, jsonStepBytes: 700 },
+  wholeReplyBytesMax: 1_000,
+  wholeMessageBytesMax: 1_000,
+  jsonPieceBytes: 100,
+  jsonStepBytes: 700,
 };
 const kvs = Array.from({ length: 500 }, (_, i) => ({ key: Buffer.from(`key ${i}`) }));
 const keys = kvs.map(({ key }) => ({ key: key.toString("base64") }));

@@ -76,7 +76,10 @@ describe("a unary call", () => {
       },
     });
     await ask("/v3/kv/range", "{}", {
-      ...{ Authorization: "t.1", Accept: "a/b", "Grpc-Metadata-HasLeader": "true", Cookie: "c" },
+      Authorization: "t.1",
+      Accept: "a/b",
+      "Grpc-Metadata-HasLeader": "true",
+      Cookie: "c",
       "Grpc-Metadata-Bad": "\u00e4",
     });
     expect(seen).toEqual([["t.1"], ["true"], ["a/b"], [], []]);

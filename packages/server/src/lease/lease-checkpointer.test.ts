@@ -43,12 +43,16 @@ beforeEach(() => {
   node = new KeepingNode();
   lessor = new Lessor({
     clock,
-    ...{ minTtlSeconds: 2, checkpointIntervalMs: INTERVAL_MS },
+    minTtlSeconds: 2,
+    checkpointIntervalMs: INTERVAL_MS,
     store,
   });
   ids = new ProposalIds({ memberId: 1n, wallMs: 0 });
   proposer = new Proposer({
-    ...{ node, clock, ids, wake: () => {} },
+    node,
+    clock,
+    ids,
+    wake: () => {},
     requestBytesMax: 1_000_000,
     requestTimeoutMs: 7_000,
   });

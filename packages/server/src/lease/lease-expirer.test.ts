@@ -15,8 +15,12 @@ test.each([
   const [node, clock] = [new FakeNode(), new SimulatedClock()];
   const ids = new ProposalIds({ memberId: 1n, wallMs: 0 });
   const proposer = new Proposer({
-    ...{ node, clock, ids },
-    ...{ requestBytesMax: 1_000, requestTimeoutMs: 7_000, wake: () => {} },
+    node,
+    clock,
+    ids,
+    requestBytesMax: 1_000,
+    requestTimeoutMs: 7_000,
+    wake: () => {},
   });
   const opened = {
     leaseTime: clock,
@@ -67,8 +71,12 @@ test.each(["appliedIndex", "term"] as const)(
   (moving) => {
     const [node, clock] = [new FakeNode(), new SimulatedClock()];
     const proposer = new Proposer({
-      ...{ node, clock, ids: new ProposalIds({ memberId: 1n, wallMs: 0 }) },
-      ...{ requestBytesMax: 1_000, requestTimeoutMs: 7_000, wake: () => {} },
+      node,
+      clock,
+      ids: new ProposalIds({ memberId: 1n, wallMs: 0 }),
+      requestBytesMax: 1_000,
+      requestTimeoutMs: 7_000,
+      wake: () => {},
     });
     const lessor = { expired: () => [5n], keyCountOf: () => 1 };
     const opened = { leaseTime: clock, lessor, auth: { rootInfo() {} } } as unknown as OpenedStore;

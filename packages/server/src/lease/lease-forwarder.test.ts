@@ -38,7 +38,9 @@ function forwarderTo(...peerUrls: string[]) {
   const leader = { id: 1n, peerUrls };
   const forwarder = new LeaseForwarder({
     peerClient: new PeerClient({ clock: nodeClock, electionTimeoutMs: 60_000 }),
-    ...{ leader: () => leader, clock: nodeClock, logger: recordingLogger() },
+    leader: () => leader,
+    clock: nodeClock,
+    logger: recordingLogger(),
     hasSpareDescriptors: () => false,
   });
   const renew = (id: number) => forwarder.renew(BigInt(id), later());
@@ -94,7 +96,9 @@ test("a leader that answers is asked more at a time, and its successor few at fi
   const forwarder = new LeaseForwarder({
     peerClient: { leaseTimeToLive } as unknown as PeerClient,
     leader: () => ({ id: 1n, peerUrls: ["http://127.0.0.1:1"] }),
-    ...{ clock: nodeClock, logger: recordingLogger(), hasSpareDescriptors: () => hasSpare },
+    clock: nodeClock,
+    logger: recordingLogger(),
+    hasSpareDescriptors: () => hasSpare,
   });
   for (let i = 0; i < 8 * many; i++)
     void forwarder.timeToLive({ id: 1n, withKeys: false }, later());

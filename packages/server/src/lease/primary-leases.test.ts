@@ -26,7 +26,12 @@ beforeEach(async () => {
   const ids = new ProposalIds({ memberId: 1n, wallMs: 0 });
   const wake = () => {};
   const proposer = new Proposer({
-    ...{ node, clock, ids, wake, requestBytesMax: 1_000_000, requestTimeoutMs: 7_000 },
+    node,
+    clock,
+    ids,
+    wake,
+    requestBytesMax: 1_000_000,
+    requestTimeoutMs: 7_000,
   });
   revocations = 0;
   proposer.propose = () => void revocations++;

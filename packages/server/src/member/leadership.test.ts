@@ -9,7 +9,8 @@ test("the leader alone has the leases, and adds the time that an election may ha
   const node = { isLeader: false };
   const proposer = { termBegan() {} };
   const leadership = new Leadership({
-    ...{ opened, electionTimeoutMs: 5_000 },
+    opened,
+    electionTimeoutMs: 5_000,
     consensus: () => ({ node, proposer, reads: { leaderChanged() {} }, wake() {} }),
     membership: () => ({ changes: { retry() {} }, versions: { look() {} } }),
     leases: () => ({ leaderChanged() {} }),

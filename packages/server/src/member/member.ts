@@ -355,7 +355,9 @@ export class Member {
   #wireApplyLoop(): ApplyLoop {
     const { options, disk, opened, cluster, position } = this.#parts;
     const applier = wireApplier(this.#parts, {
-      ...{ quota: this.quota, log: this.#log, maintenance: this.maintenance },
+      quota: this.quota,
+      log: this.#log,
+      maintenance: this.maintenance,
       onQuotaExceeded: () => this.#noSpace.raise(),
     });
     return new ApplyLoop({
@@ -427,7 +429,9 @@ export class Member {
       passwords: this.#passwords,
       diagnostics: (parts) =>
         new DiagnosticsService({
-          ...{ ...parts, opened, clock: options.clock },
+          ...parts,
+          opened,
+          clock: options.clock,
           reads: this.consensus.reads,
           times: this.revisionTimes,
           traffic: this.requests.traffic,

@@ -19,7 +19,10 @@ export function wireApplier(
 ): Applier {
   const { quota, log, maintenance, onQuotaExceeded } = wiring;
   return new Applier({
-    ...{ opened, cluster, quota, onQuotaExceeded },
+    opened,
+    cluster,
+    quota,
+    onQuotaExceeded,
     logger: options.logger,
     onClusterVersion: (version, previous) => {
       log.clusterVersion(version, previous);

@@ -18,8 +18,12 @@ test("a member that is refused does not become a voter of the core", async () =>
     },
   };
   const options = {
-    ...{ id: 1n, opened, cluster: new Cluster({ id: 1n, store: opened.buffered }) },
-    ...{ consensus: { node }, changes: { applied() {} }, peers: { membersChanged() {} } },
+    id: 1n,
+    opened,
+    cluster: new Cluster({ id: 1n, store: opened.buffered }),
+    consensus: { node },
+    changes: { applied() {} },
+    peers: { membersChanged() {} },
     logger: recordingLogger(),
   } as unknown as ApplyConfChangeOptions;
   for (const id of [1n, 2n]) {

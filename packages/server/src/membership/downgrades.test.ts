@@ -8,7 +8,11 @@ import { VersionMonitor } from "./version-monitor.js";
 
 const NONE: DowngradeState = { enabled: false, targetVersion: "" };
 const member = (id: bigint): ClusterMember => ({
-  ...{ id, peerUrls: [], isLearner: false, name: "", clientUrls: [] },
+  id,
+  peerUrls: [],
+  isLearner: false,
+  name: "",
+  clientUrls: [],
 });
 
 let clock: SimulatedClock;
@@ -33,7 +37,10 @@ beforeEach(() => {
   const cluster = Object.assign(state, { members }) as Partial<Cluster> as Cluster;
   const logger = recordingLogger((level, message) => lines.push(`${level} ${message}`));
   const shared = {
-    ...{ cluster, clock, logger, isLeader: () => true },
+    cluster,
+    clock,
+    logger,
+    isLeader: () => true,
     serverVersionOf: async ({ id }: ClusterMember) => {
       asked++;
       return servers[Number(id)];

@@ -20,8 +20,10 @@ function leading({ learnerMatch = 100, started = [1n, 2n, 3n, LEARNER] }): Membe
     if (refusal !== undefined) throw new Error(refusal);
   };
   return new Membership({
-    ...{ cluster: { members: () => members }, changes: { propose } },
-    ...{ logger: recordingLogger(), isStrict: true },
+    cluster: { members: () => members },
+    changes: { propose },
+    logger: recordingLogger(),
+    isStrict: true,
     node: { id: 1n, isLeader: true, status: () => ({ progress }) },
     health: () => ({ members, isConnected: () => true, isActive: () => true }),
   } as unknown as MembershipOptions);

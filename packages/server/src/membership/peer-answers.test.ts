@@ -14,7 +14,9 @@ test.each([
   const opened = await openContent(clock);
   enableUsers(opened.auth);
   const answers = new PeerAnswers({
-    ...{ opened, clock, consensus: { requestTimeoutMs: 7_000 } },
+    opened,
+    clock,
+    consensus: { requestTimeoutMs: 7_000 },
     membership: () => ({ promoteHere: async () => [] }),
   } as unknown as PeerAnswersOptions);
   expect(await answers.promote(2n, token)).toEqual(answer);
@@ -31,7 +33,9 @@ test.each([
     return {};
   };
   const answers = new PeerAnswers({
-    ...{ opened: { store: { hashKv } }, clock, consensus: { requestTimeoutMs: 7_000 } },
+    opened: { store: { hashKv } },
+    clock,
+    consensus: { requestTimeoutMs: 7_000 },
   } as unknown as PeerAnswersOptions);
   expect(await answers.hashKv(5, { cancelled: false, ...patience })).toMatchObject({ kind });
 });

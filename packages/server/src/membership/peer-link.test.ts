@@ -16,8 +16,11 @@ test("a joining member keeps those it was told of while it replays older entries
   const removed = new Set<bigint>();
   const link = new PeerLink({
     member: bootOptions({
-      ...{ fs: new MemoryFileSystem(), dataDir: "/", engine: createMemoryEngine() },
-      ...{ clock: new SimulatedClock(), advertisePeerUrls: [] },
+      fs: new MemoryFileSystem(),
+      dataDir: "/",
+      engine: createMemoryEngine(),
+      clock: new SimulatedClock(),
+      advertisePeerUrls: [],
     }),
     id: 3n,
     cluster: { id: 1n, isRemoved: (id: bigint) => removed.has(id) },

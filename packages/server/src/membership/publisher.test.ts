@@ -87,8 +87,12 @@ test("what was lost with a leader goes to the next one at once", async () => {
   const node = new FakeNode();
   const ids = new ProposalIds({ memberId: 7n, wallMs: 0 });
   const proposer = new Proposer({
-    ...{ node, ids, clock, wake: () => {} },
-    ...{ requestBytesMax: 1_000, requestTimeoutMs: 7_000 },
+    node,
+    ids,
+    clock,
+    wake: () => {},
+    requestBytesMax: 1_000,
+    requestTimeoutMs: 7_000,
   });
   publisher = new Publisher({ proposer, ids, clock });
   const published = publisher.publishAttributes(MEMBER);

@@ -60,7 +60,8 @@ async function leader({ hasFiles = false, mebibytes = 0 } = {}) {
   const unseen = { observe() {} };
   const exchange = new SnapshotExchange({
     member: {
-      ...{ clock, logger: recordingLogger((_level, text) => void logged.push(text)) },
+      clock,
+      logger: recordingLogger((_level, text) => void logged.push(text)),
       metrics: {
         histograms: { backendSnapshot: unseen, snapshotDbSave: unseen, snapshotDbSync: unseen },
       },

@@ -9,8 +9,12 @@ test.each([false, true])(
   async (stand) => {
     const [deactivate, reportUnreachable] = [vi.fn(), vi.fn()];
     const pipeline = new Pipeline({
-      ...{ clock: nodeClock, signal: new AbortController().signal, hasStreams: () => stand },
-      ...{ status: { deactivate }, host: { reportUnreachable }, picker: { pick: () => undefined } },
+      clock: nodeClock,
+      signal: new AbortController().signal,
+      hasStreams: () => stand,
+      status: { deactivate },
+      host: { reportUnreachable },
+      picker: { pick: () => undefined },
       cells: { sendFailures: { value: 0 } },
     } as unknown as PipelineOptions);
     pipeline.add(messageOf({ type: MessageType.Heartbeat, from: 1n, to: 2n, term: 1 }));

@@ -17,7 +17,9 @@ test("probes share a connection, and one that the far end just closes is no fail
   await new Promise<void>((resolve) => server.listen(0, "127.0.0.1", resolve));
   const lines: string[] = [];
   const prober = new Prober({
-    ...{ peerId: 2n, clock, signal: new AbortController().signal },
+    peerId: 2n,
+    clock,
+    signal: new AbortController().signal,
     urls: [`http://127.0.0.1:${(server.address() as AddressInfo).port}`],
     dialer: new Dialer({ tls: undefined, clock, dialTimeoutMs: 600_000 }),
     logger: recordingLogger((_, message) => lines.push(message)),

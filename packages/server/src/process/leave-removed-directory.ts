@@ -12,8 +12,12 @@ import type { Config } from "../config/config.js";
  */
 export function leaveRemovedDirectory({ member, clientTls, peerTls }: Config): void {
   const files = [clientTls, peerTls].flatMap((tls) => [
-    ...[tls.certFile, tls.keyFile, tls.clientCertFile, tls.clientKeyFile],
-    ...[tls.trustedCaFile, tls.crlFile],
+    tls.certFile,
+    tls.keyFile,
+    tls.clientCertFile,
+    tls.clientKeyFile,
+    tls.trustedCaFile,
+    tls.crlFile,
   ]);
   const places = [member.dataDir, member.walDir, ...files];
   if (places.some((place) => place !== undefined && !isAbsolute(place))) return;

@@ -47,7 +47,9 @@ const FIELDS: Readonly<Record<string, object>> = {
   LeaseGrant: { TTL: 10 },
   UserGet: { name: "root" },
   MemberAdd: { peerURLs: ["http://127.0.0.1:1"] },
-  ...{ Unlock: KEY, Proclaim: LEADER, Resign: LEADER },
+  Unlock: KEY,
+  Proclaim: LEADER,
+  Resign: LEADER,
   RoleGrantPermission: { name: "r", perm: { permType: 0, ...KEY, rangeEnd: Buffer.alloc(0) } },
 };
 
@@ -153,7 +155,9 @@ describe("a call by nobody", () => {
     const create = etcdserverpb.WatchCreateRequest.decode(new Uint8Array());
     const first = { requestUnion: { $case: "createRequest", value: { ...create, ...KEY } } };
     expect(await openStream(watch, first)).toMatchObject({
-      ...{ created: true, canceled: true, watchId: -1n },
+      created: true,
+      canceled: true,
+      watchId: -1n,
       cancelReason: `rpc error: code = InvalidArgument desc = ${EMPTY}`,
     });
   });

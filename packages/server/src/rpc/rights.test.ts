@@ -42,8 +42,11 @@ function callWith(token: string): UnaryCall & StreamCall {
     return true;
   };
   return {
-    ...{ metadata: new Map([["token", token]]), peer: {}, writeParts },
-    ...{ pause: () => heard.push("paused"), resume: () => heard.push("resumed") },
+    metadata: new Map([["token", token]]),
+    peer: {},
+    writeParts,
+    pause: () => heard.push("paused"),
+    resume: () => heard.push("resumed"),
     fail: (_code: number, text: string) => heard.push(text),
   } as unknown as UnaryCall & StreamCall;
 }
@@ -72,7 +75,9 @@ describe("a range", () => {
     };
     const store = { range: whileReading, rangeChunks: whileReading };
     const service = new KvService({
-      ...{ opened: { auth: opened.auth, store }, identities, readQueue },
+      opened: { auth: opened.auth, store },
+      identities,
+      readQueue,
       refusals: new RequestRefusals(opened.auth, () => opened.lessor),
       replier: { respond: () => heard.push("answered") },
     } as unknown as KvServiceOptions);
@@ -145,8 +150,14 @@ describe("a watch", () => {
 
   function watch(rangeEnd: string, token?: string): void {
     const service = new WatchService({
-      ...{ hub: opened.watchHub, auth: opened.auth, identities, clock, prng: createPrng(1) },
-      ...{ fragmentBytes: 1_000, progressIntervalMs: 1_000, reads: { wait } },
+      hub: opened.watchHub,
+      auth: opened.auth,
+      identities,
+      clock,
+      prng: createPrng(1),
+      fragmentBytes: 1_000,
+      progressIntervalMs: 1_000,
+      reads: { wait },
     });
     const value = { key: Buffer.from("a"), rangeEnd: Buffer.from(rangeEnd) };
     const request = WatchRequest.fromPartial({ requestUnion: { $case: "createRequest", value } });

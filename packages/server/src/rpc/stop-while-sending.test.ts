@@ -17,8 +17,10 @@ afterAll(() => rmSync(directory, { recursive: true, force: true }));
 function ask(server: EmbeddedServer, path: string, message: Uint8Array) {
   const session = connect(`http://${server.endpoints[0]}`);
   const stream: ClientHttp2Stream = session.request({
-    ...{ ":method": "POST", ":path": path },
-    ...{ "content-type": "application/grpc", te: "trailers" },
+    ":method": "POST",
+    ":path": path,
+    "content-type": "application/grpc",
+    te: "trailers",
   });
   for (const source of [session, stream]) source.on("error", () => {});
   const prefix = Buffer.alloc(5);
@@ -70,8 +72,10 @@ test.each([
   const server = await startEmbedded({ backend: "memory" });
   const session = connect(`http://${server.endpoints[0]}`);
   const stream = session.request({
-    ...{ ":method": "POST", ":path": `/${path}` },
-    ...{ "content-type": "application/grpc", te: "trailers" },
+    ":method": "POST",
+    ":path": `/${path}`,
+    "content-type": "application/grpc",
+    te: "trailers",
   });
   let answer = "";
   const note = (headers: IncomingHttpHeaders) => {

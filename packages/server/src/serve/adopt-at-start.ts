@@ -28,8 +28,12 @@ export async function adoptAtStart(
   const { records, beforeBytes, afterBytes, clusterVersion, kept } = report;
   const took = goDuration(Math.round(clock.nowMs() - startMs));
   logger.info("adopted the data directory of etcd", {
-    ...{ ...fields, "cluster-version": clusterVersion, records },
-    ...{ "previous-size-bytes": beforeBytes, "size-bytes": afterBytes, took },
+    ...fields,
+    "cluster-version": clusterVersion,
+    records,
+    "previous-size-bytes": beforeBytes,
+    "size-bytes": afterBytes,
+    took,
   });
   const use =
     "It is a backup without any later write, for etcdutl snapshot restore --skip-hash-check. " +

@@ -21,7 +21,11 @@ let access: V2Access;
 beforeEach(async () => {
   const lockDirectory = async () => ({ release: async () => {} });
   node = await startNode({
-    ...{ config, logger, commandLine: [], onFault: expect.unreachable as never, onRemoved() {} },
+    config,
+    logger,
+    commandLine: [],
+    onFault: expect.unreachable as never,
+    onRemoved() {},
     disk: { fs: new MemoryFileSystem(), lockDirectory },
   });
   access = accessTo(node.member, config);

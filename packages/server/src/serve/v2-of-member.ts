@@ -66,7 +66,11 @@ function accessAs(caller: Caller, member: Member, { raft }: Config): V2Access {
       const rangeEnd = prefixEnd(key);
       const filters = [etcdserverpb.WatchCreateRequest_FilterType.NODELETE];
       return watchKeys(store.watchHub, {
-        ...{ key, rangeEnd, startRevision, filters, signal },
+        key,
+        rangeEnd,
+        startRevision,
+        filters,
+        signal,
         take: ({ events }) => {
           for (const { kv } of events) take(kv!.value);
           return "more";

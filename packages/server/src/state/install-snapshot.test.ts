@@ -67,7 +67,12 @@ class World {
     const { clock, fs, disk, prng } = this;
     const services = { services: [], extensive: false, clock };
     const options: Partial<MemberOptions> = {
-      ...{ name: "default", dataDir: "/data", walDir: undefined, clock, fs, prng },
+      name: "default",
+      dataDir: "/data",
+      walDir: undefined,
+      clock,
+      fs,
+      prng,
       engine: createMemoryEngine({
         disk,
         schedule: (apply) => void clock.after(3, apply),
@@ -75,17 +80,28 @@ class World {
       }),
       lockDirectory: async () => ({ release: async () => {} }),
       initialCluster: () => new Map([["default", [PEER_URL]]]),
-      ...{ initialClusterToken: "simulated", initialClusterState: "new" as const },
-      ...{ heartbeatIntervalMs: 100, electionTimeoutMs: 1_000, preVote: true },
-      ...{ unsafeNoSync: false, forceNewCluster: false, logger: recordingLogger() },
-      ...{ snapshotCountEntries: 1_000, snapshotCatchUpEntries: 10, walsMax: 5, snapshotsMax: 5 },
+      initialClusterToken: "simulated",
+      initialClusterState: "new" as const,
+      heartbeatIntervalMs: 100,
+      electionTimeoutMs: 1_000,
+      preVote: true,
+      unsafeNoSync: false,
+      forceNewCluster: false,
+      logger: recordingLogger(),
+      snapshotCountEntries: 1_000,
+      snapshotCatchUpEntries: 10,
+      walsMax: 5,
+      snapshotsMax: 5,
       metrics: createMetrics({
         ...services,
         featureGates: {} as never,
         figures: () => ({}),
         facts: () => ({
-          ...{ serverVersion: "3.7.1", runtimeVersion: process.version },
-          ...{ memberId: undefined, clusterVersion: undefined, engine: "memory" },
+          serverVersion: "3.7.1",
+          runtimeVersion: process.version,
+          memberId: undefined,
+          clusterVersion: undefined,
+          engine: "memory",
         }),
       }),
       onFault: () => {},
@@ -113,7 +129,9 @@ class World {
 }
 
 const entry = (index: number, term: number): Entry => ({
-  ...{ type: EntryType.Normal, term, index },
+  type: EntryType.Normal,
+  term,
+  index,
   data: utf8(`${index}`),
 });
 
@@ -126,7 +144,11 @@ function contentAt(index: number, term: number, text: string): Op[] {
 }
 
 const confStateOf = (id: bigint): ConfState => ({
-  ...{ voters: [id], learners: [], votersOutgoing: [], learnersNext: [], autoLeave: false },
+  voters: [id],
+  learners: [],
+  votersOutgoing: [],
+  learnersNext: [],
+  autoLeave: false,
 });
 
 /** A member that holds entries up to OLD_INDEX and has applied them. */
@@ -167,15 +189,13 @@ async function install(
   const confState = confStateOf(log.memberId);
   const compactor = new LogCompactor(
     {
-      ...{
-        member,
-        wal: log.wal,
-        isPersistent: true,
-        isLogNeeded: () => false,
-        storeSegments: () => 1,
-        proposedBytes: () => 0,
-        spareFollowers: (wanted: number) => wanted,
-      },
+      member,
+      wal: log.wal,
+      isPersistent: true,
+      isLogNeeded: () => false,
+      storeSegments: () => 1,
+      proposedBytes: () => 0,
+      spareFollowers: (wanted: number) => wanted,
       node: {} as RawNode,
       snaps: new SnapStore({ fs, directory: dataDir.snapDirectory }),
       flush: async () => {},
@@ -188,7 +208,11 @@ async function install(
   const node = new FakeNode();
   await new Promise<void>((resolve, reject) => {
     const loop = new ReadyLoop({
-      ...{ node, clock, log: log.wal, apply: () => {}, send: () => {} },
+      node,
+      clock,
+      log: log.wal,
+      apply: () => {},
+      send: () => {},
       proposer: { flush() {} } as unknown as Proposer,
       reads: { flush() {} } as unknown as ReadIndexQueue,
       snapshots: {
@@ -245,13 +269,13 @@ test.each(["database", "records"] as const)(
       expect(Buffer.from(backend.get("key", key)!).toString()).toBe(Buffer.from(value!).toString());
       // The core refuses a log that doesn't reach to what the engine has.
       const node = openRaftNode({
-        ...{ member: options, log, consistentIndex: position.index },
-        ...{
-          confState: confStateOf(log.memberId),
-          snapshot: () => undefined,
-          backlog: () => undefined,
-          unloaded: () => undefined,
-        },
+        member: options,
+        log,
+        consistentIndex: position.index,
+        confState: confStateOf(log.memberId),
+        snapshot: () => undefined,
+        backlog: () => undefined,
+        unloaded: () => undefined,
       });
       expect(node.lastIndex).toBeGreaterThanOrEqual(position.index);
       expect(node.termAt(position.index)).toBe(position.term);

@@ -24,7 +24,9 @@ function watch(hub: WatchHub) {
     return true;
   };
   const stream = hub.openStream({
-    ...{ output: { write }, fragmentBytes: 2 ** 20, progressIntervalMs: 600_000 },
+    output: { write },
+    fragmentBytes: 2 ** 20,
+    progressIntervalMs: 600_000,
   });
   stream.create({ ...WatchCreateRequest.decode(new Uint8Array(0)), key });
   return { told, stream };

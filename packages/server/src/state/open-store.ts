@@ -96,7 +96,11 @@ export async function openStore(opening: OpenStoreOptions): Promise<OpenedStore>
   const { backend, engineDirectory, isNew = false } = opening;
   const leaseTime = new LeaseTime(options.clock);
   const content = await openContent(opening, {
-    ...{ backend, engineDirectory, isNew, watchSink, leaseTime },
+    backend,
+    engineDirectory,
+    isNew,
+    watchSink,
+    leaseTime,
     signal: options.signal,
   });
   const alarms = new Alarms();

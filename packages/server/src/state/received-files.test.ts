@@ -58,7 +58,9 @@ async function memberOn(backend: Backend, engineDirectory: string): Promise<Memb
   const logger = recordingLogger((...line) => lines.push(line));
   const indexCheckpoints = { lookIntervalMs: 3_600_000, stopSinceBytesMin: 1 };
   const opened = await openStore({
-    ...{ ...opening, backend, engineDirectory },
+    ...opening,
+    backend,
+    engineDirectory,
     options: { ...opening.options, fs, logger, indexCheckpoints },
     beforeCommit: (put) => writePosition(put, { index: INDEX, term: 3 }),
   });

@@ -20,7 +20,10 @@ describe("openDataDir", () => {
 
   const open = (engine: string, walDir?: string) =>
     openDataDir({
-      ...{ fs, dataDir: DATA_DIR, engine, walDir },
+      fs,
+      dataDir: DATA_DIR,
+      engine,
+      walDir,
       async lock(directory) {
         locks.push(`lock ${directory}`);
         return { release: async () => void locks.push("release") };

@@ -44,11 +44,17 @@ test("the configuration is etcd's JSON, with whole ids and empty fields left out
   writeConfState(put, { ...empty, voters: [2n ** 64n - 1n] });
   expect(map.get("confState")?.toString()).toBe('{"voters":[18446744073709551615]}');
   writeConfState(put, {
-    ...{ voters: [1n, 2n], learners: [3n], votersOutgoing: [4n], learnersNext: [5n] },
+    voters: [1n, 2n],
+    learners: [3n],
+    votersOutgoing: [4n],
+    learnersNext: [5n],
     autoLeave: true,
   });
   expect(JSON.parse(String(map.get("confState")))).toEqual({
-    ...{ voters: [1, 2], learners: [3], voters_outgoing: [4], learners_next: [5] },
+    voters: [1, 2],
+    learners: [3],
+    voters_outgoing: [4],
+    learners_next: [5],
     auto_leave: true,
   });
 });

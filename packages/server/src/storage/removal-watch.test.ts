@@ -10,7 +10,10 @@ async function watched() {
   const engine = { directory: "/m/db" };
   const faults: string[] = [];
   const watch = new RemovalWatch({
-    ...{ fs, clock, logger: recordingLogger(), walDirectory: "/m/wal" },
+    fs,
+    clock,
+    logger: recordingLogger(),
+    walDirectory: "/m/wal",
     engineDirectory: () => engine.directory,
     onFault: (error) => void faults.push(String(error)),
   });

@@ -17,9 +17,14 @@ export async function openingOf(clock: Clock, disk: MemoryDisk): Promise<OpenSto
   const metrics = { histograms: createServerHistograms().histograms };
   const options: Partial<MemberOptions> = {
     metrics: metrics as MemberOptions["metrics"],
-    ...{ clock, electionTimeoutMs: 1_000, heartbeatIntervalMs: 100 },
-    ...{ commitIntervalMs: 1, commitOpsMax: 1_000, valueCacheBytes: 10_000 },
-    ...{ compactionBatchKeys: 100, compactionSleepMs: 1 },
+    clock,
+    electionTimeoutMs: 1_000,
+    heartbeatIntervalMs: 100,
+    commitIntervalMs: 1,
+    commitOpsMax: 1_000,
+    valueCacheBytes: 10_000,
+    compactionBatchKeys: 100,
+    compactionSleepMs: 1,
     logger: { debug: quiet, info: quiet, warn: quiet, error: quiet, fatal: quiet },
     onFault: (error) => {
       throw error;

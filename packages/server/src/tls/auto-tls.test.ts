@@ -99,9 +99,15 @@ describe("a generated certificate", () => {
     const keyFile = join(dataDir, "fixtures", "client", "key.pem");
     expect(config).toEqual({
       ...AUTO,
-      ...{ certFile, keyFile, clientCertFile: certFile, clientKeyFile: keyFile },
-      ...{ trustedCaFile: undefined, crlFile: undefined, clientCertAuth: false },
-      ...{ allowedCommonNames: [], skipClientSanVerification: false },
+      certFile,
+      keyFile,
+      clientCertFile: certFile,
+      clientKeyFile: keyFile,
+      trustedCaFile: undefined,
+      crlFile: undefined,
+      clientCertAuth: false,
+      allowedCommonNames: [],
+      skipClientSanVerification: false,
     });
     for (const path of [certFile, keyFile]) expect(statSync(path).mode & 0o777).toBe(0o600);
     expect(statSync(join(dataDir, "fixtures")).mode & 0o777).toBe(0o700);

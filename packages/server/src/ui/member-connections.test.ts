@@ -35,7 +35,10 @@ async function memberWith(...ids: bigint[]): Promise<string> {
 }
 
 const named = (ID: bigint, ...clientURLs: string[]) => ({
-  ...{ ID, name: `m${ID}`, peerURLs: [], isLearner: false },
+  ID,
+  name: `m${ID}`,
+  peerURLs: [],
+  isLearner: false,
   clientURLs,
 });
 

@@ -12,13 +12,17 @@ it("shows each member by its own word, and why one does not answer", async () =>
   ].join("\n");
   const cluster = fakeCluster([
     {
-      ...{ id: 3n, name: "c", metrics: () => metrics },
+      id: 3n,
+      name: "c",
+      metrics: () => metrics,
       status: { leader: 3n, raftTerm: 5, raftIndex: 9, raftAppliedIndex: 7, errors: [alarm] },
     },
     // It was cut off before the last election.
     {
       // An etcd says that it defragments, but not how far it is.
-      ...{ id: 1n, name: "a", metrics: () => "etcd_disk_defrag_inflight 1" },
+      id: 1n,
+      name: "a",
+      metrics: () => "etcd_disk_defrag_inflight 1",
       status: { leader: 1n, raftTerm: 4, errors: ["etcdserver: no leader"] },
     },
     { id: 2n, name: "b" },
@@ -37,7 +41,10 @@ it("shows each member by its own word, and why one does not answer", async () =>
     engine: 'my "own"',
     isHealthy: true,
     status: {
-      ...{ committedIndex: 9, appliedIndex: 7, quotaBytes: null, isDefragmenting: true },
+      committedIndex: 9,
+      appliedIndex: 7,
+      quotaBytes: null,
+      isDefragmenting: true,
       defragmentation: { doneBytes: 3_000, totalBytes: 12_000 },
     },
   });

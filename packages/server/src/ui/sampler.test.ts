@@ -35,8 +35,14 @@ it("reads the metrics as long as somebody looks", async () => {
   expect(members[0]!.samples).toHaveLength(2);
   expect(members[0]!.samples[1]).toEqual({
     timeMs: clock.wallMs(),
-    ...{ putsPerSecond: 10, deletesPerSecond: 0, rangesPerSecond: 0, txnsPerSecond: 0 },
-    ...{ requests: null, logSyncs: null, memoryBytes: 1e8, sizeBytes: null },
+    putsPerSecond: 10,
+    deletesPerSecond: 0,
+    rangesPerSecond: 0,
+    txnsPerSecond: 0,
+    requests: null,
+    logSyncs: null,
+    memoryBytes: 1e8,
+    sizeBytes: null,
     commits: { count: 1, meanMs: expect.closeTo(1.5), p99Ms: expect.closeTo(1.99) },
   });
   const newer = await sampler.answer(asker, members[0]!.samples[0]!.timeMs);

@@ -73,8 +73,11 @@ class FarCluster {
 }
 
 const SET = {
-  ...{ method: "PUT", path: "/a", value: "x" },
-  ...{ prevValue: "", prevIndex: 0n },
+  method: "PUT",
+  path: "/a",
+  value: "x",
+  prevValue: "",
+  prevIndex: 0n,
 } as KeyRequest;
 
 async function write(changes: Changes, count: number): Promise<void> {

@@ -39,9 +39,22 @@ class Store {
 }
 
 const PLAIN: KeyRequest = {
-  ...{ method: "PUT", path: "", value: "", dir: false, recursive: false, sorted: false },
-  ...{ quorum: false, wait: false, stream: false, waitIndex: 0, prevValue: "", prevIndex: 0n },
-  ...{ prevExist: undefined, refresh: false, noValueOnSuccess: false, expirationMs: undefined },
+  method: "PUT",
+  path: "",
+  value: "",
+  dir: false,
+  recursive: false,
+  sorted: false,
+  quorum: false,
+  wait: false,
+  stream: false,
+  waitIndex: 0,
+  prevValue: "",
+  prevIndex: 0n,
+  prevExist: undefined,
+  refresh: false,
+  noValueOnSuccess: false,
+  expirationMs: undefined,
 };
 
 describe("a change", () => {

@@ -29,8 +29,18 @@ export interface KeyRequest {
 }
 
 const BOOLEANS: Readonly<Record<string, boolean>> = {
-  ...{ "1": true, t: true, T: true, true: true, TRUE: true, True: true },
-  ...{ "0": false, f: false, F: false, false: false, FALSE: false, False: false },
+  "1": true,
+  t: true,
+  T: true,
+  true: true,
+  TRUE: true,
+  True: true,
+  "0": false,
+  f: false,
+  F: false,
+  false: false,
+  FALSE: false,
+  False: false,
 };
 
 /**
@@ -67,8 +77,21 @@ export function readKeyRequest(
   const expirationMs = readExpiration(form, nowMs);
   const prevExist = form.has("prevExist") ? readFlag(form, "prevExist", "prevExist") : undefined;
   return {
-    ...{ method, path, value: form.text("value"), dir, recursive, sorted, quorum, wait, stream },
-    ...{ waitIndex, prevValue, prevIndex, prevExist, noValueOnSuccess, expirationMs },
+    method,
+    path,
+    value: form.text("value"),
+    dir,
+    recursive,
+    sorted,
+    quorum,
+    wait,
+    stream,
+    waitIndex,
+    prevValue,
+    prevIndex,
+    prevExist,
+    noValueOnSuccess,
+    expirationMs,
     refresh: readRefresh(form),
   };
 }

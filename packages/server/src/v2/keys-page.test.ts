@@ -10,8 +10,14 @@ import { Tree } from "./tree.js";
 test.each([true, false])("a watch begins only if its client is still there: %s", async (stays) => {
   const path = "/v2/keys/a";
   const exchange = {
-    ...{ method: "GET", path, headers: new Map(), body: Buffer.alloc(0), peer: {} },
-    ...{ cancelled: false, begin: () => {}, write: () => true },
+    method: "GET",
+    path,
+    headers: new Map(),
+    body: Buffer.alloc(0),
+    peer: {},
+    cancelled: false,
+    begin: () => {},
+    write: () => true,
   };
   const watch = vi.fn();
   const loaded = async () => {
@@ -34,7 +40,8 @@ test("reads that come at once are spread over turns of the event loop", async ()
   const clock = new SimulatedClock();
   const done = vi.fn(() => clock.stall(4));
   const page = new KeysPage({
-    ...{ clock, figures: { done } },
+    clock,
+    figures: { done },
     access: { clusterId: "1", standing: () => ({}) },
     replica: { loaded: async () => {}, basis: { index: 1, nowMs: 0, tree: new Tree() } },
   } as unknown as KeysPageOptions);

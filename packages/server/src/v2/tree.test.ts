@@ -6,7 +6,11 @@ test("keys expire by their last time to live, and each is looked at a few times 
   let looks = 0;
   const put = (i: number, expirationMs: number | undefined) =>
     tree.put({
-      ...{ path: `/${i}`, value: "", children: undefined, createdIndex: 1, modifiedIndex: 1 },
+      path: `/${i}`,
+      value: "",
+      children: undefined,
+      createdIndex: 1,
+      modifiedIndex: 1,
       get expirationMs() {
         looks++;
         return expirationMs;

@@ -30,8 +30,12 @@ export type Found =
 /** All keys and directories in memory, as of the last event. */
 export class Tree {
   readonly #root: V2Node = {
-    ...{ path: "", value: undefined, children: new Map() },
-    ...{ createdIndex: 0, modifiedIndex: 0, expirationMs: undefined },
+    path: "",
+    value: undefined,
+    children: new Map(),
+    createdIndex: 0,
+    modifiedIndex: 0,
+    expirationMs: undefined,
   };
   readonly #expiring = new Map<string, V2Node>();
   /** Keeps replaced and removed nodes too, until they reach the top or fill half the heap. */
@@ -129,7 +133,11 @@ function missingParents(tree: Tree, { path, modifiedIndex: index }: V2Node): V2N
   return paths
     .filter((parent) => tree.find(parent).kind !== "node")
     .map((parent) => ({
-      ...{ path: parent, value: undefined, children: new Map() },
-      ...{ createdIndex: index, modifiedIndex: index, expirationMs: undefined },
+      path: parent,
+      value: undefined,
+      children: new Map(),
+      createdIndex: index,
+      modifiedIndex: index,
+      expirationMs: undefined,
     }));
 }

@@ -14,7 +14,11 @@ test("a key reads as its text, and what would not show as bytes", () => {
 
 test("spaces at either end of a key are visible", () => {
   expect(["a b ", " a", "  ", bytesOfText("a\u00a0"), "\xff "].map(keyText)).toEqual([
-    ...["a b\\x20", "\\x20a", "\\x20\\x20", "a\\xc2\\xa0", "\\xff\\x20"],
+    "a b\\x20",
+    "\\x20a",
+    "\\x20\\x20",
+    "a\\xc2\\xa0",
+    "\\xff\\x20",
   ]);
 });
 

@@ -3,11 +3,23 @@ import type { Sample } from "../host-api.js";
 import { mergeSamples, plotRows } from "./member-curves.js";
 
 const sample = (timeMs: number, putsPerSecond = 0): Sample => ({
-  ...{ timeMs, putsPerSecond, deletesPerSecond: 0, rangesPerSecond: 0, txnsPerSecond: 0 },
-  ...{ requests: null, logSyncs: null, commits: null, memoryBytes: null, sizeBytes: null },
+  timeMs,
+  putsPerSecond,
+  deletesPerSecond: 0,
+  rangesPerSecond: 0,
+  txnsPerSecond: 0,
+  requests: null,
+  logSyncs: null,
+  commits: null,
+  memoryBytes: null,
+  sizeBytes: null,
 });
 const member = (id: string, ...samples: Sample[]) => ({
-  ...{ id, name: id, engine: "lmdb", problem: null, samples },
+  id,
+  name: id,
+  engine: "lmdb",
+  problem: null,
+  samples,
 });
 
 test("samples of one interval share a time, and a gap stays one", () => {

@@ -64,13 +64,16 @@ function optionsOf(
     ticks: { show: false },
   };
   const series = colours.map((name) => ({
-    ...{ stroke: colourOf(name), width: 1.5 },
+    stroke: colourOf(name),
+    width: 1.5,
     // A value without neighbours makes no line.
     points: { show: true, size: 4, fill: colourOf(name), filter: lonelyValues },
   }));
   probe.remove();
   return {
-    ...{ width: element.clientWidth, height: HEIGHT, legend: { show: false } },
+    width: element.clientWidth,
+    height: HEIGHT,
+    legend: { show: false },
     padding: [8, 8, 0, 0],
     cursor: { show: false },
     series: [{}, ...series],

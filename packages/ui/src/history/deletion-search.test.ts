@@ -7,7 +7,9 @@ import { DeletionSearch, SILENCE_MS } from "./deletion-search.js";
 async function findLast(batches: readonly WatchResponse[]) {
   const clock = new SimulatedClock();
   const search = new DeletionSearch({
-    ...{ key: "k", clock, store: { get: async () => undefined } },
+    key: "k",
+    clock,
+    store: { get: async () => undefined },
     async *watch({ start_revision }, { signal }) {
       yield { created: true };
       if (Number(start_revision) < 50) yield { canceled: true, compact_revision: "50" };

@@ -36,8 +36,10 @@ export class RecordedHistory implements History {
     const { diagnostics, key, revision } = this.#options;
     const before = this.lines.peek().at(-1)?.revision ?? (revision === 0 ? 0 : revision + 1);
     const request = {
-      ...{ key: bytesToBase64(key), before_revision: String(before) },
-      ...{ limit: String(STEP_LINES), with_values: true },
+      key: bytesToBase64(key),
+      before_revision: String(before),
+      limit: String(STEP_LINES),
+      with_values: true,
     };
     this.isReading.value = true;
     this.error.value = undefined;

@@ -5,7 +5,12 @@ import type { KeyValue } from "../api/store.js";
 import { Draft } from "./draft.js";
 
 const seen: KeyValue = {
-  ...{ key: "k", value: "old", createRevision: 3, modRevision: 5, version: 2, lease: "0" },
+  key: "k",
+  value: "old",
+  createRevision: 3,
+  modRevision: 5,
+  version: 2,
+  lease: "0",
 };
 
 /** Writes to a cluster that gives these answers, one after the other. */

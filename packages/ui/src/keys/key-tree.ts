@@ -133,7 +133,8 @@ export class KeyTree {
       while (!scan.isOver && branch.entries.value.length < wanted) {
         const { keys, countOf } = scan.step();
         const answer = await this.#store.keys(keys, {
-          ...{ revision, signal: this.#aborter.signal },
+          revision,
+          signal: this.#aborter.signal,
           ...(countOf === undefined ? {} : { countOf }),
         });
         const found = scan.take(answer, answer.count);

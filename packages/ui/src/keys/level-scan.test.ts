@@ -27,7 +27,12 @@ function clusterOf(given: readonly Bytes[]) {
       const all = of(step.keys);
       counted += all.length;
       const some = all.slice(0, step.keys.limit).map((key) => ({
-        ...{ key, value: "", createRevision: 2, modRevision: 2, version: 1, lease: "0" },
+        key,
+        value: "",
+        createRevision: 2,
+        modRevision: 2,
+        version: 1,
+        lease: "0",
       }));
       const count = step.countOf === undefined ? 0 : of(step.countOf).length;
       found.push(...scan.take({ keys: some, hasMore: some.length < all.length }, count));
@@ -73,11 +78,11 @@ describe("a level of the tree", () => {
   test("is what a look at every key finds", () => {
     const name = fc.string({ unit: fc.constantFrom("/", "a", "b", "\xff"), maxLength: 7 });
     const kinds = fc.constantFrom(
-      ...[level(""), level("", "ab"), level("", "")],
-      ...[
-        { ...level("a/"), end: "a0" },
-        { ...level(""), start: "a", end: "b" },
-      ],
+      level(""),
+      level("", "ab"),
+      level("", ""),
+      { ...level("a/"), end: "a0" },
+      { ...level(""), start: "a", end: "b" },
       { ...level("/"), end: "0" },
     );
     fc.assert(

@@ -57,8 +57,10 @@ export class LiveState {
     this.stop();
     const prefix = bytesOfKeyText(this.prefix.peek());
     const feed = new WatchFeed({
-      ...{ clock: this.#clock, watch: this.#watch },
-      ...{ start: firstKeyFrom(prefix), end: prefixEnd(prefix) },
+      clock: this.#clock,
+      watch: this.#watch,
+      start: firstKeyFrom(prefix),
+      end: prefixEnd(prefix),
       fromRevision: parseInteger(this.fromRevision.peek()) ?? 0,
       onLines: (lines) => this.#add(lines),
       onEnd: (error) => {

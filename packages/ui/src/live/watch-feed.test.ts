@@ -29,7 +29,10 @@ async function follow(
   const starts: (string | undefined)[] = [];
   const ends: CallError[] = [];
   const feed = new WatchFeed({
-    ...{ clock, fromRevision, start: "k", end: NO_END },
+    clock,
+    fromRevision,
+    start: "k",
+    end: NO_END,
     async *watch(request: WatchCreateRequest) {
       starts.push(request.start_revision);
       const stream = streams[starts.length - 1];

@@ -107,8 +107,10 @@ export class WatchFeed {
   async #followOnce(): Promise<"compacted" | "broken"> {
     const { start, end, watch } = this.#options;
     const request = {
-      ...{ key: bytesToBase64(start), range_end: bytesToBase64(end) },
-      ...{ prev_kv: this.#wantsBefore, progress_notify: true },
+      key: bytesToBase64(start),
+      range_end: bytesToBase64(end),
+      prev_kv: this.#wantsBefore,
+      progress_notify: true,
       start_revision: String(this.#next),
     };
     for await (const response of watch(request, { signal: this.#aborter.signal })) {
@@ -173,6 +175,11 @@ export class WatchFeed {
 
 /** Errors in the request itself. Any other error that ends a watch may be temporary. */
 const LASTING: readonly number[] = [
-  ...[Code.invalidArgument, Code.notFound, Code.permissionDenied, Code.failedPrecondition],
-  ...[Code.outOfRange, Code.unimplemented, Code.unauthenticated],
+  Code.invalidArgument,
+  Code.notFound,
+  Code.permissionDenied,
+  Code.failedPrecondition,
+  Code.outOfRange,
+  Code.unimplemented,
+  Code.unauthenticated,
 ];

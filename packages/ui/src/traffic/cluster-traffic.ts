@@ -144,7 +144,9 @@ function isAnswer(reply: Reply): reply is TrafficResponse {
 function loadOf(row: WireRow, { window_ms }: TrafficResponse): Load {
   const seconds = Math.max(1, Number(window_ms ?? 0) / 1_000);
   return {
-    ...{ address: row.address ?? "", user: row.user ?? "", method: row.method ?? "" },
+    address: row.address ?? "",
+    user: row.user ?? "",
+    method: row.method ?? "",
     prefix: bytesFromBase64(row.prefix),
     isOthers: row.others === true,
     requestsPerSecond: Number(row.requests ?? 0) / seconds,

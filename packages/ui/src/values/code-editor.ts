@@ -60,12 +60,17 @@ export function mountCodeEditor(parent: HTMLElement, options: CodeEditorOptions)
       extensions: [
         lineEndsOf(text),
         readOnly.of([]),
-        ...[lineNumbers(), drawSelection(), history(), bracketMatching()],
+        lineNumbers(),
+        drawSelection(),
+        history(),
+        bracketMatching(),
         // The tabulator key leaves the editor, as it does any other field.
         // Control+Enter is the form's, and adds no line.
         keymap.of([{ key: "Mod-Enter", run: () => true }, ...defaultKeymap, ...historyKeymap]),
         language === "json" ? json() : language === "yaml" ? yaml() : [],
-        ...[syntaxHighlighting(colours), theme, EditorView.lineWrapping],
+        syntaxHighlighting(colours),
+        theme,
+        EditorView.lineWrapping,
         EditorView.contentAttributes.of({ "aria-label": label, spellcheck: "false" }),
         EditorView.updateListener.of((update) => {
           if (update.docChanged) onChange(update.state.sliceDoc());

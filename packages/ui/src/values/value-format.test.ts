@@ -27,7 +27,10 @@ describe("a value", () => {
 
   test("that is an object of Kubernetes says which, encoded and as JSON", () => {
     expect(formsOf(pod).object).toEqual({
-      ...{ apiVersion: "v1", kind: "Pod", namespace: "shop", name: "web-0" },
+      apiVersion: "v1",
+      kind: "Pod",
+      namespace: "shop",
+      name: "web-0",
       labels: { app: "web" },
       outline: expect.stringContaining("2:\n  1: 150\n  2: <ff 00>"),
     });

@@ -54,8 +54,16 @@ export const BLOB_KIND = 12;
  * id is never so large that it needs eight bytes.
  */
 export const INTEGER_BYTES: readonly (number | undefined)[] = [
-  ...[undefined, 1, 2, 3, 4, 6],
-  ...[undefined, undefined, undefined, 0],
+  undefined,
+  1,
+  2,
+  3,
+  4,
+  6,
+  undefined,
+  undefined,
+  undefined,
+  0,
 ];
 
 /** How much of a payload is stored in its cell. */

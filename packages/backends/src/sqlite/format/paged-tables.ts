@@ -39,7 +39,9 @@ export class PagedTables {
       .prepare("SELECT rootpage - 1 FROM sqlite_schema WHERE name = ?")
       .pluck();
     const treeOf = (table: string) => ({
-      ...{ descriptor, pageBytes, root: root.get(table) as number },
+      descriptor,
+      pageBytes,
+      root: root.get(table) as number,
       isLeaf: (page: Buffer) => page[0] === VALUES_LEAF,
     });
     this.#keys = { ...treeOf(RECORDS), next: nextOfKey };

@@ -115,7 +115,9 @@ function printUsage(report: Report, found: Found): void {
   ];
   const group = (row: PrefixUsage, name = nameOf(row)) => [
     `${Math.round((100 * bytesOf(row)) / Math.max(1, bytesOf(total)))}%`,
-    ...[String(row.keys), ...sizes(row), name],
+    String(row.keys),
+    ...sizes(row),
+    name,
   ];
   const rows = found.prefixes.map((row) => group(row));
   if (others.revisions > 0) rows.push(group(others, "(all others)"));

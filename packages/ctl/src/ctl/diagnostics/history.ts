@@ -101,7 +101,8 @@ function printHistory(report: Report, { key, found, values, cluster, escaped }: 
     timeText(one.timeMs) ?? "unknown",
     ...(one.deleted ? ["-", "-"] : [String(one.version), humanBytes(one.valueBytes)]),
     one.lease === 0n ? "-" : hexId(one.lease),
-    ...[eventOf(one), ...(values ? [one.deleted ? "-" : report.text(one.value)] : [])],
+    eventOf(one),
+    ...(values ? [one.deleted ? "-" : report.text(one.value)] : []),
   ];
   const head = [
     "revision",

@@ -4,8 +4,16 @@ import type { globals } from "../globals.js";
 
 /** The flags that lead to the same cluster. Passwords and tokens are never printed. */
 const CONNECTION_FLAGS = [
-  ...["endpoints", "discovery-srv", "discovery-srv-name", "insecure-discovery", "user"],
-  ...["cacert", "cert", "key", "insecure-transport", "insecure-skip-tls-verify"],
+  "endpoints",
+  "discovery-srv",
+  "discovery-srv-name",
+  "insecure-discovery",
+  "user",
+  "cacert",
+  "cert",
+  "key",
+  "insecure-transport",
+  "insecure-skip-tls-verify",
 ] as const satisfies readonly (keyof typeof globals)[];
 
 export interface Resumption {

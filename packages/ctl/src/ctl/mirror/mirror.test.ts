@@ -97,8 +97,12 @@ test("changes wait for a destination that is away", async () => {
   vi.spyOn(to.kv, "txn").mockRejectedValueOnce(away).mockRejectedValueOnce(away);
   const onWait = vi.fn();
   const mirror = new Mirror({
-    ...{ source: from, destination: to, prefix: "away/", destinationPrefix: "away/" },
-    ...{ txnOpsMax: 128, onWait },
+    source: from,
+    destination: to,
+    prefix: "away/",
+    destinationPrefix: "away/",
+    txnOpsMax: 128,
+    onWait,
   });
   const { header } = await from.kv.put("away/k", "v");
   const interrupt = new AbortController();
@@ -115,8 +119,12 @@ test("the first copy waits for it, too, once a page is there", async () => {
   const away = new ClientError("UNAVAILABLE", "connection refused", { isUnsent: true });
   const txn = vi.spyOn(to.kv, "txn").mockRejectedValueOnce(away);
   const mirror = new Mirror({
-    ...{ source: from, destination: to, prefix: "paged/", destinationPrefix: "paged/" },
-    ...{ txnOpsMax: 1_000, onWait: vi.fn() },
+    source: from,
+    destination: to,
+    prefix: "paged/",
+    destinationPrefix: "paged/",
+    txnOpsMax: 1_000,
+    onWait: vi.fn(),
   });
   const { signal } = new AbortController();
   await expect(mirror.copyAll(signal)).rejects.toBe(away);

@@ -59,7 +59,8 @@ test.each([{}, { "content-length": 2 * MIB }])(
   async (fields) => {
     const kept: Http2Exchange[] = [];
     const harness = await startHarness({
-      ...{ clock: new FakeClock(), limits: { uploadsBytesMax: MIB } },
+      clock: new FakeClock(),
+      limits: { uploadsBytesMax: MIB },
       onHttp2Request: (exchange) => kept.push(exchange),
     });
     const session = sessionOf(harness);

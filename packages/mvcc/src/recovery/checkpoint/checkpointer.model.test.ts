@@ -169,7 +169,10 @@ class Run {
     });
     const backend = await engine.open({ directory: "/db" });
     const buffered = new BufferedBackend({
-      ...{ backend, clock, commitIntervalMs: this.#random.pick([5, 100]), commitOpsMax: 20 },
+      backend,
+      clock,
+      commitIntervalMs: this.#random.pick([5, 100]),
+      commitOpsMax: 20,
       onFault: (error) => {
         if (!process.isOver) throw error;
       },
@@ -183,12 +186,18 @@ class Run {
     };
     // Appendices grow long in some lives, are taken over by new checkpoints in others, or stay away.
     const often = {
-      ...{ sinceBytesMin: this.#random.pick([1, 1, 1_500]), lookIntervalMs: 3 },
-      ...{ deltaSinceBytesMin: 1, deltaRecordBytesMin: this.#random.pick([0, 0, 0, 1_000]) },
+      sinceBytesMin: this.#random.pick([1, 1, 1_500]),
+      lookIntervalMs: 3,
+      deltaSinceBytesMin: 1,
+      deltaRecordBytesMin: this.#random.pick([0, 0, 0, 1_000]),
     };
     let usedCheckpoint = false;
     const store = await Store.open({
-      ...{ backend: buffered, clock, leases, compactionBatchLimit: 5, compactionSleepMs: 1 },
+      backend: buffered,
+      clock,
+      leases,
+      compactionBatchLimit: 5,
+      compactionSleepMs: 1,
       ...(hasCheckpoints && { checkpoints: { ...place, ...often } }),
       log: (_, fields) => {
         if ("checkpoint-rev" in fields) usedCheckpoint = true;

@@ -266,7 +266,10 @@ test("it pauses less when it is behind", () => {
   const sizes = new RecordSizes();
   const end = { position: 0, revision: 1, put: sizes.totalPut };
   const standing = {
-    ...{ sizes, checkpointBytes: 1, checkpointPut: end.put, delta: { end, sizeBytes: 0 } },
+    sizes,
+    checkpointBytes: 1,
+    checkpointPut: end.put,
+    delta: { end, sizeBytes: 0 },
     notesBytes: 0,
     options: { deltaSinceBytesMin: 5_000 },
   };

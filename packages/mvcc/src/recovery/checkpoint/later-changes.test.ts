@@ -20,7 +20,8 @@ test.each(["put", "deleted"])(
     const log = vi.fn();
     const checkpoints = { fs, path: "/checkpoint", lookIntervalMs: 1, sinceBytesMin: 1 };
     const first = await openStore({
-      ...{ leases: leasesWithOne(), store: { log, checkpoints } },
+      leases: leasesWithOne(),
+      store: { log, checkpoints },
       buffer: { commitIntervalMs: 1e6 },
     });
     const fileOpen = fs.open.bind(fs);
@@ -34,7 +35,8 @@ test.each(["put", "deleted"])(
     await first.store.close();
     first.disk.crash();
     const { store, leases, close } = await openStore({
-      ...{ disk: first.disk, leases: leasesWithOne() },
+      disk: first.disk,
+      leases: leasesWithOne(),
       store: { checkpoints: { ...checkpoints, fs: fs.crash("drop"), lookIntervalMs: 1e6 } },
     });
     const found = { revision: store.currentRevision, leased: [...leases.keys.get(LEASE)!] };
@@ -67,7 +69,8 @@ test("an engine that is older than such a change does not use the checkpoint", a
   const kept = { ...checkpoints, fs: await written, lookIntervalMs: 1e6 };
   await first.close();
   const { leases, close } = await openStore({
-    ...{ disk: older.disk, leases: leasesWithOne() },
+    disk: older.disk,
+    leases: leasesWithOne(),
     store: { checkpoints: kept },
   });
   expect([...leases.keys.get(LEASE)!]).toEqual(["a"]);

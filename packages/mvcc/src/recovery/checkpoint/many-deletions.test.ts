@@ -14,7 +14,11 @@ test("a start takes more noted tombstones than can be sorted at once", () => {
   const index = filledIndex(keys.map((key, i) => [key, 2 + i]));
   const revision = 1 + keys.length;
   const restorer = new Restorer(new RecordSizes(), {
-    ...{ index, someKeys: [], engineRevision: 0, sizeBytes: 0, tombstonesEnd: 0 },
+    index,
+    someKeys: [],
+    engineRevision: 0,
+    sizeBytes: 0,
+    tombstonesEnd: 0,
     header: { version: FORMAT_VERSION, revision, compactRevision: -1 },
     tombstones: keys.slice(1).map((key, sub) => ({ key, main: revision + 1, sub })),
     delta: { frames: [], position: 0, revision },

@@ -52,7 +52,10 @@ export async function etcdDirectory(content: DirectoryContent = {}): Promise<Mem
   const metadata = { memberId: 1n, clusterId: 77n };
   const wal = await Wal.create({ fs, directory: PATHS.walDirectory, metadata, segmentBytes: 4096 });
   const entries = Array.from({ length: 20 }, (_, i) => ({
-    ...{ index: i + 1, term: TERM, type: EntryType.Normal, data: new Uint8Array(0) },
+    index: i + 1,
+    term: TERM,
+    type: EntryType.Normal,
+    data: new Uint8Array(0),
     ...content.entries?.[i + 1],
   }));
   await wal.append({ term: TERM, vote: 3n, commit: 12 }, entries, { sync: true });

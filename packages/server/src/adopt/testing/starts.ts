@@ -27,13 +27,22 @@ import { readAsEtcd } from "./etcd-start.js";
 
 export const NO_LOCK = { release: async () => {} };
 export const COMMON = {
-  ...{ dataDir: PATHS.path, walDir: undefined, walSegmentBytes: 4096, quotaBytes: undefined },
-  ...{ lockDirectory: async () => NO_LOCK, clock: nodeClock, logger: recordingLogger() },
+  dataDir: PATHS.path,
+  walDir: undefined,
+  walSegmentBytes: 4096,
+  quotaBytes: undefined,
+  lockDirectory: async () => NO_LOCK,
+  clock: nodeClock,
+  logger: recordingLogger(),
 };
 
 export function adopt(fs: FileSystem, given: Partial<AdoptOptions> = {}) {
   return adoptDataDir({
-    ...{ ...COMMON, fs, engine: fileEngine("new", fs), scope: "any", learnersMax: 1 },
+    ...COMMON,
+    fs,
+    engine: fileEngine("new", fs),
+    scope: "any",
+    learnersMax: 1,
     fileLocks: { tryLock: () => NO_LOCK, isFlocked: () => false },
     peerClient: { getVersion: () => Promise.reject(new Error("connection refused")) },
     ...given,

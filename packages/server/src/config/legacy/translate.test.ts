@@ -25,8 +25,10 @@ function outcome(result: ReturnType<typeof parse>) {
 
 const graduated = (name: string, value: string) => [`experimental-${name}`, value, name, value];
 const gate = (name: string, value: string, gates: string) => [
-  ...[`experimental-${name}`, value],
-  ...["feature-gates", gates],
+  `experimental-${name}`,
+  value,
+  "feature-gates",
+  gates,
 ];
 
 /** Old name and value, new name and value. */

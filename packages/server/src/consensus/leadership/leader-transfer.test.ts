@@ -17,13 +17,11 @@ function leading(others: readonly Other[]) {
   const progress = new Map([{ match: COMMITTED }, ...others].map((of, i) => [BigInt(i + 1), of]));
   const targets: bigint[] = [];
   const node = {
-    ...{
-      isLeader: true,
-      leader: 1n,
+    isLeader: true,
+    leader: 1n,
 
-      committedIndex: COMMITTED,
-      status: () => ({ progress }),
-    },
+    committedIndex: COMMITTED,
+    status: () => ({ progress }),
     transferLeader(target: bigint) {
       targets.push(target);
       Object.assign(node, { leader: target, isLeader: false });
@@ -37,7 +35,9 @@ function leading(others: readonly Other[]) {
     return { applied, atMs: clock.nowMs() - silentMs };
   };
   const transfer = new LeaderTransfer({
-    ...{ clock, logger, electionTimeoutMs: 1000 },
+    clock,
+    logger,
+    electionTimeoutMs: 1000,
     consensus: { node, wake() {}, reports: { of: reportOf } },
     cluster: { voters: () => [...progress.keys()].map((id) => ({ id })), member: () => ({}) },
     peers: {

@@ -11,21 +11,42 @@ const ENTRY_BYTES = 100;
 function append(index: number, term = 1): Message {
   const entries = [{ type: EntryType.Normal, term, index, data: new Uint8Array(ENTRY_BYTES) }];
   return {
-    ...{ type: MessageType.App, from: BigInt(1 + term), to: 1n, term, entries, commit: 0 },
-    ...{ index: index - 1, logTerm: index === 1 ? 0 : 1, snapshot: undefined },
-    ...{ reject: false, rejectHint: 0, context: new Uint8Array(0) },
+    type: MessageType.App,
+    from: BigInt(1 + term),
+    to: 1n,
+    term,
+    entries,
+    commit: 0,
+    index: index - 1,
+    logTerm: index === 1 ? 0 : 1,
+    snapshot: undefined,
+    reject: false,
+    rejectHint: 0,
+    context: new Uint8Array(0),
   };
 }
 
 /** It has entry 1. */
 function follower(bytesMax = 1_000 * ENTRY_BYTES) {
   const node = createRawNode({
-    ...{ id: 1n, electionTicks: 10, heartbeatTicks: 1, preVote: true, checkQuorum: true },
-    ...{ messageBytesMax: 1_000, inflightMessagesMax: 1, inflightBytesMax: 0 },
-    ...{ uncommittedBytesMax: 0, committedBytesMax: 1_000, disableForwarding: false },
+    id: 1n,
+    electionTicks: 10,
+    heartbeatTicks: 1,
+    preVote: true,
+    checkQuorum: true,
+    messageBytesMax: 1_000,
+    inflightMessagesMax: 1,
+    inflightBytesMax: 0,
+    uncommittedBytesMax: 0,
+    committedBytesMax: 1_000,
+    disableForwarding: false,
     confState: confStateOf([1n, 2n, 3n].map((id) => ({ id, isLearner: false }))),
-    ...{ hardState: { term: 0, vote: 0n, commit: 0 }, compacted: { index: 0, term: 0 } },
-    ...{ prng: createPrng(1), entries: [], applied: 0, snapshot: () => undefined },
+    hardState: { term: 0, vote: 0n, commit: 0 },
+    compacted: { index: 0, term: 0 },
+    prng: createPrng(1),
+    entries: [],
+    applied: 0,
+    snapshot: () => undefined,
   });
   const early = new EarlyAppends(node, bytesMax);
   const answers = () =>

@@ -50,8 +50,12 @@ function open(
   };
   const quiet = () => {};
   const member: Partial<MemberOptions> = {
-    ...{ clock, snapshotCountEntries: count, snapshotCatchUpEntries: catchUp },
-    ...{ walsMax: 5, snapshotsMax: 4, isEphemeral },
+    clock,
+    snapshotCountEntries: count,
+    snapshotCatchUpEntries: catchUp,
+    walsMax: 5,
+    snapshotsMax: 4,
+    isEphemeral,
     logger: {
       debug: quiet,
       info: (text) => {
@@ -100,7 +104,11 @@ function open(
       flush: () => step("flush"),
       applied: () => applied,
       confState: () => ({
-        ...{ voters: [1n], learners: [], votersOutgoing: [], learnersNext: [], autoLeave: false },
+        voters: [1n],
+        learners: [],
+        votersOutgoing: [],
+        learnersNext: [],
+        autoLeave: false,
       }),
       membership: () => ({ members: [], removed: [], clusterVersion: undefined }),
     },

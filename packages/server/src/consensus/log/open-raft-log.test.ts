@@ -9,7 +9,9 @@ test("a write of the log that takes more than a second is told of in etcd's word
   const [clock, lines] = [new SimulatedClock(), [] as unknown[]];
   const timed = { observe() {} };
   const options = {
-    ...{ clock, fs: new MemoryFileSystem({ seed: 1 }), unsafeNoSync: false },
+    clock,
+    fs: new MemoryFileSystem({ seed: 1 }),
+    unsafeNoSync: false,
     metrics: { histograms: { walSync: timed, walWrite: timed } },
     logger: recordingLogger((...line) => lines.push(line)),
   } as unknown as MemberOptions;

@@ -70,7 +70,9 @@ export async function openRaftLog(
   const compacted = { index: start?.index ?? 0, term: start?.term ?? 0 };
   const writes = new LogWrites(options);
   const opened = await Wal.open({
-    ...{ ...walOptions(options, writes), directory: walDir, snapshot: compacted },
+    ...walOptions(options, writes),
+    directory: walDir,
+    snapshot: compacted,
     loading: {
       applied,
       bytesMax: serverLimits.logMemoryBytesMax,

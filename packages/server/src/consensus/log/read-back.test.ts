@@ -14,7 +14,11 @@ function growingLog() {
   const load = { appended: 24 };
   const asked: number[] = [];
   const node = {
-    ...{ lastIndex: 500, appliedIndex: 0, termAt: () => 1, loaded: vi.fn(), compact: vi.fn() },
+    lastIndex: 500,
+    appliedIndex: 0,
+    termAt: () => 1,
+    loaded: vi.fn(),
+    compact: vi.fn(),
     get unloaded(): { first: number; last: number } {
       return { first: 1, last: this.lastIndex };
     },

@@ -22,7 +22,8 @@ const lock = async () => ({ release: async () => {} });
 const SNAPSHOT: Snapshot = {
   data: encodeMembership({ members: [], removed: [], clusterVersion: undefined }),
   metadata: {
-    ...{ index: INDEX, term: 3 },
+    index: INDEX,
+    term: 3,
     confState: {
       voters: [1n],
       learners: [],
@@ -37,10 +38,14 @@ async function newMember(): Promise<MemberParts> {
   const disk = new MemoryDisk();
   const parts = await openMember({
     ...((await openingOf(nodeClock, new MemoryDisk())).options as MemberOptions),
-    ...{ name: "default", dataDir: "/data", fs: new MemoryFileSystem(), lockDirectory: lock },
+    name: "default",
+    dataDir: "/data",
+    fs: new MemoryFileSystem(),
+    lockDirectory: lock,
     engine: createMemoryEngine({ disk }),
     initialCluster: () => new Map([["default", ["http://127.0.0.1:1"]]]),
-    ...{ initialClusterToken: "t", initialClusterState: "new" },
+    initialClusterToken: "t",
+    initialClusterState: "new",
   });
   onTestFinished(() => closeMember(parts));
   return parts;
@@ -62,7 +67,9 @@ async function follower() {
   const place = installContext(parts.options, parts.disk.dataDir);
   const received = new ReceivedStores(place, 0);
   const { taker, compactor } = wireSnapshots({
-    ...{ parts, received, consensus: {} as Consensus },
+    parts,
+    received,
+    consensus: {} as Consensus,
     applyLoop: { install: (install: Install) => install() } as unknown as ApplyLoop,
     peers: { connect() {}, membersChanged() {} } as unknown as Peers,
   });

@@ -27,14 +27,12 @@ beforeEach(() => {
   const nextLow = vi.spyOn(ids, "nextLow");
   lows = () => nextLow.mock.results.map(({ value }) => value);
   proposer = new Proposer({
-    ...{
-      node,
-      ids,
-      clock,
-      wake() {},
-      requestBytesMax: 2 * REQUEST_BYTES,
-      requestTimeoutMs: TIMEOUT_MS,
-    },
+    node,
+    ids,
+    clock,
+    wake() {},
+    requestBytesMax: 2 * REQUEST_BYTES,
+    requestTimeoutMs: TIMEOUT_MS,
     queuedBytesMax: (ROOM * REQUEST_BYTES) / serverLimits.proposalsInFlightFraction,
   });
 });

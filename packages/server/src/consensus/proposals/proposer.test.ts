@@ -23,7 +23,9 @@ beforeEach(() => {
   wakes = 0;
   outcomes = [];
   proposer = new Proposer({
-    ...{ node, ids, clock },
+    node,
+    ids,
+    clock,
     requestBytesMax: REQUEST_BYTES_MAX,
     requestTimeoutMs: TIMEOUT_MS,
     wake: () => void wakes++,
@@ -107,7 +109,9 @@ describe("with many proposals under way", () => {
   /** A client's request whose key is `name`. */
   function ask(name: string, client: object = {}) {
     const owner = {
-      ...{ client, isOver: false, startMs: clock.nowMs() },
+      client,
+      isOver: false,
+      startMs: clock.nowMs(),
       applied: () => void outcomes.push(`${name} applied`),
       failed: (error: ApiError) => void outcomes.push(`${name}: ${error.message}`),
     };
@@ -179,7 +183,10 @@ describe("time-outs", () => {
   test("one that was accepted tells the presumed cause, by when it was made", () => {
     const starts: number[] = [];
     proposer = new Proposer({
-      ...{ node, ids, clock, wake: () => {} },
+      node,
+      ids,
+      clock,
+      wake: () => {},
       requestBytesMax: REQUEST_BYTES_MAX,
       requestTimeoutMs: TIMEOUT_MS,
       timeoutCause: (startMs) => {
@@ -379,8 +386,13 @@ describe("what a leader took with it", () => {
 
   test("is kept up to a bound", () => {
     proposer = new Proposer({
-      ...{ node, ids, clock, wake() {}, queuedBytesMax: 7 / serverLimits.proposalsKeptShare },
-      ...{ requestBytesMax: REQUEST_BYTES_MAX, requestTimeoutMs: TIMEOUT_MS },
+      node,
+      ids,
+      clock,
+      wake() {},
+      queuedBytesMax: 7 / serverLimits.proposalsKeptShare,
+      requestBytesMax: REQUEST_BYTES_MAX,
+      requestTimeoutMs: TIMEOUT_MS,
     });
     for (const text of ["one", "two", "six"]) {
       propose(text);

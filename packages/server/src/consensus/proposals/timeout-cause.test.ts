@@ -17,7 +17,8 @@ beforeEach(() => {
   connectedSince = new Map();
   members = [1n, 2n, 3n];
   cause = new TimeoutCause({
-    ...{ node, clock },
+    node,
+    clock,
     electionTimeoutMs: ELECTION_TIMEOUT_MS,
     connectedSinceMs: (id) => connectedSince.get(id),
     members: () => members,
@@ -34,9 +35,12 @@ test("made within two election time-outs before the election: the leader before 
   connectedSince.set(2n, 0);
   elect(1n);
   expect([7_999, 8_000, 8_001, 9_999, 10_000, 10_001].map((ms) => cause.of(ms))).toEqual([
-    ...["timeout", "timeout"],
-    ...["timeoutLeaderFailed", "timeoutLeaderFailed"],
-    ...["timeout", "timeout"],
+    "timeout",
+    "timeout",
+    "timeoutLeaderFailed",
+    "timeoutLeaderFailed",
+    "timeout",
+    "timeout",
   ]);
 });
 

@@ -28,11 +28,14 @@ class Rig {
     this.#life = life;
     const logger = { warn: (text: string) => void this.warnings.push(text) };
     const ownClock = {
-      ...{ wallMs: () => clock.wallMs(), nowMs: () => clock.nowMs() },
+      wallMs: () => clock.wallMs(),
+      nowMs: () => clock.nowMs(),
       every: (ms: number, run: () => void) => clock.every(ms, () => life.isDead || run()),
     };
     this.times = new RevisionTimes({
-      ...{ owner, spansMax, clock: ownClock as never },
+      owner,
+      spansMax,
+      clock: ownClock as never,
       file: { fs, path: PATH, clock, logger: logger as never },
       node: { leader: 1n, lastIndex: this.written.length - 1, termAt: () => this.term },
       reads: { wait: (read) => (this.isConnected ? read.ready() : void this.#waiting.push(read)) },

@@ -58,7 +58,9 @@ export class RevisionTimes {
     const { dataDir, log } = parts.disk;
     const path = join(dataDir.memberDirectory, "revision-times");
     return new RevisionTimes({
-      ...{ clock, node, reads },
+      clock,
+      node,
+      reads,
       file: isEphemeral ? undefined : { fs, path, clock, logger },
       owner: `${log.clusterId} ${log.memberId}`,
       revision: () => parts.opened.store.currentRevision,

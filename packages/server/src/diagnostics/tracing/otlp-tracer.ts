@@ -90,8 +90,12 @@ const STATUS_NAMES = Object.keys(Status);
 
 /** The codes that are the server's fault. Any other leaves the span's status unset. */
 const SERVER_ERRORS: ReadonlySet<StatusCode> = new Set([
-  ...[Status.UNKNOWN, Status.DEADLINE_EXCEEDED, Status.UNIMPLEMENTED],
-  ...[Status.INTERNAL, Status.UNAVAILABLE, Status.DATA_LOSS],
+  Status.UNKNOWN,
+  Status.DEADLINE_EXCEEDED,
+  Status.UNIMPLEMENTED,
+  Status.INTERNAL,
+  Status.UNAVAILABLE,
+  Status.DATA_LOSS,
 ]);
 
 function endSpan(span: Span, code: StatusCode, message: string): void {

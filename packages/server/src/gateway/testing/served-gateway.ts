@@ -42,7 +42,9 @@ export async function serve(
       : { kind: "stream", open: given.stream, observer },
   ]);
   const gateway = new JsonGateway({
-    ...{ methods: new Map(table), clock: nodeClock, messageBytesMax: 1000 },
+    methods: new Map(table),
+    clock: nodeClock,
+    messageBytesMax: 1000,
     ...options,
   });
   const listening = createServer({ IncomingMessage: UpgradableRequest }, gateway.pages);

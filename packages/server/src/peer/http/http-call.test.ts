@@ -15,8 +15,15 @@ async function isDestroyed(kept: KeptConnections | undefined): Promise<boolean> 
   await callPeer(
     { dialer: { open: () => request } as unknown as Dialer, clock: new SimulatedClock() },
     {
-      ...{ url: "https://peer", path: "/", method: "POST", headers: {}, body: undefined },
-      ...{ kept, signal: undefined, timeoutMs: 1_000, answerBytesMax: 100 },
+      url: "https://peer",
+      path: "/",
+      method: "POST",
+      headers: {},
+      body: undefined,
+      kept,
+      signal: undefined,
+      timeoutMs: 1_000,
+      answerBytesMax: 100,
     },
   );
   return request.destroyed;

@@ -49,7 +49,9 @@ function dbOf(totalBytes: number, failAfterBytes = Number.POSITIVE_INFINITY) {
     }
   }
   const db: SnapshotContent = {
-    ...{ form: "database", totalBytes, chunks: chunks() },
+    form: "database",
+    totalBytes,
+    chunks: chunks(),
     close: () => void read.closed++,
   };
   return { db, read };

@@ -21,12 +21,14 @@ test.each([
   });
   const onLost = vi.fn();
   const writer = new StreamWriter({
-    ...{ kind: "message", localId: 1n, peerId: 2n, clock, onLost },
-    ...{
-      entries: new EntriesEncoder(),
-      logger: recordingLogger(),
-      timeouts: defaultStreamTimeouts,
-    },
+    kind: "message",
+    localId: 1n,
+    peerId: 2n,
+    clock,
+    onLost,
+    entries: new EntriesEncoder(),
+    logger: recordingLogger(),
+    timeouts: defaultStreamTimeouts,
     status: { activate() {}, deactivate() {} },
     cells: { sentBytes: { value: 0 }, sendFailures: { value: 0 } },
   } as unknown as StreamWriterOptions);

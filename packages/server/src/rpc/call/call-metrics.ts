@@ -101,9 +101,19 @@ const REQUEST_TYPES: ReadonlyMap<string, string> = new Map([
   ["/etcdserverpb.Maintenance/Alarm", "Alarm"],
   ...["AuthEnable", "AuthDisable", "AuthStatus", "Authenticate"].map(named("Auth")),
   ...[
-    ...["UserAdd", "UserGet", "UserList", "UserDelete", "UserChangePassword"],
-    ...["UserGrantRole", "UserRevokeRole", "RoleAdd", "RoleGet", "RoleList", "RoleDelete"],
-    ...["RoleGrantPermission", "RoleRevokePermission"],
+    "UserAdd",
+    "UserGet",
+    "UserList",
+    "UserDelete",
+    "UserChangePassword",
+    "UserGrantRole",
+    "UserRevokeRole",
+    "RoleAdd",
+    "RoleGet",
+    "RoleList",
+    "RoleDelete",
+    "RoleGrantPermission",
+    "RoleRevokePermission",
   ].map((name): [string, string] => [`/etcdserverpb.Auth/${name}`, `Auth${name}`]),
 ]);
 

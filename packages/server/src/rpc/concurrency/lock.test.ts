@@ -35,8 +35,10 @@ afterAll(async () => {
 function askRaw(name: string, lease: bigint): { cut(): void } {
   const session = connectHttp2(`http://${server.endpoints[0]}`);
   const stream = session.request({
-    ...{ ":method": "POST", ":path": "/v3lockpb.Lock/Lock" },
-    ...{ "content-type": "application/grpc", te: "trailers" },
+    ":method": "POST",
+    ":path": "/v3lockpb.Lock/Lock",
+    "content-type": "application/grpc",
+    te: "trailers",
   });
   for (const source of [session, stream]) source.on("error", () => {});
   const message = v3lockpb.LockRequest.encode({ name: Buffer.from(name), lease }).finish();

@@ -20,7 +20,8 @@ test.each([
 ])("without a quorum, %s that is not serializable is not read", (_what, name, request) => {
   // There is no store to read from.
   const service = new KvService({
-    ...{ txnOpsMax: 128, quota: { allows: () => true } },
+    txnOpsMax: 128,
+    quota: { allows: () => true },
     reads: { wait: (owner: ReadOwner) => owner.failed(apiError("timeout")) },
   } as unknown as KvServiceOptions);
   const method = new Map(service.methods()).get(`/etcdserverpb.KV/${name}`)!;

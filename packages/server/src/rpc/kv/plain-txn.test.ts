@@ -33,12 +33,11 @@ const deleteOf = (fields: Partial<etcdserverpb.DeleteRangeRequest> = {}): Op => 
 const plain = (txn: Partial<Txn>, opsMax = OPS_MAX) => plainTxnPutBytes(encode(txn), opsMax);
 
 const TARGETS: Compare["targetUnion"][] = [
-  ...[undefined, { $case: "version", value: -1 } as const],
-  ...[
-    { $case: "createRevision", value: 0 } as const,
-    { $case: "lease", value: 2n ** 62n } as const,
-  ],
-  ...[{ $case: "modRevision", value: 5_000_000_000 } as const],
+  undefined,
+  { $case: "version", value: -1 } as const,
+  { $case: "createRevision", value: 0 } as const,
+  { $case: "lease", value: 2n ** 62n } as const,
+  { $case: "modRevision", value: 5_000_000_000 } as const,
   { $case: "value", value: Buffer.alloc(300) } as const,
 ];
 
@@ -67,18 +66,21 @@ test("leaves every other one to the decoder", () => {
     request: { $case: "requestTxn", value: TxnRequest.fromPartial({ success }) },
   };
   const others: Partial<Txn>[] = [
-    ...[{}, { compare }, { success: [rangeOf()] }, { compare, failure: [rangeOf()] }],
-    ...[{ success: [putOf(), putOf()] }, { success: [putOf(), rangeOf()] }, { success: [nested] }],
-    ...[{ success: [{ request: undefined }] }, { success: [putOf({ lease: 1n })] }],
-    ...[{ success: [putOf({ key: utf8("") })] }, { success: [putOf({ ignoreValue: true })] }],
-    ...[
-      { success: [deleteOf({ rangeEnd: utf8("z") })] },
-      { success: [deleteOf({ prevKv: true })] },
-    ],
-    ...[
-      { success, failure: [rangeOf({ limit: 1 })] },
-      { success, failure: [putOf({ lease: 1n })] },
-    ],
+    {},
+    { compare },
+    { success: [rangeOf()] },
+    { compare, failure: [rangeOf()] },
+    { success: [putOf(), putOf()] },
+    { success: [putOf(), rangeOf()] },
+    { success: [nested] },
+    { success: [{ request: undefined }] },
+    { success: [putOf({ lease: 1n })] },
+    { success: [putOf({ key: utf8("") })] },
+    { success: [putOf({ ignoreValue: true })] },
+    { success: [deleteOf({ rangeEnd: utf8("z") })] },
+    { success: [deleteOf({ prevKv: true })] },
+    { success, failure: [rangeOf({ limit: 1 })] },
+    { success, failure: [putOf({ lease: 1n })] },
     { success, compare: [compareOf({ key: utf8("") })] },
     { success, compare: [compareOf({ rangeEnd: utf8("z") })] },
     { success, compare: [...compare, ...compare, ...compare] },
@@ -98,7 +100,8 @@ test("never says of damaged bytes what the decoder and the checks do not say", (
   for (let i = 0; i < 50_000; i++) {
     const message = encode({
       compare: some(() => compareOf({ result: one([0, 1, 2]), targetUnion: one(TARGETS) })),
-      ...{ success: some(op), failure: some(op) },
+      success: some(op),
+      failure: some(op),
     });
     // Tags, lengths near those in use, and the bounds of a varint's bytes.
     for (let changes = prng.below(4); changes > 0 && message.length > 0; changes--) {

@@ -11,7 +11,10 @@ function serving() {
   const sent: string[] = [];
   const begun: ((renewed: Renewed) => void)[] = [];
   const call = {
-    ...{ cancelled: false, isPaused: false, onMessage(_: Buffer) {}, onHalfClose() {} },
+    cancelled: false,
+    isPaused: false,
+    onMessage(_: Buffer) {},
+    onHalfClose() {},
     write(message: Uint8Array) {
       const { ID, TTL } = LeaseKeepAliveResponse.decode(message);
       sent.push(`${ID}: ${TTL}`);

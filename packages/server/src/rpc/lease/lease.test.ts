@@ -13,7 +13,9 @@ test("long lists of leases take turns, and none is made for a caller that has go
   };
   const service = new LeaseService({
     opened: { auth: { anonymousRefusal() {} }, lessor: { leases } },
-    ...{ identities: {}, replier: { withHeader() {} }, readQueue: new WorkQueue("reads", clock) },
+    identities: {},
+    replier: { withHeader() {} },
+    readQueue: new WorkQueue("reads", clock),
   } as unknown as LeaseServiceOptions);
   const method = new Map(service.methods()).get("/etcdserverpb.Lease/LeaseLeases")!;
   const calls = [1, 2, 3].map(() => ({ peer: {}, cancelled: false, respond() {} }));

@@ -26,12 +26,11 @@ test("a lease's keys are fetched no faster than their client reads them", async 
   const timeToLive = vi.fn(async () => undefined);
   const service = new LeaseService({
     clock: new SimulatedClock(),
-    ...{
-      identities: {},
-      authority: { timeToLive, deadlineMs: () => deadlineMs },
-      refusals: { keys() {} },
-    },
-    ...{ opened: { auth: { anonymousRefusal() {} } }, replier: { withHeader() {} } },
+    identities: {},
+    authority: { timeToLive, deadlineMs: () => deadlineMs },
+    refusals: { keys() {} },
+    opened: { auth: { anonymousRefusal() {} } },
+    replier: { withHeader() {} },
   } as unknown as LeaseServiceOptions);
   const method = new Map(service.methods()).get("/etcdserverpb.Lease/LeaseTimeToLive")!;
   const ask = (call: object, keys: boolean) => {

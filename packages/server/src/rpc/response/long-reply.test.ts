@@ -14,7 +14,8 @@ test("replies that may go on together are read in several turns", async () => {
   let [nowMs, pins] = [0, 0];
   const clock = { ...nodeClock, nowMs: () => nowMs };
   const unread = {
-    ...{ count: 1, listBytes: 3 },
+    count: 1,
+    listBytes: 3,
     keep() {
       pins++;
       return () => void pins--;

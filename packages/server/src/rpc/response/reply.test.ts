@@ -96,8 +96,12 @@ test("one record is answered in the bytes of its encoding, with a header that is
   const records = [undefined, 0, 1, 127, 128, 20_000];
   // The header is made anew when either number changes, and only then.
   for (const [revision, nextTerm] of [
-    ...[[1, 3] as const, [1, 3] as const, [300, 3] as const, [300, 4] as const],
-    ...[[2 ** 40, 4] as const, [1, 3] as const],
+    [1, 3] as const,
+    [1, 3] as const,
+    [300, 3] as const,
+    [300, 4] as const,
+    [2 ** 40, 4] as const,
+    [1, 3] as const,
   ]) {
     term = nextTerm;
     for (const length of records) {

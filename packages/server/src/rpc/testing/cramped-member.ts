@@ -37,8 +37,10 @@ export async function startCrampedMember(
   return {
     send(method, message) {
       const stream = session.request({
-        ...{ ":method": "POST", ":path": `/etcdserverpb.KV/${method}` },
-        ...{ "content-type": "application/grpc", te: "trailers" },
+        ":method": "POST",
+        ":path": `/etcdserverpb.KV/${method}`,
+        "content-type": "application/grpc",
+        te: "trailers",
       });
       return stream.end(Buffer.from([0, 0, 0, 0, message.length, ...message]));
     },

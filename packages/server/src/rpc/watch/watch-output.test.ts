@@ -51,7 +51,10 @@ function open(replyBytesMax = Number.POSITIVE_INFINITY) {
     messages.push([]);
   };
   const call = {
-    ...{ peer: {}, beginPieces, writePieces, openFrame: () => undefined },
+    peer: {},
+    beginPieces,
+    writePieces,
+    openFrame: () => undefined,
     fail: (code: number) => failures.push(code),
     refusesReply: (length: number) =>
       length > replyBytesMax && failures.push(Status.RESOURCE_EXHAUSTED) > 0,
@@ -66,14 +69,14 @@ function open(replyBytesMax = Number.POSITIVE_INFINITY) {
       ),
   } as unknown as StreamCall;
   const service = new WatchService({
-    ...{ hub: opened.watchHub, auth: opened.auth, identities: { areNeeded: false } as Identities },
-    ...{
-      reads: { wait() {} },
-      clock: nodeClock,
-      prng: createPrng(1),
-      fragmentBytes: FRAGMENT_BYTES,
-      progressIntervalMs: 1e6,
-    },
+    hub: opened.watchHub,
+    auth: opened.auth,
+    identities: { areNeeded: false } as Identities,
+    reads: { wait() {} },
+    clock: nodeClock,
+    prng: createPrng(1),
+    fragmentBytes: FRAGMENT_BYTES,
+    progressIntervalMs: 1e6,
   });
   const [, method] = service.methods()[0]!;
   if (method.kind === "stream") method.open(call);
@@ -82,7 +85,9 @@ function open(replyBytesMax = Number.POSITIVE_INFINITY) {
     call.onMessage!(Buffer.from(WatchRequest.encode(request).finish()));
   };
   return {
-    ...{ call, failures, ask },
+    call,
+    failures,
+    ask,
     watch: (value: object = {}) =>
       ask({ $case: "createRequest", value: { ...ALL, prevKv: true, ...value } }),
     /** Until nothing has come for a while. */

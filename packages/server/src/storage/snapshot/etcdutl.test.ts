@@ -54,9 +54,17 @@ describe.skipIf(etcdutl === undefined)("beside etcdutl snapshot restore", () => 
     const ours = join(directory, `kvorum-${bump}`);
     const engine = await loadEngine("leveldb");
     await restoreSnapshot({
-      ...{ fs: nodeFileSystem, file, engine, name: "b", dataDir: ours, initialCluster },
-      ...{ initialClusterToken: "tok", initialAdvertisePeerUrls: [peer], skipHashCheck: false },
-      ...{ bumpRevision: bump, markCompacted: bump > 0 },
+      fs: nodeFileSystem,
+      file,
+      engine,
+      name: "b",
+      dataDir: ours,
+      initialCluster,
+      initialClusterToken: "tok",
+      initialAdvertisePeerUrls: [peer],
+      skipHashCheck: false,
+      bumpRevision: bump,
+      markCompacted: bump > 0,
     });
 
     const backend = await engine.open({ directory: join(ours, "member", "db") });

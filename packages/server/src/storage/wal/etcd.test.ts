@@ -46,7 +46,8 @@ describe.skipIf(command === undefined)("with a real etcd", () => {
 
   test("its log is read whole", async () => {
     const { metadata, hardState, entries, snapshots } = await readWal({
-      ...{ fs, directory },
+      fs,
+      directory,
       snapshot: START,
     });
     expect(metadata.memberId).toBeGreaterThan(0n);

@@ -83,7 +83,9 @@ describe("a new log", () => {
     expect(found).toBeLessThan(60);
     const fs = await newFileSystem();
     const wal = await Wal.create({
-      ...{ fs, directory: WAL_DIRECTORY, metadata: METADATA },
+      fs,
+      directory: WAL_DIRECTORY,
+      metadata: METADATA,
       initial: { entries, hardState: hardState(3) },
     });
     await wal.append(undefined, makeEntries(4, 1), SYNC);

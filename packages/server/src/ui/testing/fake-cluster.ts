@@ -30,7 +30,10 @@ export function fakeCluster(members: readonly FakeMember[]): ClusterAccess {
   const { MemberListResponse, StatusResponse } = etcdserverpb;
   const list = fill(MemberListResponse, {
     members: members.map(({ id, name }) => ({
-      ...{ ID: id, name, peerURLs: [`http://${name}:2380`], isLearner: false },
+      ID: id,
+      name,
+      peerURLs: [`http://${name}:2380`],
+      isLearner: false,
       clientURLs: name === "" ? [] : [`http://${name}:2379`],
     })),
   });
