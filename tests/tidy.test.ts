@@ -32,14 +32,14 @@ const ARROWS: Record<string, readonly string[]> = {
  * stands before it. ARCHITECTURE.md says what the floors do.
  */
 const SERVER_LAYERS = [
-  ...["limits", "start-error", "admission"],
-  ...["timing", "config", "observe"],
-  ...["tls", "http", "v2", "cluster", "discovery", "storage", "peer", "listen", "auth"],
-  ...["member-options", "quota", "state", "apply", "consensus", "lease", "compaction"],
-  ...["corruption", "membership", "boot", "convert", "adopt", "gateway", "rpc", "diagnostics"],
-  ...["member", "backup", "ui", "serve"],
-  ...["embed", "released-options", "process", "main", "index"],
-];
+  ["limits", "start-error", "admission"],
+  ["timing", "config", "observe"],
+  ["tls", "http", "v2", "cluster", "discovery", "storage", "peer", "listen", "auth"],
+  ["member-options", "quota", "state", "apply", "consensus", "lease", "compaction"],
+  ["corruption", "membership", "boot", "convert", "adopt", "gateway", "rpc", "diagnostics"],
+  ["member", "backup", "ui", "serve"],
+  ["embed", "released-options", "process", "main", "index"],
+].flat();
 
 /** A file is split by concept. This limit only catches one that has grown to hold several. */
 const LINES_MAX = 700;
@@ -110,6 +110,18 @@ function sources(): Source[] {
     }
   }
   return found;
+}
+
+/** The code outside the packages, except tests/released, which holds programs as they were. */
+function testsAndScripts(): Pick<Source, "path" | "text">[] {
+  return ["tests", "scripts"]
+    .flatMap((folder) =>
+      readdirSync(join(root, folder), { recursive: true, encoding: "utf8" }).map((file) =>
+        join(folder, file),
+      ),
+    )
+    .filter((path) => /\.(ts|mjs)$/.test(path) && !path.startsWith("tests/released/"))
+    .map((path) => ({ path, text: readFileSync(join(root, path), "utf8") }));
 }
 
 const all = sources();
@@ -336,6 +348,19 @@ describe("files", () => {
           const [first] = readFileSync(join(root, path), "utf8").split("\n", 1);
           return first !== "#!/bin/sh" && first !== "#!/usr/bin/env node";
         }),
+    );
+    expect(wrong).toEqual([]);
+  });
+
+  test("spread no literal only to pack lines", () => {
+    const object = /\.\.\.\{/;
+    const array = /^\s*\.\.\.\[.*\],$/;
+    // In a command line, the spread keeps a flag beside its value.
+    const flag = /["`]--?[a-z]/i;
+    const wrong = [...all, ...testsAndScripts()].flatMap(({ path, text }) =>
+      codeLines(text)
+        .filter((line) => object.test(line) || (array.test(line) && !flag.test(line)))
+        .map((line) => `${path}: ${line.trim()}`),
     );
     expect(wrong).toEqual([]);
   });

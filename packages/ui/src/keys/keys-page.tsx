@@ -72,7 +72,10 @@ function KeyList({ chosen, onChoose }: PaneProps) {
   return (
     <>
       <TreeView
-        {...{ tree, sizes, chosen, onChoose }}
+        tree={tree}
+        sizes={sizes}
+        chosen={chosen}
+        onChoose={onChoose}
         isBusy={keys.isReading.value}
         onFolder={(prefix) => (keys.folder.value = prefix)}
       />
