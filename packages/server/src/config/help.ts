@@ -2,7 +2,8 @@ import { gates } from "./feature-gates.js";
 import { type Flag, flags, type Section } from "./flags.js";
 import { environmentName } from "./sources/environment.js";
 
-const SECTIONS: readonly Section[] = [
+/** In the order of `--help`, which leaves out the flags of etcd 2 in "Legacy". */
+export const SECTIONS: readonly Section[] = [
   "Kvorum",
   "Member",
   "Clustering",
@@ -21,7 +22,7 @@ export const usageText = `Usage:
 
   kvorum [flags]
     Run a server. Every flag is also read from the environment, for example --data-dir from
-    ${environmentName("data-dir")}; a flag and its variable exclude each other.
+    ${environmentName("data-dir")}. Setting both a flag and its variable is an error.
 
   kvorum --config-file FILE
     Run a server from a YAML file. All other flags and the environment are ignored. Durations
@@ -49,20 +50,27 @@ function sectionText(section: Section): string {
   return `${section}:\n${rows.map(flagText).join("")}`;
 }
 
-function flagText(flag: Flag): string {
+/** A flag's help, followed by its status unless it is supported. */
+export function flagHelp(flag: Flag): string {
   const marks = {
     supported: "",
     ignored: " Accepted and ignored.",
-    unsupported: " Not built yet: only the default is accepted.",
+    unsupported: " Not supported: only the default is accepted.",
   };
-  const text = `  --${flag.name} '${flag.default}'\n    ${flag.help}${marks[flag.status]}\n`;
+  return flag.help + marks[flag.status];
+}
+
+function flagText(flag: Flag): string {
+  const text = `  --${flag.name} '${flag.default}'\n    ${flagHelp(flag)}\n`;
   return flag.type === "gates" ? text + gatesText() : text;
 }
 
 function gatesText(): string {
   return Object.entries(gates)
     .map(([name, gate]) => {
-      const mark = gate.status === "unsupported" ? ", not built yet" : "";
+      const mark = { supported: "", ignored: ", ignored", unsupported: ", not supported" }[
+        gate.status
+      ];
       return `      ${name} (${gate.stage.toLowerCase()}, default ${gate.default}${mark})\n`;
     })
     .join("");
