@@ -48,13 +48,13 @@ type Row = readonly [name: string, MetricType, help: string, value: (of: Archive
 
 // biome-ignore format: a table reads best as rows.
 const ROWS: readonly Row[] = [
-  ["lag_seconds", "gauge", "Age of the oldest entry that is not known to be archived.", (of) => of.lagMs / 1000],
-  ["active", "gauge", "1 on the member that uploads.", (of) => Number(of.isActive)],
-  ["revision", "gauge", "Newest archived revision.", (of) => of.status.revision],
-  ["last_base_timestamp_seconds", "gauge", "When the newest base was taken.", (of) => of.status.baseTimeMs / 1000],
-  ["uploaded_bytes_total", "counter", "Bytes uploaded by this member.", (of) => of.status.uploadedBytes],
-  ["errors_total", "counter", "Failed attempts to read or write the archive.", (of) => of.status.errors],
-  ["gaps_total", "counter", "Times that the log could not be continued.", (of) => of.status.gaps],
+  ["lag_seconds", "gauge", "Age of the oldest entry that is not known to be backed up.", (of) => of.lagMs / 1000],
+  ["active", "gauge", "1 on the member that uploads the backup, 0 on the others.", (of) => Number(of.isActive)],
+  ["revision", "gauge", "Newest revision in the backup; 0 while unknown.", (of) => of.status.revision],
+  ["last_base_timestamp_seconds", "gauge", "Unix time at which the newest base was taken; 0 while unknown.", (of) => of.status.baseTimeMs / 1000],
+  ["uploaded_bytes_total", "counter", "Bytes that this member has uploaded to the backup.", (of) => of.status.uploadedBytes],
+  ["errors_total", "counter", "Failed attempts to read or write the backup.", (of) => of.status.errors],
+  ["gaps_total", "counter", "Gaps in the backup. Revisions in a gap may not be restorable.", (of) => of.status.gaps],
 ];
 
 function familiesOf(archiver: () => Archiver | undefined): MetricFamily[] {
@@ -72,7 +72,7 @@ function familiesOf(archiver: () => Archiver | undefined): MetricFamily[] {
   const lastError: MetricFamily = {
     name: "kvorum_backup_last_error_info",
     type: "gauge",
-    help: "The last error, while the backup fails.",
+    help: "1, labelled with the last error; absent while the backup works.",
     samples() {
       const error = archiver()?.status.lastError;
       return error === undefined ? [] : [{ labels: { error }, value: 1 }];

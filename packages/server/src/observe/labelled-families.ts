@@ -15,12 +15,12 @@ export function createLabelledFamilies() {
     clientRequests: counter(
       "etcd_server_client_requests_total",
       ["client_api_version", "type"],
-      "Requests of clients, type unary or stream.",
+      "Client requests, by type: unary or stream.",
     ),
     auditLines: counter(
       "kvorum_audit_lines_total",
       ["result"],
-      "Lines of the audit log, result written or dropped.",
+      "Audit log lines, by result: written or dropped.",
     ),
     healthCheck: gauge("etcd_server_healthcheck", ["name", "type"], "Result of each check."),
     healthChecks: counter(
@@ -117,10 +117,10 @@ export class PeerHistograms {
     const sends = `${prefix}snapshot_send_total_duration_seconds`;
     const receives = `${prefix}snapshot_receive_total_duration_seconds`;
     return [
-      family({ name: trips, help: "Time to a peer and back.", label: "To" }, this.#roundTrip),
-      family({ name: sends, help: "Time of sending a snapshot.", label: "To" }, this.#snapshotSend),
+      family({ name: trips, help: "Round-trip time to a peer.", label: "To" }, this.#roundTrip),
+      family({ name: sends, help: "Time to send a snapshot.", label: "To" }, this.#snapshotSend),
       family(
-        { name: receives, help: "Time of receiving a snapshot.", label: "From" },
+        { name: receives, help: "Time to receive a snapshot.", label: "From" },
         this.#snapshotReceive,
       ),
     ];

@@ -142,7 +142,7 @@ function factFamilies(facts: () => NodeFacts): readonly MetricFamily[] {
     ["etcd_server_go_version", "server_go_version", "runtimeVersion", "Version of the runtime."],
     ["etcd_server_id", "server_id", "memberId", "Id of this member."],
     ["etcd_cluster_version", "cluster_version", "clusterVersion", "Version of the cluster."],
-    ["kvorum_engine_info", "engine", "engine", "Storage engine of this member."],
+    ["kvorum_engine_info", "engine", "engine", "1, labelled with this member's storage engine."],
   ] as const;
   // A version that was left stays on the page as 0, as in etcd.
   return rows.map(([name, label, fact, help]) => {

@@ -11,16 +11,16 @@ export function processFamilies(startSeconds: number): readonly MetricFamily[] {
   const limit = openFilesLimit();
   const rows: readonly (readonly [string, MetricType, string, () => number | undefined])[] = [
     ["process_cpu_seconds_total", "counter", "CPU time in seconds.", cpuSeconds],
-    ["process_max_fds", "gauge", "Most file descriptors the process may open.", () => limit],
+    ["process_max_fds", "gauge", "Limit on open file descriptors.", () => limit],
     ["process_open_fds", "gauge", "Open file descriptors.", openFiles],
-    ["process_resident_memory_bytes", "gauge", "Memory in RAM.", residentBytes],
+    ["process_resident_memory_bytes", "gauge", "Resident memory.", residentBytes],
     ["process_virtual_memory_bytes", "gauge", "Virtual memory.", virtualBytes],
-    ["process_start_time_seconds", "gauge", "Start, since the epoch.", () => startSeconds],
-    ["os_fd_limit", "gauge", "Most file descriptors the process may open.", () => limit],
+    ["process_start_time_seconds", "gauge", "Start as a Unix time.", () => startSeconds],
+    ["os_fd_limit", "gauge", "Limit on open file descriptors.", () => limit],
     ["os_fd_used", "gauge", "Open file descriptors.", openFiles],
     ["nodejs_heap_size_used_bytes", "gauge", "JavaScript heap in use.", heapUsed],
-    ["nodejs_heap_size_total_bytes", "gauge", "JavaScript heap.", heapTotal],
-    ["nodejs_external_memory_bytes", "gauge", "Memory outside of that heap.", externalBytes],
+    ["nodejs_heap_size_total_bytes", "gauge", "JavaScript heap size.", heapTotal],
+    ["nodejs_external_memory_bytes", "gauge", "Off-heap memory of buffers.", externalBytes],
   ];
   return rows.map(([name, type, help, read]) => ({
     name,

@@ -24,11 +24,11 @@ export function resourceFamilies(budgets: () => readonly BudgetUse[]): readonly 
   const uses = (): Values => budgets().map(({ name, usedBytes }) => [name, usedBytes]);
   // biome-ignore format: a table reads best as rows.
   const rows: readonly (readonly [string, MetricType, string, () => Values, string])[] = [
-    ["kvorum_queue_length", "gauge", "queue", lengths, "Requests that wait to be admitted."],
-    ["kvorum_queue_wait_seconds_total", "counter", "queue", waits, "Time that they waited, summed over all."],
-    ["kvorum_throttled_seconds_total", "counter", "work", sleeps, "Time that work slept or waited under backpressure."],
+    ["kvorum_queue_length", "gauge", "queue", lengths, "Requests waiting in an admission queue."],
+    ["kvorum_queue_wait_seconds_total", "counter", "queue", waits, "Total time that requests have waited in an admission queue."],
+    ["kvorum_throttled_seconds_total", "counter", "work", sleeps, "Total time that a kind of work has slept or waited under backpressure."],
     ["kvorum_memory_budget_bytes", "gauge", "budget", limits, "Size of a memory budget."],
-    ["kvorum_memory_budget_used_bytes", "gauge", "budget", uses, "Bytes of it in use."],
+    ["kvorum_memory_budget_used_bytes", "gauge", "budget", uses, "Bytes of a memory budget that are in use."],
   ];
   return rows.map(([name, type, label, read, help]) => ({
     name,

@@ -6,23 +6,23 @@ const fine = exponentialBounds(0.0001, { factor: 2, count: 20 });
 
 // biome-ignore format: a table reads best as rows.
 const table = [
-  ["backendCommit", "etcd_disk_backend_commit_duration_seconds", disk, "Time of an engine commit."],
-  ["backendDefrag", "etcd_disk_backend_defrag_duration_seconds", exponentialBounds(0.1, { factor: 2, count: 13 }), "Time of a defragmentation."],
-  ["backendSnapshot", "etcd_disk_backend_snapshot_duration_seconds", exponentialBounds(0.01, { factor: 2, count: 17 }), "Time of saving a snapshot."],
+  ["backendCommit", "etcd_disk_backend_commit_duration_seconds", disk, "Duration of an engine commit."],
+  ["backendDefrag", "etcd_disk_backend_defrag_duration_seconds", exponentialBounds(0.1, { factor: 2, count: 13 }), "Duration of a defragmentation."],
+  ["backendSnapshot", "etcd_disk_backend_snapshot_duration_seconds", exponentialBounds(0.01, { factor: 2, count: 17 }), "Time to save a snapshot."],
   ["walSync", "etcd_disk_wal_fsync_duration_seconds", disk, "Time until a write to the write-ahead log was durable."],
-  ["walWrite", "etcd_disk_wal_write_duration_seconds", disk, "Time of a write to the write-ahead log."],
-  ["hash", "etcd_mvcc_hash_duration_seconds", exponentialBounds(0.01, { factor: 2, count: 15 }), "Time of hashing the store."],
-  ["hashByRevision", "etcd_mvcc_hash_rev_duration_seconds", exponentialBounds(0.01, { factor: 2, count: 15 }), "Time of hashing the store at a revision."],
-  ["snapshotSync", "etcd_snap_fsync_duration_seconds", disk, "Time of syncing a Raft snapshot file."],
-  ["snapshotDbSync", "etcd_snap_db_fsync_duration_seconds", disk, "Time of syncing a received db file."],
-  ["snapshotDbSave", "etcd_snap_db_save_total_duration_seconds", exponentialBounds(0.1, { factor: 2, count: 10 }), "Time of saving a received db file."],
-  ["snapshotSave", "etcd_debugging_snap_save_total_duration_seconds", disk, "Time of saving a Raft snapshot."],
-  ["snapshotMarshal", "etcd_debugging_snap_save_marshalling_duration_seconds", disk, "Time of encoding a Raft snapshot."],
+  ["walWrite", "etcd_disk_wal_write_duration_seconds", disk, "Duration of a write to the write-ahead log."],
+  ["hash", "etcd_mvcc_hash_duration_seconds", exponentialBounds(0.01, { factor: 2, count: 15 }), "Time to hash the store."],
+  ["hashByRevision", "etcd_mvcc_hash_rev_duration_seconds", exponentialBounds(0.01, { factor: 2, count: 15 }), "Time to hash the store at a revision."],
+  ["snapshotSync", "etcd_snap_fsync_duration_seconds", disk, "Time to sync a Raft snapshot file."],
+  ["snapshotDbSync", "etcd_snap_db_fsync_duration_seconds", disk, "Time to sync a received db file."],
+  ["snapshotDbSave", "etcd_snap_db_save_total_duration_seconds", exponentialBounds(0.1, { factor: 2, count: 10 }), "Time to save a received db file."],
+  ["snapshotSave", "etcd_debugging_snap_save_total_duration_seconds", disk, "Time to save a Raft snapshot."],
+  ["snapshotMarshal", "etcd_debugging_snap_save_marshalling_duration_seconds", disk, "Time to encode a Raft snapshot."],
   ["compactionPauseMs", "etcd_debugging_mvcc_db_compaction_pause_duration_milliseconds", exponentialBounds(1, { factor: 2, count: 13 }), "Milliseconds a compaction held up requests."],
   ["compactionTotalMs", "etcd_debugging_mvcc_db_compaction_total_duration_milliseconds", exponentialBounds(100, { factor: 2, count: 14 }), "Milliseconds of a whole compaction."],
   ["indexCompactionPauseMs", "etcd_debugging_mvcc_index_compaction_pause_duration_milliseconds", exponentialBounds(0.5, { factor: 2, count: 14 }), "Milliseconds the index's compaction held up requests."],
   ["leaseTtl", "etcd_debugging_lease_ttl_total", exponentialBounds(1, { factor: 2, count: 24 }), "TTLs of granted leases in seconds."],
-  ["eventLoopDelay", "kvorum_event_loop_delay_seconds", disk, "How late each Raft tick ran."],
+  ["eventLoopDelay", "kvorum_event_loop_delay_seconds", disk, "Event loop delay: how late each Raft tick ran."],
 ] as const;
 
 export type HistogramName = (typeof table)[number][0];
@@ -93,8 +93,8 @@ export class RequestHistograms {
 
   families(): readonly MetricFamily[] {
     return [
-      family("etcd_server_apply_duration_seconds", this.#apply, "Time of applying an entry."),
-      family("etcd_server_request_duration_seconds", this.#request, "Time of a request."),
+      family("etcd_server_apply_duration_seconds", this.#apply, "Time to apply an entry."),
+      family("etcd_server_request_duration_seconds", this.#request, "Duration of a request."),
     ];
   }
 }
