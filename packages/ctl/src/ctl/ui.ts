@@ -2,23 +2,23 @@ import { badArguments } from "../cli/ctl-error.js";
 import { flag } from "../cli/flags.js";
 import { ctlVerb } from "./context.js";
 
-const DESCRIPTION = `Serves a page to look into the cluster, for a browser on this machine
+const DESCRIPTION = `Serves the web console to a browser on this machine
 
-The page shows keys and their history, watches, members, and users and roles, of any cluster
-that the global flags name: of Kvorum, or of etcd 3.4 and later. Its requests go through this
-process, which keeps the certificates and passwords that it was given.
+The console shows keys and their history, watches, members, users and roles. It works with any
+cluster that the global flags name, whether Kvorum or etcd 3.4 and later. Its requests go through
+this process, so certificates and passwords never reach the browser.
 
-The address that is printed works once; when it was used, the next one is printed. Ctrl-C ends
-the page. From another machine: ssh -L 8080:127.0.0.1:8080 HOST kvorumctl ui --port 8080`;
+The printed URL works only once; after it is used, a new one is printed. Ctrl-C stops the
+console. From another machine: ssh -L 8080:127.0.0.1:8080 HOST kvorumctl ui --port 8080`;
 
 export const ui = ctlVerb({
   name: "ui",
   usage: "ui",
-  summary: "Serves a page to look into the cluster",
+  summary: "Serves the web console",
   description: DESCRIPTION,
   flags: {
-    port: flag.uint("port of 127.0.0.1 to serve on (0 means any that is free)"),
-    "no-browser": flag.bool("print the address only, and open no browser"),
+    port: flag.uint("port to listen on at 127.0.0.1 (0 picks a free one)"),
+    "no-browser": flag.bool("print the URL without opening a browser"),
   },
   async run(context, { args, flags }) {
     if (args.length > 0) throw badArguments("ui takes no arguments");

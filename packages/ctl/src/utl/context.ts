@@ -5,7 +5,7 @@ import { type Verb, type VerbSpec, verb } from "../cli/verb.js";
 
 /** The flags that every verb of kvorumutl takes. */
 export const globals = {
-  timeout: flag.duration("time to wait to obtain a file lock on db file (0: for ever)", 10_000),
+  timeout: flag.duration("time to wait to obtain a file lock on db file (0 waits forever)", 10_000),
   "write-out": flag.string(
     "set the output format (fields, json, protobuf, simple, table)",
     "simple",

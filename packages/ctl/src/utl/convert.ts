@@ -26,7 +26,7 @@ const flags = {
   "previous-backend": flag.string("The module that wrote the data, if its engine is not built in"),
   "wal-dir": flag.string("Path to the WAL directory (use --data-dir if none given)"),
   "quota-backend-bytes": flag.int(
-    "The member's quota, which the store must not outgrow; 0 means 2 GiB, below 0 no quota",
+    "The member's quota, which the store must not outgrow; 0 means 2 GiB, negative means no quota",
   ),
   "dry-run": flag.bool("Check the data and print the space needed, without converting"),
 } as const;

@@ -30,7 +30,7 @@ export const restoreFlags = {
   "skip-hash-check": flag.bool(
     "Ignore snapshot integrity hash value (required if copied from data directory)",
   ),
-  "initial-memory-map-size": flag.uint("Accepted and without effect: no engine needs it"),
+  "initial-memory-map-size": flag.uint("Accepted and ignored: no engine needs it"),
   "bump-revision": flag.uint("How much to increase the latest revision after restore"),
   "mark-compacted": flag.bool(
     "Mark the latest revision after restore as the point of scheduled compaction (required if " +

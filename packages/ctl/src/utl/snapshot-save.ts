@@ -16,7 +16,7 @@ import { backendFlag, lockWithin, stoppedMember } from "./stopped-member.js";
 export const snapshotSave = utlVerb({
   name: "save",
   usage: "save <filename> --data-dir {member's dir} [options]",
-  summary: "Stores the data of a member that does not run to a snapshot file",
+  summary: "Saves the data of a stopped member to a snapshot file",
   flags: {
     "data-dir": flag.string("Required. Path to the member's data directory"),
     "wal-dir": flag.string("Path to the WAL directory (use --data-dir if none given)"),

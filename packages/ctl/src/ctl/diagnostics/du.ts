@@ -39,7 +39,7 @@ export const du = ctlVerb({
   name: "du",
   usage: "du [options] [prefix]",
   dataArgs: 1,
-  summary: "Shows what fills the store, by prefix",
+  summary: "Shows the store's space usage by key prefix",
   flags: {
     depth: flag.int('group keys by this many "/"-separated segments after the prefix', 1),
     limit: flag.int(`rows in each list (0 means ${PREFIX_ROWS} prefixes and ${KEY_ROWS} keys)`),

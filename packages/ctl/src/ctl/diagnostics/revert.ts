@@ -16,12 +16,12 @@ import { parseToTime, revisionAtTime } from "./revision-at-time.js";
 
 const revertFlags = {
   prefix: flag.bool("revert all keys with this prefix"),
-  "to-revision": flag.int("the revision whose state to bring back"),
+  "to-revision": flag.int("the revision to revert to"),
   "to-time": flag.string(
-    "the same by time: one with a zone, such as 2027-01-03T14:05+01:00 or @1798981500, or an age such as 10m",
+    "the time to revert to: with a zone, such as 2027-01-03T14:05+01:00 or @1798981500, or an age such as 10m",
   ),
   yes: flag.bool("don't ask for confirmation", false, { shorthand: "y" }),
-  resume: flag.string("continue an earlier revert, which prints this value"),
+  resume: flag.string("continue an interrupted revert, with the value that it printed"),
   cluster: flag.bool("ask all members of the cluster for the revision at --to-time"),
   escaped: escapedFlag,
 } as const;
@@ -31,7 +31,7 @@ export const revert = ctlVerb({
   needsFullName: true,
   usage: "revert [options] <key> (--to-revision N | --to-time T)",
   dataArgs: 1,
-  summary: "Writes the earlier state of a key or prefix as new revisions",
+  summary: "Reverts a key or prefix to an earlier state, by writing new revisions",
   flags: revertFlags,
   async run(context, { args, flags }) {
     const { key, time, resumed } = readArguments(args, flags);

@@ -18,14 +18,14 @@ export const top = ctlVerb({
   name: "top",
   needsFullName: true,
   usage: "top [flags]",
-  summary: "Shows who loaded the cluster in the last minute, by client, method and key prefix",
+  summary: "Shows the cluster's load in the last minute, by client, method and key prefix",
   description:
     "Asks all members, and refreshes until Ctrl-C. Needs the root role if authentication is on.\n" +
-    "With --once the exit status is 1 if a member did not answer.",
+    "With --once the exit status is 1 if a member did not respond.",
   flags: {
     once: flag.bool("print one report and exit"),
-    interval: flag.duration("time between two reports", 2_000),
-    limit: flag.uint("rows of each list", 10),
+    interval: flag.duration("interval between reports", 2_000),
+    limit: flag.uint("rows in each list", 10),
   },
   async run(context, { args, flags }) {
     const report = new Report(context);

@@ -21,7 +21,7 @@ export const snapshotRestore = offlineVerb({
     "initial-advertise-peer-urls": flag.string("This member's peer URLs", "http://localhost:2380"),
     name: flag.string("Human-readable name for this member", "default"),
     "skip-hash-check": flag.bool("Ignore snapshot integrity hash value"),
-    "initial-memory-map-size": flag.uint("Accepted and without effect: no engine needs it"),
+    "initial-memory-map-size": flag.uint("Accepted and ignored: no engine needs it"),
     "bump-revision": flag.uint("How much to increase the latest revision after restore"),
     "mark-compacted": flag.bool("Mark the latest revision after restore as compacted"),
     backend: flag.string("Storage engine to restore into", "lmdb"),

@@ -23,11 +23,11 @@ import { consoleLine, consoleWarning } from "../console-line.js";
 /** Those that a member has too are named as there. */
 export const archiveFlags = {
   timeline: flag.string('Use only this timeline, as "backup list" names it'),
-  "backup-key-file": flag.string("The file with the key that the backup is encrypted with"),
+  "backup-key-file": flag.string("File with the backup's encryption key"),
   "backup-s3-endpoint": flag.string("URL of an S3-compatible server"),
-  "backup-s3-region": flag.string("The bucket's region"),
-  "backup-s3-path-style": flag.bool("Put the bucket in the path, not in the host name"),
-  "backup-s3-ca-file": flag.string("CAs that may sign the S3 server's certificate"),
+  "backup-s3-region": flag.string("Region of the S3 bucket"),
+  "backup-s3-path-style": flag.bool("Use path-style S3 URLs, with the bucket in the path"),
+  "backup-s3-ca-file": flag.string("CA file to verify the S3 server's certificate"),
 } as const;
 
 /** How often progress is logged where no terminal shows a bar. */

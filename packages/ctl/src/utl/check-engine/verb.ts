@@ -16,13 +16,13 @@ export const checkEngine = utlVerb({
   usage: "check-engine <engine> [options]",
   summary: "Checks that a storage engine keeps a member's data safe",
   description:
-    "Checks a storage engine against the rules of the port, and under a real member.\n" +
+    "Checks a storage engine with the conformance kit, and then under a real member.\n" +
     "<engine> is what --backend takes. Power cuts and a full disk need Linux and root; they use\n" +
-    "file systems that are made for them, in the scratch directory. The exit code is 1 if a rule\n" +
+    "temporary file systems in the scratch directory. The exit code is 1 if a rule\n" +
     "fails. A rule that could not be checked does not fail, but the verdict says so.",
   flags: {
     "scratch-dir": flag.string(
-      "Directory in which trial stores are made and removed (default: the temporary directory)",
+      "Directory for the temporary test stores (default: the system's temporary directory)",
     ),
     seed: flag.string(
       "Seed of the random checks, to repeat a run (default: KVORUM_SEED, or random)",
