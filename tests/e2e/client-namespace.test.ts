@@ -115,6 +115,8 @@ describe.each([
     expect(await kv.getJson("none")).toBeUndefined();
     await kv.put("bad", "{");
     await expect(kv.getJson("bad")).rejects.toThrow(/^the value of "bad" is no JSON: /);
-    await expect(kv.putJson("a", undefined)).rejects.toThrow("JSON has no form for undefined");
+    await expect(kv.putJson("a", undefined)).rejects.toThrow(
+      "JSON can't encode a value of type undefined",
+    );
   });
 });

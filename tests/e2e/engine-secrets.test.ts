@@ -40,7 +40,7 @@ test("the log, the banner and the HTTP pages have no secret, also of a conversio
   const args = ["--previous-backend", backend];
   const refused = await launchKvorum("memory", { dataDir, args, through });
   expect(await refused.exited).toBe(1);
-  await expect.poll(refused.log).toContain("To go on without converting");
+  await expect.poll(refused.log).toContain("To continue without converting");
   expect(refused.log()).not.toContain("made-up-word");
 });
 

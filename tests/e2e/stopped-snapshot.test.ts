@@ -82,7 +82,9 @@ test("a log that goes on behind the engine is told", async () => {
   await served("leveldb", "behind", (rpc) => rpc.call(kv.put, put({ key: Buffer.from("late") })));
   copy("member/member/db", "behind/member/db");
   const { code, err } = await save("behind");
-  const [, index, logEnd] = /ends with entry (\d+) of the log, which goes on to (\d+)\./.exec(err)!;
+  const [, index, logEnd] = /ends with entry (\d+) of the log, which continues to (\d+)\./.exec(
+    err,
+  )!;
   expect([code, Number(logEnd) > Number(index)]).toEqual([0, true]);
 });
 

@@ -193,7 +193,7 @@ inBrowser("a new key can be selected but not changed while it is saved", async (
   await page.locator(".cm-line").click({ clickCount: 3, force: true });
   expect(await page.evaluate("getSelection().toString().trim()")).toBe("precious");
   expect(await keyField().isEditable()).toBe(false);
-  expect(await page.getByLabel("Ends after").isEditable()).toBe(false);
+  expect(await page.getByLabel("Expires after").isEditable()).toBe(false);
   release("abort");
   await page.getByRole("alert").waitFor();
   await page.keyboard.press("End");
@@ -219,7 +219,7 @@ inBrowser(
       expect(await editor().innerText()).toBe("mine");
     }
     await cluster.open(page, "/keys/missing");
-    await button("Go on with your new key").click();
+    await button("Resume editing your new key").click();
     expect(await editor().innerText()).toBe("mine");
   },
 );
@@ -246,9 +246,9 @@ inBrowser("the focus stays in the pane through a conflict and a save", async () 
   await type("mine");
   await put(cluster, "focused", "theirs");
   await page.keyboard.press("Control+Enter");
-  await button("Save mine over it").waitFor();
+  await button("Overwrite with mine").waitFor();
   expect(await isFocusInPane()).toBe(true);
-  await button("Save mine over it").press("Enter");
+  await button("Overwrite with mine").press("Enter");
   await button("Edit").waitFor();
   expect(await isFocusInPane()).toBe(true);
 });

@@ -107,7 +107,7 @@ describe.each([
     expect(await page.locator(".removed").textContent()).toContain("theirs");
     expect(await page.locator(".added").textContent()).toContain("mine");
     expect(await textAt(cluster, "plain")).toBe("theirs");
-    await button("Save mine over it").click();
+    await button("Overwrite with mine").click();
     await page.locator(".value").getByText("mine").waitFor();
     expect(await textAt(cluster, "plain")).toBe("mine");
   });
@@ -124,11 +124,11 @@ describe.each([
 
   inBrowser("compacts neither at what is no revision, nor by a double click", async () => {
     await cluster.open(page, "/cluster");
-    await page.getByLabel("Forget versions before revision").fill("-1000");
+    await page.getByLabel("Compact versions before revision").fill("-1000");
     expect(await button("Compact …").isDisabled()).toBe(true);
-    await page.getByLabel("Forget versions before revision").fill("1,000");
+    await page.getByLabel("Compact versions before revision").fill("1,000");
     await button("Compact …").dblclick();
-    await button("Really forget all before 1,000").waitFor();
+    await button("Really compact all before 1,000").waitFor();
   });
 
   inBrowser("creates a key and deletes it", async () => {
@@ -260,10 +260,10 @@ describe.each([
     await put(cluster, "jobs/1", "first");
     await page.getByText("jobs/1").waitFor();
     cluster.relay.cut();
-    await page.getByText("The connection broke").waitFor();
+    await page.getByText("The connection was lost").waitFor();
     await put(cluster, "jobs/2", "second");
     cluster.relay.mend();
-    await page.getByText("Connected again after").waitFor();
+    await page.getByText("Reconnected after").waitFor();
     await page.getByText("jobs/2").waitFor();
     await button("Stop").click();
   });
@@ -314,7 +314,7 @@ describe.each([
     await button("Add role").click();
     await page.getByLabel("Give ana a role").selectOption("shop");
     await button("Give shop").click();
-    await button("Take the role shop from ana").waitFor();
+    await button("Revoke the role shop from ana").waitFor();
     const field = page.getByLabel("Key for shop");
     await field.fill("/config/");
     await field.press("Enter");

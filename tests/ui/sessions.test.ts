@@ -173,7 +173,7 @@ describe("the next user of a tab", () => {
     await edit(page, "secret-draft");
     await watchSecrets(page);
     await cluster.expireRoot();
-    await page.getByText("The session is over").waitFor();
+    await page.getByText("The session has expired").waitFor();
     await cluster.put("/vault/live", "secret-while-locked");
     const noteClose = 'addEventListener("close", () => { window.wasClosed = true; }, true)';
     await page.evaluate(noteClose);
@@ -187,7 +187,7 @@ describe("the next user of a tab", () => {
 
     await cluster.expireRoot();
     await page.getByRole("dialog").getByRole("button", { name: "Cancel" }).click();
-    await page.getByText("This cluster asks who you are").waitFor();
+    await page.getByText("This cluster requires authentication").waitFor();
     expect(await contentOf(page)).not.toContain("secret");
   });
 
@@ -241,7 +241,7 @@ inBrowser.each(["a member", "kvorumctl ui"])(
     await signIn(page, "root");
     // Each of these views polls, at intervals below the token's lifetime.
     await go(page, host === "a member" ? "Cluster" : "Traffic");
-    await page.getByText("The session is over").waitFor();
+    await page.getByText("The session has expired").waitFor();
     expect(await page.evaluate("sessionStorage.length")).toBe(0);
   },
 );

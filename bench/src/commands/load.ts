@@ -67,7 +67,7 @@ function whyLeftOut(workload: Workload, isSpared: boolean): string | undefined {
   if (workload.needsControl) return "it must stop the server";
   if (workload.isUncached) return "it must start the server without its cache";
   if (!isSpared || !workload.touchesWholeStore) return undefined;
-  return "it acts on the whole store, which held keys before; --workloads runs it all the same";
+  return "it acts on the whole store, which held keys before; --workloads runs it anyway";
 }
 
 async function holdsKeys(options: LoadOptions): Promise<boolean> {

@@ -87,7 +87,10 @@ export class ClientProcess {
     this.#child.stdin?.write(`${JSON.stringify(question)}\n`);
     const { value, done } = await this.#lines.next();
     if (done === true) {
-      throw new BenchError("CLIENT", `etcd's Go client ended by itself\n${this.#log}`.trimEnd());
+      throw new BenchError(
+        "CLIENT",
+        `etcd's Go client exited unexpectedly\n${this.#log}`.trimEnd(),
+      );
     }
     const answer: { readonly failure?: string; readonly isMissing?: boolean } = JSON.parse(value);
     if (answer.failure === undefined) return answer;

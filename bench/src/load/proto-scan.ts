@@ -45,7 +45,7 @@ export class ProtoScan {
       this.#at = this.end;
       if (this.end > this.#limit) throw new BenchError("PROTOCOL", "a field ends too late");
     } else if (wireType === 0) this.varint = this.#readVarint();
-    else throw new BenchError("PROTOCOL", `wire type ${wireType} in a reply`);
+    else throw new BenchError("PROTOCOL", `wire type ${wireType} in a response`);
     return true;
   }
 

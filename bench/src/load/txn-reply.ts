@@ -12,7 +12,7 @@ export function txnFault(
 ): string | undefined {
   const { bytes, start, end } = reply;
   if (headerRevision(bytes, start, end) < 2) {
-    return "a transaction's reply has no header with a revision";
+    return "a transaction's response has no header with a revision";
   }
   let succeeded = 0;
   let responses = 0;

@@ -55,7 +55,7 @@ export class UnaryCall implements Call, CallState {
     let fault = this.#fault;
     if (status !== GrpcStatus.OK) fault = `status ${status}: ${message}`;
     else if (this.operation.checkEnd !== undefined) fault ??= this.operation.checkEnd(this);
-    else if (this.#replies !== 1) fault = `${this.#replies} replies to one request`;
+    else if (this.#replies !== 1) fault = `${this.#replies} responses to one request`;
     const { next } = this.operation;
     if (fault === undefined && next !== undefined) {
       this.operation = next;

@@ -49,7 +49,7 @@ export const CODEC_STAGE: Stage = {
       times("decode a transaction", () => decodeTxnWrite(txn)),
       times("encode a proposal", () => encodeProposal(slab, id, ProposalField.put, put)),
       times("decode a proposal", () => decodeProposal(proposal)),
-      times("encode a put's reply", () => writeResponse(writer, header, 3, reply)),
+      times("encode a put's response", () => writeResponse(writer, header, 3, reply)),
     ];
     return Promise.resolve({ cases, close: () => Promise.resolve() });
   },

@@ -72,7 +72,7 @@ export function rangeObject(objects: StoredObjects, number: number): Operation {
     },
     check(bytes: Buffer, start: number, end: number, state: CallState): string | undefined {
       state.revision = headerRevision(bytes, start, end);
-      if (state.revision < 2) return "a range's reply has no header with a revision";
+      if (state.revision < 2) return "a range's response has no header with a revision";
       let fault: string | undefined = "an object that was put is not there";
       reply.reset(bytes, start, end);
       while (reply.next()) {

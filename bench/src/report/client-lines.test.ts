@@ -68,8 +68,8 @@ it("has a line for each figure that was measured, with those of the parts", () =
     "update-watched: rate": "1.5/s",
     "update-watched: p99": "5 ms",
     // 0.6 s for three updates and three gets.
-    "update-watched: processor time of a call": "100 ms",
-    "update-watched: client: processor time": "200 ms",
+    "update-watched: CPU time per call": "100 ms",
+    "update-watched: client: CPU time": "200 ms",
     "update-watched: event: rate": "75/s",
     "update-watched: event: p50": "8 ms",
     "steady: update: p50": "5 ms",
@@ -80,8 +80,8 @@ it("has a line for each figure that was measured, with those of the parts", () =
   // A rate that was given, processor time of a part, and a kind of calls that there was not.
   for (const none of [
     "steady: rate",
-    "steady: get: processor time of a call",
-    "steady: get: client: processor time",
+    "steady: get: CPU time per call",
+    "steady: get: client: CPU time",
     "steady: renew: p50",
   ])
     expect(labels).not.toContain(none);
@@ -97,6 +97,6 @@ it("makes a short table for the docs", () => {
 it("draws the course of latencies at a steady rate, and of what the server used", () => {
   const page = renderHtml(report);
   expect(page).toContain("Latency over time");
-  expect(page).toContain("Processors that the server keeps busy");
+  expect(page).toContain("CPU cores that the server keeps busy");
   expect(page).toContain("3 pods");
 });

@@ -54,13 +54,13 @@ function cost({ name }: ReportedWorkload): Figure[] {
       of: latencyOf(({ p99Us }) => p99Us),
     },
     {
-      label: `${name}: processor time of a call`,
+      label: `${name}: CPU time per call`,
       workload: name,
       format: formatLatency,
       of: cpuUsOf,
     },
     {
-      label: `${name}: client: processor time`,
+      label: `${name}: client: CPU time`,
       workload: name,
       format: formatLatency,
       of: (run) => cpuUsOf({ ...run, cpuSeconds: run.result.processesCpuSeconds }),

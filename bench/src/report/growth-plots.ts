@@ -7,7 +7,7 @@ export interface GrowthPlot {
   readonly title: string;
   /** What grows: "keys" or "connections". */
   readonly axis: string;
-  readonly quantity: "requests/s" | "p99" | "processor time" | "resident memory" | "bytes on disk";
+  readonly quantity: "requests/s" | "p99" | "CPU time" | "resident memory" | "bytes on disk";
   readonly format: (value: number) => string;
   readonly series: readonly GrowthSeries[];
 }
@@ -36,7 +36,7 @@ const P99 = {
   of: (summary: Summary) => summary.p99Us,
 };
 const CPU = {
-  quantity: "processor time" as const,
+  quantity: "CPU time" as const,
   format: formatLatency,
   of: (summary: Summary) => summary.cpuUsPerOperation,
 };

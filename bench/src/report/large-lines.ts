@@ -41,7 +41,7 @@ const FIGURES: readonly Figure[] = [
     of: figureOf("readyMs"),
   },
   {
-    label: "processor time of that start",
+    label: "CPU time of that start",
     workload: "start",
     format: milliseconds,
     of: figureOf("startCpuMs"),
@@ -85,7 +85,7 @@ const FIGURES: readonly Figure[] = [
     of: (run) => run.result.ratePerSecond,
   },
   {
-    label: "share of the rate without",
+    label: "fraction of the undisturbed rate",
     workload: "put-compacting",
     format: percent,
     isLessBetter: false,

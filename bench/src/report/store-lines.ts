@@ -35,13 +35,13 @@ const FILL: readonly Figure[] = [
     of: (run) => run.result.ratePerSecond,
   },
   {
-    label: "processor time of 1 GB",
+    label: "CPU time per GB",
     workload: "fill",
     format: milliseconds,
     of: (run) => (run.cpuSeconds! * 1000 * 1e9) / run.result.figures.dataBytes!,
   },
   {
-    label: "bytes written for each of data",
+    label: "bytes written per byte of data",
     workload: "fill",
     format: formatNumber,
     of: (run) => run.writeAmplification,
@@ -58,7 +58,7 @@ const RESTART: readonly Figure[] = [
     of: figureOf("readyMs"),
   },
   {
-    label: "processor time of it",
+    label: "CPU time of the restart",
     workload: "restart",
     format: milliseconds,
     of: figureOf("cpuMs"),
@@ -94,7 +94,7 @@ const READS: readonly Figure[] = [
     of: latencyOf(({ p99Us }) => p99Us),
   },
   {
-    label: "its processor time",
+    label: "CPU time per range",
     workload: "range",
     format: formatLatency,
     of: cpuUsOf,
@@ -149,7 +149,7 @@ const CHANGES: readonly Figure[] = [
     of: latencyOf(({ p99Us }) => p99Us),
   },
   {
-    label: "processor time of a change, all in all",
+    label: "total CPU time per change",
     workload: "compaction",
     format: formatLatency,
     of: cpuUsOf,
@@ -264,7 +264,7 @@ const FOLLOWER: readonly Figure[] = [
     of: figureOf("readyMs"),
   },
   {
-    label: "its processor time until then",
+    label: "its CPU time until then",
     workload: "follower",
     format: milliseconds,
     of: figureOf("cpuMs"),

@@ -81,7 +81,8 @@ function rangeFault(
   { first, span, isCountOnly }: Span,
   { bytes, start, end }: { bytes: Buffer; start: number; end: number },
 ): string | undefined {
-  if (headerRevision(bytes, start, end) < 1) return "a range's reply has no header with a revision";
+  if (headerRevision(bytes, start, end) < 1)
+    return "a range's response has no header with a revision";
   let [count, records] = [0, 0];
   reply.reset(bytes, start, end);
   while (reply.next()) {
@@ -93,10 +94,12 @@ function rangeFault(
       if (record.field === 1) key = bytes.latin1Slice(record.start, record.end);
       if (record.field === 5) length = record.end - record.start;
     }
-    if (key !== keys[first + records]) return "a range's reply holds another key";
-    if (length !== valueBytes[first + records]) return "a range's reply holds another value";
+    if (key !== keys[first + records]) return "a range's response holds another key";
+    if (length !== valueBytes[first + records]) return "a range's response holds another value";
     records++;
   }
-  if (count !== span) return `a range's reply counts ${count} keys`;
-  return records === (isCountOnly ? 0 : span) ? undefined : `a range's reply holds ${records} keys`;
+  if (count !== span) return `a range's response counts ${count} keys`;
+  return records === (isCountOnly ? 0 : span)
+    ? undefined
+    : `a range's response holds ${records} keys`;
 }

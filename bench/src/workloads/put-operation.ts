@@ -46,7 +46,7 @@ export function checkPut(
   state: CallState,
 ): string | undefined {
   state.revision = headerRevision(bytes, start, end);
-  if (state.revision < 2) return "a put's reply has no header with a revision";
-  if (start + 2 + bytes[start + 1]! !== end) return "a put's reply has more than a header";
+  if (state.revision < 2) return "a put's response has no header with a revision";
+  if (start + 2 + bytes[start + 1]! !== end) return "a put's response has more than a header";
   return undefined;
 }

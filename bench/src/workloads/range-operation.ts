@@ -98,9 +98,9 @@ function recordCheck(options: RangeOptions, reply: ProtoScan) {
       if (record.field === 1) isKey = isEqual(bytes, record.start, record.end, expected);
       if (record.field === 5) seenValueBytes = record.end - record.start;
     }
-    if (!isKey) return "a range's reply holds another key";
+    if (!isKey) return "a range's response holds another key";
     if (valueBytes !== undefined && seenValueBytes !== valueBytes) {
-      return `a range's reply holds a value of ${seenValueBytes} bytes`;
+      return `a range's response holds a value of ${seenValueBytes} bytes`;
     }
     return undefined;
   };
@@ -113,7 +113,7 @@ function rangeCheck(options: RangeOptions): Operation["check"] {
   const checkRecord = recordCheck(options, reply);
   return (bytes: Buffer, start: number, end: number, state: CallState) => {
     state.revision = headerRevision(bytes, start, end);
-    if (state.revision < 1) return "a range's reply has no header with a revision";
+    if (state.revision < 1) return "a range's response has no header with a revision";
     let count = 0;
     let records = 0;
     reply.reset(bytes, start, end);
@@ -124,9 +124,9 @@ function rangeCheck(options: RangeOptions): Operation["check"] {
       if (fault !== undefined) return fault;
       records++;
     }
-    if (count !== span) return `a range's reply counts ${count} keys`;
+    if (count !== span) return `a range's response counts ${count} keys`;
     const wanted = options.isCountOnly ? 0 : span;
-    return records === wanted ? undefined : `a range's reply holds ${records} keys`;
+    return records === wanted ? undefined : `a range's response holds ${records} keys`;
   };
 }
 

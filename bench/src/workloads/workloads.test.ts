@@ -138,8 +138,8 @@ describe("against a node", () => {
     const [workload] = findWorkloads(["range"]);
     const context = { load: load({ keyCount: 1_000_000 }), server: undefined };
     const result = await runWorkload(workload!, context);
-    expect(Object.keys(result.errors)).toEqual(["a range's reply counts 0 keys"]);
-    expect(result.count).toBeLessThan(result.errors["a range's reply counts 0 keys"]!);
+    expect(Object.keys(result.errors)).toEqual(["a range's response counts 0 keys"]);
+    expect(result.count).toBeLessThan(result.errors["a range's response counts 0 keys"]!);
   });
 });
 

@@ -68,7 +68,7 @@ function upright(
 ): Axis {
   if (quantity === "p99") return logAxis(bounds, "p99 (logarithmic)", format);
   if (quantity === "requests/s") return linearAxis(bounds.most, quantity, compact);
-  if (quantity === "processor time") return linearAxis(bounds.most, quantity, format);
+  if (quantity === "CPU time") return linearAxis(bounds.most, quantity, format);
   return linearAxis(bounds.most, quantity, format, bytesUnit(bounds.most));
 }
 

@@ -46,7 +46,7 @@ export function faults(comparison: Comparison): string {
   const lines = renderFaults(comparison).map((line) => `<li>${escapeHtml(line)}</li>`);
   if (lines.length === 0) {
     return (
-      `<p class="status clean">Every reply of every run was checked and right. An error would be ` +
+      `<p class="status clean">Every response of every run was checked and correct. An error would be ` +
       `counted and shown here, and is never part of a rate.</p>`
     );
   }
@@ -73,7 +73,7 @@ export function conditions({ machine, options, command, targets }: Comparison): 
     lines.length === 0
       ? ""
       : `<h3>How the servers were started</h3><p class="dim">DIR is a fresh directory, and the ` +
-        `ports were free ones. Of a cluster the first member is shown.</p>${lines.join("")}`;
+        `ports were free ones. For a cluster, the first member is shown.</p>${lines.join("")}`;
   return {
     heading: "How it was measured",
     content: `<dl>${items.join("")}</dl>${repeat}${started}`,

@@ -14,13 +14,13 @@ const STORE_NOTE =
   "The store holds what an API server keeps: pods, nodes, leases, events and others, most of 1 to 20 " +
   "kB, some of nearly 1 MB. Its changes are those of a running cluster, each an optimistic " +
   "transaction; half of them renew leases. Memory is that of the process without pages of files, " +
-  "looked at every 50 ms. Disk is the data directory without the log, against the keys and values " +
+  "sampled every 50 ms. Disk is the data directory without the WAL, against the keys and values " +
   "that are there at that time. Latencies beside a snapshot, those of a compaction a minute, and all " +
   "others at a steady rate are counted from each call's intended start.";
 
 const CLIENT_NOTE =
-  "Latencies are those that etcd's own Go client sees, with its work. A processor time is that of the " +
-  "server for each call; where watches follow, that of their events is in it.";
+  "Latencies are those that etcd's own Go client sees, with its work. CPU time is the server's " +
+  "per call, and includes the events of any watches.";
 
 const NOTES = { kubernetes: STORE_NOTE, "kubernetes-load": CLIENT_NOTE, large: LARGE_NOTE };
 
@@ -48,7 +48,7 @@ export function figureTable(
   });
   const body = `<thead><tr><th>figure</th>${head}</tr></thead><tbody>${rows.join("")}</tbody>`;
   return (
-    `<p class="dim">${escapeHtml(ratioNote(comparison))} Of times, memory and disk less is ` +
+    `<p class="dim">${escapeHtml(ratioNote(comparison))} For times, memory and disk, less is ` +
     `better. ${MARKS_NOTE} ${note}</p><div class="scroll"><table>${body}</table></div>`
   );
 }

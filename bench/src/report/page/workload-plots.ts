@@ -31,7 +31,7 @@ export function workloadPlots(
 
 const BANDS_NOTE =
   `<p class="dim">Left of the dashed line nothing disturbed the puts; right of it, the bands show ` +
-  `when a compaction or defragmentation was under way. The latency above is that of the right ` +
+  `when a compaction or defragmentation was running. The latency above is that of the right ` +
   `half.</p>`;
 
 function grid(figures: string, more = ""): string {
@@ -75,7 +75,7 @@ function latencyPlot(summaries: readonly Summary[], classes: Classes): string {
   );
   const all = lines.flatMap((line) => line.points.map(([, us]) => us));
   const percent = (value: number): string => `${Number(((1 - 1 / value) * 100).toFixed(3))} %`;
-  const x = logAxis({ least: 1, most: 1e4 }, "share of the calls that took at most", percent);
+  const x = logAxis({ least: 1, most: 1e4 }, "fraction of the calls that took at most", percent);
   const bounds = { least: Math.min(...all), most: Math.max(...all) };
   const y = logAxis(bounds, "latency (logarithmic)", formatLatency);
   return figure("Latency", svgPlot({ lines, x, y }), lacking);
@@ -132,7 +132,7 @@ function usagePlots(summaries: readonly Summary[], classes: Classes): string {
   const memoryAxis = linearAxis(most(memory), "MiB", compact);
   return (
     figure(
-      "Processors that the server keeps busy",
+      "CPU cores that the server keeps busy",
       svgPlot({ lines: busy, x, y: busyAxis }),
       lacking,
     ) +

@@ -172,7 +172,10 @@ function checkSizes({ count, bounds }: PackedRecords, bucket: Bucket): void {
     const valueBytes = bounds[at + 2]! - valueStart;
     if (keyBytes === 0 || keyBytes > KEY_BYTES_MAX || valueBytes > VALUE_BYTES_MAX) {
       const what = `a key of ${keyBytes} and a value of ${valueBytes} bytes`;
-      throw new BackendError("CORRUPT", `bucket "${bucket}": ${what} have no place in a bolt file`);
+      throw new BackendError(
+        "CORRUPT",
+        `bucket "${bucket}": ${what} can't be stored in a bolt file`,
+      );
     }
   }
 }

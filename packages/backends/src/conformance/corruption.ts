@@ -43,7 +43,7 @@ export function testCorruption(context: ConformanceContext): void {
     }
     assert.ok(
       reported > 0,
-      "64 bytes were damaged in every file, and no read and no open told of it: keep a checksum of " +
+      "64 bytes were corrupted in every file, and no read or open reported it: keep a checksum of " +
         "each record, as defineEngine does",
     );
   });
@@ -125,7 +125,7 @@ async function inspectBucket(
   let told = false;
   try {
     const records = await collectNow(store, bucket);
-    assertRecords(records, expected, `${directory}: a scan that told of no damage`);
+    assertRecords(records, expected, `${directory}: a scan that reported no corruption`);
   } catch (error) {
     if (error instanceof assert.AssertionError) throw error;
     checkError(error, directory);
@@ -150,9 +150,15 @@ async function inspectBucket(
 export function checkError(error: unknown, directory: string): void {
   assert.ok(
     error instanceof BackendError,
-    `damage must be told by a BackendError, not: ${String(error)}`,
+    `corruption must be reported as a BackendError, not: ${String(error)}`,
   );
   const { code, message } = error;
-  assert.ok(code === "CORRUPT", `damage must have the code "CORRUPT", not "${code}": ${message}`);
-  assert.ok(message.includes(directory), `an error about damage must name the file: ${message}`);
+  assert.ok(
+    code === "CORRUPT",
+    `corruption must have the code "CORRUPT", not "${code}": ${message}`,
+  );
+  assert.ok(
+    message.includes(directory),
+    `an error about corruption must name the file: ${message}`,
+  );
 }

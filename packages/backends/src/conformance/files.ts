@@ -63,7 +63,7 @@ export function testFiles(context: ConformanceContext): void {
       if (!(await sendUnlessDamaged(engine, { from: damaged, to: other }))) continue;
       const copy = await engine.open({ directory: other });
       const found = await collectNow(copy, "key").finally(() => copy.close());
-      assertRecords(found, expected, `a copy that was sent with damage to ${name}`);
+      assertRecords(found, expected, `a copy that was sent with corruption in ${name}`);
     }
   });
 }

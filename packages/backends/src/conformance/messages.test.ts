@@ -69,7 +69,7 @@ test("a closed view that goes on", async () => {
     }),
   }));
   expect(await complaintOf(engine, "a closed view stops its scans; close is idempotent")).toBe(
-    "a scan under way when its view is closed must be refused with a BackendError, but it went well",
+    "a scan in flight when its view is closed must be refused with a BackendError, but it went well",
   );
 });
 

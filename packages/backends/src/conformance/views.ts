@@ -71,7 +71,7 @@ export function testViews(context: ConformanceContext): void {
     assert.equal((await scan.next()).done, false);
     await view.close();
     await view.close();
-    await assertRefused("a scan under way when its view is closed", async () => {
+    await assertRefused("a scan in flight when its view is closed", async () => {
       while (!(await scan.next()).done);
     });
     await assertRefused("a scan of a closed view", () => collect(view, "key"));

@@ -48,7 +48,7 @@ function isUnmapped(reason: unknown): boolean {
 }
 
 const ADVICE: Readonly<Record<BackendErrorCode, string>> = {
-  IO: "the medium or the engine failed",
+  IO: "the disk or the engine failed",
   NO_SPACE: "no space is left; free some and start again",
   CORRUPT: `the stored data is corrupt; ${REPLACE_MEMBER}`,
   CLOSED: "the store is closed",

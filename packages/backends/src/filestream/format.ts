@@ -56,7 +56,7 @@ export function sealPiece(piece: Buffer, header: PieceHeader): void {
 export function readHeader(head: Buffer): PieceHeader {
   const payloadBytes = head.readUInt32LE(0);
   if (payloadBytes > PAYLOAD_BYTES_MAX || head[16]! >= OWNERS.length) {
-    throw corruptStream(`no piece of a file begins with (hex)${head.toString("hex")}`);
+    throw corruptStream(`no chunk of a file begins with (hex)${head.toString("hex")}`);
   }
   return {
     payloadBytes,

@@ -38,7 +38,7 @@ async function readPiece(source: ByteSource): Promise<FilePiece | "wait" | undef
   const { payloadBytes, position, fileBytes, owner, nameBytes } = readHeader(head);
   const restBytes = nameBytes + payloadBytes;
   const rest = restBytes === 0 ? Buffer.alloc(0) : await source.read(restBytes);
-  if (!isWhole(head, rest)) throw corruptStream("a piece of a file has a wrong checksum");
+  if (!isWhole(head, rest)) throw corruptStream("a chunk of a file has a wrong checksum");
   if (owner === undefined || owner === "wait") return owner;
   const name = rest.toString("latin1", 0, nameBytes);
   if (!FILE_NAME.test(name)) throw corruptStream(`no file is called ${JSON.stringify(name)}`);

@@ -33,7 +33,7 @@ test.for([
   await store.commit(keys.slice(20, 60).map((key) => op(key)));
   const { bavail, bsize } = statfsSync(disk);
   writeFileSync(join(disk, "ballast"), Buffer.alloc(bavail * bsize - free, 1));
-  await expect(store.defragment(() => {})).rejects.toThrow(/needs space .* goes on as it is/);
+  await expect(store.defragment(() => {})).rejects.toThrow(/needs space .* is unchanged/);
   rmSync(join(disk, "ballast"));
   await store.commit([op(keys[0]!, noise(10, 0))]);
   await store.defragment(() => {});

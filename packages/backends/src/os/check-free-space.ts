@@ -12,6 +12,6 @@ export async function checkRoom(directory: string, bytes: number): Promise<void>
   throw new BackendError(
     "NO_SPACE",
     `${directory}: a defragmentation needs space for a copy: ${bytes} bytes more, ` +
-      `${freeBytes} are free; the store goes on as it is`,
+      `${freeBytes} are free; the store is unchanged`,
   );
 }

@@ -76,7 +76,7 @@ export function prepareTables(connection: Connection): void {
       const stored = definition.get(name);
       if (stored === undefined) connection.exec(expected);
       else if (stored !== expected) {
-        throw otherFormat(connection.name, "better-sqlite3", `"${name}" in it has another form`);
+        throw otherFormat(connection.name, "better-sqlite3", `"${name}" in it has another schema`);
       }
     }
   });

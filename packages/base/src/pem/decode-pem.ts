@@ -67,7 +67,7 @@ function withoutBlock(text: string, wanted: PemContent): DecodedPem {
     return { kind: "none", message: `holds no ${wanted} in PEM; ${lines}` };
   }
   const message =
-    "has typographic dashes around BEGIN, as a word processor makes them: copy it anew";
+    "has typographic dashes around BEGIN, as a word processor makes them: copy it again";
   return { kind: "error", message };
 }
 

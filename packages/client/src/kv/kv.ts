@@ -109,12 +109,19 @@ export class Kv {
     try {
       text = JSON.stringify(value);
     } catch (cause) {
-      throw new ClientError("INVALID_ARGUMENT", `JSON has no form for it: ${messageOf(cause)}`, {
-        cause,
-      });
+      throw new ClientError(
+        "INVALID_ARGUMENT",
+        `the value can't be encoded as JSON: ${messageOf(cause)}`,
+        {
+          cause,
+        },
+      );
     }
     if (text === undefined) {
-      throw new ClientError("INVALID_ARGUMENT", `JSON has no form for ${typeof value}`);
+      throw new ClientError(
+        "INVALID_ARGUMENT",
+        `JSON can't encode a value of type ${typeof value}`,
+      );
     }
     return this.put(key, text, options);
   }

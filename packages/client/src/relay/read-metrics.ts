@@ -40,7 +40,7 @@ export async function readMetrics(endpoint: string, options: ReadOptions): Promi
       response.on("data", (chunk: Buffer) => {
         bytes += chunk.length;
         chunks.push(chunk);
-        if (bytes > RESPONSE_BYTES_MAX) request.destroy(new Error("the page is too long"));
+        if (bytes > RESPONSE_BYTES_MAX) request.destroy(new Error("the metrics page is too long"));
       });
       response.once("error", (error) => fail(error.message, error));
       response.once("end", () => {

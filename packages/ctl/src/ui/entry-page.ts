@@ -8,7 +8,7 @@ export const ENTRY_PAGE = `<!doctype html>
 <meta charset="utf-8">
 <title>Kvorum</title>
 <link rel="icon" href="data:,">
-<p id="message">Opening the page. This needs JavaScript.</p>
+<p id="message">Opening the web console. This needs JavaScript.</p>
 <script src="enter.js"></script>
 </html>
 `;
@@ -35,5 +35,5 @@ function show(text) {
 
 /** The message for anyone without a session, shown in a browser or as the page's own refusal. */
 export const NO_COOKIE =
-  "this browser has no cookie for the page, or an old one: open the newest address that " +
+  "this browser has no cookie for the web console, or an old one: open the newest address that " +
   "kvorumctl ui has printed, or start it again";

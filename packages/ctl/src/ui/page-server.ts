@@ -69,7 +69,7 @@ export class PageServer {
     const { keys, gateway, ui } = this.#options;
     // Any port is allowed, for tunnels, but no host name that a web site could own.
     if (!namesThisMachine(request.headers.host ?? "") || isOfOtherSite(request)) {
-      refuse(response, 403, "only this machine's browser may use this page");
+      refuse(response, 403, "only this machine's browser may use this web console");
       return;
     }
     const start = `/${keys.folder}`;

@@ -52,7 +52,8 @@ export async function servePage({ io, client, ...options }: ServePageOptions): P
     throw failure("badArguments", cause);
   });
   show();
-  if (io.stderr.isTerminal) io.stderr.write("Each address opens the page once. Ctrl-C ends it.\n");
+  if (io.stderr.isTerminal)
+    io.stderr.write("Each address opens the web console once. Ctrl-C stops it.\n");
   if (options.opensBrowser) {
     forgetFile = openBrowser(server.addressWith(keys.createKey()), io.env);
   }

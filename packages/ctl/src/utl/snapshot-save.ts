@@ -131,6 +131,6 @@ function warnOfLog(io: Io, { index, logEnd }: ExportReport): void {
     consoleWarning(io, `${ends}, and lacks later writes, if there were any: ${logEnd.message}`);
   } else if (logEnd > index) {
     const advice = "If the member can start, save it with kvorumctl to get those, too";
-    consoleWarning(io, `${ends}, which goes on to ${logEnd}. ${advice}`);
+    consoleWarning(io, `${ends}, which continues to ${logEnd}. ${advice}`);
   }
 }

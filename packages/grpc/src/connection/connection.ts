@@ -198,7 +198,7 @@ export class Connection implements Reader {
 
   /** The client requests far more data than it reads. */
   onStuck(): void {
-    this.fail(new Http2Error(ErrorCode.ENHANCE_YOUR_CALM, "replies are not read"));
+    this.fail(new Http2Error(ErrorCode.ENHANCE_YOUR_CALM, "responses are not read"));
   }
 
   // Called by the frame receiver.

@@ -239,7 +239,7 @@ function byteSourceOf(parts: AsyncIterator<Buffer>): ByteSource {
     },
     async end() {
       if (unread.length === 0 && (await parts.next()).done) return;
-      throw new BackendError("FORMAT", "the base goes on after its end mark");
+      throw new BackendError("FORMAT", "the base continues after its end mark");
     },
   };
 }

@@ -16,7 +16,7 @@ export function refuseLostLog({ path, walDirectory }: DataDirPaths, position: Po
   throw new StorageError(
     "NOT_FOUND",
     `${path} holds data up to index ${position.index}, but there is no log in ${walDirectory}. If ` +
-      "the log is kept elsewhere, name that place with --wal-dir; if it was lost, " +
+      "the WAL is kept elsewhere, name its directory with --wal-dir; if it was lost, " +
       `${REPLACE_MEMBER}. kvorumutl snapshot save makes a snapshot of these data. Nothing was changed.`,
     { path: walDirectory },
   );
@@ -35,7 +35,7 @@ export async function refuseOldLog(
   throw new StorageError(
     "EXISTS",
     `${path} was restored with its log in ${own}, but --wal-dir names another in ${walDirectory}. ` +
-      `Put the log of the restore in the place of that one; if it is there already, remove ${own}. ` +
+      `Replace that log with the one from the restore; if it is there already, remove ${own}. ` +
       "Nothing was changed.",
     { path: walDirectory },
   );

@@ -53,6 +53,6 @@ export async function verifyCopy(
   throw new StorageError(
     "CORRUPT",
     `the new store differs from the old one: ${difference}. Check the disk; if the engine is a ` +
-      "module, run the conformance kit on it (docs/engines.md)",
+      "module, run the conformance kit on it (docs/writing-an-engine.md)",
   );
 }

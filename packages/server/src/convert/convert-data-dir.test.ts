@@ -250,7 +250,7 @@ describe("refused, with the directory as it was:", () => {
   test("a forgotten --wal-dir", async () => {
     const fs = await member();
     await fs.rename(`${MEMBER}/wal`, "/wal");
-    expect(await refusal(fs)).toContain("name that place with --wal-dir");
+    expect(await refusal(fs)).toContain("name its directory with --wal-dir");
     expect(await convert(fs, { walDir: "/wal" })).toMatchObject({ records: 23 });
   });
 

@@ -34,7 +34,7 @@ export function explainUnopenedLog(reason: string): string {
 
 /** The text for a fault that ends the process, before or after it has begun to serve. */
 export function explainFault(reason: string): string {
-  const remedy = `Mend the cause and start again. If it comes back, ${REPLACE_MEMBER}.`;
+  const remedy = `Fix the cause and start again. If the error recurs, ${REPLACE_MEMBER}.`;
   return `\nKvorum can't go on: ${sentence(reason)}\n${remedy}`;
 }
 

@@ -52,7 +52,7 @@ export async function convertAtStart(
   } = await convert(member, conversion).catch((cause: unknown) => {
     const refusal = `${holdsDataOf(config, stored)}, and was not converted to "${to}"`;
     const reason = messageOf(cause).replace(/\.?( Nothing was changed\.)?$/, "");
-    const remedy = `To go on without converting, start with ${settingThatKeeps(config, stored)}`;
+    const remedy = `To continue without converting, start with ${settingThatKeeps(config, stored)}`;
     throw new Error(`${refusal}: ${reason}. ${remedy}`, { cause });
   });
   const took = goDuration(Math.round(clock.nowMs() - startMs));

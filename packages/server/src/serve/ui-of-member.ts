@@ -39,7 +39,7 @@ export function uiOfMember(options: UiOfMemberOptions): MemberUi {
         (error: unknown) => {
           opened = undefined;
           options.logger.error("failed to load the page", { error });
-          respondError(response, 500, "The page can't be loaded; the log says why.");
+          respondError(response, 500, "The web console can't be loaded; the server log says why.");
         },
       );
     },

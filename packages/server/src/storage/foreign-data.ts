@@ -87,7 +87,7 @@ export async function refuseCopiedBack(fs: FileSystem, paths: DataDirPaths): Pro
   const message =
     `${paths.path} has a store of Kvorum and a database of etcd (${database}): etcd's files were ` +
     "copied back, and may lack writes that Kvorum has acknowledged. Replace this member if its " +
-    `cluster has a quorum. To go on with etcd's files, remove ${paths.engineFile}; adoption then ` +
+    `cluster has a quorum. To continue with etcd's files, remove ${paths.engineFile}; adoption then ` +
     "deletes Kvorum's store. To save that store first, copy the directory, remove member/snap/db " +
     "from the copy, and run kvorumutl snapshot save FILE --data-dir COPY. Nothing was changed.";
   throw new StorageError("FOREIGN_DATA", message, { path: database });

@@ -39,7 +39,7 @@ interface Exchange {
 }
 
 /** Shown in a workspace that was compiled but not fully built. */
-const NOT_BUILT = "The files of the page are missing: make them with npm run build.";
+const NOT_BUILT = "The web console's files are missing: build them with npm run build.";
 
 /** The services in which each member answers for itself. */
 const PER_MEMBER = /^api\/members\/([0-9]{1,20})(\/v3\/(?:maintenance|diagnostics)\/[a-z-]+)$/;
@@ -93,7 +93,10 @@ export class UiHost {
       throw new ApiError(Status.UNIMPLEMENTED, "Method Not Allowed");
     } else if (path.startsWith("api/")) {
       if (this.#questions >= uiLimits.questionsMax) {
-        throw new ApiError(Status.RESOURCE_EXHAUSTED, "too many questions of the page at once");
+        throw new ApiError(
+          Status.RESOURCE_EXHAUSTED,
+          "too many concurrent requests from the web console",
+        );
       }
       this.#questions++;
       const asked = this.#ask(exchange).finally(() => this.#questions--);

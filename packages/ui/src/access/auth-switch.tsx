@@ -27,7 +27,7 @@ export function AuthSwitch({ change }: { readonly change: Change }) {
       {isEnabled ? (
         <ConfirmButton
           label="Turn it off"
-          question="Really let everybody do everything"
+          question="Really turn authentication off"
           onConfirm={() => turn("disable")}
         />
       ) : (

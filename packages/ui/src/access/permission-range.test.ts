@@ -9,7 +9,7 @@ test("a permission says which keys it is for", () => {
   expect(rangeText(permission("a"))).toBe("the key a");
   expect(rangeText(permission("/a/", "/a0"))).toBe("keys that begin with /a/");
   expect(rangeText(permission("\0", "\0"))).toBe("all keys");
-  expect(rangeText(permission("b", "\0"))).toBe("b and all keys behind");
+  expect(rangeText(permission("b", "\0"))).toBe("b and all keys after it");
   expect(rangeText(permission("a", "x"))).toBe("a up to x");
 });
 

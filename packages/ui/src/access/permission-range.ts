@@ -18,7 +18,8 @@ export function prefixOfRange({ start, end }: KeyRange): Bytes {
 
 /** A range for people: "all keys", "/a/ and below", "the key b", "c up to d". */
 export function rangeText({ start, end }: KeyRange): string {
-  if (end === NO_END) return start === "\0" ? "all keys" : `${keyText(start)} and all keys behind`;
+  if (end === NO_END)
+    return start === "\0" ? "all keys" : `${keyText(start)} and all keys after it`;
   if (end === `${start}\0`) return `the key ${keyText(start)}`;
   if (end === prefixEnd(start)) return `keys that begin with ${keyText(start)}`;
   return `${keyText(start)} up to ${keyText(end)}`;

@@ -57,7 +57,7 @@ function Permissions(props: { readonly role: Role; readonly change: Change | und
               <button
                 type="button"
                 class="plain"
-                aria-label={`Take this right from ${role.name}: ${text}`}
+                aria-label={`Revoke this permission from ${role.name}: ${text}`}
                 onClick={() => void change("role/revoke", revocation(role, permission))}
               >
                 ×
@@ -96,7 +96,7 @@ function GrantForm({ role, change }: { readonly role: Role; readonly change: Cha
       }}
     >
       <select
-        aria-label={`Right for ${role.name}`}
+        aria-label={`Permission for ${role.name}`}
         value={right.value}
         onChange={(event) => {
           right.value = event.currentTarget.value as keyof typeof RIGHTS;

@@ -50,8 +50,8 @@ export function SignIn() {
         <h2 id="sign-in">Sign in</h2>
         <p class="quiet">
           {session.isLocked
-            ? `The session is over. Sign in as ${nameText(session.user ?? "")} to go on where you were. Cancel, or another user's sign-in, discards what is unsaved.`
-            : "This cluster asks who you are."}
+            ? `The session has expired. Sign in as ${nameText(session.user ?? "")} to continue. Cancelling, or signing in as another user, discards unsaved changes.`
+            : "This cluster requires authentication."}
         </p>
         <label class="field">
           <span>User</span>

@@ -40,7 +40,7 @@ function RoleChips({ user, directory, change }: DirectoryProps & { readonly user
             <button
               type="button"
               class="plain"
-              aria-label={`Take the role ${role} from ${user.name}`}
+              aria-label={`Revoke the role ${role} from ${user.name}`}
               onClick={() => void change("user/revoke", { name: user.name, role })}
             >
               ×

@@ -21,13 +21,13 @@ const BY_TEXT: readonly (readonly [RegExp, Advice])[] = [
     {
       what: "The database has reached its quota, so the cluster takes no writes.",
       remedy:
-        "Delete or compact what is not needed, defragment each member, then disarm the alarm on the page Cluster.",
+        "Delete or compact what is not needed, defragment each member, then disarm the alarm on the Cluster page.",
     },
   ],
   [
     /has been compacted/,
     {
-      what: "This revision is compacted: the cluster has forgotten it.",
+      what: "This revision has been compacted.",
       remedy: "Choose a later revision.",
     },
   ],
@@ -44,18 +44,24 @@ const BY_TEXT: readonly (readonly [RegExp, Advice])[] = [
   ],
   [
     /answer is too long for JSON/,
-    { what: "The answer is too long for the page.", remedy: "Ask for fewer keys at a time." },
+    {
+      what: "The response is too large for the web console.",
+      remedy: "Ask for fewer keys at a time.",
+    },
   ],
   [
     /request is too large|larger than max/,
     {
-      what: "The request is larger than the cluster takes.",
+      what: "The request is larger than the cluster accepts.",
       remedy: "Store less under one key, or start the members with a larger --max-request-bytes.",
     },
   ],
   [
     /authentication failed/,
-    { what: "Name or password is wrong.", remedy: "Type both again; capital letters count." },
+    {
+      what: "The user name or password is wrong.",
+      remedy: "Type both again; they are case-sensitive.",
+    },
   ],
   [
     /requested lease not found/,
@@ -76,7 +82,7 @@ const BY_TEXT: readonly (readonly [RegExp, Advice])[] = [
     /request timed out|deadline exceeded/,
     {
       what: "The cluster did not answer in time.",
-      remedy: "A write may have been done all the same: look before you repeat it.",
+      remedy: "A write may still have been applied: check before you repeat it.",
     },
   ],
   [
@@ -90,7 +96,7 @@ const BY_TEXT: readonly (readonly [RegExp, Advice])[] = [
     /not supported for learner/,
     {
       what: "The member that answers is a learner, which serves no such request.",
-      remedy: "Open this page at a voting member.",
+      remedy: "Open the web console on a voting member.",
     },
   ],
 ];
@@ -98,20 +104,20 @@ const BY_TEXT: readonly (readonly [RegExp, Advice])[] = [
 const BY_CODE: Readonly<Record<number, Advice>> = {
   [Code.permissionDenied]: {
     what: "This user may not do that.",
-    remedy: "Sign in as another user, or let root grant the right on the page Users.",
+    remedy: "Sign in as another user, or ask root to grant the permission on the Users page.",
   },
-  [Code.unauthenticated]: { what: "The session is over.", remedy: "Sign in again." },
+  [Code.unauthenticated]: { what: "The session has expired.", remedy: "Sign in again." },
   [Code.unavailable]: {
     what: "The cluster can't serve this at the moment.",
-    remedy: "Look at the page Cluster for members that are down, then try again.",
+    remedy: "Check the Cluster page for members that are down, then try again.",
   },
   [Code.unreachable]: {
-    what: "Nothing answers at this page's address.",
+    what: "Nothing answers at the web console's address.",
     remedy: "See whether the member, or kvorumctl ui, still runs; then try again.",
   },
   [Code.unimplemented]: {
     what: "This cluster is too old for that.",
-    remedy: "It takes a later version of etcd, or Kvorum.",
+    remedy: "It needs a later version of etcd, or Kvorum.",
   },
 };
 

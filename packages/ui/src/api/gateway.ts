@@ -182,7 +182,7 @@ async function readAnswer<T>(response: Response): Promise<T> {
   try {
     return (await response.json()) as T;
   } catch (cause) {
-    throw new CallError(Code.unreachable, "the answer broke off or is no JSON", { cause });
+    throw new CallError(Code.unreachable, "the response is truncated or is not JSON", { cause });
   }
 }
 

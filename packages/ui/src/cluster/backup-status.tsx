@@ -23,7 +23,7 @@ export function BackupStatus({ members }: { readonly members: readonly MemberAns
         {best.revision === null ? "" : `, archived up to revision ${integerText(best.revision)}`}.{" "}
         {best.isActive
           ? `Uploaded by ${best.member}.`
-          : "No member uploads: that takes a leader that runs Kvorum with --backup-url."}
+          : "No member uploads: that needs a leader that runs Kvorum with --backup-url."}
       </p>
       {failing.map(({ member, lastError }) => (
         <p key={member} class="failure">

@@ -89,7 +89,7 @@ const MEANINGS: Readonly<Record<AlarmAnswer["alarm"], string>> = {
   NOSPACE:
     "has reached its quota, so the cluster takes no writes. Delete what is not needed, compact, defragment each member, then disarm the alarm.",
   CORRUPT:
-    "has other data than the rest, so the cluster serves nothing that could be wrong. Replace this member by a new one, then disarm the alarm.",
+    "has data that differs from the other members', so the cluster refuses reads and writes. Replace this member, then disarm the alarm.",
 };
 
 function Alarm(props: {

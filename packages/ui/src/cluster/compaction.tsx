@@ -20,7 +20,7 @@ export function Compaction() {
     try {
       const at = typed ? String(typed) : await newest();
       await gateway.call("kv/compaction", { revision: at, physical: true });
-      outcome.value = `Versions before revision ${integerText(Number(at))} are forgotten.`;
+      outcome.value = `Versions before revision ${integerText(Number(at))} are compacted.`;
     } catch (error) {
       outcome.value = callErrorOf(error);
     }
@@ -32,10 +32,14 @@ export function Compaction() {
   };
   return (
     <div class="fields">
-      <IntegerField label="Forget versions before revision" value={revision} placeholder="newest" />
+      <IntegerField
+        label="Compact versions before revision"
+        value={revision}
+        placeholder="newest"
+      />
       <ConfirmButton
         label="Compact"
-        question={`Really forget all before ${typed ? integerText(typed) : "the newest"}`}
+        question={`Really compact all before ${typed ? integerText(typed) : "the newest"}`}
         disabled={!isValid}
         onConfirm={() => compact()}
       />

@@ -140,7 +140,7 @@ function endText(end: HistoryEnd, oldest: HistoryLine | undefined): string {
     return oldest === undefined ? "No earlier version was found." : "There was none before.";
   }
   if (end.revision === undefined) {
-    return "Older versions are compacted: the cluster has forgotten them.";
+    return "Older versions have been compacted.";
   }
-  return `What was before is compacted up to revision ${integerText(end.revision)}: the cluster has forgotten it.`;
+  return `Earlier history is compacted up to revision ${integerText(end.revision)}.`;
 }

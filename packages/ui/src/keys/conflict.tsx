@@ -39,10 +39,10 @@ export function Conflict({ draft, current, onDiscard, onKeep }: ConflictProps) {
             void onKeep();
           }}
         >
-          Save mine over it
+          Overwrite with mine
         </button>
         <button type="button" class="main" onClick={() => draft.goOnEditing()}>
-          Go on editing mine
+          Keep editing
         </button>
         <button type="button" onClick={onDiscard}>
           Discard mine

@@ -53,7 +53,7 @@ export function DeleteKey({ kv, onDone, onCancel }: DeleteKeyProps) {
           aria-disabled={isDeleting.value}
           onClick={() => void remove()}
         >
-          {isDeleting.value ? "Deleting …" : isChanged ? "Delete it all the same" : "Delete"}
+          {isDeleting.value ? "Deleting …" : isChanged ? "Delete anyway" : "Delete"}
         </button>
         <button type="button" disabled={isDeleting.value} onClick={onCancel}>
           Keep it

@@ -51,7 +51,9 @@ export function DraftForm({ draft, onSaved, onDiscard }: DraftFormProps) {
       }}
     >
       {seen === undefined ? <NewKeyFields draft={draft} /> : null}
-      {isHex ? <p class="quiet">These bytes are no text: each is written as two digits.</p> : null}
+      {isHex ? (
+        <p class="quiet">This value is not text: each byte is shown as two hex digits.</p>
+      ) : null}
       <Editor
         key={round.value}
         text={text.peek()}
@@ -92,7 +94,7 @@ function NewKeyFields({ draft: { name, ttlSeconds, isSaving } }: { readonly draf
     <div class="fields">
       <TextField label="Key" value={name} readOnly={isSaving.value} isWide required class="mono" />
       <IntegerField
-        label="Ends after (seconds)"
+        label="Expires after (seconds)"
         value={ttlSeconds}
         readOnly={isSaving.value}
         placeholder="never"
@@ -115,6 +117,6 @@ function problemOf(draft: Draft): string | undefined {
     JSON.parse(draft.text.value);
     return undefined;
   } catch (error) {
-    return `The value was JSON and is none now: ${(error as Error).message}`;
+    return `The value is no longer valid JSON: ${(error as Error).message}`;
   }
 }

@@ -98,7 +98,7 @@ function Missing(props: { name: Bytes; isLoading: boolean; hasFailed: boolean })
       <div class="tools missing">
         <p>There is no such key.</p>
         <button type="button" onClick={() => drafts.create(props.name)}>
-          {drafts.created.value?.isBegun ? "Go on with your new key" : "Create it"}
+          {drafts.created.value?.isBegun ? "Resume editing your new key" : "Create it"}
         </button>
       </div>
       {outcome}

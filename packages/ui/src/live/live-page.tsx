@@ -48,7 +48,7 @@ export function LivePage() {
         <p class="empty">
           {live.filter.value === ""
             ? "Changes appear here as soon as somebody makes one."
-            : "No change fits the filter yet."}
+            : "No change matches the filter yet."}
         </p>
       )}
       <ol class="feed" aria-label="Changes, newest first">
@@ -84,7 +84,7 @@ function LiveBar({ live }: { readonly live: LiveState }) {
       />
       <IntegerField label="From revision" value={live.fromRevision} placeholder="now" />
       <button type="submit" class={isRunning.value ? "" : "main"}>
-        {isRunning.value ? "Watch anew" : "Watch"}
+        {isRunning.value ? "Restart watch" : "Watch"}
       </button>
       {isRunning.value ? (
         <button type="button" onClick={() => live.stop()}>
@@ -97,7 +97,7 @@ function LiveBar({ live }: { readonly live: LiveState }) {
         aria-pressed={isPaused.value}
         onClick={() => live.pause(!isPaused.peek())}
       >
-        {isPaused.value ? "Go on" : "Pause"}
+        {isPaused.value ? "Resume" : "Pause"}
       </button>
       <button type="button" onClick={() => live.clear()}>
         Clear

@@ -78,7 +78,7 @@ describe("a watch", () => {
       [created(5), put(5), tooLong],
     ]);
     expect(starts).toEqual(["0", "5"]);
-    expect(lines.slice(1)).toEqual([expect.stringContaining("going on without"), "changed 5"]);
+    expect(lines.slice(1)).toEqual([expect.stringContaining("continuing without"), "changed 5"]);
     expect(ends).toEqual([tooLong]);
   });
 
@@ -93,9 +93,9 @@ describe("a watch", () => {
       "Watching from revision 5 on.",
       "created 5",
       "changed 7",
-      "The connection broke. Trying to go on where it did …",
+      "The connection was lost. Reconnecting …",
     ]);
-    expect(lines[4]).toMatch(/^Connected again after \d+ s: it goes on with revision 8\.$/);
+    expect(lines[4]).toMatch(/^Reconnected after \d+ s: resuming at revision 8\.$/);
     expect(lines[5]).toBe("changed 8");
   });
 
@@ -133,7 +133,7 @@ describe("a watch", () => {
     ]);
     expect(starts.slice(0, 3)).toEqual(["0", "6", "31"]);
     expect(lines).toContain("The revisions 6 to 30 are compacted: their changes are missing here.");
-    expect(lines.join()).not.toContain("Connected again");
+    expect(lines.join()).not.toContain("Reconnected");
   });
 
   test("ends with a refusal that waiting can't help", async () => {

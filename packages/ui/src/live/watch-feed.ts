@@ -81,7 +81,7 @@ export class WatchFeed {
           this.#wantsBefore = false;
           this.#say(
             "note",
-            "A change is too large to come with old values: going on without these.",
+            "A change is too large to include old values: continuing without them.",
           );
           continue;
         }
@@ -93,7 +93,7 @@ export class WatchFeed {
       if (this.#aborter.signal.aborted) return;
       if (this.#brokeAtMs === undefined) {
         this.#brokeAtMs = clock.nowMs();
-        this.#say("note", "The connection broke. Trying to go on where it did …");
+        this.#say("note", "The connection was lost. Reconnecting …");
       }
       const delayMs = RETRY_MS[Math.min(this.#failures++, RETRY_MS.length - 1)]!;
       await new Promise<void>((resolve) => clock.after(delayMs, resolve));
@@ -132,10 +132,7 @@ export class WatchFeed {
       this.#say("note", `Watching from revision ${this.#next} on.`);
     } else if (this.#brokeAtMs !== undefined) {
       const seconds = Math.ceil((this.#options.clock.nowMs() - this.#brokeAtMs) / 1_000);
-      this.#say(
-        "note",
-        `Connected again after ${seconds} s: it goes on with revision ${this.#next}.`,
-      );
+      this.#say("note", `Reconnected after ${seconds} s: resuming at revision ${this.#next}.`);
     }
     this.#brokeAtMs = undefined;
     this.#failures = 0;

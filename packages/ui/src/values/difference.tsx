@@ -14,7 +14,7 @@ export function Difference({ before, after }: { readonly before: Bytes; readonly
   );
   if (before === after) return <p class="quiet">The value is the same.</p>;
   if (lines.every(({ kind }) => kind === "same" || kind === "skipped")) {
-    return <p class="quiet">Only spaces or the form of the same content differ.</p>;
+    return <p class="quiet">Only whitespace or formatting differs.</p>;
   }
   return (
     <pre class="text difference">

@@ -71,7 +71,7 @@ function refuseGap(logs: readonly ReadLog[], inTables: number): void {
     if (firstSequence > known + 1) {
       throw new BackendError(
         "CORRUPT",
-        `${file} does not go on where the store's other files end: a log is lost, or two copies ` +
+        `${file} does not continue where the store's other files end: a log is lost, or two copies ` +
           `are mixed. Copy one of them into an empty directory; otherwise ${REPLACE_MEMBER}`,
       );
     }

@@ -70,7 +70,7 @@ export async function holdFiles(store: LeveldbStore, options: HoldOptions): Prom
   }
   throw new BackendError(
     "IO",
-    `${directory}: LevelDB can't take over the changes of its files; look at the medium, start again`,
+    `${directory}: can't get a consistent set of LevelDB's files; check the disk and start again`,
   );
 }
 

@@ -155,7 +155,7 @@ class CommittingStore implements ServedStore<Work, Result> {
   #explained(error: unknown): unknown {
     if ((error as { readonly code?: unknown }).code !== EIO) return error;
     // Space may be free again by now, so a later check would not find the disk full.
-    const text = "a write failed or was cut short: the disk was full or the medium is failing";
+    const text = "a write failed or was cut short: the disk was full or is failing";
     return new BackendError("IO", `${this.#file}: ${text}`, { cause: error });
   }
 }

@@ -165,8 +165,7 @@ class Journal {
   #corrupt(at: number): BackendError {
     return new BackendError(
       "CORRUPT",
-      `${this.#path}: the WAL is corrupt at byte ${at}, before commits that are whole; ` +
-        REPLACE_MEMBER,
+      `${this.#path}: the WAL is corrupt at byte ${at}, before intact commits; ${REPLACE_MEMBER}`,
     );
   }
 }

@@ -64,7 +64,7 @@ export function beginSnapshot(reader: Connection, asker: Asker, wal: WalFrames):
     }
     reader.exec("COMMIT");
   }
-  throw new BackendError("IO", `${reader.name}: no view between the commits could be had`);
+  throw new BackendError("IO", `${reader.name}: can't open a view between two commits`);
 }
 
 /** One attempt takes less than a millisecond, and commits come one after the other. */
