@@ -43,7 +43,7 @@ async function fill(url) {
   }
 }
 
-/** Of user and system, as Linux counts it: in hundredths of a second. */
+/** A process's user and system CPU time; Linux counts it in hundredths of a second. */
 function processorMs(pid) {
   const fields = readFileSync(`/proc/${pid}/stat`, "utf8").split(") ")[1].split(" ");
   return 10 * (Number(fields[11]) + Number(fields[12]));

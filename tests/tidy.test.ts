@@ -365,6 +365,16 @@ describe("files", () => {
     expect(wrong).toEqual([]);
   });
 
+  test('begin no comment or parameter note with "Of"', () => {
+    // "Of the last write." leaves the reader to guess the subject.
+    const comment = /(\/\*\*?|\/\/)[\s*]*Of\b.*/g;
+    const note = /@(param \S+|returns) [Oo]f\b.*/g;
+    const wrong = [...all, ...testsAndScripts()].flatMap(({ path, text }) =>
+      [...text.matchAll(comment), ...text.matchAll(note)].map(([found]) => `${path}: ${found}`),
+    );
+    expect(wrong).toEqual([]);
+  });
+
   test("switch off no check and leave no work for later", () => {
     const inComments = /@ts-(ignore|nocheck)|\b(TODO|FIXME)\b/;
     const inCode = /\bas any\b|\b(test|it|describe)\.(skip|only)\(/;

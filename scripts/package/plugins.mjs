@@ -5,7 +5,7 @@ import { rolldown } from "rolldown";
 
 /**
  * Finds `@kvorum/…` among the sources, or among declarations that are laid out as they are.
- * @param ending of the files there
+ * @param ending the extension of the files there
  */
 export function workspace(root, ending) {
   return {

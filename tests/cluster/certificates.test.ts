@@ -180,7 +180,7 @@ describe(`a certificate (seed ${seed})`, () => {
         follower.launch();
         await untilRefused(follower);
         await progress();
-        // Of the other two one is lost: no quorum can meet, and nothing is acknowledged any more.
+        // One of the other two is lost: there is no quorum, and nothing is acknowledged any more.
         const other = cluster.running().find((member) => member !== follower)!;
         await other.stop("SIGKILL");
         await sleep(REFUSAL_MS / 2);

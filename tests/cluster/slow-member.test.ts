@@ -33,7 +33,7 @@ async function residentBytes(member: ClusterMember): Promise<number> {
 }
 
 test("a member whose engine stalls leaves its backlog in the log, and catches up from there", async () => {
-  // Of two members each must acknowledge every entry.
+  // With two members, both must acknowledge every entry.
   const cluster = await TestCluster.start({
     programs: Array(2).fill(kvorumOn(ENGINE)),
     args: ["--election-timeout", "3000"],

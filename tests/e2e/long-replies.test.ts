@@ -35,7 +35,10 @@ const valuesOf = (kvs: readonly { readonly value: Uint8Array }[]) => kvs.map(({ 
 const isOf = (expected: typeof pairs, values: readonly Uint8Array[]): boolean =>
   Buffer.concat(values).equals(Buffer.concat(expected.map(([, value]) => value)));
 
-/** Of a RangeRequest, a DeleteRangeRequest or a WatchCreateRequest: from "k" to "l". */
+/**
+ * The range from "k" to "l", encoded as in a RangeRequest, DeleteRangeRequest or
+ * WatchCreateRequest.
+ */
 const ALL = "\x0a\x01k\x12\x01l";
 
 /** Makes a call, and reads nothing until it is told to. */

@@ -24,7 +24,7 @@ const test = testUnless(notRoot);
 const isReadable = !notRoot && spawnSync("test", ["-r", KVORUMUTL], USER).status === 0;
 const testAsOwner = testUnless(isReadable ? undefined : "another user can't read this checkout");
 
-/** @param mode of the directory above the user's: 0o700 keeps the user out, as systemd does */
+/** @param mode the parent directory's mode: 0o700 keeps the user out, as systemd does */
 function userDirectory(mode: number) {
   const above = scratchDirectory("root-commands");
   fs.chmodSync(above, mode);

@@ -22,7 +22,7 @@ import { testUnless } from "../support/skip.js";
  */
 const OPS = Number(process.env.KVORUM_AUTH_OPS ?? 1_000);
 const TEST_TIMEOUT_MS = 60_000 + OPS * 40;
-/** Of a login by a user who has no token. */
+/** How likely a user without a token is to log in. */
 const LOGIN_PERCENT = 60;
 /** The least that bcrypt takes: its time is not what is tested. */
 const ARGS = ["--bcrypt-cost=4"];

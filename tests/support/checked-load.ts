@@ -24,12 +24,12 @@ const VALUE_BYTES_MAX = 3_000;
 const BULK_PUTS_MAX = 120;
 const CLIENTS = 6;
 const PAUSE_MS = 10;
-/** Of a client between two requests, while nobody waits for answers: as when a member starts. */
+/** A client's pause between requests while nobody waits for responses, as when a member starts. */
 const REST_MS = 250;
 const DEADLINE_MS = 10_000;
 const PROGRESS_WITHIN_MS = 120_000;
 const AWAY = [status.UNAVAILABLE, status.DEADLINE_EXCEEDED, status.CANCELLED];
-/** Of random requests; whether they are right is a matter of the differential test. */
+/** Refusals that random requests may get; the differential test checks that they are right. */
 const REFUSALS = [
   status.INVALID_ARGUMENT,
   status.NOT_FOUND,

@@ -11,7 +11,7 @@ const KEYS = 8;
 /** Short, so that a client leaves a silent member soon. */
 const DEADLINE_MS = 1_500;
 const PAUSE_AFTER_ERROR_MS = 20;
-/** Of so many requests one goes to any member. */
+/** One in this many requests goes to a random member. */
 const VISIT_EVERY = 30;
 
 export interface LoadOptions {
@@ -19,7 +19,7 @@ export interface LoadOptions {
   readonly prng: Prng;
   /** Before every key; nobody else writes below it. */
   readonly prefix: string;
-  /** Of a client between two requests, unless `progress` waits for writes; default: none. */
+  /** A client's pause between requests, unless `progress` waits for writes; default: none. */
   readonly pauseMs?: number;
 }
 

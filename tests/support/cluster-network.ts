@@ -44,7 +44,7 @@ export class PeerNetwork {
   /** Connections that began during the cut, and lead nowhere. */
   readonly #lost = new Set<Socket>();
   #lostPaths: readonly LostPath[] = [];
-  /** Of each direction, from now on. */
+  /** The delay in each direction, from now on. */
   delayMs = 0;
 
   /** @returns the port of a new proxy before `peerPort` */

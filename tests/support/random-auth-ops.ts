@@ -55,7 +55,7 @@ const TOO_LONG = "y".repeat(73);
 export class RandomAuthOps {
   readonly #prng: Prng;
   readonly store: RandomOps;
-  /** Of users who were added and not deleted. */
+  /** The passwords of users who were added and not deleted. */
   readonly #passwords = new Map<string, string>([["root", ROOT_PASSWORD]]);
 
   constructor(prng: Prng) {

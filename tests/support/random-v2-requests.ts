@@ -17,7 +17,7 @@ export class RandomV2Requests {
     this.#prng = prng;
   }
 
-  /** @param index of the last change */
+  /** @param index the last change's index */
   next(index: number): V2Request {
     const method = this.#prng.below(50) === 0 ? this.#one(["HEAD", "PATCH"]) : this.#one(METHODS);
     const fields = this.#fields(method, index);

@@ -162,7 +162,7 @@ export class RecipeTranscript {
   }
 }
 
-/** An error as clients see it. Of a deadline the client hears first from itself, or the server. */
+/** An error as clients see it. Either the client or the server may report a deadline first. */
 function outcomeOf(error: { readonly code: number; readonly details: string }): unknown {
   const { code, details } = error;
   const isOver = code === status.DEADLINE_EXCEEDED || code === status.CANCELLED;

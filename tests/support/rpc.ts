@@ -65,7 +65,7 @@ export class Rpc {
   }
 
   /**
-   * @param token of a user; undefined: nobody is named
+   * @param token a user's token; undefined for an anonymous call
    * @throws ServiceError with `code` and `details`
    */
   call<Request, Response>(

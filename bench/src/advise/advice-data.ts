@@ -16,7 +16,7 @@ export interface AdviceData {
   readonly shape: Shape;
   /** Keys and values of the store, with its history. */
   readonly storeBytes: number;
-  /** Of the largest put. */
+  /** The size of the largest put. */
   readonly putBytesMax: number;
   /** Some of the puts and of the stored values, to try compression on. */
   readonly examples: readonly Write[];
@@ -25,7 +25,7 @@ export interface AdviceData {
 }
 
 const EXAMPLES = 1_000;
-/** Of generated values, which are all alike. */
+/** How many generated values are sampled; they are all alike. */
 const GENERATED_EXAMPLES = 20;
 
 export function generatedData(load: Omit<LoadOptions, "endpoints">): AdviceData {

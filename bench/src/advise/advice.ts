@@ -21,7 +21,7 @@ export interface Advice {
   readonly choice: ReportedTarget | undefined;
   /** The engines without errors that have not completed a round, as after an interruption. */
   readonly unfinished: readonly ReportedTarget[];
-  /** Of the other engines without errors, relative to `baseline`; above 1 is better. */
+  /** The score of each other error-free engine, relative to `baseline`; above 1 is better. */
   readonly scores: ReadonlyMap<string, Ratio>;
   /** The table's rows with ratios to `choice`. */
   readonly againstChoice: readonly FigureLine[];
@@ -62,7 +62,7 @@ function advise(report: Comparison, asked: Pick<Advice, "members" | "prefer">): 
     if (score !== undefined) scores.set(target.name, score);
     if (verdictOf(score, MORE_IS_BETTER) === "better") ahead.set(target.name, merits);
   }
-  // Of engines that tie with one another the first is taken, so that noise does not pick.
+  // If engines tie, the first is taken, so that noise does not decide.
   const name = rank(ahead, MORE_IS_BETTER).level[0];
   const best = report.targets.find((target) => target.name === name) ?? first?.target;
   const choice = scores.size === 0 ? undefined : best;

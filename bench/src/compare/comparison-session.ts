@@ -25,7 +25,7 @@ export interface ComparisonOptions {
   readonly isSecure: boolean;
   /** Added between the members of a cluster. */
   readonly roundTripMs?: number;
-  /** Of every server, behind its defaults. */
+  /** Extra arguments for every server, after its default ones. */
   readonly moreArgs?: readonly string[];
   /** Where the servers keep their data; removed afterwards. */
   readonly scratchDir?: string | undefined;

@@ -122,7 +122,7 @@ async function diskUsageOf({ target, members, options }: Host) {
   return { diskBytes, storeBytes };
 }
 
-/** Of both servers: the write-ahead log, which is no part of the store. */
+/** The WAL's directory in both servers; it does not count as part of the store. */
 const LOG_DIRECTORY = "wal";
 
 function pickServer(host: Host, leadership: Leadership | undefined, side: Side): ServerProcess {

@@ -66,7 +66,7 @@ export function hasRunningThread(pid: number): boolean {
   return threads.some((id) => /\) [RSD] [^)]*$/.test(readProc(pid, `task/${id}/stat`)));
 }
 
-/** Of all members of a cluster together; undefined where one of them is unknown. */
+/** Sums the usage of a cluster's members; a value is undefined if any member's is unknown. */
 export function sumUsage(usages: readonly ProcessUsage[]): ProcessUsage {
   const sum = (pick: (usage: ProcessUsage) => number | undefined): number | undefined =>
     usages.reduce<number | undefined>((total, usage) => {

@@ -175,7 +175,7 @@ function withoutPlaces(env: NodeJS.ProcessEnv): NodeJS.ProcessEnv {
   return Object.fromEntries(Object.entries(env).filter(([name]) => !PLACES.test(name)));
 }
 
-/** Of a server's port, for clients or peers. */
+/** The URL of a server's client or peer port. */
 export function urlOf(port: number, identity: Identity | undefined): string {
   return `${identity === undefined ? "http" : "https"}://127.0.0.1:${port}`;
 }

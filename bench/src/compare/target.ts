@@ -22,7 +22,7 @@ export interface Target {
   readonly env?: NodeJS.ProcessEnv;
   /** Make it print its version. */
   readonly versionArgs: readonly string[];
-  /** Of a server that runs already, and has said it. */
+  /** The version that an already running server has reported. */
   readonly version?: string;
   /** True for what the others are held against. */
   readonly isReference: boolean;
@@ -93,7 +93,7 @@ export function ofCheckout(target: Target, directory: string): Target {
   };
 }
 
-/** @param path of the server; its `etcdutl` is expected beside it */
+/** @param path the server's executable; its `etcdutl` is expected beside it */
 function etcdTarget(path: string): Target {
   return {
     name: "etcd",

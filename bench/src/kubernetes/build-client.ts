@@ -11,7 +11,7 @@ import { BenchError } from "../bench-error.js";
 export const SOURCES = dirname(
   fileURLToPath(new URL("../../kubernetes-client/go.mod", import.meta.url)),
 );
-/** Of what `go` says when it fails: its end has the reason. */
+/** How much of a failed `go` command's output is kept; the reason is at its end. */
 const REASON_CHARS_MAX = 1000;
 
 const run = promisify(execFile);

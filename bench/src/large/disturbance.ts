@@ -15,7 +15,7 @@ export const STEADY_RATE_PER_SECOND = 300;
 export const STEADY_ALONE_SECONDS = 8;
 
 export interface Disturbed<T> {
-  /** Of the load, as long as the call lasted. */
+  /** The load's result for the duration of the call. */
   readonly result: LoadResult;
   readonly answer: T;
   readonly tookMs: number;

@@ -7,7 +7,7 @@ import { BenchError } from "../bench-error.js";
  */
 export class ProtoScan {
   field = 0;
-  /** Of a varint field; right up to 2^53, beyond that only its low bits are lost. */
+  /** The value of a varint field; exact up to 2^53, and beyond that only its low bits are lost. */
   varint = 0;
   /** The bytes of a length-delimited field. */
   start = 0;

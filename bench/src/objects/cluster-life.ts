@@ -27,7 +27,7 @@ export function nextChange(objects: StoredObjects, prng: Prng): Operation {
     dice -= share;
     if (dice >= 0) continue;
     if (change === "create") break;
-    // Of the objects that come, most are pods and events; so are those that go.
+    // Most new objects are pods and events, so those are the ones that are deleted.
     const kind = change === "delete" ? (prng.below(4) === 0 ? "events" : "pods") : change;
     const number = objects.pick(prng, kind);
     if (number < 0) break;

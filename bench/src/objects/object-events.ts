@@ -23,7 +23,7 @@ export function eventFault(
     else if (scan.field === 3) before = readObject(objects, record);
   }
   if (now === undefined) return "an event without its key";
-  // Of a deletion the event has the key alone.
+  // A deletion's event has only the key.
   if (!isDeletion && now.fault !== undefined) return now.fault;
   if (before === undefined) return now.version === 1 ? undefined : "an event without the old value";
   if (before.number !== now.number) return "an event with the old value of another object";

@@ -32,7 +32,7 @@ const KINDS = {
 export type Kind = keyof typeof KINDS;
 
 const NAMES = Object.keys(KINDS) as Kind[];
-/** Of one kind. */
+/** The most templates that one kind has. */
 const TEMPLATES_MAX = 100;
 
 /** The kinds repeat in this many objects, in an order of their own. */

@@ -25,7 +25,7 @@ export class StoredObjects {
   inHand = 0;
   /** The newest revision that a write was given. */
   revision = 0;
-  /** Of the last write; 0 where there is none, or where a call has it in hand. */
+  /** Each object's last revision; 0 if it does not exist, or while a call is writing it. */
   #revisions = new Float64Array(FIRST_ROOM);
   /** Puts since the creation. */
   #versions = new Uint32Array(FIRST_ROOM);

@@ -26,7 +26,7 @@ const calls = (latencyMs: number, more = {}) => ({
   ...more,
 });
 
-/** Of two seconds, in which events took twice as long. */
+/** A report of two seconds, in which events took twice as long. */
 const SEEN: ClientReport = {
   seconds: 2,
   calls: {

@@ -24,7 +24,7 @@ export interface Summary {
   readonly generatorCpuSeconds: number;
   readonly rssBytes: number;
   readonly rssPeakBytes: number;
-  /** Of a cluster's leader alone; NaN of one process. */
+  /** The resident memory of a cluster's leader alone; NaN for a single process. */
   readonly leaderRssBytes: number;
   readonly leaderCpuUsPerOperation: number;
   readonly diskBytes: number;

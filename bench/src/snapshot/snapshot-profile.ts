@@ -16,7 +16,7 @@ export interface SnapshotProfile {
   readonly stored: readonly Write[];
   /** What told how often keys change: the history, or where that was compacted, their versions. */
   readonly weighedBy: "history" | "versions";
-  /** Of all records, the history included. */
+  /** The size of all records, the history included. */
   readonly recordBytes: number;
 }
 

@@ -43,7 +43,7 @@ export interface ConnectOptions {
 /** So large that a window update is rare; a workload with slow readers takes its own. */
 const WINDOW_BYTES = 2 ** 30;
 
-/** Of all connections: ten thousand need no memory of their own. */
+/** All connections share this pool, so that ten thousand need no buffers of their own. */
 const CHUNKS = new ChunkPool(64 * 1024);
 /** The table size that this client announces by saying nothing, RFC 9113 section 6.5.2. */
 const HEADER_TABLE_BYTES = 4096;

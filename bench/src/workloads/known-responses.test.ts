@@ -12,7 +12,7 @@ const WATCHERS = 300;
 
 interface Response {
   readonly watchId: number;
-  /** Of its header; its events are of the revisions before and at it. */
+  /** The header's revision; the events have consecutive revisions that end with it. */
   readonly revision: number;
   readonly events: number;
 }

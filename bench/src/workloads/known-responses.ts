@@ -3,7 +3,7 @@ import { MESSAGE_PREFIX_BYTES } from "../wire/message-assembler.js";
 
 /** A watch response with events that was read field by field, without the id of its watcher. */
 export interface KnownResponse {
-  /** Of its header. */
+  /** The header's revision. */
   readonly revision: number;
   /** Revisions of its first and its last event. */
   readonly first: number;

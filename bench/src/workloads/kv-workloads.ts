@@ -156,7 +156,7 @@ function mixed(
   };
 }
 
-/** Of all processes together, but each has one at least. */
+/** Connections in total over all processes; each process has at least one. */
 const WIDE_CONNECTIONS = 4;
 
 function wideConnections(team: Team = ALONE): number {

@@ -167,7 +167,7 @@ function putAll(
 
 /** Counts the events that come, run by run. */
 class Arrivals implements Signal {
-  /** Of all runs. */
+  /** Events counted in all runs. */
   total = 0;
   /** `total` at the run's start and end; an event may arrive before this process begins its run. */
   #from = 0;
@@ -187,7 +187,7 @@ class Arrivals implements Signal {
     if (this.total >= this.#until) this.#signal.resolve();
   }
 
-  /** Of this run. */
+  /** Events counted in this run. */
   get count(): number {
     return this.total - this.#from;
   }

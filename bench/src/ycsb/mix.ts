@@ -9,7 +9,7 @@ type Kind = "read" | "update" | "insert" | "scan" | "read-modify-write";
 
 /** One of YCSB's workloads. */
 export interface Mix {
-  /** Of the keys that are read, updated, or begin a scan. */
+  /** How keys are chosen for reads, updates and the start of a scan. */
   readonly distribution: "zipfian" | "latest";
   /** Adds up to 100. */
   readonly percent: Partial<Record<Kind, number>>;

@@ -14,7 +14,7 @@ export class BackupError extends Error {
   readonly code: BackupErrorCode;
   /** The object concerned, if there is one. */
   readonly object: string | undefined;
-  /** Of a failed restore: the last revision before the problem that can be restored. */
+  /** After a failed restore, the last restorable revision before the problem. */
   readonly restorableRevision: number | undefined;
 
   constructor(

@@ -232,7 +232,7 @@ export type Method =
 export interface CallObserver {
   /**
    * The status of a call is decided; called once for each call whose handler was called.
-   * @param message of the status; empty for OK, and if the client has gone
+   * @param message the status message; empty for OK, and if the client has gone
    */
   ended(call: UnaryCall | StreamCall, code: StatusCode, message: string): void;
   /** A stream's handler is given a message of the client. */

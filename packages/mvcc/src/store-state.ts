@@ -73,7 +73,7 @@ export interface StoreState {
   readonly pins: Pins;
   readonly rests: RemainingKeyCounts;
   readonly largeReads: LargeReads;
-  /** Of all long reads. */
+  /** The time budget that all long reads share. */
   readonly timeBudget: TimeBudget;
   /** Reads of single keys so far. */
   keyReads: number;

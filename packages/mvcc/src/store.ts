@@ -152,7 +152,7 @@ export class Store implements WatchSource {
    * A read at one revision. Synchronous up to about a thousand quick records, or fewer if the reader
    * `sharesTurns`; else it goes on over several turns, its revision pinned, and then `request` is
    * borrowed until the promise settles.
-   * @param reader of a reply that is sent; only with one a long reply has `unread` records
+   * @param reader consumes the response; without one, no records are left `unread`
    * @throws ApiError futureRevision | compacted
    */
   range(

@@ -1,7 +1,7 @@
 /** What the engine uses of the library, which is not there in every installation. */
 declare module "@harperfast/rocksdb-js" {
   export interface RocksDatabaseOptions {
-    /** Of the column family. */
+    /** The column family's name. */
     readonly name: string;
     readonly compression: string;
     readonly compressionForAllColumnFamilies: boolean;
@@ -30,7 +30,7 @@ declare module "@harperfast/rocksdb-js" {
   }
 
   interface InTransaction {
-    /** Of any column family of the database. */
+    /** The transaction may belong to any column family of the database. */
     readonly transaction?: Transaction;
   }
 
@@ -54,7 +54,7 @@ declare module "@harperfast/rocksdb-js" {
 
   /** A column family. All of a directory in one process, whatever the thread, are one database. */
   export class RocksDatabase implements Readable {
-    /** Of the process, whatever is open in it. */
+    /** Sets options for the whole process, whichever databases are open in it. */
     static config(options: {
       readonly blockCacheSize: number;
       /** Whether the end of the process waits until all is in tables. */

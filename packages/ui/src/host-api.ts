@@ -17,7 +17,7 @@
  */
 export interface HostAnswer {
   readonly kind: "member" | "kvorumctl";
-  /** Of Kvorum: "0.1.0". */
+  /** Kvorum's version, such as "0.2.0". */
   readonly version: string;
   /** What the host is connected to: client URLs, or `--endpoints` as they were given. */
   readonly endpoints: readonly string[];
@@ -72,16 +72,19 @@ export interface MemberAnswer {
 }
 
 export interface MemberStatus {
-  /** Of etcd's API: "3.7.1". */
+  /** The version of etcd's API, such as "3.7.1". */
   readonly version: string;
   readonly sizeBytes: number;
   readonly sizeInUseBytes: number;
   /** Above this size writes are refused; null: unknown. */
   readonly quotaBytes: number | null;
-  /** Of the member's store. */
+  /** The revision of the member's store. */
   readonly revision: number;
   readonly term: number;
-  /** Of the newest committed entry. `appliedIndex` lags behind it, and a slow member behind others. */
+  /**
+   * The index of the newest committed entry. `appliedIndex` lags behind it, and a slow member's
+   * lags behind the others'.
+   */
   readonly committedIndex: number;
   readonly appliedIndex: number;
   readonly isDefragmenting: boolean | null;

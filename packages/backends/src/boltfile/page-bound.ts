@@ -7,7 +7,7 @@ export interface RecordSizeClass {
   /** Most bytes of a key and its value together. */
   readonly atMostBytes: number;
   readonly count: number;
-  /** Of all keys and values. */
+  /** The total size of the keys and values. */
   readonly bytes: number;
 }
 

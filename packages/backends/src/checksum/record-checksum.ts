@@ -40,7 +40,7 @@ export class RunChecksum {
     this.#head = extendByte(0, bucketId);
   }
 
-  /** Of the key and the value at [start, end). */
+  /** The checksum of the key and value at [start, end). */
   of(bytes: Buffer, start: number, end: number): number {
     return extend(this.#head, new Uint8Array(bytes.buffer, bytes.byteOffset + start, end - start));
   }

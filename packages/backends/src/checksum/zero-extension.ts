@@ -71,5 +71,5 @@ function multiply(left: number, right: number): number {
 
 /** x^0 */
 const ONE = 0x8000_0000 | 0;
-/** Of CRC-32C, the lowest power in the highest bit. */
+/** The CRC-32C polynomial, with the lowest power in the highest bit. */
 const POLYNOMIAL = 0x82f6_3b78 | 0;

@@ -26,7 +26,7 @@ export interface PackedOps extends OpTotals {
 export interface OpTotals {
   readonly count: number;
   readonly deletions: number;
-  /** Of keys and values. */
+  /** The total size of the keys and values. */
   readonly bytes: number;
 }
 

@@ -170,7 +170,7 @@ interface PartsWork {
   maySkipPauses(): boolean;
   /** Asked for once commits are spanned, and memory is in tables. */
   parts(): Promise<readonly Part[]>;
-  /** Asked right before each part. @param share of the parts that are done */
+  /** Asked right before each part. @param share the fraction of parts done */
   isDue(part: Part, share: number): Promise<boolean>;
   /** Behind the last part, while commits are still spanned: so even an empty one is written. */
   finish?(): Promise<void>;

@@ -5,7 +5,7 @@ import { BackendError } from "../port.js";
 /**
  * Loads a library that has a native part. Call it where the library is used first, so that a start
  * needs only the libraries of its own engine.
- * @param name of the npm package
+ * @param name the npm package
  * @throws BackendError "ENGINE", one line that names the library and the remedy
  */
 export async function loadNative<T>(name: string, load: () => Promise<T>): Promise<T> {
@@ -19,7 +19,7 @@ export async function loadNative<T>(name: string, load: () => Promise<T>): Promi
 /**
  * Explains why a library with a native part can't be loaded: one line with the cause and the
  * remedy.
- * @param name of the npm package
+ * @param name the npm package
  * @param cause what loading it threw
  */
 export function nativeError(name: string, cause: unknown): BackendError {

@@ -54,7 +54,7 @@ const WORTHWHILE_RATIO = 0.9;
  */
 const SEALED_SHARE_MAX = 0.8;
 /**
- * Of the blocks that shrink by more than this factor, one in this many is sent uncompressed. Both
+ * One in this many of the blocks that shrink by more than this factor is sent uncompressed. Both
  * ends treat silence as a failure, and one chunk could otherwise hold 10 GB of a repeated byte.
  */
 const SHRINK_FACTOR_MAX = 32;

@@ -21,7 +21,7 @@ export class TestStore {
   readonly #asker: Connection;
   readonly #descriptor: number;
 
-  /** @param file of a store, or of an empty database */
+  /** @param file holds a store, or an empty database */
   constructor(file: string) {
     this.file = file;
     this.writer = openConnection(file);

@@ -49,7 +49,7 @@ export async function laterAuthWarning(position: RestoredPosition): Promise<stri
 /** Tells from the entries' kinds and the marks, without applying anything, what came first. */
 class AuthChanges {
   readonly #replica: Replica;
-  /** Of the entries since the last mark. */
+  /** The effects of the entries since the last mark. */
   #pending: EntryEffect[] = [];
   readonly #found = new Set<EntryEffect>();
   #byMs: number | undefined;

@@ -55,7 +55,7 @@ export interface RevertProgress extends Record<RevertProblem, number> {
   /** Keys that were in their old state already, as after an interruption. */
   unchanged: number;
   transactions: number;
-  /** Of the last transaction; 0 before the first. */
+  /** The last transaction's revision; 0 before the first. */
   revision: number;
 }
 

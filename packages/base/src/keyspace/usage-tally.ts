@@ -106,7 +106,7 @@ export class UsageTally {
   }
 }
 
-/** The rows with the highest scores above 0. Of equal ones, the first is kept. */
+/** The rows with the highest scores above 0. In a tie, the first is kept. */
 class TopRows {
   readonly #rowsMax: number;
   readonly #score: (sums: Sums) => number;

@@ -6,7 +6,7 @@ export type NativeLibrary = ReturnType<typeof load>;
 export type NativeFunction = ReturnType<NativeLibrary["func"]>;
 
 /**
- * @param name of a shared library; null for the symbols of this process, the C library's included
+ * @param name a shared library; null for the symbols of this process, the C library's included
  * @throws Error if koffi or that library can't be loaded
  */
 export function loadNativeLibrary(name: string | null): NativeLibrary {

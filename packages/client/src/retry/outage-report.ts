@@ -11,7 +11,7 @@ export class OutageReport {
   #timer: Timer | undefined;
   #reason = "";
 
-  /** @param path of the stream's gRPC method */
+  /** @param path the stream's gRPC method */
   constructor(path: string, transport: Pick<Transport, "clock" | "onWarning">) {
     this.#path = path;
     this.#transport = transport;

@@ -11,7 +11,7 @@ export interface CommandFault {
 /**
  * Runs a command to its end, without an input, its output being this tool's. Resolves to undefined
  * when it succeeded. The texts are those of Go's exec.Cmd, but for the names of signals.
- * @param variables of the environment, besides this tool's own
+ * @param variables environment variables, added to this tool's own
  */
 export async function runCommand(
   { io }: CtlContext,

@@ -17,9 +17,9 @@ export interface PageServerOptions {
   readonly keys: PageKeys;
   /** 0: any that is free. */
   readonly port: number;
-  /** Of the API in JSON, under /v3/. */
+  /** Serves the JSON API under /v3/. */
   readonly gateway: Pages;
-  /** Of the page, under /ui/. */
+  /** Serves the web console under /ui/. */
   readonly ui: Pages;
   /** A key was exchanged. */
   readonly onEntered: (key: string) => void;

@@ -94,7 +94,7 @@ export class ReadScheduler {
     return nowMs >= endMs && this.#readBytes >= this.#limits.readTurnBytesMin;
   }
 
-  /** @param offset of the first byte to be read; above 0 for the first chunk of a backlog only */
+  /** @param offset where reading begins; above 0 only for the first chunk of a backlog */
   #hold(reader: Reader, chunk: Backlog["chunks"][number], offset: number): void {
     let { backlog } = reader;
     if (backlog === undefined) {

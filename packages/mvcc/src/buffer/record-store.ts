@@ -10,7 +10,10 @@ import type { WriteGeneration } from "./write-generation.js";
  * `BufferedBackend`.
  */
 export interface RecordStore extends BufferedStore {
-  /** Of bucket "key". Puts and deletions are counted here; the restore reports existing records. */
+  /**
+   * Record sizes in bucket "key". Puts and deletions are counted here; the restore reports existing
+   * records.
+   */
   readonly sizes: RecordSizes;
   /** `value` is copied. Records come in revision order. */
   putRecord(main: number, sub: number, value: Uint8Array, isTombstone: boolean): void;

@@ -346,7 +346,7 @@ describe("beside other work", () => {
   });
 });
 
-/** Of the memory engine, as every engine's at most. */
+/** The memory engine's scan batch size; no engine's is larger. */
 const SCAN_BATCH_RECORDS = 4_096;
 
 test("under a CPU limit it rests for what its deletions cost in other threads", async () => {

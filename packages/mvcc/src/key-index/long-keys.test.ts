@@ -78,7 +78,7 @@ test("so does a step through the tombstones that a compaction will forget", () =
   expect(new Set(steps.flat().map(({ main }) => main)).size).toBe(100_000);
 });
 
-/** Of 10 kB, in ascending order. */
+/** Keys of 10 kB, in ascending order. */
 const LONG_KEYS = Array.from({ length: 1_000 }, (_, i) => `${1_000 + i}`.padEnd(10_000, "x"));
 
 test("and a step through deleted keys that are long", () => {

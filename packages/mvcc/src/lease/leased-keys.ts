@@ -57,7 +57,7 @@ export class LeasedKeys {
     return this.#tree.sizeOf(this.#rangeOf(lease));
   }
 
-  /** Of the lease's keys from `from` on; undefined if there are none. */
+  /** The span of the lease's keys from `from` on; undefined if there are none. */
   spanOf(lease: LeaseId, from = ""): KeySpan | undefined {
     const { start, end } = this.#rangeOf(lease);
     const [first] = this.#readChunk({ start: start + from, end }, 1);

@@ -7,17 +7,17 @@ import { type RangeReader, readInTimeSlices, type SteppedRead } from "./time-sli
 
 /** What one key takes in the engine, before compression. */
 export interface KeySizes {
-  /** Of its newest record; 0 if the key is deleted. */
+  /** The size of its newest record; 0 if the key is deleted. */
   readonly liveBytes: number;
-  /** Of its older records and tombstones. */
+  /** The size of its older records and tombstones. */
   readonly historyBytes: number;
   readonly revisions: number;
 }
 
 /**
  * Gets the keys in order, as latin1 strings. `sizes` is reused.
- * @param retainedBytes of the key's tombstone if the scanned revision wrote it, else 0. It is part
- * of the history, but as in etcd a compaction keeps the tombstones of its own revision.
+ * @param retainedBytes the size of the key's tombstone if the scanned revision wrote it, else 0.
+ * It counts as history, but as in etcd a compaction keeps the tombstones of its own revision.
  */
 export type KeySizesVisitor = (key: string, sizes: KeySizes, retainedBytes: number) => void;
 

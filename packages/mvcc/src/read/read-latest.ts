@@ -8,7 +8,7 @@ export interface LatestRecord {
   bytes: Uint8Array;
   start: number;
   end: number;
-  /** Of a longer record only `end - start` is set, and no read is counted. Absent: no bound. */
+  /** For a longer record only `end - start` is set, and no read is counted. Absent: no bound. */
   readonly bytesMax?: number;
 }
 

@@ -12,7 +12,7 @@ export class SteppedSort {
   /** Where the next pass puts the items, and how many of them it has put there. */
   #merged: Uint32Array;
   #at = 0;
-  /** Of the two runs that are being merged: what is next in each, and where each ends. */
+  /** The next position and the end of each of the two runs that are being merged. */
   #left = 0;
   #leftEnd = 0;
   #right = 0;

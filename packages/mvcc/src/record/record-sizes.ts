@@ -83,7 +83,7 @@ export class RecordSizes {
     this.doubtfulUpTo = -1;
   }
 
-  /** Records come in revision order. @param bytes of key and value */
+  /** Records come in revision order. @param bytes the size of key and value */
   put(main: number, sub: number, bytes: number): void {
     this.#byRevision.add(main, sub, bytes);
     this.#lastPutMain = main;

@@ -128,7 +128,7 @@ class Block {
   /** 0 for what was taken. */
   readonly #sizes: Uint32Array;
   count = 0;
-  /** Of `count`, those that were not taken. */
+  /** How many of the `count` records have not been taken. */
   left = 0;
 
   constructor(firstMain: number, firstSub: number, capacity = BLOCK_RECORDS) {

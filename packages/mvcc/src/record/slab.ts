@@ -8,7 +8,7 @@ export class Slab {
   #bytes = Buffer.alloc(0);
   #used = 0;
 
-  /** @param slabBytes of one allocation */
+  /** @param slabBytes the size of one allocation */
   constructor(slabBytes = SLAB_BYTES) {
     this.#slabBytes = slabBytes;
   }

@@ -3,7 +3,7 @@ export interface SizeClass {
   /** The inclusive upper bound of the class. Its records exceed that of the previous class. */
   readonly atMostBytes: number;
   readonly count: number;
-  /** Of all their keys and values. */
+  /** The total size of their keys and values. */
   readonly bytes: number;
 }
 

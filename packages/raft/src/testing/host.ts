@@ -50,7 +50,7 @@ export class Host {
   confState: ConfState;
   readonly #tuning: HostTuning;
   readonly #sinks: HostSinks;
-  /** Of entries in memory, above which the oldest are left to the disk. */
+  /** If the entries in memory exceed this size, the oldest are kept only on disk. */
   readonly #loadedBytesMax: number;
   /** Where the entries begin that were read from the disk, and those that are still to be read. */
   #readFrom: LogIndex = 0;

@@ -42,7 +42,7 @@ export async function isWholeTable(file: FileWindow, hasher: IHasher): Promise<b
   return handles.length > 0 && position === footerAt;
 }
 
-/** Of all blocks; none if an index can't be read. */
+/** Returns the handles of all blocks; none if an index can't be read. */
 async function handlesFrom(blocks: Blocks, metaHandle: BlockHandle): Promise<BlockHandle[]> {
   const metaIndex = await blocks.content(metaHandle);
   if (metaIndex === undefined) return [];

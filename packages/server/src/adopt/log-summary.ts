@@ -31,7 +31,7 @@ type EventContent =
 
 /**
  * Reads and checks the WAL without changing it, and without keeping the entries' data.
- * @param position of the store
+ * @param position the store's applied position
  * @param from another snapshot to begin with
  * @throws as `collectWal`
  */

@@ -53,7 +53,7 @@ export class AuthApplier {
   /**
    * Returns undefined if the entry is not about users or roles.
    * @param who the proposer named in the entry
-   * @param index of the entry
+   * @param index the entry's log index
    * @throws ApiError if the request is refused; every member refuses it the same way
    */
   apply(request: Request, who: AuthInfo, index: LogIndex): AuthApplied | undefined {

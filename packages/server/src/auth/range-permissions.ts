@@ -14,7 +14,7 @@ export class RangePermissions {
   readonly #read: GrantedRanges;
   readonly #write: GrantedRanges;
 
-  /** @param permissions of the user's roles, in their order */
+  /** @param permissions what the user's roles grant, in the order of the roles */
   constructor(permissions: readonly authpb.Permission[]) {
     const granting = (type: authpb.Permission_Type) =>
       new GrantedRanges(

@@ -116,7 +116,7 @@ describe("a member that joins a cluster", () => {
     ]);
   });
 
-  /** Of three members only the last answers. */
+  /** Runs the check in a cluster of three members where only the last answers. */
   function checkBesideSilent(signal?: AbortSignal) {
     const answering =
       <Answer>(answer: Answer) =>

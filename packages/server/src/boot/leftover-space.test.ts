@@ -51,7 +51,7 @@ async function crashWith(...names: string[]): Promise<void> {
   }
 }
 
-/** Of the member's files that are removed and still open. */
+/** The total size of the member's files that are removed but still open. */
 function heldBytes(): number {
   let bytes = 0;
   for (const link of files.readdirSync("/proc/self/fd").map((name) => `/proc/self/fd/${name}`)) {

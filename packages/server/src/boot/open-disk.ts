@@ -226,7 +226,7 @@ async function openParts(options: OpeningOptions, dataDir: DataDir): Promise<Ope
     const opened = { dataDir: { ...dataDir, engineDirectory }, backend, isNew: false };
     return { ...opened, position, log, remotes: [] };
   } catch (error) {
-    // Of several errors the first says what is wrong.
+    // Cleanup errors are dropped: the first error says what is wrong.
     await found?.wal.close().catch(() => {});
     await backend?.close().catch(() => {});
     throw error;

@@ -17,7 +17,7 @@ import { explainFullDisk, type PlannedCopy, recheckSpace } from "./plan.js";
 
 /** The store that a conversion builds. */
 export interface NewStore extends BuildContext {
-  /** Of its directory, in the member's. */
+  /** The name of its directory within the member's directory. */
   readonly name: string;
   /** The source's applied index. */
   readonly index: LogIndex;
@@ -101,7 +101,7 @@ async function copyRecords(
   }
 }
 
-/** Of a batch's keys and values. */
+/** The total size of a batch's keys and values. */
 export function bytesOf({ keys, values }: Pick<RecordBlock, "keys" | "values">): number {
   return keys.reduce((sum, key, i) => sum + key.length + values[i]!.length, 0);
 }

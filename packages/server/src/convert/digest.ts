@@ -4,7 +4,7 @@ import { crc32c } from "@kvorum/base/checksum";
 /** Count and hash of one bucket's records. Neither depends on the engine or on its batch sizes. */
 export interface BucketDigest {
   readonly records: number;
-  /** Of keys and values, uncompressed. */
+  /** The total size of the keys and values, uncompressed. */
   readonly bytes: number;
   /** CRC-32C, as for HashKV, of all keys and values in order. */
   readonly contentHash: number;

@@ -13,7 +13,7 @@ const MEBIBYTE = 1024 * 1024;
 /**
  * The size of a store that holds just the sample. It is measured, not calculated, because only the
  * engine knows how it packs and compresses these records. The trial store is removed again.
- * @param name of an unused directory beside the member's store
+ * @param name names an unused directory beside the member's store
  */
 export async function measureSample(
   { fs, engine, dataDir, warn }: BuildContext,

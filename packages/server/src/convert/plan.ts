@@ -32,13 +32,13 @@ export interface ConversionReport extends ConversionPlan {
 
 export interface PlannedCopy {
   readonly plan: ConversionPlan;
-  /** Of the source. */
+  /** The source's digest. */
   readonly digest: StoreDigest;
   readonly demands: PlanOptions["demands"];
 }
 
 export interface PlanOptions {
-  /** Of the source; it is closed here. */
+  /** A view of the source; it is closed here. */
   readonly view: FastView;
   /** A guess at the bytes of its keys and values, for the progress. */
   readonly expectedBytes: number;

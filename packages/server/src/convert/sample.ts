@@ -4,7 +4,7 @@ import { SAMPLE_BYTES_MAX, SAMPLE_RUN_BYTES, SAMPLE_RUNS_MIN } from "./limits.js
 /** Consecutive records of one bucket, in memory of their own. */
 export interface SampledRun extends ScanBatch {
   readonly bucket: Bucket;
-  /** Of keys and values. */
+  /** The total size of the keys and values. */
   readonly bytes: number;
 }
 

@@ -5,7 +5,7 @@ import type { AskPeerHashes, PeerHash } from "./peer-hashes.js";
 
 export interface InitialCheckOptions {
   readonly id: MemberId;
-  /** Of this member's store, which nobody changes during the check. */
+  /** The revision of this member's store, which nobody changes during the check. */
   readonly revision: MainRevision;
   readonly compactRevision: MainRevision;
   readonly hashKv: (revision: MainRevision) => Promise<Hashes>;

@@ -9,7 +9,7 @@ const LOGGER: Logger = { debug: silent, info: silent, warn: silent, error: silen
 
 let server: Server;
 let port: number;
-/** Of the requests that were let in. */
+/** The methods of the requests that were let in. */
 let methods: string[];
 let options: AccessOptions;
 

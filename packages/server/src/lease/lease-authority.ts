@@ -16,7 +16,7 @@ type FoundLease = Extract<LeaseTimeToLiveAnswer, { kind: "found" }>;
 
 interface Asker {
   readonly caller?: Waiter;
-  /** Of a request that has waited for its turn. */
+  /** The original deadline, if the request has already waited in a queue. */
   readonly deadlineMs?: number;
 }
 

@@ -29,7 +29,7 @@ export class LeaseExpirer {
   readonly #timer: Timer;
   readonly #onExpiry: ((expiry: LeaseExpiry) => void) | undefined;
   readonly #revoking = new Set<LeaseId>();
-  /** Of their leases, when each was proposed. */
+  /** How many keys the leases in `#revoking` had when their revocation was proposed. */
   #revokingKeys = 0;
   /** The end of the log when a revocation last failed. */
   #failedAt: { readonly term: Term; readonly index: LogIndex } | undefined;

@@ -88,7 +88,7 @@ describe.runIf(hasIpv6)("a name with two addresses", () => {
 });
 
 it("does without an address that the machine lacks", async () => {
-  // Of a range for documentation, RFC 5737.
+  // The second address is reserved for documentation (RFC 5737).
   const bound = await bindName(["127.0.0.1", "192.0.2.1"]);
   expect(bound).toMatchObject({ addresses: ["127.0.0.1"], unserved: [] });
 });

@@ -124,7 +124,7 @@ export class PeerClient {
     throw new PeerError("MALFORMED", `parsing ${JSON.stringify(text)}: invalid syntax`);
   }
 
-  /** @param token of the user on whose behalf; undefined without auth */
+  /** @param token identifies the user who asked; undefined without auth */
   async postPromote(
     target: Target,
     id: MemberId,

@@ -37,7 +37,7 @@ export interface PeerHost extends PeerQueries {
 export interface PeerQueries {
   /** Sorted by id. */
   members(): readonly ClusterMember[];
-  /** @param token of the user who asked for it; undefined without one */
+  /** @param token identifies the user who asked for it; undefined without one */
   promote(id: MemberId, token: string | undefined): Promise<PromoteAnswer>;
   /** @param revision 0 means the latest */
   hashKv(revision: MainRevision, caller: HashAsker): Promise<HashKvAnswer>;

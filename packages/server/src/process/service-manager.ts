@@ -17,7 +17,7 @@ export type Notify = (state: string, log?: { readonly level: "debug" | "info" })
  *
  * Call this before the first connection: on loading, the library asks Node for a report, which
  * looks up the host name of every remote end.
- * @param address of the socket: a path, or "@" and an abstract name; undefined: there is no manager
+ * @param address the socket's path, or "@" and an abstract name; undefined without a manager
  * @returns never throws: a failure to notify the manager is logged
  */
 export async function openServiceManager(

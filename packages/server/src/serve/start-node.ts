@@ -178,7 +178,7 @@ async function convertIfNeeded(
   await convertAtStart(memberOptions, { config, stored: chosen.convertFrom, engines, display });
 }
 
-/** Of the first TCP port that serves pages. */
+/** The web console's URL on the first TCP port that serves HTTP. */
 function uiUrlOf(listening: readonly Listening[]): string | undefined {
   const port = listening.find(
     ({ serves, listener }) =>

@@ -11,7 +11,7 @@ import type { DataDirPaths } from "./data-dir-paths.js";
  */
 export interface ReceivedMark {
   readonly index: LogIndex;
-  /** Of the engine's directory, in the member's. */
+  /** The name of the engine's directory within the member's directory. */
   readonly name: string;
 }
 

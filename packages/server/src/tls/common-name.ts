@@ -3,7 +3,7 @@ import { TLSSocket } from "node:tls";
 
 /**
  * The common name of a client's verified certificate, empty when it has none; undefined: the client
- * showed no certificate, or it was not verified. Of several names the last one counts, as in Go.
+ * showed no certificate, or it was not verified. With several names the last one counts, as in Go.
  */
 export function commonNameOf(socket: Socket): string | undefined {
   if (!(socket instanceof TLSSocket) || !socket.authorized) return undefined;

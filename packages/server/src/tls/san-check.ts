@@ -41,7 +41,7 @@ function shared<Answer>(ask: (of: string) => Promise<Answer>): (of: string) => P
  * one of its DNS names that resolves to the caller's address or back from it. A certificate without
  * such names passes. Source: etcd's checkCertSAN.
  * @param raw the certificate in DER
- * @param remoteAddress of the connection
+ * @param remoteAddress the caller's address
  * @returns why the caller may not stay, with etcd's text
  */
 export async function findSanMismatch(

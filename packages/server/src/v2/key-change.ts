@@ -6,7 +6,7 @@ import { V2Error } from "./v2-error.js";
 /** What a change is decided on. */
 export interface Basis {
   readonly tree: Tree;
-  /** Of the last change. */
+  /** The index of the last change. */
   readonly index: number;
   /** Since the epoch. */
   readonly nowMs: number;

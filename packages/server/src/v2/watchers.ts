@@ -46,7 +46,7 @@ export class Watchers {
 
   /**
    * Gives the first event that fits, or with `stream` all of them, beginning in the past if asked.
-   * @param index of the last change
+   * @param index the last change's index
    * @returns ends the watch; safe to call more than once
    * @throws V2Error when the past that is asked for is forgotten
    */

@@ -11,7 +11,7 @@ export interface PrefixUsage {
   readonly isTruncated: boolean;
   readonly keys: number;
   readonly liveBytes: number;
-  /** Of older versions and tombstones. */
+  /** The size of older versions and tombstones. */
   readonly historyBytes: number;
   readonly revisions: number;
 }

@@ -38,7 +38,7 @@ export class BlockHints {
     this.#files = new TableFiles(options.directory);
   }
 
-  /** @param keys of bucket "key". @throws BackendError "CORRUPT" naming a table */
+  /** @param keys belong to bucket "key". @throws BackendError "CORRUPT" naming a table */
   give(readAhead: Pick<ReadAhead, "advise">, keys: readonly Buffer[]): void {
     this.#idleCheck.used();
     this.#renewTables();

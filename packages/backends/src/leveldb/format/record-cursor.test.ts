@@ -42,7 +42,7 @@ function shown({ key, keyLength, values, valueStart, valueEnd }: RecordCursor): 
   return key.toString("latin1", 0, keyLength) + values.toString("latin1", valueStart, valueEnd);
 }
 
-/** Of runs as `runOf` makes them, and the versions that it has checked. */
+/** Returns a merge of runs written as for `runOf`, and the versions that it has checked. */
 function mergeOf(...runs: string[]): { merge: RecordMerge; checked: string[] } {
   const checked: string[] = [];
   const cursors = runs.map((versions, i) => runOf(versions, runs.length - i, checked));

@@ -48,7 +48,7 @@ export class TableCursor implements RecordCursor {
   readonly #tables: readonly OpenTable[];
   readonly #range: StoredRange;
   readonly #checked: CheckedBlocks | undefined;
-  /** Of the table that is being read. */
+  /** The offsets of the current table's blocks whose checksums have been verified. */
   #checkedOffsets: Set<number> | undefined;
   #nextTable = 0;
   #blocks: readonly IndexEntry[] = [];

@@ -22,7 +22,7 @@ export class TableFiles {
     this.#from = from;
   }
 
-  /** @param number of a table that is kept in the directory */
+  /** @param number names a table that is kept in the directory */
   table(number: number): OpenTable {
     const name = tableName(number);
     const file = join(this.#directory, name);

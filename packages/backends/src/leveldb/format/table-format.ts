@@ -104,7 +104,7 @@ export function endOf(block: Block): number {
 }
 
 /**
- * @param bytes of the block with its trailer
+ * @param bytes the block with its trailer
  * @throws BackendError "CORRUPT", or "ENGINE" when another LevelDB wrote it
  */
 export function checkBlock(file: string, bytes: Buffer, block: Block): void {

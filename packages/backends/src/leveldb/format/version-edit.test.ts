@@ -66,7 +66,7 @@ function changeTable(change: (table: Buffer) => void): (directory: string) => vo
   };
 }
 
-/** Of the index, which lies before the footer of 48 bytes. */
+/** Changes the compression type of the index block, which lies before the 48-byte footer. */
 function compressDifferently(table: Buffer): void {
   const typeAt = table.length - 48 - 5;
   const footer = table.subarray(-48);

@@ -16,7 +16,7 @@ export interface Tree {
 
 /** What the newer one of the two meta pages says. */
 export interface Meta {
-  /** Of the meta page, in the file. */
+  /** The meta page's offset in the file. */
   readonly position: number;
   readonly pageBytes: number;
   readonly transaction: bigint;

@@ -41,7 +41,7 @@ export class Checkpoints {
 
   /**
    * Makes a transaction, and then a checkpoint or a plan for one.
-   * @param commitBytes of its keys and values; many mean heavy load
+   * @param commitBytes the size of its keys and values; a large one means heavy load
    * @throws what it throws; as `refuseAfterFailure`
    */
   around(transaction: () => void, commitBytes = 0): void {

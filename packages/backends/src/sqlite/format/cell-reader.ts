@@ -77,7 +77,7 @@ export class CellReader {
     return this.#payloads[this.#turn];
   }
 
-  /** Of a payload from `start` to `end`. */
+  /** Finds the key and the value in the payload from `start` to `end`. */
   #split(
     bytes: Buffer,
     {

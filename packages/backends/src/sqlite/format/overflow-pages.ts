@@ -23,7 +23,7 @@ export class OverflowPages {
 
   /**
    * Fills `target` with the payload of the pages from `first` on.
-   * @param overflowBytes of the payload in each page
+   * @param overflowBytes how much payload each page holds
    * @throws BackendError "CORRUPT"
    */
   copyTo(target: Buffer, first: number, overflowBytes: number): void {

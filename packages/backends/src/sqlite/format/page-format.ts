@@ -43,7 +43,7 @@ export const RESERVED_AT = 20;
  */
 export const LAST_ROOT_AT = 52;
 
-/** Of a page, without what is reserved. Source: the format. */
+/** The smallest page size, without the reserved bytes. Source: the format. */
 export const USABLE_BYTES_MIN = 480;
 
 /** A column of this kind or above is a blob if the kind is even; two more for each byte. */
@@ -75,7 +75,7 @@ export class LocalSizes {
   readonly overflowBytes: number;
 
   /**
-   * @param usableBytes of a page: all but those reserved
+   * @param usableBytes the page size without the reserved bytes
    * @param whole if another one than in tables without a rowid
    */
   constructor(

@@ -32,7 +32,7 @@ export class PagedTables {
   readonly #values: PagedTree<number>;
   readonly #idOf: (key: Buffer) => unknown;
 
-  /** @param descriptor of the store's file; it stays the caller's */
+  /** @param descriptor the store's open file; the caller still owns it */
   constructor(connection: Connection, descriptor: number, purpose: Purpose) {
     const pageBytes = connection.pragma("page_size", { simple: true }) as number;
     const root = connection

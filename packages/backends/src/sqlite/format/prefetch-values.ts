@@ -64,5 +64,5 @@ function chainsOf(leaf: Buffer, sizes: LocalSizes): Chain[] {
 
 /** Pages that are guessed to be contiguous. */
 const ROW_PAGES = 8;
-/** Of a leaf of 4 KiB: a large value takes an eighth of a page in it at least. */
+/** The most cells in a 4 KiB leaf: a large value takes at least an eighth of the page. */
 const CELLS_MAX = 8;

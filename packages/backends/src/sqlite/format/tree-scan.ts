@@ -230,7 +230,7 @@ export class TreeScan {
     return readUint32(bytes, index === count ? LAST_CHILD_AT : cellAt(bytes, index));
   }
 
-  /** Of the record at `index`. */
+  /** Reads the cell of the branch's record at `index`. */
   #readCellOf({ bytes, number, index }: Branch): void {
     const at = cellAt(bytes, index) + CHILD_BYTES;
     this.#cell.read(bytes, at, { pageEnd: this.#usableBytes, number });

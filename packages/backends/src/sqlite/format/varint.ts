@@ -22,5 +22,5 @@ export function varintBytes(value: number): number {
 /** Source: five digits make 2^35, and SQLite stores at most 2^31 bytes in a record. */
 const SIZE_DIGITS_MAX = 5;
 
-/** Of an id: seven digits make 2^49, which a store reaches in centuries. */
+/** The most varint digits of an id: seven reach 2^49, which takes a store centuries. */
 export const ID_DIGITS_MAX = 7;

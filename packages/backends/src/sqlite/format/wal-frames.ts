@@ -18,7 +18,7 @@ export class WalFrames {
   #frameCount = 0;
   #pageBytes = 0;
 
-  /** @param path of the WAL; SQLite keeps the file as long as a connection is open */
+  /** @param path the WAL's path; SQLite keeps the file as long as a connection is open */
   constructor(path: string) {
     this.#path = path;
     this.#descriptor = openSync(path, "r");

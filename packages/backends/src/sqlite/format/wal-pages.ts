@@ -14,7 +14,7 @@ export class WalPages {
 
   /**
    * To be called for each frame in its order.
-   * @param pageCount of the store if the frame ends a commit, else 0
+   * @param pageCount the store's size in pages if the frame ends a commit, else 0
    */
   add(page: number, pageCount: number): void {
     this.#pending.push(page);

@@ -59,7 +59,7 @@ function marked(text: string): string {
   ].join("\n");
 }
 
-/** Of less than 128 bytes, in DER. */
+/** Encodes a DER SEQUENCE; `content` must be shorter than 128 bytes. */
 function sequence(content: Buffer): Buffer {
   return Buffer.concat([Buffer.of(0x30, content.length), content]);
 }

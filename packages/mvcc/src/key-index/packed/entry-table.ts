@@ -99,7 +99,7 @@ export class EntryTable {
     return handle >= 0 ? 0n : this.#rows.leaseOf(rowOf(handle));
   }
 
-  /** Of a key that has a row. */
+  /** Sets the lease of a key, which must have a row. */
   setLease(handle: number, lease: bigint): void {
     this.#rows.setLease(rowOf(handle), lease);
   }

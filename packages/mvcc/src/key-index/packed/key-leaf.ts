@@ -235,7 +235,7 @@ export class KeyLeaf {
 
 /** Keys with their numbers, laid out as in a leaf. */
 export interface PackedKeys {
-  /** Of what stands before each suffix. */
+  /** The length of the prefix that all keys have before their suffix. */
   readonly prefixLength: number;
   readonly suffixes: Uint8Array;
   readonly starts: Int32Array;

@@ -16,7 +16,7 @@ export interface DueOptions {
 /** The state that the next start would find. */
 export interface Standing {
   readonly sizes: RecordSizes;
-  /** Of the checkpoint without its delta; 0 when there is none. */
+  /** The checkpoint's size without its delta; 0 when there is none. */
   readonly checkpointBytes: number;
   /** `RecordSizes.totalPut` at its revision, or at the last failure: as much must come again. */
   readonly checkpointPut: RecordTotal;

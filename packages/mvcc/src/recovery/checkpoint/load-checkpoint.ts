@@ -129,7 +129,7 @@ function readSizes(payload: Buffer, sizes: RecordSizes): void {
 interface Notes {
   readonly tombstones: readonly Tombstone[];
   readonly end: number;
-  /** Of the last compaction that was noted whole. */
+  /** The revision of the last compaction whose notes are complete. */
   readonly compactRevision: number;
 }
 

@@ -39,7 +39,7 @@ export class SliceReader {
   /** Events that were looked at: those of the watcher's keys, and the others. */
   #selected = 0;
   #skipped = 0;
-  /** Of all responses. */
+  /** The total size of all responses. */
   #bytes = 0;
 
   /** @param header encodes the header of a response */

@@ -7,7 +7,7 @@ import { encodeEventField, eventFieldBytes } from "./wire.js";
  * them, and reads their old values, while it is being sent.
  */
 export class UnreadEvents {
-  /** Of the events as they will be encoded. */
+  /** The length that the events will have once encoded. */
   bodyLength = 0;
   readonly previous: UnreadKeyValues | undefined;
   readonly #events: StoreEvent[] = [];

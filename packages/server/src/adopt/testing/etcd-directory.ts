@@ -40,7 +40,7 @@ export type EntryContent = Pick<Entry, "type" | "data">;
 export interface DirectoryContent extends DatabaseContent {
   /** By index; the other entries up to 20 are empty. */
   readonly entries?: Readonly<Record<number, EntryContent>>;
-  /** Of a leader's snapshot that the WAL records last. */
+  /** The index of a leader's snapshot, which the WAL records last. */
   readonly receivedIndex?: number;
 }
 

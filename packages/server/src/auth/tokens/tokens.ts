@@ -28,7 +28,7 @@ export interface Tokens {
 
   /**
    * A login was applied.
-   * @param login.index of the entry before the login's
+   * @param login.index the index of the entry before the login's
    * @throws ApiError no token can be made
    */
   issue(login: {

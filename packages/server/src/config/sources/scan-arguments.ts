@@ -23,7 +23,7 @@ const usageError = (message: string) => ({ kind: "usage-error", message }) as co
  */
 export function scanArguments(argv: readonly string[]): ScanResult {
   const values = new FlagValues();
-  /** Of several --feature-gates all count, unlike other flags. */
+  /** Every --feature-gates counts when the flag is repeated, unlike other flags. */
   const gates: string[] = [];
   const legacy = new Map<string, LegacySetting>();
   let at = 0;

@@ -168,7 +168,7 @@ export class Proposer {
     return this.#sent.find(entries) !== undefined;
   }
 
-  /** Of the entries forwarded in one message, those to resend after a broken connection. */
+  /** Picks the entries of one forwarded message that are resent after a broken connection. */
   awaitedOf(entries: readonly Entry[]): readonly Entry[] {
     const sent = this.#sent.find(entries);
     return entries.filter(({ data }, i) => {

@@ -24,7 +24,7 @@ export interface AuditQueueOptions {
 export class AuditQueue {
   readonly #options: AuditQueueOptions;
   #lines: string[] = [];
-  /** Of the queued lines and of the batch in flight. */
+  /** The length of the queued lines plus the batch in flight. */
   #characters = 0;
   #linesInFlight = 0;
   #timer: Timer | undefined;

@@ -19,7 +19,7 @@ export interface RevisionTimesOptions {
   readonly node: Pick<RawNode, "leader" | "lastIndex" | "termAt">;
   readonly reads: Pick<ReadIndexQueue, "wait">;
   readonly revision: () => MainRevision;
-  /** Of the last applied entry. */
+  /** The position of the last applied entry. */
   readonly position: () => Position;
   readonly spansMax?: number;
 }

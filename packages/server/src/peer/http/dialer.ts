@@ -115,7 +115,7 @@ interface Target {
   readonly address: RequestOptions;
 }
 
-/** Of an IPv6 address, as in `[fe80::1%25eth0]`; URL knows none. Source: RFC 6874. */
+/** An IPv6 zone, as in `[fe80::1%25eth0]`, which URL can't parse. Source: RFC 6874. */
 const ZONE = /%25([^\]]+)(?=\])/;
 
 function targetOf(url: string): Target {

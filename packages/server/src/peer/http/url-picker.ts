@@ -22,7 +22,7 @@ export class UrlPicker {
     return this.#urls[this.#picked];
   }
 
-  /** `url` failed. Of several failures of one URL only the first counts. */
+  /** `url` failed. Only the first of several failures of one URL counts. */
   markUnreachable(url: string): void {
     if (this.#urls[this.#picked] !== url) return;
     this.#picked = (this.#picked + 1) % this.#urls.length;

@@ -74,7 +74,7 @@ export class NumberedProposals {
 
   /**
    * Call when messages go to a new stream.
-   * @param receipt of its request; "" without one
+   * @param receipt the receipt that came with its request; "" without one
    * @returns the proposals to repeat, on that stream and nowhere else
    */
   resume(receipt: string): Message[] {

@@ -84,12 +84,12 @@ function randomSnapshot(prng: Prng): NonNullable<Message["snapshot"]> {
   };
 }
 
-/** Of 0 to 52 bits. */
+/** A random number of 0 to 52 bits. */
 function randomNumber(prng: Prng): number {
   return Math.floor(prng.float() * 2 ** prng.below(53));
 }
 
-/** Of 0 to 64 bits. */
+/** A random id of 0 to 64 bits. */
 function randomId(prng: Prng): bigint {
   const full = (BigInt(prng.below(2 ** 32)) << 32n) | BigInt(prng.below(2 ** 32));
   return full >> BigInt(prng.below(65));

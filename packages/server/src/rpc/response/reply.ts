@@ -145,7 +145,7 @@ export class Replier {
 
   /**
    * A message whose field 1 is the header: `body` is the encoded message without it.
-   * @param revision of the header; the store's current one when left out, none when 0
+   * @param revision goes into the header; the store's current one when left out, none when 0
    */
   withHeader(body: Uint8Array, revision: MainRevision = this.#revision()): Buffer {
     const writer = this.#writer;

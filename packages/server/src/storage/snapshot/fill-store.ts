@@ -41,7 +41,7 @@ async function filled<Store extends FillingStore>(store: Store, fill: Fill): Pro
     await fill(store);
     return store;
   } catch (error) {
-    // Of several errors the first says what is wrong.
+    // Cleanup errors are dropped: the first error says what is wrong.
     await store.close().catch(() => {});
     throw error;
   }

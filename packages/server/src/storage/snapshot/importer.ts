@@ -11,7 +11,7 @@ export class Importer {
   readonly #onCommitted: (doneBytes: number) => void;
   #ops: CompressedOp[] = [];
   #opsBytes = 0;
-  /** Of the batches whose last record is among the operations. */
+  /** Callbacks that free the batches whose last record is in `#ops`. */
   #frees: (() => void)[] = [];
   #doneBytes = 0;
   #committing: Promise<void> = Promise.resolve();

@@ -8,7 +8,7 @@ import {
 } from "./limits.js";
 import { paceSnapshot } from "./pace-snapshot.js";
 
-/** Of 100 chunks, each of which takes 3 ms of a processor. */
+/** Returns the pauses in a snapshot of 100 chunks, each of which takes 3 ms of CPU time. */
 async function restsOf(requestsMax: number, coresMax?: number): Promise<number[]> {
   const cpuUse = () => (coresMax ? { usedMs: 3 * taken, coresMax } : undefined);
   const clock = Object.assign(new SimulatedClock(), { cpuUse });

@@ -56,7 +56,7 @@ class RunAhead {
   #spooledChunks = 0;
   /** The length for which the disk was found to have room. */
   #spoolBytesMax = 0;
-  /** Of the source, kept so far. */
+  /** How many bytes of the source have been buffered so far. */
   #keptBytes = 0;
   #file: File | undefined;
   #failure: { readonly error: unknown } | undefined;

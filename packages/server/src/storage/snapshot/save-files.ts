@@ -57,7 +57,7 @@ export async function saveFiles(source: ByteSource, place: SaveFilesLocation): P
     await syncing;
     await settledLater(fs.syncDirectory(directory));
   } catch (error) {
-    // Of several errors the first says what is wrong.
+    // Cleanup errors are dropped: the first error says what is wrong.
     await Promise.allSettled([writing]);
     await Promise.allSettled([syncing, file?.close()]);
     throw error;

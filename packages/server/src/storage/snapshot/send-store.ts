@@ -16,11 +16,11 @@ export interface ArrivingStore {
 export interface SendStoreOptions {
   /** "files" only of a view that has them. */
   readonly form: ArrivingStore["form"];
-  /** Of records. Default: the one that every member reads. */
+  /** How records are encoded. Default: the coding that every member reads. */
   readonly coding?: Coding;
   readonly spool: SpoolLocation;
   readonly clock: Clock;
-  /** Of the store, for the log. */
+  /** The store's size, for the server log. */
   readonly sizeBytes: number;
 }
 
