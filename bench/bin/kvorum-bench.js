@@ -1,2 +1,5 @@
 #!/usr/bin/env node
-import "../dist/main.js";
+import { disownStamp, isAsNewAsBuild } from "../../scripts/package/state.mjs";
+
+if (!isAsNewAsBuild()) disownStamp();
+await import("../dist/main.js");

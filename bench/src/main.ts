@@ -1,6 +1,8 @@
+import { reportCrashesWithSourceLines, withManualPaths } from "@kvorum/base/node";
 import { BenchError } from "./bench-error.js";
 import { runCommand } from "./commands/run-command.js";
 
+reportCrashesWithSourceLines();
 // An exit ends the servers that were started; a death by the signal would leave them.
 for (const signal of ["SIGINT", "SIGTERM", "SIGHUP"] as const) {
   process.once(signal, () => process.exit(130));
@@ -9,6 +11,6 @@ try {
   process.exitCode = await runCommand(process.argv.slice(2));
 } catch (error) {
   if (!(error instanceof BenchError)) throw error;
-  console.error(error.message);
+  console.error(withManualPaths(error.message));
   process.exitCode = error.code === "USAGE" ? 2 : 1;
 }

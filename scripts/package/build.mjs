@@ -9,8 +9,10 @@ import { rolldown } from "rolldown";
 import { dts } from "rolldown-plugin-dts";
 import { bundleCommands } from "./commands.mjs";
 import { writeLicences } from "./licences.mjs";
+import { lineTables, WITH_MAPS } from "./line-tables.mjs";
 import { buildPage, pageFiles } from "./page.mjs";
 import { byRequire, lazyRequires, scriptsByUrl, workspace } from "./plugins.mjs";
+import { identify, writeStamp } from "./stamp.mjs";
 import { dist, draft, isAsNewAsSources, markMade, root } from "./state.mjs";
 
 /** The modules that programs import, as package.json exports them. */
@@ -56,9 +58,11 @@ async function bundleModules() {
       scriptsByUrl(root),
       lazyRequires(),
       byRequire(options.external),
+      lineTables(),
     ],
   });
   const { output } = await bundle.write({
+    ...WITH_MAPS,
     dir: draft,
     format: "esm",
     entryFileNames: "[name].js",
@@ -85,7 +89,11 @@ async function bundleTypes() {
   rmSync(declarations, { recursive: true });
 }
 
-if (!isAsNewAsSources()) {
+const build = identify(root);
+if (isAsNewAsSources()) {
+  // A commit changes no file.
+  writeStamp(dist, build);
+} else {
   rmSync(draft, { recursive: true, force: true });
   mkdirSync(draft, { recursive: true });
   const [modules, commands, page] = await Promise.all([
@@ -96,6 +104,7 @@ if (!isAsNewAsSources()) {
   ]);
   cpSync(pageFiles, join(draft, "ui"), { recursive: true });
   writeLicences([...modules, ...commands, ...page]);
+  writeStamp(draft, build);
   rmSync(dist, { recursive: true, force: true });
   renameSync(draft, dist);
 }

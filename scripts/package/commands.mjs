@@ -2,6 +2,7 @@
 import { copyFileSync, mkdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { rolldown } from "rolldown";
+import { lineTables, WITH_MAPS } from "./line-tables.mjs";
 import { forKeptCode, lazyRequires, scriptsByPlace, workspace } from "./plugins.mjs";
 import { draft, root } from "./state.mjs";
 
@@ -17,7 +18,6 @@ const COMMANDS = {
  */
 export async function bundleCommands(options) {
   for (const folder of ["bin", "commands"]) mkdirSync(join(draft, folder));
-  // Logs name the files of the callers, and their readers look for .js.
   writeFileSync(join(draft, "commands", "package.json"), '{ "type": "commonjs" }\n');
   copyFileSync(join(root, "scripts", "package", "start.cjs"), join(draft, "start.cjs"));
   const outputs = await Promise.all(
@@ -31,9 +31,16 @@ async function bundleCommand(options, name, { source, run }) {
   const bundle = await rolldown({
     ...options,
     input: { [name]: join(root, `${source}.ts`) },
-    plugins: [workspace(root, ".ts"), scriptsByPlace(root), lazyRequires(), forKeptCode()],
+    plugins: [
+      workspace(root, ".ts"),
+      scriptsByPlace(root),
+      lazyRequires(),
+      lineTables(),
+      forKeptCode(),
+    ],
   });
   const { output } = await bundle.write({
+    ...WITH_MAPS,
     dir: join(draft, "commands"),
     format: "cjs",
     // A process keeps the text of its code in memory.

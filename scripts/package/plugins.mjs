@@ -2,6 +2,8 @@
 import { readFileSync } from "node:fs";
 import { join, relative } from "node:path";
 import { rolldown } from "rolldown";
+import { lineTable, WITH_MAPS } from "./line-tables.mjs";
+import { STAMP } from "./stamp.mjs";
 
 /**
  * Finds `@kvorum/…` among the sources, or among declarations that are laid out as they are.
@@ -22,7 +24,7 @@ export function workspace(root, ending) {
 const SCRIPT = /new URL\("([./]+\w*)\/dist\/([\w/-]+)\.js", import\.meta\.url\)/g;
 
 const OTHER_FILE =
-  /new URL\("(\.[\w./-]+\.(?:json|md|mod)|[\w./-]+\/bin\/\w+\.js)", import\.meta\.url\)/g;
+  /new URL\("(?![./]+dist\/)(\.[\w./-]+\.(?:json|md|mod)|[\w./-]+\/bin\/\w+\.js)", import\.meta\.url\)/g;
 
 /** Other files of the workspace, which the bench names: the package has them where the root has. */
 function otherFile(root, id, name) {
@@ -32,6 +34,8 @@ function otherFile(root, id, name) {
 }
 
 const DICTIONARY = /new URL\("([./]+)(dictionaries\/[\w.]+)", import\.meta\.url\)/g;
+
+const STAMP_URL = `new URL("../../../../dist/${STAMP}", import.meta.url)`;
 
 const PAGE = 'new URL("../../../ui/dist-page/", import.meta.url)';
 
@@ -49,7 +53,7 @@ const THREADS = new Map([
   ["backends/src/leveldb/thread/worker.ts", "js"],
 ]);
 
-/** @returns the code of one of `THREADS`, for a file in scripts/ */
+/** @returns the code of one of `THREADS`, for a file in scripts/, and its line table */
 async function bundleThread(root, source, extension) {
   const manifest = JSON.parse(readFileSync(join(root, "package.json"), "utf8"));
   const native = Object.keys({ ...manifest.dependencies, ...manifest.optionalDependencies });
@@ -64,12 +68,18 @@ async function bundleThread(root, source, extension) {
     },
   });
   const format = extension === "cjs" ? "cjs" : "esm";
-  const { output } = await bundle.generate({ format, codeSplitting: false });
-  return output[0].code;
+  const { output } = await bundle.generate({
+    ...WITH_MAPS,
+    dir: root,
+    format,
+    codeSplitting: false,
+  });
+  return { code: output[0].code, lines: lineTable(output[0], root) };
 }
 
 /**
- * @param place gives the expression for the URL of a script or dictionary, from its source and its file
+ * @param place gives the expression for the URL of a script, a dictionary or the stamp, from its
+ *   source and its file
  * @param page is the expression for the URL of the folder with the page's files
  */
 function scripts(root, { place, page }) {
@@ -79,14 +89,17 @@ function scripts(root, { place, page }) {
       if (!code.includes("import.meta.url")) return null;
       const named = code
         .replaceAll(OTHER_FILE, (_, name) => otherFile(root, id, name))
+        .replace(STAMP_URL, () => place.call(this, STAMP, STAMP))
         .replaceAll(DICTIONARY, (_, up, name) => place.call(this, join(id, "..", up, name), name))
         .replace(PAGE, page);
-      return named.replaceAll(SCRIPT, (_, up, path) => {
+      const placed = named.replaceAll(SCRIPT, (_, up, path) => {
         const source = join(id, "..", up, "src", `${path}.ts`);
         const name = relative(root, source).replace(/^packages\/|src\/|\.ts$/g, "");
         const extension = THREADS.get(relative(join(root, "packages"), source)) ?? "js";
         return place.call(this, source, `scripts/${name.replaceAll("/", "-")}.${extension}`);
       });
+      // No line has moved, so the source map holds.
+      return { code: placed, map: null };
     },
   };
 }
@@ -96,13 +109,16 @@ function scripts(root, { place, page }) {
  * bundle, and is named by its place there.
  */
 export function scriptsByUrl(root) {
-  const threads = new Map();
+  // The stamp is written when the bundles are done.
+  const assets = new Map([[STAMP, { code: "" }]]);
   const plugin = scripts(root, {
     place(source, fileName) {
-      const isChunk = source.endsWith(".ts") && !threads.has(source);
+      const isChunk = source.endsWith(".ts") && !assets.has(source);
+      const { code, lines } = assets.get(source) ?? {};
+      if (lines) this.emitFile({ type: "asset", source: lines, fileName: `${fileName}.lines` });
       const content = isChunk
         ? { type: "chunk", id: source }
-        : { type: "asset", source: threads.get(source) ?? readFileSync(source) };
+        : { type: "asset", source: code ?? readFileSync(source) };
       const reference = this.emitFile({ ...content, fileName });
       return `new URL(import.meta.ROLLUP_FILE_URL_${reference})`;
     },
@@ -113,7 +129,7 @@ export function scriptsByUrl(root) {
     async buildStart() {
       for (const [path, extension] of THREADS) {
         const source = join(root, "packages", path);
-        threads.set(source, await bundleThread(root, source, extension));
+        assets.set(source, await bundleThread(root, source, extension));
       }
     },
   };
@@ -176,7 +192,7 @@ export function lazyRequires() {
   return {
     name: "lazy-requires",
     transform(code) {
-      return code.includes(line) ? code.replace(line, "") : null;
+      return code.includes(line) ? { code: code.replace(line, "\n"), map: null } : null;
     },
   };
 }

@@ -41,6 +41,11 @@ export function isAsNewAsBuild() {
   return isAsNewAs(folders().map((folder) => join(folder, "tsconfig.tsbuildinfo")));
 }
 
+/** For an executable that runs modules which tsc compiled after the stamp: its commit is unknown. */
+export function disownStamp() {
+  globalThis[Symbol.for("kvorum.isStampStale")] = true;
+}
+
 export function isAsNewAsSources() {
   const places = [
     ...folders().flatMap((folder) => [join(folder, "src"), join(folder, "bin")]),

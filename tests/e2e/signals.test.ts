@@ -181,7 +181,7 @@ test("the log tells as etcd's when a node serves, one JSON object a line", async
   for (const line of lines(node)) {
     expect(line.level).toMatch(/^(debug|info|warn|error|fatal)$/);
     expect(line.ts).toMatch(/^\d{4}-\d\d-\d\dT\d\d:\d\d:\d\d\.\d{6}Z$/);
-    expect(line.caller).toMatch(/^\S+\/\S+\.js:\d+$/);
+    expect(line.caller).toMatch(/^\S+\/\S+\.ts:\d+$/);
     expect(typeof line.msg).toBe("string");
   }
   const serving = lines(node).find(({ msg }) => msg === expected[2]);

@@ -1,3 +1,4 @@
+import { buildName, thisBuild } from "@kvorum/base/node";
 import type { MemberAnswer, MemberStatus, MembersAnswer } from "@kvorum/ui/host-api";
 import type { Browser, Page, Request } from "playwright-core";
 import { afterAll, beforeAll, describe, expect } from "vitest";
@@ -273,6 +274,7 @@ describe.each([
     for (const engine of cluster.engines) {
       await page.getByRole("definition").getByText(engine, { exact: true }).waitFor();
     }
+    await page.getByText(`served by Kvorum ${buildName(thisBuild())}`).waitFor();
     await page.locator(".plot canvas").first().waitFor();
     await showsProgress();
     const download = page.waitForEvent("download");

@@ -40,6 +40,7 @@ Start with
   ${program} engines --engines lmdb,./my-engine.mjs
   ${" ".repeat(program.length)}                    your own engine beside a built-in one
   ${program} compare --help     all flags of a command
+  ${program} --version          the version and commit of this build
 
 docs/bench.md explains the method and the columns.`;
 

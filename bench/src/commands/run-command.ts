@@ -1,3 +1,4 @@
+import { thisBuild, withManualPaths } from "@kvorum/base/node";
 import { runMicro } from "../micro/run-micro.js";
 import { advise } from "./advise.js";
 import { compare } from "./compare.js";
@@ -32,11 +33,16 @@ const COMMANDS: Readonly<Record<Verb, (line: CommandLine) => Promise<number>>> =
 
 /** Runs what the command line asks for; returns the exit code. @throws BenchError */
 export async function runCommand(args: readonly string[]): Promise<number> {
+  if (args.join() === "--version") {
+    const { version, commit } = thisBuild();
+    console.log(`kvorum-bench version: ${version}\nGit SHA: ${commit}`);
+    return 0;
+  }
   const line = parseCommandLine(args);
   for (const warning of line.warnings) warn(warning);
   if (line.flags.help) {
     const isNamed = args.includes(line.verb);
-    console.log(helpText(isNamed ? line.verb : undefined));
+    console.log(withManualPaths(helpText(isNamed ? line.verb : undefined)));
     return 0;
   }
   const scratchDir = line.flags["scratch-dir"];

@@ -1,8 +1,4 @@
-import { spawnSync } from "node:child_process";
-import { existsSync } from "node:fs";
 import { cpus, release, totalmem } from "node:os";
-import { dirname, join } from "node:path";
-import { fileURLToPath } from "node:url";
 import type { ComparisonOptions, Session } from "./comparison-session.js";
 import type { ReportedTarget } from "./run-record.js";
 import { versionOf } from "./target.js";
@@ -16,16 +12,6 @@ export function describeMachine(): Record<string, string> {
     system: `${process.platform} ${release()}`,
     node: process.version,
   };
-}
-
-/** "1a2b3c4", with "-dirty" if files were changed; undefined outside a clone or without git. */
-export function describeCommit(): string | undefined {
-  const cwd = dirname(fileURLToPath(new URL("../../../package.json", import.meta.url)));
-  // An installed package may lie in somebody else's repository.
-  if (!existsSync(join(cwd, ".git"))) return undefined;
-  const args = ["describe", "--always", "--dirty", "--exclude=*"];
-  const { status, stdout } = spawnSync("git", args, { cwd, encoding: "utf8" });
-  return status === 0 ? stdout.trim() : undefined;
 }
 
 export function describeLoad(options: ComparisonOptions): Record<string, string | number> {

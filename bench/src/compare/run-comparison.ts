@@ -1,19 +1,13 @@
 import { mkdirSync, mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { nodeClock } from "@kvorum/base/node";
+import { nodeClock, thisBuild } from "@kvorum/base/node";
 import { BenchError } from "../bench-error.js";
 import type { YieldTurn } from "../load/sliced-load.js";
 import { writePrivateCopy } from "../snapshot/private-copy.js";
 import { prime } from "../workloads/kv-workloads.js";
 import type { ComparisonOptions, Session } from "./comparison-session.js";
-import {
-  describeCommit,
-  describeLoad,
-  describeMachine,
-  describeTargets,
-  redacted,
-} from "./describe.js";
+import { describeLoad, describeMachine, describeTargets, redacted } from "./describe.js";
 import { type Host, type HostOptions, startHost, stopHost } from "./host.js";
 import { makeIdentity } from "./identity.js";
 import { measureRun, type RunOptions } from "./measure-run.js";
@@ -151,7 +145,7 @@ export async function inSession(
   process.once("exit", remove);
   const startedAt = new Date(nodeClock.wallMs()).toISOString();
   const startMs = nodeClock.nowMs();
-  const commit = describeCommit();
+  const { commit } = thisBuild();
   let done = 0;
   try {
     const session: Session = {

@@ -88,7 +88,7 @@ export interface Comparison {
   readonly kind?: ReportKind;
   /** The command line that made it. */
   readonly command?: string;
-  /** The commit that was measured; only where the bench runs from a clone. */
+  /** The commit of the bench and of the servers that it starts; reports of 0.1.0 may have none. */
   readonly commit?: string | undefined;
   readonly startedAt: string;
   readonly machine: Readonly<Record<string, string>>;

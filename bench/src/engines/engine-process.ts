@@ -1,5 +1,6 @@
 import { BackendError, loadEngine } from "@kvorum/backends";
 import { stackOf } from "@kvorum/base";
+import { withSourceLines } from "@kvorum/base/node";
 import { BenchError } from "../bench-error.js";
 import type { EngineStep } from "./engines-report.js";
 import { type EngineTask, measureEngine, type StepResult } from "./measure-engine.js";
@@ -38,7 +39,7 @@ process.once("disconnect", () => process.kill(process.pid, "SIGKILL"));
 
 function fail(error: unknown): void {
   const isExplained = error instanceof BenchError || error instanceof BackendError;
-  send({ kind: "end", failure: isExplained ? error.message : stackOf(error) });
+  send({ kind: "end", failure: isExplained ? error.message : withSourceLines(stackOf(error)) });
 }
 
 function send(message: EngineMessage): void {

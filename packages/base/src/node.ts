@@ -6,11 +6,14 @@ export { nodeFileSystem } from "./node/file-system.js";
 export { freeBytesAt } from "./node/free-bytes.js";
 export { limitDial } from "./node/limit-dial.js";
 export { makeDirectorySync } from "./node/make-directory-sync.js";
+export { withManualPaths } from "./node/manual-paths.js";
 export { memoryLimitBytes } from "./node/memory-limit.js";
 export { linuxFunction, loadNativeLibrary, type NativeFunction } from "./node/native-calls.js";
 export { findReplacedText } from "./node/replaced-text.js";
 export { ignoreSignalEcho, SIGNAL_ECHO_MS } from "./node/signal-echo.js";
+export { mapStacks, reportCrashesWithSourceLines, withSourceLines } from "./node/source-lines.js";
 export { BEFORE_THREAD, isOutOfThreads, startThread } from "./node/start-thread.js";
+export { type Build, buildName, thisBuild } from "./node/this-build.js";
 export { onThreadMessage } from "./node/thread-messages.js";
 export {
   allowsPurpose,

@@ -6,6 +6,8 @@ kill -HUP $$
 [ -n "$hangup" ] || export KVORUM_NOHUP=1
 exec node "$0" "$@"
 */;
-import { isAsNewAsBuild } from "../../../scripts/package/state.mjs";
+import { disownStamp, isAsNewAsBuild } from "../../../scripts/package/state.mjs";
 
-await import(isAsNewAsBuild() ? "../../../dist/bin/kvorumctl.cjs" : "../dist/kvorumctl.js");
+const isBundled = isAsNewAsBuild();
+if (!isBundled) disownStamp();
+await import(isBundled ? "../../../dist/bin/kvorumctl.cjs" : "../dist/kvorumctl.js");

@@ -51,11 +51,13 @@ export MALLOC_TRIM_THRESHOLD_="${MALLOC_TRIM_THRESHOLD_:-16777216}"
 exec node $threads --max-semi-space-size=8 --initial-old-space-size=128 "$0" "$@"
 */;
 import { createRequire } from "node:module";
-import { isAsNewAsBuild } from "../../../scripts/package/state.mjs";
+import { disownStamp, isAsNewAsBuild } from "../../../scripts/package/state.mjs";
 
 const require = createRequire(import.meta.url);
+const isBundled = isAsNewAsBuild();
+if (!isBundled) disownStamp();
 // The package is one file in place of 400 modules. `require` reads each of those at once, where
 // `import` goes through the thread pool four times for each. Node before 20.19 has it for CommonJS only.
-if (isAsNewAsBuild()) require("../../../dist/bin/kvorum.cjs");
+if (isBundled) require("../../../dist/bin/kvorum.cjs");
 else if (process.features.require_module) require("../dist/main.js");
 else await import("../dist/main.js");

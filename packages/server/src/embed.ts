@@ -1,7 +1,13 @@
 import { resolve } from "node:path";
 import { checkedEngine, type Engine, loadEngine, shownBackend } from "@kvorum/backends";
 import { MemoryFileSystem, messageOf } from "@kvorum/base";
-import { checkOptions, nodeClock, type OptionKinds, warnOfMisuse } from "@kvorum/base/node";
+import {
+  checkOptions,
+  mapStacks,
+  nodeClock,
+  type OptionKinds,
+  warnOfMisuse,
+} from "@kvorum/base/node";
 import type { Config, TlsConfig } from "./config/config.js";
 import type { FlagName } from "./config/flags.js";
 import type { ListenUrl } from "./config/listen-url.js";
@@ -90,6 +96,7 @@ export async function startEmbedded(
     // The process keeps running, so stop the member. Otherwise its timers and clients would hit the
     // fault again and again.
     stop().catch((cause: unknown) => logger.warn("failed to stop", { error: String(cause) }));
+    mapStacks(error);
     tell(error);
   };
   /** A failed start has already stopped the member, and reports the error to its caller. */
@@ -108,7 +115,10 @@ export async function startEmbedded(
     onRemoved: () => onFault(new Error(REMOVED)),
     ...(disk === undefined ? {} : { disk }),
   });
-  const node = await started;
+  const node = await started.catch((error: unknown) => {
+    mapStacks(error);
+    throw error;
+  });
   const stopNode = () => node.stop();
   return { endpoints: node.addresses, stop: stopNode, [Symbol.asyncDispose]: stopNode };
 }

@@ -2,7 +2,13 @@ import { readFileSync } from "node:fs";
 import { getHeapStatistics } from "node:v8";
 import { isEngineName, redactorOf } from "@kvorum/backends";
 import { messageOf, stackOf } from "@kvorum/base";
-import { findReplacedText, memoryLimitBytes, nodeClock } from "@kvorum/base/node";
+import {
+  findReplacedText,
+  memoryLimitBytes,
+  nodeClock,
+  reportCrashesWithSourceLines,
+  withManualPaths,
+} from "@kvorum/base/node";
 import type { Config, LoggingConfig } from "./config/config.js";
 import { detectDefaultHost } from "./config/default-host.js";
 import { hideSecrets } from "./config/hide-secrets.js";
@@ -39,6 +45,7 @@ const BUFFERS_FREED_MS = 500;
 async function main(): Promise<void> {
   // Node's deprecations are notices to developers, and no lines of the log.
   process.noDeprecation = true;
+  reportCrashesWithSourceLines();
   const parsed = parseConfig({
     argv: process.argv.slice(2),
     env: process.env,
@@ -73,7 +80,7 @@ function answer(parsed: Exclude<ParseResult, { kind: "run" }>): void {
   switch (parsed.kind) {
     case "help":
       process.stderr.write(parsed.usage);
-      process.stdout.write(parsed.text);
+      process.stdout.write(withManualPaths(parsed.text));
       break;
     case "version":
       process.stdout.write(parsed.text);

@@ -17,8 +17,10 @@
  */
 export interface HostAnswer {
   readonly kind: "member" | "kvorumctl";
-  /** Kvorum's version, such as "0.2.0". */
+  /** The host's version of Kvorum, such as "1.2.3". */
   readonly version: string;
+  /** The commit of the host's build: "1a2b3c4", "1a2b3c4-dirty" or "unknown". */
+  readonly commit: string;
   /** What the host is connected to: client URLs, or `--endpoints` as they were given. */
   readonly endpoints: readonly string[];
   /** The member that serves the page, or null for `kvorumctl ui`. */

@@ -58,8 +58,9 @@ export function faults(comparison: Comparison): string {
 }
 
 /** Machine, load and exact commands. */
-export function conditions({ machine, options, command, targets }: Comparison): Part {
-  const items = Object.entries({ ...machine, ...options }).map(([name, value]) => {
+export function conditions({ machine, options, command, commit, targets }: Comparison): Part {
+  const build = commit === undefined ? {} : { commit };
+  const items = Object.entries({ ...build, ...machine, ...options }).map(([name, value]) => {
     const look = String(value).length > 24 ? ` class="wide"` : "";
     const term = `<dt>${escapeHtml(words(name))}</dt>`;
     const text = typeof value === "number" ? value.toLocaleString("en-US") : value;

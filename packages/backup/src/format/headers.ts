@@ -18,7 +18,7 @@ export type TimeRun = readonly [lastRevision: MainRevision, timeMs: number | nul
 
 /** What decides an entry's effect, beside the entry and the state. */
 export interface ApplyRules {
-  /** Kvorum's version. */
+  /** The build of Kvorum: "1.2.3 (commit 1a2b3c4)". Builds of 0.1.0 wrote the version alone. */
   readonly release: string;
   readonly minLeaseTtlSeconds: number;
   readonly persistsLeaseCheckpoints: boolean;

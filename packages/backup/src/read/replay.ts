@@ -2,7 +2,7 @@ import type { LogIndex, MainRevision } from "@kvorum/base";
 import type { Archive } from "../archive.js";
 import { BackupError, objectError } from "../backup-error.js";
 import { entriesOf, fingerprintOf, type Segment } from "../format/entries.js";
-import type { AppliedState, Manifest } from "../format/headers.js";
+import type { AppliedState, ApplyRules, Manifest } from "../format/headers.js";
 import { type BaseId, manifestName, segmentName } from "../format/names.js";
 import { readLog, readParts } from "./read-objects.js";
 import type { OpenReplica, Replica } from "./replica.js";
@@ -139,7 +139,7 @@ export class Replay<Opened extends Replica = Replica> {
       const mark = marks.pop()!;
       const difference = differenceOf(replica, mark);
       if (difference !== undefined) {
-        const remedy = `restore with Kvorum ${this.base.rules.release}, which wrote the base`;
+        const remedy = `restore with Kvorum ${buildOf(this.base.rules)}, which wrote the base`;
         const message = `object ${name} ${difference}; ${remedy}`;
         throw new BackupError("DIVERGED", message, { object: name });
       }
@@ -160,4 +160,9 @@ function differenceOf(replica: Replica, expected: AppliedState): string | undefi
   );
   if (actual === wanted) return undefined;
   return `gives ${actual} at entry ${expected.index}, where the cluster had ${wanted}`;
+}
+
+/** Builds of 0.1.0 recorded no commit, and only one of their releases has backups. */
+function buildOf({ release }: ApplyRules): string {
+  return release === "0.1.0" ? "0.1.0 (commit 06e4540)" : release;
 }

@@ -76,6 +76,21 @@ describe("a restore", () => {
     expect(failure).toMatchObject({ code: "DIVERGED", restorableRevision: 19 });
   });
 
+  test.each([
+    ["1.2.3 (commit 1a2b3c4)", "1.2.3 (commit 1a2b3c4)"],
+    ["0.1.0", "0.1.0 (commit 06e4540)"],
+  ])("that diverges from a base of %s names a commit to restore with", async (release, named) => {
+    const { site, cluster, leader } = await startedSite();
+    leader.rules.release = release;
+    await cluster.load(5);
+    await cluster.load(5);
+    await leader.archiver.stop();
+    const apply = vi.spyOn(ToyStore.prototype, "apply").mockReturnValueOnce(undefined);
+    const failure = await site.restore().catch((error) => error);
+    apply.mockRestore();
+    expect(failure.message).toContain(`restore with Kvorum ${named}, which wrote the base`);
+  });
+
   test("and a take-over read few objects of a long log", async () => {
     // A listing takes in a whole folder, which has 10,000 indexes. The last segments begin a new one.
     const site = new TestSite();

@@ -1,9 +1,10 @@
+import { withManualPaths } from "@kvorum/base/node";
 import type { Command, Help, Option } from "commander";
 import type { Flags } from "./flags.js";
 
 /** The help of a command in the layout that etcd's tools have (cobra's). */
 export function flagHelp(command: Command, helper: Help): string {
-  return `${command.description()}\n\n${usageHelp(command, helper)}`;
+  return withManualPaths(`${command.description()}\n\n${usageHelp(command, helper)}`);
 }
 
 /** The part that also follows a flag's error. */

@@ -1,3 +1,4 @@
+import { withManualPaths } from "@kvorum/base/node";
 import { ClientError } from "@kvorum/client";
 import { Command, CommanderError, Option } from "commander";
 import { complete } from "./complete.js";
@@ -44,7 +45,7 @@ export async function runTool<Context>(
   let usage: string | undefined;
   let called: Command | undefined;
   try {
-    const scanned = scanArguments(tool, words);
+    const scanned = scanArguments(tool, words.join() === "--version" ? ["version"] : words);
     const root = buildProgram(tool, io, scanned);
     called = findCommand(root, scanned.path.slice(1));
     usage = usageHelp(called, called.createHelp());
@@ -75,7 +76,7 @@ function report(error: unknown, io: Io, context: Called): number {
   if (error instanceof ClientError) return report(failure("error", error), io, context);
   if (!(error instanceof CtlError)) throw error;
   warnOfReason(error, io);
-  if (error.message !== "") io.stderr.write(`Error: ${error.message}\n`);
+  if (error.message !== "") io.stderr.write(`Error: ${withManualPaths(error.message)}\n`);
   if (error.help !== undefined) io.stderr.write(error.help);
   else if (error.message.startsWith("invalid argument ")) io.stderr.write(usage);
   return error.exitCode;

@@ -2,10 +2,10 @@ import { join } from "node:path";
 import type { View } from "@kvorum/backends";
 import type { AppliedState, ApplyRules, BackupSource, BaseStream } from "@kvorum/backup";
 import { equalBytes, type LogIndex, type MainRevision, type Term } from "@kvorum/base";
+import { buildName, thisBuild } from "@kvorum/base/node";
 import { checkedView, type Store } from "@kvorum/mvcc";
 import { type Entry, EntryType } from "@kvorum/raft";
 import type { MemberParts } from "../boot/open-member.js";
-import { kvorumVersion } from "../config/version.js";
 import type { Member } from "../member/member.js";
 import { SEGMENT_BYTES } from "../storage/limits.js";
 import { readPosition } from "../storage/position.js";
@@ -46,7 +46,7 @@ export class MemberSource implements BackupSource {
       : backlogBytesMax;
     this.#entries = new AppliedEntries({ fs: options.fs, directory: disk.dataDir.walDirectory });
     this.rules = {
-      release: kvorumVersion,
+      release: buildName(thisBuild()),
       minLeaseTtlSeconds: minLeaseTtlSecondsOf(options),
       persistsLeaseCheckpoints: options.leaseCheckpoints?.persist ?? false,
     };

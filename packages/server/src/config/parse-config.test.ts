@@ -1,3 +1,4 @@
+import { thisBuild } from "@kvorum/base/node";
 import { describe, expect, it } from "vitest";
 import type { Config } from "./config.js";
 import { type ParseInput, type ParseResult, parseConfig } from "./parse-config.js";
@@ -263,11 +264,12 @@ describe("help and version", () => {
   it("prints a version that scripts for etcd can read", () => {
     const runtime = { nodeVersion: "v20.20.0", platform: "linux", architecture: "x64" };
     const result = parse(["--version"], { runtime });
+    const { version, commit } = thisBuild();
     expect(result).toEqual({
       kind: "version",
       text:
-        "etcd Version: 3.7.1\nGit SHA: Not provided\nGo Version: none (Node.js v20.20.0)\n" +
-        "Go OS/Arch: linux/amd64\nkvorum Version: 0.1.0\n",
+        `etcd Version: 3.7.1\nGit SHA: ${commit}\nGo Version: none (Node.js v20.20.0)\n` +
+        `Go OS/Arch: linux/amd64\nkvorum Version: ${version}\n`,
     });
   });
 });

@@ -1,8 +1,7 @@
+import { thisBuild } from "@kvorum/base/node";
+
 /** The etcd release whose behaviour this server has; clients and peers compare it. */
 export const etcdVersion = "3.7.1";
-
-/** Kvorum's own release. */
-export const kvorumVersion = "0.1.0";
 
 /** A cluster version as etcd's log shows it: "3.7" for "3.7.0". */
 export function majorMinor(version: string): string {
@@ -27,12 +26,13 @@ const GO_ARCHITECTURES: Readonly<Record<string, string>> = { x64: "amd64", ia32:
  */
 export function versionText(runtime: Runtime): string {
   const architecture = GO_ARCHITECTURES[runtime.architecture] ?? runtime.architecture;
+  const { version, commit } = thisBuild();
   return [
     `etcd Version: ${etcdVersion}`,
-    "Git SHA: Not provided",
+    `Git SHA: ${commit}`,
     `Go Version: none (Node.js ${runtime.nodeVersion})`,
     `Go OS/Arch: ${runtime.platform}/${architecture}`,
-    `kvorum Version: ${kvorumVersion}`,
+    `kvorum Version: ${version}`,
     "",
   ].join("\n");
 }

@@ -1,4 +1,6 @@
-const LOCATION = /([^/\\(]+[/\\][^/\\]+:\d+):\d+\)?$/;
+import { withSourceLines } from "@kvorum/base/node";
+
+const LOCATION = /([^/\\(]+[/\\][^/\\:]+:\d+)(?::\d+)?\)?$/;
 
 /**
  * Where `entry` was called from, as "folder/file.ts:12", the format of etcd's log. Takes a few
@@ -11,5 +13,6 @@ export function callerOf(entry: (...args: never[]) => unknown): string {
   const holder: { stack?: string } = {};
   Error.captureStackTrace(holder, entry);
   Reflect.set(Error, "stackTraceLimit", limit);
-  return LOCATION.exec(holder.stack?.split("\n", 2)[1] ?? "")?.[1] ?? "";
+  const frame = withSourceLines(holder.stack?.split("\n", 2)[1] ?? "");
+  return LOCATION.exec(frame)?.[1] ?? "";
 }

@@ -1,4 +1,5 @@
 import { type Clock, isError } from "@kvorum/base";
+import { withManualPaths, withSourceLines } from "@kvorum/base/node";
 import pino from "pino";
 import type { LoggingConfig, LogLevel } from "../config/config.js";
 import { callerOf } from "./caller.js";
@@ -48,6 +49,8 @@ const THRESHOLDS: Readonly<Record<LogLevel, Level>> = {
 
 const SECRET_NAMES = new Set(["password", "token", "authorization", "secret", "private-key"]);
 const HIDDEN = "(hidden)";
+/** The fields that may hold a stack, or point to the manual. */
+const ERROR_NAMES = ["error", "reason", "stack"];
 
 /**
  * Opens the outputs and returns the logger. A line is one JSON object in etcd's format:
@@ -113,6 +116,10 @@ function presentable(fields: LogFields | undefined): LogFields | undefined {
   const shown: Record<string, unknown> = {};
   for (const [name, value] of Object.entries(fields)) {
     shown[name] = SECRET_NAMES.has(name) ? HIDDEN : presentableValue(value);
+  }
+  for (const name of ERROR_NAMES) {
+    const text = shown[name];
+    if (typeof text === "string") shown[name] = withManualPaths(withSourceLines(text));
   }
   return shown;
 }

@@ -1,4 +1,5 @@
 import { type Clock, turn } from "@kvorum/base";
+import { thisBuild } from "@kvorum/base/node";
 import type { Registry } from "prom-client";
 import {
   type FeatureGates,
@@ -87,6 +88,7 @@ export function createMetrics(options: MetricsOptions): Metrics {
   labelled.healthFailures.cell();
   const all: readonly MetricFamily[] = [
     ...factFamilies(() => facts),
+    buildFamily(),
     alarmsFamily(() => facts),
     gatesFamily(options.featureGates),
     ...statFamilies(() => figures),
@@ -157,6 +159,12 @@ function factFamilies(facts: () => NodeFacts): readonly MetricFamily[] {
     };
     return { name, help, type: "gauge", samples };
   });
+}
+
+function buildFamily(): MetricFamily {
+  const samples = [{ labels: { ...thisBuild() }, value: 1 }];
+  const help = "Version and commit of this build of Kvorum.";
+  return { name: "kvorum_build_info", help, type: "gauge", samples: () => samples };
 }
 
 /** One that was disarmed stays on the page as 0. */

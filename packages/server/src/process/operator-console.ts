@@ -1,3 +1,4 @@
+import { withManualPaths } from "@kvorum/base/node";
 import type { Terminal } from "@kvorum/base/progress";
 import type { LogSink } from "../observe/log-sink.js";
 import { streamSink } from "../observe/open-sinks.js";
@@ -30,6 +31,6 @@ export class OperatorConsole {
     const commands = /(?<=^|[\s("])(kvorum(?:ctl|utl) |kvorum --)/g;
     const runnable = this.#isUnderNpm ? text.replace(commands, "npx $1") : text;
     const escaped = (char: string) => `\\x${char.charCodeAt(0).toString(16).padStart(2, "0")}`;
-    this.#sink?.write(`${runnable.replace(/(?!\n)\p{Cc}/gu, escaped)}\n`);
+    this.#sink?.write(`${withManualPaths(runnable).replace(/(?!\n)\p{Cc}/gu, escaped)}\n`);
   }
 }

@@ -1,9 +1,10 @@
 import { join } from "node:path";
 import type { FileSystem } from "@kvorum/base";
 import { goDuration } from "@kvorum/base";
+import { thisBuild } from "@kvorum/base/node";
 import type { Config } from "../config/config.js";
 import { hrefsOf } from "../config/listen-url.js";
-import { etcdVersion, kvorumVersion, type Runtime } from "../config/version.js";
+import { etcdVersion, type Runtime } from "../config/version.js";
 import type { Logger } from "../observe/logger.js";
 import { dataDirPaths } from "../storage/data-dir-paths.js";
 import { hasWal } from "../storage/wal/read-wal.js";
@@ -35,7 +36,8 @@ export class StartLog {
     const isInitialized = await hasWal(fs, dataDirPaths(dataDir, walDir).walDirectory);
     this.#logger.info("starting an etcd server", {
       "etcd-version": etcdVersion,
-      "kvorum-version": kvorumVersion,
+      "git-sha": thisBuild().commit,
+      "kvorum-version": thisBuild().version,
       "node-version": runtime.nodeVersion,
       "node-os": runtime.platform,
       "node-arch": runtime.architecture,

@@ -1,8 +1,8 @@
 import { ApiError } from "@kvorum/api";
 import { type Clock, messageOf, rethrowInvariant } from "@kvorum/base";
+import { thisBuild } from "@kvorum/base/node";
 import { Status } from "@kvorum/grpc";
 import type { HostAnswer } from "@kvorum/ui/host-api";
-import { kvorumVersion } from "../config/version.js";
 import { CallMetadata } from "../gateway/call-metadata.js";
 import { peerOf } from "../gateway/json-gateway.js";
 import { refusalOf } from "../gateway/refusal.js";
@@ -141,7 +141,7 @@ export class UiHost {
   async #hostAnswer(asker: Asker): Promise<HostAnswer> {
     const { cluster } = this.#options;
     const isAuthEnabled = await readAuthState(cluster, asker);
-    return { ...cluster.about, version: kvorumVersion, isAuthEnabled };
+    return { ...cluster.about, ...thisBuild(), isAuthEnabled };
   }
 }
 

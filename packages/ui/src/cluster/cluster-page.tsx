@@ -35,7 +35,19 @@ export function ClusterPage() {
       <Plots curves={cluster.curves.value} intervalMs={cluster.intervalMs.value} />
       <h2>History</h2>
       <Compaction />
+      <HostBuild />
     </div>
+  );
+}
+
+/** The build that serves the console. Other members may run another one. */
+function HostBuild() {
+  const host = useShell().host.value;
+  if (host === undefined) return null;
+  return (
+    <p class="quiet">
+      This console is served by Kvorum {host.version} (commit {host.commit}).
+    </p>
   );
 }
 

@@ -1,5 +1,6 @@
 // The process that loads the engine and checks one rule. An engine may crash or hang it, so it tells
 // the supervisor of each step. The supervisor kills it once it has reported its result.
+
 import { loadEngine, redactorOf, shownBackend } from "@kvorum/backends";
 import {
   ConformanceContext,
@@ -10,6 +11,7 @@ import {
   Skipped,
 } from "@kvorum/backends/conformance";
 import { messageOf, stackOf } from "@kvorum/base";
+import { withManualPaths, withSourceLines } from "@kvorum/base/node";
 import { MEMBER_RULES } from "./member-rules.js";
 import type { Outcome } from "./verdict.js";
 
@@ -86,5 +88,6 @@ function redacted(text: string): string {
 }
 
 function fail(reason: string): void {
-  say({ kind: "failure", check, reason: redacted(reason).trim(), stopReason: context.stopReason });
+  const text = withManualPaths(withSourceLines(redacted(reason))).trim();
+  say({ kind: "failure", check, reason: text, stopReason: context.stopReason });
 }
