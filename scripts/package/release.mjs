@@ -15,7 +15,7 @@ import {
   writeFileSync,
 } from "node:fs";
 import { tmpdir } from "node:os";
-import { basename, join } from "node:path";
+import { basename, join, relative } from "node:path";
 import { setTimeout as delay } from "node:timers/promises";
 import { licenceOf } from "./licences.mjs";
 import { RUNTIME_NAME, RUNTIME_VERSION } from "./runtime.mjs";
@@ -71,8 +71,17 @@ function writeLicences(packages) {
   const bundled = readFileSync(join(modules, "kvorum", "dist", "LICENCES.txt"), "utf8");
   const texts = [...packages.map(licenceOf), bundled];
   writeFileSync(join(place, "LICENCES.txt"), texts.join(`\n${"-".repeat(80)}\n\n`));
-  for (const file of ["LICENSE", "README.md", "packaging/kvorum.service"]) {
-    copyFileSync(join(root, file), join(place, basename(file)));
+}
+
+/** Shows the package's manual at the top of the archive, where its relative links hold too. */
+function writeManual() {
+  const installed = join(modules, "kvorum");
+  const pages = readdirSync(installed).filter((file) => file.endsWith(".md"));
+  for (const file of [...pages, "LICENSE", "packaging/kvorum.service"]) {
+    copyFileSync(join(installed, file), join(place, basename(file)));
+  }
+  for (const folder of ["docs", "examples", "packaging"]) {
+    symlinkSync(relative(place, join(installed, folder)), join(place, folder));
   }
 }
 
@@ -156,6 +165,7 @@ try {
   install();
   const packages = packagesIn(modules);
   writeLicences(packages);
+  writeManual();
   removeUnused(packages);
   writeCommands();
   await warm();
