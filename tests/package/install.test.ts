@@ -16,7 +16,15 @@ import { promisify } from "node:util";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import { startEtcd } from "../support/processes.js";
 import { sampleOf } from "../support/sample.js";
+import { removeScratch } from "../support/scratch.js";
 import { enterPage, startServedPage } from "../support/served-page.js";
+import {
+  expectBuildNamed,
+  expectManual,
+  expectPagesNamed,
+  expectSourceLines,
+  identify,
+} from "./expect-identity.js";
 
 /** The package as its users get it: packed, or made by npm from a clone, in a folder of its own. */
 
@@ -26,6 +34,7 @@ const place = mkdtempSync(join(tmpdir(), "kvorum-package-"));
 const INSTALL_MAX_MS = 600_000;
 
 afterAll(() => rmSync(place, { recursive: true, force: true }));
+afterAll(removeScratch);
 
 async function run(folder: string, command: string, args: readonly string[]): Promise<string> {
   const { stdout } = await promisify(execFile)(command, args, { cwd: folder });
@@ -85,11 +94,6 @@ async function expectPage(folder: string): Promise<void> {
 }
 
 async function expectCommandsAndModules(folder: string): Promise<void> {
-  for (const command of ["kvorum", "kvorumctl", "kvorumutl", "kvorum-bench"]) {
-    const args = command === "kvorum-bench" ? ["--help"] : ["version"];
-    const asked = command === "kvorum" ? ["--version"] : args;
-    expect(await run(folder, join("node_modules", ".bin", command), asked)).toMatch(/\w/);
-  }
   // It would hide a real etcd.
   expect(readdirSync(join(folder, "node_modules", ".bin")).join()).not.toContain("etcd");
   writeFileSync(join(folder, "program.js"), PROGRAM);
@@ -113,6 +117,15 @@ describe("the packed package", () => {
 
   test("has the commands and the modules", async () => {
     await expectCommandsAndModules(folder);
+  });
+
+  const bin = () => join(folder, "node_modules", ".bin");
+  test("names its version and commit", () => expectBuildNamed(bin(), identify()));
+  test("names source lines in its log and in a crash", () => expectSourceLines(bin()));
+
+  test("has the manual, and names its pages by their paths", async () => {
+    expectManual(join(folder, "node_modules", "kvorum"));
+    await expectPagesNamed(bin());
   });
 
   async function versionWithout(parts: string[]): Promise<string> {
@@ -148,8 +161,8 @@ describe("the packed package", () => {
       encoding: "utf8",
     });
     expect(
-      files.filter((file) => /\.test\.|(?<!\.d)\.ts$|\.md$|\.html$/.test(file)).sort(),
-    ).toEqual(["README.md", "dist/ui/index.html"]);
+      files.filter((file) => /\.test\.|(?<!\.d)\.ts$|\.map$|\.html$/.test(file)).sort(),
+    ).toEqual(["dist/ui/index.html"]);
     expect(readdirSync(join(folder, "node_modules"))).not.toContain("@kvorum");
   });
 
@@ -171,7 +184,11 @@ describe("the packed package", () => {
 test(
   "the package installs from a clone",
   async () => {
-    await expectCommandsAndModules(await install("clone", `git+${pathToFileURL(root).href}`));
+    const folder = await install("clone", `git+${pathToFileURL(root).href}`);
+    await expectCommandsAndModules(folder);
+    // npm's clone has none of the changes of this working tree.
+    const commit = (await run(root, "git", ["rev-parse", "HEAD"])).slice(0, 7);
+    await expectBuildNamed(join(folder, "node_modules", ".bin"), { ...identify(), commit });
   },
   INSTALL_MAX_MS,
 );

@@ -16,6 +16,13 @@ import { beforeAll, describe, expect, onTestFinished, test } from "vitest";
 import { lastingPort } from "../support/cluster-ports.js";
 import { scratchDirectory } from "../support/processes.js";
 import { enterPage, startServedPage } from "../support/served-page.js";
+import {
+  expectBuildNamed,
+  expectManual,
+  expectPagesNamed,
+  expectSourceLines,
+  identify,
+} from "./expect-identity.js";
 
 /** The archive for machines without Node, in an environment that has none. */
 
@@ -90,6 +97,14 @@ describe.skipIf(!isForHere)("the archive", () => {
       server.kill();
       await once(server, "exit");
     }
+  });
+
+  test("names its version and commit", () => expectBuildNamed(folder, identify()));
+  test("names source lines in its log and in a crash", () => expectSourceLines(folder));
+
+  test("has the manual at its top, and names its pages by their paths", async () => {
+    expectManual(folder);
+    await expectPagesNamed(folder);
   });
 
   test("has etcd's names only in a folder of their own", async () => {

@@ -167,6 +167,7 @@ export const CPU_SECONDS: Readonly<Record<string, number>> = {
   "tests/e2e/xfs.test.ts": 16,
   "tests/integration/differential.test.ts": 30,
   "tests/package/heap-flags.test.ts": 2,
+  "tests/package/identity.test.ts": 10,
   "tests/package/install.test.ts": 142,
   "tests/package/launcher.test.ts": 3,
   "tests/package/process-one.test.ts": 2,
