@@ -63,6 +63,8 @@ describe("arguments", () => {
     [["--election-timeout", "10"], 1, "election-timeout"],
     [["--config-file", "/nowhere/at/all"], 1, "/nowhere/at/all"],
     [["--backend", "paper"], 1, '--backend \\"paper\\" is no storage engine'],
+    [["--backend", "./paper.mjs"], 1, "is no storage engine: it can't be loaded"],
+    [["--backend", "vitest/config"], 1, "is no storage engine"],
     [["--log-level", "error", "--listen-client-urls", "http://127.0.0.1:1"], 1, "advertise"],
     [["--log-outputs", "/nowhere/at/all"], 1, '"failed to open the log","error":"--log-outputs: '],
   ])("%j end with a message", async (args, code, text) => {

@@ -1,6 +1,6 @@
 import { readFileSync } from "node:fs";
 import { getHeapStatistics } from "node:v8";
-import { isEngineName, redactorOf } from "@kvorum/backends";
+import { redactorOf } from "@kvorum/backends";
 import { messageOf, stackOf } from "@kvorum/base";
 import {
   findReplacedText,
@@ -20,6 +20,7 @@ import { programName } from "./observe/program-name.js";
 import { boundGarbage, collectSmallHeap } from "./process/bound-garbage.js";
 import { conversionDisplay } from "./process/conversion-display.js";
 import { leaveRemovedDirectory } from "./process/leave-removed-directory.js";
+import { moduleStack } from "./process/module-stack.js";
 import { OperatorConsole } from "./process/operator-console.js";
 import { prepareExit } from "./process/prepare-exit.js";
 import { releaseWhenIdle } from "./process/release-when-idle.js";
@@ -144,12 +145,6 @@ async function run({ config, notices }: Extract<ParseResult, { kind: "run" }>): 
   if (hasReader || process.env.KVORUM_BANNER === "1") {
     process.stdout.write(banner(config, node, notices));
   }
-}
-
-/** With an engine module, a start may have failed in the user's own code. */
-function moduleStack(error: unknown, { backend }: Config): string | undefined {
-  const names = [backend.engine, backend.previousEngine].flatMap((it) => it?.split("?", 1) ?? []);
-  return names.every(isEngineName) ? undefined : stackOf(error);
 }
 
 /** As `startNode`, but a signal during a conversion first lets it remove its half-built store. */
