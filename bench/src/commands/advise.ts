@@ -17,8 +17,14 @@ import { interleaved } from "./interleaving.js";
 import { type ReportPaths, reportPaths } from "./output-paths.js";
 import { warn } from "./warn.js";
 
-/** Rounds count for more than their length: five halve the interval of three. */
-const QUICK = { rounds: 5, seconds: 0.4, warmupSeconds: 0.2, keyCount: 25_000, overwrites: 25_000 };
+/** Five rounds halve the interval of three. More and shorter ones lose the time to their starts. */
+const QUICK = {
+  rounds: 5,
+  seconds: 0.6,
+  warmupSeconds: 0.15,
+  keyCount: 25_000,
+  overwrites: 25_000,
+};
 const FULL = { rounds: 5, seconds: 2, warmupSeconds: 0.5, keyCount: 100_000, overwrites: 100_000 };
 /** Large values get fewer overwrites, so that these stay below this many bytes for each of the above. */
 const OVERWRITE_BYTES = 1_000;
