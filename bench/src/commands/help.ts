@@ -176,8 +176,9 @@ const SECTIONS: Readonly<Record<Verb, readonly string[]>> = {
     `A cluster's objects instead of keys of one size
   --data kubernetes   pods, nodes, leases, events and others as an API server stores them
   --size BYTES        total size of keys and values, such as 20GB (default 1GB)
-  --phases LIST       phases to run; fill always runs, and the report is written after each:
-      by default: ${USUAL_PHASE_NAMES.join(", ")}
+  --phases LIST       phases to run; fill always runs, and the report is written after each.
+                      The default is:
+      ${USUAL_PHASE_NAMES.join(", ")}
       only when named: ${OPTIONAL_PHASE_NAMES.join(", ")}
   --updates MINUTES   update and compact once a minute for this long, then measure disk and
                       memory (default 0)
