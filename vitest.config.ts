@@ -34,7 +34,7 @@ export default defineConfig({
     alias: [
       { find: /^@kvorum\/([a-z]+)$/, replacement: `${here}packages/$1/src/index.ts` },
       { find: "@kvorum/base/node", replacement: `${here}packages/base/src/node.ts` },
-      { find: /^@kvorum\/([a-z]+)\/([a-z]+)$/, replacement: `${here}packages/$1/src/$2/index.ts` },
+      { find: /^@kvorum\/([a-z]+)\/(\w+)$/, replacement: `${here}packages/$1/src/$2/index.ts` },
     ],
   },
   test: {

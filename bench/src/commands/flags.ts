@@ -32,7 +32,8 @@ interface Flag {
   readonly verbs: readonly Verb[];
 }
 
-const FLAGS = {
+/** Every flag of the bench. help.ts describes them. */
+export const FLAGS = {
   etcd: { type: "string", multiple: true, verbs: [...STARTING, "guard"] },
   "no-etcd": { type: "boolean", verbs: STARTING },
   "no-kvorum": { type: "boolean", verbs: STARTING },

@@ -30,7 +30,7 @@ export async function openBackup(config: BackupConfig, logger: Logger): Promise<
   logger.info("continuous backup is on", { url: target.url, encrypted: key !== undefined });
   let running: Archiver | undefined;
   return {
-    families: familiesOf(() => running),
+    families: backupFamilies(() => running),
     attach: (member) =>
       member.observe((parts) => {
         const source = new MemberSource(member, parts, backlogBytesMax);
@@ -44,23 +44,32 @@ export async function openBackup(config: BackupConfig, logger: Logger): Promise<
   };
 }
 
-type Row = readonly [name: string, MetricType, help: string, value: (of: Archiver) => number];
+/** What the metrics read from an `Archiver`. */
+interface ArchiverState extends Pick<Archiver, "lagMs" | "isActive"> {
+  readonly status: Pick<
+    Archiver["status"],
+    "revision" | "baseTimeMs" | "uploadedBytes" | "errors" | "gaps" | "lastError"
+  >;
+}
+
+type Row = readonly [name: string, MetricType, help: string, value: (of: ArchiverState) => number];
 
 // biome-ignore format: a table reads best as rows.
 const ROWS: readonly Row[] = [
-  ["lag_seconds", "gauge", "Age of the oldest entry that is not known to be backed up.", (of) => of.lagMs / 1000],
-  ["active", "gauge", "1 on the member that uploads the backup, 0 on the others.", (of) => Number(of.isActive)],
-  ["revision", "gauge", "Newest revision in the backup; 0 while unknown.", (of) => of.status.revision],
-  ["last_base_timestamp_seconds", "gauge", "Unix time at which the newest base was taken; 0 while unknown.", (of) => of.status.baseTimeMs / 1000],
-  ["uploaded_bytes_total", "counter", "Bytes that this member has uploaded to the backup.", (of) => of.status.uploadedBytes],
-  ["errors_total", "counter", "Failed attempts to read or write the backup.", (of) => of.status.errors],
-  ["gaps_total", "counter", "Gaps in the backup. Revisions in a gap may not be restorable.", (of) => of.status.gaps],
+  ["kvorum_backup_lag_seconds", "gauge", "Age of the oldest entry that is not known to be backed up.", (of) => of.lagMs / 1000],
+  ["kvorum_backup_active", "gauge", "1 on the member that uploads the backup, 0 on the others.", (of) => Number(of.isActive)],
+  ["kvorum_backup_revision", "gauge", "Newest revision in the backup; 0 while unknown.", (of) => of.status.revision],
+  ["kvorum_backup_last_base_timestamp_seconds", "gauge", "Unix time at which the newest base was taken; 0 while unknown.", (of) => of.status.baseTimeMs / 1000],
+  ["kvorum_backup_uploaded_bytes_total", "counter", "Bytes that this member has uploaded to the backup.", (of) => of.status.uploadedBytes],
+  ["kvorum_backup_errors_total", "counter", "Failed attempts to read or write the backup.", (of) => of.status.errors],
+  ["kvorum_backup_gaps_total", "counter", "Gaps in the backup. Revisions in a gap may not be restorable.", (of) => of.status.gaps],
 ];
 
-function familiesOf(archiver: () => Archiver | undefined): MetricFamily[] {
+/** The backup's metrics. They have no samples until `archiver` returns one. */
+export function backupFamilies(archiver: () => ArchiverState | undefined): MetricFamily[] {
   const families = ROWS.map(
     ([name, type, help, value]): MetricFamily => ({
-      name: `kvorum_backup_${name}`,
+      name,
       type,
       help,
       samples() {

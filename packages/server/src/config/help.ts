@@ -66,11 +66,10 @@ function flagText(flag: Flag): string {
 }
 
 function gatesText(): string {
+  const marks = { supported: "", ignored: ", ignored", unsupported: ", not supported" };
   return Object.entries(gates)
     .map(([name, gate]) => {
-      const mark = { supported: "", ignored: ", ignored", unsupported: ", not supported" }[
-        gate.status
-      ];
+      const mark = marks[gate.status];
       return `      ${name} (${gate.stage.toLowerCase()}, default ${gate.default}${mark})\n`;
     })
     .join("");
