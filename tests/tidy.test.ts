@@ -214,8 +214,8 @@ describe("the import graph", () => {
   test("a floor of the server imports only those below it", () => {
     const server = "packages/server/src/";
     const floorOf = (path: string) => {
-      const [room] = path.slice(server.length).split("/");
-      return SERVER_LAYERS.indexOf(room!.replace(/\.ts$/, ""));
+      const [folder] = path.slice(server.length).split("/");
+      return SERVER_LAYERS.indexOf(folder!.replace(/\.ts$/, ""));
     };
     const files = shipped.filter(({ path }) => path.startsWith(server));
     expect(files.filter(({ path }) => floorOf(path) < 0).map(({ path }) => path)).toEqual([]);

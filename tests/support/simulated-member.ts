@@ -203,7 +203,7 @@ export class SimulatedMember {
         featureGates: Object.fromEntries(
           Object.entries(gates).map(([name, gate]) => [name, gate.default]),
         ) as Record<keyof typeof gates, boolean>,
-        figures: () => ({}),
+        stats: () => ({}),
         facts: () => ({
           serverVersion: "3.7.1",
           runtimeVersion: process.version,

@@ -2,7 +2,7 @@ import type { Prng } from "@kvorum/base";
 import { type Kind, OBJECTS_MAX, type Population } from "./population.js";
 
 /** Objects that there is room for at first. */
-const FIRST_ROOM = 2 ** 16;
+const FIRST_CAPACITY = 2 ** 16;
 /** Tries to find an object that no other call is changing. */
 const ATTEMPTS = 100;
 
@@ -26,9 +26,9 @@ export class StoredObjects {
   /** The newest revision that a write was given. */
   revision = 0;
   /** Each object's last revision; 0 if it does not exist, or while a call is writing it. */
-  #revisions = new Float64Array(FIRST_ROOM);
+  #revisions = new Float64Array(FIRST_CAPACITY);
   /** Puts since the creation. */
-  #versions = new Uint32Array(FIRST_ROOM);
+  #versions = new Uint32Array(FIRST_CAPACITY);
 
   constructor(population: Population) {
     this.population = population;

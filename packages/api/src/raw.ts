@@ -22,10 +22,10 @@ export interface UnreadList {
   keep(): () => void;
   /**
    * Yields the records in order, about a mebibyte at a time. The caller owns each array.
-   * @param taker asked before each batch that has to be read; if it refuses, the batch is empty
+   * @param consumer asked before each batch that has to be read; if it refuses, the batch is empty
    * @throws ApiError compacted if a record has since been removed; timeout if the store is gone
    */
-  batches(taker?: ReplyConsumer): Generator<RawKeyValue[], void, void>;
+  batches(consumer?: ReplyConsumer): Generator<RawKeyValue[], void, void>;
 }
 
 /** The consumer of a long reply. */

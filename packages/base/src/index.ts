@@ -49,12 +49,12 @@ export { type DecodedPem, decodePem, type PemContent } from "./pem/decode-pem.js
 export { type DerElement, DerTag, derChildren, readDer } from "./pem/der.js";
 export { createPrng, type Prng } from "./prng.js";
 export { REPLACE_MEMBER } from "./replace-member.js";
+export { startLivenessTimer } from "./scheduling/liveness-timer.js";
 export { QueueMeter, type QueueName, queueTotals, throttledMs } from "./scheduling/meters.js";
 export { Pacer } from "./scheduling/pacer.js";
 export { Semaphore, type Waiter, waiterOf } from "./scheduling/semaphore.js";
 export { TimeBudget } from "./scheduling/time-budget.js";
 export { pause, turn } from "./scheduling/turn.js";
-export { waitForSign } from "./scheduling/wait-for-sign.js";
 export type { FileOperation } from "./sim/memory-file.js";
 export { SECTOR_BYTES } from "./sim/memory-file-node.js";
 export {

@@ -66,7 +66,7 @@ export class GrpcServer {
       resolver: new MethodResolver(options.methods, options.onUnknownMethod),
       wheel: new DeadlineWheel(options.clock, limits.deadlineSlotMs),
       pool: new ChunkPool(limits.outputChunkBytes),
-      turns: new ReadScheduler(options.clock, limits),
+      readScheduler: new ReadScheduler(options.clock, limits),
       uploadBudget: new UploadBudget(options.clock, limits.uploadsBytesMax),
       windowGrants: new WindowGrants(Math.ceil(limits.uploadsBytesMax / limits.wideWindowBytes)),
       counters: this.#counters,
@@ -121,11 +121,11 @@ export class GrpcServer {
 
   /** What the connections hold of the budgets that they share. */
   usedBytes(): Readonly<Record<"responses" | "uploads" | "socketBacklog", number>> {
-    const { queued, uploadBudget, turns } = this.#context;
+    const { queued, uploadBudget, readScheduler } = this.#context;
     return {
       responses: queued.bytes,
       uploads: uploadBudget.usedBytes,
-      socketBacklog: turns.heldBytes,
+      socketBacklog: readScheduler.heldBytes,
     };
   }
 

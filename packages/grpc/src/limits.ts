@@ -26,7 +26,7 @@ export interface TransportLimits {
   readonly wideWindowBytes: number;
   readonly largeMessageBytes: number;
   /** Such a connection gets a WINDOW_UPDATE at least this often while its data arrive. */
-  readonly uploadSignMs: number;
+  readonly windowUpdateIntervalMs: number;
   /** A smaller chunk is processed at once, whatever the load: about 30 small requests. */
   readonly lightChunkBytes: number;
   /** Time budget for processing larger chunks in one turn of the event loop. */
@@ -34,7 +34,7 @@ export interface TransportLimits {
   /** A turn processes at least this many bytes, however long that takes. */
   readonly readTurnBytesMin: number;
   /** The time slice of one backlogged connection. */
-  readonly readShareMs: number;
+  readonly readSliceMs: number;
   /** Backlog size at which a socket is paused: per connection, then in total. */
   readonly backlogBytesMax: number;
   readonly backlogsBytesMax: number;
@@ -166,11 +166,11 @@ export const defaultLimits: TransportLimits = {
   distantWindowBytesMax: 4 * MIB,
   wideWindowBytes: 16 * MIB,
   largeMessageBytes: 64 * KIB,
-  uploadSignMs: 1_000,
+  windowUpdateIntervalMs: 1_000,
   lightChunkBytes: 4 * KIB,
   readTurnMs: 10,
   readTurnBytesMin: 512 * KIB,
-  readShareMs: 1,
+  readSliceMs: 1,
   backlogBytesMax: 4 * MIB,
   backlogsBytesMax: 256 * MIB,
   headerTableBytes: 4 * KIB,

@@ -23,7 +23,7 @@ export interface ServerContext {
   readonly resolver: MethodResolver;
   readonly wheel: DeadlineWheel;
   readonly pool: ChunkPool;
-  readonly turns: ReadScheduler;
+  readonly readScheduler: ReadScheduler;
   readonly uploadBudget: UploadBudget;
   readonly windowGrants: WindowGrants;
   readonly counters: TransportCounters;

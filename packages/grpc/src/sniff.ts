@@ -1,5 +1,5 @@
 import type { Socket } from "node:net";
-import { type Clock, type Timer, waitForSign } from "@kvorum/base";
+import { type Clock, startLivenessTimer, type Timer } from "@kvorum/base";
 import { CLIENT_PREFACE } from "./http2/frame.js";
 
 /**
@@ -52,7 +52,7 @@ export function sniffProtocol(
     socket.pause();
     callback(protocol, head);
   };
-  timer = waitForSign(options.clock, options.timeoutMs, onEnd);
+  timer = startLivenessTimer(options.clock, options.timeoutMs, onEnd);
   socket.on("data", onData);
   socket.on("error", onEnd);
   socket.on("end", onEnd);

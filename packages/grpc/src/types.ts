@@ -45,7 +45,7 @@ export interface Peer {
   /** "address:port" for logs. */
   readonly address: string;
   /** Absent where replies share no queue. */
-  readonly room?: SendBufferState;
+  readonly sendBuffer?: SendBufferState;
   state: unknown;
 }
 

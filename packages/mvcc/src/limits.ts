@@ -26,7 +26,7 @@ export const limits = {
    */
   commitTrickleBytes: 1024 ** 2,
   /** See `CommitScaler`. Source: tried on a volume of 3,000 IOPS. */
-  commitShare: {
+  commitScaler: {
     /** A WAL write is late if it takes this many times as long as a quick one, plus `lateMs`. */
     lateFactor: 2,
     /** With 6 a compaction took half as long again, and the p99 beside it fell by a third. */

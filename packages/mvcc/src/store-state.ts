@@ -71,7 +71,7 @@ export interface StoreState {
   readonly watchSink: WatchSink | undefined;
   readonly clock: Clock;
   readonly pins: Pins;
-  readonly rests: RemainingKeyCounts;
+  readonly remainingKeys: RemainingKeyCounts;
   readonly largeReads: LargeReads;
   /** The time budget that all long reads share. */
   readonly timeBudget: TimeBudget;

@@ -57,7 +57,7 @@ export interface StoreStat extends Readonly<StoreCounters> {
  * synchronous and serial; each write that changes anything creates one main revision.
  *
  * Request objects and their bytes are borrowed for the call. Replies hold stored bytes, which must
- * not be modified, and long replies leave their later records `unread`. If `taker` is false, a
+ * not be modified, and long replies leave their later records `unread`. If `consumer` is false, a
  * write's reply omits ranges and old values: most members apply a write with no client waiting.
  */
 export class Store implements WatchSource {
@@ -87,7 +87,7 @@ export class Store implements WatchSource {
       watchSink: options.watchSink,
       clock,
       pins: new Pins(clock),
-      rests: new RemainingKeyCounts(restored.index),
+      remainingKeys: new RemainingKeyCounts(restored.index),
       timeBudget: new TimeBudget(clock, () => state.currentRevision + state.keyReads),
       keyReads: 0,
       largeReads: new LargeReads(txnListsBytesMax * limits.largeReadShare, clock),
@@ -114,7 +114,7 @@ export class Store implements WatchSource {
       options.checkpoints === undefined
         ? undefined
         : new Checkpointer(state, {
-            place: options.checkpoints,
+            checkpoints: options.checkpoints,
             loaded: restored.checkpoint,
             isPossible: () => state.strays.length === 0 && !restored.hasLostLeases,
             isCompacting: () => this.#compactor.isRunning,
@@ -208,9 +208,9 @@ export class Store implements WatchSource {
   }
 
   /** @throws ApiError leaseNotFound | keyNotFound, with nothing changed */
-  put(request: etcdserverpb.PutRequest, taker?: WriteConsumer): RawPutResponse {
+  put(request: etcdserverpb.PutRequest, consumer?: WriteConsumer): RawPutResponse {
     checkPut(this.#state, request);
-    const transaction = new WriteTransaction(this.#state, taker);
+    const transaction = new WriteTransaction(this.#state, consumer);
     const response = transaction.put(request);
     transaction.end();
     return response;
@@ -218,9 +218,9 @@ export class Store implements WatchSource {
 
   deleteRange(
     request: etcdserverpb.DeleteRangeRequest,
-    taker?: WriteConsumer,
+    consumer?: WriteConsumer,
   ): RawDeleteRangeResponse {
-    const transaction = new WriteTransaction(this.#state, taker);
+    const transaction = new WriteTransaction(this.#state, consumer);
     const response = transaction.deleteRange(request);
     transaction.end();
     return response;
@@ -230,11 +230,11 @@ export class Store implements WatchSource {
    * Compares, then the chosen branch, as one revision.
    * @throws ApiError futureRevision | compacted | leaseNotFound | keyNotFound, with nothing changed
    */
-  txn(request: etcdserverpb.TxnRequest, taker?: WriteConsumer): RawTxnResponse {
+  txn(request: etcdserverpb.TxnRequest, consumer?: WriteConsumer): RawTxnResponse {
     const chosen = chooseBranches(this.#state, request);
     checkTxn(this.#state, chosen);
     if (hasManyOperations(request, chosen)) this.#state.counters.txns++;
-    const transaction = new WriteTransaction(this.#state, taker);
+    const transaction = new WriteTransaction(this.#state, consumer);
     const response = applyTxn(this.#state, chosen, transaction);
     transaction.end();
     return response;

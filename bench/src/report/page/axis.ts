@@ -51,9 +51,9 @@ export function pointAxis(
   label: (value: number) => string,
 ): Axis {
   const [least, most] = [Math.log(values[0] ?? 1), Math.log(values.at(-1) ?? 1)];
-  const room = 0.04;
+  const margin = 0.04;
   const place = (value: number): number =>
-    most === least ? 0.5 : room + (1 - 2 * room) * ((Math.log(value) - least) / (most - least));
+    most === least ? 0.5 : margin + (1 - 2 * margin) * ((Math.log(value) - least) / (most - least));
   return { title, place, ticks: values.map((value) => ({ value, label: label(value) })) };
 }
 

@@ -25,10 +25,17 @@ export class DirectZstd implements Zstd {
   compress(value: Uint8Array): Uint8Array {
     const library = this.#library;
     // The worst case. Source: ZSTD_COMPRESSBOUND.
-    const room = value.length + (value.length >> 8) + 64;
-    if (this.#frame.length < room) this.#frame = Buffer.allocUnsafeSlow(2 * room);
+    const frameBytesMax = value.length + (value.length >> 8) + 64;
+    if (this.#frame.length < frameBytesMax) this.#frame = Buffer.allocUnsafeSlow(2 * frameBytesMax);
     const { context, dictionary } = this.#compressing ?? this.#prepareCompressing();
-    const length = library.compress(context, this.#frame, room, value, value.length, dictionary);
+    const length = library.compress(
+      context,
+      this.#frame,
+      frameBytesMax,
+      value,
+      value.length,
+      dictionary,
+    );
     if (library.isError(length)) throw failure(library.errorName(length));
     return this.#frame.subarray(0, Number(length));
   }

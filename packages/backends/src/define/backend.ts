@@ -5,7 +5,7 @@ import type { DeletedRecords, FastBackend } from "../fast-paths.js";
 import { Defragmentation } from "../lifecycle/defragmentation.js";
 import { EstimatedSize, treeBytes } from "../lifecycle/estimated-size.js";
 import { Health } from "../lifecycle/health.js";
-import { checkRoom } from "../os/check-free-space.js";
+import { checkFreeSpace } from "../os/check-free-space.js";
 import type {
   BackendStat,
   Bucket,
@@ -195,7 +195,7 @@ export class DefinedBackend implements FastBackend {
     requester?.onProgress({ doneBytes: 0, totalBytes });
     // Without `stat`, the space that a copy needs is unknown.
     if (this.#stat !== undefined && this.#store.compact && this.capabilities.persistent) {
-      await checkRoom(this.#directory, this.#stat.sizeInUseBytes);
+      await checkFreeSpace(this.#directory, this.#stat.sizeInUseBytes);
     }
     this.#defragmentation.check();
     if (this.#compactsDuringWrites)
@@ -208,7 +208,7 @@ export class DefinedBackend implements FastBackend {
   #compactWhenDue(writtenBytes: number): void {
     if (!this.#compactsDuringWrites || this.#stat === undefined) return;
     if (!this.#unused.isTooMuch(this.#stat, writtenBytes)) return;
-    if (this.#defragmentation.isUnderWay || this.#isDefragmentAsked) return;
+    if (this.#defragmentation.isRunning || this.#isDefragmentAsked) return;
     // A failure here only costs space. If the disk has failed, the next write reports it.
     this.#autoCompaction = this.#defragmentation
       .run(() => this.#defragment())
@@ -224,7 +224,7 @@ export class DefinedBackend implements FastBackend {
     try {
       await this.#store.compact?.({
         isAsked,
-        checkRoom: (bytes) => checkRoom(this.#directory, bytes),
+        checkRoom: (bytes) => checkFreeSpace(this.#directory, bytes),
       });
       this.#stat = this.#store.stat?.();
     } catch (error) {

@@ -10,7 +10,7 @@ import {
   STEP_FREE_SPACE_FACTOR,
   UNUSED_SHARE_MAX,
 } from "../limits.js";
-import { checkRoom } from "../os/check-free-space.js";
+import { checkFreeSpace } from "../os/check-free-space.js";
 import type { DefragmentProgress } from "../port.js";
 import type { Backlog } from "./format/backlog.js";
 import type { StoredRange } from "./format/record-cursor.js";
@@ -180,8 +180,8 @@ async function spanned(host: DefragmentHost, work: PartsWork): Promise<void> {
   const { store, steps } = host;
   // LevelDB reports no compaction errors, and fails every commit after one. An open view keeps
   // replaced tables, so free space is checked repeatedly.
-  const roomBytes = Math.min(host.totalBytes, STEP_FREE_SPACE_FACTOR * work.partBytes);
-  await checkRoom(host.directory, roomBytes);
+  const neededBytes = Math.min(host.totalBytes, STEP_FREE_SPACE_FACTOR * work.partBytes);
+  await checkFreeSpace(host.directory, neededBytes);
   await host.spanCommits(true);
   try {
     // Flush the memtable now. A compaction flushes it too, but only after deciding how many levels
@@ -191,7 +191,7 @@ async function spanned(host: DefragmentHost, work: PartsWork): Promise<void> {
     for (const [i, { gte, lt }] of parts.entries()) {
       steps.check();
       if (!(await work.isDue({ gte, lt }, i / parts.length))) continue;
-      await checkRoom(host.directory, roomBytes);
+      await checkFreeSpace(host.directory, neededBytes);
       const startMs = performance.now();
       await store.compactRange(gte, lt);
       const tookMs = performance.now() - startMs;

@@ -17,7 +17,7 @@ export class Defragmentation {
     this.#path = path;
   }
 
-  get isUnderWay(): boolean {
+  get isRunning(): boolean {
     return this.#inFlight !== undefined;
   }
 

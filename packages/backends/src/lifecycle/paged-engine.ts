@@ -20,7 +20,7 @@ export function pagedEngine(
 ): FastEngine {
   const { open, openToFill, byLibrary, library, ...declared } = parts;
   const { values } = readSettings({ ...VALUE_SETTINGS, ...READER_SETTINGS }, settings);
-  const form: KnownFormat = {
+  const format: KnownFormat = {
     open: (options) => open(options, values),
     byLibrary,
     library,
@@ -31,7 +31,7 @@ export function pagedEngine(
     ...formatOf(values),
     takesCompressed: values === "zstd",
     configure: (given) => pagedEngine(parts, given),
-    open: (options) => openWithFallback(options, form),
+    open: (options) => openWithFallback(options, format),
     openToFill: (options) => openToFill(options, values),
   });
 }

@@ -252,7 +252,7 @@ export class LmdbBackend implements FastBackend {
 
   /** Ends idle threads: each takes as much memory as the whole of a small store. */
   #endThreads(): void {
-    if (this.#defragmentation.isUnderWay || !this.#verification.done) return;
+    if (this.#defragmentation.isRunning || !this.#verification.done) return;
     const commits = this.#startedCommits;
     if (commits?.isIdle) {
       this.#startedCommits = undefined;

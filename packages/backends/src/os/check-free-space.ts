@@ -6,7 +6,7 @@ import { BackendError } from "../port.js";
  * operators defragment precisely when space is short.
  * @throws BackendError "NO_SPACE" when it is known that fewer than `bytes` are free
  */
-export async function checkRoom(directory: string, bytes: number): Promise<void> {
+export async function checkFreeSpace(directory: string, bytes: number): Promise<void> {
   const freeBytes = await freeBytesAt(directory);
   if (freeBytes === undefined || freeBytes >= bytes) return;
   throw new BackendError(

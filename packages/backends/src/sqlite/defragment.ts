@@ -1,5 +1,5 @@
 import { STEP_FREE_SPACE_FACTOR } from "../limits.js";
-import { checkRoom } from "../os/check-free-space.js";
+import { checkFreeSpace } from "../os/check-free-space.js";
 import type { BackendStat, DefragmentProgress } from "../port.js";
 import { SQLITE_VACUUM_STEP_BYTES } from "./limits.js";
 import type { Work } from "./messages.js";
@@ -35,7 +35,7 @@ export async function defragment(
   for (let doneBytes = 0; doneBytes < totalBytes; doneBytes += SQLITE_VACUUM_STEP_BYTES) {
     await host.awaitWalSpace(() => onProgress({ doneBytes, totalBytes }));
     const stepBytes = Math.min(SQLITE_VACUUM_STEP_BYTES, totalBytes - doneBytes);
-    await checkRoom(host.directory, STEP_FREE_SPACE_FACTOR * stepBytes);
+    await checkFreeSpace(host.directory, STEP_FREE_SPACE_FACTOR * stepBytes);
     await host.ask("vacuum");
   }
   await host.finish();

@@ -1,6 +1,6 @@
 import type { Socket } from "node:net";
 import type { Clock } from "../clock.js";
-import { waitForSign } from "../scheduling/wait-for-sign.js";
+import { startLivenessTimer } from "../scheduling/liveness-timer.js";
 
 export interface DialLimits {
   readonly clock: Clock;
@@ -19,7 +19,7 @@ export interface DialLimits {
 export function limitDial(socket: Socket, limits: DialLimits): void {
   const { clock, errorOf, connectMs, handshakeMs } = limits;
   const expire = (delayMs: number, what: string) =>
-    waitForSign(clock, delayMs, () => socket.destroy(errorOf(what)));
+    startLivenessTimer(clock, delayMs, () => socket.destroy(errorOf(what)));
   let timer = expire(connectMs, "i/o timeout");
   socket.once("connect", () => {
     timer.clear();

@@ -62,7 +62,7 @@ export class LeaseKeeper {
    */
   readonly #suspects = new Set<bigint>();
   /** When the last answer came, or the stream was opened. */
-  #signMs = 0;
+  #lastHeardMs = 0;
 
   constructor(transport: Transport) {
     this.#transport = transport;
@@ -120,7 +120,7 @@ export class LeaseKeeper {
   #opened(): void {
     this.#asked.takeAll();
     this.#openCounts.clear();
-    this.#signMs = this.#transport.clock.nowMs();
+    this.#lastHeardMs = this.#transport.clock.nowMs();
     if (this.#kept.size === 0) this.#stream.end();
     for (const kept of this.#kept.values()) {
       for (const listener of kept.listeners.keys()) kept.listeners.set(listener, 0);
@@ -156,14 +156,14 @@ export class LeaseKeeper {
       if (!kept.wasAnswered && this.#stream.isOpen) kept.patienceMs *= 2;
       // A stream that answers for other leases is only slow; a new one would have to resend them
       // all.
-      if (this.#signMs > sinceMs) this.#awaitAnswer(kept, this.#signMs);
+      if (this.#lastHeardMs > sinceMs) this.#awaitAnswer(kept, this.#lastHeardMs);
       else if (this.#awaitAnswer(kept)) this.#stream.leaveSilent();
     });
     return true;
   }
 
   #receive(response: LeaseKeepAliveResponse): void {
-    this.#signMs = this.#transport.clock.nowMs();
+    this.#lastHeardMs = this.#transport.clock.nowMs();
     this.#asked.shift();
     const open = (this.#openCounts.get(response.ID) ?? 1) - 1;
     if (open > 0) this.#openCounts.set(response.ID, open);

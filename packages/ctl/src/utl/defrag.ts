@@ -25,24 +25,24 @@ export const defrag = utlVerb({
   },
   argsUsed: 0,
   async run(context, { flags }) {
-    const place = stoppedMember(context, flags);
+    const location = stoppedMember(context, flags);
     try {
-      const member = { dataDir: place.dataDir, backends: [flags.backend] };
-      await asOwner(context.io, member, () => defragment(context.io, place));
+      const member = { dataDir: location.dataDir, backends: [flags.backend] };
+      await asOwner(context.io, member, () => defragment(context.io, location));
     } catch (cause) {
-      throw failure("error", cause, `Failed to defragment etcd data[${place.dataDir}]`);
+      throw failure("error", cause, `Failed to defragment etcd data[${location.dataDir}]`);
     }
   },
 });
 
-async function defragment(io: Io, place: StoppedStoreLocation): Promise<void> {
+async function defragment(io: Io, location: StoppedStoreLocation): Promise<void> {
   const startMs = nodeClock.nowMs();
   let before: OpenedToDefragment | undefined;
   const bar = new ProgressBar(io.stderr, "defrag");
   let after: BackendStat;
   try {
     after = await defragmentDataDir({
-      ...place,
+      ...location,
       onOpened: (opened) => {
         before = opened;
         consoleLine(io, "defragmenting", { path: opened.path, ...sizesOf(opened) });

@@ -1,5 +1,5 @@
 import type { Socket } from "node:net";
-import { type Timer, waitForSign } from "@kvorum/base";
+import { startLivenessTimer, type Timer } from "@kvorum/base";
 import { ConnectionWindow } from "../flow-control/connection-window.js";
 import { StreamWindows } from "../flow-control/stream-windows.js";
 import { Flag, INITIAL_WINDOW_BYTES, Setting, STREAM_ID_MAX } from "../http2/frame.js";
@@ -54,7 +54,7 @@ export class Connection implements Reader {
   readonly isShared: boolean;
   readonly keepalive: Keepalive;
   readonly pings: PingAnswers;
-  readonly room: SendBudget;
+  readonly sendBudget: SendBudget;
   readonly #socket: Socket;
   readonly #parser: FrameParser;
   readonly #requests: RequestReceiver;
@@ -80,8 +80,13 @@ export class Connection implements Reader {
     this.nowMs = clock.nowMs();
     this.guard = new FloodGuard(limits, this.nowMs);
     this.sender = new Sender(this, context);
-    this.room = new SendBudget(this);
-    this.peer = { socket, address: formatAddress(socket), room: this.room, state: undefined };
+    this.sendBudget = new SendBudget(this);
+    this.peer = {
+      socket,
+      address: formatAddress(socket),
+      sendBuffer: this.sendBudget,
+      state: undefined,
+    };
     const wake = (): void => this.wake();
     this.window = new ConnectionWindow(this.sender.output, context, wake);
     this.#streamWindows = new StreamWindows(this);
@@ -132,7 +137,7 @@ export class Connection implements Reader {
     // Resume these first, or queued replies that keep blocking the socket would starve them.
     if (mayPump && sender.queuedBytes > 0) sender.resumeWaiting();
     const bytes = mayPump ? sender.pump() : 0;
-    this.room.look(bytes);
+    this.sendBudget.look(bytes);
     if (sender.queuedBytes > 0) this.pings.release();
     const socket = this.#socket;
     sender.output.flushTo(socket);
@@ -193,7 +198,7 @@ export class Connection implements Reader {
   }
 
   onOverflow(): void {
-    this.room.onOverflow();
+    this.sendBudget.onOverflow();
   }
 
   /** The client requests far more data than it reads. */
@@ -227,7 +232,7 @@ export class Connection implements Reader {
     stream.promise(0);
     this.#messages.onClosed(stream);
     this.context.wheel.remove(stream);
-    this.room.onClosed(stream);
+    this.sendBudget.onClosed(stream);
     if (this.#refusesNew && this.streams.size === 0) this.#linger();
   }
 
@@ -302,7 +307,7 @@ export class Connection implements Reader {
     if (this.#phase === "lingering" || this.#phase === "closed") return;
     const nowMs = this.context.clock.nowMs();
     this.keepalive.lastReadMs = nowMs;
-    this.context.turns.arrived(this, chunk, nowMs);
+    this.context.readScheduler.arrived(this, chunk, nowMs);
   }
 
   #onDrain(): void {
@@ -333,7 +338,7 @@ export class Connection implements Reader {
     if (this.#phase === "lingering" || this.#phase === "closed") return;
     this.#phase = "lingering";
     this.#parser.stop();
-    this.context.turns.drop(this);
+    this.context.readScheduler.drop(this);
     this.pings.release();
     // The socket sends its buffered bytes before it ends, unless the linger timeout cuts them off.
     this.sender.output.flushTo(this.#socket);
@@ -358,7 +363,7 @@ export class Connection implements Reader {
     if (this.#phase === "closed") return;
     this.#phase = "closed";
     this.#parser.stop();
-    this.context.turns.drop(this);
+    this.context.readScheduler.drop(this);
     this.#clearTimer();
     this.keepalive.close();
     this.pings.close();
@@ -370,7 +375,7 @@ export class Connection implements Reader {
 
   #setTimer(delayMs: number, onSilence: () => void): void {
     this.#clearTimer();
-    this.#timer = waitForSign(this.context.clock, delayMs, onSilence);
+    this.#timer = startLivenessTimer(this.context.clock, delayMs, onSilence);
   }
 
   #clearTimer(): void {

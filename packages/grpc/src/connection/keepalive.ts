@@ -1,4 +1,4 @@
-import { type Clock, type Timer, waitForSign } from "@kvorum/base";
+import { type Clock, startLivenessTimer, type Timer } from "@kvorum/base";
 import { ErrorCode, Http2Error } from "../http2/http2-error.js";
 import type { TransportLimits } from "../limits.js";
 
@@ -95,7 +95,7 @@ export class Keepalive {
       this.#watch(intervalMs);
       return;
     }
-    this.#timer = waitForSign(this.#clock, timeoutMs, () => {
+    this.#timer = startLivenessTimer(this.#clock, timeoutMs, () => {
       if (this.lastReadMs >= sentMs) this.#watch(intervalMs);
       else this.#host.onSilence();
     });

@@ -14,7 +14,7 @@ const LIMITS = {
 /** Connections whose frames are a kilobyte each and take `frameMs` to serve. */
 function serve(frameMs: number, limits = LIMITS) {
   const clock = new SimulatedClock();
-  const turns = new ReadScheduler(clock, limits);
+  const readScheduler = new ReadScheduler(clock, limits);
   const served: string[] = [];
   const connect = (name: string) => {
     const arrivals: number[] = [];
@@ -35,22 +35,23 @@ function serve(frameMs: number, limits = LIMITS) {
         reader.isPaused = false;
       },
     } satisfies Reader & { isPaused: boolean };
-    const send = (kib: number) => turns.arrived(reader, Buffer.alloc(kib * KIB), clock.nowMs());
+    const send = (kib: number) =>
+      readScheduler.arrived(reader, Buffer.alloc(kib * KIB), clock.nowMs());
     return { reader, arrivals, send };
   };
   /** One turn of the event loop. */
   const turn = () => clock.advance(0);
-  return { clock, turns, served, connect, turn };
+  return { clock, readScheduler, served, connect, turn };
 }
 
 test("what is small, or comes first in a turn, is read at once", () => {
-  const { served, connect, turns } = serve(1);
+  const { served, connect, readScheduler } = serve(1);
   connect("first").send(64);
   const second = connect("second");
   second.send(64);
   connect("small").send(1);
   expect(served).toEqual(["first", "small"]);
-  expect(turns.heldBytes).toBe(64 * KIB);
+  expect(readScheduler.heldBytes).toBe(64 * KIB);
   // What follows on the same connection keeps its place, however small.
   second.send(1);
   expect(served).toEqual(["first", "small"]);
@@ -63,7 +64,7 @@ test("a turn has its least, however long it takes", () => {
 });
 
 test("those that wait are read in turns, a share each", () => {
-  const { served, connect, turn, clock, turns } = serve(0.1);
+  const { served, connect, turn, clock, readScheduler } = serve(0.1);
   connect("first").send(128);
   const [a, b] = [connect("a"), connect("b")];
   const sentMs = clock.nowMs();
@@ -71,7 +72,7 @@ test("those that wait are read in turns, a share each", () => {
   b.send(64);
   turn();
   expect(served).toEqual(["first", "a", "b", "a", "b"]);
-  expect(turns.heldBytes).toBe(0);
+  expect(readScheduler.heldBytes).toBe(0);
   expect(new Set([...a.arrivals, ...b.arrivals]), "deadlines count from here").toEqual(
     new Set([sentMs]),
   );
@@ -90,13 +91,13 @@ test("a socket waits while much of its connection, or of all, is held", () => {
 });
 
 test("of a connection that is closed nothing more is read", () => {
-  const { served, connect, turn, turns } = serve(1);
+  const { served, connect, turn, readScheduler } = serve(1);
   connect("first").send(64);
   const [a, b] = [connect("a"), connect("b")];
   a.send(64);
   b.send(64);
-  turns.drop(a.reader);
-  expect(turns.heldBytes).toBe(64 * KIB);
+  readScheduler.drop(a.reader);
+  expect(readScheduler.heldBytes).toBe(64 * KIB);
   for (let i = 0; i < 10; i++) turn();
   expect(served).toEqual(["first", "b"]);
 });

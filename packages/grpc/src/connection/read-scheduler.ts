@@ -132,7 +132,7 @@ export class ReadScheduler {
   #readTimeSlice(reader: Reader, startMs: number): number {
     const { backlog } = reader;
     if (backlog === undefined) return startMs;
-    const endMs = startMs + this.#limits.readShareMs;
+    const endMs = startMs + this.#limits.readSliceMs;
     let nowMs = startMs;
     while (backlog.bytes > 0 && nowMs < endMs) {
       this.#readSome(reader, backlog, nowMs);

@@ -17,7 +17,11 @@ afterEach(() => harness.close());
 
 test("the window is widened once, for a client that sends large messages", async () => {
   harness = await startHarness({
-    limits: { connectionWindowBytes: 100_000, wideWindowBytes: 1_000_000, uploadSignMs: 1e9 },
+    limits: {
+      connectionWindowBytes: 100_000,
+      wideWindowBytes: 1_000_000,
+      windowUpdateIntervalMs: 1e9,
+    },
   });
   const client = await RawClient.handshake(harness.port);
   const granted = () =>
@@ -41,7 +45,7 @@ test("the window is widened once, for a client that sends large messages", async
 });
 
 test("a client that sends a large message slowly hears from the server meanwhile", async () => {
-  harness = await startHarness({ limits: { uploadSignMs: 0 } });
+  harness = await startHarness({ limits: { windowUpdateIntervalMs: 0 } });
   const client = await RawClient.handshake(harness.port);
   const beginning = Buffer.concat([Buffer.of(0), uint32(500_000)]);
   client.send(headersFrame(1, requestFields("/test.Echo/Unary")), dataFrame(1, beginning));

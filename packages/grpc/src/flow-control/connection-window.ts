@@ -48,7 +48,7 @@ export class ConnectionWindow {
     if (!this.#window.receive(bytes)) {
       throw new Http2Error(ErrorCode.FLOW_CONTROL_ERROR, "connection window exceeded");
     }
-    const update = this.#window.takeUpdate(this.#isSignDue);
+    const update = this.#window.takeUpdate(this.#isUpdateDue);
     if (update > 0) this.#returnCredit(update);
   }
 
@@ -72,8 +72,10 @@ export class ConnectionWindow {
    * On a slow link a client's ping waits behind its long message, and half a wide window may take
    * minutes to fill. An early WINDOW_UPDATE shows the client that the server is alive.
    */
-  get #isSignDue(): boolean {
-    return this.#isWide && this.#clock.nowMs() - this.#grantedMs >= this.#limits.uploadSignMs;
+  get #isUpdateDue(): boolean {
+    return (
+      this.#isWide && this.#clock.nowMs() - this.#grantedMs >= this.#limits.windowUpdateIntervalMs
+    );
   }
 
   #returnCredit(bytes: number): void {

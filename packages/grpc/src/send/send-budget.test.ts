@@ -58,11 +58,11 @@ test.each([
   { streams: 2_500, queuedMiB: 110, isCongested: true },
   { streams: 50_000, queuedMiB: 60, isCongested: false },
 ])("$streams streams with $queuedMiB MiB queued: crowded $isCongested", (given) => {
-  const room = new SendBudget({
+  const sendBudget = new SendBudget({
     sender: { queuedBytes: given.queuedMiB << 20 },
     streams: { size: given.streams },
     context: { clock, limits: defaultLimits, queued: { bytes: given.queuedMiB << 20 } },
     onStuck: () => {},
   });
-  expect(room.isCongested).toBe(given.isCongested);
+  expect(sendBudget.isCongested).toBe(given.isCongested);
 });

@@ -1,4 +1,4 @@
-import { type Timer, waitForSign } from "@kvorum/base";
+import { startLivenessTimer, type Timer } from "@kvorum/base";
 import { crowding, portions, QUEUE_CEILING_FACTOR } from "../limits.js";
 import type { ServerContext } from "../server-context.js";
 import type { SendBufferState } from "../types.js";
@@ -98,7 +98,7 @@ export class SendBudget implements SendBufferState {
       this.#host.onStuck();
     } else if (this.#timer === undefined) {
       this.#hasSent = false;
-      this.#timer = waitForSign(context.clock, context.limits.stuckReaderMs, this.#check);
+      this.#timer = startLivenessTimer(context.clock, context.limits.stuckReaderMs, this.#check);
     }
   }
 

@@ -24,13 +24,13 @@ async function stalled() {
   client.send(...[1, 3].map((id) => unaryRequest(id, "/a.B/C", Buffer.alloc(1))));
   await vi.waitUntil(() => calls.length === 2);
   const [first, second] = calls.splice(0) as [UnaryCall, UnaryCall];
-  return { client, first, second, room: first.peer.room! };
+  return { client, first, second, sendBuffer: first.peer.sendBuffer! };
 }
 
 test.each(["reads", "leaves"])("portions are short until a slow client %s", async (end) => {
   const [slow, busy, idle] = [await stalled(), await stalled(), await stalled()];
   const seen = () =>
-    [busy, idle].map(({ second, room }) => [second.allowanceBytes, room.isCongested]);
+    [busy, idle].map(({ second, sendBuffer }) => [second.allowanceBytes, sendBuffer.isCongested]);
   busy.first.respond(Buffer.alloc(MIB));
   const before = seen();
   expect(busy.second.allowanceBytes).toBeGreaterThan(defaultLimits.ownQueueBytes);
@@ -39,21 +39,21 @@ test.each(["reads", "leaves"])("portions are short until a slow client %s", asyn
     [defaultLimits.allowanceBytesMin, true],
     [defaultLimits.ownQueueBytes, false],
   ]);
-  expect(busy.room.isShort).toBe(false);
+  expect(busy.sendBuffer.isShort).toBe(false);
   if (end === "leaves") slow.client.close();
   else slow.client.send(windowUpdate(0, 17 * MIB), windowUpdate(1, 17 * MIB));
   await vi.waitFor(() => expect(seen()).toEqual(before), 20_000);
 });
 
 test("replies in pieces take room from their start, once, and until their end", async () => {
-  const { client, first, second, room } = await stalled();
+  const { client, first, second, sendBuffer } = await stalled();
   second.respondInPieces!(100 * MIB).writePieces([Buffer.alloc(7 * MIB)]);
-  expect(room.isShort).toBe(false);
+  expect(sendBuffer.isShort).toBe(false);
   first.respondInPieces!(3 * MIB);
-  expect([room.isShort, room.isFull]).toEqual([true, false]);
-  const isFree = new Promise<void>((resolve) => room.whenFree(resolve));
+  expect([sendBuffer.isShort, sendBuffer.isFull]).toEqual([true, false]);
+  const isFree = new Promise<void>((resolve) => sendBuffer.whenFree(resolve));
   first.fail(14, "ended early");
   client.send(windowUpdate(1, 100));
   await isFree;
-  expect(room.isShort).toBe(false);
+  expect(sendBuffer.isShort).toBe(false);
 });

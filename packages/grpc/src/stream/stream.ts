@@ -51,7 +51,7 @@ export interface StreamSender {
 export interface StreamHost {
   readonly peer: Peer;
   readonly sender: StreamSender;
-  readonly room: Pick<
+  readonly sendBudget: Pick<
     SendBudget,
     "allowanceBytes" | "promisedBytes" | "defersLarge" | "admitsLarge"
   >;
@@ -164,21 +164,21 @@ export class Stream implements UnaryCall, StreamCall, ReplyPieces, DeadlineEntry
   }
 
   get allowanceBytes(): number {
-    return this.#host.room.allowanceBytes;
+    return this.#host.sendBudget.allowanceBytes;
   }
 
   get defersLarge(): boolean {
-    return this.#host.room.defersLarge(this);
+    return this.#host.sendBudget.defersLarge(this);
   }
 
   admitsLarge(bytes: number): boolean {
     // A finished call must not take a slot or wait for one.
-    return this.ended || this.cancelled || this.#host.room.admitsLarge(this, bytes);
+    return this.ended || this.cancelled || this.#host.sendBudget.admitsLarge(this, bytes);
   }
 
   /** Sets how much of the connection's send budget is reserved for chunks still to come. */
   promise(bytes: number): void {
-    this.#host.room.promisedBytes += bytes - this.#promisedBytes;
+    this.#host.sendBudget.promisedBytes += bytes - this.#promisedBytes;
     this.#promisedBytes = bytes;
   }
 

@@ -67,7 +67,7 @@ describe("reads", () => {
     put(store, "b", "1");
     const flushed = store.flush();
     await turns();
-    expect(manual.underWay).toBe(1);
+    expect(manual.inFlight).toBe(1);
     put(store, "a", "2");
     store.delete("meta", utf8("b"));
     expect([get(store, "a"), get(store, "b")]).toEqual(["2", undefined]);
@@ -128,12 +128,12 @@ describe("commits", () => {
   test("begin in a later turn once the operations are many, never amid one", async () => {
     const store = open({ commitOpsMax: 3 });
     for (const key of ["a", "b", "c", "d"]) put(store, key, "1");
-    expect(manual.underWay).toBe(0);
+    expect(manual.inFlight).toBe(0);
     await turns();
     expect(manual.commits.map((ops) => ops.length)).toEqual([4]);
     for (const key of ["a", "b", "c"]) put(store, key, "2");
     await turns();
-    expect(manual.underWay).toBe(1);
+    expect(manual.inFlight).toBe(1);
     await manual.settle();
     await turns();
     expect(manual.commits.map((ops) => ops.length)).toEqual([4, 3]);
@@ -247,7 +247,7 @@ test("a flush during a commit waits for the next one", async () => {
   await manual.settle();
   await first;
   await turns();
-  expect([isSecondDone, manual.underWay]).toEqual([false, 1]);
+  expect([isSecondDone, manual.inFlight]).toEqual([false, 1]);
   await manual.settle();
   await second;
   expect(get(store, "b")).toBe("1");
@@ -300,7 +300,7 @@ test("what comes during a long commit is committed in parts, in order", async ()
     stored.push(indexes.map((value) => Buffer.from(value ?? []).toString()).join(" "));
   }
   expect(stored).toEqual(["0 ", "7 7", "9 9", "10 10"]);
-  expect([manual.underWay, store.bufferedBytes]).toEqual([0, 0]);
+  expect([manual.inFlight, store.bufferedBytes]).toEqual([0, 0]);
 });
 
 test("an engine that has nothing to do gets a mebibyte before the interval is over", async () => {

@@ -24,7 +24,7 @@ test.each([
   });
   store.put("meta", utf8("first"), utf8("1"));
   let waitedMs = 0;
-  for (; manual.underWay === 0; waitedMs += 100) {
+  for (; manual.inFlight === 0; waitedMs += 100) {
     const value = later[waitedMs / 100];
     if (value !== undefined) store.put("meta", utf8(`k${waitedMs}`), utf8(value));
     clock.advance(100);

@@ -59,7 +59,7 @@ export class BufferedBackend implements RecordStore {
   readonly #bounds: CommitBounds;
   readonly sizes = new RecordSizes();
   /** The owner reports WAL write latencies to it. */
-  readonly share: CommitScaler;
+  readonly scaler: CommitScaler;
   readonly #feeder: CommitFeeder;
   readonly #throttle: WriteThrottle;
   #settledBytes = 0;
@@ -88,8 +88,8 @@ export class BufferedBackend implements RecordStore {
     const { bufferedBytesPressure = limits.bufferedBytesPressure } = options;
     this.#throttle = new WriteThrottle(options.clock, bufferedBytesPressure);
     const { capabilities } = options.backend;
-    this.share = new CommitScaler(options.clock);
-    this.#bounds = new CommitBounds(capabilities, bufferedBytesPressure, this.share);
+    this.scaler = new CommitScaler(options.clock);
+    this.#bounds = new CommitBounds(capabilities, bufferedBytesPressure, this.scaler);
     this.#copiesReads = capabilities.zeroCopyReads ?? false;
   }
 
@@ -240,7 +240,7 @@ export class BufferedBackend implements RecordStore {
 
   throttleDeletions({ skipsPauses = false } = {}): Promise<void> {
     if (this.#fault !== undefined) return Promise.reject(this.#faultError());
-    if (skipsPauses) this.share.lift();
+    if (skipsPauses) this.scaler.lift();
     if (this.#bounds.takesDeletions(this.unsettled(), { skipsPauses })) return Promise.resolve();
     return new Promise((resolve, reject) => this.#sealed[0]!.waiters.push({ resolve, reject }));
   }
@@ -350,7 +350,7 @@ export class BufferedBackend implements RecordStore {
     const { ops } = sealed.generation;
     this.#feeder.feed(sealed.generation, (committed, startMs) => {
       this.#isNew = false;
-      this.share.commitBegins();
+      this.scaler.commitBegins();
       committed.then(
         () => {
           this.#feeder.clear();
@@ -365,7 +365,7 @@ export class BufferedBackend implements RecordStore {
 
   #settled({ generation, waiters }: Sealed): void {
     this.#sealed.shift();
-    this.share.commitEnds();
+    this.scaler.commitEnds();
     this.#bounds.noteCommit(generation);
     this.#settledBytes += generation.bytes;
     const leftBytes = this.sizes.heldBytes;

@@ -14,19 +14,19 @@ export class CommitBounds {
 
   /**
    * @param bufferBytesMax the budget of the whole write buffer
-   * @param share scales the bounds on deletions and small batches. It applies only to an engine
+   * @param scaler scales the bounds on deletions and small batches. It applies only to an engine
    * that bounds its deletions; the others don't scatter their writes.
    */
   constructor(
     capabilities: Capabilities,
     bufferBytesMax: number,
-    share: Pick<CommitScaler, "value">,
+    scaler: Pick<CommitScaler, "value">,
   ) {
     const { costlyCommits, deletedBytesMax = Number.POSITIVE_INFINITY } = capabilities;
     const { bytes, bufferShare } = limits.costlyCommit;
     const largerBytes = costlyCommits ? Math.min(bytes, bufferShare * bufferBytesMax) : 0;
     this.#capabilities = capabilities;
-    this.#scale = Number.isFinite(deletedBytesMax) ? share : { value: 1 };
+    this.#scale = Number.isFinite(deletedBytesMax) ? scaler : { value: 1 };
     this.#bytesMax = Math.max(limits.commitBytesMax, largerBytes);
     this.#wholeDeletedBytes = deletedBytesMax;
   }
@@ -42,14 +42,14 @@ export class CommitBounds {
 
   /** Deletions must outrun the writes, so under heavy load their bounds are not scaled down. */
   get #deletionScale(): number {
-    const outrunning = limits.commitShare.perWritten * this.#writeFraction;
+    const outrunning = limits.commitScaler.perWritten * this.#writeFraction;
     return Math.min(1, Math.max(this.#scale.value, outrunning));
   }
 
   noteCommit({ recordCount, bytes }: WriteGeneration): void {
     const byCount = recordCount / limits.compactionStepRecords;
     const written = Math.min(1, Math.max(byCount, bytes / this.#wholeDeletedBytes));
-    this.#writeFraction += (written - this.#writeFraction) / limits.commitShare.averagedCommits;
+    this.#writeFraction += (written - this.#writeFraction) / limits.commitScaler.averagedCommits;
   }
 
   /** Whether this commit is small enough to linger for more writes. */

@@ -4,40 +4,40 @@ import { CommitScaler } from "./commit-scaler.js";
 
 function openDisk() {
   let nowMs = 0;
-  const share = new CommitScaler({ nowMs: () => nowMs });
+  const scaler = new CommitScaler({ nowMs: () => nowMs });
   const writeLog = (tookMs: number) => {
     nowMs += tookMs;
-    share.logWritten(tookMs);
+    scaler.logWritten(tookMs);
   };
   /** @returns how long the log waited behind each commit */
   const run = (commits: number, { quickMs = 1, wholeCommitMs = 0 }) =>
     Array.from({ length: commits }, () => {
       for (let i = 0; i < 5; i++) writeLog(quickMs);
-      share.commitBegins();
-      const waitMs = share.value * wholeCommitMs;
+      scaler.commitBegins();
+      const waitMs = scaler.value * wholeCommitMs;
       writeLog(quickMs + waitMs);
-      share.commitEnds();
+      scaler.commitEnds();
       return waitMs;
     });
-  return { share, writeLog, run };
+  return { scaler, writeLog, run };
 }
 
 test("commits soon become just small enough, and grow back on a faster disk", () => {
-  const { share, run } = openDisk();
+  const { scaler, run } = openDisk();
   const waitsMs = run(500, { wholeCommitMs: 200 }).slice(3);
-  expect(Math.max(...waitsMs)).toBeLessThan(1.2 * limits.commitShare.lateMs);
-  expect(Math.min(...waitsMs)).toBeGreaterThan(0.6 * limits.commitShare.lateMs);
+  expect(Math.max(...waitsMs)).toBeLessThan(1.2 * limits.commitScaler.lateMs);
+  expect(Math.min(...waitsMs)).toBeGreaterThan(0.6 * limits.commitScaler.lateMs);
   run(60, { wholeCommitMs: 5 });
-  expect(share.value).toBe(1);
+  expect(scaler.value).toBe(1);
 });
 
 test("a disk that is slow without commits, too, makes them no smaller for long", () => {
-  const { share, run } = openDisk();
+  const { scaler, run } = openDisk();
   run(10, { quickMs: 1 });
   run(50, { quickMs: 50 });
-  expect(share.value).toBeLessThan(0.1);
+  expect(scaler.value).toBeLessThan(0.1);
   run(400, { quickMs: 50, wholeCommitMs: 50 });
-  expect(share.value).toBe(1);
+  expect(scaler.value).toBe(1);
 });
 
 test.each([
@@ -45,19 +45,19 @@ test.each([
   { quickMs: 8, least: 1 / 4 },
   { quickMs: 40, least: 1 },
 ])("the slower each sync, the less commits shrink: %j", ({ quickMs, least }) => {
-  const { share, run } = openDisk();
+  const { scaler, run } = openDisk();
   run(50, { quickMs, wholeCommitMs: 10_000 });
-  expect(Math.abs(share.value / least - 1)).toBeLessThan(0.1);
+  expect(Math.abs(scaler.value / least - 1)).toBeLessThan(0.1);
 });
 
 test("a late write counts if it began before a commit's end, once for that commit", () => {
-  const { share, writeLog, run } = openDisk();
+  const { scaler, writeLog, run } = openDisk();
   run(1, {});
   writeLog(1);
   writeLog(1_000);
-  expect(share.value).toBe(1);
+  expect(scaler.value).toBe(1);
   run(1, {});
   writeLog(1_000);
-  share.logWritten(1_000);
-  expect(share.value).toBe(limits.commitShare.shrinking / 2);
+  scaler.logWritten(1_000);
+  expect(scaler.value).toBe(limits.commitScaler.shrinking / 2);
 });

@@ -44,12 +44,12 @@ export class CommitScaler {
 
   commitEnds(): void {
     this.#untilMs = this.#clock.nowMs();
-    this.#value = Math.min(1, this.#value * limits.commitShare.growth);
+    this.#value = Math.min(1, this.#value * limits.commitScaler.growth);
   }
 
   /** Reports a WAL write that has just become durable. */
   logWritten(tookMs: number): void {
-    const { lateMs, lateFactor, shrinking, least, quickStep } = limits.commitShare;
+    const { lateMs, lateFactor, shrinking, least, quickStep } = limits.commitScaler;
     const quickMs = this.#quickMs ?? tookMs;
     const stepMs = quickStep * Math.max(1, quickMs);
     // Steps down are nine times as large, so the estimate converges on the tenth percentile.

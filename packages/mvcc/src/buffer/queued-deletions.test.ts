@@ -28,7 +28,7 @@ test.each([
   const slow = await openStore({ buffer: { backend }, store: { compactionBatchLimit: 1e6 } });
   for (let i = 0; i <= DEAD; i++) slow.store.put(putOf("a", VALUE));
   const flushed = slow.buffered.flush();
-  for (await turns(); manual.underWay > 0; await turns()) await manual.settle();
+  for (await turns(); manual.inFlight > 0; await turns()) await manual.settle();
   await flushed;
   let isDone = false;
   void slow.store
@@ -41,7 +41,7 @@ test.each([
   while (!isDone) {
     await turns(50);
     commitsMax = Math.max(commitsMax, slow.buffered.unsettled().length - 1);
-    if (manual.underWay > 0) await manual.settle();
+    if (manual.inFlight > 0) await manual.settle();
   }
   expect(slow.store.counters.compactedRecords).toBe(DEAD);
   expect(commitsMax).toBe(queued);
@@ -58,14 +58,14 @@ test.each([
   const { store, buffered, close } = await openStore({
     buffer: { backend: { ...manual.backend, capabilities } },
   });
-  buffered.share.logWritten(1);
+  buffered.scaler.logWritten(1);
   for (let i = 0; i <= DEAD; i++) store.put(putOf("a", VALUE));
   const done = vi.fn();
   void store.compact(store.currentRevision).done.then(close).then(done);
   let commits = 0;
   for (; done.mock.calls.length === 0; await turns()) {
-    if (manual.underWay === 0) continue;
-    buffered.share.logWritten(each.logMs);
+    if (manual.inFlight === 0) continue;
+    buffered.scaler.logWritten(each.logMs);
     commits++;
     await manual.settle();
   }
@@ -88,7 +88,7 @@ test("deletions have a part in each commit, however many writes keep waiting", a
   await turns();
   expect([room.mock.calls.length, buffered.unsettled().length - 1]).toEqual([1, 2]);
   const closed = close();
-  for (; manual.underWay > 0; await turns()) await manual.settle();
+  for (; manual.inFlight > 0; await turns()) await manual.settle();
   await closed;
 });
 

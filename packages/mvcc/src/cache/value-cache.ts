@@ -96,7 +96,7 @@ export class ValueCache {
     const young = this.#young.get(id);
     const record = young ?? this.#old.get(id);
     if (record === undefined) return undefined;
-    if (isDoubtful(record, isScan)) this.#repeats.noteRead(id, costOf(record));
+    if (needsRepeatedReads(record, isScan)) this.#repeats.noteRead(id, costOf(record));
     const moves = young === undefined && !isScan && this.#fits(costOf(record));
     return moves ? this.#insert(id, record) : record;
   }
@@ -123,7 +123,7 @@ export class ValueCache {
     const bytes = costOf(record);
     if (sub >= SUBS_CACHED || main >= MAINS_CACHED || bytes * 2 > this.#readBytesMax) return record;
     const id = cacheId(main, sub);
-    const mayEvict = !isDoubtful(record, isScan) || this.#repeats.noteMiss(id, bytes);
+    const mayEvict = !needsRepeatedReads(record, isScan) || this.#repeats.noteMiss(id, bytes);
     if (!mayEvict && !this.#admitsAnyway(bytes)) return record;
     if (!this.#fits(bytes)) {
       this.#isOpenToAll = !mayEvict || this.#old.size === 0;
@@ -169,7 +169,7 @@ function costOf({ length }: Uint8Array): number {
 }
 
 /** Whether keeping the record has to be justified by repeated reads. */
-function isDoubtful({ length }: Uint8Array, isScan: boolean): boolean {
+function needsRepeatedReads({ length }: Uint8Array, isScan: boolean): boolean {
   return isScan || length > limits.largeRecordBytes;
 }
 

@@ -41,7 +41,7 @@ export function* rangeChunks(
   state: StoreState,
   request: etcdserverpb.RangeRequest,
   requestBytesMax: number,
-  taker?: ReplyConsumer,
+  consumer?: ReplyConsumer,
 ): Generator<RangeChunk, void, void> {
   if (!isDefaultOrdering(request)) throw apiError("streamSortUnsupported");
   if (hasRevisionFilters(request)) throw apiError("streamFilterUnsupported");
@@ -58,16 +58,16 @@ export function* rangeChunks(
     };
     if (isWhole) {
       const when = { at, headerRevision: revision };
-      const read = { request, when, room: replyBudget(taker), refuseIfLost };
+      const read = { request, when, budget: replyBudget(consumer), refuseIfLost };
       const { kvs, unread, more, count } = yield* readWhole(state, read);
       // Counted only now, since a long read may be abandoned and retried.
       state.counters.ranges++;
-      if (unread !== undefined) yield* chunksOfList(kvs, unread, taker);
+      if (unread !== undefined) yield* chunksOfList(kvs, unread, consumer);
       yield { kvs: unread === undefined ? [...kvs] : [], last: { revision, more, count } };
       return;
     }
     state.counters.ranges++;
-    for (const chunk of chunksOf(state, { request, at, revision, requestBytesMax, taker })) {
+    for (const chunk of chunksOf(state, { request, at, revision, requestBytesMax, consumer })) {
       yield chunk;
       if (chunk.last === undefined) refuseIfLost();
     }
@@ -79,12 +79,12 @@ export function* rangeChunks(
 function* chunksOfList(
   kvs: readonly RawKeyValue[],
   unread: UnreadList,
-  taker: ReplyConsumer | undefined,
+  consumer: ReplyConsumer | undefined,
 ): Generator<RangeChunk, void, void> {
   const release = unread.keep();
   try {
     if (kvs.length > 0) yield { kvs: [...kvs], last: undefined };
-    for (const later of unread.batches(taker)) {
+    for (const later of unread.batches(consumer)) {
       yield later.length > 0 ? { kvs: later, last: undefined } : DEFERRED;
     }
   } finally {
@@ -100,12 +100,12 @@ function* readWhole(
   options: {
     readonly request: etcdserverpb.RangeRequest;
     readonly when: RangeAt;
-    readonly room: ReplyBudget;
+    readonly budget: ReplyBudget;
     readonly refuseIfLost: () => void;
   },
 ): Generator<RangeChunk, RawRangeResponse, void> {
   const { clock, largeReads } = state;
-  const range = new RangeRead(state, options.request, options.when, { room: options.room });
+  const range = new RangeRead(state, options.request, options.when, { budget: options.budget });
   try {
     while (!(largeReads.admits(range) && runTimeSlice(clock, range))) {
       yield { kvs: [], last: undefined };
@@ -124,10 +124,10 @@ function* chunksOf(
     readonly at: number;
     readonly revision: number;
     readonly requestBytesMax: number;
-    readonly taker: ReplyConsumer | undefined;
+    readonly consumer: ReplyConsumer | undefined;
   },
 ): Generator<RangeChunk, void, void> {
-  const { request, at, revision, requestBytesMax, taker } = options;
+  const { request, at, revision, requestBytesMax, consumer } = options;
   const { start, end } = toKeyRange(request.key, request.rangeEnd);
   const limit = request.limit === 0 ? Number.POSITIVE_INFINITY : request.limit;
   let from = start;
@@ -135,7 +135,7 @@ function* chunksOf(
   let chunkLimit = Math.min(limits.rangeStreamFirstKeys, limit);
   for (;;) {
     const isScan = sent + chunkLimit > limits.rangeScanKeys;
-    const read = { at, request, keysMax: chunkLimit, taker, isScan };
+    const read = { at, request, keysMax: chunkLimit, consumer, isScan };
     const chunk = readChunk(state, { start: from, end }, read);
     sent += chunk.kvs.length;
     if (chunk.next === undefined || sent === limit) {
@@ -173,13 +173,13 @@ function readChunk(
     readonly at: number;
     readonly request: etcdserverpb.RangeRequest;
     readonly keysMax: number;
-    readonly taker: ReplyConsumer | undefined;
+    readonly consumer: ReplyConsumer | undefined;
     readonly isScan: boolean;
   },
 ): StreamChunk {
-  const { at, request, taker, isScan } = options;
-  const bytesMax = portionOf(taker, limits.replyReadBytes);
-  const defersLarge = taker?.defersLarge && !request.keysOnly;
+  const { at, request, consumer, isScan } = options;
+  const bytesMax = portionOf(consumer, limits.replyReadBytes);
+  const defersLarge = consumer?.defersLarge && !request.keysOnly;
   let { keysMax } = options;
   const timer = new BatchTimer(state);
   if (!request.keysOnly) prefetchRange(state, range, { at, keysMax });
@@ -193,7 +193,7 @@ function readChunk(
       next = keyAfter(lastKey);
       return false;
     }
-    if (defersLarge && endsBatch(taker, kvs, state.records.sizes.of(found.main, found.sub))) {
+    if (defersLarge && endsBatch(consumer, kvs, state.records.sizes.of(found.main, found.sub))) {
       next = key();
       return false;
     }
@@ -221,8 +221,8 @@ function countOf(
 ): number {
   const { whole, sent, rest } = page;
   const count =
-    state.rests.find(at, whole) ??
+    state.remainingKeys.find(at, whole) ??
     sent + state.index.count(rest, at, Number.POSITIVE_INFINITY).count;
-  state.rests.note(at, rest, count - sent);
+  state.remainingKeys.note(at, rest, count - sent);
   return count;
 }

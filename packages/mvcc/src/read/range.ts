@@ -34,11 +34,11 @@ export interface RangeAt {
 }
 
 interface RangeReadOptions {
-  readonly room: ReplyBudget;
+  readonly budget: ReplyBudget;
   /** Records that are already in memory are charged to the budget only for their objects. */
   readonly sparesCached?: boolean;
   /** Absent within a transaction, which may still add changes to its revision. */
-  readonly rests?: RemainingKeyCounts;
+  readonly remainingKeys?: RemainingKeyCounts;
 }
 
 /** Walks the range in one go, however long it takes. @throws as `RecordReader.read` */
@@ -46,14 +46,14 @@ export function rangeNow(
   state: StoreState,
   request: RangeRequest,
   when: RangeAt,
-  room: ReplyBudget,
+  budget: ReplyBudget,
 ): RawRangeResponse {
-  if (request.rangeEnd.length === 0 && room.bytesLeft > 0 && !room.defersLarge) {
+  if (request.rangeEnd.length === 0 && budget.bytesLeft > 0 && !budget.defersLarge) {
     const response = rangeOneKey(state, request, when);
-    chargeBudget(room, response.kvs[0]?.length ?? 0);
+    chargeBudget(budget, response.kvs[0]?.length ?? 0);
     return response;
   }
-  return readAtOnce(new RangeRead(state, request, when, { room }));
+  return readAtOnce(new RangeRead(state, request, when, { budget }));
 }
 
 /** See `readInTimeSlices`. If a promise is returned, `request` is borrowed until it settles. */
@@ -65,12 +65,13 @@ export function rangeInChunks(
 ): RawRangeResponse | Promise<RawRangeResponse> {
   if (request.rangeEnd.length === 0 && !reader?.defersLarge)
     return rangeOneKey(state, request, when);
-  const room = reader === undefined ? { bytesLeft: Number.POSITIVE_INFINITY } : replyBudget(reader);
-  if (request.rangeEnd.length === 0) return rangeNow(state, request, when, room);
+  const budget =
+    reader === undefined ? { bytesLeft: Number.POSITIVE_INFINITY } : replyBudget(reader);
+  if (request.rangeEnd.length === 0) return rangeNow(state, request, when, budget);
   const range = new RangeRead(state, request, when, {
-    room,
+    budget,
     sparesCached: true,
-    rests: state.rests,
+    remainingKeys: state.remainingKeys,
   });
   return readInTimeSlices(state, range, when.at, reader);
 }
@@ -110,7 +111,7 @@ export class RangeRead implements SteppedRead<RawRangeResponse> {
   readonly #request: RangeRequest;
   readonly #when: RangeAt;
   readonly #range: KeyRange;
-  readonly #rests: RemainingKeyCounts | undefined;
+  readonly #remainingKeys: RemainingKeyCounts | undefined;
   /** Items or records wanted before the cut. */
   readonly #fetchMax: number;
   readonly #limit: number;
@@ -140,8 +141,8 @@ export class RangeRead implements SteppedRead<RawRangeResponse> {
     this.#request = request;
     this.#when = when;
     this.#range = toKeyOrRange(request.key, request.rangeEnd);
-    this.#rests = options.rests;
-    this.#budget = options.room;
+    this.#remainingKeys = options.remainingKeys;
+    this.#budget = options.budget;
     this.#sparesCached = options.sparesCached ?? false;
     const recordsMax =
       (state.txnListsBytesMax * limits.replyObjectsShare) / limits.recordOverheadBytes;
@@ -258,7 +259,7 @@ export class RangeRead implements SteppedRead<RawRangeResponse> {
   #knowsCount(): boolean {
     if (this.#remainder !== undefined || !this.#readsDirectly || !this.#hasFetched()) return false;
     this.#remainder = { start: this.#next!, end: this.#range.end };
-    const count = this.#rests?.find(this.#when.at, this.#range);
+    const count = this.#remainingKeys?.find(this.#when.at, this.#range);
     if (count === undefined) return false;
     this.#count = count;
     this.#next = undefined;
@@ -292,7 +293,8 @@ export class RangeRead implements SteppedRead<RawRangeResponse> {
       return this.#items.sort(Math.ceil(units / limits.rangeFetchUnits));
     }
     this.#more = this.#count > this.#limit;
-    if (this.#more) this.#rests?.note(this.#when.at, this.#remainder!, this.#count - this.#limit);
+    if (this.#more)
+      this.#remainingKeys?.note(this.#when.at, this.#remainder!, this.#count - this.#limit);
     return true;
   }
 

@@ -3,7 +3,7 @@ import type { TreeIndex } from "../key-index/tree-index.js";
 import { limits } from "../limits.js";
 
 /** How many keys a range had from `start` on. */
-interface Rest {
+interface Remainder {
   readonly start: string;
   readonly count: number;
 }
@@ -17,7 +17,7 @@ interface Rest {
 export class RemainingKeyCounts {
   readonly #index: Pick<TreeIndex, "count">;
   /** Keyed by revision and range. The latest is also keyed by revision and range end alone. */
-  readonly #remainders = new Map<string, Rest>();
+  readonly #remainders = new Map<string, Remainder>();
 
   constructor(index: Pick<TreeIndex, "count">) {
     this.#index = index;
@@ -45,7 +45,7 @@ export class RemainingKeyCounts {
     this.#set(nameOfEnd(at, range), remainder);
   }
 
-  #set(name: string, remainder: Rest): void {
+  #set(name: string, remainder: Remainder): void {
     // Re-inserting makes it the last to be evicted.
     this.#remainders.delete(name);
     this.#remainders.set(name, remainder);

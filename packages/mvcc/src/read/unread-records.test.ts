@@ -62,8 +62,8 @@ test("what is in memory anyway is not put off", async () => {
   const now = vi.spyOn(clock, "nowMs").mockReturnValue(0);
   onTestFinished(() => now.mockRestore());
   for (let i = 0; i < KEYS; i++) opened.store.put(putOf(`k${100 + i}`, "x".repeat(70_000)));
-  const taker = { cancelled: false, defersLarge: true };
-  const { kvs, unread } = await opened.store.range(requestOf(), taker);
+  const consumer = { cancelled: false, defersLarge: true };
+  const { kvs, unread } = await opened.store.range(requestOf(), consumer);
   expect([kvs.length, unread]).toEqual([KEYS, undefined]);
 });
 
@@ -133,20 +133,20 @@ test("a transaction's portion counts single keys and records in memory, which it
 
 test("a large value that was put off outlasts its compaction", async () => {
   const { store } = opened;
-  const taker = { cancelled: false, defersLarge: true, admitsLarge: vi.fn(() => false) };
+  const consumer = { cancelled: false, defersLarge: true, admitsLarge: vi.fn(() => false) };
   const request = rangeOf({ key: "large" });
   store.put(putOf("large", "x".repeat(100_000)));
   const { kvs } = await store.range(request);
-  const chunks = store.rangeChunks(request, 1_000, taker);
+  const chunks = store.rangeChunks(request, 1_000, consumer);
   expect(chunks.next().value).toMatchObject({ isPutOff: true });
   const lists = [
-    (await store.range(request, taker)).unread!,
-    store.put(putOf("large", "", { prevKv: true }), taker).unread!,
+    (await store.range(request, consumer)).unread!,
+    store.put(putOf("large", "", { prevKv: true }), consumer).unread!,
   ];
   for (const list of lists) list.keep();
   await store.compact(store.currentRevision).done;
-  taker.admitsLarge.mockReturnValue(true);
-  for (const list of lists) expect(isSame([...list.batches(taker)].flat(), kvs)).toBe(true);
+  consumer.admitsLarge.mockReturnValue(true);
+  for (const list of lists) expect(isSame([...list.batches(consumer)].flat(), kvs)).toBe(true);
   expect(
     isSame(
       [...chunks].flatMap((chunk) => chunk.kvs),

@@ -22,16 +22,16 @@ export class RecordSizes {
    * Records up to this revision may be counted although the engine has deleted them: the count came
    * from a checkpoint, and a compaction was left unfinished. -1 once it is done.
    */
-  doubtfulUpTo = -1;
+  maybeDeletedUpTo = -1;
 
   /** The highest revision of which a record was put; -1 for none. */
   get lastPutMain(): number {
     return this.#lastPutMain;
   }
 
-  /** The highest revision of which a record was removed, or is in doubt; -1 for none. */
+  /** The highest revision of which a record was or may have been removed; -1 for none. */
   get lastRemovedMain(): number {
-    return Math.max(this.#lastRemovedMain, this.doubtfulUpTo);
+    return Math.max(this.#lastRemovedMain, this.maybeDeletedUpTo);
   }
 
   /** The size of all stored records. */
@@ -55,7 +55,8 @@ export class RecordSizes {
 
   /** How many records in `[from, to)` the engine must have, once they are committed. */
   countStored(from: Revision, to: Revision): number {
-    const start = from.main > this.doubtfulUpTo ? from : { main: this.doubtfulUpTo + 1, sub: 0 };
+    const start =
+      from.main > this.maybeDeletedUpTo ? from : { main: this.maybeDeletedUpTo + 1, sub: 0 };
     return this.#byRevision.count(start, to);
   }
 
@@ -80,7 +81,7 @@ export class RecordSizes {
     this.#byRevision = new SizesByRevision();
     this.#lastPutMain = -1;
     this.#lastRemovedMain = -1;
-    this.doubtfulUpTo = -1;
+    this.maybeDeletedUpTo = -1;
   }
 
   /** Records come in revision order. @param bytes the size of key and value */

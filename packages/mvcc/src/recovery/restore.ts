@@ -191,7 +191,7 @@ async function scanRest(
   const dead = { count: 0, add: (main: number, sub: number) => sizes.remove(main, sub) };
   const unitsMax = limits.indexCompactionUnits;
   for (const _ of index.compact({ at: finished, unitsMax, dead }));
-  if (scheduled > finished) sizes.doubtfulUpTo = scheduled;
+  if (scheduled > finished) sizes.maybeDeletedUpTo = scheduled;
   // A key changed since the checkpoint now matches any engine. So the keys are also checked at the
   // checkpoint's revisions, unless those are compacted.
   const moments = [header.revision, revision, Number.MAX_SAFE_INTEGER];

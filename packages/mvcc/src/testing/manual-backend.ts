@@ -29,7 +29,7 @@ export class ManualBackend {
     };
   }
 
-  get underWay(): number {
+  get inFlight(): number {
     return this.#pending.length;
   }
 

@@ -116,7 +116,7 @@ function rangeInTxn(
   const headerRevision = transaction.revision;
   const at = readableRevision(state, request.revision, headerRevision);
   state.counters.ranges++;
-  return rangeNow(state, request, { at, headerRevision }, transaction.room);
+  return rangeNow(state, request, { at, headerRevision }, transaction.budget);
 }
 
 /**

@@ -128,7 +128,7 @@ export class TxnRead implements SteppedRead<RawTxnResponse> {
       if (!this.#lists.admit(request)) break;
       const when = { at: request.revision > 0 ? request.revision : headerRevision, headerRevision };
       if (request.rangeEnd.length > 0) {
-        this.#range ??= new RangeRead(state, request, when, { room: this.#budget });
+        this.#range ??= new RangeRead(state, request, when, { budget: this.#budget });
         if (!this.#range.step(units)) return false;
       }
       left -= this.#range === undefined ? limits.rangeFetchUnits : units;

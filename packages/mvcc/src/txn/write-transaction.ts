@@ -59,7 +59,7 @@ export class WriteTransaction {
   }
 
   /** The budget for the reply's records. Created on demand, since most replies have none. */
-  get room(): ReplyBudget {
+  get budget(): ReplyBudget {
     this.#budget ??= replyBudget(this.#consumer || undefined);
     return this.#budget;
   }
@@ -74,7 +74,7 @@ export class WriteTransaction {
     let { value, lease } = request;
     const old =
       request.prevKv && this.isAnswered
-        ? readPrevious(this.#state, this.#find(request.key), this.room)
+        ? readPrevious(this.#state, this.#find(request.key), this.budget)
         : undefined;
     const prevKv = old?.prevKvs[0];
     if (request.ignoreValue || request.ignoreLease) {
@@ -114,7 +114,7 @@ export class WriteTransaction {
       });
     }
     const deleted = this.#sub - subBefore;
-    const { prevKvs, unread } = readPrevious(this.#state, previous, this.room);
+    const { prevKvs, unread } = readPrevious(this.#state, previous, this.budget);
     const response = { kind: "deleteRange", revision: this.revision, deleted, prevKvs } as const;
     return unread === undefined ? response : { ...response, unread };
   }

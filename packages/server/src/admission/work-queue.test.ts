@@ -10,7 +10,7 @@ function serve(ms: number) {
   const clock = new SimulatedClock();
   const reads = new WorkQueue("reads", clock);
   const begun: string[] = [];
-  const ask = (name: string, call = caller(), room?: SendBufferState) => {
+  const ask = (name: string, call = caller(), sendBuffer?: SendBufferState) => {
     const found = reads.run(
       call,
       () => {
@@ -18,7 +18,7 @@ function serve(ms: number) {
         clock.stall(ms);
         return name;
       },
-      room,
+      sendBuffer,
     );
     return { call, found };
   };
@@ -62,14 +62,14 @@ test("what a read throws reaches who waits for it", async () => {
 test("a client without room for replies sits out, and then goes on in its order", () => {
   const { clock, begun, ask } = serve(0);
   const frees: (() => void)[] = [];
-  const room = { isShort: true, whenFree: (free: () => void) => void frees.push(free) };
-  ask("first", caller(), room);
+  const sendBuffer = { isShort: true, whenFree: (free: () => void) => void frees.push(free) };
+  ask("first", caller(), sendBuffer);
   ask("other");
   clock.advance(0);
-  ask("second", caller(), room);
+  ask("second", caller(), sendBuffer);
   clock.advance(0);
   expect([begun, frees.length]).toEqual([["other"], 1]);
-  room.isShort = false;
+  sendBuffer.isShort = false;
   frees[0]!();
   clock.advance(0);
   expect(begun).toEqual(["other", "first", "second"]);

@@ -67,10 +67,10 @@ export class WorkQueue {
    * Runs `work` once there is a slot, time in the turn, and space in the send buffer.
    * @param work its error is thrown here or rejects the promise. It should also queue its reply, so
    * that the next job sees how much buffer space is left.
-   * @param room the send buffer that takes the reply
+   * @param sendBuffer the send buffer that takes the reply
    */
-  run<T>(call: Waiter, work: () => T | Promise<T>, room?: SendBufferState): T | Promise<T> {
-    if (room?.isShort) this.#schedule();
+  run<T>(call: Waiter, work: () => T | Promise<T>, sendBuffer?: SendBufferState): T | Promise<T> {
+    if (sendBuffer?.isShort) this.#schedule();
     else if (this.#mayBegin && this.#waiting.size === 0) return this.#begin(work);
     return new Promise((resolve, reject) => {
       const begin = (): void => {
@@ -81,7 +81,7 @@ export class WorkQueue {
           reject(error);
         }
       };
-      const client = room ?? call.peer;
+      const client = sendBuffer ?? call.peer;
       this.#waiting.add(client, { call, client, begin });
     });
   }
@@ -94,23 +94,23 @@ export class WorkQueue {
   runShortFirst(
     call: Waiter,
     work: (isTrial: boolean) => void | Promise<void>,
-    room?: SendBufferState,
+    sendBuffer?: SendBufferState,
   ): void | Promise<void> {
     const inFull = () => work(false);
     const isFree = this.#mayBegin && this.#waiting.size === 0 && this.#untried.size === 0;
-    if (isFree && !room?.isShort) return this.#begin(inFull);
+    if (isFree && !sendBuffer?.isShort) return this.#begin(inFull);
     this.#schedule();
     return new Promise((resolve, reject) => {
       const begin = (isTrial: boolean): void => {
         if (call.cancelled) return;
         try {
           const isDone = isTrial && this.#try(work);
-          resolve(isDone ? undefined : this.run(call, inFull, room));
+          resolve(isDone ? undefined : this.run(call, inFull, sendBuffer));
         } catch (error) {
           reject(error);
         }
       };
-      const client = room ?? call.peer;
+      const client = sendBuffer ?? call.peer;
       this.#untried.add(client, { call, client, begin });
     });
   }

@@ -52,28 +52,28 @@ export class Applier {
   }
 
   /**
-   * @param taker if false, nothing is read for the response
+   * @param consumer if false, nothing is read for the response
    * @throws ApiError the request was refused; nothing was written, unless the error is NOSPACE
    */
-  apply(proposal: DecodedProposal, index: LogIndex, taker: WriteConsumer): AppliedResponse {
+  apply(proposal: DecodedProposal, index: LogIndex, consumer: WriteConsumer): AppliedResponse {
     const { alarms, store, auth } = this.#options.opened;
     if (alarms.has(AlarmType.CORRUPT) && isCorruptCapped(proposal)) throw apiError("corrupt");
     if (proposal.put !== undefined) {
       const cost = putCost(proposal.put);
       this.#refuseWhenCapped(cost);
       if (auth.isEnabled) refuse(this.#refusals.put(userOf(proposal), proposal.put));
-      return this.#withinQuota(cost, store.put(proposal.put, taker));
+      return this.#withinQuota(cost, store.put(proposal.put, consumer));
     }
     if (proposal.txn !== undefined) {
       const cost = txnCost(proposal.txn);
       this.#refuseWhenCapped(cost);
       if (auth.isEnabled) refuse(this.#refusals.txn(userOf(proposal), proposal.txn));
-      return this.#withinQuota(cost, store.txn(proposal.txn, taker));
+      return this.#withinQuota(cost, store.txn(proposal.txn, consumer));
     }
     if (proposal.deleteRange !== undefined) {
       const request = proposal.deleteRange;
       if (auth.isEnabled) refuse(this.#refusals.deleteRange(userOf(proposal), request));
-      return store.deleteRange(request, taker);
+      return store.deleteRange(request, consumer);
     }
     if (proposal.other === undefined) return NONE;
     return this.#applyOther(proposal.other, userOf(proposal), index);

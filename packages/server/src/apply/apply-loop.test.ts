@@ -106,8 +106,8 @@ test("an entry is answered only while its proposer waits here", () => {
   const owner = { applied: () => {}, failed: () => {} };
   const owners = [owner, undefined, { ...owner, isOver: true }];
   const answered: boolean[] = [];
-  apply = (_proposal, _index, taker) => {
-    answered.push(taker !== false);
+  apply = (_proposal, _index, consumer) => {
+    answered.push(consumer !== false);
     return { kind: "none" };
   };
   open(0, { takeOwner: () => owners.shift() }).push(entries(1, 3));

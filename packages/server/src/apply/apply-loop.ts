@@ -29,7 +29,7 @@ export interface ApplyLoopOptions {
   readonly apply: (
     proposal: DecodedProposal,
     index: LogIndex,
-    taker: WriteConsumer,
+    consumer: WriteConsumer,
   ) => AppliedResponse;
   /** The proposer of an entry on this member, if it still waits. */
   readonly takeOwner: (high: number, low: number) => ProposalOwner | undefined;

@@ -11,7 +11,7 @@ test.each([
 ])("%s", (_, given, waits) => {
   const { queued, isCompacting, quota } = { isCompacting: true, quota: 100, ...given };
   const lift: () => void = vi.fn();
-  const buffered = { stat: () => ({ sizeInUseBytes: 80 }), bufferedBytes: 1, share: { lift } };
+  const buffered = { stat: () => ({ sizeInUseBytes: 80 }), bufferedBytes: 1, scaler: { lift } };
   const expediteCompaction: () => void = vi.fn();
   const opened = { store: { isCompacting, expediteCompaction }, buffered } as OpenedStore;
   expect(outrunsCompactions(opened, quota, queued)).toBe(waits);

@@ -24,6 +24,6 @@ export function outrunsCompactions(
     freeBytes > 0 && ENGINE_FACTOR * (buffered.bufferedBytes + queuedBytes) >= freeBytes;
   if (!waits) return false;
   store.expediteCompaction();
-  buffered.share.lift();
+  buffered.scaler.lift();
   return true;
 }

@@ -9,7 +9,7 @@ export interface ProposalOwner {
   /** Identifies the client. Queued requests are served round-robin by client. */
   readonly client?: object;
   /** Decides how many records are read for the answer at once. */
-  readonly taker?: ReplyConsumer;
+  readonly consumer?: ReplyConsumer;
   /** Nobody waits for the response any more, so the request may be dropped if not yet proposed. */
   readonly isOver?: boolean;
   /**
@@ -18,7 +18,7 @@ export interface ProposalOwner {
    */
   readonly isWithdrawn?: boolean;
   /** If true, the proposal is not resent after a broken connection to the leader. */
-  readonly isHarmfulLate?: boolean;
+  readonly isResendUnsafe?: boolean;
   /**
    * True for the member's own proposals, which it retries itself. Such a proposal fails as soon as
    * a new term has a leader, since it may have been lost with the previous one.
@@ -35,7 +35,7 @@ export function isUnwanted(owner: ProposalOwner | undefined): boolean {
 
 /** The consumer of a proposal's response; false if nobody waits for it. */
 export function consumerOf(owner: ProposalOwner | undefined): WriteConsumer {
-  return owner === undefined || owner.isOver ? false : (owner.taker ?? {});
+  return owner === undefined || owner.isOver ? false : (owner.consumer ?? {});
 }
 
 /** Empty slots before the oldest proposal are reclaimed once there are this many. */

@@ -28,7 +28,7 @@ export class LeftoverSpace {
     this.#options = options;
   }
 
-  /** Call it once, when the directory is locked. Pins nothing if the start may need the room. */
+  /** Call it once, when the directory is locked. Pins nothing if the start may need the space. */
   async pin(dataDir: DataDirPaths): Promise<void> {
     const { fs, engine, defragmentAtStartBytes = 0 } = this.#options;
     // Another engine may go on using a file that it has removed.

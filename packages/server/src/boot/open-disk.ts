@@ -183,8 +183,8 @@ async function openParts(options: OpeningOptions, dataDir: DataDir): Promise<Ope
   let backend: Backend | undefined;
   let found: OpenedRaftLog | undefined;
   try {
-    const place = installContext(options, dataDir);
-    backend = await engine.open({ directory: path, warn: place.warn });
+    const context = installContext(options, dataDir);
+    backend = await engine.open({ directory: path, warn: context.warn });
     if (dataDir.hasWal) await checkBuckets(backend);
     await defragmentAtStart(backend, options);
     if (!dataDir.hasWal) {
@@ -202,12 +202,12 @@ async function openParts(options: OpeningOptions, dataDir: DataDir): Promise<Ope
     const snapshots = await readValidSnapshots(fs, dataDir.walDirectory, stored.index);
     await refuseOtherLog(dataDir, backend, { snapshots, position: stored });
     let engineDirectory = path;
-    const received = await receivedToTakeUp(place, { snapshots, position: stored });
+    const received = await receivedToTakeUp(context, { snapshots, position: stored });
     if (received !== undefined) {
       logger.info("Recovering from snapshot backend", { "snapshot-index": received });
       await backend.close();
       backend = undefined;
-      const built = await takeUpReceived(place, received, options.signal);
+      const built = await takeUpReceived(context, received, options.signal);
       backend = built.backend;
       engineDirectory = built.directory;
     }
@@ -219,8 +219,8 @@ async function openParts(options: OpeningOptions, dataDir: DataDir): Promise<Ope
     });
     await refuseForeignLog(dataDir, backend, found);
     // The log doesn't know of the others: their leader sends them again, if they are still needed.
-    await removeReceived(place, engineDirectory);
-    await removeDatabases(place, { upTo: Number.MAX_SAFE_INTEGER, inUse: position.index });
+    await removeReceived(context, engineDirectory);
+    await removeDatabases(context, { upTo: Number.MAX_SAFE_INTEGER, inUse: position.index });
     const log = options.forceNewCluster ? await forceOn(backend, found, logger) : found;
     await removeLeftovers(options, dataDir, [path, engineDirectory]);
     const opened = { dataDir: { ...dataDir, engineDirectory }, backend, isNew: false };

@@ -66,7 +66,7 @@ test("a new member makes no commit and no view of its engine before it serves", 
 
 test("the committer hears of the log's writes", async () => {
   const parts = await openMember(new Place().options());
-  const logWritten = vi.spyOn(parts.opened.buffered.share, "logWritten");
+  const logWritten = vi.spyOn(parts.opened.buffered.scaler, "logWritten");
   await parts.disk.log.wal.saveSnapshot({ index: 0, term: 0, confState: undefined });
   await closeMember(parts);
   expect(logWritten).toHaveBeenCalled();

@@ -48,7 +48,7 @@ export async function openMember(options: MemberOptions): Promise<MemberParts> {
     await closeDisk(disk);
     throw error;
   });
-  log.writes.onWritten((tookMs) => opened.buffered.share.logWritten(tookMs));
+  log.writes.onWritten((tookMs) => opened.buffered.scaler.logWritten(tookMs));
   try {
     const cluster = new Cluster({ id: log.clusterId, store: opened.buffered });
     await cluster.load();

@@ -40,14 +40,14 @@ interface Found {
  * @throws StorageError "NOT_FOUND" when neither the engine, nor the log, nor a snapshot has the data
  */
 export async function receivedToTakeUp(
-  place: InstallContext,
+  context: InstallContext,
   found: Found,
 ): Promise<LogIndex | undefined> {
-  const { fs, dataDir } = place;
+  const { fs, dataDir } = context;
   const { snapshots, position } = found;
   const index = Math.max(0, ...snapshots.map((snapshot) => snapshot.index));
   if (index <= position.index) return undefined;
-  const received = await newestReceived(place, found);
+  const received = await newestReceived(context, found);
   if (received?.index === index) return index;
   refuseLostRestore(dataDir, found);
   const { index: from, term } = received ?? startFor(snapshots, position) ?? { index: 0, term: 0 };
@@ -59,18 +59,18 @@ export async function receivedToTakeUp(
   } catch (error) {
     cause = error;
   }
-  if (position.index === 0 && place.engine.capabilities.persistent)
+  if (position.index === 0 && context.engine.capabilities.persistent)
     throw lostEngine(dataDir, cause);
   throw missingDatabase(receivedDatabasePath(dataDir, index), cause);
 }
 
 /** Not always that with the highest index: after a crash another leader may have sent an older one. */
 async function newestReceived(
-  place: InstallContext,
+  context: InstallContext,
   { snapshots, position }: Found,
 ): Promise<WalSnapshot | undefined> {
   for (const snapshot of snapshots.toSorted((left, right) => right.index - left.index)) {
-    if (snapshot.index > position.index && (await hasReceived(place, snapshot.index)))
+    if (snapshot.index > position.index && (await hasReceived(context, snapshot.index)))
       return snapshot;
   }
   return undefined;
@@ -82,17 +82,17 @@ async function newestReceived(
  * @throws what `buildFromReceived` and `adopt` throw; nothing stays open then
  */
 export async function takeUpReceived(
-  place: InstallContext,
+  context: InstallContext,
   index: LogIndex,
   signal?: AbortSignal,
 ): Promise<BuiltStore> {
-  const built = await buildFromReceived(place, index, signal);
+  const built = await buildFromReceived(context, index, signal);
   try {
-    await adopt(place, index, built.directory);
-    const { engineDirectory } = place.dataDir;
-    if (place.engine.capabilities.persistent) {
+    await adopt(context, index, built.directory);
+    const { engineDirectory } = context.dataDir;
+    if (context.engine.capabilities.persistent) {
       // No log write waits yet; steps would only hold up the start.
-      await removeStore({ fs: place.fs, directory: engineDirectory, skipsPauses: () => true });
+      await removeStore({ fs: context.fs, directory: engineDirectory, skipsPauses: () => true });
     }
   } catch (error) {
     await built.backend.close();

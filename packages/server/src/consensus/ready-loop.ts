@@ -279,14 +279,14 @@ export class ReadyLoop {
     this.#options.node.saved(ready);
   }
 
-  /** Sends the Readys' votes and acknowledgements. Of several acknowledgements, only the last. */
+  /** Sends the Readys' votes and acknowledgements, except superseded acknowledgements. */
   #acknowledge(readies: readonly Ready[]): void {
     const { send, node } = this.#options;
-    const promises =
+    const messages =
       readies.length === 1
         ? readies[0]!.messagesAfterSync
-        : newestPromises(readies.flatMap((ready) => ready.messagesAfterSync));
-    if (promises.length > 0) send(promises);
+        : withoutSupersededAcks(readies.flatMap((ready) => ready.messagesAfterSync));
+    if (messages.length > 0) send(messages);
     for (const ready of readies) node.saved(ready);
   }
 }
@@ -299,7 +299,7 @@ interface Batch {
 }
 
 /** Leaves out each acknowledgement that the next message repeats with a later position. */
-function newestPromises(messages: readonly Message[]): readonly Message[] {
+function withoutSupersededAcks(messages: readonly Message[]): readonly Message[] {
   return messages.filter((message, i) => {
     const next = messages[i + 1];
     if (next === undefined || !isAcknowledgement(message) || !isAcknowledgement(next)) return true;

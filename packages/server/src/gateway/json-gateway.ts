@@ -1,6 +1,6 @@
 import type { IncomingMessage } from "node:http";
 import { apiError } from "@kvorum/api";
-import { type Clock, messageOf, waitForSign } from "@kvorum/base";
+import { type Clock, messageOf, startLivenessTimer } from "@kvorum/base";
 import { type MethodTable, type Peer, Status, UploadBudget } from "@kvorum/grpc";
 import { type Waiter, WorkQueue } from "../admission/work-queue.js";
 import type { PageRequest, PageResponse, Pages } from "../http/page.js";
@@ -45,9 +45,9 @@ export class JsonGateway {
   readonly #limits: GatewayLimits;
   readonly #held: HeldBodies = { bytes: 0 };
   readonly #traffic: Traffic = { receivedBytes: 0, sentBytes: 0 };
-  readonly #turns: WorkQueue;
-  /** Separate from `#turns`, so that short requests don't wait behind long bodies. */
-  readonly #bodyTurns: WorkQueue;
+  readonly #workQueue: WorkQueue;
+  /** Separate from `#workQueue`, so that short requests don't wait behind long bodies. */
+  readonly #bodyQueue: WorkQueue;
   readonly #uploadBudget: UploadBudget;
   readonly #longAnswers: LongJson;
   /** A separate queue: streams ignore its backpressure, and would starve the reads. */
@@ -67,9 +67,9 @@ export class JsonGateway {
 
   constructor(options: JsonGatewayOptions) {
     this.#options = options;
-    this.#turns = new WorkQueue("json_requests", options.clock);
+    this.#workQueue = new WorkQueue("json_requests", options.clock);
     this.#limits = { ...gatewayLimits, ...options.limits };
-    this.#bodyTurns = new WorkQueue("json_bodies", options.clock);
+    this.#bodyQueue = new WorkQueue("json_bodies", options.clock);
     this.#uploadBudget = new UploadBudget(options.clock, this.#limits.uploadsBytesMax);
     this.#longAnswers = new LongJson(options.clock, this.#limits);
     this.#longLines = new LongJson(options.clock, this.#limits);
@@ -166,7 +166,7 @@ export class JsonGateway {
       traffic: this.#traffic,
       deadlineMs: clock.nowMs() + timeoutMs,
       metadata: new CallMetadata(request.headers),
-      peer: { ...peerOf(request), room: this.#longAnswers },
+      peer: { ...peerOf(request), sendBuffer: this.#longAnswers },
       longJson: route.json.givesStream ? this.#longLines : this.#longAnswers,
       streamedReplies: this.#streamedReplies,
     };
@@ -188,7 +188,7 @@ export class JsonGateway {
       : new UnaryJsonCall({ ...context, onOver });
     this.#add(call, route);
     const end = call.callEnd;
-    const bodyTimer = waitForSign(clock, this.#limits.bodyTimeoutMs, () => {
+    const bodyTimer = startLivenessTimer(clock, this.#limits.bodyTimeoutMs, () => {
       if (end.cancel(Status.CANCELLED)) response.destroy();
     });
     const stopReading = readMessages(request, route.json, {
@@ -200,7 +200,7 @@ export class JsonGateway {
         bodyTimer.clear();
         if (!isLongLived(route)) this.#awaited.add(call);
         // After a burst, some clients may have gone by the time their queued calls begin.
-        void this.#turns.run(call, begin);
+        void this.#workQueue.run(call, begin);
       },
       onRefusal: (refusal) => {
         if (end.finish(refusal.code)) respondRefusal(response, refusal);
@@ -240,10 +240,18 @@ export class JsonGateway {
     if (call.callEnd.begin() && route.method.kind === "stream") route.method.open(call);
   }
 
-  #reading(call: Waiter, room: UploadBudget | undefined) {
+  #reading(call: Waiter, uploadBudget: UploadBudget | undefined) {
     const { clock, messageBytesMax } = this.#options;
-    const turns = this.#bodyTurns;
-    return { clock, call, turns, room, held: this.#held, limits: this.#limits, messageBytesMax };
+    const workQueue = this.#bodyQueue;
+    return {
+      clock,
+      call,
+      workQueue,
+      uploadBudget,
+      held: this.#held,
+      limits: this.#limits,
+      messageBytesMax,
+    };
   }
 
   #hasSlot(route: Route): boolean {

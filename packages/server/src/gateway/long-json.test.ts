@@ -43,14 +43,17 @@ test("a long answer becomes JSON over many turns, from a copy", async () => {
 
 test.each([false, true])("reads lack room until it is done or given up (%s)", async (givesUp) => {
   const { call, sent, answer } = await held({ jsonWaitingBytesMax: 1_000 });
-  const room = call.peer.room!;
-  expect(room.isShort).toBe(false);
+  const sendBuffer = call.peer.sendBuffer!;
+  expect(sendBuffer.isShort).toBe(false);
   call.respond(longRange());
-  expect(room.isShort).toBe(true);
+  expect(sendBuffer.isShort).toBe(true);
   answer.catch(() => {});
   if (givesUp) sent.destroy();
-  await new Promise<void>((resolve) => room.whenFree(resolve));
-  expect([room.isShort, ended]).toEqual([false, [[RANGE, givesUp ? Status.CANCELLED : Status.OK]]]);
+  await new Promise<void>((resolve) => sendBuffer.whenFree(resolve));
+  expect([sendBuffer.isShort, ended]).toEqual([
+    false,
+    [[RANGE, givesUp ? Status.CANCELLED : Status.OK]],
+  ]);
 });
 
 const refused = { status: 500, body: expect.stringContaining("no valid") };
@@ -85,7 +88,7 @@ test("a stream keeps its order, goes on behind a line above its bound, and ends 
       [WATCH]: {
         stream: (call) => {
           call.write(response(1, kvs.length));
-          isShort = call.peer.room?.isShort;
+          isShort = call.peer.sendBuffer?.isShort;
           call.onDrain = () => {
             call.write(response(2, 50));
             call.write(response(3, 0));

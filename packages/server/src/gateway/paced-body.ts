@@ -8,9 +8,9 @@ import type { GatewayLimits } from "./limits.js";
 export interface BodyPace {
   readonly clock: Clock;
   readonly call: Waiter;
-  readonly turns: WorkQueue;
+  readonly workQueue: WorkQueue;
   /** Absent for a stream of messages, whose body may never end. */
-  readonly room: UploadBudget | undefined;
+  readonly uploadBudget: UploadBudget | undefined;
   readonly limits: Pick<GatewayLimits, "lightChunkBytes" | "largeBodyBytes" | "unknownBodyBytes">;
 }
 
@@ -35,7 +35,7 @@ export class PacedBody implements Uploader {
   #chunk: Buffer | undefined;
   #bytes = 0;
   #upload: Upload | undefined;
-  #state: "reading" | "awaitsRoom" | "awaitsTurn" | "closed" = "reading";
+  #state: "reading" | "awaitsBudget" | "awaitsTurn" | "closed" = "reading";
   #hasEnded = false;
   #hasWaited = false;
 
@@ -54,27 +54,27 @@ export class PacedBody implements Uploader {
 
   /** Call when the call has ended. Releases its budget, and discards the rest of the body. */
   close(): void {
-    const { room } = this.#pace;
+    const { uploadBudget } = this.#pace;
     const { isReady } = this;
     this.#state = "closed";
     this.#chunk = undefined;
     if (isReady) {
-      room!.countWaiting(-1);
-      room!.update(this);
-    } else if (this.#upload !== undefined) room!.leave(this.#upload);
+      uploadBudget!.countWaiting(-1);
+      uploadBudget!.update(this);
+    } else if (this.#upload !== undefined) uploadBudget!.leave(this.#upload);
     this.#request.resume();
   }
 
   // True while the body waits for the upload budget. `UploadBudget` reads this.
 
   get isReady(): boolean {
-    return this.#state === "awaitsRoom";
+    return this.#state === "awaitsBudget";
   }
 
   admitFirst(): void {
-    const room = this.#pace.room!;
-    room.countWaiting(-1);
-    room.enter(this.#upload!);
+    const uploadBudget = this.#pace.uploadBudget!;
+    uploadBudget.countWaiting(-1);
+    uploadBudget.enter(this.#upload!);
     this.#state = "awaitsTurn";
     // Deferred, because the sink may end the call while `UploadBudget` is still admitting.
     queueMicrotask(() => this.#queueDelivery());
@@ -82,10 +82,12 @@ export class PacedBody implements Uploader {
 
   #onChunk(chunk: Buffer): void {
     if (this.#state === "closed") return;
-    const { room, limits } = this.#pace;
+    const { uploadBudget, limits } = this.#pace;
     this.#bytes += chunk.length;
     const needsBudget =
-      room !== undefined && this.#upload === undefined && this.#bytes > limits.largeBodyBytes;
+      uploadBudget !== undefined &&
+      this.#upload === undefined &&
+      this.#bytes > limits.largeBodyBytes;
     if (!needsBudget && this.#isLight(chunk)) {
       this.#sink.onChunk(chunk);
       return;
@@ -93,28 +95,28 @@ export class PacedBody implements Uploader {
     this.#chunk = chunk;
     this.#awaitClient(false);
     this.#request.pause();
-    this.#state = needsBudget ? "awaitsRoom" : "awaitsTurn";
-    if (needsBudget) this.#requestBudget(room);
+    this.#state = needsBudget ? "awaitsBudget" : "awaitsTurn";
+    if (needsBudget) this.#requestBudget(uploadBudget);
     else this.#queueDelivery();
   }
 
   /** Whether a chunk may skip the queue. A long body's last chunk may not: it converts the body. */
   #isLight(chunk: Buffer): boolean {
-    const { room, limits } = this.#pace;
-    return (room === undefined ? chunk.length : this.#bytes) < limits.lightChunkBytes;
+    const { uploadBudget, limits } = this.#pace;
+    return (uploadBudget === undefined ? chunk.length : this.#bytes) < limits.lightChunkBytes;
   }
 
-  #requestBudget(room: UploadBudget): void {
+  #requestBudget(uploadBudget: UploadBudget): void {
     const declared = Number(this.#request.headers["content-length"]);
     const bytes = Math.min(declared || this.#pace.limits.unknownBodyBytes, this.#sink.bytesMax);
     this.#upload = { owner: this, bytes, silentSteps: undefined };
-    this.#hasWaited = room.isFull;
-    room.countWaiting(1);
-    room.update(this);
+    this.#hasWaited = uploadBudget.isFull;
+    uploadBudget.countWaiting(1);
+    uploadBudget.update(this);
   }
 
   #queueDelivery(): void {
-    void this.#pace.turns.run(this.#pace.call, () => {
+    void this.#pace.workQueue.run(this.#pace.call, () => {
       const chunk = this.#chunk;
       if (chunk === undefined) return;
       this.#chunk = undefined;

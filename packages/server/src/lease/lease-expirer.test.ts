@@ -11,7 +11,7 @@ import { LeaseExpirer } from "./lease-expirer.js";
 test.each([
   ["for a hand-over", 0],
   ["for room", serverLimits.proposalsInFlightMax],
-])("a revocation that waited %s ends with the leadership, and is made anew", (_why, underWay) => {
+])("a revocation that waited %s ends with the leadership, and is made anew", (_why, inFlight) => {
   const [node, clock] = [new FakeNode(), new SimulatedClock()];
   const ids = new ProposalIds({ memberId: 1n, wallMs: 0 });
   const proposer = new Proposer({
@@ -33,7 +33,7 @@ test.each([
     proposer.expire();
     proposer.flush();
   };
-  const others = Array.from({ length: underWay }, () => ids.nextLow());
+  const others = Array.from({ length: inFlight }, () => ids.nextLow());
   for (const id of others) proposer.proposeEncoded(id, Buffer.of(1), { applied() {}, failed() {} });
   proposer.flush();
   node.proposed.length = 0;

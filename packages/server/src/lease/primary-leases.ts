@@ -19,13 +19,13 @@ export interface PrimaryLeasesOptions {
 /** This member's leases while it is their primary, that is, the leader. */
 export class PrimaryLeases {
   readonly #options: PrimaryLeasesOptions;
-  readonly #turns: WorkQueue;
+  readonly #workQueue: WorkQueue;
   /** The count of process pauses when this member was last confirmed as leader. */
   #pausesOutlived = 0;
 
   constructor(options: PrimaryLeasesOptions) {
     this.#options = options;
-    this.#turns = new WorkQueue("lease_lists", options.clock);
+    this.#workQueue = new WorkQueue("lease_lists", options.clock);
   }
 
   /** Gives a lease its full time again. */
@@ -61,7 +61,7 @@ export class PrimaryLeases {
     };
     // The turns would never answer a cancelled caller, which holds a place of its connection.
     const waiter = { peer: caller.peer, cancelled: false };
-    return withKeys ? this.#turns.run(waiter, answer) : answer();
+    return withKeys ? this.#workQueue.run(waiter, answer) : answer();
   }
 
   /**

@@ -28,7 +28,7 @@ export class RenewalBatches {
   readonly #options: RenewalBatchesOptions;
   /** At most `keepAlivesOpenMax` per client stream. */
   readonly #waiting: Renewal[] = [];
-  #underWay = 0;
+  #inFlight = 0;
   #isSendingSoon = false;
   #gathering: Timer | undefined;
 
@@ -46,11 +46,11 @@ export class RenewalBatches {
   #plan(): void {
     const { clock } = this.#options;
     if (this.#waiting.length === 0 || this.#isSendingSoon) return;
-    if (this.#underWay === 0) {
+    if (this.#inFlight === 0) {
       this.#gathering?.clear();
       this.#isSendingSoon = true;
       clock.soon(() => void this.#send());
-    } else if (this.#underWay < serverLimits.leaseBatchesMax) {
+    } else if (this.#inFlight < serverLimits.leaseBatchesMax) {
       this.#gathering ??= clock.after(GATHER_MS, () => void this.#send());
     }
   }
@@ -71,11 +71,11 @@ export class RenewalBatches {
     const timer = clock.after(serverLimits.leaseBatchRepeatMs, () => {
       repeated = send(ids, deadlineMs).then((outcomes) => outcomes && settle(outcomes));
     });
-    this.#underWay++;
+    this.#inFlight++;
     settle(await send(ids, deadlineMs));
     timer.clear();
     await repeated;
-    this.#underWay--;
+    this.#inFlight--;
     this.#plan();
   }
 }

@@ -49,7 +49,7 @@ export class ConnectionLimit {
     else {
       if (semaphore.queueLength >= serverLimits.waitingConnectionsMax) return false;
       socket.once("close", semaphore.enqueue(begin));
-      for (const makeRoom of this.#onShortage) makeRoom();
+      for (const closeIdle of this.#onShortage) closeIdle();
     }
     return true;
   }
@@ -60,12 +60,12 @@ export class ConnectionLimit {
   }
 
   /**
-   * @param makeRoom closes idle connections; called when other connections are waiting
+   * @param closeIdle closes idle connections; called when other connections are waiting
    * @returns a function that unregisters it
    */
-  onShortage(makeRoom: () => void): () => void {
-    this.#onShortage.add(makeRoom);
-    return () => this.#onShortage.delete(makeRoom);
+  onShortage(closeIdle: () => void): () => void {
+    this.#onShortage.add(closeIdle);
+    return () => this.#onShortage.delete(closeIdle);
   }
 }
 

@@ -1,5 +1,5 @@
 import type { IncomingMessage, RequestListener, Server, ServerResponse } from "node:http";
-import { type Timer, waitForSign } from "@kvorum/base";
+import { startLivenessTimer, type Timer } from "@kvorum/base";
 import { nodeClock, TIMER_MS_MAX } from "@kvorum/base/node";
 import { OpenResponses } from "../http/open-responses.js";
 import { createSocketHttp } from "../http/socket-http.js";
@@ -76,7 +76,7 @@ export class PeerListener {
     let timer: Timer;
     const watch = () => {
       const { bytesRead } = socket;
-      timer = waitForSign(nodeClock, this.#bodyStallMs, () => {
+      timer = startLivenessTimer(nodeClock, this.#bodyStallMs, () => {
         if (socket.bytesRead === bytesRead) socket.destroy();
         else watch();
       });

@@ -82,7 +82,7 @@ function wireStallWatch({ member, consensus, transfer }: LeaderDutiesOptions): S
     const reason = standsStill
       ? "this leader applies no entries; its disk may hang"
       : "this leader applies entries too slowly; its disk or its engine can't keep pace";
-    transfer.giveWay(reason, fields, appliedMin).catch(member.onFault);
+    transfer.yieldLeadership(reason, fields, appliedMin).catch(member.onFault);
   };
   return new StallWatch({ node, clock: member.clock, logger: member.logger, stallMs, onStall });
 }

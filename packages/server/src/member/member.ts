@@ -226,7 +226,7 @@ export class Member {
       expiredLeases: this.#duties.expirer.expired,
       lateHeartbeats: this.consensus.lateHeartbeats,
       learnerPromotions: this.#membership.membership.promotions,
-      snapshotsInstalling: this.#snapshots.taker.isInstalling ? 1 : 0,
+      snapshotsInstalling: this.#snapshots.installer.isInstalling ? 1 : 0,
       walWriteBytes: this.#parts.disk.log.writes.bytes,
     };
   }
@@ -289,7 +289,7 @@ export class Member {
     await this.#raft.backlog.stop();
     await this.requests.close();
     await this.#snapshots.compactor.stop();
-    await this.#snapshots.taker.stop();
+    await this.#snapshots.installer.stop();
     await this.#peers.stop();
     await this.#received.close();
     await this.store.store.beforeStop();
@@ -304,7 +304,7 @@ export class Member {
       id: this.id,
       cluster,
       opened,
-      place: installContext(options, disk.dataDir),
+      context: installContext(options, disk.dataDir),
       received: this.#received,
       consensus: () => this.consensus,
       membership: () => this.#membership.membership,
@@ -312,7 +312,7 @@ export class Member {
       onRemoved: () => this.#removed(),
       onCorruption: ({ message: error }) => {
         const reason = "this leader can't read its store to send it";
-        this.#transfer.giveWay(reason, { error }).catch(options.onFault);
+        this.#transfer.yieldLeadership(reason, { error }).catch(options.onFault);
       },
     });
   }
@@ -338,10 +338,10 @@ export class Member {
       snapshots: {
         save: (snapshot) => {
           this.#membership.changes.snapshotCame();
-          return this.#snapshots.taker.save(snapshot);
+          return this.#snapshots.installer.save(snapshot);
         },
         install: async (snapshot, stop) => {
-          await this.#snapshots.taker.install(snapshot, stop);
+          await this.#snapshots.installer.install(snapshot, stop);
           this.#membership.publisher.repeat();
         },
       },
@@ -364,7 +364,7 @@ export class Member {
       clock: options.clock,
       consistentIndex: disk.position.index,
       consistentTerm: disk.position.term,
-      apply: (proposal, index, taker) => applier.apply(proposal, index, taker),
+      apply: (proposal, index, consumer) => applier.apply(proposal, index, consumer),
       takeOwner: (high, low) => this.consensus.proposer.take(high, low),
       refuse: (owner, error) => this.#noSpace.refuse(owner, error),
       applyConfChange: (change) =>

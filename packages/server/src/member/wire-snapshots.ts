@@ -21,7 +21,7 @@ export interface SnapshotsWiring {
 /** Both uses of snapshots: compacting the log, and installing the leader's snapshot. */
 export interface SnapshotParts {
   readonly compactor: LogCompactor;
-  readonly taker: SnapshotInstaller;
+  readonly installer: SnapshotInstaller;
 }
 
 /** Creates both parts. The compactor starts its purge timer. */
@@ -60,8 +60,8 @@ export function wireSnapshots(wiring: SnapshotsWiring): SnapshotParts {
     },
     log.compacted.index,
   );
-  const taker = new SnapshotInstaller({
-    place: installContext(options, dataDir),
+  const installer = new SnapshotInstaller({
+    context: installContext(options, dataDir),
     received,
     opened,
     opening,
@@ -77,5 +77,5 @@ export function wireSnapshots(wiring: SnapshotsWiring): SnapshotParts {
     },
     onMembers: () => peers.membersChanged(cluster.members()),
   });
-  return { compactor, taker };
+  return { compactor, installer };
 }

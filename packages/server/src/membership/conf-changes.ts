@@ -101,7 +101,7 @@ export class ConfChanges {
       };
       this.#waiting.set(id, waiting);
       this.#timer ??= this.#options.clock.every(RETRY_MS, () => this.retry());
-      if (!this.#isOneOnItsWay()) this.#offer(waiting);
+      if (!this.#hasOneInFlight()) this.#offer(waiting);
     });
   }
 
@@ -112,7 +112,7 @@ export class ConfChanges {
       if (caller.cancelled) this.#settle(id, "timeout");
     }
     for (const [id, waiting] of this.#waiting) {
-      if (this.#isOneOnItsWay()) return;
+      if (this.#hasOneInFlight()) return;
       this.#offerAgain(id, waiting);
     }
   }
@@ -146,7 +146,7 @@ export class ConfChanges {
     for (const id of [...this.#waiting.keys()]) this.#settle(id, "stopped");
   }
 
-  #isOneOnItsWay(): boolean {
+  #hasOneInFlight(): boolean {
     const nowMs = this.#options.clock.nowMs();
     for (const { againMs } of this.#waiting.values()) if (nowMs < againMs) return true;
     return false;

@@ -24,7 +24,7 @@ export interface PeerLinkOptions extends Omit<PeerAnswersOptions, "consensus" | 
   readonly id: MemberId;
   readonly cluster: Cluster;
   readonly opened: OpenedStore;
-  readonly place: InstallContext;
+  readonly context: InstallContext;
   readonly received: ReceivedStores;
   /** Wired after this: it sends through here. */
   readonly consensus: () => Consensus;
@@ -69,7 +69,7 @@ export class PeerLink implements Peers {
       logger: member.logger,
       metrics: member.metrics,
       timeouts: member.peerTimeouts,
-      ...takenForms(member.engine, options.place),
+      ...takenForms(member.engine, options.context),
       ...(member.dialTls === undefined ? {} : { dialTls: member.dialTls }),
       host: {
         step: (message) => {
@@ -191,19 +191,19 @@ export class PeerLink implements Peers {
   }
 }
 
-function takenForms(engine: FastEngine, place: InstallContext): TakenForms {
+function takenForms(engine: FastEngine, context: InstallContext): TakenForms {
   return {
     // A non-persistent engine is rebuilt from the received db file at each start.
     takesRecords: engine.capabilities.persistent,
     takesCompressed: engine.takesCompressed,
-    fileForm: fileFormOf(engine, place),
+    fileForm: fileFormOf(engine, context),
   };
 }
 
 /** Files that may hold compressed values go only to a directory whose version allows for them. */
-function fileFormOf({ name, fileForm }: FastEngine, place: InstallContext): string | undefined {
+function fileFormOf({ name, fileForm }: FastEngine, context: InstallContext): string | undefined {
   if (fileForm === undefined) return undefined;
-  const mayBeCompressed = place.dataDir.formatVersion >= COMPRESSED_FORMAT_VERSION;
+  const mayBeCompressed = context.dataDir.formatVersion >= COMPRESSED_FORMAT_VERSION;
   return encodeURIComponent(`${name}-${fileForm}${mayBeCompressed ? "-zstd" : ""}`);
 }
 

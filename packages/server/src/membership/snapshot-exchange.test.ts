@@ -67,7 +67,7 @@ async function leader({ hasFiles = false, mebibytes = 0 } = {}) {
       },
     } as unknown as MemberOptions,
     opened: { backend, buffered } as unknown as OpenedStore,
-    place: {
+    context: {
       fs,
       dataDir: { snapDirectory: "/snap", memberDirectory: "/" },
     } as unknown as InstallContext,

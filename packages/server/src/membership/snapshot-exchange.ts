@@ -29,7 +29,7 @@ import { SnapshotRetries } from "./snapshot-retries.js";
 export interface SnapshotExchangeOptions {
   readonly member: MemberOptions;
   readonly opened: OpenedStore;
-  readonly place: InstallContext;
+  readonly context: InstallContext;
   readonly received: ReceivedStores;
   readonly transport: Pick<
     PeerTransport,
@@ -150,13 +150,13 @@ export class SnapshotExchange {
    * @throws Error once its term has ended; StorageError "NO_SPACE"
    */
   async receiveDatabase(message: Message, db: AsyncIterable<Buffer>): Promise<void> {
-    const { place, member } = this.#options;
+    const { context, member } = this.#options;
     const { snapshotDbSave, snapshotDbSync } = member.metrics.histograms;
     const startMs = member.clock.nowMs();
     this.#received = (this.#received + 1) % SNAPSHOTS_SPOOLED_MAX;
     const received = { index: indexOf(message), arrival: this.#received };
     const chunks = this.#withinFreeSpace(this.#withinTerm(message, db));
-    await saveReceivedDatabase(place, received, chunks, async (file) => {
+    await saveReceivedDatabase(context, received, chunks, async (file) => {
       const syncStartMs = member.clock.nowMs();
       await file.sync();
       snapshotDbSync.observe(this.#secondsSince(syncStartMs));
@@ -169,9 +169,9 @@ export class SnapshotExchange {
    * @throws Error once their term has ended; StorageError "NO_SPACE"
    */
   async receiveStore(message: Message, { form, source }: ArrivingStore): Promise<void> {
-    const { received, member, place } = this.#options;
+    const { received, member, context } = this.#options;
     const startMs = member.clock.nowMs();
-    const reserve = new DiskReserve(place.fs, place.dataDir.memberDirectory);
+    const reserve = new DiskReserve(context.fs, context.dataDir.memberDirectory);
     const read = async (count: number): Promise<Buffer> => {
       this.#refuseOutdated(message);
       await reserve.admit(count);
@@ -203,15 +203,15 @@ export class SnapshotExchange {
   }
 
   async #send(message: Message): Promise<void> {
-    const { opened, place, member, transport } = this.#options;
+    const { opened, context, member, transport } = this.#options;
     const startMs = member.clock.nowMs();
     const bound = this.#bound.around(opened.buffered.sizes);
     const { held, form } = await this.#hold(message.to);
     const bucket = bound();
     const bounded = bucket && { bucket, clock: member.clock, patienceMs: MEMBER_PATIENCE_MS };
     this.#sent = (this.#sent + 1) % SNAPSHOTS_SPOOLED_MAX;
-    const path = `${place.dataDir.snapDirectory}/tmp-send-${this.#sent}`;
-    const spool = { fs: place.fs, path };
+    const path = `${context.dataDir.snapDirectory}/tmp-send-${this.#sent}`;
+    const spool = { fs: context.fs, path };
     const complete = await completeSnapshot(message, held.view).catch(async (error: unknown) => {
       await held.close();
       throw error;
@@ -258,7 +258,7 @@ export class SnapshotExchange {
   }
 
   async *#withinFreeSpace(chunks: AsyncIterable<Buffer>): AsyncGenerator<Buffer> {
-    const { fs, dataDir } = this.#options.place;
+    const { fs, dataDir } = this.#options.context;
     const reserve = new DiskReserve(fs, dataDir.snapDirectory);
     for await (const chunk of chunks) {
       await reserve.admit(chunk.length);
@@ -277,12 +277,12 @@ export class SnapshotExchange {
 
   /** The store as it is now, and the form in which it goes. A checkpoint is held for files alone. */
   async #hold(to: MemberId): Promise<{ readonly held: HeldStore; readonly form: SnapshotForm }> {
-    const { opened, place, transport } = this.#options;
+    const { opened, context, transport } = this.#options;
     const { buffered, backend, engineDirectory } = opened;
     const haveFilesFailed = this.#failedWithFiles.has(to) && this.#retries.hasFailed(to);
     const wantsFiles = transport.snapshotForm(to) === "files" && !haveFilesFailed;
     const held = await holdStore({
-      fs: place.fs,
+      fs: context.fs,
       engineDirectory: wantsFiles ? engineDirectory : undefined,
       // Entries that wrote nothing still advance the position, and only a commit stores it. A view
       // of the buffered store would not commit, and would be older than what the core asked for.

@@ -36,7 +36,7 @@ const OMITTED: readonly (readonly [RegExp, string])[] = [
   [/^etcd_debugging_server_watch_send_loop_/, "etcd's goroutine that sends watch responses"],
 ];
 
-function metricsOf(figures: NodeStats = {}, facts: Partial<NodeFacts> = {}, extensive = false) {
+function metricsOf(stats: NodeStats = {}, facts: Partial<NodeFacts> = {}, extensive = false) {
   const gates = parseFeatureGates("");
   if (gates.kind === "error") throw new Error(gates.message);
   const known: NodeFacts = {
@@ -51,7 +51,7 @@ function metricsOf(figures: NodeStats = {}, facts: Partial<NodeFacts> = {}, exte
     extensive,
     featureGates: gates.value,
     clock: nodeClock,
-    figures: () => figures,
+    stats: () => stats,
     facts: () => ({ ...known, ...facts }),
   });
 }
@@ -140,9 +140,9 @@ describe("the metrics page", () => {
   });
 
   it("shows figures as they are when the page is fetched, and none that is unknown", async () => {
-    const figures: { puts: number; hasLeader: number } = { puts: 1, hasLeader: 1 };
-    const metrics = metricsOf(figures);
-    figures.puts = 41;
+    const stats: { puts: number; hasLeader: number } = { puts: 1, hasLeader: 1 };
+    const metrics = metricsOf(stats);
+    stats.puts = 41;
     const page = await pageOf(metrics);
     expect(sampleOf(page, "etcd_mvcc_put_total")).toBe(41);
     expect(sampleOf(page, "etcd_server_has_leader")).toBe(1);
@@ -163,7 +163,7 @@ describe("the metrics page", () => {
       extensive: false,
       featureGates: gates.value,
       clock: nodeClock,
-      figures: () => ({}),
+      stats: () => ({}),
       facts: () => ({
         serverVersion: "3.7.1",
         runtimeVersion: "v20",

@@ -49,7 +49,7 @@ export interface MetricsOptions {
   readonly featureGates: FeatureGates;
   readonly clock: Clock;
   /** Both are called once for each fetched page. */
-  readonly figures: () => NodeStats;
+  readonly stats: () => NodeStats;
   readonly facts: () => NodeFacts;
   readonly budgets?: () => readonly BudgetUse[];
   /** Those of optional parts. */
@@ -75,7 +75,7 @@ export const METRICS_CONTENT_TYPE = "text/plain; version=0.0.4; charset=utf-8";
 
 /** Every metric of a node; one set for each, as several nodes may run in a process. */
 export function createMetrics(options: MetricsOptions): Metrics {
-  let figures: NodeStats = {};
+  let stats: NodeStats = {};
   let facts: NodeFacts = options.facts();
   let pages = 0;
   const grpc = new GrpcMetrics(options.services, { extensive: options.extensive });
@@ -91,7 +91,7 @@ export function createMetrics(options: MetricsOptions): Metrics {
     buildFamily(),
     alarmsFamily(() => facts),
     gatesFamily(options.featureGates),
-    ...statFamilies(() => figures),
+    ...statFamilies(() => stats),
     ...resourceFamilies(options.budgets ?? (() => [])),
     ...families,
     ...(options.families ?? []),
@@ -107,7 +107,7 @@ export function createMetrics(options: MetricsOptions): Metrics {
   let page: Promise<string> | undefined;
   const build = async (loaded: Registry) => {
     await turn(options.clock);
-    figures = options.figures();
+    stats = options.stats();
     facts = options.facts();
     return loaded.metrics();
   };

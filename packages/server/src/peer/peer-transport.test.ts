@@ -326,11 +326,11 @@ describe("without streams", () => {
     one.transport.addRemote(2n, [two.url]);
     const beats = Array.from({ length: 30 }, (_, i) => beatTo(2n, { commit: i }));
     one.transport.send([...beats, ...promisesTo(2n, 1)]);
-    const underWay = peerLimits.pipelinePostsMax;
-    await expect.poll(() => two.host.stepped.length).toBe(underWay + 2);
+    const inFlight = peerLimits.pipelinePostsMax;
+    await expect.poll(() => two.host.stepped.length).toBe(inFlight + 2);
     const heard = two.host.stepped.filter(({ type }) => type === MessageType.Heartbeat);
     const commits = heard.map(({ commit }) => commit).sort((a, b) => a - b);
-    expect(commits).toEqual([...Array(underWay).keys(), 29]);
+    expect(commits).toEqual([...Array(inFlight).keys(), 29]);
   });
 
   it("a peer that never answers holds few messages", async () => {

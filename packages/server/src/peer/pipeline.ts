@@ -26,7 +26,7 @@ export class Pipeline {
     this.#options = options;
   }
 
-  /** False when there is no room. Whether it arrived is reported to the host. */
+  /** False when the queue is full. Whether it arrived is reported to the host. */
   add(message: Message): boolean {
     if (this.#options.signal.aborted) return false;
     if (this.#posts < peerLimits.pipelinePostsMax) {

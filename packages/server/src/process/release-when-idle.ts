@@ -8,7 +8,7 @@ const CHECK_INTERVAL_MS = 10_000;
 const REST_SHARE = 0.02;
 /**
  * It is also at rest below this share, if it served little but health checks since the last check.
- * Source: keeping in touch over TLS took each of three members 2 to 3 % of a processor.
+ * Source: keeping in touch over TLS took each of three members 2 to 3 % of a core.
  */
 const UNASKED_SHARE = 0.1;
 const UNASKED_REQUESTS_MAX = 100;

@@ -115,7 +115,7 @@ export async function startNode(given: NodeOptions): Promise<StartedNode> {
     featureGates: config.featureGates,
     clock: nodeClock,
     families: backup?.families,
-    figures: () => (member === undefined ? {} : statsOf(member)),
+    stats: () => (member === undefined ? {} : statsOf(member)),
     budgets: () => (member === undefined ? [] : budgetUseOf(member, budgets)),
     facts: () => factsOf(member, { runtimeVersion: process.version, engine: engine.name }),
   });

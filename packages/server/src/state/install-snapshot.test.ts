@@ -95,7 +95,7 @@ class World {
       metrics: createMetrics({
         ...services,
         featureGates: {} as never,
-        figures: () => ({}),
+        stats: () => ({}),
         facts: () => ({
           serverVersion: "3.7.1",
           runtimeVersion: process.version,
@@ -168,10 +168,10 @@ async function leaderView(): Promise<View> {
   return source.view();
 }
 
-async function receiveDatabase(place: InstallContext): Promise<void> {
+async function receiveDatabase(context: InstallContext): Promise<void> {
   const spool = { fs: new MemoryFileSystem(), path: "/spool" };
   const { chunks } = await saveDatabase(await leaderView(), spool);
-  await saveReceivedDatabase(place, { index: NEW_INDEX, arrival: 1 }, chunks);
+  await saveReceivedDatabase(context, { index: NEW_INDEX, arrival: 1 }, chunks);
 }
 
 /** Receives a leader's snapshot, and takes it over as the Ready loop does. */
@@ -182,9 +182,9 @@ async function install(
 ): Promise<void> {
   const member = world.options();
   const { fs, clock } = member;
-  const place = installContext(member, dataDir);
-  const received = new ReceivedStores(place, 0);
-  if (form === "database") await receiveDatabase(place);
+  const context = installContext(member, dataDir);
+  const received = new ReceivedStores(context, 0);
+  if (form === "database") await receiveDatabase(context);
   else await received.receive(NEW_INDEX, recordsOf(await leaderView()));
   const confState = confStateOf(log.memberId);
   const compactor = new LogCompactor(
@@ -220,9 +220,9 @@ async function install(
         install: async ({ metadata: { index } }) => {
           const taken = received.take(index);
           expect(taken !== undefined).toBe(form === "records");
-          const { directory } = taken ?? (await buildFromReceived(place, index));
+          const { directory } = taken ?? (await buildFromReceived(context, index));
           await received.used(index);
-          await adopt(place, index, directory);
+          await adopt(context, index, directory);
           await removeStore({ fs, directory: dataDir.engineDirectory });
           compactor.release(index);
           resolve();
@@ -290,8 +290,8 @@ test("a database that was received is there after a power loss", async () => {
   const { dataDir } = await oldMember(world);
   await world.waitFor(receiveDatabase(installContext(world.options(), dataDir)));
   world.crash("drop");
-  const place = installContext(world.options(), dataDir);
-  const { backend } = await world.waitFor(buildFromReceived(place, NEW_INDEX));
+  const context = installContext(world.options(), dataDir);
+  const { backend } = await world.waitFor(buildFromReceived(context, NEW_INDEX));
   expect(readPosition((bucket, key) => backend.get(bucket, key)).index).toBe(NEW_INDEX);
 });
 
@@ -300,9 +300,9 @@ test.each([OLD_INDEX, NEW_INDEX])(
   async (index) => {
     const world = new World(createPrng(seed));
     const { dataDir } = await oldMember(world);
-    const place = installContext(world.options(), dataDir);
+    const context = installContext(world.options(), dataDir);
     const path = receivedDatabasePath(dataDir, index);
-    await world.waitFor(place.fs.writeFile(path, utf8("came late")));
+    await world.waitFor(context.fs.writeFile(path, utf8("came late")));
     world.crash("keep");
     await world.waitFor(openDisk(world.options()));
     expect(await world.waitFor(world.fs.stat(path))).toBeUndefined();
@@ -312,12 +312,12 @@ test.each([OLD_INDEX, NEW_INDEX])(
 test("an engine that forgets keeps the one database that it is built from", async () => {
   const world = new World(createPrng(seed));
   const { dataDir } = await oldMember(world);
-  const place = { ...installContext(world.options(), dataDir), engine: createMemoryEngine() };
+  const context = { ...installContext(world.options(), dataDir), engine: createMemoryEngine() };
   for (const index of [0x10, 0x20, 0x30]) {
-    await world.waitFor(place.fs.writeFile(receivedDatabasePath(dataDir, index), utf8("db")));
+    await world.waitFor(context.fs.writeFile(receivedDatabasePath(dataDir, index), utf8("db")));
   }
-  await world.waitFor(adopt(place, 0x20, "unused"));
-  const names = await world.waitFor(place.fs.list(dataDir.snapDirectory));
+  await world.waitFor(adopt(context, 0x20, "unused"));
+  const names = await world.waitFor(context.fs.list(dataDir.snapDirectory));
   expect(names.filter((name) => name.endsWith(".snap.db"))).toEqual([
     "0000000000000020.snap.db",
     "0000000000000030.snap.db",
@@ -326,9 +326,9 @@ test("an engine that forgets keeps the one database that it is built from", asyn
 
 test("a received store whose directory is gone is missing, not empty", async () => {
   const world = new World(createPrng(seed));
-  const place = installContext(world.options(), (await oldMember(world)).dataDir);
-  await world.waitFor(markReceived(place, `db-${NEW_INDEX.toString(16).padStart(16, "0")}1`));
-  const building = world.waitFor(buildFromReceived(place, NEW_INDEX));
+  const context = installContext(world.options(), (await oldMember(world)).dataDir);
+  await world.waitFor(markReceived(context, `db-${NEW_INDEX.toString(16).padStart(16, "0")}1`));
+  const building = world.waitFor(buildFromReceived(context, NEW_INDEX));
   await expect(building).rejects.toMatchObject({ code: "NOT_FOUND" });
 });
 

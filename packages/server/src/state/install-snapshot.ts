@@ -109,9 +109,10 @@ export interface BuiltStore {
 }
 
 /** Whether a completely received snapshot exists for `index`. */
-export async function hasReceived(place: InstallContext, index: LogIndex): Promise<boolean> {
-  if ((await place.fs.stat(receivedDatabasePath(place.dataDir, index))) !== undefined) return true;
-  return (await readReceivedMarks(place)).some((mark) => mark.index === index);
+export async function hasReceived(context: InstallContext, index: LogIndex): Promise<boolean> {
+  if ((await context.fs.stat(receivedDatabasePath(context.dataDir, index))) !== undefined)
+    return true;
+  return (await readReceivedMarks(context)).some((mark) => mark.index === index);
 }
 
 /**
@@ -121,12 +122,12 @@ export async function hasReceived(place: InstallContext, index: LogIndex): Promi
  *   "CORRUPT" when the database is corrupt
  */
 export async function buildFromReceived(
-  place: InstallContext,
+  context: InstallContext,
   index: LogIndex,
   stop?: AbortSignal,
 ): Promise<BuiltStore> {
-  const { fs, engine, dataDir, warn } = place;
-  const mark = (await readReceivedMarks(place)).find((found) => found.index === index);
+  const { fs, engine, dataDir, warn } = context;
+  const mark = (await readReceivedMarks(context)).find((found) => found.index === index);
   if (mark !== undefined) {
     const directory = join(dataDir.memberDirectory, mark.name);
     const backend = await engine.open({ directory, warn });
@@ -153,7 +154,7 @@ export async function buildFromReceived(
     const fill = persistent ? withCheckpoint({ fs, directory }, importFile) : importFile;
     return fillStore(engine, { directory, warn, fill });
   };
-  return buildStore(place, directoryFor(dataDir, index), { index, open });
+  return buildStore(context, directoryFor(dataDir, index), { index, open });
 }
 
 /** How a store gets its content. */
@@ -206,14 +207,14 @@ export function missingDatabase(path: string, cause?: unknown): StorageError {
  * received stores are left to `ReceivedStores`, which may still have them open.
  */
 export async function adopt(
-  place: InstallContext,
+  context: InstallContext,
   index: LogIndex,
   directory: string,
 ): Promise<void> {
-  const { engine, dataDir } = place;
+  const { engine, dataDir } = context;
   if (engine.capabilities.persistent) await dataDir.useEngineDirectory(basename(directory));
-  await removeDatabases(place, { upTo: index, inUse: index });
-  await removeMark(place, basename(directory));
+  await removeDatabases(context, { upTo: index, inUse: index });
+  await removeMark(context, basename(directory));
 }
 
 /**
@@ -239,12 +240,12 @@ export async function removeDatabases(
 }
 
 /** At a start: removes the stores that were received but never used. */
-export async function removeReceived(place: InstallContext, inUse: string): Promise<void> {
-  for (const { name } of await readReceivedMarks(place)) {
-    await removeMark(place, name);
-    const directory = join(place.dataDir.memberDirectory, name);
+export async function removeReceived(context: InstallContext, inUse: string): Promise<void> {
+  for (const { name } of await readReceivedMarks(context)) {
+    await removeMark(context, name);
+    const directory = join(context.dataDir.memberDirectory, name);
     if (directory !== inUse)
-      await removeStore({ fs: place.fs, directory, skipsPauses: () => true });
+      await removeStore({ fs: context.fs, directory, skipsPauses: () => true });
   }
 }
 

@@ -33,7 +33,7 @@ const KEY = Buffer.concat([bigintToBytes(2n), utf8("_"), bigintToBytes(0n)]);
 
 let path: string;
 let dataDir: DataDir;
-let place: InstallContext;
+let context: InstallContext;
 let leader: Backend;
 const open: ReceivedStores[] = [];
 
@@ -41,7 +41,7 @@ beforeEach(async () => {
   path = await mkdtemp(join(tmpdir(), "kvorum-received-"));
   const engine = await loadEngine("lmdb");
   dataDir = await openDataDir({ fs: nodeFileSystem, dataDir: path, engine: engine.name });
-  place = { fs: nodeFileSystem, engine, dataDir, warn: expect.fail };
+  context = { fs: nodeFileSystem, engine, dataDir, warn: expect.fail };
   leader = await createMemoryEngine().open({ directory: "leader" });
 });
 afterEach(async () => {
@@ -51,7 +51,7 @@ afterEach(async () => {
 });
 
 function receiver(): ReceivedStores {
-  const stores = new ReceivedStores(place, 0);
+  const stores = new ReceivedStores(context, 0);
   open.push(stores);
   return stores;
 }
@@ -75,16 +75,16 @@ async function leftovers(): Promise<string[]> {
 
 test("an engine can say something in the log about a store that came from a leader", async () => {
   const lines: string[] = [];
-  const { engine } = place;
+  const { engine } = context;
   const open: typeof engine.open = (options) => {
     options.warn?.("opened");
     return engine.open(options);
   };
-  place = { ...place, engine: { ...engine, open }, warn: (line) => lines.push(line) };
+  context = { ...context, engine: { ...engine, open }, warn: (line) => lines.push(line) };
   const stores = receiver();
   await stores.receive(INDEX, recordsOf(await leaderAt(INDEX, "new")));
   await stores.close();
-  await (await buildFromReceived(place, INDEX)).backend.close();
+  await (await buildFromReceived(context, INDEX)).backend.close();
   expect(lines).toEqual(["opened", "opened"]);
 });
 
@@ -96,7 +96,7 @@ describe("a leader's records", () => {
     expect(textIn(taken!.backend)).toBe("new");
     expect(stores.take(INDEX)).toBeUndefined();
     await taken!.backend.close();
-    const found = await buildFromReceived(place, INDEX);
+    const found = await buildFromReceived(context, INDEX);
     expect(found.directory).toBe(taken!.directory);
     expect(textIn(found.backend)).toBe("new");
     await found.backend.close();
@@ -112,20 +112,20 @@ describe("a leader's records", () => {
   });
 
   test("are no leftovers once they are whole, and halves are", async () => {
-    const stores = new ReceivedStores(place, 0);
+    const stores = new ReceivedStores(context, 0);
     await stores.receive(INDEX, recordsOf(await leaderAt(INDEX, "new")));
     await stores.close();
     const whole = await leftovers();
     const half = join(dataDir.memberDirectory, `${whole[0]}f`);
     await mkdir(half);
-    expect(await findLeftovers(place, [dataDir.engineDirectory])).toEqual([half]);
+    expect(await findLeftovers(context, [dataDir.engineDirectory])).toEqual([half]);
     expect(whole).toHaveLength(2);
   });
 
   test("that don't fit on the disk leave nothing", async () => {
     const disk = new MemoryDisk();
     disk.capacityBytes = 10;
-    const stores = new ReceivedStores({ ...place, engine: createMemoryEngine({ disk }) }, 0);
+    const stores = new ReceivedStores({ ...context, engine: createMemoryEngine({ disk }) }, 0);
     const arriving = stores.receive(INDEX, recordsOf(await leaderAt(INDEX, "new")));
     await expect(arriving).rejects.toMatchObject({ code: "NO_SPACE" });
     expect(stores.take(INDEX)).toBeUndefined();
@@ -155,17 +155,17 @@ describe("a leader's records", () => {
     await stores.receive(INDEX, recordsOf(await leaderAt(INDEX, "first")));
     const first = stores.take(INDEX)!;
     await stores.receive(INDEX, recordsOf(await leaderAt(INDEX, "twin")));
-    await adopt(place, INDEX, first.directory);
-    expect(await hasReceived(place, INDEX), "the twin").toBe(true);
+    await adopt(context, INDEX, first.directory);
+    expect(await hasReceived(context, INDEX), "the twin").toBe(true);
     await stores.used(INDEX);
-    expect(await hasReceived(place, INDEX)).toBe(false);
+    expect(await hasReceived(context, INDEX)).toBe(false);
     await first.backend.close();
   });
 
   test("that could not be removed after a failure are removed before the next try", async () => {
     const warnings: string[] = [];
     const fs = Object.create(nodeFileSystem);
-    const stores = new ReceivedStores({ ...place, fs, warn: (text) => warnings.push(text) }, 0);
+    const stores = new ReceivedStores({ ...context, fs, warn: (text) => warnings.push(text) }, 0);
     open.push(stores);
     const read = () => {
       fs.list = () => Promise.reject(new Error("too many open files"));
@@ -180,7 +180,7 @@ describe("a leader's records", () => {
   });
 
   test("are given up when the member stops", async () => {
-    const stores = new ReceivedStores(place, 0);
+    const stores = new ReceivedStores(context, 0);
     const silent: ByteSource = { read: () => new Promise(() => {}), end: async () => {} };
     const arriving = stores.receive(INDEX, { form: "records", source: silent });
     const refused = expect(arriving).rejects.toThrow("the member stops");
@@ -194,7 +194,7 @@ describe("a leader's db file", () => {
   async function receive(index: number): Promise<void> {
     const spool = { fs: nodeFileSystem, path: join(path, "spool") };
     const { chunks } = await saveDatabase(await leaderAt(index, "new"), spool);
-    await saveReceivedDatabase(place, { index, arrival: 1 }, chunks);
+    await saveReceivedDatabase(context, { index, arrival: 1 }, chunks);
   }
 
   test("that the log has passed is removed, unless it is being installed", async () => {
@@ -203,7 +203,7 @@ describe("a leader's db file", () => {
     for (const index of [INDEX, INDEX + 1]) {
       await receive(index);
       await stores.discardDatabase(index);
-      expect(await hasReceived(place, index)).toBe(index === INDEX);
+      expect(await hasReceived(context, index)).toBe(index === INDEX);
     }
   });
 
@@ -213,15 +213,15 @@ describe("a leader's db file", () => {
     stores.adopted(INDEX + 1);
     await receive(INDEX);
     await stores.discardDatabase(INDEX);
-    expect(await hasReceived(place, INDEX)).toBe(false);
+    expect(await hasReceived(context, INDEX)).toBe(false);
   });
 
   test("that comes late to an engine that forgets is removed, unless it is built from it", async () => {
-    const stores = new ReceivedStores({ ...place, engine: createMemoryEngine() }, INDEX);
+    const stores = new ReceivedStores({ ...context, engine: createMemoryEngine() }, INDEX);
     for (const index of [INDEX - 1, INDEX]) {
       await receive(index);
       await stores.discardDatabase(index);
-      expect(await hasReceived(place, index)).toBe(index === INDEX);
+      expect(await hasReceived(context, index)).toBe(index === INDEX);
     }
   });
 
@@ -229,9 +229,9 @@ describe("a leader's db file", () => {
     await receive(INDEX);
     const before = await readdir(dataDir.memberDirectory);
     const stop = AbortSignal.abort();
-    await expect(buildFromReceived(place, INDEX, stop)).rejects.toBe(stop.reason);
+    await expect(buildFromReceived(context, INDEX, stop)).rejects.toBe(stop.reason);
     expect(await readdir(dataDir.memberDirectory)).toEqual(before);
-    expect(await hasReceived(place, INDEX)).toBe(true);
+    expect(await hasReceived(context, INDEX)).toBe(true);
   });
 
   test("of a large store gets a checkpoint as it is imported", async () => {
@@ -241,7 +241,7 @@ describe("a leader's db file", () => {
       Array.from({ length: 260 }, (_, i) => ({ bucket: "key", key: keyAt(3 + i), value })),
     );
     await receive(INDEX);
-    const { backend, directory } = await buildFromReceived(place, INDEX);
+    const { backend, directory } = await buildFromReceived(context, INDEX);
     await backend.close();
     expect(await readdir(dataDir.memberDirectory)).toContain(
       `checkpoint-${basename(directory)}.index`,

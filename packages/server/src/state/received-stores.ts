@@ -28,7 +28,7 @@ import { removeStore } from "./remove-store.js";
  * ```
  */
 export class ReceivedStores {
-  readonly #place: InstallContext;
+  readonly #context: InstallContext;
   readonly #complete = new Map<LogIndex, BuiltStore>();
   readonly #arriving = new Map<Promise<void>, StoppableSource>();
   #arrivals = 0;
@@ -44,8 +44,8 @@ export class ReceivedStores {
   #adoptedIndex: LogIndex;
 
   /** @param startIndex the index of the store that the member has started with */
-  constructor(place: InstallContext, startIndex: LogIndex) {
-    this.#place = place;
+  constructor(context: InstallContext, startIndex: LogIndex) {
+    this.#context = context;
     this.#adoptedIndex = startIndex;
   }
 
@@ -57,7 +57,7 @@ export class ReceivedStores {
   async receive(index: LogIndex, { form, source }: ArrivingStore): Promise<void> {
     const stoppable = new StoppableSource(source);
     const openerOf = form === "files" ? openerOfFiles : openerOfRecords;
-    const arrival = this.#receive({ index, open: openerOf(stoppable, this.#place) });
+    const arrival = this.#receive({ index, open: openerOf(stoppable, this.#context) });
     this.#arriving.set(arrival, stoppable);
     try {
       await arrival;
@@ -106,7 +106,7 @@ export class ReceivedStores {
    * @throws errors of the file system
    */
   async discardDatabase(index: LogIndex): Promise<void> {
-    const { fs, engine, dataDir } = this.#place;
+    const { fs, engine, dataDir } = this.#context;
     // A non-persistent engine is rebuilt from this very file at each start.
     if (!engine.capabilities.persistent && index === this.#adoptedIndex) return;
     if (index > this.#adoptedIndex && index <= (this.#claimed ?? 0)) return;
@@ -131,8 +131,8 @@ export class ReceivedStores {
     await this.#removeFailed();
     let store: BuiltStore | undefined;
     try {
-      store = await buildStore(this.#place, name, content);
-      await markReceived(this.#place, name);
+      store = await buildStore(this.#context, name, content);
+      await markReceived(this.#context, name);
     } catch (error) {
       // Report the first error, not those of the cleanup.
       await store?.backend.close().catch(() => {});
@@ -146,11 +146,11 @@ export class ReceivedStores {
   }
 
   async #removeFailed(): Promise<void> {
-    const { fs, dataDir, warn } = this.#place;
+    const { fs, dataDir, warn } = this.#context;
     for (const name of this.#failed.splice(0)) {
       const directory = join(dataDir.memberDirectory, name);
       try {
-        await removeMark(this.#place, name);
+        await removeMark(this.#context, name);
         await removeStore({ fs, directory });
       } catch (error) {
         this.#failed.push(name);
@@ -161,7 +161,7 @@ export class ReceivedStores {
 
   /** A directory name that differs from the one in use and from those of other transfers. */
   #nameFor(index: LogIndex): string {
-    const inUse = basename(this.#place.dataDir.engineDirectory);
+    const inUse = basename(this.#context.dataDir.engineDirectory);
     let name: string;
     do {
       this.#arrivals++;
@@ -171,9 +171,9 @@ export class ReceivedStores {
   }
 
   async #discard({ backend, directory }: BuiltStore): Promise<void> {
-    await removeMark(this.#place, basename(directory));
+    await removeMark(this.#context, basename(directory));
     await backend.close();
-    await removeStore({ fs: this.#place.fs, directory });
+    await removeStore({ fs: this.#context.fs, directory });
   }
 }
 

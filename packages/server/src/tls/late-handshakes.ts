@@ -1,5 +1,5 @@
 import type { Server, TLSSocket } from "node:tls";
-import { type Timer, waitForSign } from "@kvorum/base";
+import { startLivenessTimer, type Timer } from "@kvorum/base";
 import { nodeClock } from "@kvorum/base/node";
 
 /** The fraction of the handshake time-out after which Node's timer fires. */
@@ -30,7 +30,7 @@ export class LateHandshakes {
 
   /** Node's timer fired for `socket`. Calls `onSilence` unless the handshake finishes in time. */
   wait(socket: TLSSocket, onSilence: () => void): void {
-    const timer = waitForSign(nodeClock, this.#timeoutMs * (1 - NODE_PART), () => {
+    const timer = startLivenessTimer(nodeClock, this.#timeoutMs * (1 - NODE_PART), () => {
       this.#forget(socket);
       onSilence();
     });

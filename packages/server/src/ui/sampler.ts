@@ -12,7 +12,7 @@ interface Record {
   last: Reading | undefined;
   problem: string | null;
   /** Resolves when the current reading has ended. */
-  underWay?: Promise<void> | undefined;
+  inFlight?: Promise<void> | undefined;
 }
 
 /**
@@ -76,10 +76,10 @@ export class Sampler {
   async #read(asker: Asker): Promise<void> {
     const readings = this.#members.map((member) => {
       const record = this.#recordOf(String(member.ID));
-      record.underWay ??= this.#readOne(member, asker).then(() => {
-        record.underWay = undefined;
+      record.inFlight ??= this.#readOne(member, asker).then(() => {
+        record.inFlight = undefined;
       });
-      return record.underWay;
+      return record.inFlight;
     });
     await Promise.all(readings);
   }

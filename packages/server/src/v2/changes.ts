@@ -91,7 +91,7 @@ export class Changes {
     access = this.#options.access,
   ): Promise<V2Event[]> {
     const { replica, clock } = this.#options;
-    await this.#fairness.giveWay();
+    await this.#fairness.yieldTurn();
     // From the second attempt on the replica is at least as new as the request.
     for (let attempt = 1; ; attempt++) {
       if (this.#isStopped) throw apiError("stopped");

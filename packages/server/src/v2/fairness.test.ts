@@ -124,7 +124,7 @@ test.each([
   const waiting = { response: { $case: "responseRange", value: { kvs: [{ modRevision: 5 }] } } };
   for (const index of [1, 2]) {
     fairness.made({ index, tookMs }, [waiting as etcdserverpb.ResponseOp]);
-    await fairness.giveWay();
+    await fairness.yieldTurn();
   }
   expect(waits).toEqual([waitMs]);
 });

@@ -25,7 +25,7 @@ export class Fairness {
   }
 
   /** Before a change. */
-  async giveWay(): Promise<void> {
+  async yieldTurn(): Promise<void> {
     const index = this.#leftIndex;
     this.#leftIndex = 0;
     if (index > 0) await this.#replica.reachedWithin(index, this.#leftMs);

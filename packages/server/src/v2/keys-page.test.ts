@@ -41,7 +41,7 @@ test("reads that come at once are spread over turns of the event loop", async ()
   const done = vi.fn(() => clock.stall(4));
   const page = new KeysPage({
     clock,
-    figures: { done },
+    stats: { done },
     access: { clusterId: "1", standing: () => ({}) },
     replica: { loaded: async () => {}, basis: { index: 1, nowMs: 0, tree: new Tree() } },
   } as unknown as KeysPageOptions);

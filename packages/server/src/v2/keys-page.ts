@@ -18,7 +18,7 @@ export interface KeysPageOptions {
   readonly access: V2Access;
   readonly replica: Replica;
   readonly changes: Changes;
-  readonly figures: StoreStats;
+  readonly stats: StoreStats;
   readonly clock: Clock;
 }
 
@@ -29,14 +29,14 @@ const FORM = /^\s*application\/x-www-form-urlencoded\s*(;|$)/i;
 /** Serves /v2/keys: reads from the replica, changes by transactions, watches of the replica. */
 export class KeysPage {
   readonly #options: KeysPageOptions;
-  readonly #turns: WorkQueue;
+  readonly #workQueue: WorkQueue;
   /** Ends each watch that is open. */
   readonly #watching = new Set<() => void>();
   #told: { readonly event: V2Event; readonly line: Buffer } | undefined;
 
   constructor(options: KeysPageOptions) {
     this.#options = options;
-    this.#turns = new WorkQueue("v2_reads", options.clock);
+    this.#workQueue = new WorkQueue("v2_reads", options.clock);
   }
 
   stop(): void {
@@ -45,7 +45,7 @@ export class KeysPage {
 
   async serve(exchange: Exchange): Promise<void> {
     if (!admitMethods(exchange, ["HEAD", "GET", "PUT", "POST", "DELETE"])) return;
-    const { access, replica, changes, figures } = this.#options;
+    const { access, replica, changes, stats } = this.#options;
     exchange.response.setHeader("X-Etcd-Cluster-ID", access.clusterId);
     const giveUp = new AbortController();
     if (exchange.method !== "GET") {
@@ -62,7 +62,7 @@ export class KeysPage {
       else
         this.#answer(exchange, request, await changes.make(request, giveUp, exchange.call?.access));
     } catch (error) {
-      if (request !== undefined) figures.failed(request);
+      if (request !== undefined) stats.failed(request);
       refuse(exchange, error);
     }
   }
@@ -87,13 +87,13 @@ export class KeysPage {
       },
     };
     const answer = () => this.#answer(exchange, request, readKey(replica.basis, request));
-    await this.#turns.run(call, answer);
+    await this.#workQueue.run(call, answer);
   }
 
   #answer(exchange: Exchange, request: KeyRequest, event: V2Event): void {
     const { action, node, prevNode } = event;
     const isRead = action === "get";
-    this.#options.figures.done(event);
+    this.#options.stats.done(event);
     this.#setPosition(exchange, isRead ? this.#options.replica.basis.index : node.modifiedIndex!);
     const isBare = request.noValueOnSuccess && /^(set|compareAndSwap|create|update)$/.test(action);
     const isNew = action === "create" || (action === "set" && prevNode === undefined);

@@ -5,7 +5,7 @@ export const v2Limits = {
   historyCharactersMax: 16_000_000,
   /** Changes from this member's clients that may be queued; more are refused. */
   changesWaitingMax: 10_000,
-  /** Attempts of a change before its member asks the others to give way. */
+  /** Attempts of a change before its member asks the others to yield. */
   quietAttempts: 2,
   /**
    * How long they wait for its change, in durations of their own last change. Source: a leader's

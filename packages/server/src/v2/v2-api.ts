@@ -43,12 +43,11 @@ export class V2Api {
     const { access, clock, logger } = options;
     const replica = new Replica(options);
     const changes = new Changes({ access, replica, clock, logger });
-    const figures = new StoreStats();
+    const stats = new StoreStats();
     this.#replica = replica;
     this.#changes = changes;
-    this.#keys = new KeysPage({ access, replica, changes, figures, clock });
-    const store = () =>
-      figures.json({ expired: changes.expired, watchers: replica.watchers.count });
+    this.#keys = new KeysPage({ access, replica, changes, stats, clock });
+    const store = () => stats.json({ expired: changes.expired, watchers: replica.watchers.count });
     this.#stats = new StatsPage({ access, clock, store });
   }
 

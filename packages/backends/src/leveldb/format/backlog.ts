@@ -81,9 +81,9 @@ function msOfByte(levels: Levels): number {
     const sizeBytes = sizeOf(level);
     if (bytes <= sizeBytes) continue;
     const workMs = workMsOf(levels, level);
-    const wholeRoom = (STOP_SCORE - 1) * sizeBytes;
-    const room = Math.max(1, STOP_SCORE * sizeBytes - bytes);
-    slowest = Math.max(slowest, workMs / room - workMs / wholeRoom);
+    const fullHeadroomBytes = (STOP_SCORE - 1) * sizeBytes;
+    const headroomBytes = Math.max(1, STOP_SCORE * sizeBytes - bytes);
+    slowest = Math.max(slowest, workMs / headroomBytes - workMs / fullHeadroomBytes);
   }
   return Math.min(LEVELDB_PACE_MS_OF_BYTE_MAX, slowest);
 }

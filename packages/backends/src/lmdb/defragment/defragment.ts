@@ -9,7 +9,7 @@ import {
   LMDB_EMPTY_COPY_BYTES,
   LMDB_SLEEP_RATIO,
 } from "../../limits.js";
-import { checkRoom } from "../../os/check-free-space.js";
+import { checkFreeSpace } from "../../os/check-free-space.js";
 import { syncDirectory } from "../../os/directory.js";
 import { BackendError, type DefragmentProgress } from "../../port.js";
 import type { Commits, Result, Work } from "../commit/messages.js";
@@ -83,7 +83,10 @@ async function writeCopy(
   onProgress: (progress: DefragmentProgress) => void,
 ): Promise<void> {
   // LMDB ends the process with a signal when it can't make its files.
-  await checkRoom(host.directory, statOf(host.environment).sizeInUseBytes + LMDB_EMPTY_COPY_BYTES);
+  await checkFreeSpace(
+    host.directory,
+    statOf(host.environment).sizeInUseBytes + LMDB_EMPTY_COPY_BYTES,
+  );
   await ask(host, { kind: "beginCopy" });
   const file = await open(path, "r+");
   try {
@@ -115,7 +118,7 @@ async function copyInSteps(
   for (let isComplete = false; !isComplete; ) {
     host.check();
     onProgress({ doneBytes, totalBytes });
-    await checkRoom(host.directory, totalBytes - doneBytes);
+    await checkFreeSpace(host.directory, totalBytes - doneBytes);
     const startMs = performance.now();
     const { copied } = await ask(host, { kind: "copyStep" });
     isComplete = copied!.isComplete;

@@ -82,7 +82,7 @@ function addLargeValues(leaf: Buffer, pages: number[]): void {
     const keyEnd = node + NODE_BYTES + leaf.readUInt16LE(node + 6);
     if (keyEnd + 8 > leaf.length) continue;
     const count = Math.ceil((HEADER_BYTES + leaf.readUInt32LE(node)) / leaf.length);
-    const room = READ_AHEAD_PAGES_MAX - pages.length;
-    pages.push(...pagesFrom(leaf.readUIntLE(keyEnd, 6), Math.min(count, room)));
+    const pagesLeft = READ_AHEAD_PAGES_MAX - pages.length;
+    pages.push(...pagesFrom(leaf.readUIntLE(keyEnd, 6), Math.min(count, pagesLeft)));
   }
 }

@@ -16,7 +16,7 @@ export interface CorruptionOptions {
 }
 
 interface CheckOptions {
-  readonly place: CheckpointLocation & CorruptionOptions;
+  readonly checkpoints: CheckpointLocation & CorruptionOptions;
   /** The last revision that the start took from the checkpoint. */
   readonly upTo: number;
   readonly isStopped: () => boolean;
@@ -27,12 +27,12 @@ interface CheckOptions {
 /** Scrubs the records that the start skipped, to find corruption even if no client reads them. */
 export async function checkRecords(
   { records, clock }: StoreState,
-  { place, upTo, isStopped, isCompacting, log }: CheckOptions,
+  { checkpoints, upTo, isStopped, isCompacting, log }: CheckOptions,
 ): Promise<void> {
-  const { fs, path, onCorruption, isCorruption = () => true } = place;
+  const { fs, path, onCorruption, isCorruption = () => true } = checkpoints;
   const pace = { pauseFactor: () => limits.pauseFactor, isStopped };
   // Old records can be counted only after the compaction that the start is about to resume.
-  while (records.sizes.doubtfulUpTo !== -1 && !isStopped()) {
+  while (records.sizes.maybeDeletedUpTo !== -1 && !isStopped()) {
     await pause(clock, limits.pauseMsMax);
     if (!isCompacting()) break;
   }

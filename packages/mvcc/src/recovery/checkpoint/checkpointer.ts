@@ -43,7 +43,7 @@ export interface CurrentCheckpoint {
 }
 
 export interface CheckpointerOptions {
-  readonly place: CheckpointOptions;
+  readonly checkpoints: CheckpointOptions;
   /** The one that the store was opened with. */
   readonly loaded: CurrentCheckpoint | undefined;
   /**
@@ -99,7 +99,7 @@ export class Checkpointer {
   constructor(state: StoreState, options: CheckpointerOptions) {
     this.#state = state;
     this.#options = options;
-    const { place, loaded } = options;
+    const { checkpoints, loaded } = options;
     if (loaded !== undefined) {
       this.#use(loaded);
       const upTo = loaded.deltaEnd.revision;
@@ -109,7 +109,7 @@ export class Checkpointer {
       if (this.#delta === undefined && this.#inFlight === undefined) this.#settled.forget();
       else this.#settled.add(generation);
     });
-    const periodMs = place.lookIntervalMs ?? limits.lookIntervalMs;
+    const periodMs = checkpoints.lookIntervalMs ?? limits.lookIntervalMs;
     this.#timer = state.clock.every(periodMs, () => this.#startDueWork());
   }
 
@@ -153,7 +153,7 @@ export class Checkpointer {
     await this.#inFlight;
     await this.#extending;
     this.#isOutdated = false;
-    const { stopSinceBytesMin = limits.stopSinceBytesMin } = this.#options.place;
+    const { stopSinceBytesMin = limits.stopSinceBytesMin } = this.#options.checkpoints;
     if (this.#isStopped) return;
     if (this.#isDueBeforeStop()) await this.#begin();
     else if (isDeltaDue(this.#standing(), stopSinceBytesMin)) await this.#extend(() => 0);
@@ -199,16 +199,16 @@ export class Checkpointer {
 
   #use(checkpoint: CurrentCheckpoint): void {
     const { header, sizeBytes, tombstonesEnd, deltaEnd } = checkpoint;
-    const { place } = this.#options;
-    this.#current = { ...checkpoint, notes: new TombstoneLog(place, header, tombstonesEnd) };
-    this.#delta = new Delta(place, sizeBytes, deltaEnd);
+    const { checkpoints } = this.#options;
+    this.#current = { ...checkpoint, notes: new TombstoneLog(checkpoints, header, tombstonesEnd) };
+    this.#delta = new Delta(checkpoints, sizeBytes, deltaEnd);
     this.#failedAtNotesBytes = 0;
   }
 
   #startDueWork(): void {
     if (this.#isStopped) return;
-    const { place } = this.#options;
-    const { deltaSinceBytesMin = limits.deltaSinceBytesMin } = place;
+    const { checkpoints } = this.#options;
+    const { deltaSinceBytesMin = limits.deltaSinceBytesMin } = checkpoints;
     const standing = this.#standing();
     const mayExtend = this.#extending === undefined && !this.#isReplacing;
     if (mayExtend && isDeltaDue(standing, deltaSinceBytesMin)) {
@@ -244,7 +244,7 @@ export class Checkpointer {
         rethrowInvariant(error);
         this.#delta = undefined;
         if (this.#isStopped) return;
-        if (isLoss(error)) this.#options.place.onCorruption?.(error);
+        if (isLoss(error)) this.#options.checkpoints.onCorruption?.(error);
         else this.#failed("failed to extend the checkpoint of the index", error);
       })
       .finally(() => {
@@ -257,7 +257,7 @@ export class Checkpointer {
     const { put = this.#failedAtPut, sizeBytes: checkpointBytes = 0 } = this.#current ?? {};
     const checkpointPut = put.count > this.#failedAtPut.count ? put : this.#failedAtPut;
     const { sizes } = this.#state.records;
-    const { place: options } = this.#options;
+    const { checkpoints: options } = this.#options;
     const notesBytes = (this.#current?.notes.sizeBytes ?? 0) - this.#failedAtNotesBytes;
     const delta = this.#delta;
     return { sizes, checkpointBytes, checkpointPut, notesBytes, delta, options };
@@ -310,7 +310,7 @@ export class Checkpointer {
       return currentRevision;
     };
     const source = { index, sizes: records.sizes, header, slice, flush, delta };
-    const written = await writeCheckpoint(this.#options.place, source);
+    const written = await writeCheckpoint(this.#options.checkpoints, source);
     if (written === undefined) return;
     this.#passedOver = 0;
     const replaced = this.#current;
@@ -328,7 +328,7 @@ export class Checkpointer {
   }
 
   #failed(message: string, error: unknown): void {
-    const { path } = this.#options.place;
+    const { path } = this.#options.checkpoints;
     this.#options.log?.(`${message}; a start may take longer`, {
       path,
       error: String(error),

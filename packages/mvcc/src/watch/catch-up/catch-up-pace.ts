@@ -9,7 +9,7 @@ import { type LogSlice, lowerBound } from "./event-log.js";
  * turn stop at the same revision, so that they keep sharing reads and responses.
  */
 export class CatchUpPace {
-  readonly #ownShare: TimeBudget;
+  readonly #ownBudget: TimeBudget;
   readonly #core: WatchCore;
   /** The store's revision in the last turn, and that turn's time per byte of history. */
   #lastRevision: MainRevision = 0;
@@ -17,11 +17,11 @@ export class CatchUpPace {
 
   constructor(core: WatchCore) {
     this.#core = core;
-    this.#ownShare = new TimeBudget(core.clock);
+    this.#ownBudget = new TimeBudget(core.clock);
   }
 
-  get share(): TimeBudget {
-    return this.#core.source.timeBudget ?? this.#ownShare;
+  get timeBudget(): TimeBudget {
+    return this.#core.source.timeBudget ?? this.#ownBudget;
   }
 
   /** Calls `serve` with the slice, cut where a watcher at `from` should stop in this turn. */
@@ -35,14 +35,14 @@ export class CatchUpPace {
     const { part, bytes } = this.#cut(slice, from);
     const startMs = clock.nowMs();
     serve(part);
-    this.share.notePiece(startMs);
+    this.timeBudget.notePiece(startMs);
     this.#lastRevision = source.currentRevision;
     this.#msPerByte = bytes === 0 ? 0 : (clock.nowMs() - startMs) / bytes;
   }
 
   #cut(slice: LogSlice, from: MainRevision): { readonly part: LogSlice; readonly bytes: number } {
     const { bytesMin, gainFactor } = watchLimits.shortTurn;
-    const bytesMax = Math.max(bytesMin, this.share.ms / this.#msPerByte);
+    const bytesMax = Math.max(bytesMin, this.timeBudget.ms / this.#msPerByte);
     const nextMin = from + gainFactor * (this.#core.source.currentRevision - this.#lastRevision);
     const { revisions } = slice;
     let bytes = 0;

@@ -90,7 +90,7 @@ export class CatchUp {
     const slice = this.#slices.find(from, this.#core.source);
     if (slice !== undefined) {
       this.#serveFromHistory(chosen, slice, from);
-      this.#pace.share.soon(this.#turn);
+      this.#pace.timeBudget.soon(this.#turn);
       return;
     }
     this.#dropPassedSlices();
@@ -212,7 +212,7 @@ export class CatchUp {
       }
       this.#serveFromHistory(chosen, this.#slices.add({ ...read, from }), from);
     }
-    this.#pace.share.soon(this.#turn);
+    this.#pace.timeBudget.soon(this.#turn);
   }
 
   #serveFromHistory(chosen: readonly Watcher[], slice: LogSlice, from: MainRevision): void {

@@ -30,7 +30,7 @@ export function bootOptions(
       extensive: false,
       clock: nodeClock,
       featureGates: {} as never,
-      figures: () => ({}),
+      stats: () => ({}),
       facts: () => ({
         serverVersion: "",
         runtimeVersion: "",

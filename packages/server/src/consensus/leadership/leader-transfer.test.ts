@@ -97,7 +97,7 @@ test("a leader gives way to a voter that is connected and has all entries", asyn
     { match: COMMITTED, away: true },
     { match: COMMITTED },
   ]);
-  await transfer.giveWay("unfit", {});
+  await transfer.yieldLeadership("unfit", {});
   expect(targets).toEqual([4n]);
 });
 
@@ -106,12 +106,12 @@ test("it stays while there is none, and says so once", async () => {
   const { transfer, targets, lines } = leading([other]);
   for (const change of [{}, { match: COMMITTED }]) {
     Object.assign(other, change);
-    await transfer.giveWay("unfit", {}, 40);
+    await transfer.yieldLeadership("unfit", {}, 40);
   }
   expect(targets).toEqual([]);
   expect(lines).toEqual(["unfit"]);
   other.applied = 40;
-  await transfer.giveWay("unfit", {}, 40);
+  await transfer.yieldLeadership("unfit", {}, 40);
   expect(targets).toEqual([2n]);
 });
 
@@ -132,7 +132,7 @@ test("one that leads again gives way once a minute at most", async () => {
   for (const waitMs of [0, 59_000, 1_000]) {
     Object.assign(node, { leader: 1n, isLeader: true });
     clock.advance(waitMs);
-    await transfer.giveWay("unfit", {});
+    await transfer.yieldLeadership("unfit", {});
   }
   expect(targets).toEqual([2n, 2n]);
 });

@@ -8,8 +8,8 @@ import type { Peers } from "../peers.js";
 /** How often the transfer's outcome is polled. */
 const CHECK_MS = 10;
 
-/** Spaces out `giveWay` attempts. Otherwise a cluster of unfit members would keep electing. */
-const GIVE_WAY_INTERVAL_MS = 60_000;
+/** Spaces out `yieldLeadership` attempts, or a cluster of unfit members would keep electing. */
+const YIELD_INTERVAL_MS = 60_000;
 
 /**
  * How many election time-outs a client waits. The core aborts a transfer after one, but a target
@@ -43,7 +43,7 @@ interface Voter {
 /** Hands leadership from this member to another. */
 export class LeaderTransfer {
   readonly #options: LeaderTransferOptions;
-  #givesWayFromMs = Number.NEGATIVE_INFINITY;
+  #yieldsFromMs = Number.NEGATIVE_INFINITY;
   /** The earliest time to log again that there is no successor. */
   #complainsFromMs = Number.NEGATIVE_INFINITY;
 
@@ -81,19 +81,23 @@ export class LeaderTransfer {
    * keeps running, since the quorum may need it.
    * @param reason logged as an error, with `fields`
    */
-  async giveWay(reason: string, fields: LogFields, appliedMin: LogIndex = 0): Promise<void> {
+  async yieldLeadership(
+    reason: string,
+    fields: LogFields,
+    appliedMin: LogIndex = 0,
+  ): Promise<void> {
     const { consensus, clock, logger } = this.#options;
     const nowMs = clock.nowMs();
-    if (!consensus.node.isLeader || nowMs < this.#givesWayFromMs) return;
+    if (!consensus.node.isLeader || nowMs < this.#yieldsFromMs) return;
     const target = this.successor(appliedMin);
     if (target === undefined && nowMs < this.#complainsFromMs) return;
-    this.#complainsFromMs = nowMs + GIVE_WAY_INTERVAL_MS;
+    this.#complainsFromMs = nowMs + YIELD_INTERVAL_MS;
     logger.error(reason, {
       ...fields,
       "transferee-member-id": target === undefined ? "none" : hexId(target),
     });
     if (target === undefined) return;
-    this.#givesWayFromMs = nowMs + GIVE_WAY_INTERVAL_MS;
+    this.#yieldsFromMs = nowMs + YIELD_INTERVAL_MS;
     await this.#tryMoveTo(target, this.#deadlineMs(1));
   }
 

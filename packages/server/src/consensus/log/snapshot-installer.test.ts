@@ -64,9 +64,9 @@ async function leaderAt(index: number) {
 /** A member that has received a leader's store, and has saved its snapshot. */
 async function follower() {
   const parts = await newMember();
-  const place = installContext(parts.options, parts.disk.dataDir);
-  const received = new ReceivedStores(place, 0);
-  const { taker, compactor } = wireSnapshots({
+  const context = installContext(parts.options, parts.disk.dataDir);
+  const received = new ReceivedStores(context, 0);
+  const { installer, compactor } = wireSnapshots({
     parts,
     received,
     consensus: {} as Consensus,
@@ -74,16 +74,16 @@ async function follower() {
     peers: { connect() {}, membersChanged() {} } as unknown as Peers,
   });
   onTestFinished(async () => {
-    await Promise.all([compactor.stop(), taker.stop(), received.close()]);
+    await Promise.all([compactor.stop(), installer.stop(), received.close()]);
   });
   await received.receive(INDEX, recordsOf(await leaderAt(INDEX)));
-  await taker.save(SNAPSHOT);
-  return { parts, place, received, taker };
+  await installer.save(SNAPSHOT);
+  return { parts, context, received, installer };
 }
 
 test("an install brings the leader's users and position, and a start finds its store", async () => {
-  const { parts, taker } = await follower();
-  await taker.install(SNAPSHOT, new AbortController().signal);
+  const { parts, installer } = await follower();
+  await installer.install(SNAPSHOT, new AbortController().signal);
   expect(parts.opened.auth.isEnabled).toBe(true);
   // The next commit writes it into the engine.
   expect(parts.position.current).toEqual({ index: INDEX, term: 3 });
@@ -93,10 +93,10 @@ test("an install brings the leader's users and position, and a start finds its s
 });
 
 test("a stop ends the reading of the new store, which the next start finds in place", async () => {
-  const { parts, taker } = await follower();
+  const { parts, installer } = await follower();
   const before = parts.opened.engineDirectory;
   const stop = AbortSignal.abort();
-  await expect(taker.install(SNAPSHOT, stop)).rejects.toBe(stop.reason);
+  await expect(installer.install(SNAPSHOT, stop)).rejects.toBe(stop.reason);
   expect(parts.opened.engineDirectory).toBe(before);
   // The old store's last commit bears the snapshot's position, so no start may open it.
   const { fs, dataDir, engine } = parts.options;
@@ -105,18 +105,18 @@ test("a stop ends the reading of the new store, which the next start finds in pl
 });
 
 test("the store of a saved snapshot stays when Raft ignores the same one again", async () => {
-  const { place, received } = await follower();
+  const { context, received } = await follower();
   await received.discard(INDEX);
-  expect(await hasReceived(place, INDEX)).toBe(true);
+  expect(await hasReceived(context, INDEX)).toBe(true);
 });
 
 test("an install leaves what has arrived of later snapshots", async () => {
-  const { place, received, taker } = await follower();
+  const { context, received, installer } = await follower();
   await received.receive(INDEX + 1, recordsOf(await leaderAt(INDEX + 1)));
   const spool = { fs: new MemoryFileSystem(), path: "/spool" };
   const { chunks } = await saveDatabase(await leaderAt(INDEX + 2), spool);
-  await saveReceivedDatabase(place, { index: INDEX + 2, arrival: 1 }, chunks);
-  await taker.install(SNAPSHOT, new AbortController().signal);
-  const kept = await Promise.all([0, 1, 2].map((later) => hasReceived(place, INDEX + later)));
+  await saveReceivedDatabase(context, { index: INDEX + 2, arrival: 1 }, chunks);
+  await installer.install(SNAPSHOT, new AbortController().signal);
+  const kept = await Promise.all([0, 1, 2].map((later) => hasReceived(context, INDEX + later)));
   expect(kept).toEqual([false, true, true]);
 });

@@ -13,7 +13,7 @@ import type { SnapshotSink } from "../ready-loop.js";
 import type { LogCompactor } from "./log-compactor.js";
 
 export interface SnapshotInstallerOptions {
-  readonly place: InstallContext;
+  readonly context: InstallContext;
   readonly received: ReceivedStores;
   readonly opened: OpenedStore;
   readonly opening: OpenStoreOptions;
@@ -41,7 +41,7 @@ export class SnapshotInstaller implements SnapshotSink {
 
   constructor(options: SnapshotInstallerOptions) {
     this.#options = options;
-    this.#directory = options.place.dataDir.engineDirectory;
+    this.#directory = options.context.dataDir.engineDirectory;
   }
 
   /** True while a snapshot is replacing the store's content. */
@@ -74,16 +74,16 @@ export class SnapshotInstaller implements SnapshotSink {
   }
 
   async #install({ metadata, data }: Snapshot, stop: AbortSignal): Promise<Position> {
-    const { place, received, opened, opening, cluster, logger, onPosition } = this.#options;
+    const { context, received, opened, opening, cluster, logger, onPosition } = this.#options;
     const { index } = metadata;
     logger.info("applying snapshot", { "incoming-leader-snapshot-index": index });
     this.#options.onBegin(decodeMembership(data).members);
     const { backend, directory } =
-      received.take(index) ?? (await buildFromReceived(place, index, stop));
+      received.take(index) ?? (await buildFromReceived(context, index, stop));
     logger.info("applySnapshot: opened snapshot backend", { "snapshot-index": index });
     const position = readPosition((bucket, key) => backend.get(bucket, key));
     await received.used(index);
-    await adopt(place, index, directory);
+    await adopt(context, index, directory);
     received.adopted(index);
     onPosition(position);
     await replaceContent(opened, opening, { backend, directory }, stop);
@@ -101,10 +101,10 @@ export class SnapshotInstaller implements SnapshotSink {
 
   /** Removes an old engine's files in the background. */
   #remove(directory: string): void {
-    const { place, clock, logger } = this.#options;
+    const { context, clock, logger } = this.#options;
     const skipsPauses = () => this.#isStopped;
     this.#removing = this.#removing
-      .then(() => removeStore({ fs: place.fs, directory, clock, skipsPauses }))
+      .then(() => removeStore({ fs: context.fs, directory, clock, skipsPauses }))
       .catch((error: unknown) => {
         rethrowInvariant(error);
         const text = "failed to remove the files of the engine before the snapshot";

@@ -173,7 +173,7 @@ export class Proposer {
     const sent = this.#sent.find(entries);
     return entries.filter(({ data }, i) => {
       const owner = data === sent?.data[i] ? this.#pending.ownerOf(sent.ids[i]!) : undefined;
-      return owner !== undefined && !isUnwanted(owner) && owner.isHarmfulLate !== true;
+      return owner !== undefined && !isUnwanted(owner) && owner.isResendUnsafe !== true;
     });
   }
 

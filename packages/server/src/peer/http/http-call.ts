@@ -1,5 +1,5 @@
 import type { ClientRequest, IncomingHttpHeaders, IncomingMessage } from "node:http";
-import { type Clock, GatheredBytes, messageOf, waitForSign } from "@kvorum/base";
+import { type Clock, GatheredBytes, messageOf, startLivenessTimer } from "@kvorum/base";
 import { PeerError } from "../peer-error.js";
 import type { Dialer, DialRequest } from "./dialer.js";
 
@@ -28,7 +28,7 @@ export async function callPeer(
 ): Promise<HttpAnswer> {
   const request = openRequest(dialer, call);
   let late: PeerError | undefined;
-  const timer = waitForSign(clock, call.timeoutMs, () => {
+  const timer = startLivenessTimer(clock, call.timeoutMs, () => {
     const limit = `no answer within ${call.timeoutMs} ms`;
     late = new PeerError("TIMED_OUT", `${call.method} ${call.url}${call.path}: ${limit}`);
     request.destroy(late);

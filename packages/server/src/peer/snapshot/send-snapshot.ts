@@ -1,5 +1,5 @@
 import type { ClientRequest, IncomingMessage } from "node:http";
-import { hexId, type Timer, waitForSign } from "@kvorum/base";
+import { hexId, startLivenessTimer, type Timer } from "@kvorum/base";
 import type { Message } from "@kvorum/raft";
 import { frameMessage } from "../codec/message-stream-codec.js";
 import { KeptConnections } from "../http/dialer.js";
@@ -158,7 +158,7 @@ async function upload(
   const watch = (limitMs: number) => {
     stall?.clear();
     const stop = () => request.destroy(new PeerError("TIMED_OUT", "i/o timeout"));
-    stall = waitForSign(clock, limitMs, stop);
+    stall = startLivenessTimer(clock, limitMs, stop);
   };
   // An answer that comes before the end is a refusal: the rest need not be sent.
   const answer = answerOf(request);

@@ -106,7 +106,7 @@ export class StreamWriter {
     return true;
   }
 
-  /** Takes a message for the next `flush`; false when there is no room or no connection. */
+  /** Takes a message for the next `flush`; false if the buffer is full or not connected. */
   add(message: Message): boolean {
     const connection = this.#connection;
     if (connection === undefined) return false;

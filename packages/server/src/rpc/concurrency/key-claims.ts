@@ -79,7 +79,7 @@ export class KeyClaims {
     sharers.deleting = deleting;
     // Not the caller's signal: it is usually aborted, which would drop the request.
     // While this member is cut off, the caller may win with the same key at another.
-    const caller = { ...leaving.caller, signal: deleting.signal, isHarmfulLate: true };
+    const caller = { ...leaving.caller, signal: deleting.signal, isResendUnsafe: true };
     try {
       await this.#client.txn(caller, {
         compare: [wasCreatedAt(key, leaving.createRevision), ...leaving.conditions],

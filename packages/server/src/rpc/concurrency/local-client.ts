@@ -28,7 +28,7 @@ export interface Caller {
   /** Aborted, with an ApiError, when nobody waits for the answer any more. */
   readonly signal?: AbortSignal;
   /** See `ProposalOwner`. */
-  readonly isHarmfulLate?: boolean;
+  readonly isResendUnsafe?: boolean;
 }
 
 export interface LocalClientOptions {
@@ -121,8 +121,8 @@ export function hasCallerGone(call: UnaryCall): boolean {
 }
 
 /** Whether the member makes this call itself, and would rather lose it than have it delayed. */
-export function isHarmfulLate(call: UnaryCall): boolean {
-  return call instanceof LocalCall && call.isHarmfulLate;
+export function isResendUnsafe(call: UnaryCall): boolean {
+  return call instanceof LocalCall && call.isResendUnsafe;
 }
 
 const RANGE = "/etcdserverpb.KV/Range";
@@ -162,8 +162,8 @@ class LocalCall implements UnaryCall {
     return this.#options.caller.signal?.aborted === true;
   }
 
-  get isHarmfulLate(): boolean {
-    return this.#options.caller.isHarmfulLate === true;
+  get isResendUnsafe(): boolean {
+    return this.#options.caller.isResendUnsafe === true;
   }
 
   cancel(): void {

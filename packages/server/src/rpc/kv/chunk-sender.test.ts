@@ -24,7 +24,7 @@ function member() {
         seen.open--;
       }
     }
-    const call = { peer: { room: { isShort: true } }, cancelled: false } as StreamCall;
+    const call = { peer: { sendBuffer: { isShort: true } }, cancelled: false } as StreamCall;
     const sent: unknown[] = [];
     const sendChunk = (_: unknown, { kvs }: { kvs: readonly Uint8Array[] }) => {
       sent.push(kvs[0]![0]);

@@ -31,7 +31,7 @@ import type { ReadOwner } from "../../consensus/read-index.js";
 import { plainPutCost, putCost, type Quota, txnCost } from "../../quota.js";
 import { recordOf } from "../call/call-hook.js";
 import { unary } from "../call/unary.js";
-import { hasCallerGone, isHarmfulLate } from "../concurrency/local-client.js";
+import { hasCallerGone, isResendUnsafe } from "../concurrency/local-client.js";
 import { isQueueFull, queueRead } from "../response/read-admission.js";
 import { fail, failRead, type Replier } from "../response/reply.js";
 import { CompactionOwner } from "./compaction-owner.js";
@@ -187,7 +187,7 @@ class WriteOwner implements ProposalOwner {
     return this.#call.peer;
   }
 
-  get taker(): ReplyConsumer {
+  get consumer(): ReplyConsumer {
     return this.#call;
   }
 
@@ -199,8 +199,8 @@ class WriteOwner implements ProposalOwner {
     return hasCallerGone(this.#call);
   }
 
-  get isHarmfulLate(): boolean {
-    return isHarmfulLate(this.#call);
+  get isResendUnsafe(): boolean {
+    return isResendUnsafe(this.#call);
   }
 
   applied(response: AppliedResponse): void {
@@ -273,8 +273,8 @@ class KeyRead implements ReadOwner, GatheredRead {
   }
 
   /** A separate method, or `#answer` would allocate the closure's context on every call. */
-  #answerLater(turns: WorkQueue): void {
-    queueRead(this.#call, turns, () => this.fetched());
+  #answerLater(workQueue: WorkQueue): void {
+    queueRead(this.#call, workQueue, () => this.fetched());
   }
 
   failed(error: ApiError): void {

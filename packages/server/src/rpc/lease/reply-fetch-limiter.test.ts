@@ -9,16 +9,16 @@ const settle = () => new Promise(setImmediate);
 /** A connection whose queue is full with one reply, until the client reads. */
 function connection() {
   const waiting: (() => void)[] = [];
-  const room = { isShort: false, whenFree: (callback: () => void) => waiting.push(callback) };
+  const sendBuffer = { isShort: false, whenFree: (callback: () => void) => waiting.push(callback) };
   const respond = vi.fn(() => {
-    room.isShort = true;
+    sendBuffer.isShort = true;
   });
   const read = () => {
-    room.isShort = false;
+    sendBuffer.isShort = false;
     for (const callback of waiting.splice(0)) callback();
     return settle();
   };
-  return { call: { peer: { room }, cancelled: false, respond }, read };
+  return { call: { peer: { sendBuffer }, cancelled: false, respond }, read };
 }
 
 test("a lease's keys are fetched no faster than their client reads them", async () => {

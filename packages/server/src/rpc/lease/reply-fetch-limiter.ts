@@ -25,18 +25,18 @@ export class ReplyFetchLimiter {
    * Runs `answer` once the connection has a free slot and buffer space. Owns the call's `onCancel`.
    */
   run(call: UnaryCall, answer: Answer): void {
-    const room = sendBufferOf(call);
-    if (room === undefined) {
+    const sendBuffer = sendBufferOf(call);
+    if (sendBuffer === undefined) {
       void answerOrFail(call, answer);
       return;
     }
     const semaphore =
-      this.#semaphores.get(room) ??
+      this.#semaphores.get(sendBuffer) ??
       new Semaphore("lease_replies", serverLimits.fetchedRepliesMax, this.#clock);
-    this.#semaphores.set(room, semaphore);
+    this.#semaphores.set(sendBuffer, semaphore);
     const begin = async (): Promise<void> => {
-      while (room.isShort && !call.cancelled) {
-        await new Promise<void>((resolve) => room.whenFree(resolve));
+      while (sendBuffer.isShort && !call.cancelled) {
+        await new Promise<void>((resolve) => sendBuffer.whenFree(resolve));
       }
       await (call.cancelled ? undefined : answerOrFail(call, answer));
       semaphore.release();

@@ -26,11 +26,11 @@ test("replies that may go on together are read in several turns", async () => {
     },
   };
   const gap: Gap = { at: 1, tag: 0x12, unread };
-  const [end, turns] = [vi.fn(), new WorkQueue("reads", clock)];
+  const [end, workQueue] = [vi.fn(), new WorkQueue("reads", clock)];
   const sent = Array.from({ length: 30 }, () => {
     const respondInPieces = () => ({ cancelled: false, writePieces: () => true, end });
     const call = { cancelled: false, peer: {}, respondInPieces } as unknown as UnaryCall;
-    return sendLongReply(call, [Buffer.alloc(1), gap], { clock, turns, readQueue });
+    return sendLongReply(call, [Buffer.alloc(1), gap], { clock, workQueue, readQueue });
   });
   expect(pins).toBe(30);
   while (pins > 0) {
@@ -55,7 +55,7 @@ test("a reply that waits keeps nothing of what it has sent", async () => {
   const writePieces = ([source]: MessageSource[]) => void source!.copyNext(Buffer.alloc(3), 0, 3);
   const pieces = { cancelled: false, writePieces, onCancel: () => {} };
   const call = { cancelled: false, respondInPieces: () => pieces } as unknown as UnaryCall;
-  const options = { clock: nodeClock, turns: new WorkQueue("reads", nodeClock), readQueue };
+  const options = { clock: nodeClock, workQueue: new WorkQueue("reads", nodeClock), readQueue };
   const sent = sendLongReply(call, [{ at: 0, tag: 0x12, unread }], options);
   await new Promise<void>((resolve) => nodeClock.soon(resolve));
   setFlagsFromString("--expose-gc");
@@ -76,18 +76,18 @@ test.each([false, true])(
     const call = {
       cancelled: false,
       defersLarge: true,
-      peer: { room: { isShort: true, whenFree } },
+      peer: { sendBuffer: { isShort: true, whenFree } },
       respondParts,
     };
     const reply = [Buffer.alloc(1), { at: 1, tag: 0x12, unread }];
-    const options = { clock: nodeClock, turns: new WorkQueue("reads", nodeClock), readQueue };
+    const options = { clock: nodeClock, workQueue: new WorkQueue("reads", nodeClock), readQueue };
     const sent = sendLongReply(call as unknown as UnaryCall, reply, options);
     const counts = () =>
       [unread.keep, batches, respondParts, release].map((f) => f.mock.calls.length);
     await vi.waitUntil(() => whenFree.mock.lastCall);
     expect(counts()).toEqual([1, 0, 0, 0]);
     call.cancelled = cancelled;
-    call.peer.room.isShort = false;
+    call.peer.sendBuffer.isShort = false;
     whenFree.mock.lastCall![0]();
     await sent;
     expect(counts()).toEqual(cancelled ? [1, 0, 0, 1] : [1, 1, 1, 1]);

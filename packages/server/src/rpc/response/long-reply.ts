@@ -12,7 +12,7 @@ export interface LongReplyOptions {
   /** Schedules the read of the next chunk; see `TimeBudget`. */
   readonly clock: Pick<Clock, "soon">;
   /** The work queue for chunks. A reply that has begun must not wait for a slot among the reads. */
-  readonly turns: WorkQueue;
+  readonly workQueue: WorkQueue;
   /** The work queue of reads. A second queue for the same send buffer would starve. */
   readonly readQueue: WorkQueue;
 }
@@ -39,7 +39,7 @@ export async function sendLongReply(
   const isWhole = length <= (call.wholeReplyBytesMax ?? 0);
   const chunked = isWhole ? undefined : call.respondInPieces?.(length);
   if (chunked === undefined) return sendWhole(call, reply, options);
-  const { clock, turns } = options;
+  const { clock, workQueue } = options;
   const pace = new Pace(chunked);
   const parts = partsOf(reply, call);
   let mayGoOn: Promise<unknown> | undefined;
@@ -55,7 +55,7 @@ export async function sendLongReply(
     sendNext();
     while (mayGoOn !== undefined && !pace.isOver) {
       await mayGoOn;
-      await pace.until(turns.run(call, sendNext));
+      await pace.until(workQueue.run(call, sendNext));
     }
     if (!pace.isOver) chunked.end();
   } finally {
@@ -86,7 +86,7 @@ async function sendWhole(
   };
   if (!call.defersLarge) return turn(clock).then(readRemainder);
   // Never marked as cancelled: the queue would drop the work, and its revisions would stay pinned.
-  return readQueue.run({ peer: call.peer, cancelled: false }, readRemainder, call.peer.room);
+  return readQueue.run({ peer: call.peer, cancelled: false }, readRemainder, call.peer.sendBuffer);
 }
 
 /** Yields the reply's parts. An empty part means that the consumer has deferred a large record. */

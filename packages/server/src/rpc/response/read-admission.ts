@@ -13,10 +13,10 @@ import { failRead } from "./reply.js";
  */
 export function queueRead(
   call: UnaryCall,
-  turns: WorkQueue,
+  workQueue: WorkQueue,
   work: (isTrial: boolean) => void | Promise<void>,
 ): void {
-  const done = turns.runShortFirst(call, work, sendBufferOf(call));
+  const done = workQueue.runShortFirst(call, work, sendBufferOf(call));
   if (done instanceof Promise) done.catch((error: unknown) => failRead(call, error));
 }
 
@@ -25,7 +25,7 @@ export function queueRead(
  * buffered, and delaying a lock's read would hold up other clients.
  */
 export function sendBufferOf(call: UnaryCall): SendBufferState | undefined {
-  return isLocal(call) ? undefined : call.peer.room;
+  return isLocal(call) ? undefined : call.peer.sendBuffer;
 }
 
 /**

@@ -56,7 +56,7 @@ export class Replier {
     readonly revision: () => MainRevision;
   }) {
     const { clock, timeBudget = clock, readQueue } = options;
-    this.#long = { clock: timeBudget, readQueue, turns: new WorkQueue("long_replies", clock) };
+    this.#long = { clock: timeBudget, readQueue, workQueue: new WorkQueue("long_replies", clock) };
     this.#header = options.header;
     this.#term = options.term;
     this.#revision = options.revision;

@@ -42,7 +42,7 @@ export class CallWatchOutput implements WatchOutput {
   }
 
   get isCongested(): boolean {
-    return this.#call.peer.room?.isCongested === true;
+    return this.#call.peer.sendBuffer?.isCongested === true;
   }
 
   write(parts: readonly Uint8Array[]): boolean {

@@ -31,7 +31,7 @@ export const SPOOL_FREE_BYTES_MIN = 256 * 1024 * 1024;
 /** It grows by this between two looks at the free space. */
 export const SPOOL_STEP_BYTES = 16 * 1024 * 1024;
 /**
- * Without room for the file, a receiver that takes nothing for so long is given up. Source: as long
+ * Without space for the file, a receiver that reads nothing this long is given up. Source: as long
  * as another member is waited for.
  */
 export const SNAPSHOT_STALL_MS = MEMBER_PATIENCE_MS;
@@ -43,7 +43,7 @@ export const SNAPSHOT_STALL_MS = MEMBER_PATIENCE_MS;
 export const SNAPSHOT_PAUSE_MS = 4;
 export const SNAPSHOT_PAUSE_BYTES = 1024 * 1024;
 
-/** The processor time of those bytes, in all threads. Source: 2.4 (lmdb) to 4 (leveldb) on an EPYC. */
+/** The CPU time of those bytes, in all threads. Source: 2.4 (lmdb) to 4 (leveldb) on an EPYC. */
 export const SNAPSHOT_WORK_MS = 3;
 
 /** The longest pause under a CPU limit. Source: twice the rate `SNAPSHOT_BYTES_PER_MS_MIN`. */

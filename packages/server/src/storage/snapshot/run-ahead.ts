@@ -54,7 +54,7 @@ class RunAhead {
   /** Bytes of the spool that are used, and the chunks in it that wait. */
   #spoolBytes = 0;
   #spooledChunks = 0;
-  /** The length for which the disk was found to have room. */
+  /** The length for which the disk was found to have free space. */
   #spoolBytesMax = 0;
   /** How many bytes of the source have been buffered so far. */
   #keptBytes = 0;
@@ -130,7 +130,7 @@ class RunAhead {
     while (mustWait() && this.#patienceMs > 0) await this.#waitPatiently();
     try {
       while (mustWait()) {
-        if (await this.#hasRoom(chunk)) return await this.#putIntoSpool(chunk);
+        if (await this.#hasFreeSpace(chunk)) return await this.#putIntoSpool(chunk);
         if (mustWait() && !(await this.#isTakenWithin(SNAPSHOT_STALL_MS))) throw this.#stalled();
       }
     } catch (error) {
@@ -141,8 +141,8 @@ class RunAhead {
     this.#waiting.push(chunk);
   }
 
-  /** Whether the spool may take the chunk: the disk would have room for all the rest, too. */
-  async #hasRoom(chunk: Buffer): Promise<boolean> {
+  /** Whether the spool may take the chunk: the disk has free space for the remainder, too. */
+  async #hasFreeSpace(chunk: Buffer): Promise<boolean> {
     if (this.#spooledChunks === 0) this.#spoolBytes = 0;
     const end = this.#spoolBytes + chunk.length;
     if (end <= this.#spoolBytesMax) return true;

@@ -22,8 +22,8 @@ export interface SaveFilesLocation {
  * @throws BackendError "FORMAT" when the stream is corrupt; StorageError "NO_SPACE" | "IO"; errors
  *   of the source
  */
-export async function saveFiles(source: ByteSource, place: SaveFilesLocation): Promise<void> {
-  const { fs, directory } = place;
+export async function saveFiles(source: ByteSource, location: SaveFilesLocation): Promise<void> {
+  const { fs, directory } = location;
   let file: GrowingFile | undefined;
   let syncing = Promise.resolve();
   let writing = settledLater(fs.makeDirectory(directory));

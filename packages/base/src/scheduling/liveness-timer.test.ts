@@ -1,11 +1,11 @@
 import { expect, test } from "vitest";
 import { SimulatedClock } from "../sim/simulated-clock.js";
-import { waitForSign } from "./wait-for-sign.js";
+import { startLivenessTimer } from "./liveness-timer.js";
 
 function waiting(delayMs: number) {
   const clock = new SimulatedClock();
   const silences: number[] = [];
-  const timer = waitForSign(clock, delayMs, () => silences.push(clock.nowMs()));
+  const timer = startLivenessTimer(clock, delayMs, () => silences.push(clock.nowMs()));
   return { clock, silences, timer };
 }
 
