@@ -1,1 +1,3 @@
+export { FUZZ_TIMEOUT_MS, fuzz } from "./fuzz.js";
+export { type IntegerField, Mutator, varint } from "./mutator.js";
 export { reservePort, reserveUrl } from "./reserve-port.js";
