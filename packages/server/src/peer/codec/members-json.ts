@@ -26,7 +26,7 @@ export function parseMembers(text: string): readonly ClusterMember[] {
 
 function toMember(value: unknown): ClusterMember {
   const { id, peerURLs, isLearner, name, clientURLs } = (value ?? {}) as Record<string, unknown>;
-  if (typeof id !== "string" || BigInt(id) >= 1n << 64n) {
+  if (typeof id !== "string" || !/^\d{1,20}$/.test(id) || BigInt(id) >= 1n << 64n) {
     throw new PeerError("MALFORMED", "a member without an id");
   }
   return {

@@ -92,10 +92,13 @@ describe("a message", () => {
       try {
         decodeMessage(bytes);
       } catch (error) {
-        const names = ["PeerError", "WireError", "RangeError", "Error"];
-        expect(names).toContain((error as Error).name);
+        expect(["PeerError", "WireError"]).toContain((error as Error).name);
       }
     }
+  });
+
+  it("with a malformed snapshot is refused like any other", () => {
+    expect(() => decodeMessage(Buffer.from("4a021205", "hex"))).toThrow(WireError);
   });
 });
 

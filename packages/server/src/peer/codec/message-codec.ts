@@ -1,4 +1,4 @@
-import { raftpb, WireReader } from "@kvorum/api";
+import { decodeMessage as decodeGenerated, raftpb, WireReader } from "@kvorum/api";
 import { type MemberId, varintSize, varintSize64, writeVarint, writeVarint64 } from "@kvorum/base";
 import { type Entry, entryBytes, type Message, MessageType, type Snapshot } from "@kvorum/raft";
 import { decodeEntry } from "../../storage/decode-entry.js";
@@ -179,7 +179,7 @@ function encodeSnapshotField(snapshot: Snapshot | undefined): Buffer {
 function decodeSnapshot(bytes: Buffer): Snapshot | undefined {
   // Nearly every message has this one.
   if (bytes.equals(NO_SNAPSHOT_CONTENT)) return undefined;
-  const { data, metadata } = raftpb.Snapshot.decode(bytes);
+  const { data, metadata } = decodeGenerated(raftpb.Snapshot, bytes);
   const index = checkNumber(metadata?.index ?? 0);
   if (metadata === undefined || index === 0) return undefined;
   const confState = metadata.confState ?? raftpb.ConfState.create();
