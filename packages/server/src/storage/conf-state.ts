@@ -21,7 +21,7 @@ export function decodeConfState(bytes: Uint8Array): ConfState {
     const list = lists[tag >>> 3];
     if (tag === 0x28) autoLeave = reader.bool();
     else if (list !== undefined && (tag & 7) === 0) list.push(reader.uint64());
-    else if (list !== undefined && (tag & 7) === 2) list.push(...packedIds(reader.bytes()));
+    else if (list !== undefined && (tag & 7) === 2) addPackedIds(reader.bytes(), list);
     else reader.skipField(tag);
   }
   const [, voters, learners, votersOutgoing, learnersNext] = lists as [
@@ -35,9 +35,7 @@ export function decodeConfState(bytes: Uint8Array): ConfState {
 }
 
 /** A reader must take both forms of a repeated number, whatever its writer prefers. */
-function packedIds(bytes: Uint8Array): bigint[] {
-  const ids: bigint[] = [];
+function addPackedIds(bytes: Uint8Array, ids: bigint[]): void {
   const reader = new WireReader(bytes);
   while (reader.position < reader.end) ids.push(reader.uint64());
-  return ids;
 }

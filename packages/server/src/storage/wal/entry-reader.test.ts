@@ -58,7 +58,10 @@ test("an entry above the limit comes alone; one that is gone is an error", async
   await wal.close();
 });
 
-test("damage is an error that names the place", async () => {
+test.each([
+  ["an entry's data", (bytes: Buffer) => bytes.indexOf("1.2"), "checksum"],
+  ["a record's first tag", () => 8, "can't be decoded"],
+])("corruption of %s is an error that names the offset", async (_, offsetIn, what) => {
   const fs = await newFileSystem();
   const wal = await createWal(fs);
   await wal.append(hardState(3), makeEntries(1, 3), SYNC);
@@ -66,9 +69,9 @@ test("damage is an error that names the place", async () => {
   const [name] = await fs.list(WAL_DIRECTORY);
   const path = `${WAL_DIRECTORY}/${name}`;
   const bytes = await fs.readFile(path);
-  bytes[bytes.indexOf("1.2")]! ^= 1;
+  bytes[offsetIn(bytes)]! ^= 7;
   await fs.writeFile(path, bytes);
   const reader = new EntryReader({ fs, directory: WAL_DIRECTORY });
   const read = reader.read({ first: 3, last: 3, termAt: () => 1, bytesMax: PIECE_BYTES });
-  await expect(read).rejects.toThrow(/\.wal at offset \d+: .*checksum/);
+  await expect(read).rejects.toThrow(new RegExp(`\\.wal at offset \\d+: .*${what}`));
 });

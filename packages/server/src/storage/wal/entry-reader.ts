@@ -1,5 +1,5 @@
 import { join } from "node:path";
-import { WireReader } from "@kvorum/api";
+import { WireError, WireReader } from "@kvorum/api";
 import type { FileSystem, LogIndex, Term } from "@kvorum/base";
 import type { Entry } from "@kvorum/raft";
 import { crc32c } from "../crc32c.js";
@@ -8,6 +8,7 @@ import { fromSystemError, StorageError } from "../storage-error.js";
 import { FrameReader } from "./frame-reader.js";
 import { listSegments } from "./read-wal.js";
 import { decodeRecord, RecordType } from "./records.js";
+import { corruptLog } from "./scan.js";
 import type { SegmentName } from "./segment-name.js";
 
 /** The entries to read. They must be committed and durable, in segments that are not purged. */
@@ -80,6 +81,10 @@ export class EntryReader {
         const entries: Entry[] = [];
         const end = await readEntries(reader, crc, wanted, entries);
         return { entries, next: { segment, position: reader.position, crc: end } };
+      } catch (cause) {
+        if (!(cause instanceof WireError)) throw cause;
+        const what = `a record that can't be decoded (${cause.message})`;
+        throw corruptLog(what, { path, offsetBytes: reader.position, cause });
       } finally {
         await reader.close();
       }
