@@ -97,7 +97,7 @@ export class JsonEncoder {
     if (end > reader.end) return false;
     if (field !== undefined) {
       reader.position = valueStart;
-      const text = field.write(reader);
+      const text = field.write(reader, this.#open.length - 1);
       if (text !== field.leftOut) this.#json += prefixOf(message, field) + text;
     }
     reader.position = end;

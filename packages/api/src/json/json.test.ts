@@ -1,5 +1,6 @@
 import { fromBinary, toJsonString } from "@bufbuild/protobuf";
 import { createPrng } from "@kvorum/base";
+import { varint } from "@kvorum/base/testing";
 import { describe, expect, it } from "vitest";
 import {
   etcdserverpb,
@@ -221,6 +222,23 @@ describe("messageToJson", () => {
       expect(messageToJson(desc, bytes)).toBe(theirs);
       expect([...messageToJsonPieces(desc, bytes, pick([1, 20, 200]))].join("")).toBe(theirs);
     }
+  });
+
+  it("refuses nesting that would overflow the stack", () => {
+    const desc = methods.message("etcdserverpb.TxnResponse");
+    const nested = (txns: number) => {
+      const heads: Buffer[] = [];
+      // ResponseOp.response_txn and TxnResponse.responses, from the inside out.
+      for (let level = 0, length = 0; level < 2 * txns; level++) {
+        heads.push(Buffer.concat([Buffer.of(level % 2 === 0 ? 0x22 : 0x1a), varint(length)]));
+        length += heads.at(-1)!.length;
+      }
+      return Buffer.concat(heads.reverse());
+    };
+    expect(messageToJson(desc, nested(500)).split("response_txn")).toHaveLength(501);
+    const deep = nested(8_000);
+    expect(() => messageToJson(desc, deep)).toThrow("nested more than 1000 deep");
+    expect(() => [...messageToJsonPieces(desc, deep, 65_536)]).toThrow("nested more than 1000");
   });
 
   it("writes every kind of field", () => {

@@ -1,6 +1,6 @@
 import { type DescEnum, type DescField, type DescMessage, ScalarType } from "@bufbuild/protobuf";
 import { InvariantError } from "@kvorum/base";
-import { WireReader } from "../codec/wire-reader.js";
+import { WireError, WireReader } from "../codec/wire-reader.js";
 
 /**
  * Converts a message to JSON as etcd's gateway does. Fields have the names and order of the .proto
@@ -12,10 +12,21 @@ import { WireReader } from "../codec/wire-reader.js";
  * @throws WireError
  */
 export function messageToJson(desc: DescMessage, bytes: Uint8Array): string {
-  return writeMessage(desc, new WireReader(bytes), bytes.length);
+  return writeMessage(desc, new WireReader(bytes), { end: bytes.length, depth: 0 });
 }
 
-function writeMessage(desc: DescMessage, reader: WireReader, end: number): string {
+/**
+ * Messages within one another, far fewer than overflow the stack. Source: a JSON request has at most
+ * 1,000 levels, and its response has fewer.
+ */
+const DEPTH_MAX = 1_000;
+
+function writeMessage(
+  desc: DescMessage,
+  reader: WireReader,
+  { end, depth }: { readonly end: number; readonly depth: number },
+): string {
+  if (depth > DEPTH_MAX) throw new WireError(`messages are nested more than ${DEPTH_MAX} deep`);
   const { fields, byNumber } = shapeOf(desc);
   const texts: (string | undefined)[] = new Array(fields.length);
   while (reader.position < end) {
@@ -26,7 +37,7 @@ function writeMessage(desc: DescMessage, reader: WireReader, end: number): strin
       continue;
     }
     const { index, isList, leftOut } = field;
-    const text = field.write(reader);
+    const text = field.write(reader, depth);
     const before = texts[index];
     if (isList && before !== undefined) texts[index] = `${before},${text}`;
     else if (text !== leftOut) texts[index] = text;
@@ -50,8 +61,11 @@ export interface FieldShape {
   readonly message: DescMessage | undefined;
   /** The text of the default, where it is not written. */
   readonly leftOut: string | undefined;
-  /** Reads the value that follows the field's tag, and returns its JSON. */
-  readonly write: (reader: WireReader) => string;
+  /**
+   * Reads the value that follows the field's tag, and returns its JSON.
+   * @param depth how many messages enclose the one that has the field
+   */
+  readonly write: (reader: WireReader, depth: number) => string;
 }
 
 export interface Shape {
@@ -79,7 +93,8 @@ function fieldShapeOf(field: DescField, index: number): FieldShape {
   const key = `${JSON.stringify(field.name)}:`;
   const { message, scalar } = field;
   if (message !== undefined) {
-    const write = (reader: WireReader) => writeMessage(message, reader, reader.delimited());
+    const write = (reader: WireReader, depth: number) =>
+      writeMessage(message, reader, { end: reader.delimited(), depth: depth + 1 });
     return { index, key, isList, message, leftOut: undefined, write };
   }
   const writer = field.enum === undefined ? SCALARS[scalar ?? 0] : enumWriter(field.enum);
@@ -98,7 +113,7 @@ function fieldShapeOf(field: DescField, index: number): FieldShape {
 }
 
 /** A list of numbers, which proto3 encodes as one field. An empty one has the text "". */
-function packed(write: FieldShape["write"]): FieldShape["write"] {
+function packed(write: ScalarWriter["write"]): ScalarWriter["write"] {
   return (reader) => {
     const texts: string[] = [];
     for (const end = reader.delimited(); reader.position < end; ) texts.push(write(reader));
