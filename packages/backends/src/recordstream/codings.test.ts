@@ -1,11 +1,11 @@
 import { mkdtemp, rm } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { expect, test } from "vitest";
+import { expect, onTestFinished, test, vi } from "vitest";
 import { noise, revisionKey } from "../conformance/model.js";
 import { loadEngine } from "../load-engine.js";
 import type { Op } from "../port.js";
-import { BEST_CODING, type Coding } from "./codings.js";
+import { BEST_CODING, type Coding, codecOf } from "./codings.js";
 import { readBlocks } from "./read-blocks.js";
 import { recordStream } from "./record-stream.js";
 import { bytesOf, sourceOf } from "./test-stream.js";
@@ -60,3 +60,16 @@ test.skipIf(isNode20)("a block that is freed gives up its memory, and no other",
   // The second lies in the memory of the stream, the third in Node's pool.
   expect(left).toEqual([0, 2_000_000, 500]);
 });
+
+test.each(["brotli", "zstd"] as const)(
+  "%s allocates by the content, not by its claimed length",
+  async (coding) => {
+    const codec = codecOf(coding)!;
+    const content = Buffer.alloc(40_000_000, "pod");
+    const payload = codec.compress(content);
+    const allocate = vi.spyOn(Buffer, "allocUnsafe");
+    onTestFinished(() => allocate.mockRestore());
+    expect((await codec.decompress(payload, 2 ** 30)).equals(content)).toBe(true);
+    expect(Math.max(...allocate.mock.calls.map(([bytes]) => bytes))).toBe(content.length);
+  },
+);

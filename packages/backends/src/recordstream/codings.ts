@@ -39,6 +39,8 @@ const BROTLI_WINDOW_BITS = 18;
  * quicker.
  */
 const ZSTD_LEVEL = -3;
+/** Bounds what a block's header can make the reader allocate before the payload has filled it. */
+const OUTPUT_CHUNK_BYTES_MAX = 32 * 1024 * 1024;
 
 /** Brotli is in every Node; at its lowest quality it is as fast as Snappy. */
 const BROTLI: Codec = {
@@ -85,8 +87,9 @@ export function codecWith(id: number): Codec | undefined {
 function decompressing(call: typeof zlib.brotliDecompress): Codec["decompress"] {
   const decompress = promisify(call);
   return (payload, bytes) => {
-    const options = inOnePiece(bytes);
-    return decompress(payload, { ...options, maxOutputLength: options.chunkSize });
+    const whole = inOnePiece(bytes).chunkSize;
+    const chunkSize = Math.min(whole, OUTPUT_CHUNK_BYTES_MAX);
+    return decompress(payload, { chunkSize, maxOutputLength: whole });
   };
 }
 

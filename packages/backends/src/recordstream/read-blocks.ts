@@ -136,11 +136,11 @@ async function contentOf(payload: Buffer, header: BlockHeader): Promise<Buffer> 
 }
 
 function recordsOf(content: Buffer, count: number): ScanBatch {
-  const keys = new Array<Uint8Array>(count);
-  const values = new Array<Uint8Array>(count);
   const { buffer, byteOffset } = content;
   const table = count * LENGTHS_BYTES;
   if (table > content.length) throw corruptStream(`${count} records don't fit into a block`);
+  const keys = new Array<Uint8Array>(count);
+  const values = new Array<Uint8Array>(count);
   let at = table;
   for (let i = 0; i < count; i++) {
     const keyBytes = content.readUInt32LE(i * LENGTHS_BYTES);
