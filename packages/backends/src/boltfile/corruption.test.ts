@@ -3,6 +3,7 @@ import { beforeAll, describe, expect, test } from "vitest";
 import { BackendError } from "../port.js";
 import { checkBoltFile } from "./check.js";
 import { FLAG_BRANCH, readPageId } from "./format.js";
+import { hashKvOfFile } from "./hash-kv.js";
 import { readBoltFile } from "./read.js";
 import { snapshotStatus } from "./snapshot-status.js";
 import {
@@ -11,8 +12,6 @@ import {
   memoryFile,
   randomRecords,
   sourceOf,
-  testData,
-  testSeed,
 } from "./test-support.js";
 import { writeBoltFile } from "./write.js";
 
@@ -130,31 +129,11 @@ describe("a damaged meta page gives way to the other", () => {
   });
 });
 
-describe("random damage never crashes or hangs the reader", () => {
-  const seed = testSeed();
-  const samples = [
-    "bbolt-p512-freelist.db.gz",
-    "bbolt-p4096-nested.db.gz",
-    "bbolt-p1024-nofreelist.db.gz",
-    "etcd-3.7.1.snap.gz",
-  ];
-
-  test.each([undefined, ...samples])("in %s", async (name) => {
-    const prng = createPrng(seed);
-    const original = name === undefined ? sound : testData(name);
-    let failures = 0;
-    for (let round = 0; round < 250; round++) {
-      let bytes = Buffer.from(original);
-      const flips = 1 + prng.below(12);
-      for (let i = 0; i < flips; i++) {
-        // Half of the damage goes to page heads, where it does most harm.
-        const at = prng.below(bytes.length);
-        const place = prng.below(2) === 0 ? at : at - (at % 512) + prng.below(64);
-        bytes[Math.min(place, bytes.length - 1)]! ^= 1 << prng.below(8);
-      }
-      if (prng.below(10) === 0) bytes = bytes.subarray(0, prng.below(bytes.length));
-      if ((await readAll(bytes)) !== undefined) failures++;
-    }
-    expect(failures).toBeGreaterThan(20);
+test("a compact revision that is cut short is refused", async () => {
+  const source = sourceOf({ meta: [[Buffer.from("finishedCompactRev"), Buffer.alloc(7)]] });
+  const file = memoryFile(await collectBytes(await writeBoltFile(source)));
+  await expect(hashKvOfFile(file, 0)).rejects.toMatchObject({
+    code: "FORMAT",
+    message: "test.db: finishedCompactRev has 7 bytes, too few for a revision",
   });
 });

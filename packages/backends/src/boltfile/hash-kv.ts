@@ -1,7 +1,10 @@
 import { bytesToLatin1, type File } from "@kvorum/base";
+import { formatError } from "./format.js";
 import { KeyMap } from "./key-set.js";
 import { type BoltFile, readBoltFile } from "./read.js";
 import { mainRevision, parseRecord, RunCrc } from "./snapshot-status.js";
+
+const MAIN_REVISION_BYTES = 8;
 
 /** What `etcdutl hashkv` reports. `compactRevision` is -1 if the store was never compacted. */
 export interface FileHash {
@@ -21,7 +24,7 @@ export async function hashKvOfFile(
   requested: number,
 ): Promise<FileHash | "compacted" | "future"> {
   const bolt = await readBoltFile(file);
-  const compactRevision = await compactRevisionOf(bolt);
+  const compactRevision = await compactRevisionOf(bolt, file.path);
   if (requested > 0 && requested < compactRevision) return "compacted";
   const upTo = requested === 0 ? Number.POSITIVE_INFINITY : requested;
 
@@ -57,12 +60,17 @@ export async function hashKvOfFile(
 }
 
 /** A scheduled compaction counts, since a start resumes it. */
-async function compactRevisionOf(bolt: BoltFile): Promise<number> {
+async function compactRevisionOf(bolt: BoltFile, path: string): Promise<number> {
   let revision = -1;
   for await (const { keys, values } of bolt.scan("meta")) {
     for (const [i, key] of keys.entries()) {
-      if (!["finishedCompactRev", "scheduledCompactRev"].includes(bytesToLatin1(key))) continue;
-      revision = Math.max(revision, mainRevision(values[i]!));
+      const name = bytesToLatin1(key);
+      if (!["finishedCompactRev", "scheduledCompactRev"].includes(name)) continue;
+      const value = values[i]!;
+      if (value.length < MAIN_REVISION_BYTES) {
+        throw formatError(path, `${name} has ${value.length} bytes, too few for a revision`);
+      }
+      revision = Math.max(revision, mainRevision(value));
     }
   }
   return revision;
