@@ -2,6 +2,7 @@ import { createDecipheriv, createHash, hkdfSync } from "node:crypto";
 import { createPrng, MemoryFileSystem } from "@kvorum/base";
 import { describe, expect, test } from "vitest";
 import { BackupError } from "../backup-error.js";
+import { listArchive } from "../read/catalog.js";
 import { startedSite } from "../testing/cluster.js";
 import { entriesOf } from "./entries.js";
 import { seal, unseal } from "./envelope.js";
@@ -120,4 +121,27 @@ describe("a key file", () => {
     await expect(readKeyFile(fs, "/none")).rejects.toThrow("/none can't be read");
     await expect(readKeyFile(fs, hex)).rejects.toThrow(/^--backup-key-file seems to be the key/);
   });
+});
+
+test("a name whose number is no safe integer, or no time, is not an object's", async () => {
+  const { site, cluster } = await startedSite();
+  await cluster.load(1);
+  const names = [/bases/, /log/, /windows/].map((kind) => site.names(kind)[0]);
+  expect(names.map((name) => parseName(name!)?.kind)).toEqual(["manifest", "segment", "marker"]);
+  const [manifest, segment, marker] = names as [string, string, string];
+  const beyond = [
+    `${manifest.slice(0, -16)}8640000000000001`,
+    `${segment.slice(0, -18)}99999999/9999/9999`,
+    `${marker.slice(0, -16)}9007199254740992`,
+  ];
+  expect(beyond.map(parseName)).toEqual([undefined, undefined, undefined]);
+});
+
+test("a manifest that claims trillions of parts is reported at the first missing one", async () => {
+  const { site } = await startedSite();
+  const name = site.names(/bases/)[0]!;
+  const header = (await site.archive.read(name)).header as object;
+  site.target.objects.set(name, site.archive.seal(name, { ...header, parts: 2 ** 42 }));
+  const { summaries } = await listArchive(site.archive);
+  expect(summaries[0]?.problem?.message).toMatch(/parts\/.*\/0+1 is missing$/);
 });

@@ -53,9 +53,9 @@ export interface SegmentHeader {
 
 type Check = (value: unknown) => boolean;
 
-const isCount: Check = (value) => Number.isSafeInteger(value) && (value as number) >= 0;
+export const isCount: Check = (value) => Number.isSafeInteger(value) && (value as number) >= 0;
 /** The bound is that of `Date`. */
-const isTime: Check = (value) => isCount(value) && (value as number) <= 8.64e15;
+export const isTime: Check = (value) => isCount(value) && (value as number) <= 8.64e15;
 const isText: Check = (value) => typeof value === "string";
 const isRun: Check = (run) =>
   Array.isArray(run) && isCount(run[0]) && (run[1] === null || isTime(run[1]));

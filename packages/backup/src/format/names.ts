@@ -11,6 +11,7 @@
  */
 import { randomBytes } from "node:crypto";
 import type { LogIndex, MainRevision } from "@kvorum/base";
+import { isCount, isTime } from "./headers.js";
 
 /** What a base's name says. */
 export interface BaseId {
@@ -37,6 +38,18 @@ const WINDOW_NAME = new RegExp(`^${WINDOW}$`);
 
 /** Undefined for a name that no archiver writes. */
 export function parseName(name: string): ObjectName | undefined {
+  const parsed = matchName(name);
+  return parsed !== undefined && hasValidNumbers(parsed) ? parsed : undefined;
+}
+
+/** Sixteen digits can exceed both a safe integer and the range of `Date`. */
+function hasValidNumbers(name: ObjectName): boolean {
+  if (name.kind === "segment") return isCount(name.first);
+  if (name.kind === "marker") return isCount(name.from);
+  return isCount(name.base.index) && isCount(name.base.revision) && isTime(name.base.timeMs);
+}
+
+function matchName(name: string): ObjectName | undefined {
   const segment = SEGMENT_NAME.exec(name);
   if (segment !== null) {
     return { kind: "segment", window: segment[1]!, first: Number(segment[2]!.replaceAll("/", "")) };

@@ -3,7 +3,7 @@ import type { Archive, ListedSegment } from "../archive.js";
 import { type BackupError, ignoreMissing, objectError } from "../backup-error.js";
 import type { Segment } from "../format/entries.js";
 import type { Manifest } from "../format/headers.js";
-import { partName, segmentName } from "../format/names.js";
+import { parseName, partName, segmentName } from "../format/names.js";
 import { backupLimits } from "../limits.js";
 
 /**
@@ -59,14 +59,18 @@ export function missingSegment(window: string, after: LogIndex): BackupError {
 export async function checkParts(archive: Archive, window: string, base: Manifest): Promise<void> {
   const { mark, parts, sizeBytes } = base;
   const folder = partName(window, mark, 0).replace(/\d+$/, "");
-  const names = Array.from({ length: parts }, (_, part) => partName(window, mark, part));
-  const expectedBytes = names.reduce((sum, name) => sum + archive.seal(name, {}).length, sizeBytes);
-  const listed = new Map<string, number>();
-  for await (const object of archive.list(folder)) listed.set(object.name, object.sizeBytes);
-  if (names.reduce((sum, name) => sum + (listed.get(name) ?? 0), 0) === expectedBytes) return;
+  // The count is only the manifest's claim, so nothing is allocated by it. All names are as long.
+  const expectedBytes = sizeBytes + parts * archive.seal(partName(window, mark, 0), {}).length;
+  let listedBytes = 0;
+  for await (const { name, sizeBytes } of archive.list(folder)) {
+    const isPart = parseName(name)?.kind === "part" && Number(name.slice(folder.length)) < parts;
+    if (isPart) listedBytes += sizeBytes;
+  }
+  if (listedBytes === expectedBytes) return;
   // A listing may be stale, so only the objects themselves can show a loss.
   let foundBytes = 0;
-  for (const name of names) {
+  for (let part = 0; part < parts; part++) {
+    const name = partName(window, mark, part);
     const found = await archive.sizeOf(name);
     if (found === undefined) throw objectError("MISSING", name, "is missing");
     foundBytes += found;
