@@ -181,6 +181,8 @@ export class Archive {
     for (;;) {
       const next = await this.#call(() => objects.next(), controller).catch(blame(prefix));
       if (next.done) break;
+      // An object with the folder's own name would be listed as its subfolder, without end.
+      if (next.value.name === prefix) continue;
       const end = next.value.name.indexOf("/", prefix.length) + 1;
       const object = end === 0 ? next.value : { name: next.value.name.slice(0, end), sizeBytes: 0 };
       if (!CLUTTER.test(object.name)) level.set(object.name, object);

@@ -145,3 +145,19 @@ test("a manifest that claims trillions of parts is reported at the first missing
   const { summaries } = await listArchive(site.archive);
   expect(summaries[0]?.problem?.message).toMatch(/parts\/.*\/0+1 is missing$/);
 });
+
+test("an object with the name of its folder is not listed", async () => {
+  const { site, cluster } = await startedSite();
+  await cluster.load(1);
+  const names = site.names(/./);
+  for (const name of names) site.target.objects.set(name.replace(/[^/]*$/, ""), Buffer.alloc(0));
+  const list = site.target.list.bind(site.target);
+  let listings = 0;
+  site.target.list = (options) => {
+    if (++listings > 100) throw new Error("the listing does not end");
+    return list(options);
+  };
+  const listed: string[] = [];
+  for await (const { name } of site.archive.list("")) listed.push(name);
+  expect(listed).toEqual(names);
+});
