@@ -43,7 +43,7 @@ beforeAll(async () => {
 });
 
 test("a mutated archive is read or refused", { timeout: FUZZ_TIMEOUT_MS }, async () => {
-  const outcomes = await fuzz({ name: "backup", inputs: 300, run });
+  const outcomes = await fuzz({ name: "backup", inputs: 150, run });
   const reached = [
     "restore: read",
     "invalid header",

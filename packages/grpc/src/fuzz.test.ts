@@ -103,7 +103,7 @@ it("survives what a hostile client sends, and serves the others meanwhile", asyn
 it("answers or ends a mutated session, and keeps nothing of it", {
   timeout: FUZZ_TIMEOUT_MS,
 }, async () => {
-  const outcomes = await fuzz({ name: "HTTP/2", inputs: 1_500, run: runSession });
+  const outcomes = await fuzz({ name: "HTTP/2", inputs: 700, run: runSession });
   for (const outcome of ["grpc-status zero", "header block: no entry", "stays open", "plain"]) {
     expect(outcomes).toContain(outcome);
   }

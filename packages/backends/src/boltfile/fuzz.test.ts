@@ -96,7 +96,9 @@ async function run(mutator: Mutator, count: (outcome: string) => void): Promise<
 /** Sound pages around revisions and values that etcd never writes. */
 function withMutatedRecords(mutator: Mutator): Promise<Buffer> {
   const bucket = mutator.pick(["key", "meta"] as const);
-  const records = new Map(etcdContents[bucket]!.map(([key, value]) => [key.toString("latin1"), value]));
+  const records = new Map(
+    etcdContents[bucket]!.map(([key, value]) => [key.toString("latin1"), value]),
+  );
   for (let changes = 1 + mutator.below(3); changes > 0; changes--) {
     const [key, value] = mutator.pick([...records]);
     const otherKey = mutator.bytes(Buffer.from(key, "latin1")).toString("latin1", 0, 200);

@@ -32,8 +32,8 @@ const DECODERS: Readonly<Record<string, (message: Buffer) => unknown>> = {
   [TXN]: decodeTxnRequest,
 };
 
-/** Of the input that is being tried. */
-let current: { readonly mutator: Mutator; readonly count: (outcome: string) => void };
+/** Belongs to the input that is being tried. */
+let current: Mutator;
 
 /** Has every method, and answers with a message that may be malformed, as a relayed one may be. */
 const methods = {
@@ -43,7 +43,7 @@ const methods = {
       return {
         kind: "unary",
         handle(call, message) {
-          if (isDecodable(path, message)) call.respond(answerOf(current.mutator, method));
+          if (isDecodable(path, message)) call.respond(answerOf(current, method));
           else call.fail(Status.INTERNAL, "refused by the request's decoder");
         },
       };
@@ -51,7 +51,7 @@ const methods = {
     return {
       kind: "stream",
       open(call) {
-        call.onMessage = () => void call.write(answerOf(current.mutator, method));
+        call.onMessage = () => void call.write(answerOf(current, method));
         call.onHalfClose = () => call.end();
       },
     };
@@ -85,7 +85,7 @@ test("a mutated request gets a response in JSON", { timeout: FUZZ_TIMEOUT_MS }, 
 });
 
 async function run(mutator: Mutator, count: (outcome: string) => void): Promise<void> {
-  current = { mutator, count };
+  current = mutator;
   const favourite = mutator.pick([TXN, "/etcdserverpb.Watch/Watch", undefined, undefined]);
   const [url, { json }] =
     routes.find(([, { json }]) => json.path === favourite) ?? mutator.pick(routes);

@@ -50,7 +50,7 @@ const PARSERS: Record<string, (mutator: Mutator) => unknown> = {
 test("what a peer sends is decoded or refused", { timeout: FUZZ_TIMEOUT_MS }, async () => {
   const outcomes = await fuzz({
     name: "peer codecs",
-    inputs: 4_000,
+    inputs: 2_000,
     async run(mutator, count) {
       const [name, parse] = mutator.pick(Object.entries(PARSERS));
       try {

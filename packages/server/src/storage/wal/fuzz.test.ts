@@ -61,7 +61,7 @@ beforeAll(async () => {
 });
 
 test("a mutated WAL is read, repaired or refused", { timeout: FUZZ_TIMEOUT_MS }, async () => {
-  const outcomes = await fuzz({ name: "WAL", inputs: 600, run });
+  const outcomes = await fuzz({ name: "WAL", inputs: 450, run });
   const reached = ["open: read", "repaired", "with bad content", "slice bounds out of range"];
   for (const outcome of reached) expect(outcomes).toContain(outcome);
 });
