@@ -23,8 +23,8 @@ export function flagsPage(): string {
   return page([
     "# Flags",
     "The flags of the server [kvorum](#kvorum), the client [kvorumctl](#kvorumctl), the offline " +
-      "tool [kvorumutl](#kvorumutl), and [kvorum-bench](#kvorum-bench). Each program and each " +
-      "command also takes `--help`.",
+      "tool [kvorumutl](#kvorumutl), and [kvorum-bench](#kvorum-bench). Each program takes " +
+      "`--version`, and each program and command takes `--help`.",
     ...serverBlocks(),
     ...TOOLS.flatMap(toolBlocks),
     "## kvorum-bench",

@@ -74,7 +74,7 @@ async function scrape(features: readonly Feature[]): Promise<ScrapedMetric[]> {
     extensive: true,
     featureGates: withDefaultGates({}),
     clock: nodeClock,
-    figures: () => new Proxy<NodeStats>({}, { get: () => 0 }),
+    stats: () => new Proxy<NodeStats>({}, { get: () => 0 }),
     facts: () => ({
       serverVersion: "any",
       runtimeVersion: "any",
