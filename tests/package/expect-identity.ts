@@ -37,11 +37,15 @@ export async function expectBuildNamed(bin: string, { version, commit }: Build):
   expect(host).toMatchObject({ version, commit });
 }
 
-/** Makes each worker thread throw when it responds, once the file `fail` is beside this one. */
+/**
+ * Makes each worker thread throw when it responds, once the file `fail` is beside this one. The
+ * error is passed on as corruption, since a member retries an IO error for a minute.
+ */
 const FAILING_THREADS = `const { parentPort } = require("node:worker_threads");
 const post = parentPort?.postMessage.bind(parentPort);
 if (parentPort) parentPort.postMessage = (...args) => {
-  if (require("node:fs").existsSync(__dirname + "/fail")) throw new Error("planted");
+  if (args[0].error) args[0].error.code = "CORRUPT";
+  else if (require("node:fs").existsSync(__dirname + "/fail")) throw new Error("planted");
   post(...args);
 };`;
 
@@ -50,8 +54,7 @@ export async function expectSourceLines(bin: string): Promise<void> {
   const scratch = scratchDirectory("crash");
   writeFileSync(join(scratch, "preload.cjs"), FAILING_THREADS);
   const through = ["env", `NODE_OPTIONS=--require "${join(scratch, "preload.cjs")}"`];
-  const args = ["--backend-batch-interval=10ms"];
-  const member = await launchServer(join(bin, "kvorum"), { through, args });
+  const member = await launchServer(join(bin, "kvorum"), { through });
   await member.serving();
   const rpc = new Rpc(member.endpoint);
   onTestFinished(() => rpc.close());
@@ -74,7 +77,6 @@ export async function expectSourceLines(bin: string): Promise<void> {
   expect(stack).not.toMatch(/\/dist\/.*:\d+:\d+/);
   const frames = stack.match(/packages\/\S+\.ts:\d+/g) ?? [];
   const code = frames.flatMap(sourceLines).join("\n");
-  // The first is in the worker thread, the second in the main thread.
   expect(code).toContain("port.postMessage(");
   expect(code).toContain("new BackendError(");
 }
