@@ -4,6 +4,7 @@ import { FUZZ_TIMEOUT_MS, fuzz, type Mutator } from "@kvorum/base/testing";
 import { beforeAll, expect, test } from "vitest";
 import { asBackupError } from "./backup-error.js";
 import { type Content, seal, unseal } from "./format/envelope.js";
+import { isManifest, isSegmentHeader } from "./format/headers.js";
 import { importKey } from "./format/key.js";
 import { parseName } from "./format/names.js";
 import { listArchive } from "./read/catalog.js";
@@ -54,6 +55,7 @@ test("a mutated archive is read or refused", { timeout: FUZZ_TIMEOUT_MS }, async
 });
 
 async function run(mutator: Mutator, count: (outcome: string) => void): Promise<void> {
+  checkHeaders(mutator);
   const objects = new Map(valid);
   for (let changes = 1 + mutator.below(3); changes > 0; changes--) mutateObject(mutator, objects);
   const site = new TestSite(new MemoryTarget(), mutator.oneIn(4) ? KEY : undefined);
@@ -89,6 +91,28 @@ async function run(mutator: Mutator, count: (outcome: string) => void): Promise<
       return undefined;
     });
   }
+}
+
+/** A wrong field shows in few restores, and a restore is slow, so headers are also tried alone. */
+function checkHeaders(mutator: Mutator): void {
+  for (const { header } of valid.values()) {
+    const changed = mutator.json(header);
+    if (!isManifest(changed) && !isSegmentHeader(changed)) continue;
+    if (!hasShapeOf(header, changed)) throw new Error(`accepted ${JSON.stringify(changed)}`);
+  }
+}
+
+/** Lists may have any length, and the time of a run of revisions may be unknown. */
+function hasShapeOf(model: unknown, value: unknown): boolean {
+  if (typeof model === "number") return Number.isSafeInteger(value) && (value as number) >= 0;
+  if (typeof model !== "object" || model === null) return typeof value === typeof model;
+  if (!Array.isArray(model)) {
+    const fields = Object.entries(model);
+    return fields.every(([name, field]) => hasShapeOf(field, Reflect.get(Object(value), name)));
+  }
+  if (!Array.isArray(value)) return false;
+  if (typeof model[0] === "number") return [value[0], value[1] ?? 0].every((n) => hasShapeOf(0, n));
+  return model.length === 0 || value.every((item) => hasShapeOf(model[0], item));
 }
 
 /** Takes any bytes for a base. */

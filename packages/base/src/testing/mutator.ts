@@ -148,7 +148,8 @@ export class Mutator implements Prng {
   json(valid: unknown): unknown {
     if (typeof valid === "object" && valid !== null && !this.oneIn(12)) {
       const entries = Object.entries(valid);
-      const at = this.below(entries.length);
+      // By the values that each holds, or nested ones would hardly ever change.
+      const at = this.pick(entries.flatMap(([, value], i) => Array(valuesIn(value)).fill(i))) ?? 0;
       const [entry] = entries.splice(at, 1);
       if (entry !== undefined && !this.oneIn(12)) {
         entries.splice(at, 0, [entry[0], this.json(entry[1])]);
@@ -156,11 +157,16 @@ export class Mutator implements Prng {
       }
       return Array.isArray(valid) ? entries.map(([, value]) => value) : Object.fromEntries(entries);
     }
-    if (Number.isInteger(valid) && !this.oneIn(8)) {
+    if (Number.isInteger(valid) && !this.oneIn(4)) {
       return Number(this.integer(BigInt(valid as number)));
     }
     return this.pick([null, true, -1, 0.5, 1e300, "", "x", "-1", "1.5", "0x10", [], {}, [valid]]);
   }
+}
+
+function valuesIn(json: unknown): number {
+  if (typeof json !== "object" || json === null) return 1;
+  return Object.values(json).reduce((sum: number, value) => sum + valuesIn(value), 1);
 }
 
 export function varint(value: number | bigint): Buffer {
