@@ -21,7 +21,7 @@ export function etcdOf(release: "3.5" | "3.6" | "3.7" | "with v2"): {
   let path = process.env[variable] || undefined;
   if (release === "3.7") path = isBefore37() ? undefined : findEtcd();
   if (release === "with v2") path = findV2Etcd();
-  const where = release === "with v2" ? "on PATH" : `in ${variable}`;
+  const where = release === "with v2" ? "on PATH" : `in ${variable} or from \`npm run test:etcd\``;
   const reason = path === undefined ? `no etcd ${release} ${where}` : undefined;
   return { path: path ?? "", test: testUnless(reason) };
 }
