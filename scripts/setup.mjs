@@ -4,6 +4,7 @@ import {
   existsSync,
   mkdirSync,
   readFileSync,
+  realpathSync,
   rmSync,
   statSync,
   symlinkSync,
@@ -19,6 +20,7 @@ export const root = dirname(dirname(fileURLToPath(import.meta.url)));
 /**
  * Runs a program in the workspace and ends this process with its status when it fails, unless it
  * `mayFail`.
+ * @returns whether it succeeded
  */
 export function run(command, args, { mayFail = false, ...options } = {}) {
   const result = spawnSync(command, args, { cwd: root, stdio: "inherit", ...options });
@@ -27,13 +29,14 @@ export function run(command, args, { mayFail = false, ...options } = {}) {
     process.exit(1);
   }
   if (result.status !== 0 && !mayFail) process.exit(result.status ?? 1);
+  return result.status === 0;
 }
 
 /** Runs npm quietly, as `run` does. */
-export function npm(args, options = {}) {
+export function npm(args, { env: more, ...options } = {}) {
   const all = [...args, "--no-audit", "--no-fund", "--loglevel=error"];
   const headers = headersOfNode();
-  const env = { ...process.env };
+  const env = { ...process.env, ...more };
   if (headers !== undefined) env.npm_config_nodedir ??= headers;
   const script = process.env.npm_execpath;
   if (script?.endsWith(".js")) run(process.execPath, [script, ...all], { env, ...options });
@@ -62,6 +65,7 @@ const LIBRARIES = {
       folder: isCompiled ? "sqlite" : "sqlite-binaries",
       name,
       specifier,
+      isCompiled,
       load: `(await import(${JSON.stringify(library)})).loadSqlite()`,
       text: isCompiled
         ? `Installing SQLite for Node ${process.versions.node}. Where it has to be compiled, this takes ` +
@@ -93,13 +97,16 @@ function built(path) {
 /**
  * @param options.engines those whose libraries are needed, by their names; others are passed over
  * @param options.wanted those that can be done without
+ * @param options.isForTests whether a less optimized library will do; so it does in a test's children
  */
-export async function setup({ engines, wanted = [] }) {
+export async function setup({ engines, wanted = [], isForTests = "VITEST" in process.env }) {
   refuseOldNode();
-  await oneAtATime(join(root, ".kvorum", "building"), () => installAndBuild({ engines, wanted }));
+  await oneAtATime(join(root, ".kvorum", "building"), () =>
+    installAndBuild({ engines, wanted, isForTests }),
+  );
 }
 
-async function installAndBuild({ engines, wanted }) {
+async function installAndBuild({ engines, wanted, isForTests }) {
   if (!isInstalled()) {
     console.log("Installing dependencies");
     // NODE_ENV=production would leave out what builds.
@@ -110,29 +117,47 @@ async function installAndBuild({ engines, wanted }) {
   for (const engine of [...engines, ...wanted]) {
     const libraries = (await LIBRARIES[engine]?.()) ?? [];
     for (const library of libraries) {
-      install(library, { mayFail: wanted.includes(engine) || library !== libraries.at(-1) });
+      const mayFail = wanted.includes(engine) || library !== libraries.at(-1);
+      install(library, { mayFail, isForTests });
     }
   }
 }
 
-function install({ folder, name, specifier, load, text }, options) {
+/**
+ * SQLite compiles in half the time with -O1, but runs slower. So that build has a folder of its own,
+ * and anything but tests replaces the link to it.
+ */
+const FOR_TESTS = { suffix: "-for-tests", env: { CFLAGS: "-O1", CXXFLAGS: "-O1" } };
+
+function install({ folder, name, specifier, isCompiled, load, text }, { mayFail, isForTests }) {
   // In a process of its own, as this one would remember what it has not found.
   const isThere = () =>
     spawnSync(process.execPath, ["--input-type=module", "-e", load]).status === 0;
-  if (isThere()) return;
   // `npm ci` empties node_modules, so there is only a link.
-  const place = join(root, ".kvorum", folder);
   const link = join(root, "node_modules", name);
-  rmSync(link, { force: true, recursive: true });
-  mkdirSync(dirname(link), { recursive: true });
-  symlinkSync(join(place, "node_modules", name), link, "junction");
+  const isTestBuild = existsSync(link) && realpathSync(link).includes(folder + FOR_TESTS.suffix);
+  if (isTestBuild && !isForTests) rmSync(link);
   if (isThere()) return;
+  const isQuick = isCompiled && isForTests;
+  const usual = join(root, ".kvorum", folder);
+  const place = isQuick ? usual + FOR_TESTS.suffix : usual;
+  for (const each of new Set([usual, place])) {
+    rmSync(link, { force: true, recursive: true });
+    mkdirSync(dirname(link), { recursive: true });
+    symlinkSync(join(each, "node_modules", name), link, "junction");
+    if (isThere()) return;
+  }
   console.log(text);
   rmSync(place, { force: true, recursive: true });
   mkdirSync(place, { recursive: true });
   // From 12 on npm runs no install script that is not named.
   writeFileSync(join(place, "package.json"), '{ "allowScripts": { "better-sqlite3": true } }\n');
-  npm(["install", "--prefix", place, "--no-save", "--no-package-lock", specifier], options);
+  // With JOBS, node-gyp compiles SQLite and its binding at the same time.
+  const env = { JOBS: process.env.JOBS ?? "2", ...(isQuick && FOR_TESTS.env) };
+  npm(["install", "--prefix", place, "--no-save", "--no-package-lock", specifier], {
+    mayFail,
+    env,
+  });
 }
 
 /** The engines that a script's arguments ask for: `--backend sqlite`, `--backends=lmdb,sqlite`. */
