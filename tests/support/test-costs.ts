@@ -103,7 +103,7 @@ export const CPU_SECONDS: Readonly<Record<string, number>> = {
   "packages/server/src/storage/wal/crash.test.ts": 5,
   "packages/server/src/storage/wal/torn-tail.test.ts": 7,
   "packages/server/src/v2/changes.test.ts": 4,
-  "tests/cluster/adopt.test.ts": 45,
+  "tests/cluster/adopt.test.ts": 65,
   "tests/cluster/backup-files.test.ts": 38,
   "tests/cluster/backup-mixed.test.ts": 8,
   "tests/cluster/backup-s3.test.ts": 55,
@@ -148,7 +148,7 @@ export const CPU_SECONDS: Readonly<Record<string, number>> = {
   "tests/e2e/long-sorts.test.ts": 12,
   "tests/e2e/many-replies.test.ts": 3,
   "tests/e2e/one-at-a-time.test.ts": 2,
-  "tests/e2e/power-loss.test.ts": 30,
+  "tests/e2e/power-loss.test.ts": 60,
   "tests/e2e/process.test.ts": 12,
   "tests/e2e/removed-directory.test.ts": 10,
   "tests/e2e/root-commands.test.ts": 36,
@@ -175,6 +175,7 @@ export const CPU_SECONDS: Readonly<Record<string, number>> = {
   "tests/package/service.test.ts": 3,
   "tests/package/standard-streams.test.ts": 5,
   "tests/package/start.test.ts": 8,
+  "tests/released/cross-version.test.ts": 60,
   "tests/released/data-directories.test.ts": 27,
   "tests/ui/edits.test.ts": 20,
   "tests/ui/pages.test.ts": 44,
@@ -219,4 +220,20 @@ export const CPU_SECONDS: Readonly<Record<string, number>> = {
   "tests/integration/silent-relay.test.ts": 15,
   "tests/released/backup-archives.test.ts": 11,
   "tests/sim/backup.test.ts": 5,
+};
+
+/** Estimates for the files that take far longer with all their rounds and engines. They start first. */
+export const WHOLE_CPU_SECONDS: Readonly<Record<string, number>> = {
+  "tests/cluster/backup-files.test.ts": 100,
+  "tests/cluster/backup-s3.test.ts": 120,
+  "tests/cluster/faults.test.ts": 250,
+  "tests/cluster/small-limits.test.ts": 300,
+  "tests/cluster/snapshot-install.test.ts": 350,
+  "tests/e2e/bad-start.test.ts": 150,
+  "tests/e2e/check-engine.test.ts": 900,
+  "tests/e2e/convert-space.test.ts": 350,
+  "tests/e2e/full-disk.test.ts": 250,
+  "tests/e2e/kill.test.ts": 130,
+  "tests/e2e/power-loss.test.ts": 270,
+  "tests/integration/differential.test.ts": 400,
 };

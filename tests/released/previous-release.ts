@@ -1,0 +1,66 @@
+import { execFile, spawnSync } from "node:child_process";
+import { existsSync, mkdirSync, readFileSync, rmSync, symlinkSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { fileURLToPath } from "node:url";
+import { promisify } from "node:util";
+
+/** The release that users upgrade from. After a release, this becomes its commit and version. */
+export const PREVIOUS = { commit: "06e454009130c57a93ffed3504a03c398731e97d", version: "0.1.0" };
+
+const root = fileURLToPath(new URL("../..", import.meta.url));
+const folder = join(root, ".kvorum", `release-${PREVIOUS.commit.slice(0, 7)}`);
+const run = promisify(execFile);
+
+/**
+ * Why this checkout can't have the previous release; undefined if it has the whole history. A whole
+ * history without that commit is no reason to skip: the build fails then.
+ */
+export function whyNoHistory(): string | undefined {
+  const git = (...args: string[]) => spawnSync("git", args, { cwd: root, encoding: "utf8" });
+  if (!existsSync(join(root, ".git"))) return "this is no git clone, so it has no previous release";
+  if (git("cat-file", "-e", `${PREVIOUS.commit}^{commit}`).status === 0) return undefined;
+  return git("rev-parse", "--is-shallow-repository").stdout?.trim() === "true"
+    ? "this shallow clone lacks the previous release; `git fetch --unshallow` gets it"
+    : undefined;
+}
+
+/**
+ * Makes the previous release's package with that release's own script, once.
+ * @returns the folder of its commands
+ */
+export async function buildPreviousRelease(): Promise<string> {
+  const done = join(folder, "done");
+  if (!existsSync(done)) {
+    rmSync(folder, { recursive: true, force: true });
+    mkdirSync(folder, { recursive: true });
+    const archive = join(folder, "sources.tar");
+    // Tools that search this checkout for tests or settings must not find a second set.
+    const paths = [".", ":!tests", ":!docs", ":!*.test.ts", ":!biome.json", ":!vitest.config.ts"];
+    await run("git", ["archive", "-o", archive, PREVIOUS.commit, ...paths], { cwd: root });
+    await run("tar", ["-xf", archive], { cwd: folder });
+    rmSync(archive);
+    await installLibraries();
+    await run(process.execPath, [join("scripts", "package", "build.mjs")], { cwd: folder });
+    writeFileSync(done, "");
+  }
+  return join(folder, "dist", "bin");
+}
+
+/** Borrows this checkout's libraries, unless the previous release had another version of one. */
+async function installLibraries(): Promise<void> {
+  const ours = new Set(lockedLibraries(root));
+  if (lockedLibraries(folder).every((library) => ours.has(library))) {
+    for (const path of ["node_modules", join("bench", "node_modules")]) {
+      symlinkSync(join(root, path), join(folder, path));
+    }
+  } else await run("npm", ["ci", "--include=dev", "--prefer-offline"], { cwd: folder });
+}
+
+function lockedLibraries(checkout: string): string[] {
+  const { packages } = JSON.parse(readFileSync(join(checkout, "package-lock.json"), "utf8")) as {
+    packages: Record<string, { version?: string }>;
+  };
+  return Object.entries(packages)
+    .filter(([path]) => path.includes("node_modules/"))
+    .map(([path, { version }]) => `${path} ${version}`);
+}
