@@ -20,7 +20,7 @@ const canCutPower = fileSystems.length > 0;
 const needsPowerDisk = test.runIf(canCutPower);
 const PUTS = 60;
 const VALUE_BYTES = 100_000;
-const ENGINES = process.env.KVORUM_POWER_BACKENDS?.split(",") ?? sampleOf(diskEngines());
+const ENGINES = process.env.KVORUM_POWER_BACKENDS?.split(",") ?? diskEngines();
 
 function run(tool: "kvorumctl" | "kvorumutl", ...args: string[]) {
   const path = fileURLToPath(new URL(`../../packages/ctl/bin/${tool}.js`, import.meta.url));

@@ -80,7 +80,10 @@ export async function runKillRounds(options: KillRoundsOptions): Promise<KillRou
         await directory.round(round, moment);
         options.onRound?.(`${options.engine} round ${round}: killed in ${moment}`);
         // What a kill alone has left in the system's cache may go with a later loss.
-        if (prng.below(3) === 0 || disk === undefined) continue;
+        const isSpared = prng.below(3) === 0;
+        // Even the shortest run loses its power once.
+        const isDue = round === options.rounds - 1 && report.powerLosses === 0;
+        if (disk === undefined || (isSpared && !isDue)) continue;
         disk.cutPower(prng);
         report.powerLosses++;
       }
