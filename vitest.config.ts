@@ -1,8 +1,9 @@
 import { existsSync } from "node:fs";
 import { fileURLToPath } from "node:url";
 import { defineConfig } from "vitest/config";
+import { ListSkips } from "./tests/support/list-skips.js";
 import { SlowestFirst } from "./tests/support/slowest-first.js";
-import { filesLeftOut, ISOLATED, isQuick } from "./tests/support/tiers.js";
+import { filesLeftOut, ISOLATED, tierOf } from "./tests/support/tiers.js";
 
 const here = fileURLToPath(new URL(".", import.meta.url));
 
@@ -11,16 +12,23 @@ const ENGINES = ["packages/{backends,rocksdb}/src/**/*.test.ts"];
 const PROCESSES = ["bench/src/**/*.test.ts", "tests/**/*.test.ts"];
 const AFTER_UNITS = { sequence: { groupOrder: 1 } };
 
-// The etcd that `npm run test:etcd` has built takes precedence over the one on PATH.
-const builtEtcd = `${here}.kvorum/etcd/etcd`;
-if (existsSync(builtEtcd)) process.env.KVORUM_TEST_ETCD ||= builtEtcd;
+// What `npm run test:etcd` has built takes precedence over the etcd on PATH.
+for (const [variable, folder] of Object.entries({
+  KVORUM_TEST_ETCD: "etcd",
+  KVORUM_TEST_ETCD_36: "etcd-3.6",
+  KVORUM_TEST_ETCD_35: "etcd-3.5",
+})) {
+  const built = `${here}.kvorum/${folder}/etcd`;
+  if (existsSync(built)) process.env[variable] ||= built;
+}
 
+const tier = process.env.KVORUM_TEST_TIER;
 const leftOut = filesLeftOut(process.env);
 /** A reporter, because this file itself is evaluated once for each project. */
 const skippedFiles = {
   onInit() {
-    for (const file of leftOut) {
-      if (!isQuick(file)) console.log(`skipped: ${file} is not in this sample`);
+    for (const file of tier === "sample" ? leftOut : []) {
+      if (tierOf(file) === "sample") console.log(`skipped: ${file} is not in this sample`);
     }
   },
 };
@@ -46,11 +54,11 @@ export default defineConfig({
     ].map((test) => ({ extends: true, test })),
     // Each project adds its own to these.
     exclude: leftOut,
-    ...(process.env.KVORUM_TEST_TIER === "sample" && { reporters: ["default", skippedFiles] }),
+    ...(tier && { reporters: ["default", skippedFiles, new ListSkips()] }),
     // To import everything anew for each file would take as long as most of their tests do.
     isolate: false,
-    // One more than cores in CI: much of it waits for disks and elections.
-    maxWorkers: 3,
+    // More than the two cores of CI: tests wait for disks and elections, most of all the slow ones.
+    maxWorkers: tier === "guard" || tier === "full" ? 4 : 3,
     setupFiles: [
       "tests/support/record-cost.ts",
       "tests/support/require-assertions.ts",

@@ -1,22 +1,50 @@
 // Installs, builds, and runs a tier of the tests; tests/support/tiers.ts says what is in each.
 //   quick [vitest's arguments]   lint and the quick tier; with a path, the tests under it, in any tier
-//   sample [seconds]             a sample of the slow tier that takes about that long
+//   guard                        the slow tests that guard data
+//   sample [seconds]             a sample of the other slow tests that takes about that long
 //   full                         lint and all tests, with all their rounds and engines
+//   release                      the same, but a missing prerequisite fails before any of them
 import { spawnSync } from "node:child_process";
+import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { root, run, setup } from "./setup.mjs";
 
 const SAMPLE_SECONDS = 300;
+/** With these a run has fewer rounds, engines or file systems. */
+const NARROWING =
+  /^KVORUM_(TEST_(SAMPLE|ENGINES|FILE_SYSTEMS)|SEEDS|\w+_(ROUNDS|BACKENDS|OPS|ENGINE))$/;
 
 const [tier, ...args] = process.argv.slice(2);
 const bin = (name) => join(root, "node_modules", ".bin", name);
-const vitest = (env, flags = []) =>
-  run(bin("vitest"), ["run", ...flags], { env: { ...process.env, ...env } });
+const script = (name, options) => run(process.execPath, [join(root, "scripts", name)], options);
+const vitest = (env, flags = [], options = {}) =>
+  run(bin("vitest"), ["run", ...flags], { env: { ...process.env, ...env }, ...options });
 
 /** The text that the sample is drawn from. Each commit draws another, and always the same. */
 function sample() {
   const commit = spawnSync("git", ["rev-parse", "HEAD"], { cwd: root, encoding: "utf8" });
   return process.env.KVORUM_TEST_SAMPLE || (commit.status === 0 ? commit.stdout.trim() : "0");
+}
+
+/** Runs every step, also after one has failed, and ends with what was skipped and what failed. */
+function runEverything() {
+  const skips = join(root, ".kvorum", "skipped.txt");
+  writeFileSync(skips, "");
+  process.env.KVORUM_TEST_SKIPS = skips;
+  const mayFail = true;
+  const steps = {
+    lint: () => run(bin("biome"), ["check", "."], { mayFail }),
+    "the runtime tier": () => script("test-runtime.mjs", { mayFail }),
+    "all tests": () => vitest({ KVORUM_TEST_TIER: "full" }, args, { mayFail }),
+  };
+  const results = Object.entries(steps).map(([name, step]) => {
+    const startMs = Date.now();
+    const hasPassed = step();
+    if (!hasPassed) process.exitCode = 1;
+    const seconds = Math.round((Date.now() - startMs) / 1000);
+    return `${hasPassed ? "passed" : "FAILED"}: ${name}, in ${seconds} s`;
+  });
+  console.log(`\n${readFileSync(skips, "utf8")}\n${results.join("\n")}`);
 }
 
 const TIERS = {
@@ -26,6 +54,9 @@ const TIERS = {
     vitest({ KVORUM_TEST_TIER: "quick", KVORUM_TEST_SAMPLE: sample() }, args);
     console.log("This was the quick tier. `npm run test:full` runs all tests.");
   },
+  guard() {
+    vitest({ KVORUM_TEST_TIER: "guard", KVORUM_TEST_SAMPLE: sample() }, args);
+  },
   sample() {
     const [seconds = SAMPLE_SECONDS, ...flags] = args;
     console.log(`To repeat: KVORUM_TEST_SAMPLE=${sample()} npm run test:sample -- ${seconds}`);
@@ -33,10 +64,20 @@ const TIERS = {
     vitest({ ...env, KVORUM_TEST_TIER: "sample" }, flags);
   },
   full() {
-    run(bin("biome"), ["check", "."]);
-    run(process.execPath, [join(root, "scripts", "build-etcd.mjs")]);
-    vitest({}, args);
-    run(process.execPath, [join(root, "scripts", "test-runtime.mjs")]);
+    script("build-etcd.mjs");
+    runEverything();
+  },
+  release() {
+    for (const name of Object.keys(process.env).filter((name) => NARROWING.test(name))) {
+      console.log(`${name} is ignored: the check of a release runs everything`);
+      delete process.env[name];
+    }
+    Object.assign(process.env, { KVORUM_TEST_STRICT: "1", KVORUM_TEST_RELEASE: "1" });
+    script("build-etcd.mjs");
+    vitest({}, ["tests/prerequisites.test.ts"]);
+    // The test of the bench's Go client skips unless its modules are there.
+    run("go", ["-C", join("bench", "kubernetes-client"), "mod", "download"]);
+    runEverything();
   },
 };
 
@@ -44,5 +85,6 @@ if (!Object.hasOwn(TIERS, tier)) {
   console.error(`"${tier}" is no tier of tests: choose from ${Object.keys(TIERS).join(", ")}`);
   process.exit(2);
 }
-await setup({ engines: ["sqlite"], wanted: ["rocksdb"] });
+// A release is tested with the SQLite that its users get.
+await setup({ engines: ["sqlite"], wanted: ["rocksdb"], isForTests: tier !== "release" });
 TIERS[tier]();

@@ -2,6 +2,7 @@ import { spawnSync } from "node:child_process";
 import { existsSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { expect, test } from "vitest";
+import { whyNoHistory } from "./released/previous-release.js";
 import { whyNoCertificates } from "./support/cluster-certificates.js";
 import { findV2Etcd, isBefore37 } from "./support/etcd-release.js";
 import { powerFileSystems } from "./support/power-disk.js";
@@ -11,7 +12,8 @@ import { noBrowser } from "./ui/support.js";
 
 /**
  * Tests skip where the machine lacks what they need. CI installs all that is listed here and sets
- * KVORUM_TEST_STRICT, so that a failed installation fails the run.
+ * KVORUM_TEST_STRICT, so that a failed installation fails the run. `npm run release:check` also sets
+ * KVORUM_TEST_RELEASE, which asks for what no installation can give CI.
  */
 
 function hasToolBesideEtcd(name: string): boolean {
@@ -19,8 +21,18 @@ function hasToolBesideEtcd(name: string): boolean {
   return etcd !== undefined && spawnSync(join(dirname(etcd), name), ["version"]).status === 0;
 }
 
+function hasEtcd(release: string, path: string | undefined): boolean {
+  if (!path) return false;
+  const { stdout } = spawnSync(path, ["--version"], { encoding: "utf8" });
+  return stdout?.startsWith(`etcd Version: ${release}.`) ?? false;
+}
+
+const { KVORUM_TEST_ETCD_35, KVORUM_TEST_ETCD_36, KVORUM_TEST_RELEASE } = process.env;
+
 const PREREQUISITES: Record<string, () => boolean> = {
   "etcd 3.7, which `npm run test:etcd` builds": () => findEtcd() !== undefined && !isBefore37(),
+  "etcd 3.6, which `npm run test:etcd` builds": () => hasEtcd("3.6", KVORUM_TEST_ETCD_36),
+  "etcd 3.5, which `npm run test:etcd` builds": () => hasEtcd("3.5", KVORUM_TEST_ETCD_35),
   "etcdctl and etcdutl beside that etcd": () => ["etcdctl", "etcdutl"].every(hasToolBesideEtcd),
   "an etcd before 3.6 on PATH, for the v2 API": () => findV2Etcd() !== undefined,
   "etcdctl on PATH": () => findOnPath("etcdctl") !== undefined,
@@ -32,6 +44,11 @@ const PREREQUISITES: Record<string, () => boolean> = {
   // No installation gives a sandbox loop devices. Without them these tests skip, and say so.
   "a file system to cut the power of, if it has loop devices": () =>
     powerFileSystems().length > 0 || !existsSync("/dev/loop-control"),
+  ...(KVORUM_TEST_RELEASE && {
+    "root and loop devices, to cut the power of a file system": () => powerFileSystems().length > 0,
+    "the history with the previous release; `git fetch --unshallow` gets it": () =>
+      whyNoHistory() === undefined,
+  }),
 };
 
 test.for(Object.entries(PREREQUISITES))("the machine has %s", ([what, isThere], { skip }) => {

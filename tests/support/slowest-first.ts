@@ -1,5 +1,6 @@
 import { relative } from "node:path";
 import { BaseSequencer, type TestSpecification } from "vitest/node";
+import { WHOLE_CPU_SECONDS } from "./test-costs.js";
 import { costOf } from "./tiers.js";
 
 /**
@@ -8,8 +9,11 @@ import { costOf } from "./tiers.js";
  */
 export class SlowestFirst extends BaseSequencer {
   override async sort(files: TestSpecification[]): Promise<TestSpecification[]> {
-    const cost = ({ moduleId }: TestSpecification) =>
-      costOf(relative(this.ctx.config.root, moduleId));
+    const whole = process.env.KVORUM_TEST_SAMPLE ? {} : WHOLE_CPU_SECONDS;
+    const cost = ({ moduleId }: TestSpecification) => {
+      const file = relative(this.ctx.config.root, moduleId);
+      return whole[file] ?? costOf(file);
+    };
     return (await super.sort(files)).sort((a, b) => cost(b) - cost(a));
   }
 }

@@ -9,8 +9,11 @@ import { CPU_SECONDS } from "./test-costs.js";
  * if a list names a file that is gone.
  *
  * - quick: `npm test`. All files that are not slow.
- * - slow: files with an entry in test-costs.ts, and new files in `PROCESS_FOLDERS`. CI runs a sample.
+ * - guard: the slow files that guard data. CI runs them all.
+ * - sample: the other slow files. CI runs as many as it has time for.
  * - runtime: files that run a second time, in the archive's Node.
+ *
+ * A file is slow if it has an entry in test-costs.ts, or is in one of `PROCESS_FOLDERS`.
  */
 
 const root = fileURLToPath(new URL("../..", import.meta.url));
@@ -24,22 +27,51 @@ const CPU_SECONDS_PER_SECOND = 1.4;
 
 /** Slow, but in the quick tier: a change that breaks one of these must be noticed at once. */
 export const QUICK = [
-  "packages/backends/src/leveldb/engine.test.ts",
-  "packages/backends/src/lmdb/engine.test.ts",
   "packages/backends/src/memory/engine.test.ts",
-  "packages/backends/src/sqlite/engine.test.ts",
   "packages/backup/src/model.test.ts",
   "packages/mvcc/src/store.model.test.ts",
   "packages/mvcc/src/watch/watch-hub.model.test.ts",
   "packages/raft/src/simulation.test.ts",
-  "packages/rocksdb/src/engine.test.ts",
   "packages/server/src/adopt/histories.test.ts",
   "packages/server/src/storage/wal/crash.test.ts",
-  "tests/cluster/faults.test.ts",
   "tests/e2e/kill.test.ts",
   "tests/integration/differential.test.ts",
-  "tests/released/data-directories.test.ts",
 ];
+
+/** A slow file guards data if its path has one of these words, so a new one needs no entry. */
+const GUARD_WORDS =
+  /\b(kills?|crash(es)?|power|torn|faults|adopt(ion)?|way-back|conver(t|sion)|backups?|restore|released|mutants|install)\b|\/engine\.test/;
+
+/** These guard data, too, but their paths don't say so. */
+export const GUARD = [
+  "packages/backends/src/boltfile/etcd.test.ts",
+  "packages/ctl/src/utl/data-dir-verbs.test.ts",
+  "packages/mvcc/src/compaction/compactor.test.ts",
+  "packages/mvcc/src/recovery/checkpoint/checkpointer.model.test.ts",
+  "packages/server/src/state/received-files.test.ts",
+  "packages/server/src/storage/snapshot/etcdutl.test.ts",
+  "tests/e2e/from-etcd.test.ts",
+  "tests/e2e/s3-target.test.ts",
+  "tests/e2e/stopped-snapshot.test.ts",
+  "tests/package/identity.test.ts",
+  "tests/package/release.test.ts",
+];
+
+/**
+ * These look like guards by their path or their code, but are only sampled, each for a reason.
+ * tiers.test.ts fails for such a file that is in neither list.
+ */
+export const NOT_GUARD: Readonly<Record<string, string>> = {
+  "packages/backends/src/memory/disk.test.ts": "it tests the disk of the simulations",
+  "packages/ctl/src/ctl/verbs.test.ts": "it tests the commands' arguments and output",
+  "packages/ctl/src/utl/check-engine/verb.test.ts": "it tests the command around the kit",
+  "tests/cluster/lab.test.ts": "power-loss.test.ts restores a snapshot on each engine",
+  "tests/e2e/auth.test.ts": "the backup tests restore users and roles",
+  "tests/e2e/check-engine.test.ts": "each engine.test.ts has the kit, with fewer crashes",
+  "tests/e2e/etcdctl.test.ts": "etcdutl.test.ts has etcd restore a snapshot",
+  "tests/e2e/root-commands.test.ts": "the runtime tier always runs it",
+  "tests/e2e/stand-in.test.ts": "it tests the commands under etcd's names",
+};
 
 /**
  * Files or folders: RocksDB, zstd, what depends on how Node ends its threads and writes to its
@@ -100,19 +132,22 @@ export function costOf(file: string): number {
   return CPU_SECONDS[file] ?? (PROCESS_FOLDERS.test(file) ? UNMEASURED_CPU_SECONDS : 0);
 }
 
-export function isQuick(file: string): boolean {
-  return costOf(file) === 0 || QUICK.includes(file);
+/** The one tier that has the file, apart from the runtime tier. */
+export function tierOf(file: string): "quick" | "guard" | "sample" {
+  if (costOf(file) === 0 || QUICK.includes(file)) return "quick";
+  if (file in NOT_GUARD) return "sample";
+  return GUARD_WORDS.test(file) || GUARD.includes(file) ? "guard" : "sample";
 }
 
 /**
- * Slow files that together take about `seconds` on two cores, and by their estimates never more.
+ * Files of the sample tier that together take about `seconds` on two cores, and by their estimates never more.
  * @param sample any text; the same text draws the same files
  */
 export function drawSample(files: readonly string[], sample: string, seconds: number): string[] {
   const rank = (file: string) =>
     createHash("sha256").update(`${sample} ${file}`).digest().readUInt32BE();
   const shuffled = files
-    .filter((file) => !isQuick(file))
+    .filter((file) => tierOf(file) === "sample")
     .map((file) => ({ file, rank: rank(file) }))
     .sort((a, b) => a.rank - b.rank);
   const drawn: string[] = [];
@@ -132,13 +167,15 @@ export function drawSample(files: readonly string[], sample: string, seconds: nu
  */
 export function filesLeftOut(env: NodeJS.ProcessEnv): string[] {
   const tier = env.KVORUM_TEST_TIER;
-  if (!tier) return [];
+  if (!tier || tier === "full") return [];
   const files = allTestFiles();
-  if (tier === "quick") return files.filter((file) => !isQuick(file));
+  if (tier === "quick" || tier === "guard") return files.filter((file) => tierOf(file) !== tier);
   if (tier === "runtime") {
     return files.filter((file) => !RUNTIME.some((path) => file.startsWith(path)));
   }
-  if (tier !== "sample") throw new Error(`KVORUM_TEST_TIER=${tier}: use quick, sample or runtime`);
+  if (tier !== "sample") {
+    throw new Error(`KVORUM_TEST_TIER=${tier}: use quick, guard, sample, runtime or full`);
+  }
   const seconds = Number(env.KVORUM_TEST_SECONDS);
   if (!(seconds > 0)) {
     throw new Error(`a sample's length is a number of seconds, not "${env.KVORUM_TEST_SECONDS}"`);
