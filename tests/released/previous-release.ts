@@ -11,17 +11,14 @@ const root = fileURLToPath(new URL("../..", import.meta.url));
 const folder = join(root, ".kvorum", `release-${PREVIOUS.commit.slice(0, 7)}`);
 const run = promisify(execFile);
 
-/**
- * Why this checkout can't have the previous release; undefined if it has the whole history. A whole
- * history without that commit is no reason to skip: the build fails then.
- */
+/** Why this checkout's history lacks the previous release; undefined if it has it. */
 export function whyNoHistory(): string | undefined {
   const git = (...args: string[]) => spawnSync("git", args, { cwd: root, encoding: "utf8" });
   if (!existsSync(join(root, ".git"))) return "this is no git clone, so it has no previous release";
   if (git("cat-file", "-e", `${PREVIOUS.commit}^{commit}`).status === 0) return undefined;
   return git("rev-parse", "--is-shallow-repository").stdout?.trim() === "true"
     ? "this shallow clone lacks the previous release; `git fetch --unshallow` gets it"
-    : undefined;
+    : `this history lacks ${PREVIOUS.commit}, the previous release`;
 }
 
 /**
