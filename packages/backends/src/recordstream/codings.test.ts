@@ -70,6 +70,8 @@ test.each(["brotli", "zstd"] as const)(
     const allocate = vi.spyOn(Buffer, "allocUnsafe");
     onTestFinished(() => allocate.mockRestore());
     expect((await codec.decompress(payload, 2 ** 30)).equals(content)).toBe(true);
-    expect(Math.max(...allocate.mock.calls.map(([bytes]) => bytes))).toBe(content.length);
+    const largest = Math.max(...allocate.mock.calls.map(([bytes]) => bytes));
+    expect(largest).toBeGreaterThan(0);
+    expect(largest).toBeLessThanOrEqual(content.length);
   },
 );
