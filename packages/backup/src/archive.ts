@@ -182,7 +182,7 @@ export class Archive {
       const next = await this.#call(() => objects.next(), controller).catch(blame(prefix));
       if (next.done) break;
       // An object with the folder's own name would be listed as its subfolder, without end.
-      if (next.value.name === prefix) continue;
+      if (next.value.name === prefix && prefix.endsWith("/")) continue;
       const end = next.value.name.indexOf("/", prefix.length) + 1;
       const object = end === 0 ? next.value : { name: next.value.name.slice(0, end), sizeBytes: 0 };
       if (!CLUTTER.test(object.name)) level.set(object.name, object);
