@@ -3,7 +3,7 @@ import { type Clock, freeMemory, type LogIndex } from "@kvorum/base";
 import type { Archive } from "../archive.js";
 import { compressEntries, fingerprintOf, packEntries } from "../format/entries.js";
 import type { SegmentHeader } from "../format/headers.js";
-import { segmentName, timelineOf } from "../format/names.js";
+import { manifestName, segmentName, timelineOf } from "../format/names.js";
 import { backupLimits } from "../limits.js";
 import { readWindow } from "../read/catalog.js";
 import { Audit } from "./audit.js";
@@ -248,7 +248,10 @@ export class WindowWriter {
       },
     });
     const replayBytes = this.#head.replayBytes - coveredBytes;
-    this.#head = { ...this.#head, base: manifest, replayBytes };
+    // Without a segment the old manifest ends the window, and retention is going to remove it.
+    const endsWithBase = this.#head.object.name === manifestName(window, base.mark);
+    const object = endsWithBase ? { name: manifestName(window, manifest.mark) } : this.#head.object;
+    this.#head = { ...this.#head, base: manifest, replayBytes, object };
     // The audit, not the upload, says whether the loss is made up for.
     this.#loss = undefined;
     this.#auditDueMs = 0;
