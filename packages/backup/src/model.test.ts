@@ -116,7 +116,15 @@ const LOSSES: Step[] = [
   },
 ];
 
-test.each(Array.from({ length: seeds }, (_, i) => firstSeed + i))("seed %i", async (seed) => {
+const RARE_SEEDS = [
+  // Retention removes the base that a window ended with, after another one has replaced it.
+  225_782,
+  // A revision is both in a broken base and in an earlier window whose end is corrupt.
+  500_191,
+];
+const drawnSeeds = Array.from({ length: seeds }, (_, i) => firstSeed + i);
+
+test.each([...drawnSeeds, ...RARE_SEEDS])("seed %i", async (seed) => {
   const world = new World(seed);
   const faults = [[], ROLLBACKS, LOSSES, [...ROLLBACKS, ...LOSSES]][seed % 4]!;
   try {
@@ -168,7 +176,9 @@ async function fillUp(world: World): Promise<void> {
   if (world.chance(4)) world.purgeWal();
   await world.run(RETENTION_SECONDS + NOTICE_SECONDS);
   const { archiver } = world.leader;
-  if (isHealthy(world) && (await timelinesOf(world)).length === 1) {
+  // After a restart and a gap, a leader can't tell that the timeline is its own, and leaves it alone.
+  const knowsTimeline = archiver.status.baseTimeMs > 0;
+  if (knowsTimeline && isHealthy(world) && (await timelinesOf(world)).length === 1) {
     expect(world.expiredBases(NOTICE_SECONDS), "expired on a full target").toBe(0);
   }
   if (archiver.lagMs > 12_000) expect(archiver.status.lastError).toContain("the target is full");

@@ -141,7 +141,10 @@ async function planRevision(
   const equal = all.filter(({ base }) => base.revision === revision);
   const last = before === window ? undefined : before && (await summarize(archive, before)).last;
   const isReached = before === window || (last !== undefined && last.revision >= revision);
-  const starts = [...(isReached ? older.reverse() : []), ...equal];
+  older.reverse();
+  // An earlier window whose end is corrupt may still reach the revision.
+  const lastResort = last === undefined ? older : [];
+  const starts = isReached ? [...older, ...equal] : [...equal, ...lastResort];
   return { starts, goal: { revision, index: 0 }, lastRevision: revision };
 
   async function endBefore(lost: Window): Promise<MainRevision | undefined> {
