@@ -23,6 +23,7 @@ const ENGINES = ["lmdb", "leveldb", "sqlite"];
 const WITHIN_MS = 90_000;
 /** A stopped member misses more entries than the leader keeps, so it needs a snapshot. */
 const MISSED_WRITES = 60;
+const RESTARTS_MAX = 100;
 const FLAGS = ["--snapshot-count", "20", "--snapshot-catchup-entries", "10", "--bcrypt-cost", "4"];
 
 afterAll(removeScratch);
@@ -179,20 +180,27 @@ testUnless(whyNoHistory())(
       await member.serving();
       await writers.untilMore(10);
     };
+    /** A leader that has just sent a snapshot keeps its log for a while, so this may take a few. */
+    const restartBySnapshot = async (member: ClusterMember) => {
+      for (let restarts = 0; restarts < RESTARTS_MAX; restarts++) {
+        await restart(member);
+        if (member.log.includes("applied snapshot")) return;
+      }
+      expect.unreachable(`${member.name} never needed a snapshot`);
+    };
 
     const states = [await check()];
     for (command of [CURRENT, previous]) {
       // The leader is the member that uploads.
       const leader = await archived(cluster, 1);
       const release = await releaseOfBase(url);
-      let snapshots = 0;
-      for (const member of [...cluster.members.filter((each) => each !== leader), leader]) {
-        await writers.during(() => restart(member));
+      const order = [...cluster.members.filter((each) => each !== leader), leader];
+      for (const member of order) {
+        // Whoever leads while the first member returns runs the other build.
+        await writers.during(() => (member === order[0] ? restartBySnapshot : restart)(member));
         states.push(await check());
         expect(buildOf(member) === previousBuild, buildOf(member)).toBe(command === previous);
-        if (member !== leader && member.log.includes("applied snapshot")) snapshots++;
       }
-      expect(snapshots, "snapshots from a leader of the other build").toBeGreaterThan(0);
       // A leader of another release takes a new base.
       await expect.poll(() => releaseOfBase(url), { timeout: WITHIN_MS }).not.toBe(release);
     }
