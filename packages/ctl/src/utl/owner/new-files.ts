@@ -20,7 +20,8 @@ export class NewFiles {
   readonly #owner: Owner;
   readonly #existing: readonly string[];
   readonly #missing: readonly string[];
-  readonly #oldInodes = new Set<string>();
+  /** By `inodeOf`. */
+  readonly #oldFiles = new Map<string, fs.Stats>();
 
   /** @param directories where the command makes files; they may be links, or not exist yet */
   constructor(owner: Owner, directories: readonly string[]) {
@@ -28,7 +29,7 @@ export class NewFiles {
     this.#existing = directories.filter((path) => statIfVisible(path)?.isDirectory());
     this.#missing = directories.filter((path) => !statIfVisible(path)).map(topmostMissing);
     this.#walk((_, file) => {
-      if (file.uid !== owner.uid) this.#oldInodes.add(inodeOf(file));
+      if (file.uid !== owner.uid) this.#oldFiles.set(inodeOf(file), file);
       return this.#isOwners(file);
     });
   }
@@ -36,7 +37,8 @@ export class NewFiles {
   /** It is synchronous, so that it can run while the process exits. */
   handOver(): void {
     this.#walk((descriptor, file) => {
-      const isNew = file.uid === process.geteuid?.() && !this.#oldInodes.has(inodeOf(file));
+      const old = this.#oldFiles.get(inodeOf(file));
+      const isNew = file.uid === process.geteuid?.() && (!old || isInodeReused(old, file));
       if (!isNew || (file.isFile() && file.nlink > 1)) return this.#isOwners(file);
       fs.fchownSync(descriptor, this.#owner.uid, this.#owner.gid);
       // A power loss must not give the file back to root.
@@ -85,4 +87,14 @@ function visit(path: string, visitor: Visitor): void {
 
 function inodeOf({ dev, ino }: fs.Stats): string {
   return `${dev}:${ino}`;
+}
+
+/**
+ * A file system gives a deleted file's inode number to a new one. A later birth time alone doesn't
+ * prove that: without statx Node reports the ctime, and overlayfs resets it at a copy-up. So a file
+ * must also have been written since, and a directory's times never count.
+ */
+function isInodeReused(old: fs.Stats, file: fs.Stats): boolean {
+  if (old.isFile() !== file.isFile()) return true;
+  return file.isFile() && file.birthtimeMs > old.birthtimeMs && file.mtimeMs >= file.birthtimeMs;
 }
