@@ -1,6 +1,7 @@
 // The four drills of docs/operations/on-call.md, on three members with three engines.
 import { randomBytes } from "node:crypto";
 import { readFileSync } from "node:fs";
+import { setTimeout as sleep } from "node:timers/promises";
 import { Client } from "@kvorum/client";
 import { beforeAll, expect, test } from "vitest";
 import { kvorumOn, TestCluster } from "../support/cluster.js";
@@ -82,8 +83,10 @@ test("who deleted it: history gives the revision and time, the audit log the use
 });
 
 test("a member that missed a write doesn't date it, but the others do", async () => {
+  // Times are exact to 1.5 s, so the write must be farther than that from both ends of the outage.
+  await sleep(2_000);
   const missed = await datedWrite(root, () => root.kv.put("/missed", ""));
-  await new Promise((resolve) => setTimeout(resolve, 2_000));
+  await sleep(2_000);
   cluster.at(2).launch();
   await cluster.at(2).serving();
   const timeOf = async (...flags: string[]) =>
