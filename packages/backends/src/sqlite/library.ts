@@ -1,3 +1,4 @@
+import { statSync } from "node:fs";
 import { createRequire } from "node:module";
 import { messageOf } from "@kvorum/base";
 import type Database from "better-sqlite3";
@@ -55,6 +56,9 @@ export function loadSqlite(): typeof Database {
   let refused: { readonly name: string; readonly error: unknown } | undefined;
   for (const { name } of libraries) {
     try {
+      // Node's realpathSync stops following links if the last stat was of a pipe or a socket. A
+      // library that is linked, as in a clone or by pnpm, would then miss its own dependencies.
+      statSync("/");
       const library = require(name) as typeof Database;
       // The native part is loaded with the first connection.
       new library(":memory:").close();
