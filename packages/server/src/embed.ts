@@ -106,7 +106,11 @@ export async function startEmbedded(
       () => {},
     );
   const started: Promise<RunningNode> = startNode({
-    config: withAbsoluteTlsFiles(hasDataDir ? withAbsoluteDirs(config) : config),
+    config: {
+      ...withAbsoluteTlsFiles(hasDataDir ? withAbsoluteDirs(config) : config),
+      // No service manager would start the member again.
+      checks: { ...config.checks, exitsForRepair: false },
+    },
     logger,
     onFault,
     signal,

@@ -106,6 +106,15 @@ export interface MemberOptions {
   >;
   /** --auto-compaction-mode and -retention; absent: off. */
   readonly autoCompaction?: AutoCompaction;
+  /** --auto-repair: a start repairs a corrupt store; absent: it fails. */
+  readonly autoRepair?: boolean;
+  /**
+   * The host is restarted after `onFault`, so the member may end itself to be repaired; absent: it
+   * keeps serving as long as no request needs a corrupt record.
+   */
+  readonly exitsForRepair?: boolean;
+  /** --scrub-interval; 0 or absent: never. */
+  readonly scrubIntervalMs?: number;
   /** Comparisons of the members' data; absent: none. */
   readonly corruptionChecks?: CorruptionChecks;
   /**

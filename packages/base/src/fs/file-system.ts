@@ -63,6 +63,11 @@ export interface FileSystem {
   readFile(path: string): Promise<Buffer>;
   /** Creates or replaces a file, synced, readable by the owner only (0600). */
   writeFile(path: string, bytes: Uint8Array): Promise<void>;
+  /**
+   * As `writeFile` and `syncDirectory`, but it blocks: for a process that is about to exit. Absent
+   * if the file system can't.
+   */
+  writeFileSync?(path: string, bytes: Uint8Array): void;
   /** Names in a directory, sorted. @throws ENOENT */
   list(path: string): Promise<string[]>;
   /** Creates the directory and its parents, for the owner only (0700). */

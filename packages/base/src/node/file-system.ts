@@ -1,4 +1,4 @@
-import { constants } from "node:fs";
+import { closeSync, constants, fsyncSync, openSync, writeFileSync } from "node:fs";
 import {
   type FileHandle,
   link,
@@ -145,6 +145,19 @@ export const nodeFileSystem: FileSystem = {
       await handle.sync();
     } finally {
       await handle.close();
+    }
+  },
+  writeFileSync(path, bytes) {
+    try {
+      writeFileSync(path, bytes, { mode: OWNER_ONLY_FILE, flush: true });
+    } finally {
+      // A full disk may have taken the name without the content.
+      const directory = openSync(dirname(path), constants.O_RDONLY);
+      try {
+        fsyncSync(directory);
+      } finally {
+        closeSync(directory);
+      }
     }
   },
   list: async (path) => (await readdir(path)).sort(),

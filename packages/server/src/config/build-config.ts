@@ -152,6 +152,9 @@ function storeParts(values: FlagValues, settled: Settled) {
           : configLimits.watchProgressNotifyMsDefault,
     },
     checks: {
+      autoRepair: values.bool("auto-repair"),
+      exitsForRepair: values.bool("auto-repair"),
+      scrubIntervalMs: values.durationMs("scrub-interval"),
       corruptCheckIntervalMs: values.durationMs("corrupt-check-time"),
       compactHashCheckIntervalMs: values.durationMs("compact-hash-check-time"),
       downgradeCheckIntervalMs: values.durationMs("downgrade-check-time"),

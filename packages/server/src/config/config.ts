@@ -209,6 +209,11 @@ export interface AuthConfig {
 }
 
 export interface CheckConfig {
+  readonly autoRepair: boolean;
+  /** Whether a member with corruption that no request needed may exit, to be restarted and repaired. */
+  readonly exitsForRepair: boolean;
+  /** 0: never. */
+  readonly scrubIntervalMs: number;
   /** 0: never. */
   readonly corruptCheckIntervalMs: number;
   readonly compactHashCheckIntervalMs: number;

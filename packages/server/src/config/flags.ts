@@ -133,6 +133,8 @@ const table = [
   k("previous-backend", "string", "", "Module of the engine that wrote the data directory. Needed to convert from an engine that is not built in."),
   k("adopt-etcd-data", "bool", "false", "Take over the data directory of a stopped etcd 3.5, 3.6 or 3.7, as the same member. Has no effect on any other directory."),
   k("cache-bytes", "uint32", "0", "Size of the cache of recently read or written records; 0 means a tenth of the available memory, at most 88 MiB."),
+  k("auto-repair", "bool", "true", "Repair a corrupt store at startup: from the WAL, from another member, or from --backup-url."),
+  k("scrub-interval", "duration", "24h", "Interval between scrubs, which read the whole store to find corruption; 0 disables them."),
   k("audit-log", "string", "", "Audit log file. It gets a JSON line for each write, each change of users or members, and each refused call."),
   k("audit-log-rotation-config-json", "string", '{"maxsize": 100, "maxbackups": 10}', "Rotation of the audit log, in the format of --log-rotation-config-json."),
   k("backup-url", "string", "", "Back up continuously to file:///DIR or s3://BUCKET/PREFIX. Give all members the same URL.", MAY_BE_SECRET),

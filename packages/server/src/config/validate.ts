@@ -47,6 +47,7 @@ export function validate(draft: Draft, notices: Notice[]): string | undefined {
     checkGates(values, notices) ??
     checkName(values, notices) ??
     checkTlsVersions(values) ??
+    checkScrubInterval(values.durationMs("scrub-interval")) ??
     checkUnsupported(values, notices)
   );
 }
@@ -170,6 +171,11 @@ function checkTlsVersions(values: FlagValues): string | undefined {
     return "cipher suites cannot be configured when only TLS1.3 is enabled";
   }
   return undefined;
+}
+
+function checkScrubInterval(intervalMs: number): string | undefined {
+  if (intervalMs === 0 || intervalMs >= 1_000) return undefined;
+  return `--scrub-interval must be at least 1s, or 0 for no scrubs (set to ${goDuration(intervalMs)})`;
 }
 
 function checkUnsupported(values: FlagValues, notices: Notice[]): string | undefined {

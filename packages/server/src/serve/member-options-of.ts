@@ -132,6 +132,9 @@ function storeOptions({ member, backend, compaction, featureGates }: Config) {
 
 function checkOptions({ checks, featureGates }: Config) {
   return {
+    autoRepair: checks.autoRepair,
+    exitsForRepair: checks.exitsForRepair,
+    scrubIntervalMs: checks.scrubIntervalMs,
     downgradeCheckIntervalMs: checks.downgradeCheckIntervalMs,
     corruptionChecks: {
       initial: featureGates.InitialCorruptCheck,

@@ -37,6 +37,9 @@ export function pathWithin({
  *                       lock           held while a process uses the directory
  *                       db/            the engine's files
  *                       checkpoint-db.*  the store's index, if that is large: a cache
+ *                       corruption     a note that the store was found corrupt; optional
+ *                       unchecked      a start skipped records that are not checked yet; optional
+ *                       last-scrub     when the store last passed a scrub; optional
  *                       revision-times  when each revision was written; optional
  *                       wal/           the WAL and its lock, unless --wal-dir is given
  *                       snap/          .snap files, databases on their way in, and db, a text
