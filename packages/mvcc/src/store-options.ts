@@ -26,6 +26,11 @@ export interface StoreOptions {
   readonly counters?: StoreCounters | undefined;
   readonly timings?: StoreTimings | undefined;
   readonly log?: ((message: string, fields: Readonly<Record<string, unknown>>) => void) | undefined;
+  /**
+   * Told why a hash, a compaction or a checkpoint's scan has failed. These don't fail the store,
+   * but the error may show corruption.
+   */
+  readonly onScanError?: ((error: unknown) => void) | undefined;
   readonly onGap?: RestoreOptions["onGap"];
   readonly signal?: RestoreOptions["signal"];
 }

@@ -67,6 +67,7 @@ export class Store implements WatchSource {
   readonly #gathered: GatheredReads;
   readonly #history: HistoryReader;
   readonly #checkpointer: Checkpointer | undefined;
+  readonly #onScanError: StoreOptions["onScanError"];
 
   /** Rebuilds the index from the engine and resumes a compaction that was cut short. */
   static async open(options: StoreOptions): Promise<Store> {
@@ -110,6 +111,7 @@ export class Store implements WatchSource {
 
   private constructor(options: StoreOptions, state: StoreState, restored: RestoredStore) {
     this.#state = state;
+    this.#onScanError = options.onScanError;
     this.#checkpointer =
       options.checkpoints === undefined
         ? undefined
@@ -118,6 +120,7 @@ export class Store implements WatchSource {
             loaded: restored.checkpoint,
             isPossible: () => state.strays.length === 0 && !restored.hasLostLeases,
             isCompacting: () => this.#compactor.isRunning,
+            onScanError: options.onScanError,
             log: options.log,
           });
     this.#hasher = new Hasher(state);
@@ -130,6 +133,7 @@ export class Store implements WatchSource {
       isHashWanted: () => state.records.sizes.heldBytes <= hashBytesMax,
       checkpoints: this.#checkpointer,
       onHash: (hash) => this.#hasher.store(hash),
+      onScanError: options.onScanError,
       log: options.log,
     });
   }
@@ -297,12 +301,24 @@ export class Store implements WatchSource {
    * @throws ApiError compacted | futureRevision | contextCanceled
    */
   hashKv(revision: MainRevision, caller?: HashCaller): Promise<Hashes> {
-    return this.#hasher.hashKv(revision, caller);
+    return this.#reporting(this.#hasher.hashKv(revision, caller));
   }
 
   /** The CRC-32C of all buckets but what differs between members; for tests. */
   hash(caller?: HashCaller): Promise<{ readonly hash: number; readonly revision: MainRevision }> {
-    return this.#hasher.hashAll(caller);
+    return this.#reporting(this.#hasher.hashAll(caller));
+  }
+
+  #reporting<Result>(scan: Promise<Result>): Promise<Result> {
+    return scan.catch((error: unknown) => {
+      this.#onScanError?.(error);
+      throw error;
+    });
+  }
+
+  /** Resolves when the background check of the records that the start skipped has ended. */
+  async startCheckEnded(): Promise<void> {
+    await this.#checkpointer?.startCheck;
   }
 
   /** The hashes of the newest compactions, oldest first. */

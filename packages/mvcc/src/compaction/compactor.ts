@@ -25,6 +25,7 @@ export interface CompactorOptions {
   /** Logs deleted tombstones, so that a start from a checkpoint needn't read all records. */
   readonly checkpoints: Pick<Checkpointer, "compactionBegins" | "noteCompactions"> | undefined;
   readonly onHash: (hash: RevisionHash) => void;
+  readonly onScanError?: ((error: unknown) => void) | undefined;
   readonly log: ((message: string, fields: Readonly<Record<string, unknown>>) => void) | undefined;
 }
 
@@ -132,6 +133,7 @@ export class Compactor {
         this.#unfinished--;
         const fields = this.#isStopped ? { reason: String(error) } : { error: String(error) };
         this.#options.log?.("Failed compaction", fields);
+        this.#options.onScanError?.(error);
         return error;
       },
     );
@@ -180,6 +182,7 @@ export class Compactor {
       // compaction continues without a hash.
       if ((error as { readonly code?: unknown }).code !== "IO") throw error;
       this.#options.log?.("failed to hash a compaction", { error: String(error) });
+      this.#options.onScanError?.(error);
       return undefined;
     }
   }

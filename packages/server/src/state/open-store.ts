@@ -73,6 +73,8 @@ export interface OpenStoreOptions {
     put: (bucket: "meta", key: Uint8Array, value: Uint8Array) => void,
   ) => void;
   readonly afterCommit: (info: { readonly durationMs: number; readonly ops: number }) => void;
+  /** As `StoreOptions.onScanError`. */
+  readonly onScanError?: (error: unknown) => void;
 }
 
 /**
@@ -196,7 +198,7 @@ function isFrom36(buffered: BufferedBackend): boolean {
 }
 
 async function openContent(
-  { options, beforeCommit, afterCommit }: OpenStoreOptions,
+  { options, beforeCommit, afterCommit, onScanError }: OpenStoreOptions,
   {
     backend,
     engineDirectory,
@@ -252,6 +254,7 @@ async function openContent(
         ? {}
         : { compactionHashBytes: Number.POSITIVE_INFINITY }),
       checkpoints: checkpointsOf(options, engineDirectory),
+      onScanError,
       counters: counters?.store,
       signal,
       timings: storeTimings(metrics.histograms),

@@ -52,6 +52,7 @@ export interface CheckpointerOptions {
    */
   readonly isPossible: () => boolean;
   readonly isCompacting: () => boolean;
+  readonly onScanError?: ((error: unknown) => void) | undefined;
   readonly log: ((message: string, fields: Readonly<Record<string, unknown>>) => void) | undefined;
 }
 
@@ -80,7 +81,7 @@ export class Checkpointer {
   /** A new checkpoint is about to replace the file, so nothing may be appended. */
   #isReplacing = false;
   /** The background check of the records that the start did not read. */
-  readonly #check: Promise<void> | undefined;
+  readonly startCheck: Promise<void> | undefined;
   /**
    * How many compactions have begun while a checkpoint was due. They make the next checkpoint pause
    * less, or run ahead of the compaction.
@@ -103,7 +104,7 @@ export class Checkpointer {
     if (loaded !== undefined) {
       this.#use(loaded);
       const upTo = loaded.deltaEnd.revision;
-      this.#check = checkRecords(state, { ...options, upTo, isStopped: () => this.#isStopped });
+      this.startCheck = checkRecords(state, { ...options, upTo, isStopped: () => this.#isStopped });
     }
     state.records.onCommitted((generation) => {
       if (this.#delta === undefined && this.#inFlight === undefined) this.#settled.forget();
@@ -165,7 +166,7 @@ export class Checkpointer {
     this.#timer.clear();
     await this.#inFlight;
     await this.#extending;
-    await this.#check;
+    await this.startCheck;
   }
 
   /** Call it once no compaction is running. */
@@ -329,6 +330,7 @@ export class Checkpointer {
 
   #failed(message: string, error: unknown): void {
     const { path } = this.#options.checkpoints;
+    this.#options.onScanError?.(error);
     this.#options.log?.(`${message}; a start may take longer`, {
       path,
       error: String(error),
