@@ -22,8 +22,6 @@ const AMPLE_MEBIBYTES = 256;
 const STEP_MEBIBYTES = sampleSize({ whole: 64, sample: 128 });
 /** They fill the last WAL segment so far that a start reserves the next. */
 const VALUES = 20;
-/** On a disk that barely fits, a start races with its own commits. So harm must repeat this often. */
-const HARM_REPEATS = 5;
 
 const etcd = etcdOf("3.7");
 const isRootOnLinux = process.platform === "linux" && process.getuid?.() === 0;
@@ -137,7 +135,7 @@ test.each(sampleOf(CASES, 2))(
   "$name, on a small disk that holds $holds",
   async ({ from, convert, holds }) => {
     const layOut = smallDisk(await killedMember(from), holds);
-    const isAllowed = async (freeMebibytes: number, attempt = 1): Promise<boolean> => {
+    const isAllowed = async (freeMebibytes: number): Promise<boolean> => {
       const member = layOut(freeMebibytes);
       const [converted] = await Promise.allSettled([convert(member)]);
       if (converted.status === "fulfilled") return expectAllData(converted.value).then(() => true);
@@ -149,9 +147,6 @@ test.each(sampleOf(CASES, 2))(
       const [untouched] = await Promise.allSettled([
         start(from, layOut(freeMebibytes)).then(expectAllData),
       ]);
-      if (untouched.status === "fulfilled" && attempt < HARM_REPEATS) {
-        return isAllowed(freeMebibytes, attempt + 1);
-      }
       const harm = `${at}, ${from} failed with ${old.reason} after the refusal ${converted.reason}`;
       expect(untouched.status, harm).toBe("rejected");
       return false;

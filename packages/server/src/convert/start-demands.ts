@@ -26,8 +26,8 @@ export interface StoppedMember {
 
 /**
  * For a start of Kvorum, which copies the last WAL segment and then recovers it. Its first write
- * may reserve the next segment. The WAL could do without that, but a reservation that just fits
- * leaves nothing for the engine.
+ * may reserve the next segment. The WAL does that only with ample space, but it doesn't know how
+ * much of that a long replay needs.
  */
 export async function kvorumStartDemands(member: StoppedMember): Promise<SpaceDemand[]> {
   const { walDirectory, memberDirectory } = member.paths;

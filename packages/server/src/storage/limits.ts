@@ -18,6 +18,13 @@ export const ZEROS_AHEAD = {
   averagedWrites: 16,
 } as const;
 
+/**
+ * Zeros are written ahead and a segment is reserved only if `fixedBytes`, plus `factor` times their
+ * size, stay free. Source: until the WAL has filled a reserved segment it takes the entries of almost
+ * two, and a store may grow by three times their size. The fixed part is for commits in flight.
+ */
+export const PREALLOCATION_HEADROOM = { fixedBytes: 64_000_000, factor: 6 } as const;
+
 /** The next segment is prepared once the tail has this share filled; idle members never pay. */
 export const PREPARE_NEXT_AT_FILL = 0.25;
 

@@ -1,6 +1,7 @@
 import { join } from "node:path";
 import type { File } from "@kvorum/base";
 import { PREPARE_NEXT_AT_FILL, ZEROS_AHEAD } from "../limits.js";
+import { mayPreallocate } from "./may-preallocate.js";
 import type { LogEnd } from "./open-log.js";
 import { fillWithZeros } from "./segment-file.js";
 import type { SegmentName } from "./segment-name.js";
@@ -60,11 +61,15 @@ export class LogTail {
     return Math.max(this.#end, this.#zeroedEnd) < neededEnd;
   }
 
-  /** Zero-fills one step beyond all records and earlier zeros. Call it only if `wantsZeros`. */
-  writeZeros(): Promise<void> {
+  /**
+   * Zero-fills one step beyond all records and earlier zeros, or skips that step if space is short.
+   * Call it only if `wantsZeros`.
+   */
+  async writeZeros(): Promise<void> {
     const start = Math.max(this.#end, this.#zeroedEnd);
     this.#zeroedEnd = Math.min(this.#options.segmentBytes, start + ZEROS_AHEAD.stepBytes);
-    return fillWithZeros(this.#file, start, this.#zeroedEnd);
+    if (!(await mayPreallocate(this.#options, ZEROS_AHEAD.stepBytes))) return;
+    await fillWithZeros(this.#file, start, this.#zeroedEnd);
   }
 
   /** Switches to a new segment, which gets its name only once its head is on disk. */

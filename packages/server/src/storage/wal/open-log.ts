@@ -4,6 +4,7 @@ import type { Entry, HardState } from "@kvorum/raft";
 import { SEGMENT_BYTES, ZERO_AT_START_BYTES } from "../limits.js";
 import { fromSystemError, StorageError } from "../storage-error.js";
 import type { LoadingBound } from "./loaded-entries.js";
+import { mayPreallocate } from "./may-preallocate.js";
 import {
   type CollectedWal,
   collectWal,
@@ -104,7 +105,7 @@ async function createInPlace(options: CreateWalOptions): Promise<LogEnd> {
   await removeLeftovers(fs, directory);
   const first = segmentName(0, 0);
   const path = join(directory, "0.tmp");
-  const zeroedEnd = zeroedEndFrom(0, options);
+  const zeroedEnd = await zeroedEndFrom(0, options);
   const allocate = (file: File) => fillWithZeros(file, 0, zeroedEnd);
   const metadataBytes = encodeMetadata(options.metadata);
   const encoder = new RecordEncoder(0, Buffer.alloc(256));
@@ -156,7 +157,11 @@ export async function openLog(options: OpenWalOptions): Promise<OpenedLog> {
   const { content, end, segments, lastIndex } = collected;
   try {
     await removeLeftovers(fs, directory);
-    const tail = await openTail(options, segments.at(-1)!, end.offsetBytes);
+    const zeroedEnd = await zeroedEndFrom(end.offsetBytes, options);
+    const tail = await openTail(options, segments.at(-1)!, {
+      endOffset: end.offsetBytes,
+      zeroedEnd,
+    });
     return {
       content,
       repair,
@@ -165,7 +170,7 @@ export async function openLog(options: OpenWalOptions): Promise<OpenedLog> {
         tail,
         lastIndex,
         position: end.offsetBytes,
-        zeroedEnd: zeroedEndFrom(end.offsetBytes, options),
+        zeroedEnd,
         crc: end.crc,
         metadataBytes: encodeMetadata(content.metadata),
         hardState: content.hardState,
@@ -205,7 +210,7 @@ async function removeLeftovers(fs: FileSystem, directory: string): Promise<void>
 async function openTail(
   options: WalOptions,
   segment: SegmentName,
-  endOffset: number,
+  { endOffset, zeroedEnd }: { readonly endOffset: number; readonly zeroedEnd: number },
 ): Promise<File> {
   const { segmentBytes = SEGMENT_BYTES, isDurable = true } = options;
   const file = await openToAppend(options, segment);
@@ -213,7 +218,7 @@ async function openTail(
     await file.truncate(endOffset);
     if (endOffset < segmentBytes) {
       await file.truncate(segmentBytes);
-      await fillWithZeros(file, endOffset, zeroedEndFrom(endOffset, options));
+      await fillWithZeros(file, endOffset, zeroedEnd);
     }
     if (isDurable) await file.sync();
     return file;
@@ -223,8 +228,10 @@ async function openTail(
   }
 }
 
-function zeroedEndFrom(offset: number, { segmentBytes = SEGMENT_BYTES }: WalOptions): number {
-  return Math.min(segmentBytes, offset + ZERO_AT_START_BYTES);
+async function zeroedEndFrom(offset: number, options: WalOptions): Promise<number> {
+  const { segmentBytes = SEGMENT_BYTES } = options;
+  const zeroBytes = (await mayPreallocate(options, ZERO_AT_START_BYTES)) ? ZERO_AT_START_BYTES : 0;
+  return Math.min(segmentBytes, offset + zeroBytes);
 }
 
 function openToAppend(options: WalOptions, segment: SegmentName): Promise<File> {

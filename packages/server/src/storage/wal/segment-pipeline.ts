@@ -1,5 +1,6 @@
 import { join } from "node:path";
 import type { File, FileSystem } from "@kvorum/base";
+import { mayPreallocate } from "./may-preallocate.js";
 import { createSegmentFile } from "./segment-file.js";
 
 export interface SegmentPipelineOptions {
@@ -17,8 +18,9 @@ export interface PreparedSegment {
 
 /**
  * Prepares the next segment while the current one is written. Its space is reserved where the
- * system can do that, so that the WAL survives a disk that is full for a moment. The two names
- * "0.tmp" and "1.tmp" alternate, so that a file just taken and the next one never collide.
+ * system can do that and the disk has ample space, so that the WAL survives a disk that is full for
+ * a moment. The two names "0.tmp" and "1.tmp" alternate, so that a file just taken and the next one
+ * never collide.
  */
 export class SegmentPipeline {
   readonly #options: SegmentPipelineOptions;
@@ -68,7 +70,8 @@ export class SegmentPipeline {
     const path = join(directory, `${this.#count % 2}.tmp`);
     if ((await fs.stat(path)) !== undefined) await fs.remove(path);
     const allocate = async (file: File): Promise<void> => {
-      // A partial reservation would take the last free space from the engine.
+      if (!(await mayPreallocate(this.#options, segmentBytes))) return;
+      // Another program may have filled the disk since. The engine needs the part that was reserved.
       if ((await fs.reserveSpace?.(path, segmentBytes)) === false) await file.truncate(0);
     };
     const file = await createSegmentFile({ fs, path, segmentBytes, isDurable, allocate });

@@ -1,0 +1,23 @@
+import { type FileSystem, systemCode } from "@kvorum/base";
+import { PREALLOCATION_HEADROOM } from "../limits.js";
+
+/**
+ * Whether the WAL may take `bytes` of the disk before it needs them. That is optional, so it must
+ * leave the engine enough. Trying is no way to find out: an `fallocate` that fails holds all free
+ * space until the file is truncated, and a commit in that moment fails.
+ * @returns false also if the free space is unknown
+ */
+export async function mayPreallocate(
+  { fs, directory }: { readonly fs: FileSystem; readonly directory: string },
+  bytes: number,
+): Promise<boolean> {
+  const { fixedBytes, factor } = PREALLOCATION_HEADROOM;
+  try {
+    const freeBytes = (await fs.freeBytes?.(directory)) ?? 0;
+    return freeBytes - bytes >= fixedBytes + factor * bytes;
+  } catch (error) {
+    // If the disk is failing, the next write reports it.
+    if (systemCode(error) === undefined) throw error;
+    return false;
+  }
+}
