@@ -46,6 +46,7 @@ export interface OpenedRaftLog {
 
 /** The options for opening an existing WAL. */
 export type LogOptions = Pick<MemberOptions, "fs" | "clock" | "unsafeNoSync" | "walSegmentBytes"> &
+  Partial<Pick<MemberOptions, "engine">> &
   LogWritesOptions;
 
 /**
@@ -166,5 +167,12 @@ export async function createRaftLog(
 
 function walOptions(options: LogOptions, writes: LogWrites) {
   const { fs, clock, unsafeNoSync, walSegmentBytes: segmentBytes = SEGMENT_BYTES } = options;
-  return { fs, clock, segmentBytes, isDurable: !unsafeNoSync, onWritten: writes.note.bind(writes) };
+  return {
+    fs,
+    clock,
+    segmentBytes,
+    isDurable: !unsafeNoSync,
+    isEngineVolatile: options.engine?.capabilities.persistent === false,
+    onWritten: writes.note.bind(writes),
+  };
 }

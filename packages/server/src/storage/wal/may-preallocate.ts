@@ -1,5 +1,6 @@
-import { type FileSystem, systemCode } from "@kvorum/base";
+import { systemCode } from "@kvorum/base";
 import { PREALLOCATION_HEADROOM } from "../limits.js";
+import type { WalOptions } from "./open-log.js";
 
 /**
  * Whether the WAL may take `bytes` of the disk before it needs them. That is optional, so it must
@@ -8,13 +9,13 @@ import { PREALLOCATION_HEADROOM } from "../limits.js";
  * @returns false also if the free space is unknown
  */
 export async function mayPreallocate(
-  { fs, directory }: { readonly fs: FileSystem; readonly directory: string },
+  { fs, directory, isEngineVolatile }: WalOptions,
   bytes: number,
 ): Promise<boolean> {
   const { fixedBytes, factor } = PREALLOCATION_HEADROOM;
   try {
     const freeBytes = (await fs.freeBytes?.(directory)) ?? 0;
-    return freeBytes - bytes >= fixedBytes + factor * bytes;
+    return freeBytes - bytes >= fixedBytes + (isEngineVolatile ? 0 : factor * bytes);
   } catch (error) {
     // If the disk is failing, the next write reports it.
     if (systemCode(error) === undefined) throw error;

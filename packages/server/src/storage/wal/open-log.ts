@@ -31,6 +31,8 @@ export interface WalOptions {
   readonly directory: string;
   /** False gives up durability for speed (etcd's --unsafe-no-fsync). True when absent. */
   readonly isDurable?: boolean;
+  /** The engine needs no disk space, so preallocation leaves it less. False when absent. */
+  readonly isEngineVolatile?: boolean;
   /** For tests; `SEGMENT_BYTES` when absent. */
   readonly segmentBytes?: number;
   /** Called after every durable write with its duration and its records' bytes, for the metrics. */

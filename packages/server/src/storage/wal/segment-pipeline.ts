@@ -8,6 +8,7 @@ export interface SegmentPipelineOptions {
   readonly directory: string;
   readonly segmentBytes: number;
   readonly isDurable: boolean;
+  readonly isEngineVolatile?: boolean;
 }
 
 export interface PreparedSegment {

@@ -92,12 +92,12 @@ export class Wal {
   #closing: Promise<void> | undefined;
 
   private constructor(options: WalOptions, end: LogEnd) {
-    const { fs, directory, segmentBytes = SEGMENT_BYTES, isDurable = true } = options;
+    const { segmentBytes = SEGMENT_BYTES, isDurable = true } = options;
     this.#options = options;
     this.#segmentBytes = segmentBytes;
     this.#metadataBytes = end.metadataBytes;
     this.#encoder = new RecordEncoder(end.crc, NO_BYTES);
-    this.#tail = new LogTail({ fs, directory, segmentBytes, isDurable }, end);
+    this.#tail = new LogTail({ ...options, segmentBytes, isDurable }, end);
     this.#held = [...end.segments];
     this.#position = end.position;
     this.#lastIndex = end.lastIndex;
