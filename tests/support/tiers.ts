@@ -98,6 +98,7 @@ export const RUNTIME = [
 /** These get a process of their own: they mock modules, or count what native libraries hold. */
 export const ISOLATED = [
   "bench/src/commands/compare.test.ts",
+  "bench/src/commands/golden.test.ts",
   "packages/backends/src/lifecycle/idle-check.test.ts",
   "packages/backends/src/lifecycle/open-with-fallback.test.ts",
   "packages/backends/src/prefetch/read-ahead.test.ts",
