@@ -1,4 +1,4 @@
-import { mkdirSync, readdirSync, realpathSync, statSync } from "node:fs";
+import { mkdirSync, readdirSync, readFileSync, realpathSync, statSync } from "node:fs";
 import { basename, dirname, join } from "node:path";
 import { setTimeout as delay } from "node:timers/promises";
 import type { RocksDatabase, RocksDatabaseOptions } from "@harperfast/rocksdb-js";
@@ -31,7 +31,7 @@ const locations = new WeakMap<
 >();
 
 export async function openDatabase(
-  { RocksDatabase }: Library,
+  { RocksDatabase, versions }: Library,
   directory: string,
   options: Omit<RocksDatabaseOptions, "name" | keyof typeof FIXED_OPTIONS>,
 ): Promise<Database> {
@@ -65,9 +65,22 @@ export async function openDatabase(
     const message = (error as Error).message;
     // The OPTIONS-… file has no checksum, so corruption shows up as a failure to load it.
     if (!/persisted .*options/.test(message) || /IO error/.test(message)) throw error;
+    const writer = versionOfOptions(directory);
+    if (writer !== undefined && writer !== versions.rocksdb) {
+      const remedy = `RocksDB ${writer} wrote it, and this is ${versions.rocksdb}: use that one`;
+      throw new BackendError("ENGINE", `${directory}: ${message}; ${remedy}`, { cause: error });
+    }
     const text = `${directory}: ${message}; ${REPLACE_MEMBER}`;
     throw new BackendError("CORRUPT", text, { cause: error });
   }
+}
+
+/** The version of RocksDB that wrote the newest OPTIONS-… file, if it names one. */
+function versionOfOptions(directory: string): string | undefined {
+  const numberOf = (name: string): number => Number(/^OPTIONS-(\d+)$/.exec(name)?.[1] ?? 0);
+  const newest = readdirSync(directory).sort((left, right) => numberOf(right) - numberOf(left))[0]!;
+  const text = readFileSync(join(directory, newest), "latin1");
+  return /^ *rocksdb_version=(\d+\.\d+\.\d+)$/m.exec(text)?.[1];
 }
 
 export function closeDatabase(

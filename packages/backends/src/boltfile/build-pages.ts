@@ -52,7 +52,7 @@ export function buildOptions(options: WriteBoltOptions): BuildOptions {
  * bucket. Returns the layout for the meta pages. Memory: a few chunks.
  * @param fixedRootPage the page for the root bucket, padded with zero pages, if the other pages fit
  *   before it; otherwise it follows them directly
- * @throws BackendError "CORRUPT" when the source breaks the key order; errors of the source
+ * @throws BackendError "IO" when the source breaks the key order; errors of the source
  */
 export async function* buildPages(
   source: BoltSource,
@@ -172,10 +172,7 @@ function checkSizes({ count, bounds }: PackedRecords, bucket: Bucket): void {
     const valueBytes = bounds[at + 2]! - valueStart;
     if (keyBytes === 0 || keyBytes > KEY_BYTES_MAX || valueBytes > VALUE_BYTES_MAX) {
       const what = `a key of ${keyBytes} and a value of ${valueBytes} bytes`;
-      throw new BackendError(
-        "CORRUPT",
-        `bucket "${bucket}": ${what} can't be stored in a bolt file`,
-      );
+      throw new BackendError("IO", `bucket "${bucket}": ${what} can't be stored in a bolt file`);
     }
   }
 }
@@ -200,7 +197,7 @@ function checkOrder(
     }
     if (right === valueStart || (left < beforeEnd && before[left]! > bytes[right]!)) {
       const hex = Buffer.from(bytes.subarray(keyStart, valueStart)).toString("hex");
-      throw new BackendError("CORRUPT", `bucket "${bucket}": key (hex)${hex} is out of order`);
+      throw new BackendError("IO", `bucket "${bucket}": key (hex)${hex} is out of order`);
     }
     before = bytes;
     beforeStart = keyStart;

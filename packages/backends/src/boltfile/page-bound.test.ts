@@ -126,7 +126,7 @@ describe("a database whose length is said in advance", () => {
     const onExceeded = () => void told++;
     const stream = (await writeBoltFileWithin(sourceOf(more), { ...bounded, onExceeded }))!;
     await expect(collectBytes(stream)).rejects.toMatchObject({
-      code: "CORRUPT",
+      code: "IO",
       message: expect.stringMatching(/^bolt file: bucket "key" has more than the \d+ pages it was/),
     });
     expect(told).toBe(1);

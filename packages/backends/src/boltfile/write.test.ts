@@ -131,7 +131,7 @@ test("a source out of order is refused", async () => {
     [Buffer.from("a"), Buffer.alloc(1)],
   ];
   const stream = await writeBoltFile(sourceOf({ key }));
-  await expect(collectBytes(stream)).rejects.toMatchObject({ code: "CORRUPT" });
+  await expect(collectBytes(stream)).rejects.toMatchObject({ code: "IO" });
 });
 
 test("a source that changes between the scans is refused", async () => {
@@ -147,6 +147,6 @@ test("a source that changes between the scans is refused", async () => {
     const contents = { key };
     const stream = await writeBoltFile(sourceOf(contents));
     contents.key = Array.from({ length: after }, (_, i) => record(i));
-    await expect(collectBytes(stream)).rejects.toMatchObject({ code: "CORRUPT" });
+    await expect(collectBytes(stream)).rejects.toMatchObject({ code: "IO" });
   }
 });

@@ -37,7 +37,7 @@ export interface BoltStream {
  * Memory is constant, a few chunks.
  *
  * Resolves after the first scan.
- * @throws BackendError "CORRUPT" when the source breaks the key order or changes between the scans
+ * @throws BackendError "IO" when the source breaks the key order or changes between the scans
  *   (while iterating); errors of the source
  */
 export async function writeBoltFile(
@@ -61,7 +61,7 @@ export async function writeBoltFile(
  *      meta  meta  leaves and branches, bucket by bucket   zeros   root bucket
  * ```
  * Resolves to undefined when the content is so small that it is not worth the zeros.
- * @throws BackendError "CORRUPT" while iterating, when the bucket holds more than was said; as
+ * @throws BackendError "IO" while iterating, when the bucket holds more than was said; as
  *   `writeBoltFile`
  */
 export async function writeBoltFileWithin(
@@ -76,7 +76,7 @@ export async function writeBoltFileWithin(
   const exceeded = (): BackendError => {
     bounded.onExceeded?.();
     const what = `bucket "${bounded.bucket}" has more than the ${pages} pages it was said to have`;
-    return new BackendError("CORRUPT", `bolt file: ${what}`);
+    return new BackendError("IO", `bolt file: ${what}`);
   };
   const chunks = emit(source, layout, build, exceeded);
   return { totalBytes: layout.pageCount * build.pageSize, chunks, memory: build.memory };
@@ -121,7 +121,7 @@ function pagesOf(
  * Writes the same database into an empty file with a single scan: the meta pages go in last. Not
  * synced; the file stays open and the caller's. While it is being written it is no valid database.
  * @returns the size of the database in bytes
- * @throws BackendError "CORRUPT" when the source breaks the key order; errors of the source and of
+ * @throws BackendError "IO" when the source breaks the key order; errors of the source and of
  *   the file
  */
 export async function writeBoltFileTo(
@@ -154,5 +154,5 @@ export async function writeBoltFileTo(
 
 function sourceChanged(): BackendError {
   const what = "the source gave other records in the second scan than in the first";
-  return new BackendError("CORRUPT", `bolt file: ${what}`);
+  return new BackendError("IO", `bolt file: ${what}`);
 }

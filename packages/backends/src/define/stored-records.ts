@@ -1,5 +1,5 @@
 import { asBuffer } from "@kvorum/base";
-import { corruptRecord, unseal } from "../checksum/record-checksum.js";
+import { unseal } from "../checksum/record-checksum.js";
 import { KEY_BYTES_MAX } from "../limits.js";
 import { BackendError, type Bucket, type ScanBatch, type ScanRange } from "../port.js";
 import { ScanBatchBuilder } from "../scan/scan-batch.js";
@@ -13,10 +13,14 @@ interface Found {
   readonly file: string;
 }
 
-/** The value without its checksum. @throws BackendError "CORRUPT" | "ENGINE" */
+/** The value without its checksum. @throws BackendError "CORRUPT" | "IO" | "ENGINE" */
 export function checkedValue({ bucket, key, stored, file }: Found): Uint8Array {
   if (isBytes(stored)) return unseal({ bucket, key, stored, file });
-  if (!(stored instanceof Promise)) throw corruptRecord(file, bucket, key);
+  if (!(stored instanceof Promise)) {
+    const what = `a value of bucket "${bucket}" has the type ${typeof stored}`;
+    const cause = "the engine must return the bytes that it was given, unless its file is damaged";
+    throw new BackendError("IO", `${file}: ${what}: ${cause}`);
+  }
   throw new BackendError(
     "ENGINE",
     `${file}: the engine returned a promise; get must be synchronous`,
@@ -46,7 +50,7 @@ export interface Part {
 
 /**
  * Reads the first records of a range, up to one batch.
- * @throws BackendError "CORRUPT", also if keys are out of order or outside the range
+ * @throws BackendError "CORRUPT"; "IO" if intact records are out of order or outside the range
  */
 export async function readPart(
   source: Scannable,
@@ -55,10 +59,13 @@ export async function readPart(
   const builder = new ScanBatchBuilder();
   let last: Uint8Array | undefined;
   const add = ([key, stored]: StoredEntry): boolean => {
-    const isInOrder = isBytes(key) && isAfter(key, last, range.start) && isBefore(key, range.end);
+    if (!isBytes(key)) throw outOfOrder(file, bucket, key);
+    // The checksum comes first, because it tells a corrupt key from an engine that sorts wrongly.
+    const value = checkedValue({ bucket, key, stored, file });
+    const isInOrder = isAfter(key, last, range.start) && isBefore(key, range.end);
     if (!isInOrder) throw outOfOrder(file, bucket, key);
     last = key;
-    builder.add(key, checkedValue({ bucket, key, stored, file }));
+    builder.add(key, value);
     return builder.full;
   };
   const records = source.scan(bucket, range);
@@ -88,8 +95,8 @@ function isBefore(left: Uint8Array, right: Uint8Array): boolean {
 function outOfOrder(file: string, bucket: Bucket, key: unknown): BackendError {
   const shown = isBytes(key) ? asBuffer(key).toString("hex", 0, 64) : String(key);
   return new BackendError(
-    "CORRUPT",
+    "IO",
     `${file}: a scan of bucket "${bucket}" came to the key ${shown}, which is out of order or ` +
-      "outside the range: the data is corrupt, or the engine doesn't sort keys by their bytes",
+      "outside the range: the engine doesn't sort keys by their bytes, or its file is damaged",
   );
 }

@@ -29,3 +29,22 @@ test("an engine's own BackendError names the directory, once", () => {
   expect(named).toMatchObject({ code: "NO_SPACE", message: "/data: full" });
   expect(toEngineError(named, "/data")).toBe(named);
 });
+
+test.each([
+  ['near "FORM": syntax error', "SQLITE_ERROR", "IO"],
+  ["cannot rollback - no transaction is active", "SQLITE_ERROR", "IO"],
+  ["file is not a database", "SQLITE_NOTADB", "IO"],
+  ["MDB_INVALID: File is not an LMDB file", -30793, "IO"],
+  ["MDB_INCOMPATIBLE: Operation and DB incompatible, or DB flags changed", -30784, "IO"],
+  ["MDB_VERSION_MISMATCH: Database environment version mismatch", -30794, "ENGINE"],
+  ["Corruption: VersionEdit: unknown tag", "LEVEL_CORRUPTION", "IO"],
+  ["Corruption: Corrupt or unsupported format_version: 9", undefined, "IO"],
+  ["Corruption: IO error: While open a file: 12.sst: Too many open files", undefined, "IO"],
+  ["Corruption: IO error: No such file or directory: 12.sst", undefined, "CORRUPT"],
+  ["Corruption: block checksum mismatch", "LEVEL_CORRUPTION", "CORRUPT"],
+  ["database disk image is malformed", "SQLITE_CORRUPT", "CORRUPT"],
+])("a module's error is corruption only if that is proven: %s", (text, code, expected) => {
+  const error = toEngineError(Object.assign(new Error(text), { code }), "db");
+  expect(error.code).toBe(expected);
+  expect(error.message.includes("replace this member")).toBe(expected === "CORRUPT");
+});

@@ -4,14 +4,19 @@ import { whereThrown } from "./where-thrown.js";
 
 /**
  * Turns whatever an engine threw into a `BackendError`, by the codes of Node, SQLite, LMDB and
- * classic-level. No other code interprets library errors.
+ * classic-level. No other code interprets library errors. "CORRUPT" starts a repair, so an error
+ * that may have another cause is "IO".
  * @param file the file or directory to name
  */
 export function toBackendError(error: unknown, file: string): BackendError {
+  return translate(error, file, CODES);
+}
+
+function translate(error: unknown, file: string, codes: Codes): BackendError {
   let innermost = error;
   for (let cause = error; cause !== undefined; cause = causeOf(cause)) {
     if (cause instanceof BackendError) return cause;
-    const code = classify(cause);
+    const code = classify(cause, codes);
     if (code !== undefined) return describe(code, cause, { file, error });
     innermost = cause;
   }
@@ -22,7 +27,7 @@ export function toBackendError(error: unknown, file: string): BackendError {
  * As `toBackendError`, for an engine of `defineEngine`, whose own `BackendError` may name no file.
  */
 export function toEngineError(error: unknown, directory: string): BackendError {
-  const found = toBackendError(error, directory);
+  const found = translate(error, directory, MODULE_CODES);
   // "ENGINE" is about the module or its library, not about a store.
   if (found.code === "ENGINE" || found.message.includes(directory)) return found;
   return new BackendError(found.code, `${directory}: ${found.message}`, { cause: error });
@@ -57,31 +62,46 @@ const ADVICE: Readonly<Record<BackendErrorCode, string>> = {
   FORMAT: "the file breaks its format",
 };
 
-const CODES: ReadonlyMap<unknown, BackendErrorCode> = new Map<unknown, BackendErrorCode>([
+type Codes = ReadonlyMap<unknown, BackendErrorCode>;
+
+const MODULE_CODES: Codes = new Map<unknown, BackendErrorCode>([
   ["ENOSPC", "NO_SPACE"],
   ["EDQUOT", "NO_SPACE"],
   ["SQLITE_FULL", "NO_SPACE"],
   ["SQLITE_CORRUPT", "CORRUPT"],
-  ["SQLITE_NOTADB", "CORRUPT"],
-  // The statements are fixed and valid, so the stored schema must have changed.
-  ["SQLITE_ERROR", "CORRUPT"],
   ["SQLITE_BUSY", "LOCKED"],
   ["LEVEL_CORRUPTION", "CORRUPT"],
   ["LEVEL_LOCKED", "LOCKED"],
   // LMDB passes on errno as a number: ENOSPC, EDQUOT.
   [28, "NO_SPACE"],
   [122, "NO_SPACE"],
-  // MDB_PAGE_NOTFOUND, MDB_CORRUPTED, MDB_VERSION_MISMATCH, MDB_INVALID, MDB_INCOMPATIBLE.
+  // MDB_PAGE_NOTFOUND, MDB_CORRUPTED, MDB_VERSION_MISMATCH.
   [-30797, "CORRUPT"],
   [-30796, "CORRUPT"],
-  [-30794, "CORRUPT"],
-  [-30793, "CORRUPT"],
-  [-30784, "CORRUPT"],
+  [-30794, "ENGINE"],
 ]);
+
+/**
+ * A library also refuses a header that is newer, or encrypted with another key. The built-in engines
+ * encrypt nothing and check the version first, so only for them is that corruption.
+ */
+const CODES: Codes = new Map<unknown, BackendErrorCode>([
+  ...MODULE_CODES,
+  ["SQLITE_NOTADB", "CORRUPT"],
+  // MDB_INVALID.
+  [-30793, "CORRUPT"],
+]);
+
+/**
+ * LevelDB and RocksDB also say "Corruption" of a file that they can't read for now, and of a format
+ * that they don't know. Source: `Status::Corruption` in version_edit.cc, version_edit_handler.cc,
+ * format.cc and compression.cc.
+ */
+const NOT_CORRUPTION =
+  /IO error: (?!No such file)|unsupported|not supported|newer version|unknown (tag|footer|checksum)/i;
 
 /** By SQLite's result code. Source: sqlite.org/rescode.html. */
 const SQLITE_NAMES: Readonly<Record<number, string>> = {
-  1: "SQLITE_ERROR",
   5: "SQLITE_BUSY",
   11: "SQLITE_CORRUPT",
   13: "SQLITE_FULL",
@@ -94,15 +114,17 @@ function nodeSqliteCode(error: unknown): string | undefined {
   return SQLITE_NAMES[(error as { readonly errcode: number }).errcode & 0xff];
 }
 
-function classify(error: unknown): BackendErrorCode | undefined {
+function classify(error: unknown, codes: Codes): BackendErrorCode | undefined {
   const raw = nodeSqliteCode(error) ?? systemCode(error) ?? codeOf(error);
   // Space comes first: LevelDB says "IO error: ...: No space left on device" under one code.
   if (/no space left|disk quota exceeded/i.test(messageOf(error))) return "NO_SPACE";
-  const code = CODES.get(raw);
+  // LevelDB and RocksDB start the message with this; a binding may prefix its operation.
+  if (/(^|: )corruption:/i.test(messageOf(error))) {
+    return NOT_CORRUPTION.test(messageOf(error)) ? "IO" : "CORRUPT";
+  }
+  const code = codes.get(raw);
   if (code !== undefined) return code;
   if (typeof raw === "string" && /^SQLITE_CORRUPT/.test(raw)) return "CORRUPT";
-  // LevelDB and RocksDB start the message with this; a binding may prefix its operation.
-  if (/(^|: )corruption:/i.test(messageOf(error))) return "CORRUPT";
   return undefined;
 }
 

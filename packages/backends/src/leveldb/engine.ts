@@ -1,4 +1,3 @@
-import { REPLACE_MEMBER } from "@kvorum/base";
 import { formatOf, type ValueEncoding } from "../compression/value-encoding.js";
 import { toBackendError } from "../errors/backend-errors.js";
 import { warnOfUnusedSpace } from "../errors/unused-space.js";
@@ -6,7 +5,7 @@ import type { FastEngine } from "../fast-paths.js";
 import { type KnownFormat, openWithFallback } from "../lifecycle/open-with-fallback.js";
 import { LEVELDB_FILL_BUFFER_BYTES } from "../limits.js";
 import { prepareDirectory, syncDirectory } from "../os/directory.js";
-import { type Backend, BackendError, type OpenOptions } from "../port.js";
+import type { Backend, OpenOptions } from "../port.js";
 import { ownEngine } from "../port-only.js";
 import { CAPABILITIES, LeveldbBackend } from "./backend.js";
 import { readLiveFiles } from "./format/read-live-files.js";
@@ -14,7 +13,7 @@ import { type ReadLog, verifyLogs } from "./format/verify-logs.js";
 import { type LeveldbStore, openStore, type StoreSettings } from "./open-store.js";
 import { joinVersions } from "./repair/join-versions.js";
 import { redoLogs } from "./repair/redo-logs.js";
-import { refuseUnlisted } from "./repair/refuse-unlisted.js";
+import { findMissing, refuseUnlisted } from "./repair/refuse-unlisted.js";
 import { repairManifest } from "./repair/repair-manifest.js";
 import {
   type LinkedTables,
@@ -86,7 +85,10 @@ async function open(
       await releaseLinks(directory, unverified.links).catch(onRemovalError);
     // The cause may be a full disk, so remove links that only take space.
     if (replaced !== undefined) await removeLinks(replaced);
-    throw explainOpen(toBackendError(error, directory), directory);
+    const reason = toBackendError(error, directory);
+    if (reason.code !== "IO") throw reason;
+    // If the directory can't be read either, the first error stands.
+    throw (await findMissing(directory).catch(() => undefined)) ?? reason;
   }
 }
 
@@ -99,17 +101,4 @@ async function openOrRepair(directory: string, settings: StoreSettings): Promise
     if (isLocked || !(await repairManifest(directory))) throw refusal;
     return openStore(directory, settings);
   }
-}
-
-/** A corrupt name in CURRENT or the manifest shows up as a missing file. */
-function explainOpen(error: BackendError, directory: string): BackendError {
-  const isOfName = /no such file|invalid argument|is a directory/i.test(error.message);
-  // "create_if_missing" means that LevelDB could not look for CURRENT, which is not corruption.
-  if (error.code !== "IO" || !isOfName || /create_if_missing/.test(error.message)) return error;
-  return new BackendError(
-    "CORRUPT",
-    `${directory}: a file that the store names is missing, or its name is corrupt; ` +
-      `${REPLACE_MEMBER}: ${error.message}`,
-    { cause: error },
-  );
 }
