@@ -1,6 +1,7 @@
 import { defineEngine } from "../define/define-engine.js";
 import { SCAN_BATCH_BYTES_MAX, SCAN_BATCH_RECORDS_MAX } from "../limits.js";
 import { FIRST_KEY, LAST_KEY, storedKey, storedRange } from "./key-codec.js";
+import { LogNames } from "./log-names.js";
 import { openStore } from "./open-store.js";
 import { SETTINGS } from "./settings.js";
 
@@ -12,6 +13,7 @@ import { SETTINGS } from "./settings.js";
 export const engine = defineEngine({
   name: "leveldb",
   settings: SETTINGS,
+  blindDeletes: true,
   async open({ directory, settings }) {
     const store = await openStore(directory, settings);
     let last: Promise<unknown> = Promise.resolve();
@@ -20,10 +22,12 @@ export const engine = defineEngine({
       last = turn.catch(() => {});
       return turn;
     };
+    let logNames: LogNames;
     try {
       // LevelDB opens tables when it reads from them, and tells of those that it can't read only
       // then.
       for await (const _ of store.keys());
+      logNames = await LogNames.open(directory);
     } catch (error) {
       await store.close();
       throw error;
@@ -38,7 +42,7 @@ export const engine = defineEngine({
               ? { type: "del" as const, key: storedKey(bucket, key) }
               : { type: "put" as const, key: storedKey(bucket, key), value: value as Buffer },
           );
-          return store.batch(batch, { sync: true });
+          return logNames.durably(() => store.batch(batch, { sync: true }));
         }),
       async *scan(bucket, range) {
         let { gte, lt } = storedRange(bucket, range);
@@ -61,7 +65,10 @@ export const engine = defineEngine({
         // Only a write tells of a compaction that has failed.
         await inTurn(() => store.del(LAST_KEY, { sync: true }));
       },
-      close: () => store.close(),
+      async close() {
+        await logNames.close();
+        await store.close();
+      },
     };
   },
 });

@@ -14,6 +14,7 @@ import { StoreFiles } from "../format/store-files.js";
 import { unusedShare } from "../format/unused-share.js";
 import type { LiveTable } from "../format/version-edit.js";
 import { LAST_KEY } from "../key-codec.js";
+import { LogNames } from "../log-names.js";
 import { openStore } from "../open-store.js";
 import { holdFiles } from "../repair/held-files.js";
 import type { LinkedTables } from "../repair/table-links.js";
@@ -55,6 +56,7 @@ let last: Promise<unknown> = Promise.resolve();
 let isSpanning = false;
 const throttle = new CommitThrottle(nodeClock);
 const writer = new BatchWriter(store, values);
+const logNames = await LogNames.open(directory);
 
 /** Undefined when all tables are verified. */
 let verification = unverified && startVerification(port, unverified);
@@ -139,6 +141,7 @@ function unusedIn({ gte, lt }: { readonly gte: Uint8Array; readonly lt: Uint8Arr
 
 async function close(): Promise<void> {
   manifest!.close();
+  await logNames.close();
   await store.close();
 }
 
@@ -147,5 +150,5 @@ async function write(packed: Buffer): Promise<void> {
   const live = manifest!.read();
   const pauseMs = throttle.admit(packed.length, live);
   if (pauseMs > 0) await new Promise<void>((resolve) => nodeClock.after(pauseMs, resolve));
-  await writer.write(packed, isSpanning ? LAST_KEY : undefined);
+  await logNames.durably(() => writer.write(packed, isSpanning ? LAST_KEY : undefined));
 }

@@ -1,0 +1,34 @@
+import { mkdtempSync, readdirSync, rmSync } from "node:fs";
+import { open } from "node:fs/promises";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { expect, onTestFinished, test, vi } from "vitest";
+import { LogNames } from "./log-names.js";
+import { openStore } from "./open-store.js";
+import { settingsOf } from "./settings.js";
+
+test("the directory is synced once for each log, before its first write is acknowledged", async () => {
+  const directory = mkdtempSync(join(tmpdir(), "kvorum-log-names-"));
+  const store = await openStore(directory, { ...settingsOf({}), writeBufferBytes: 100_000 });
+  const names = await LogNames.open(directory);
+  const handle = await open(directory);
+  const newestLog = () =>
+    readdirSync(directory)
+      .filter((name) => name.endsWith(".log"))
+      .sort()
+      .at(-1);
+  const synced: (string | undefined)[] = [];
+  const sync = vi.spyOn(Object.getPrototypeOf(handle), "sync");
+  sync.mockImplementation(async () => void synced.push(newestLog()));
+  onTestFinished(async () => {
+    sync.mockRestore();
+    await Promise.all([handle.close(), names.close(), store.close()]);
+    rmSync(directory, { recursive: true });
+  });
+  for (let i = 0; i < 40; i++) {
+    await names.durably(() => store.put(Buffer.of(i), Buffer.alloc(20_000), { sync: true }));
+    expect(synced.at(-1)).toBe(newestLog());
+  }
+  expect(synced.length).toBeGreaterThan(3);
+  expect(new Set(synced).size).toBe(synced.length);
+});
