@@ -16,6 +16,10 @@ export function faultOf(engine: unknown): string | undefined {
   if (typeof property(capabilities, "persistent") !== "boolean") {
     return 'its "capabilities.persistent" is not a boolean';
   }
+  const deletedBytesMax = property(capabilities, "deletedBytesMax") ?? 1;
+  if (typeof deletedBytesMax !== "number" || !(deletedBytesMax > 0)) {
+    return `its "deletedBytesMax" is ${String(deletedBytesMax)}, not a positive number of bytes`;
+  }
   return undefined;
 }
 

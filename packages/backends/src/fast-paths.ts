@@ -67,9 +67,10 @@ export interface FastBackend extends Backend {
   /**
    * While `isCold`, prefetches these records of bucket "key", or most of them, into the page cache.
    * Missing keys are harmless.
+   * @returns a promise, which never rejects, if other threads do the reading
    * @throws BackendError as `get`
    */
-  readAhead?(keys: readonly Buffer[]): void;
+  readAhead?(keys: readonly Buffer[]): void | Promise<void>;
   /** Called after each commit, for a store whose blind deletes can't tell how much they free. */
   noteDeleted?(records: DeletedRecords): void;
 }

@@ -43,12 +43,22 @@ test("a path is seen from the working directory, a module from its node_modules"
     join(module, "main.cjs"),
     `${fake} exports.engine = { name: "theirs", capabilities, open() {} };`,
   );
+  const esModule = join(directory, "node_modules", "es-engine");
+  mkdirSync(esModule);
+  const manifest = { type: "module", exports: { ".": { import: "./main.js" } } };
+  writeFileSync(join(esModule, "package.json"), JSON.stringify(manifest));
+  writeFileSync(
+    join(esModule, "main.js"),
+    `${fake} export default { name: "es", capabilities, open() {} };`,
+  );
   for (const [value, name] of [
     ["./mine.mjs", "mine"],
     ["mine.mjs", "mine"],
     ["./odd?a=b.mjs", "mine"],
     [join(directory, "mine.mjs"), "mine"],
     ["their-engine", "theirs"],
+    ["their-engine/main.cjs", "theirs"],
+    ["es-engine", "es"],
   ]) {
     const script = `import { loadEngine } from ${JSON.stringify(build)};
       console.log((await loadEngine(${JSON.stringify(value)})).name);`;
@@ -90,6 +100,10 @@ test.each([
   [
     'export const engine = { name: "x", open() {}, capabilities: {} };',
     /"capabilities.persistent"/,
+  ],
+  [
+    'export const engine = { name: "x", open() {}, capabilities: { persistent: true, deletedBytesMax: "6MB" } };',
+    /"deletedBytesMax" is 6MB/,
   ],
   ["throw new Error('out of order');", /out of order/],
 ])("a module that is none is refused: %s", async (text, reason) => {

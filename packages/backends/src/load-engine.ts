@@ -1,4 +1,5 @@
-import { existsSync } from "node:fs";
+import { spawnSync } from "node:child_process";
+import { existsSync, statSync } from "node:fs";
 import { createRequire } from "node:module";
 import { isAbsolute, join, resolve } from "node:path";
 import { pathToFileURL } from "node:url";
@@ -26,7 +27,7 @@ const BY_NAME: Readonly<Record<EngineName, () => Promise<unknown>>> = {
 
 /**
  * The engine behind the value of `--backend`; only the one that is asked for is loaded.
- * @param backend one of the names above, a path ("./my-engine.js", relative to the working
+ * @param backend a built-in engine's name ("lmdb"), a path ("./my-engine.js", relative to the working
  *   directory, or absolute), or a module installed there; such a module exports `engine` or
  *   a default. Settings may follow: "./my-engine.js?cache=64MB&sync=false"
  * @throws BackendError "ENGINE"
@@ -113,8 +114,26 @@ function locate(nameOrModule: string): string {
   const path = resolve(nameOrModule);
   const looksLikePath = /^\.{1,2}[\\/]/.test(nameOrModule) || isAbsolute(nameOrModule);
   if (looksLikePath || existsSync(path)) return pathToFileURL(path).href;
+  const imported = resolveAsImport(nameOrModule);
+  if (imported !== undefined) return imported;
+  // This also finds a file without its extension, and says why if it finds nothing.
   const found = createRequire(join(process.cwd(), "package.json")).resolve(nameOrModule);
   return pathToFileURL(found).href;
+}
+
+/**
+ * The file that `import` finds from the working directory, if any. It takes a child process, because
+ * `import.meta.resolve` accepts another parent only with an experimental flag.
+ */
+function resolveAsImport(specifier: string): string | undefined {
+  const script = `console.log(import.meta.resolve(${JSON.stringify(specifier)}))`;
+  const { stdout } = spawnSync(process.execPath, ["--input-type=module", "--eval", script], {
+    encoding: "utf8",
+  });
+  const url = /^file:.*$/m.exec(stdout ?? "")?.[0];
+  return url !== undefined && statSync(new URL(url), { throwIfNoEntry: false })?.isFile()
+    ? url
+    : undefined;
 }
 
 function unusable(value: string, fault: string, cause?: unknown): BackendError {

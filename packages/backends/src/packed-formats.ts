@@ -1,4 +1,4 @@
-/** The formats in which engine threads hand over records (`fast-paths.ts`). */
+/** The formats in which engine threads hand over records. */
 
 /** Consecutive records in one buffer, which the receiver owns. */
 export interface PackedRecords {
@@ -11,7 +11,7 @@ export interface PackedRecords {
   readonly bounds: Uint32Array;
   /** The key order was already checked, also against the previous batch. */
   readonly inOrder?: boolean | undefined;
-  /** The same records as they are stored, compressed and with checksums; see `BatchMemory`. */
+  /** The same records as they are stored, compressed and with checksums. */
   readonly sealed?: PackedRecords | undefined;
   /**
    * Releases the buffer, for reuse by the scan or to be freed at once. A bulk reader that keeps no

@@ -39,3 +39,20 @@ test("a built-in engine under another name stays as fast", async () => {
   const { engine } = await derived("leveldb", '{ ...base, name: "mine" }');
   expect(engine).toMatchObject({ name: "mine", fileForm: "1", openToFill: expect.any(Function) });
 });
+
+test("capabilities that an author omits are false for readers", async () => {
+  const { engine, directory } = await derived(
+    "memory",
+    `{ name: "short", capabilities: { persistent: false }, open: async (options) =>
+      Object.defineProperty(await base.open(options), "capabilities", { value: { persistent: false } }) }`,
+  );
+  const backend = await engine.open({ directory });
+  await backend.close();
+  const all = {
+    persistent: false,
+    zeroCopyReads: false,
+    onlineDefragment: false,
+    compression: false,
+  };
+  expect([engine.capabilities, backend.capabilities]).toEqual([all, all]);
+});

@@ -1,4 +1,4 @@
-import type { Backend, Engine, View } from "./port.js";
+import type { Backend, Capabilities, DeclaredCapabilities, Engine, View } from "./port.js";
 
 /** A registered symbol, because an engine's module may bring its own copy of this package. */
 const OWN = Symbol.for("kvorum.ownEngineFunction");
@@ -15,10 +15,13 @@ export function ownEngine<Own extends Engine>(engine: Own): Own {
  * open }` or a Proxy) inherits its fast paths, which would bypass the wrapper. For example, a
  * snapshot or a large revision would be stored without the wrapper's encryption.
  */
-export function portOnly(engine: Engine): Engine {
-  const { name, capabilities, formatVersion, configure } = engine;
+export function portOnly(engine: Engine<DeclaredCapabilities>): Engine {
+  const { name, formatVersion, configure } = engine;
+  const capabilities = withDefaults(engine.capabilities);
   const hasSettings = configure !== undefined && !isOwn(configure);
-  if (isOwn(engine.open) && !hasSettings) return engine;
+  // A copy of an engine of this package keeps its fast paths, and its stores have all capabilities.
+  if (isOwn(engine.open) && !hasSettings)
+    return Object.assign({}, engine as Engine, { capabilities });
   return {
     name,
     capabilities,
@@ -28,14 +31,20 @@ export function portOnly(engine: Engine): Engine {
   };
 }
 
+/** Fills in the capabilities that an author may omit. */
+export function withDefaults(declared: DeclaredCapabilities): Capabilities {
+  const { zeroCopyReads = false, onlineDefragment = false, compression = false } = declared;
+  return { ...declared, zeroCopyReads, onlineDefragment, compression };
+}
+
 /** The mark holds the function itself, so a Proxy that forwards the mark does not match. */
 function isOwn(method: object): boolean {
   return Reflect.get(method, OWN) === method;
 }
 
-function plainBackend(backend: Backend): Backend {
+function plainBackend(backend: Backend<DeclaredCapabilities>): Backend {
   return {
-    capabilities: backend.capabilities,
+    capabilities: withDefaults(backend.capabilities),
     get: (bucket, key) => backend.get(bucket, key),
     commit: (ops) => backend.commit(ops),
     view: async () => plainView(await backend.view()),

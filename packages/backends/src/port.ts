@@ -1,8 +1,7 @@
 /**
  * The storage engine port: bytes only. Reads are synchronous because the access pattern allows it:
  * a range asks the treeIndex for revisions, then looks each one up exactly. Scans are asynchronous
- * and run on a frozen view. An engine is one small class behind this interface; adding one touches
- * no other package.
+ * and run on a frozen view. Adding an engine touches no other package.
  */
 
 import type { PackedRecords, PagesLayout, PagesRequest } from "./packed-formats.js";
@@ -50,25 +49,21 @@ export interface ScanBatch {
    */
   readonly keys: readonly Uint8Array[];
   readonly values: readonly Uint8Array[];
-  /** A fast path of the built-in engines: see `FastBatch`. */
+  /** The same records in one buffer. Only the built-in engines set it; other engines omit it. */
   readonly packed?: PackedRecords | undefined;
 }
 
 /** The store as it was when the view was taken; later commits don't show. Close it soon. */
 export interface View {
   scan(bucket: Bucket, range?: ScanRange): AsyncIterable<ScanBatch>;
-  /** A fast path of the built-in engines: see `FastView`. */
+  /** Encodes the view as a snapshot's pages. Only for built-in engines; others' is never called. */
   pages?(request: PagesRequest): AsyncGenerator<Buffer, PagesLayout, undefined>;
   /** Ends the view and releases what it pinned; idempotent. Scans in flight fail. */
   close(): Promise<void>;
 }
 
-/** What an engine can do, declared by it; callers branch on these and never on an engine's name. */
-export interface Capabilities {
-  /** Committed data survive the process and power loss. */
-  readonly persistent: boolean;
-  /** `get` returns the engine's own memory, valid until the next commit settles, not a copy. */
-  readonly zeroCopyReads: boolean;
+/** How an engine's commits and the deletions of a compaction are best sized. */
+export interface CommitHints {
   /**
    * Once a commit deletes this many bytes of records, no more deletions should be added to it. For
    * engines that many deletions slow down. Absent: no limit.
@@ -78,11 +73,25 @@ export interface Capabilities {
   readonly blindDeletes?: boolean;
   /** Even a small commit may be slow, so a backlog should be written in larger commits. */
   readonly costlyCommits?: boolean;
+}
+
+/** What an engine can do, declared by it; callers branch on these and never on an engine's name. */
+export interface Capabilities extends CommitHints {
+  /** Committed data survive the process and power loss. */
+  readonly persistent: boolean;
+  /** `get` returns the engine's own memory, valid until the next commit settles, not a copy. */
+  readonly zeroCopyReads: boolean;
   /** Reads and commits are known to go on while `defragment` runs. Kvorum does not read it. */
   readonly onlineDefragment: boolean;
   /** The engine is known to compress. Kvorum does not read it. */
   readonly compression: boolean;
 }
+
+/**
+ * The capabilities that an author must write, as in `Engine<DeclaredCapabilities>`. The omitted ones
+ * are false once Kvorum has loaded the engine.
+ */
+export type DeclaredCapabilities = Pick<Capabilities, "persistent"> & Partial<Capabilities>;
 
 export interface BackendStat {
   /** Bytes that the engine occupies on its medium. */
@@ -96,8 +105,8 @@ export interface DefragmentProgress {
   readonly totalBytes: number;
 }
 
-export interface Backend {
-  readonly capabilities: Capabilities;
+export interface Backend<Declared extends DeclaredCapabilities = Capabilities> {
+  readonly capabilities: Declared;
 
   /**
    * The committed value, or undefined. Synchronous. Sees every commit that has settled, and never
@@ -112,8 +121,8 @@ export interface Backend {
    * order. Never blocks the event loop for long.
    * @param ops at most `COMMIT_OPS_MAX`; the array and its bytes are borrowed until the promise
    *   settles
-   * @throws BackendError "IO" | "NO_SPACE" | "CORRUPT" | "CLOSED"; after the first three nothing of
-   *   `ops` is kept and the store must be closed and opened again
+   * @throws BackendError "IO" | "NO_SPACE" | "CORRUPT" | "CLOSED"; after the first three the
+   *   store must be closed and opened again. It then has none of `ops`, or all if only a sync failed
    */
   commit(ops: readonly Op[]): Promise<void>;
 
@@ -155,10 +164,10 @@ export interface OpenOptions {
  * What an engine module exports as `engine` (or as its default). `--backend ./my-engine.js` loads
  * one; the conformance kit of `kvorum/engine/conformance` proves it.
  */
-export interface Engine {
+export interface Engine<Declared extends DeclaredCapabilities = Capabilities> {
   /** Short and stable: written into the data directory. */
   readonly name: string;
-  readonly capabilities: Capabilities;
+  readonly capabilities: Declared;
   /**
    * The data directory format version that this engine's stores need. Default: 1. It stops older
    * Kvorum releases from opening a store that a built-in engine has migrated or compressed. An
@@ -171,8 +180,8 @@ export interface Engine {
    * @param settings the values as strings, by name
    * @throws BackendError "ENGINE" that names the invalid setting and lists the valid ones
    */
-  configure?(settings: Readonly<Record<string, string>>): Engine;
-  open(options: OpenOptions): Promise<Backend>;
+  configure?(settings: Readonly<Record<string, string>>): Engine<Declared>;
+  open(options: OpenOptions): Promise<Backend<Declared>>;
 }
 
 /**
@@ -182,9 +191,9 @@ export interface Engine {
 export const COMMIT_OPS_MAX = 50_000_000;
 
 export type BackendErrorCode =
-  | "IO" // the medium failed
-  | "NO_SPACE" // the medium is full
-  | "CORRUPT" // what is stored is corrupt; the message names the file
+  | "IO" // the disk or the engine failed, or the cause is uncertain
+  | "NO_SPACE" // the disk is full
+  | "CORRUPT" // what is stored is proven corrupt, so a member may repair; the message names the file
   | "CLOSED" // used after close
   | "LOCKED" // another process holds the directory
   | "ENGINE" // unknown engine, not an engine module, or a library that can't load or read files

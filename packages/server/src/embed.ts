@@ -1,5 +1,6 @@
 import { resolve } from "node:path";
 import { checkedEngine, type Engine, loadEngine, shownBackend } from "@kvorum/backends";
+import type { DeclaredCapabilities } from "@kvorum/backends/define";
 import { MemoryFileSystem, messageOf } from "@kvorum/base";
 import {
   checkOptions,
@@ -37,8 +38,8 @@ export interface EmbedOptions extends ProgramOptions {
 
 /** `EmbedOptions` with engines as objects, such as the result of `defineEngine`. */
 export interface EmbedEngineOptions extends Omit<EmbedOptions, "backend" | "previousBackend"> {
-  readonly backend?: string | Engine;
-  readonly previousBackend?: string | Engine;
+  readonly backend?: string | Engine<DeclaredCapabilities>;
+  readonly previousBackend?: string | Engine<DeclaredCapabilities>;
 }
 
 const OPTION_KINDS: OptionKinds<EmbedEngineOptions> = {

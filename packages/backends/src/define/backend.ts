@@ -15,6 +15,8 @@ import type {
   OpenOptions,
   View,
 } from "../port.js";
+import { ColdReads, type DiskReads } from "../prefetch/cold-reads.js";
+import { diskReads } from "../prefetch/read-ahead.js";
 import { yieldToEvents } from "../scan/scan-batch.js";
 import { COPY_PREFIX, CopiedView, makeCopy, type StoreCopy } from "./copied-view.js";
 import type { Store } from "./definition.js";
@@ -51,6 +53,10 @@ export class DefinedBackend implements FastBackend {
   readonly #defragmentation: Defragmentation;
   readonly #size: EstimatedSize;
   readonly #unused = new UnusedSpace();
+  /** Set if the store has `prefetch`. */
+  readonly #coldReads: ColdReads<DiskReads> | undefined;
+  readonly #prefetches = new Set<Promise<void>>();
+  #hasPrefetchFailed = false;
   /** The size that the store reports, if it has `stat`. */
   #stat: BackendStat | undefined;
   readonly #views = new Set<DefinedView>();
@@ -77,16 +83,46 @@ export class DefinedBackend implements FastBackend {
     this.#defragmentation = new Defragmentation(directory);
     this.#size = new EstimatedSize({ measure: () => treeBytes(directory, COPY_PREFIX) });
     this.#stat = store.stat?.();
+    this.#coldReads = store.prefetch && new ColdReads({ diskReads, isPossible: () => true });
   }
 
   get(bucket: Bucket, key: Uint8Array): Uint8Array | undefined {
     this.#health.check();
     const file = this.#directory;
     try {
+      const sample = this.#coldReads?.before();
       const stored = this.#store.get(bucket, asBuffer(key)) ?? undefined;
+      this.#coldReads?.after(sample);
       return stored && checkedValue({ bucket, key, stored, file });
     } catch (error) {
       throw toEngineError(error, file);
+    }
+  }
+
+  get isCold(): boolean {
+    return this.#coldReads?.isCold === true;
+  }
+
+  readAhead(keys: readonly Buffer[]): Promise<void> | undefined {
+    this.#health.check();
+    if (this.#closing !== undefined) return undefined;
+    const prefetch = this.#coldReads?.readAhead(keys.length, () => this.#prefetch(keys));
+    if (prefetch === undefined) return undefined;
+    this.#prefetches.add(prefetch);
+    return prefetch.then(() => void this.#prefetches.delete(prefetch));
+  }
+
+  /** A failed prefetch only costs time: `get` reports the error if it meets it too. */
+  #prefetch(keys: readonly Buffer[]): Promise<void> | undefined {
+    const warn = (error: unknown): undefined => {
+      if (!this.#hasPrefetchFailed) this.#warn?.(`prefetching failed: ${messageOf(error)}`);
+      this.#hasPrefetchFailed = true;
+    };
+    try {
+      const result = this.#store.prefetch!("key", keys);
+      return result instanceof Promise ? result.then(() => {}, warn) : undefined;
+    } catch (error) {
+      return warn(error);
     }
   }
 
@@ -151,6 +187,7 @@ export class DefinedBackend implements FastBackend {
     await this.#lastTask;
     this.#health.close();
     for (const view of [...this.#views, ...this.#otherViews]) await view.close();
+    await Promise.all(this.#prefetches);
     await this.#viewThread?.close();
     await this.#size.close();
     await this.#writer.close();
@@ -193,11 +230,13 @@ export class DefinedBackend implements FastBackend {
     this.#unused.compactionBegins();
     const totalBytes = this.stat().sizeBytes;
     requester?.onProgress({ doneBytes: 0, totalBytes });
-    // Without `stat`, the space that a copy needs is unknown.
-    if (this.#stat !== undefined && this.#store.compact && this.capabilities.persistent) {
-      await checkFreeSpace(this.#directory, this.#stat.sizeInUseBytes);
+    if (this.#store.compact && this.capabilities.persistent) {
+      await this.measure();
+      const copyBytes = this.#stat?.sizeInUseBytes ?? this.#unused.bytesInUse(this.#size.bytes);
+      await checkFreeSpace(this.#directory, copyBytes);
     }
     this.#defragmentation.check();
+    this.#unused.filesShrink();
     if (this.#compactsDuringWrites)
       await this.#compactDuringWrites({ isAsked: requester !== undefined });
     else await this.#enqueue(() => this.#write(() => this.#writer.compact()));
@@ -247,6 +286,7 @@ export class DefinedBackend implements FastBackend {
   async #write(work: () => Promise<BackendStat | undefined>): Promise<void> {
     try {
       this.#stat = await work();
+      this.#store.afterWrite?.();
     } catch (error) {
       throw this.#health.fail(toEngineError(error, this.#directory));
     }

@@ -3,10 +3,11 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { setTimeout as delay } from "node:timers/promises";
 import { bytesToLatin1, latin1ToBytes } from "@kvorum/base";
-import { afterAll, describe, expect, test, vi } from "vitest";
+import { afterAll, describe, expect, onTestFinished, test, vi } from "vitest";
 import { testEngine } from "../conformance/index.js";
 import type { FastBackend } from "../fast-paths.js";
-import { UNUSED_BYTES_MIN } from "../limits.js";
+import { EstimatedSize } from "../lifecycle/estimated-size.js";
+import { COLD_READS_SAMPLE_PERIOD, UNUSED_BYTES_MIN } from "../limits.js";
 import { BUCKETS, type Op } from "../port.js";
 import { yieldToEvents } from "../scan/scan-batch.js";
 import { createSortedRecords } from "../scan/sorted-records.js";
@@ -134,14 +135,15 @@ test("writes go on during a compaction that allows it, and closing ends it", asy
   await Promise.all([expect(defragmentation).rejects.toEqual(closed), store.close()]);
 });
 
-test("a scan in another order than that of the bytes is told", async () => {
-  const engine = defineEngine({
-    name: "unsorted",
-    open: () => ({ ...storeInMemory(), scan: (_, { end }) => [[end, end]] }),
-  });
+test.each([
+  ["CORRUPT", "a wrong checksum", Buffer.from("no checksum")],
+  ["IO", "text instead of bytes", "text"],
+])("a scan fails with %s for %s", async (code, _, value) => {
+  const scan: Store["scan"] = (_, { end }) => [[end, value as Buffer]];
+  const engine = defineEngine({ name: "odd", open: () => ({ ...storeInMemory(), scan }) });
   const store = await engine.open({ directory: join(parent, "unsorted") });
-  const scan = (await store.view()).scan("key")[Symbol.asyncIterator]();
-  await expect(scan.next()).rejects.toThrow(/out of order or outside the range/);
+  const batches = (await store.view()).scan("key")[Symbol.asyncIterator]();
+  await expect(batches.next()).rejects.toMatchObject({ code });
   await store.close();
 });
 
@@ -161,7 +163,8 @@ test.each([
   await store.commit(keys.map((key) => ({ bucket: "key", key, value: key })));
   const range = { start: Buffer.from("b"), end: Buffer.from("d") };
   const batches = (await store.view()).scan("key", range)[Symbol.asyncIterator]();
-  await expect(batches.next()).rejects.toThrow(/out of order or outside the range/);
+  const message = expect.stringContaining("out of order or outside the range");
+  await expect(batches.next()).rejects.toMatchObject({ code: "IO", message });
   await store.close();
 });
 
@@ -249,6 +252,71 @@ test("a store is not compacted without room for a copy, and goes on", async () =
   await store.close();
 });
 
+test("without stat, the space for a copy is estimated from the files and the deletions", async () => {
+  const directory = join(parent, "statless");
+  const compact = vi.fn();
+  const { get, write, scan } = storeInMemory();
+  const engine = defineEngine({ name: "statless", open: () => ({ get, write, scan, compact }) });
+  const store: FastBackend = await engine.open({ directory });
+  const size = vi.spyOn(EstimatedSize.prototype, "bytes", "get").mockReturnValue(2 ** 52);
+  onTestFinished(() => size.mockRestore());
+  store.noteDeleted!({ bytes: 0, leftBytes: 2 ** 50 });
+  await expect(store.defragment(() => {})).rejects.toMatchObject({ code: "NO_SPACE" });
+  expect(compact).not.toHaveBeenCalled();
+  await store.commit([put(1)]);
+  store.noteDeleted!({ bytes: 2 ** 50 - 100, leftBytes: 100 });
+  await store.defragment(() => {});
+  expect(compact).toHaveBeenCalledOnce();
+  await store.close();
+});
+
+test("the hints of a definition are capabilities", () => {
+  const hints = { deletedBytesMax: 1_000, blindDeletes: true, costlyCommits: true };
+  const engine = defineEngine({ name: "hinted", ...hints, open: storeInMemory });
+  expect(engine.capabilities).toMatchObject(hints);
+});
+
+test("afterWrite is called before a commit or a defragmentation settles", async () => {
+  const afterWrite = vi.fn();
+  const open = () => ({ ...storeInMemory(), afterWrite });
+  const engine = defineEngine({ name: "renewed", keyBytesMax: 100, open });
+  const store = await engine.open({ directory: join(parent, "renewed") });
+  await store.commit([put(1)]);
+  expect(afterWrite).toHaveBeenCalledTimes(1);
+  await store.defragment(() => {});
+  expect(afterWrite).toHaveBeenCalledTimes(2);
+  await store.close();
+});
+
+test("a store prefetches once its reads come from the disk, and is closed after that", async () => {
+  const calls: string[] = [];
+  let fail = (_: Error): void => {};
+  const prefetch = (bucket: string, keys: readonly Buffer[]) => {
+    calls.push(`${bucket} ${keys}`);
+    return new Promise((_, reject) => {
+      fail = reject;
+    });
+  };
+  const open = () => ({ ...storeInMemory(), prefetch, close: () => calls.push("close") });
+  const store: FastBackend = await defineEngine({ name: "cold", keyBytesMax: 100, open }).open({
+    directory: join(parent, "cold"),
+    warn: (message) => calls.push(message),
+  });
+  store.readAhead!([Buffer.from("cached")]);
+  let fsRead = 0;
+  const usage = vi.spyOn(process, "resourceUsage");
+  onTestFinished(() => usage.mockRestore());
+  usage.mockImplementation(() => ({ fsRead: fsRead++ }) as NodeJS.ResourceUsage);
+  for (let i = 0; i < COLD_READS_SAMPLE_PERIOD; i++) store.get("key", Buffer.of(1));
+  expect(store.isCold).toBe(true);
+  const prefetched = store.readAhead!([Buffer.from("a"), Buffer.from("b")]);
+  const closed = store.close();
+  await yieldToEvents();
+  fail(new Error("busy"));
+  await Promise.all([prefetched, closed]);
+  expect(calls).toEqual(["key a,b", "prefetching failed: busy", "close"]);
+});
+
 test("files in directories of the engine's own count for its size", async () => {
   const directory = join(parent, "nested");
   mkdirSync(join(directory, "a", "b"), { recursive: true });
@@ -282,6 +350,7 @@ test.each([
   ["get must be synchronous", { get: async () => undefined }],
   ["a store with scan", { scan: undefined }],
   ["write is a generator", { *write() {} }],
+  ["afterWrite must be synchronous", { async afterWrite() {} }],
   ["name it compact", { defragment() {} }],
   ["stat must return", { stat: async () => ({ sizeBytes: 1, sizeInUseBytes: 1 }) }],
   ["stat must return", { stat: () => ({ size: 1, used: 1 }) }],

@@ -9,7 +9,7 @@ import {
   type Engine,
   type OpenOptions,
 } from "../port.js";
-import { ownEngine } from "../port-only.js";
+import { ownEngine, withDefaults } from "../port-only.js";
 import { DefinedBackend } from "./backend.js";
 import { removeCopies } from "./copied-view.js";
 import type { EngineDefinition, Store } from "./definition.js";
@@ -52,12 +52,13 @@ function engineWith(
   given: Readonly<Record<string, string>>,
 ): DefinedEngine {
   const { settings, values } = settingsOf(definition, given);
-  const capabilities: Capabilities = {
-    persistent: definition.persistent ?? true,
-    onlineDefragment: false,
-    compression: false,
-    zeroCopyReads: false,
-  };
+  const { persistent = true, deletedBytesMax, blindDeletes, costlyCommits } = definition;
+  const capabilities = withDefaults({
+    persistent,
+    ...(deletedBytesMax !== undefined && { deletedBytesMax }),
+    ...(blindDeletes !== undefined && { blindDeletes }),
+    ...(costlyCommits !== undefined && { costlyCommits }),
+  });
   return ownEngine<DefinedEngine>({
     name: definition.name,
     capabilities,
@@ -142,6 +143,7 @@ function mistakeIn(store: Store): string | undefined {
   if ("defragment" in store && store.compact === undefined) {
     return "its store has defragment, which is never called: name it compact";
   }
+  if (types.isAsyncFunction(store.afterWrite)) return "afterWrite must be synchronous";
   if (store.stat === undefined) return undefined;
   const stat = store.stat();
   if (Number.isFinite(stat?.sizeBytes) && Number.isFinite(stat.sizeInUseBytes)) return undefined;

@@ -1,4 +1,4 @@
-import type { BackendStat, Bucket, Op } from "../port.js";
+import type { BackendStat, Bucket, CommitHints, Op } from "../port.js";
 import type { SettingsDeclaration, SettingValues } from "./settings.js";
 
 /** A record as the engine keeps it: the bytes are those that `write` was given. */
@@ -36,9 +36,9 @@ export interface CompactionRequest {
 
 /**
  * An open store, as an engine's author implements it. Calls never overlap, except that `get` may be
- * called at any time, and a `scan` may be in progress during any call but `close`; `compact` and
- * `isWhole` state their own rules. Anything that a method throws becomes a `BackendError` that
- * names the directory.
+ * called at any time, and a `scan` or `prefetch` may be in progress during any call but `close`;
+ * `compact` and `isWhole` state their own rules. Anything that a method throws becomes a
+ * `BackendError` that names the directory.
  */
 export interface Store extends Scannable {
   /** The value as it was written, or nothing if absent. The bytes must not change afterwards. */
@@ -51,13 +51,27 @@ export interface Store extends Scannable {
    */
   write(ops: readonly Op[]): void | Promise<void>;
 
+  /**
+   * Called in the thread that calls `get`, after each `write` and each `compact` that writes wait
+   * for. With `module`, use it to renew a read transaction or a cache, so that `get` and `scan` see
+   * what the other thread wrote. Synchronous.
+   */
+  afterWrite?(): void;
+
+  /**
+   * Loads these records into a cache, with overlapping disk reads, since `get` is about to ask for
+   * them. Called only while reads come from the disk. If it returns a promise, gets of single keys
+   * wait for that without blocking the member. Keys may be absent, and errors are only logged.
+   */
+  prefetch?(bucket: Bucket, keys: readonly Buffer[]): unknown;
+
   /** The store's size; called after each write. Default: the size of the directory's files. */
   stat?(): BackendStat;
 
   /**
    * Reclaims unused space. Writes wait until it returns or its promise settles, unless the engine
-   * sets `compactsDuringWrites`. If the store has `stat`, this is called only when the disk has
-   * free space for a copy of the data in use.
+   * sets `compactsDuringWrites`. It is called only when the disk has free space for a copy of the
+   * data in use, which Kvorum estimates generously unless the store has `stat`.
    * @param request passed only if the engine sets `compactsDuringWrites`
    */
   compact?(request?: CompactionRequest): unknown;
@@ -94,7 +108,7 @@ export interface StoreOptions<Settings extends SettingsDeclaration> {
 }
 
 /** An engine as its author describes it to `defineEngine`. */
-export interface EngineDefinition<Settings extends SettingsDeclaration> {
+export interface EngineDefinition<Settings extends SettingsDeclaration> extends CommitHints {
   /** Short and stable: written into the data directory. */
   readonly name: string;
   /** Default true: what was written survives the process and power loss. */
@@ -116,7 +130,7 @@ export interface EngineDefinition<Settings extends SettingsDeclaration> {
   /**
    * The library's maximum key length, if it is below 32,768 bytes; at least 100. A key that is
    * longer, or within 32 bytes of it, is stored under its first bytes plus a hash, with the full
-   * key in front of the value. A scan's `end` may be one byte longer than this limit.
+   * key in front of the value. The bounds of a scan keep to the limit too.
    */
   readonly keyBytesMax?: number;
   /**

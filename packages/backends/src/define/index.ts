@@ -1,6 +1,8 @@
 export { REPLACE_MEMBER } from "@kvorum/base";
+export { loadEngine } from "../load-engine.js";
 export { nativeError } from "../os/native-library.js";
 export { type ReclaimOptions, reclaimFile } from "../os/reclaim-file.js";
+export type { PackedRecords, PagesLayout, PagesRequest } from "../packed-formats.js";
 export {
   type Backend,
   BackendError,
@@ -10,6 +12,8 @@ export {
   type Bucket,
   type Capabilities,
   COMMIT_OPS_MAX,
+  type CommitHints,
+  type DeclaredCapabilities,
   type DefragmentProgress,
   type Engine,
   type Op,

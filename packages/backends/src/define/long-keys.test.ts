@@ -10,7 +10,7 @@ const HEAD = noise(KEY_BYTES_MAX - 32, 1);
 /** A library that takes no longer keys. */
 function shortStore(): Store & { readonly records: Map<string, StoredEntry> } {
   const records = new Map<string, StoredEntry>();
-  const check = (key: Buffer, most = KEY_BYTES_MAX) => expect(key.length).toBeLessThanOrEqual(most);
+  const check = (key: Buffer) => expect(key.length).toBeLessThanOrEqual(KEY_BYTES_MAX);
   return {
     records,
     get(_, key) {
@@ -26,7 +26,7 @@ function shortStore(): Store & { readonly records: Map<string, StoredEntry> } {
     },
     scan(_, { start, end }) {
       check(start);
-      check(end, KEY_BYTES_MAX + 1);
+      check(end);
       return [...records.values()]
         .filter(([key]) => compareBytes(key, start) >= 0 && compareBytes(key, end) < 0)
         .sort(([left], [right]) => compareBytes(left, right));

@@ -52,12 +52,15 @@ class KeyCodec {
     return end > value.length ? [key, value] : [value.subarray(4, end), value.subarray(end)];
   }
 
-  /** Widens a long bound to cover all keys that share its head. A short bound is unchanged. */
+  /**
+   * Widens a long bound to cover all keys that share its head. A short bound is unchanged. The end
+   * is no longer than a stored key, so it leaves out the hash of all ones, which no key has.
+   */
   storedRange({ start, end }: StoredRange): StoredRange {
     return {
       start: this.isLong(start) ? Buffer.concat([this.headOf(start), Buffer.alloc(1)]) : start,
       end: this.isLong(end)
-        ? Buffer.concat([this.headOf(end), Buffer.alloc(HASH_BYTES + 1, 0xff)])
+        ? Buffer.concat([this.headOf(end), Buffer.alloc(HASH_BYTES, 0xff)])
         : end,
     };
   }
@@ -131,6 +134,14 @@ export function withLongKeys(store: Store, keyBytesMax = KEY_BYTES_MAX): Store {
         ops.some(({ key }) => codec.isLong(key)) ? ops.map((op) => codec.storedOp(op)) : ops,
       ),
     scan: scanOf(store),
+    ...(store.afterWrite && { afterWrite: () => store.afterWrite!() }),
+    ...(store.prefetch && {
+      prefetch: (bucket, keys) =>
+        store.prefetch!(
+          bucket,
+          keys.map((key) => codec.storedKey(key)),
+        ),
+    }),
     ...(store.stat && { stat: () => store.stat!() }),
     ...(store.compact && { compact: (request) => store.compact!(request) }),
     ...(store.view && {

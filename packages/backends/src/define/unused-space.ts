@@ -13,10 +13,26 @@ export class UnusedSpace {
   /** Since the last compaction began. */
   #deletedBytes = 0;
   #leftBytes = 0;
+  /** The most that was left after a commit, since the store was opened or last compacted. */
+  #leftBytesMax = 0;
 
   noteDeleted({ bytes, leftBytes }: DeletedRecords): void {
     this.#deletedBytes += bytes;
     this.#leftBytes = leftBytes;
+    this.#leftBytesMax = Math.max(this.#leftBytesMax, leftBytes);
+  }
+
+  /**
+   * Estimates the bytes in use of a store that reports none. Its files once held the most that was
+   * seen, so the estimate includes the engine's overhead and errs on the high side.
+   */
+  bytesInUse(sizeBytes: number): number {
+    if (this.#leftBytesMax === 0) return sizeBytes;
+    return Math.ceil((sizeBytes * this.#leftBytes) / this.#leftBytesMax);
+  }
+
+  filesShrink(): void {
+    this.#leftBytesMax = this.#leftBytes;
   }
 
   compactionBegins(): void {

@@ -6,6 +6,7 @@ import { VALUE_SETTINGS } from "../compression/value-encoding.js";
 import { defineEngine } from "../define/define-engine.js";
 import type { StoredEntry, StoredRange } from "../define/definition.js";
 import { explainWrite } from "../errors/write-error.js";
+import { LMDB_DELETED_BYTES_MAX } from "../limits.js";
 import { BackendError, BUCKETS, type Bucket, type Op } from "../port.js";
 import { yieldToEvents } from "../scan/scan-batch.js";
 import { startCommits } from "./commit/start-commits.js";
@@ -32,6 +33,8 @@ export const engine = defineEngine({
   name: "lmdb",
   // Declared here as the engine's own setting, because its thread reseals the values.
   settings: VALUE_SETTINGS,
+  deletedBytesMax: LMDB_DELETED_BYTES_MAX,
+  costlyCommits: true,
   async open({ directory, settings: { values } }) {
     const file = await currentDataFile(directory);
     if (existsSync(file)) await checkVersion(directory, file);

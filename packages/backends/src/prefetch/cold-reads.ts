@@ -5,6 +5,9 @@ import {
 } from "../limits.js";
 import type { ReadAhead } from "./read-ahead.js";
 
+/** What `ColdReads` must know of the means of prefetching. */
+export type DiskReads = Pick<ReadAhead, "diskReads" | "isPossible">;
+
 /**
  * Detects whether a store's reads go to the disk. Only then does prefetching pay: for cached pages
  * it takes longer than the reads themselves.
@@ -12,15 +15,15 @@ import type { ReadAhead } from "./read-ahead.js";
  *     in memory --one of the sampled reads came from the disk--> cold
  *               <--prefetching found nearly all in memory------
  */
-export class ColdReads {
-  readonly #readAhead: ReadAhead;
+export class ColdReads<Means extends DiskReads = ReadAhead> {
+  readonly #readAhead: Means;
   #reads = 0;
   #isCold = false;
   /** Keys prefetched since the last decision, and the disk blocks read for them. */
   #keys = 0;
   #blocks = 0;
 
-  constructor(readAhead: ReadAhead) {
+  constructor(readAhead: Means) {
     this.#readAhead = readAhead;
   }
 
@@ -40,11 +43,20 @@ export class ColdReads {
     this.#isCold = this.#readAhead.diskReads() !== before && this.#readAhead.isPossible();
   }
 
-  /** Calls `walk` to prefetch for `keys` keys, if the store is cold. */
-  readAhead(keys: number, walk: (readAhead: ReadAhead) => void): void {
-    if (!this.#isCold) return;
+  /**
+   * Calls `walk` to prefetch for `keys` keys, if the store is cold.
+   * @returns a promise if `walk` does
+   */
+  readAhead(keys: number, walk: (readAhead: Means) => unknown): Promise<void> | undefined {
+    if (!this.#isCold) return undefined;
     const before = this.#readAhead.diskReads();
-    walk(this.#readAhead);
+    const walked = walk(this.#readAhead);
+    if (walked instanceof Promise) return walked.then(() => this.#judge({ keys, before }));
+    this.#judge({ keys, before });
+    return undefined;
+  }
+
+  #judge({ keys, before }: { readonly keys: number; readonly before: number }): void {
     this.#keys += keys;
     this.#blocks += this.#readAhead.diskReads() - before;
     if (this.#keys < COLD_READS_JUDGED_KEYS) return;

@@ -80,9 +80,8 @@ export class ReadAhead {
     return this.#diskReads !== before && this.isPossible();
   }
 
-  /** Blocks of 512 bytes that all threads of the process have read from disks so far. */
   diskReads(): number {
-    return this.#options.diskReads?.() ?? process.resourceUsage().fsRead;
+    return this.#options.diskReads?.() ?? diskReads();
   }
 
   /** Whether the system takes hints. The first call loads a library, which takes some 10 ms. */
@@ -135,6 +134,11 @@ export class ReadAhead {
     const given = this.#options.isUrgent ? hints : this.#window.paced(descriptor, hints);
     for (const { position, bytes } of given) this.advise(descriptor, position, bytes);
   }
+}
+
+/** Blocks of 512 bytes that all threads of the process have read from disks so far. */
+export function diskReads(): number {
+  return process.resourceUsage().fsRead;
 }
 
 /** Why a record is prefetched: a deletion needs few pages of a large value, a read needs all. */

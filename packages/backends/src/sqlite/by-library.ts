@@ -3,6 +3,7 @@ import { defineEngine } from "../define/define-engine.js";
 import type { StoredEntry } from "../define/definition.js";
 import { BUCKETS, type Bucket, type Op } from "../port.js";
 import { openConnection } from "./connection.js";
+import { SQLITE_DELETED_BYTES_MAX } from "./limits.js";
 
 /**
  * The fallback engine: the same stores, accessed only through SQL statements. It is for files
@@ -13,6 +14,7 @@ export const engine = defineEngine({
   name: "sqlite",
   // The built file: a worker can't run TypeScript.
   module: new URL("../../dist/sqlite/by-library.js", import.meta.url).href,
+  deletedBytesMax: SQLITE_DELETED_BYTES_MAX,
   open({ directory }) {
     const connection = openConnection(join(directory, "data.sqlite"));
     const table = (name: Bucket) => {
