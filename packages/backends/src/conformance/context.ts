@@ -48,6 +48,16 @@ export class Skipped extends Error {
   }
 }
 
+/** A failure whose cause is known better than by its rule's `likelyCause`. */
+export class Violation extends Error {
+  readonly likelyCause: string;
+
+  constructor(seen: string, { likelyCause }: { readonly likelyCause: string }) {
+    super(seen);
+    this.likelyCause = likelyCause;
+  }
+}
+
 export interface ContextOptions {
   readonly engine: string | Engine;
   readonly seed: number;
@@ -55,6 +65,8 @@ export interface ContextOptions {
   readonly scratch?: string;
   /** Called between the steps of a long check, so that it is not taken for a hang. */
   readonly onProgress?: () => void;
+  /** Receives what `note` is given. */
+  readonly onNote?: (note: string) => void;
 }
 
 /** The given seed, or else KVORUM_SEED, or else a random one. */
@@ -134,6 +146,11 @@ export class ConformanceContext {
 
   noteProgress(): void {
     this.#options.onProgress?.();
+  }
+
+  /** Records a weakness that fails no rule, because a member's data is safe with it. */
+  note(text: string): void {
+    this.#options.onNote?.(text);
   }
 
   /** Ends the running check, because there is nothing that it could prove about this engine. */

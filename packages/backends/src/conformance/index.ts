@@ -1,5 +1,5 @@
 // Programs get only test-engine.ts, as `kvorum/engine/conformance`. The rest is for kvorumutl.
-export { ConformanceContext, type Rule, Skipped, seedOf } from "./context.js";
+export { ConformanceContext, type Rule, Skipped, seedOf, Violation } from "./context.js";
 export { FILE_SYSTEMS, type FileSystemName, LoopDisk } from "./disk/loop-disk.js";
 export { PowerDisk } from "./disk/power-disk.js";
 export { noise } from "./model.js";

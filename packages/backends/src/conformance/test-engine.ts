@@ -1,5 +1,5 @@
 import type { Engine } from "../port.js";
-import { type Check, ConformanceContext, Skipped, seedOf } from "./context.js";
+import { type Check, ConformanceContext, Skipped, seedOf, Violation } from "./context.js";
 import { PORT_RULES } from "./rules.js";
 
 export interface ConformanceOptions {
@@ -31,7 +31,11 @@ const SLOW_TIMEOUT_MS = 600_000;
  * on two idle cores. A skipped test has proved nothing, and prints why.
  */
 export function testEngine(options: ConformanceOptions): void {
-  const context = new ConformanceContext({ engine: options.engine, seed: seedOf(options.seed) });
+  const context = new ConformanceContext({
+    engine: options.engine,
+    seed: seedOf(options.seed),
+    onNote: (note) => console.log(`conformance: note: ${note}`),
+  });
   for (const check of PORT_RULES.flatMap((rule) => context.checksOf(rule))) {
     const timeout = check.isSlow ? [SLOW_TIMEOUT_MS] : [];
     Reflect.apply(options.test, options, [check.name, asTest(check), ...timeout]);
@@ -44,6 +48,7 @@ function asTest({ name, run }: Check): () => Promise<void> {
     try {
       await run();
     } catch (error) {
+      if (error instanceof Violation) error.message += `\nlikely cause: ${error.likelyCause}`;
       if (!(error instanceof Skipped)) throw error;
       console.log(`conformance: skipped "${name}": ${error.message}`);
       // biome-ignore lint/complexity/noArguments: vitest refuses a rest parameter beside fixtures.

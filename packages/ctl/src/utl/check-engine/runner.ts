@@ -1,7 +1,7 @@
 // The process that loads the engine and checks one rule. An engine may crash or hang it, so it tells
 // the supervisor of each step. The supervisor kills it once it has reported its result.
 
-import { loadEngine, redactorOf, shownBackend } from "@kvorum/backends";
+import { BackendError, loadEngine, redactorOf, shownBackend } from "@kvorum/backends";
 import {
   ConformanceContext,
   childInput,
@@ -9,6 +9,7 @@ import {
   type Rule,
   report,
   Skipped,
+  Violation,
 } from "@kvorum/backends/conformance";
 import { messageOf, stackOf } from "@kvorum/base";
 import { withManualPaths, withSourceLines } from "@kvorum/base/node";
@@ -33,6 +34,8 @@ export type RunnerResult =
       readonly kind: "failure";
       readonly check: string;
       readonly reason: string;
+      /** Set if what was seen tells more than the rule's usual cause. */
+      readonly likelyCause: string | undefined;
       readonly stopReason: string | undefined;
     };
 
@@ -42,11 +45,16 @@ const { backend, seed, scratch, rule: id } = childInput<RunnerInput>();
 const say = report<RunnerReport>;
 let check = "loading the engine";
 const onProgress = () => say({ kind: "progress", check });
-const context = new ConformanceContext({ engine: backend, seed, scratch, onProgress });
+const notes = new Set<string>();
+const onNote = (note: string) => notes.add(redacted(note));
+const context = new ConformanceContext({ engine: backend, seed, scratch, onProgress, onNote });
 let redact = redactorOf(backend);
 
-process.on("uncaughtException", (error) => fail(`uncaught exception: ${stackOf(error)}`));
-await run().then(say, (error: unknown) => fail(reasonOf(error)));
+process.on("uncaughtException", (error) => {
+  const cause = "the engine throws in a callback, or leaves a rejected promise unhandled";
+  fail(`uncaught exception: ${stackOf(error)}`, cause);
+});
+await run().then(say, (error: unknown) => fail(reasonOf(error), causeOf(error)));
 
 async function run(): Promise<RunnerResult> {
   const engine = await loadEngine(backend);
@@ -70,7 +78,13 @@ async function checkRule(rule: Rule): Promise<Outcome> {
       outcome = { status: "not checked", reason: redacted(error.message), isGap: error.isGap };
     }
   }
-  return outcome;
+  return notes.size === 0 ? outcome : { ...outcome, notes: [...notes] };
+}
+
+/** A rule's usual cause explains wrong results, not an error that the engine threw. */
+function causeOf(error: unknown): string | undefined {
+  if (error instanceof Violation) return error.likelyCause;
+  return error instanceof BackendError ? "a valid call fails with the error above" : undefined;
 }
 
 /** A bug in the engine's code, unlike a broken rule, is found by its stack. */
@@ -87,7 +101,7 @@ function redacted(text: string): string {
   return redact?.(text) ?? text;
 }
 
-function fail(reason: string): void {
+function fail(reason: string, likelyCause: string | undefined): void {
   const text = withManualPaths(withSourceLines(redacted(reason))).trim();
-  say({ kind: "failure", check, reason: text, stopReason: context.stopReason });
+  say({ kind: "failure", check, reason: text, likelyCause, stopReason: context.stopReason });
 }

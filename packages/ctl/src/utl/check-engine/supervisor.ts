@@ -2,6 +2,7 @@ import { redactorOf } from "@kvorum/backends";
 import { killGroup, Scratch, seedOf, startChild } from "@kvorum/backends/conformance";
 import { assert, goDuration, messageOf } from "@kvorum/base";
 import { nodeClock } from "@kvorum/base/node";
+import { badArguments } from "../../cli/ctl-error.js";
 import type { RuleInfo, RunnerInput, RunnerReport, RunnerResult } from "./runner.js";
 import { conclusionOf, type Outcome, type Verdict } from "./verdict.js";
 
@@ -13,6 +14,11 @@ export interface CheckOptions {
   readonly stepTimeoutMs: number;
   /** The ids of the rules to check. Default: all. */
   readonly only?: readonly string[];
+  /**
+   * Checks first that a new store is empty, even if `only` leaves that rule out: the engine may
+   * open somebody's database. The verdict then has that rule only if it fails.
+   */
+  readonly guardsData?: boolean;
   readonly signal?: AbortSignal;
   /** Called as each rule begins, which is counted from 1. */
   readonly onRule?: (id: string, number: number, count: number) => void;
@@ -40,6 +46,9 @@ export async function superviseChecks(options: CheckOptions): Promise<Verdict> {
 /** Rules that are checked at once. Each keeps about one core busy. */
 const RUNNERS = 2;
 
+const HANG_CAUSE = "a call never returns; on a slow machine, raise --step-timeout";
+const END_CAUSE = "the engine or its library crashes or exits, or drops a promise";
+
 class Supervisor {
   readonly #options: CheckOptions;
   readonly #scratch: Scratch;
@@ -55,11 +64,18 @@ class Supervisor {
   }
 
   async run(): Promise<Verdict> {
-    const { only, onRule } = this.#options;
+    const { only, guardsData, onRule } = this.#options;
     const loaded = await this.#runRunner(undefined);
     if (loaded.kind === "failure") throw new Error(loaded.reason);
     assert(loaded.kind === "rules", "a runner without a rule lists them");
     const all = loaded.rules.filter(({ id }) => only?.includes(id) ?? true);
+    const ids = loaded.rules.map(({ id }) => id);
+    const unknown = only?.find((id) => !ids.includes(id));
+    if (unknown !== undefined) {
+      throw badArguments(`--only ${unknown}: there is no such rule; choose from ${ids.join(", ")}`);
+    }
+    const guard = loaded.rules[0]!;
+    if (guardsData && !all.includes(guard)) this.#outcomes.set(guard, await this.#check(guard));
     let begun = 0;
     const checkEach = async (queue: RuleInfo[]): Promise<void> => {
       for (let rule = queue.shift(); rule !== undefined; rule = queue.shift()) {
@@ -70,12 +86,14 @@ class Supervisor {
     await checkEach(all.filter((rule) => rule.isPrecondition));
     const others = all.filter((rule) => !rule.isPrecondition);
     await Promise.all(Array.from({ length: RUNNERS }, () => checkEach(others)));
+    if (this.#outcomes.get(guard)?.status === "failed" && !all.includes(guard)) all.unshift(guard);
     const rules = all.map((rule) => ({
       id: rule.id,
       text: rule.text,
       ...this.#outcomes.get(rule)!,
     }));
-    return { engine: loaded.engine, seed: this.#seed, verdict: conclusionOf(rules), rules };
+    const verdict = conclusionOf(rules);
+    return { engine: loaded.engine, seed: this.#seed, verdict, rules, ...(only && { only }) };
   }
 
   async #check({ id, likelyCause, isPrecondition }: RuleInfo): Promise<Outcome> {
@@ -87,7 +105,8 @@ class Supervisor {
     assert(result.kind === "failure", "a runner with a rule checks it");
     this.#stopReason ??=
       result.stopReason ?? (isPrecondition ? `the rule "${id}" failed` : undefined);
-    return { status: "failed", check: result.check, reason: result.reason, likelyCause };
+    const { check, reason } = result;
+    return { status: "failed", check, reason, likelyCause: result.likelyCause ?? likelyCause };
   }
 
   /** Runs a runner until it reports its result, crashes or hangs, and kills all that it started. */
@@ -99,7 +118,8 @@ class Supervisor {
     const kill = () => killGroup(runner.pid);
     const hang = (): void => {
       const reason = `the engine hangs: a step took over ${goDuration(stepTimeoutMs)} (--step-timeout)`;
-      result ??= { kind: "failure", check, reason, stopReason: "the engine hung in another check" };
+      const stopReason = "the engine hung in another check";
+      result ??= { kind: "failure", check, reason, likelyCause: HANG_CAUSE, stopReason };
       kill();
     };
     let watchdog = nodeClock.after(stepTimeoutMs, hang);
@@ -127,6 +147,8 @@ class Supervisor {
     release();
     signal?.throwIfAborted();
     const reason = `the engine's process ${redactorOf(backend)?.(how) ?? how}`;
-    return result ?? { kind: "failure", check, reason, stopReason: undefined };
+    return (
+      result ?? { kind: "failure", check, reason, likelyCause: END_CAUSE, stopReason: undefined }
+    );
   }
 }

@@ -72,6 +72,20 @@ test("data outside the directory fails one rule, and is never called durable", a
   expect(verdictText(verdict)).toMatch(/\nDurability was not checked: .*\nINCOMPLETE: /);
 });
 
+test("--only checks the named rule, and --strict fails an incomplete check", async () => {
+  const args = ["check-engine", writeMutant(scratch(), DATA_ELSEWHERE), "--only", "corruption"];
+  const out = expect.stringMatching(/^not checked +corruption .*\n\n.*--only.*\nINCOMPLETE: /);
+  expect(await run(kvorumutl, args)).toMatchObject({ code: 0, out });
+  expect(await run(kvorumutl, [...args, "--strict"])).toMatchObject({ code: 1, out });
+});
+
+test("--only runs no member on an engine whose stores are all the same", async () => {
+  const args = ["check-engine", writeMutant(scratch(), ONE_LOG), "--only", "member-kill"];
+  const { code, out } = await run(kvorumutl, args);
+  expect(code).toBe(1);
+  expect(out).toMatch(/^FAILED +new-store.*\nnot checked +member-kill/s);
+});
+
 test("an engine that hangs fails the rule, and ends the check", async () => {
   const { rules } = await check(writeMutant(scratch(), SPINS), ["reads", "scans", "views"], 15_000);
   const hung = { status: "failed", reason: expect.stringContaining("hangs") };
@@ -94,6 +108,11 @@ test("a secret setting is in no verdict, even if the engine throws it", async ()
 test.each([
   [[], 128, "expects one engine"],
   [["lmdb", "--seed", "1.5"], 128, "--seed 1.5: give a whole number"],
+  [
+    ["lmdb", "--only", "reads,kil"],
+    128,
+    "--only kil: there is no such rule; choose from new-store,",
+  ],
   [["lmdb", "-w", "table"], 4, "table not supported"],
   [["lmdb", "--scratch-dir", "no/such/directory"], 1, "no/such/directory can't be used"],
   [["./no-such-engine.mjs"], 1, "is no storage engine"],

@@ -21,6 +21,8 @@ export const checkEngine = utlVerb({
     "temporary file systems in the scratch directory. The exit code is 1 if a rule\n" +
     "fails. A rule that could not be checked does not fail, but the verdict says so.",
   flags: {
+    only: flag.strings("Check only these rules, by their names in the verdict (default: all)", []),
+    strict: flag.bool("Exit with 1 also if a rule that applies could not be checked"),
     "scratch-dir": flag.string(
       "Directory for the temporary test stores (default: the system's temporary directory)",
     ),
@@ -47,6 +49,7 @@ export const checkEngine = utlVerb({
     try {
       verdict = await superviseChecks({
         backend,
+        ...(flags.only.length > 0 && { only: flags.only, guardsData: true }),
         seed: flags.seed === "" ? undefined : Number(flags.seed),
         scratchDir: flags["scratch-dir"] || tmpdir(),
         stepTimeoutMs: flags["step-timeout"],
@@ -55,13 +58,16 @@ export const checkEngine = utlVerb({
       });
     } catch (cause) {
       if (cause === stop.signal.reason) throw new CtlError("interrupted", "context canceled");
-      throw failure("error", cause);
+      throw cause instanceof CtlError ? cause : failure("error", cause);
     } finally {
       stop.release();
       if (io.stderr.isTerminal) showProgress(io, "");
     }
     io.stdout.write(`${format(verdict)}\n`);
     if (verdict.verdict === "failed") throw new CtlError("error", "the engine failed the check");
+    if (verdict.verdict === "incomplete" && flags.strict) {
+      throw new CtlError("error", "the check is incomplete, and --strict is set");
+    }
   },
 });
 

@@ -6,11 +6,18 @@ export interface Verdict {
   /** "incomplete": no rule failed, but one that applies could not be checked on this machine. */
   readonly verdict: "passed" | "failed" | "incomplete";
   readonly rules: readonly RuleResult[];
+  /** The rules that `--only` named. The verdict says nothing of the others. */
+  readonly only?: readonly string[];
 }
 
 export type RuleResult = { readonly id: string; readonly text: string } & Outcome;
 
-export type Outcome =
+export type Outcome = Status & {
+  /** What the engine could do better, though a member is safe with it. */
+  readonly notes?: readonly string[];
+};
+
+type Status =
   | { readonly status: "passed" }
   | { readonly status: "not checked"; readonly reason: string; readonly isGap: boolean }
   | {
@@ -29,19 +36,20 @@ export function conclusionOf(rules: readonly RuleResult[]): Verdict["verdict"] {
 
 const STATUS_COLUMNS = 13;
 
-export function verdictText({ engine, seed, verdict, rules }: Verdict): string {
+export function verdictText({ engine, seed, verdict, rules, only }: Verdict): string {
   const idColumns = Math.max(...rules.map(({ id }) => id.length)) + 2;
   const indent = " ".repeat(STATUS_COLUMNS);
   const lines = rules.flatMap((rule) => {
     const status = rule.status === "failed" ? "FAILED" : rule.status;
     const head = status.padEnd(STATUS_COLUMNS) + rule.id.padEnd(idColumns);
-    if (rule.status === "passed") return head + rule.text;
-    if (rule.status === "not checked") return head + rule.reason;
+    const notes = (rule.notes ?? []).map((note) => `${indent}note: ${note}`);
+    if (rule.status === "passed") return [head + rule.text, ...notes];
+    if (rule.status === "not checked") return [head + rule.reason, ...notes];
     const details = [
       `check: ${rule.check}`,
       ...rule.reason.split("\n"),
       `likely cause: ${rule.likelyCause}`,
-      `repeat with --seed ${seed}`,
+      `repeat with --only ${rule.id} --seed ${seed}`,
     ];
     return [head + rule.text, ...details.map((line) => indent + line)];
   });
@@ -61,5 +69,6 @@ export function verdictText({ engine, seed, verdict, rules }: Verdict): string {
     durability?.status === "not checked"
       ? [`Durability was not checked: ${durability.reason}.`]
       : [];
+  if (only !== undefined) warning.unshift("The rules that --only leaves out were not checked.");
   return [...lines, "", ...warning, `${conclusion} (${counts}).`].join("\n");
 }
