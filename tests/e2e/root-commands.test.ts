@@ -24,6 +24,12 @@ const test = testUnless(notRoot);
 const isReadable = !notRoot && spawnSync("test", ["-r", KVORUMUTL], USER).status === 0;
 const testAsOwner = testUnless(isReadable ? undefined : "another user can't read this checkout");
 
+/** Containers often lack the capability that lets a command pass root's directories as the user. */
+const hasReadSearch = !notRoot && /dac_read_search/.test(`${spawnSync("setpriv", ["-d"]).stdout}`);
+const testAsReader = testUnless(
+  hasReadSearch ? undefined : "needs setpriv and CAP_DAC_READ_SEARCH",
+);
+
 /** @param mode the parent directory's mode: 0o700 keeps the user out, as systemd does */
 function userDirectory(mode: number) {
   const above = scratchDirectory("root-commands");
@@ -57,6 +63,13 @@ const stderrOf = (...args: string[]) => spawnSync(KVORUMUTL, args, { encoding: "
 
 /** Signals a conversion that waits in the middle of its work. */
 async function interrupt(mode: number, signal: NodeJS.Signals): Promise<string[]> {
+  const { home, child, proceed } = await waitingConversion(mode);
+  child.kill(signal);
+  await proceed();
+  return notTheUsers(home);
+}
+
+async function waitingConversion(mode: number) {
   const { home, dataDir, flags } = await stoppedMember("leveldb", mode);
   const gate = join(dataDir, "gate");
   fs.writeFileSync(gate, "");
@@ -64,10 +77,11 @@ async function interrupt(mode: number, signal: NodeJS.Signals): Promise<string[]
   const isBuilding = () => below(dataDir).some((path) => /db-\w+\/./.test(path));
   await expect.poll(isBuilding, { timeout: 60_000 }).toBe(true);
   const ended = once(child, "exit");
-  child.kill(signal);
-  fs.rmSync(gate);
-  await ended;
-  return notTheUsers(home);
+  const proceed = () => {
+    fs.rmSync(gate);
+    return ended;
+  };
+  return { home, dataDir, child, proceed };
 }
 
 describe.each([
@@ -97,20 +111,24 @@ describe.each([
     300_000,
   );
 
-  test("root's own files stay root's, also behind links", async () => {
-    const { home, dataDir, flags } = await stoppedMember("leveldb", mode);
-    const outside = scratchDirectory("outside");
-    const inMember = (name: string) => join(dataDir, "member", name);
-    for (const name of ["a", "b"]) fs.writeFileSync(join(outside, name), "");
-    fs.writeFileSync(inMember("notes"), "");
-    fs.linkSync(join(outside, "a"), inMember("hard"));
-    fs.symlinkSync(join(outside, "b"), inMember("soft"));
-    fs.symlinkSync(outside, inMember("folder"));
-    const before = notTheUsers(home).sort();
-    expect(stderrOf("convert", ...flags, "--backend", "lmdb")).not.toMatch(/chown|Error/);
-    expect(notTheUsers(home).sort()).toEqual(before);
-    expect([outside, ...below(outside)].map((path) => fs.statSync(path).uid)).toEqual([0, 0, 0]);
-  }, 120_000);
+  testAsReader(
+    "root's own files stay root's, also behind links",
+    async () => {
+      const { home, dataDir, flags } = await stoppedMember("leveldb", mode);
+      const outside = scratchDirectory("outside");
+      const inMember = (name: string) => join(dataDir, "member", name);
+      for (const name of ["a", "b"]) fs.writeFileSync(join(outside, name), "");
+      fs.writeFileSync(inMember("notes"), "");
+      fs.linkSync(join(outside, "a"), inMember("hard"));
+      fs.symlinkSync(join(outside, "b"), inMember("soft"));
+      fs.symlinkSync(outside, inMember("folder"));
+      const before = notTheUsers(home).sort();
+      expect(stderrOf("convert", ...flags, "--backend", "lmdb")).not.toMatch(/chown|Error/);
+      expect(notTheUsers(home).sort()).toEqual(before);
+      expect([outside, ...below(outside)].map((path) => fs.statSync(path).uid)).toEqual([0, 0, 0]);
+    },
+    120_000,
+  );
 
   test.each(sampleOf(["SIGINT", "SIGHUP", "SIGQUIT"] as const))(
     "%s leaves the files to their owner",
@@ -126,6 +144,96 @@ testAsOwner(
   },
   120_000,
 );
+
+testAsReader(
+  "so does SIGKILL below a directory that only root can enter",
+  async () => {
+    expect(await interrupt(0o700, "SIGKILL")).toEqual([]);
+  },
+  120_000,
+);
+
+/** A directory with one file, both root's. */
+function rootsFiles() {
+  const directory = scratchDirectory("outside");
+  const file = join(directory, "file");
+  fs.writeFileSync(file, "root's", { mode: 0o600 });
+  const expectUntouched = () => {
+    expect(below(directory)).toEqual([file]);
+    expect([fs.readFileSync(file, "utf8"), fs.statSync(file).uid]).toEqual(["root's", 0]);
+  };
+  return { directory, file, expectUntouched };
+}
+
+testAsReader(
+  "a link that appears while the command runs is not written through",
+  async () => {
+    const { dataDir, proceed } = await waitingConversion(0o700);
+    const { file, expectUntouched } = rootsFiles();
+    fs.symlinkSync(file, join(dataDir, "member/engine.json.tmp"));
+    await proceed();
+    expectUntouched();
+  },
+  120_000,
+);
+
+testAsReader(
+  "a command that has to run as root refuses a link to root's files, and follows the user's own",
+  async () => {
+    const { home, dataDir, flags } = await stoppedMember("leveldb", 0o700);
+    const { file, expectUntouched } = rootsFiles();
+    const run = (...args: string[]) =>
+      spawnSync("setpriv", ["--bounding-set=-dac_read_search", KVORUMUTL, ...args], {
+        encoding: "utf8",
+      });
+    fs.renameSync(join(dataDir, "member/snap"), join(home, "snap"));
+    fs.symlinkSync(join(home, "snap"), join(dataDir, "member/snap"));
+    const link = join(dataDir, "member/db/LOG");
+    fs.rmSync(link, { force: true });
+    fs.symlinkSync(file, link);
+    const commands = [
+      ["defrag", "--data-dir", dataDir],
+      ["snapshot", "save", join(scratchDirectory("saved"), "snapshot.db"), ...flags],
+      ["convert", ...flags, "--backend", "lmdb"],
+    ];
+    for (const command of commands) expect(run(...command).stderr).toContain(`${link} is a link`);
+    expectUntouched();
+    fs.rmSync(link);
+    const { status, stderr } = run(...commands[2]!);
+    expect([status, stderr]).toEqual([0, expect.stringContaining("can't run as the directory's")]);
+    expect(notTheUsers(home).filter((path) => !fs.lstatSync(path).isSymbolicLink())).toEqual([]);
+  },
+  120_000,
+);
+
+test("no command is led to root's directory by a link in the path", async () => {
+  const { home, flags } = await stoppedMember("lmdb", 0o700);
+  const saved = join(scratchDirectory("saved"), "snapshot.db");
+  await utl("snapshot", "save", saved, ...flags);
+  const { directory, expectUntouched } = rootsFiles();
+  const link = join(home, "link");
+  fs.symlinkSync(directory, link);
+  const archive = `file://${scratchDirectory("archive")}`;
+  for (const command of [
+    ["snapshot", "save", join(link, "file"), ...flags],
+    ["snapshot", "restore", saved, "--data-dir", join(link, "data")],
+    ["snapshot", "restore", saved, "--data-dir", join(home, "new"), "--wal-dir", join(link, "wal")],
+    ["backup", "restore", archive, "--output", join(link, "file")],
+    ["backup", "verify", archive, "--work-dir", link],
+  ]) {
+    expect(stderrOf(...command), command.join(" ")).toContain(`${link} is a link to ${directory}`);
+  }
+  expectUntouched();
+}, 120_000);
+
+test("engine.json can't name a file for root to run", async () => {
+  const { home, dataDir } = await stoppedMember("lmdb", 0o700);
+  const module = join(home, "engine.mjs");
+  fs.writeFileSync(module, 'console.error("it ran");');
+  const content = JSON.stringify({ engine: module, version: 1 });
+  fs.writeFileSync(join(dataDir, "member/engine.json"), content);
+  expect(stderrOf("defrag", "--data-dir", dataDir)).toMatch(/^(?!.*it ran).*give --backend/s);
+}, 120_000);
 
 test("an engine that only root can read is usable, as a file and as a package", async () => {
   const { home, flags } = await stoppedMember("lmdb", 0o755);

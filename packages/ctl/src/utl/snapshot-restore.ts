@@ -114,7 +114,8 @@ export async function restoreMember(io: Io, file: string, given: Given): Promise
   };
   try {
     const restore = () => restoreSnapshot({ ...options, onProgress }).finally(() => bar.stop());
-    report = await restoreForOwner(io, options, restore);
+    const member = { dataDir, walDir, backends: [given.backend], inputs: [file] };
+    report = await restoreForOwner(io, member, restore);
   } catch (error) {
     throw interrupted?.aborted ? new CtlError("interrupted", "context canceled") : error;
   }

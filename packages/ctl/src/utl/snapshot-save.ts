@@ -10,6 +10,7 @@ import { refuseSpecialFile, writeSnapshotFile } from "../output/snapshot-file.js
 import { consoleWarning } from "./console-line.js";
 import { utlVerb } from "./context.js";
 import { asOwner } from "./owner/as-owner.js";
+import { refuseLinksTo } from "./owner/refuse-links.js";
 import { backendFlag, lockWithin, stoppedMember } from "./stopped-member.js";
 
 /** etcdutl has no such verb: etcd's data directory holds a db file that can be copied. */
@@ -31,6 +32,7 @@ export const snapshotSave = utlVerb({
     const place = stoppedMember(context, flags);
     await refuseOwnFile(path, [join(place.dataDir, "member"), flags["wal-dir"]]);
     try {
+      refuseLinksTo(dirname(path));
       await refuseSpecialFile(path);
       const walDir = flags["wal-dir"];
       const member = { dataDir: place.dataDir, walDir, backends: [flags.backend] };

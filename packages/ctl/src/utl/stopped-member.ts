@@ -1,3 +1,4 @@
+import { existsSync } from "node:fs";
 import {
   BackendError,
   type DirectoryLock,
@@ -36,9 +37,14 @@ export const backendFlag = flag.string(
   "Storage engine of the data when it is not built in: a module or path",
 );
 
-/** A third-party engine's name may also be the name of its package. */
+/**
+ * A third-party engine's name may also be the name of its package. It is never taken for a file:
+ * whoever can write to the data directory would then choose the code that root runs.
+ */
 async function engineNamed(name: string): Promise<Engine> {
   try {
+    const isPackage = /^(@\w[\w.-]*\/)?\w[\w.-]*$/.test(name) && !existsSync(name);
+    if (!isEngineName(name) && !isPackage) throw new Error("it names no package");
     return await loadEngine(name);
   } catch (cause) {
     if (isEngineName(name)) throw cause;

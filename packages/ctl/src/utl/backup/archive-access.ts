@@ -19,6 +19,7 @@ import { type FlagValues, flag } from "../../cli/flags.js";
 import type { Io } from "../../cli/io.js";
 import { systemText } from "../../output/system-text.js";
 import { consoleLine, consoleWarning } from "../console-line.js";
+import { refuseLinksTo } from "../owner/refuse-links.js";
 
 /** Those that a member has too are named as there. */
 export const archiveFlags = {
@@ -94,6 +95,7 @@ export async function withWorkspace<Result>(
   // It brings much of the server along, which the other verbs don't need.
   const { OfflineStore } = await import("@kvorum/server/backup");
   const engine = await loadEngine("lmdb");
+  refuseLinksTo(parent);
   const directory = await mkdtemp(join(parent, "kvorum-replay-")).catch((cause: unknown) => {
     const reason = systemCode(cause) === "ENOENT" ? "it does not exist" : systemText(cause);
     const why = `can't create a working directory in ${parent}: ${reason}`;

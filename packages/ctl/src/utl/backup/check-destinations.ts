@@ -5,6 +5,7 @@ import { nodeFileSystem } from "@kvorum/base/node";
 import { badArguments, CtlError } from "../../cli/ctl-error.js";
 import { refuseSpecialFile } from "../../output/snapshot-file.js";
 import { systemText } from "../../output/system-text.js";
+import { refuseLinksTo } from "../owner/refuse-links.js";
 import { requireDirectory } from "./archive-access.js";
 
 /** The flags' values; empty if not given. */
@@ -20,6 +21,7 @@ export async function checkDestinations(given: Destinations): Promise<string> {
   const workDir = given["work-dir"] || (await beside(output || given["data-dir"]));
   for (const name of ["data-dir", "wal-dir"] as const) {
     if (given[name] === "") continue;
+    refuseLinksTo(given[name]);
     const { path, existing } = await locate(given[name]);
     await requireWritable(existing, given[name]);
     const empty = `--${name} ${given[name]}, which must be empty`;
@@ -32,6 +34,7 @@ export async function checkDestinations(given: Destinations): Promise<string> {
     }
   }
   if (output === "") return workDir;
+  refuseLinksTo(dirname(output));
   await requireWritable(dirname(output), output);
   await refuseSpecialFile(output);
   if (output.endsWith(sep) || (await nodeFileSystem.stat(output))?.isDirectory) {

@@ -1,29 +1,24 @@
 import { dirname, resolve, sep } from "node:path";
 import type { Io } from "../../cli/io.js";
 import { consoleLine, consoleWarning } from "../console-line.js";
-import { type MemberLocation, warnOfCallersFiles } from "./member-files.js";
+import { asOwner, type OwnedMember } from "./as-owner.js";
 import { NewFiles, topmostMissing } from "./new-files.js";
 import { chownCommand, ownerOf } from "./owner.js";
+import { refuseLinksTo } from "./refuse-links.js";
 
 /**
- * Gives what root restores to the user whose empty directory it was. If there is none, it prints
- * the `chown` that the member needs. The restore itself stays root's, who alone may be able to read
- * the snapshot.
+ * Lets root restore for the user whose empty directory it is. If there is none, it prints the
+ * `chown` that the member needs.
  */
 export async function restoreForOwner<Result>(
   io: Io,
-  location: MemberLocation,
+  location: OwnedMember,
   restore: () => Promise<Result>,
 ): Promise<Result> {
   if (process.geteuid?.() !== 0) return restore();
   const directories = [location.dataDir, location.walDir ?? []].flat();
-  const owner = ownerOf(directories);
-  if (owner !== undefined) {
-    const newFiles = new NewFiles(owner, directories);
-    const result = await restore().finally(() => newFiles.handOver());
-    warnOfCallersFiles(io, owner, location);
-    return result;
-  }
+  if (ownerOf(directories) !== undefined) return asOwner(io, location, restore);
+  directories.forEach(refuseLinksTo);
   const tops = outermost(directories.map(topmostMissing));
   const likely = ownerOf(tops.map((path) => dirname(resolve(path))));
   const leftovers = likely && new NewFiles(likely, directories);
