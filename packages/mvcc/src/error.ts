@@ -1,6 +1,8 @@
+import { REPLACE_MEMBER } from "@kvorum/base";
+
 export type MvccErrorCode =
   | "CORRUPT" // a stored record can't be decoded, or one that the index names is missing
-  | "LOST" // the engine lacks records that it had committed
+  | "LOST" // the engine does not hold what it had committed
   | "UNREADABLE" // a record could not be read; the store has failed, and its owner was told why
   | "CLOSED"; // used after close, or after the store has failed
 
@@ -16,7 +18,12 @@ export class MvccError extends Error {
   }
 }
 
-/** Whether the error says that the engine lacks records which it had committed. */
+/** Whether the error says that the engine does not hold what it had committed. */
 export function isLoss(error: unknown): error is MvccError {
   return error instanceof MvccError && error.code === "LOST";
+}
+
+/** @param what says which record or bucket shows the loss */
+export function lossError(what: string, options?: { readonly cause: unknown }): MvccError {
+  return new MvccError("LOST", `${what}; ${REPLACE_MEMBER}`, options);
 }

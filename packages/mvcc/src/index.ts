@@ -27,10 +27,19 @@ export { checkedView } from "./record/checked-view.js";
 export type { RecordTotal } from "./record/record-sizes.js";
 export { encodeRevisionKey, TOMBSTONE_KEY_BYTES } from "./record/revision-key.js";
 export { Slab } from "./record/slab.js";
+export { decodeStored, requireBytes, storedNumber } from "./record/stored-value.js";
+export { verifiedView } from "./record/verified-view.js";
+export {
+  acceptStore,
+  type CheckOptions,
+  checkStore,
+  consistentIndexOf,
+} from "./recovery/check-store.js";
 export { ArrivingIndex } from "./recovery/checkpoint/arriving-index.js";
 export { INDEX_ENDING, TOMBSTONES_ENDING } from "./recovery/checkpoint/checkpoint-location.js";
 export type { CheckpointOptions } from "./recovery/checkpoint/checkpointer.js";
 export { checkpointedSizes } from "./recovery/restore.js";
+export { scrubStore } from "./recovery/scrub-store.js";
 export { RecordSizes, type RemovedSizes, type SizeClass } from "./released/record-sizes.js";
 export { Store, type StoreStat } from "./store.js";
 export type { StoreOptions } from "./store-options.js";

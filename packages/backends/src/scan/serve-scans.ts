@@ -2,6 +2,7 @@ import type { MessagePort } from "node:worker_threads";
 import { assert, REPLACE_MEMBER } from "@kvorum/base";
 import { buildPages } from "../boltfile/build-pages.js";
 import { ChunkMemory } from "../boltfile/chunk-memory.js";
+import { verifiedScan } from "../digest/verified-scan.js";
 import { type SentError, sentError } from "../errors/sent-error.js";
 import { type SentFile, writePieces } from "../filestream/write-pieces.js";
 import type { ExpectedRecords, PackedRecords, PagesLayout } from "../packed-formats.js";
@@ -183,13 +184,15 @@ function partsOf(
     return writePieces(from.files(), memory);
   }
   const wantsSealed = request.kind === "blocks" && allowsSealed(request.coding);
-  const source = {
+  const counted = {
     scan(bucket: Bucket) {
       if (bucket !== "key") return batchesOf(from, bucket, new BatchMemory());
       const sealed = wantsSealed ? new BatchMemory() : undefined;
       return countedScan(batchesOf(from, bucket, new BatchMemory(sealed)), request.expected ?? []);
     },
   };
+  const errorOf = (what: string) => new BackendError("CORRUPT", `${what}; ${REPLACE_MEMBER}`);
+  const source = { scan: verifiedScan(counted, errorOf) };
   if (request.kind === "pages") {
     return buildPages(source, { pageSize: request.pageSize, memory }, request.rootPage);
   }

@@ -20,6 +20,7 @@ test("a long commit goes in parts to an engine that takes these, a short one as 
       },
       commit: async () => void calls.push(`parts of ${subs.length}`),
     }),
+    get: () => undefined,
     close: async () => {},
   };
   const store = new BufferedBackend({

@@ -1,4 +1,5 @@
 import type { BackendStat, Bucket, FastBackend, View } from "@kvorum/backends";
+import { CONSISTENT_INDEX_KEY, isConsistentIndex, StoreDigest } from "@kvorum/backends/digest";
 import type { Clock, Timer } from "@kvorum/base";
 import { MvccError } from "../error.js";
 import { failedRead } from "../failed-read.js";
@@ -58,6 +59,7 @@ export class BufferedBackend implements RecordStore {
   readonly #copiesReads: boolean;
   readonly #bounds: CommitBounds;
   readonly sizes = new RecordSizes();
+  digest: StoreDigest | undefined;
   /** The owner reports WAL write latencies to it. */
   readonly scaler: CommitScaler;
   readonly #feeder: CommitFeeder;
@@ -77,10 +79,13 @@ export class BufferedBackend implements RecordStore {
   #stat: BackendStat = { sizeBytes: 0, sizeInUseBytes: 0 };
   #isClosed = false;
 
+  /** @throws BackendError if the stored digest can't be read; the engine then stays open */
   constructor(options: BufferedBackendOptions) {
     this.#options = options;
     this.#backend = options.backend;
-    this.#isNew = options.isNew ?? false;
+    const consistentIndex = options.backend.get("meta", CONSISTENT_INDEX_KEY);
+    this.digest = StoreDigest.decode(consistentIndex);
+    this.#isNew = options.isNew === true && consistentIndex === undefined;
     this.#clock = options.clock;
     this.#commitIntervalMs = options.commitIntervalMs ?? limits.commitIntervalMs;
     this.#commitOpsMax = options.commitOpsMax ?? limits.commitOpsMax;
@@ -144,7 +149,7 @@ export class BufferedBackend implements RecordStore {
       this.putRecord(revisionKeyMain(key), revisionKeySub(key), value, isTombstoneKey(key));
       return;
     }
-    this.#active.change(bucket, key, value);
+    this.#change(bucket, key, value);
     this.#written();
   }
 
@@ -153,13 +158,16 @@ export class BufferedBackend implements RecordStore {
       this.deleteRecord(revisionKeyMain(key), revisionKeySub(key), isTombstoneKey(key));
       return;
     }
-    this.#active.change(bucket, key, undefined);
+    this.#change(bucket, key, undefined);
     this.#written();
   }
 
   deleteRecord(main: number, sub: number, isTombstone: boolean): void {
     this.#active.deleteRecord(main, sub, isTombstone);
-    this.#active.deletedBytes += this.sizes.remove(main, sub);
+    const bytes = this.sizes.remove(main, sub);
+    this.#active.deletedBytes += bytes;
+    // A compaction that resumes from a checkpoint deletes some records a second time.
+    if (bytes > 0) this.digest?.removeRevision(main, sub, bytes);
     this.#written();
   }
 
@@ -170,7 +178,9 @@ export class BufferedBackend implements RecordStore {
 
   addRecord(main: number, sub: number, length: number, isTombstone: boolean): RecordLocation {
     const location = this.#active.addRecord(main, sub, length, isTombstone);
-    this.sizes.put(main, sub, storedBytes(length, isTombstone));
+    const bytes = storedBytes(length, isTombstone);
+    this.sizes.put(main, sub, bytes);
+    this.digest?.addRevision(main, sub, bytes);
     this.#written();
     return location;
   }
@@ -253,11 +263,7 @@ export class BufferedBackend implements RecordStore {
 
   fail(error: unknown): void {
     if (this.#fault !== undefined) return;
-    this.#fault = { error };
-    const failure = this.#faultError();
-    for (const { waiters } of this.#sealed) for (const waiter of waiters) waiter.reject(failure);
-    for (const waiter of this.#waiters) waiter.reject(failure);
-    this.#waiters = [];
+    this.#stop(error);
     this.#options.onFault(error);
   }
 
@@ -275,17 +281,51 @@ export class BufferedBackend implements RecordStore {
   /**
    * Commits what is buffered and closes the engine, also when that commit fails. Nothing may be
    * written meanwhile.
+   * @param commits false for a store that could not be opened, which must stay as it is
    */
-  async close(): Promise<void> {
+  async close({ commits = true } = {}): Promise<void> {
     if (this.#isClosed) return;
+    if (!commits) this.#stop(new MvccError("CLOSED", "the store was closed without a commit"));
     const last = this.#fault === undefined ? this.flush() : Promise.resolve();
     this.#isClosed = true;
     try {
       await last;
     } finally {
       this.#timer?.clear();
+      this.digest = undefined;
       await this.#backend.close();
     }
+  }
+
+  /** Nothing is committed from now on, and all who wait for a commit are rejected. */
+  #stop(error: unknown): void {
+    this.#fault ??= { error };
+    const failure = this.#faultError();
+    for (const { waiters } of this.#sealed) for (const waiter of waiters) waiter.reject(failure);
+    for (const waiter of this.#waiters) waiter.reject(failure);
+    this.#waiters = [];
+  }
+
+  /**
+   * Changes a small bucket. The old value is read, also from the engine. If the engine has lost a
+   * write, the digest keeps differing by that write, even after the record is overwritten.
+   */
+  #change(bucket: Bucket, key: Uint8Array, value: Uint8Array | undefined): void {
+    const { digest } = this;
+    if (digest !== undefined && this.#fault === undefined && !isConsistentIndex(bucket, key)) {
+      const old = this.get(bucket, key);
+      if (old !== undefined) digest.remove(bucket, key, old);
+      if (value !== undefined) digest.add(bucket, key, value);
+    }
+    this.#active.change(bucket, key, value);
+  }
+
+  /** Adds the owner's position to the active generation, and the digest to the position. */
+  #addPosition(): void {
+    this.#options.beforeCommit?.((bucket, key, value) => this.#change(bucket, key, value));
+    const index = this.#active.changed("meta", CONSISTENT_INDEX_KEY)?.value;
+    if (index === undefined || this.digest === undefined) return;
+    this.#active.change("meta", CONSISTENT_INDEX_KEY, this.digest.encode(index));
   }
 
   #engineGet(bucket: Bucket, key: Uint8Array): Uint8Array | undefined {
@@ -333,11 +373,16 @@ export class BufferedBackend implements RecordStore {
     if (!this.#isSealable) return;
     // The timer may have fired before a scheduled seal, and the engine may be closed by now.
     if (this.#active.ops === 0 && this.#waiters.length === 0) return;
+    try {
+      this.#addPosition();
+    } catch (error) {
+      this.fail(error);
+      return;
+    }
     const generation = this.#active;
     const waiters = this.#waiters;
     this.#active = new WriteGeneration(this.#slabs);
     this.#waiters = [];
-    this.#options.beforeCommit?.((bucket, key, value) => generation.change(bucket, key, value));
     if (generation.ops === 0) {
       for (const waiter of waiters) waiter.resolve();
       return;

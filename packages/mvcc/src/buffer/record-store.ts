@@ -1,4 +1,5 @@
 import type { View } from "@kvorum/backends";
+import type { StoreDigest } from "@kvorum/backends/digest";
 import type { RecordLocation } from "../record/record-arena.js";
 import type { RecordSizes } from "../record/record-sizes.js";
 import type { Revision } from "../types.js";
@@ -15,6 +16,12 @@ export interface RecordStore extends BufferedStore {
    * records.
    */
   readonly sizes: RecordSizes;
+  /**
+   * What the store should hold, which each commit writes with `consistent_index`. It continues from
+   * the stored digest, and only writes change it. So no commit hides what the engine has lost.
+   * Undefined if the store has none yet; the restore then sets it.
+   */
+  digest: StoreDigest | undefined;
   /** `value` is copied. Records come in revision order. */
   putRecord(main: number, sub: number, value: Uint8Array, isTombstone: boolean): void;
   /**

@@ -151,7 +151,6 @@ export class Compactor {
     const hash = await this.#hash(job, pace);
     const dead = await this.#compactIndex(job.revision, pace);
     await this.#deleteRecords(dead, pace);
-    records.sizes.maybeDeletedUpTo = -1;
     records.put("meta", FINISHED_COMPACT_KEY, encodeRevisionKey(job.revision, 0));
     await records.flush();
     if (hash !== undefined) this.#options.onHash(hash);

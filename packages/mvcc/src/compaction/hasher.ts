@@ -5,6 +5,7 @@ import { emptyRevision } from "../key-index/found-revision.js";
 import { limits } from "../limits.js";
 import { BatchCursor } from "../record/batch-cursor.js";
 import { KeyValueReader } from "../record/key-value.js";
+import { verifiedView } from "../record/verified-view.js";
 import type { StoreState } from "../store-state.js";
 import { CrcGatherer, RevisionHasher } from "./revision-hasher.js";
 
@@ -87,7 +88,7 @@ export class Hasher {
   ): Promise<{ readonly hash: number; readonly revision: MainRevision }> {
     const { clock, currentRevision: revision, timings } = this.#state;
     const startMs = clock.nowMs();
-    const view = await this.#state.records.view();
+    const view = verifiedView(await this.#state.records.view());
     const gather = new CrcGatherer();
     try {
       for (const bucket of BUCKETS_IN_ORDER) {
@@ -128,7 +129,7 @@ export class Hasher {
     const release = revision < 0 ? undefined : pins.hold(revision);
     try {
       // The engine may open the view later, in its thread. No newer compaction may delete first.
-      const view = await records.view().finally(pins.hold(compactRevision));
+      const view = verifiedView(await records.view().finally(pins.hold(compactRevision)));
       try {
         const keepsNothing = await this.#keepsNothing(revision);
         const hasher = new RevisionHasher({ compactRevision, revision, keepsNothing, keeps });

@@ -1,6 +1,7 @@
 import { apiError, leasepb, limits } from "@kvorum/api";
 import { bigintToBytes, type Clock, type LeaseId } from "@kvorum/base";
 import type { BufferedStore } from "../buffer/buffered-store.js";
+import { decodeStored } from "../record/stored-value.js";
 import { CheckpointSchedule, type DueCheckpoint } from "./checkpoint-schedule.js";
 import { ExpiryQueue } from "./expiry-queue.js";
 import type { KeysByLease } from "./keys-by-lease.js";
@@ -93,7 +94,8 @@ export class Lessor implements LeaseAttachments {
     this.#keys = new LeasedKeys();
     for (let i = 0; i < records.length; i++) {
       if (i > 0 && i % leaseLimits.loadedPerTurnMax === 0) await pause?.();
-      const { ID, TTL, RemainingTTL } = leasepb.Lease.decode(records[i]![1]);
+      const decode = () => leasepb.Lease.decode(records[i]![1]);
+      const { ID, TTL, RemainingTTL } = decodeStored("lease", decode);
       const lease = newLease(ID, Math.max(TTL, this.#minTtlSeconds));
       lease.remainingSeconds = RemainingTTL;
       this.#leases.set(ID, lease);

@@ -1,13 +1,14 @@
 import type { ExpectedRecords, FastBatch, FastView, ScanRange } from "@kvorum/backends";
-import { REPLACE_MEMBER } from "@kvorum/base";
-import { MvccError } from "../error.js";
+import { lossError, type MvccError } from "../error.js";
 import type { Revision } from "../types.js";
 import { BatchCursor } from "./batch-cursor.js";
 import type { RecordSizes } from "./record-sizes.js";
 import { encodeRevisionKey, revisionKeyMain, revisionKeySub } from "./revision-key.js";
+import { verifiedView } from "./verified-view.js";
 
 /**
- * A view whose scans of bucket "key" fail if they leave out records that the store has counted.
+ * A `verifiedView` whose scans of bucket "key" also fail if they leave out records that the store
+ * has counted. That works for a part of the bucket, too, and names the revisions.
  *
  * Checksums cover only the records that an engine returns. If its own metadata is corrupt, it may
  * skip records, or show an older state in which every checksum is right.
@@ -25,7 +26,7 @@ export async function checkedView(
 ): Promise<FastView> {
   const view = await open();
   const { pages, blocks, files } = view;
-  return {
+  return verifiedView({
     scan: (bucket, range) =>
       bucket === "key" ? checkedScan({ view, sizes, endMain }, range) : view.scan(bucket, range),
     close: () => view.close(),
@@ -35,9 +36,8 @@ export async function checkedView(
     ...(blocks && {
       blocks: (memory, coding) => blocks.call(view, memory, coding, expected(sizes, endMain)),
     }),
-    // Files are not unpacked. Their receiver checks them against the checkpoint that comes along.
     ...(files && { files: files.bind(view) }),
-  };
+  });
 }
 
 interface Checked {
@@ -56,7 +56,7 @@ async function* checkedScan(
   let from = range.start === undefined ? { main: 0, sub: 0 } : revisionOf(range.start);
   const check = (to: Revision, found: number): void => {
     const lacking = sizes.countStored(from, to) - found;
-    if (lacking > 0) throw lost(lacking, { from, to });
+    if (lacking > 0) throw lostRecords(lacking, { from, to });
     from = to;
   };
   for await (const batch of view.scan("key", range)) {
@@ -98,13 +98,12 @@ function expected(sizes: RecordSizes, endMain: number): ExpectedRecords[] {
   }));
 }
 
-function lost(
+export function lostRecords(
   count: number,
   { from, to }: { readonly from: Revision; readonly to: Revision },
 ): MvccError {
   const revisions = `revisions ${from.main} to ${to.sub === 0 ? to.main - 1 : to.main}`;
-  const what = `the engine has lost ${count} of the records of ${revisions}`;
-  return new MvccError("LOST", `${what}; ${REPLACE_MEMBER}`);
+  return lossError(`the engine has lost ${count} of the records of ${revisions} in bucket "key"`);
 }
 
 function revisionOf(key: Uint8Array): Revision {

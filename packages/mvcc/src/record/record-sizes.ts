@@ -1,3 +1,4 @@
+import type { StoreDigest } from "@kvorum/backends/digest";
 import type { Revision } from "../types.js";
 import { SizesByRevision, type Weight } from "./sizes-by-revision.js";
 
@@ -20,7 +21,8 @@ export class RecordSizes {
   #lastRemovedMain = -1;
   /**
    * Records up to this revision may be counted although the engine has deleted them: the count came
-   * from a checkpoint, and a compaction was left unfinished. -1 once it is done.
+   * from the checkpoint of a store without a digest, and a compaction was left unfinished. Always -1
+   * for a store that is in use.
    */
   maybeDeletedUpTo = -1;
 
@@ -72,6 +74,14 @@ export class RecordSizes {
     visitor: (main: number, sub: number, bytes: number) => void,
   ): number | undefined {
     return this.#byRevision.visitBlock(at, upTo, visitor);
+  }
+
+  /** Adds all records that are held to the digest. */
+  addTo(digest: StoreDigest): void {
+    const add = (main: number, sub: number, bytes: number) => digest.addRevision(main, sub, bytes);
+    for (let at: number | undefined = 0; at !== undefined; ) {
+      at = this.visitBlock(at, Number.POSITIVE_INFINITY, add);
+    }
   }
 
   /** Forgets all records. */

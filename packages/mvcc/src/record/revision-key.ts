@@ -1,4 +1,4 @@
-import { asBuffer, assert } from "@kvorum/base";
+import { requireBytes } from "./stored-value.js";
 
 /**
  * The key of a record in bucket "key":
@@ -51,8 +51,9 @@ export function isTombstoneKeyBytes(keyBytes: number): boolean {
 /** A revision as meta/scheduledCompactRev holds it: 17 bytes with sub 0. @returns -1 when absent */
 export function decodeMetaRevision(value: Uint8Array | undefined): number {
   if (value === undefined) return -1;
-  assert(value.length >= REVISION_KEY_BYTES, `a revision of ${value.length} bytes in bucket meta`);
-  return revisionKeyMain(asBuffer(value));
+  return revisionKeyMain(
+    requireBytes(value, REVISION_KEY_BYTES, "compact revision in bucket meta"),
+  );
 }
 
 export const REVISION_KEY_BYTES = 17;

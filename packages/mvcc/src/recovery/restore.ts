@@ -1,4 +1,5 @@
 import type { Backend, View } from "@kvorum/backends";
+import { CONSISTENT_INDEX_KEY, StoreDigest } from "@kvorum/backends/digest";
 import { latin1ToBytes, rethrowInvariant, utf8 } from "@kvorum/base";
 import type { RecordStore } from "../buffer/record-store.js";
 import { isLoss } from "../error.js";
@@ -6,13 +7,16 @@ import type { TreeIndex } from "../key-index/tree-index.js";
 import { KeysByLease } from "../lease/keys-by-lease.js";
 import type { LeaseAttachments } from "../lease/lease-attachments.js";
 import { limits } from "../limits.js";
+import { checkedView } from "../record/checked-view.js";
 import { RecordSizes } from "../record/record-sizes.js";
 import { decodeMetaRevision, encodeRevisionKey } from "../record/revision-key.js";
 import type { RevisionGap, StrayRecord } from "../types.js";
+import { digestOfBuckets, requireDigest, SMALL_BUCKETS } from "./check-store.js";
 import { type CheckpointLocation, removeCheckpoint } from "./checkpoint/checkpoint-location.js";
 import type { CurrentCheckpoint } from "./checkpoint/checkpointer.js";
 import { fits } from "./checkpoint/fits.js";
 import { type LoadedCheckpoint, loadCheckpoint } from "./checkpoint/load-checkpoint.js";
+import { matchDigest } from "./checkpoint/match-digest.js";
 import { Restorer } from "./restorer.js";
 
 export const SCHEDULED_COMPACT_KEY = utf8("scheduledCompactRev");
@@ -59,6 +63,10 @@ interface Compactions {
  * Rebuilds the treeIndex from the records of bucket "key", in revision order, and attaches each key
  * to the lease that its newest record names, when that lease exists. Source: etcd's store.restore.
  * With a checkpoint only the records behind it and its delta are read.
+ *
+ * It compares all buckets with the store's digest. A store without one is read whole, and gets the
+ * digest of what is found.
+ * @throws MvccError "LOST" | "CORRUPT"; BackendError
  */
 export async function restoreStore(options: RestoreOptions): Promise<RestoredStore> {
   const { records, leases } = options;
@@ -67,7 +75,7 @@ export async function restoreStore(options: RestoreOptions): Promise<RestoredSto
   let read: ReadIndex;
   const view = await records.view();
   try {
-    read = (await resume(options, view, { scheduled, finished })) ?? (await scanAll(options, view));
+    read = await readVerified(options, view, { scheduled, finished });
   } finally {
     await view.close();
   }
@@ -105,19 +113,20 @@ export async function checkpointedSizes(
   const scheduled = decodeMetaRevision(backend.get("meta", SCHEDULED_COMPACT_KEY));
   const records: ResumeOptions["records"] = {
     sizes: new RecordSizes(),
+    digest: StoreDigest.decode(backend.get("meta", CONSISTENT_INDEX_KEY)),
     engineRecord: (main, sub) => backend.get("key", encodeRevisionKey(main, sub)),
   };
   const view = await backend.view();
   try {
     const resumed = await resume({ ...options, records }, view, { scheduled, finished });
-    return resumed && records.sizes;
+    return typeof resumed === "object" ? records.sizes : undefined;
   } finally {
     await view.close();
   }
 }
 
 interface ResumeOptions extends Pick<RestoreOptions, "checkpoints" | "log" | "signal"> {
-  readonly records: Pick<RecordStore, "sizes" | "engineRecord">;
+  readonly records: Pick<RecordStore, "sizes" | "digest" | "engineRecord">;
 }
 
 interface ReadIndex {
@@ -126,20 +135,39 @@ interface ReadIndex {
   readonly checkpoint?: CurrentCheckpoint;
 }
 
-async function scanAll({ records, signal }: RestoreOptions, view: View): Promise<ReadIndex> {
+/** The checkpoint is a cache: where it disagrees with the digest, a scan of all records decides. */
+async function readVerified(
+  options: RestoreOptions,
+  view: View,
+  compactions: Compactions,
+): Promise<ReadIndex> {
+  const { records, checkpoints, signal } = options;
+  const stored = records.digest;
+  const found = await digestOfBuckets(view, SMALL_BUCKETS, { signal });
+  requireDigest({ stored, found }, SMALL_BUCKETS);
+  // Without a digest the checkpoint can't prove what the store holds, only that records are lost.
+  const sizes = stored === undefined ? new RecordSizes() : records.sizes;
+  const engineRecord = (main: number, sub: number) => records.engineRecord(main, sub);
+  const resuming = { ...options, records: { sizes, digest: stored, engineRecord } };
+  const resumed = await resume(resuming, view, compactions);
+  const isResumed = typeof resumed === "object";
+  if (isResumed && stored !== undefined) return resumed;
   const restorer = new Restorer(records.sizes);
-  return { index: await restorer.scan(view, signal), restorer };
+  const whole = isResumed ? await checkedView(sizes, async () => view) : view;
+  const index = await restorer.scan(whole, signal);
+  records.sizes.addTo(found);
+  requireDigest({ stored, found }, ["key"]);
+  records.digest ??= found;
+  if (resumed !== undefined) await removeCheckpoint(checkpoints!);
+  return { index, restorer };
 }
 
-/**
- * Resumes from the checkpoint. Returns undefined if it is missing or unusable, and removes an
- * unusable one.
- */
+/** @returns undefined if there is no checkpoint, or if it could not be read and may be intact */
 async function resume(
   { records, checkpoints, log, signal }: ResumeOptions,
   view: View,
   compactions: Compactions,
-): Promise<ReadIndex | undefined> {
+): Promise<ReadIndex | "unusable" | undefined> {
   if (checkpoints === undefined) return undefined;
   const { sizes } = records;
   let problem: unknown;
@@ -150,7 +178,7 @@ async function resume(
       const resumed = await scanRest({ records, signal }, view, loaded, compactions);
       if (resumed !== undefined) return resumed;
     }
-    problem = typeof loaded === "string" ? loaded : "it belongs to another store";
+    problem = typeof loaded === "string" ? loaded : "it belongs to another store or time";
   } catch (error) {
     rethrowInvariant(error);
     signal?.throwIfAborted();
@@ -162,10 +190,8 @@ async function resume(
     path: checkpoints.path,
     reason: String(problem),
   });
-  // A checkpoint that could not be read may still be intact, so it is kept.
-  if (typeof problem === "string") await removeCheckpoint(checkpoints);
   sizes.clear();
-  return undefined;
+  return typeof problem === "string" ? "unusable" : undefined;
 }
 
 /** @returns undefined when the engine doesn't hold what the checkpoint says */
@@ -175,7 +201,7 @@ async function scanRest(
   loaded: LoadedCheckpoint,
   { scheduled, finished }: Compactions,
 ): Promise<ReadIndex | undefined> {
-  const { sizes } = records;
+  const { sizes, digest } = records;
   const { header, sizeBytes, tombstonesEnd } = loaded;
   const { position, revision } = loaded.delta;
   const put = sizes.totalPut;
@@ -191,7 +217,13 @@ async function scanRest(
   const dead = { count: 0, add: (main: number, sub: number) => sizes.remove(main, sub) };
   const unitsMax = limits.indexCompactionUnits;
   for (const _ of index.compact({ at: finished, unitsMax, dead }));
-  if (scheduled > finished) sizes.maybeDeletedUpTo = scheduled;
+  const unfinishedAt = scheduled > finished ? scheduled : -1;
+  if (digest === undefined) sizes.maybeDeletedUpTo = unfinishedAt;
+  else {
+    // The scan has found a record that a finished compaction should have deleted.
+    if (sizes.lastRemovedMain > revision) return undefined;
+    if (!matchDigest(digest, { index, sizes, unfinishedAt })) return undefined;
+  }
   // A key changed since the checkpoint now matches any engine. So the keys are also checked at the
   // checkpoint's revisions, unless those are compacted.
   const moments = [header.revision, revision, Number.MAX_SAFE_INTEGER];

@@ -1,8 +1,9 @@
 import { type Backend, createMemoryEngine, MemoryDisk } from "@kvorum/backends";
+import { CONSISTENT_INDEX_BYTES, CONSISTENT_INDEX_KEY } from "@kvorum/backends/digest";
 import type { LeaseId, MainRevision } from "@kvorum/base";
 import { nodeClock } from "@kvorum/base/node";
 import { BufferedBackend } from "../buffer/buffered-backend.js";
-import type { BufferedBackendOptions } from "../buffer/buffered-backend-options.js";
+import type { BufferedBackendOptions, CommitPut } from "../buffer/buffered-backend-options.js";
 import type { KeysByLease } from "../lease/keys-by-lease.js";
 import type { LeaseAttachments } from "../lease/lease-attachments.js";
 import { LeasedKeys } from "../lease/leased-keys.js";
@@ -78,6 +79,11 @@ export interface OpenStoreOptions {
   readonly store?: Partial<StoreOptions>;
 }
 
+/** A `beforeCommit` that gives the digest a record to go with. */
+export function putPosition(put: CommitPut): void {
+  put("meta", CONSISTENT_INDEX_KEY, Buffer.alloc(CONSISTENT_INDEX_BYTES));
+}
+
 /** For tests of how much a range does at a time, which a busy machine must not change. */
 export const UNTIMED: OpenStoreOptions = { store: { clock: { ...nodeClock, nowMs: () => 0 } } };
 
@@ -88,7 +94,13 @@ export async function openStore(options: OpenStoreOptions = {}): Promise<OpenedS
   const onFault = (error: unknown): void => {
     throw error;
   };
-  const buffered = new BufferedBackend({ backend, clock: nodeClock, onFault, ...options.buffer });
+  const buffered = new BufferedBackend({
+    backend,
+    clock: nodeClock,
+    onFault,
+    beforeCommit: putPosition,
+    ...options.buffer,
+  });
   const leases = options.leases ?? new FakeLeases();
   const sink = new RecordingSink();
   const store = await Store.open({

@@ -1,5 +1,6 @@
 import { BUCKETS, type View } from "@kvorum/backends";
 import { type BoltFile, readBoltFile } from "@kvorum/backends/boltfile";
+import { scanWithoutDigest } from "@kvorum/backends/digest";
 import type { File, FileSystem } from "@kvorum/base";
 import { receivedDatabasePath } from "../state/install-snapshot.js";
 import type { DataDirPaths } from "../storage/data-dir-paths.js";
@@ -51,9 +52,11 @@ async function openDatabase(fs: FileSystem, path: string): Promise<EtcdDatabase>
 
 /** A view of a bbolt file. Its scans refuse a revision that Kvorum can't count. */
 export function viewOfBolt(bolt: BoltFile): View {
+  // A snapshot that an earlier release has made of a stopped store may include its digest.
+  const scan = scanWithoutDigest(bolt);
   return {
     async *scan(bucket) {
-      for await (const batch of bolt.scan(bucket)) {
+      for await (const batch of scan(bucket)) {
         if (bucket === "key") requireCountable(mainRevision(batch.keys.at(-1)!));
         yield batch;
       }

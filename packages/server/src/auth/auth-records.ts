@@ -1,6 +1,6 @@
 import { authpb, lenientReader } from "@kvorum/api";
 import { compareBytes, lastingCopy, utf8, utf8Text } from "@kvorum/base";
-import type { BufferedStore } from "@kvorum/mvcc";
+import { type BufferedStore, decodeStored, requireBytes, storedNumber } from "@kvorum/mvcc";
 import { authLimits } from "./limits.js";
 
 const ENABLED_KEY = utf8("authEnabled");
@@ -30,19 +30,22 @@ export class AuthRecords {
 
   /**
    * Reads what `store` holds. A store that never had an auth revision gets the first one, 1.
-   * @throws Error for names that can't be told apart
+   * @throws Error for names that can't be told apart; MvccError "LOST" for a corrupt value
    */
   static async read(store: BufferedStore): Promise<AuthRecords> {
     const records = new AuthRecords(store);
     for (const [name, value] of await store.entries("authUsers")) {
-      records.#users.set(ownName(records.#users, name), authpb.User.decode(lenientReader(value)));
+      const user = decodeStored("user", () => authpb.User.decode(lenientReader(value)));
+      records.#users.set(ownName(records.#users, name), user);
     }
     for (const [name, value] of await store.entries("authRoles")) {
-      records.#roles.set(ownName(records.#roles, name), authpb.Role.decode(lenientReader(value)));
+      const role = decodeStored("role", () => authpb.Role.decode(lenientReader(value)));
+      records.#roles.set(ownName(records.#roles, name), role);
     }
-    records.#isEnabled = store.get("auth", ENABLED_KEY)?.[0] === 1;
-    const revision = store.get("auth", REVISION_KEY);
-    if (revision !== undefined) records.#revision = readRevision(revision);
+    const enabled = store.get("auth", ENABLED_KEY);
+    records.#isEnabled =
+      enabled !== undefined && requireBytes(enabled, 1, "auth/authEnabled")[0] === 1;
+    records.#revision = storedNumber(store.get("auth", REVISION_KEY), "auth/authRevision");
     if (records.#revision === 0) records.bumpRevision();
     return records;
   }
@@ -110,10 +113,6 @@ export class AuthRecords {
   #put(bucket: "auth" | "authUsers" | "authRoles", key: Uint8Array, value: Uint8Array): void {
     this.#store.put(bucket, Buffer.from(key), value);
   }
-}
-
-function readRevision(bytes: Uint8Array): number {
-  return Number(Buffer.from(bytes).readBigUInt64BE(0));
 }
 
 function byName(left: authpb.User | authpb.Role, right: authpb.User | authpb.Role): number {

@@ -5,6 +5,7 @@ import type { BoltStream } from "@kvorum/backends/boltfile";
 import type { ByteSource } from "@kvorum/backends/recordstream";
 import type { EntryEffect, Manifest, Replica } from "@kvorum/backup";
 import { type Clock, type FileSystem, type LogIndex, turn } from "@kvorum/base";
+import { verifiedView } from "@kvorum/mvcc";
 import { Applier, isRefusal } from "../apply/applier.js";
 import { Cluster } from "../cluster/cluster.js";
 import { configLimits } from "../config/limits.js";
@@ -180,7 +181,7 @@ export class OfflineStore implements Replica {
   /** The current state as an etcd snapshot file, which must be read or ended before `close`. */
   async snapshot(): Promise<BoltStream> {
     await this.#compactionsDone();
-    return saveSnapshot(await this.#opened.buffered.view());
+    return saveSnapshot(verifiedView(await this.#opened.buffered.view()));
   }
 
   async close(): Promise<void> {

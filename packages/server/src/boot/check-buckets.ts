@@ -1,18 +1,21 @@
 import type { Backend, Bucket } from "@kvorum/backends";
+import { consistentIndexOf, verifiedView } from "@kvorum/mvcc";
 
-/** A member only looks up single keys in these buckets; it reads all other buckets in full. */
-const ASKED_BY_NAME: readonly Bucket[] = ["auth", "cluster", "meta"];
+/** The start looks up single keys in these buckets before it opens the store. */
+const ASKED_BY_NAME: readonly Bucket[] = ["members", "members_removed", "meta"];
 
 /**
- * Makes the engine verify records that nothing else would scan. A lookup simply misses a record
- * whose key is corrupt, and a missing record has a meaning: that authentication is off, or that no
- * entry was applied yet.
- * @throws BackendError "CORRUPT"
+ * Verifies the records by which a start matches the store with its WAL. A lookup simply misses a
+ * record that is lost or whose key is corrupt, and a missing record has a meaning: that no entry was
+ * applied yet, or that the WAL is of another cluster.
+ * @throws BackendError "CORRUPT"; MvccError "LOST"
  */
 export async function checkBuckets(backend: Backend): Promise<void> {
   const view = await backend.view();
   try {
-    for (const bucket of ASKED_BY_NAME) for await (const _ of view.scan(bucket));
+    await consistentIndexOf(view);
+    const verified = verifiedView(view);
+    for (const bucket of ASKED_BY_NAME) for await (const _ of verified.scan(bucket));
   } finally {
     await view.close();
   }

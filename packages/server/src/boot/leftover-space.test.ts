@@ -162,7 +162,7 @@ describe.skipIf(!isExt4)("the space of what a start removes", () => {
     const engine = await loadEngine("sqlite");
     await start({ engine });
     await disk!.backend.commit([
-      { bucket: "key", key: Buffer.of(1), value: Buffer.alloc(bytesMin) },
+      { bucket: "cluster", key: Buffer.of(1), value: Buffer.alloc(bytesMin) },
     ]);
     await stop();
     await start({ engine });

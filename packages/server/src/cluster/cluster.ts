@@ -1,5 +1,5 @@
 import { type ClusterId, hexId, type MemberId, utf8 } from "@kvorum/base";
-import type { BufferedStore } from "@kvorum/mvcc";
+import { type BufferedStore, decodeStored } from "@kvorum/mvcc";
 import { type ClusterMember, memberFromJson, memberToJson } from "./cluster-member.js";
 
 const REMOVED = utf8("removed");
@@ -41,17 +41,21 @@ export class Cluster {
     this.#members.clear();
     this.#removed.clear();
     for (const [, value] of members) {
-      const member = memberFromJson(Buffer.from(value).toString("utf8"));
+      const member = decodeStored("member", () =>
+        memberFromJson(Buffer.from(value).toString("utf8")),
+      );
       this.#members.set(member.id, member);
     }
     for (const [key] of removed) {
-      this.#removed.add(BigInt(`0x${Buffer.from(key).toString("latin1")}`));
+      const id = Buffer.from(key).toString("latin1");
+      this.#removed.add(decodeStored("id of a removed member", () => BigInt(`0x${id}`)));
     }
     const version = this.#store.get("cluster", CLUSTER_VERSION_KEY);
     this.#version = version === undefined ? "" : Buffer.from(version).toString("utf8");
     const downgrade = this.#store.get("cluster", DOWNGRADE_KEY);
     if (downgrade !== undefined) {
-      const parsed = JSON.parse(Buffer.from(downgrade).toString("utf8"));
+      const text = Buffer.from(downgrade).toString("utf8");
+      const parsed = decodeStored("cluster/downgrade", () => JSON.parse(text));
       this.#downgrade = {
         enabled: parsed.enabled === true,
         targetVersion: parsed["target-version"] ?? "",

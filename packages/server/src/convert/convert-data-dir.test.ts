@@ -2,7 +2,7 @@ import { mvccpb } from "@kvorum/api";
 import { type Backend, BUCKETS, createMemoryEngine, type Engine, type Op } from "@kvorum/backends";
 import { type CrashMode, type FileSystem, MemoryFileSystem, utf8 } from "@kvorum/base";
 import { nodeClock } from "@kvorum/base/node";
-import { ArrivingIndex, encodeRevisionKey } from "@kvorum/mvcc";
+import { ArrivingIndex, acceptStore, encodeRevisionKey, verifiedView } from "@kvorum/mvcc";
 import { describe, expect, test } from "vitest";
 import { closeDisk, type OpenedDisk, openDisk } from "../boot/open-disk.js";
 import { bootOptions } from "../boot/testing/boot-options.js";
@@ -73,6 +73,7 @@ async function member(content = contentAt(POSITION, 20)): Promise<MemoryFileSyst
   const fs = new MemoryFileSystem({ hasJournal: false });
   await withDisk(fs, fileEngine("old", fs), async (disk) => {
     await disk.backend.commit(content);
+    await acceptStore(disk.backend);
     await logSnapshot(disk, POSITION);
   });
   return fs;
@@ -80,7 +81,7 @@ async function member(content = contentAt(POSITION, 20)): Promise<MemoryFileSyst
 
 async function recordsOf(backend: Backend): Promise<string[]> {
   const records: string[] = [];
-  const view = await backend.view();
+  const view = verifiedView(await backend.view());
   for (const bucket of BUCKETS) {
     for await (const { keys, values } of view.scan(bucket)) {
       records.push(...keys.map((key, i) => `${bucket} ${key.join()} ${values[i]!.join()}`));
@@ -226,9 +227,22 @@ describe("refused, with the directory as it was:", () => {
     expect(await refusal(fs, { to })).toContain('bucket "authUsers" has 0 records');
   });
 
-  test("a source that has lost records which its checkpoint knows of", async () => {
+  const change = (fs: FileSystem, op: Op) =>
+    withDisk(fs, fileEngine("old", fs), ({ backend }) => backend.commit([op]));
+
+  test.each([
+    { bucket: "key", key: encodeRevisionKey(9, 0), value: undefined },
+    { bucket: "authUsers", key: utf8("ann"), value: utf8("her old record") },
+  ] as const)("a source whose bucket $bucket differs from its digest", async (op) => {
+    const fs = await member();
+    await change(fs, op);
+    expect(await refusal(fs)).toContain(`lost a write to bucket "${op.bucket}"`);
+  });
+
+  test("a source without a digest that has lost records which its checkpoint knows of", async () => {
     const content = contentAt(POSITION, 500);
     const fs = await member(content.toSpliced(251, 1));
+    await change(fs, content.at(-2)!);
     const index = new ArrivingIndex();
     for (const { bucket, key, value } of content)
       index.add(bucket, { keys: [key], values: [value!] });

@@ -8,7 +8,7 @@
 import { basename } from "node:path";
 import type { Engine } from "@kvorum/backends";
 import { messageOf } from "@kvorum/base";
-import { INDEX_ENDING } from "@kvorum/mvcc";
+import { INDEX_ENDING, verifiedView } from "@kvorum/mvcc";
 import { installContext } from "../state/install-snapshot.js";
 import { removeStore } from "../state/remove-store.js";
 import { checkpointPath } from "../storage/data-dir-paths.js";
@@ -63,7 +63,10 @@ export async function withSource<Result>(
     const source = await openSource({ ...options, engine: options.from });
     try {
       const { memberDirectory } = source.dataDir;
-      return await work(source, { options, source: source.backend, memberDirectory, progress });
+      const { backend } = source;
+      const view = async () => verifiedView(await backend.view());
+      const store = { view, stat: () => backend.stat() };
+      return await work(source, { options, source: store, memberDirectory, progress });
     } finally {
       await source.backend.close().finally(() => source.release());
     }

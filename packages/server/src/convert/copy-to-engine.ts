@@ -1,4 +1,5 @@
 import type { Backend, FastEngine } from "@kvorum/backends";
+import { scanWithoutDigest } from "@kvorum/backends/digest";
 import {
   type ByteSource,
   localSource,
@@ -58,7 +59,10 @@ async function buildVerified(
   };
   const { backend, directory } = await buildStore(target, name, { index, open }).catch(explain);
   const verifiedSize = async (): Promise<number> => {
-    await verifyCopy(conversion, await backend.view(), digest);
+    const view = await backend.view();
+    // The comparison with the source is stricter than the digest's, and blames the right store.
+    const copy = { scan: scanWithoutDigest(view), close: () => view.close() };
+    await verifyCopy(conversion, copy, digest);
     return backend.stat().sizeBytes;
   };
   try {

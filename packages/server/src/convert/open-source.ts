@@ -1,6 +1,6 @@
 import { join } from "node:path";
 import type { Backend } from "@kvorum/backends";
-import { checkedView, checkpointedSizes } from "@kvorum/mvcc";
+import { checkedView, checkpointedSizes, verifiedView } from "@kvorum/mvcc";
 import { refuseLostLog } from "../boot/lost-parts.js";
 import { closeDisk, type DiskOptions, reopenDisk } from "../boot/open-disk.js";
 import type { OpenedRaftLog } from "../consensus/log/open-raft-log.js";
@@ -56,8 +56,9 @@ export async function openSource(options: OpenSourceOptions): Promise<SourceStor
 }
 
 /**
- * Lost records leave no wrong checksum, and the copy would hide their loss for good. So the view of
- * a store with an index checkpoint also compares the number of records with the checkpoint's.
+ * Lost records leave no wrong checksum, and the copy would hide their loss for good. So the view
+ * compares them with the digest, and with the index checkpoint, which also a store without a digest
+ * may have.
  */
 export async function viewToRead(
   { backend, dataDir }: SourceStore,
@@ -66,7 +67,9 @@ export async function viewToRead(
   const checkpoints = { fs, path: checkpointPath(dataDir.engineDirectory) };
   const sizes = await checkpointedSizes(backend, { checkpoints, signal });
   const expectedBytes = sizes?.heldBytes ?? backend.stat().sizeInUseBytes;
-  const view = await (sizes ? checkedView(sizes, () => backend.view()) : backend.view());
+  const view = sizes
+    ? await checkedView(sizes, () => backend.view())
+    : verifiedView(await backend.view());
   return { view, expectedBytes };
 }
 

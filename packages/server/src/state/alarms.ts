@@ -1,6 +1,6 @@
 import { etcdserverpb } from "@kvorum/api";
 import type { MemberId } from "@kvorum/base";
-import type { BufferedStore } from "@kvorum/mvcc";
+import { type BufferedStore, decodeStored } from "@kvorum/mvcc";
 
 const { AlarmType } = etcdserverpb;
 type AlarmMember = etcdserverpb.AlarmMember;
@@ -21,7 +21,7 @@ export class Alarms {
     this.#store = store;
     this.#raised.clear();
     for (const [key] of await store.entries("alarm")) {
-      const alarm = etcdserverpb.AlarmMember.decode(key);
+      const alarm = decodeStored("alarm", () => etcdserverpb.AlarmMember.decode(key));
       this.#members(alarm.alarm).add(alarm.memberID);
     }
   }

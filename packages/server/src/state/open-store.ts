@@ -285,7 +285,7 @@ function checkpointsOf(
   return { fs, path, onCorruption: onFault, isCorruption, ...indexCheckpoints };
 }
 
-/** Returns the result of `open`. If that fails, closes the engine before it throws. */
+/** Returns the result of `open`. If that fails, closes the engine unchanged before it throws. */
 async function orClosed<Opened>(
   buffered: BufferedBackend,
   open: () => Promise<Opened>,
@@ -294,7 +294,7 @@ async function orClosed<Opened>(
     return await open();
   } catch (error) {
     // Report the first error, not that of the cleanup.
-    await buffered.close().catch(() => {});
+    await buffered.close({ commits: false }).catch(() => {});
     throw error;
   }
 }

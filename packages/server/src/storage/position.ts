@@ -1,4 +1,6 @@
-import { assert, type LogIndex, type Term, utf8 } from "@kvorum/base";
+import { CONSISTENT_INDEX_KEY } from "@kvorum/backends/digest";
+import { type LogIndex, type Term, utf8 } from "@kvorum/base";
+import { storedNumber } from "@kvorum/mvcc";
 import type { ConfState } from "@kvorum/raft";
 
 /**
@@ -10,7 +12,6 @@ export interface Position {
   readonly term: Term;
 }
 
-const CONSISTENT_INDEX_KEY = utf8("consistent_index");
 const TERM_KEY = utf8("term");
 const CONF_STATE_KEY = utf8("confState");
 const STORAGE_VERSION_KEY = utf8("storageVersion");
@@ -18,13 +19,15 @@ const STORAGE_VERSION_KEY = utf8("storageVersion");
 type Get = (bucket: "meta", key: Uint8Array) => Uint8Array | undefined;
 type Put = (bucket: "meta", key: Uint8Array, value: Uint8Array) => void;
 
+/** @throws MvccError "LOST" for a value that is no such number */
 export function readPosition(get: Get): Position {
   return {
-    index: readNumber(get("meta", CONSISTENT_INDEX_KEY)),
-    term: readNumber(get("meta", TERM_KEY)),
+    index: storedNumber(get("meta", CONSISTENT_INDEX_KEY), "meta/consistent_index"),
+    term: storedNumber(get("meta", TERM_KEY), "meta/term"),
   };
 }
 
+/** A `BufferedBackend` and `fillStore` append the store's digest to the index. */
 export function writePosition(put: Put, position: Position): void {
   put("meta", CONSISTENT_INDEX_KEY, numberToBytes(position.index));
   put("meta", TERM_KEY, numberToBytes(position.term));
@@ -53,13 +56,6 @@ export function readStorageVersion(get: Get): string {
 
 export function writeStorageVersion(put: Put, version: string): void {
   put("meta", STORAGE_VERSION_KEY, utf8(version));
-}
-
-function readNumber(bytes: Uint8Array | undefined): number {
-  if (bytes === undefined) return 0;
-  const value = Number(Buffer.from(bytes).readBigUInt64BE(0));
-  assert(Number.isSafeInteger(value), `a Raft position is a safe integer, not ${value}`);
-  return value;
 }
 
 function numberToBytes(value: number): Buffer {

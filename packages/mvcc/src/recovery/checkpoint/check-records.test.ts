@@ -6,6 +6,7 @@ import {
   type ScanBatch,
   type View,
 } from "@kvorum/backends";
+import { CONSISTENT_INDEX_KEY } from "@kvorum/backends/digest";
 import { MemoryFileSystem } from "@kvorum/base";
 import { beforeEach, expect, test } from "vitest";
 import { encodeRevisionKey, revisionKeyMain } from "../../record/revision-key.js";
@@ -53,16 +54,27 @@ async function expectLossAfterStart(): Promise<void> {
   await opened.close();
 }
 
-test("a lost record is found in the background, and again after each start", async () => {
+test("a lost record is found in the background, and then by each start", async () => {
   await commit(lose(7));
-  for (let start = 0; start < 2; start++) await expectLossAfterStart();
+  await expectLossAfterStart();
+  const opening = openStore({ disk, store: { checkpoints: { fs, path: PATH } } });
+  await expect(opening).rejects.toThrow('lost a write to bucket "key"');
+});
+
+test("a store without a digest is compared with its checkpoint before it gets one", async () => {
+  await commit(lose(7), { bucket: "meta", key: CONSISTENT_INDEX_KEY, value: Buffer.alloc(8) });
+  for (let start = 0; start < 2; start++) {
+    const opening = openStore({ disk, store: { checkpoints: { fs, path: PATH } } });
+    await expect(opening).rejects.toThrow("has lost 1 of the records");
+  }
 });
 
 test("also below a compaction that the start resumes", async () => {
   const opened = await openStore({ disk, store: { checkpoints: { fs, path: PATH } } });
   await opened.store.compact(23).done;
+  opened.buffered.delete("meta", FINISHED_COMPACT_KEY);
   await opened.close();
-  await commit(lose(7), { bucket: "meta", key: FINISHED_COMPACT_KEY, value: undefined });
+  await commit(lose(7));
   await expectLossAfterStart();
 });
 

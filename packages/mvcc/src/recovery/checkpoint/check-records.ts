@@ -1,6 +1,6 @@
 import { cleanUpAfter, pause, rethrowInvariant } from "@kvorum/base";
-import { isLoss } from "../../error.js";
 import type { StoreState } from "../../store-state.js";
+import { compareRevisions, revisionAfter } from "../scrub-store.js";
 import { type CheckpointLocation, INDEX_ENDING, removeIfPresent } from "./checkpoint-location.js";
 import { limits } from "./limits.js";
 import { pacedScan } from "./paced-scan.js";
@@ -20,28 +20,27 @@ interface CheckOptions {
   /** The last revision that the start took from the checkpoint. */
   readonly upTo: number;
   readonly isStopped: () => boolean;
-  readonly isCompacting: () => boolean;
   readonly log: ((message: string, fields: Readonly<Record<string, unknown>>) => void) | undefined;
 }
 
-/** Scrubs the records that the start skipped, to find corruption even if no client reads them. */
+/**
+ * Scrubs the records that the start skipped, to find corruption even if no client reads them. The
+ * start has compared the checkpoint with the digest; this compares the engine with the checkpoint.
+ */
 export async function checkRecords(
   { records, clock }: StoreState,
-  { checkpoints, upTo, isStopped, isCompacting, log }: CheckOptions,
+  { checkpoints, upTo, isStopped, log }: CheckOptions,
 ): Promise<void> {
   const { fs, path, onCorruption, isCorruption = () => true } = checkpoints;
   const pace = { pauseFactor: () => limits.pauseFactor, isStopped };
-  // Old records can be counted only after the compaction that the start is about to resume.
-  while (records.sizes.maybeDeletedUpTo !== -1 && !isStopped()) {
-    await pause(clock, limits.pauseMsMax);
-    if (!isCompacting()) break;
-  }
   let failures = 0;
   for (let from = 0; !isStopped(); await pause(clock, limits.pauseMsMax)) {
     try {
+      let next = { main: from, sub: 0 };
       for await (const batch of pacedScan({ records, clock, from, upTo, ...pace })) {
-        batch.moveTo(0);
-        from = batch.main;
+        await compareRevisions(records, batch, next);
+        next = revisionAfter(batch);
+        from = next.main;
       }
       return;
     } catch (error) {
@@ -52,9 +51,8 @@ export async function checkRecords(
         if (failures++ === 0) log?.(text, { error: String(error) });
         continue;
       }
-      // Without the checkpoint, the next start reads everything and fails with the cause. Keep it
-      // after a loss, though: only the checkpoint reveals lost records.
-      if (!isLoss(error)) await cleanUpAfter(error, () => removeIfPresent(fs, path + INDEX_ENDING));
+      // Without the checkpoint, the next start reads everything and fails with the cause.
+      await cleanUpAfter(error, () => removeIfPresent(fs, path + INDEX_ENDING));
       onCorruption?.(error);
       return;
     }

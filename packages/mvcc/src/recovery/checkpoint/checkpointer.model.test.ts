@@ -15,7 +15,7 @@ import { isLoss } from "../../error.js";
 import { limits as storeLimits } from "../../limits.js";
 import { checkedView } from "../../record/checked-view.js";
 import { Store } from "../../store.js";
-import { FakeLeases } from "../../testing/open-store.js";
+import { FakeLeases, putPosition } from "../../testing/open-store.js";
 import { RandomRequests } from "../../testing/random-requests.js";
 import { plain, rangeOf } from "../../testing/requests.js";
 import { ArrivingIndex } from "./arriving-index.js";
@@ -173,6 +173,7 @@ class Run {
       clock,
       commitIntervalMs: this.#random.pick([5, 100]),
       commitOpsMax: 20,
+      beforeCommit: putPosition,
       onFault: (error) => {
         if (!process.isOver) throw error;
       },

@@ -37,7 +37,13 @@ function open(
   const log = (message: string, fields: Readonly<Record<string, unknown>>) =>
     void lines.push({ message, fields });
   const fixed = { fs, path: PATH, lookIntervalMs: 1 };
-  return openStore({ disk, store: { clock, log, checkpoints: { ...fixed, ...checkpoints } } });
+  // A store that has crashed may still try to commit its position.
+  const onFault = (error: unknown) => expect(String(error)).toContain("disk has crashed");
+  return openStore({
+    disk,
+    buffer: { onFault },
+    store: { clock, log, checkpoints: { ...fixed, ...checkpoints } },
+  });
 }
 
 async function line(message: string) {

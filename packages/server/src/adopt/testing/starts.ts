@@ -1,6 +1,7 @@
 import { readBoltFile } from "@kvorum/backends/boltfile";
 import type { FileSystem, MemoryFileSystem } from "@kvorum/base";
 import { nodeClock } from "@kvorum/base/node";
+import { verifiedView } from "@kvorum/mvcc";
 import type { Entry, HardState } from "@kvorum/raft";
 import { closeDisk, openDisk } from "../../boot/open-disk.js";
 import { bootOptions } from "../../boot/testing/boot-options.js";
@@ -59,7 +60,7 @@ export async function kvorumFinds(fs: FileSystem, walDir?: string) {
   const engine = fileEngine("new", fs);
   const disk = await openDisk(bootOptions({ ...COMMON, fs, walDir, engine }));
   const { memberId, clusterId, hardState, entries, compacted } = disk.log;
-  const records = await recordsOf(await disk.backend.view());
+  const records = await recordsOf(verifiedView(await disk.backend.view()));
   await disk.backend.close();
   await closeDisk(disk);
   const log = logOf({ hardState, snapshot: compacted, entries }, disk.position.index);

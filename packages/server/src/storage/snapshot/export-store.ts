@@ -1,5 +1,6 @@
 import type { BoltStream } from "@kvorum/backends/boltfile";
 import type { LogIndex } from "@kvorum/base";
+import { verifiedView } from "@kvorum/mvcc";
 import { dataDirPaths } from "../data-dir-paths.js";
 import { readPosition } from "../position.js";
 import { type StoppedStoreLocation, withStoppedStore } from "../stopped-store.js";
@@ -33,7 +34,7 @@ export function exportStore(options: ExportOptions): Promise<ExportReport> {
       const advice = "If the log has them, start the member, and use kvorumctl snapshot save";
       throw new StorageError("NOT_FOUND", `${path} holds no data. ${advice}`, { path });
     }
-    const snapshot = await saveSnapshot(await backend.view());
+    const snapshot = await saveSnapshot(verifiedView(await backend.view()));
     try {
       await options.take(snapshot);
     } finally {

@@ -10,6 +10,7 @@ import {
 } from "@kvorum/backends";
 import type { BoltStream } from "@kvorum/backends/boltfile";
 import { bigintToBytes, type FileSystem, type Prng, utf8 } from "@kvorum/base";
+import { verifiedView } from "@kvorum/mvcc";
 
 /** Helpers of this folder's tests; nothing else imports them. */
 
@@ -47,10 +48,11 @@ function padding(size: number): Buffer {
   return Buffer.concat([Buffer.from(head), Buffer.alloc(size, 0x76)]);
 }
 
-/** Every record as "bucket key value" in hex, in order. */
+/** Every record as "bucket key value" in hex, in order. A digest is compared, and left out. */
 export async function dump(view: View): Promise<string[]> {
   const lines: string[] = [];
-  for (const bucket of BUCKETS) lines.push(...(await dumpBucket(view, bucket)));
+  const verified = verifiedView(view);
+  for (const bucket of BUCKETS) lines.push(...(await dumpBucket(verified, bucket)));
   await view.close();
   return lines;
 }

@@ -1,0 +1,49 @@
+import { StoreDigest } from "@kvorum/backends/digest";
+import { DeadRevisions } from "../../compaction/dead-revisions.js";
+import type { TreeIndex } from "../../key-index/tree-index.js";
+import type { RecordSizes } from "../../record/record-sizes.js";
+
+interface Resumed {
+  readonly index: TreeIndex;
+  readonly sizes: RecordSizes;
+  /** A compaction that was scheduled and not finished; -1 when there is none. */
+  readonly unfinishedAt: number;
+}
+
+/**
+ * Whether the records that a checkpoint and the scan after it have counted are those of the digest.
+ *
+ * The checkpoint still has the records that an unfinished compaction has deleted. The digest tells
+ * their number, and a compaction deletes in revision order, so they are found without a read and
+ * removed from `sizes`. That fails if a second compaction was requested while the first one ran.
+ */
+export function matchDigest(stored: StoreDigest, { index, sizes, unfinishedAt }: Resumed): boolean {
+  let surplus = (sizes.heldCount - stored.count("key")) >>> 0;
+  if (surplus > 0 && unfinishedAt !== -1) {
+    const dead = deadAt(index, unfinishedAt);
+    dead.sortSome(Number.POSITIVE_INFINITY);
+    dead.take(dead.count, (main, sub) => {
+      if (surplus > 0 && sizes.remove(main, sub) > 0) surplus--;
+    });
+  }
+  const counted = new StoreDigest();
+  sizes.addTo(counted);
+  return stored.differenceOf(counted, "key") === undefined;
+}
+
+/** What a compaction deletes, by the rule of `KeyHistories.compact`. The index stays as it is. */
+function deadAt(index: TreeIndex, at: number): DeadRevisions {
+  const dead = new DeadRevisions();
+  index.visitPacked("", Number.POSITIVE_INFINITY, (leaf, i, entries) => {
+    const cursor = entries.revisions(leaf.valueAt(i));
+    let [putMain, putSub] = [-1, 0];
+    while (cursor.next() && cursor.main <= at) {
+      const { main, sub, isTombstone } = cursor;
+      if (putMain !== -1) dead.add(putMain, putSub, false);
+      if (isTombstone && main < at) dead.add(main, sub, true);
+      putMain = isTombstone ? -1 : main;
+      putSub = sub;
+    }
+  });
+  return dead;
+}
