@@ -1,6 +1,6 @@
 // Checks that refuse a start when the engine and the WAL don't belong together, and their errors.
 import { type Backend, type Bucket, REPLACE_MEMBER } from "@kvorum/backends";
-import { type FileSystem, hexId, type MemberId, utf8 } from "@kvorum/base";
+import { type FileSystem, hexId, type LogIndex, type MemberId, utf8 } from "@kvorum/base";
 import { decodeConfChange, EntryType } from "@kvorum/raft";
 import type { OpenedRaftLog } from "../consensus/log/open-raft-log.js";
 import type { MemberOptions } from "../member-options.js";
@@ -142,6 +142,27 @@ export function lostEngine({ engineDirectory }: DataDirPaths, cause?: unknown): 
     `${engineDirectory} has lost its data, and the log does not have them all. If its files were moved, ` +
       "or their disk is not mounted, put them back. Otherwise " +
       `${REPLACE_MEMBER}.`,
-    { path: engineDirectory, cause },
+    { path: engineDirectory, cause, isStoreLost: true },
   );
+}
+
+/** The engine is at an entry from which the log does not lead to its newest snapshot. */
+export function outdatedEngine(
+  { engineDirectory }: DataDirPaths,
+  indexes: { readonly stored: LogIndex; readonly snapshot: LogIndex },
+  cause?: unknown,
+): StorageError {
+  return new StorageError(
+    "NOT_FOUND",
+    // The text in parentheses is etcd's, which operators search for.
+    `${engineDirectory} is at index ${indexes.stored}, but the WAL needs the store of index ` +
+      `${indexes.snapshot}: it was rolled back, or a snapshot of the leader was deleted (failed to ` +
+      `find database snapshot file (snap: snapshot file doesn't exist)); ${REPLACE_MEMBER}`,
+    { path: engineDirectory, cause, isStoreLost: true },
+  );
+}
+
+/** The engine's directory is gone, which no unmounted volume explains. */
+export function missingEngine({ engineDirectory: path }: DataDirPaths): StorageError {
+  return new StorageError("NOT_FOUND", `${path} is missing`, { path, isStoreLost: true });
 }

@@ -11,9 +11,10 @@ import {
 } from "../state/install-snapshot.js";
 import { removeStore } from "../state/remove-store.js";
 import type { Position } from "../storage/position.js";
+import { StorageError } from "../storage/storage-error.js";
 import { readWal } from "../storage/wal/read-wal.js";
 import type { WalSnapshot } from "../storage/wal/records.js";
-import { lostEngine, refuseLostRestore } from "./lost-parts.js";
+import { lostEngine, outdatedEngine, refuseLostRestore } from "./lost-parts.js";
 
 /**
  * The newest snapshot that the engine's content covers: its entries are read from there. That need
@@ -55,13 +56,17 @@ export async function receivedToTakeUp(
   let cause: unknown;
   try {
     const log = await readWal({ fs, directory: dataDir.walDirectory, snapshot });
-    if ((log.entries.at(-1)?.index ?? 0) >= index) return received?.index;
+    const reaches = (log.entries.at(-1)?.index ?? 0) >= index && log.replacedBy === undefined;
+    if (reaches) return received?.index;
   } catch (error) {
+    // A read that fails says nothing about the log.
+    if (!(error instanceof StorageError) || error.code === "IO") throw error;
     cause = error;
   }
-  if (position.index === 0 && context.engine.capabilities.persistent)
-    throw lostEngine(dataDir, cause);
-  throw missingDatabase(receivedDatabasePath(dataDir, index), cause);
+  if (!context.engine.capabilities.persistent)
+    throw missingDatabase(receivedDatabasePath(dataDir, index), cause);
+  if (position.index === 0) throw lostEngine(dataDir, cause);
+  throw outdatedEngine(dataDir, { stored: position.index, snapshot: index }, cause);
 }
 
 /** Not always that with the highest index: after a crash another leader may have sent an older one. */

@@ -198,7 +198,7 @@ export function missingDatabase(path: string, cause?: unknown): StorageError {
     "NOT_FOUND",
     `failed to find database snapshot file (snap: snapshot file doesn't exist): ${path}. ` +
       "Remove this member, delete its data directory, and add it again.",
-    { path, cause },
+    { path, cause, isStoreLost: true },
   );
 }
 

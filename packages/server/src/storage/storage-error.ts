@@ -17,6 +17,8 @@ export interface StorageErrorDetails {
   /** Where in the file, in bytes from its start. */
   readonly offsetBytes?: number | undefined;
   readonly cause?: unknown;
+  /** The store lacks entries that it had, and the WAL can't supply them. */
+  readonly isStoreLost?: boolean;
 }
 
 /** An error with a node's files. Messages say what was expected and what to do. */
@@ -25,12 +27,14 @@ export class StorageError extends Error {
   readonly code: StorageErrorCode;
   readonly path: string | undefined;
   readonly offsetBytes: number | undefined;
+  readonly isStoreLost: boolean;
 
   constructor(code: StorageErrorCode, message: string, details: StorageErrorDetails = {}) {
     super(message, details.cause === undefined ? undefined : { cause: details.cause });
     this.code = code;
     this.path = details.path;
     this.offsetBytes = details.offsetBytes;
+    this.isStoreLost = details.isStoreLost ?? false;
   }
 }
 

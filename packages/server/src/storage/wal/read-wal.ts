@@ -33,6 +33,11 @@ export interface WalContent {
   readonly unloadedTo: LogIndex;
   /** The snapshot records of the segments read whose index is committed, oldest first. */
   readonly snapshots: readonly WalSnapshot[];
+  /**
+   * A committed snapshot that the entries don't lead to: it came from a leader, and the entries up
+   * to its index are missing or were never committed. They must not be applied.
+   */
+  readonly replacedBy: WalSnapshot | undefined;
 }
 
 export interface ReadWalOptions {
@@ -222,6 +227,8 @@ class Collector {
   readonly #entries: LoadedEntries;
   readonly #onEntry: ReadWalOptions["onEntry"];
   readonly #snapshots: WalSnapshot[] = [];
+  /** Snapshots after the start that the entries before their record did not lead to. */
+  #unreached: WalSnapshot[] = [];
   #metadata: WalMetadata | undefined;
   #metadataBytes: Uint8Array | undefined;
   #hardState = EMPTY_HARD_STATE;
@@ -274,11 +281,15 @@ class Collector {
       entries: this.#entries.list,
       unloadedTo: this.#entries.unloadedTo,
       snapshots: this.#snapshots.filter((snapshot) => snapshot.index <= commit),
+      replacedBy: this.#unreached.findLast((snapshot) => snapshot.index <= commit),
     };
   }
 
   #addEntry(entry: Entry): void {
     this.#lastEntryIndex = entry.index;
+    // The log goes on below such a snapshot only if a crash kept it from being committed.
+    if (this.#unreached.length > 0)
+      this.#unreached = this.#unreached.filter(({ index }) => index < entry.index);
     if (entry.index <= this.#start.index) {
       this.#termAtStart = entry.index === this.#start.index ? entry.term : undefined;
       this.#entries.cut(0);
@@ -331,6 +342,9 @@ class Collector {
       // committed. If kept, they would make the log seem newer than the snapshot in an election.
       if (this.#termAtStart !== term) this.#entries.cut(0);
       this.#termAtStart = term;
+    } else if (snapshot.index > index) {
+      const logged = this.#entries.list[snapshot.index - index - 1];
+      if (logged?.term !== snapshot.term) this.#unreached.push(snapshot);
     }
     this.#newestSnapshotIndex = Math.max(this.#newestSnapshotIndex, snapshot.index);
     this.#snapshots.push(snapshot);
