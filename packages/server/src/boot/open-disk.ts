@@ -1,4 +1,4 @@
-import { type Backend, COMPRESSED_FORMAT_VERSION, isEngineName, loadZstd } from "@kvorum/backends";
+import { type Backend, COMPRESSED_FORMAT_VERSION, loadZstd } from "@kvorum/backends";
 import type { ClusterMember } from "../cluster/cluster-member.js";
 import {
   createJoiningRaftLog,
@@ -13,7 +13,7 @@ import { type DataDir, openDataDir } from "../storage/data-dir.js";
 import { storedEngineOf } from "../storage/engine-file.js";
 import { type Position, readPosition } from "../storage/position.js";
 import { StorageError } from "../storage/storage-error.js";
-import { filesOfStore, refuseUnnamedStore } from "../storage/unnamed-stores.js";
+import { filesOfStore } from "../storage/unnamed-stores.js";
 import { readValidSnapshots } from "../storage/wal/read-wal.js";
 import { secureLog } from "../storage/wal/secure-log.js";
 import { checkNotBootstrapped } from "./check-bootstrapped.js";
@@ -31,6 +31,7 @@ import {
   refuseOldLog,
   refuseOtherLog,
 } from "./lost-parts.js";
+import { openEngine } from "./open-engine.js";
 import { discardUnlogged, removeLeftovers, removeTemporary } from "./remove-leftovers.js";
 import { receivedToTakeUp, startFor, takeUpReceived } from "./take-up-received.js";
 
@@ -63,6 +64,7 @@ export type DiskOptions = LogOptions &
     | "lockDirectory"
     | "defragmentAtStartBytes"
     | "forceNewCluster"
+    | "autoRepair"
     | "signal"
   >;
 
@@ -131,16 +133,7 @@ async function withDataDir(
   options: DiskOptions,
   openParts: (dataDir: DataDir) => Promise<OpenedDisk>,
 ): Promise<OpenedDisk> {
-  const { fs, engine } = options;
-  const dataDir = await openDataDir({
-    fs,
-    dataDir: options.dataDir,
-    walDir: options.walDir,
-    formatVersion: engine.formatVersion,
-    engine: engine.name,
-    settings: storedEngineOf(engine).settings,
-    ...(options.lockDirectory === undefined ? {} : { lock: options.lockDirectory }),
-  });
+  const dataDir = await openMemberDataDir(options);
   try {
     return await openParts(dataDir);
   } catch (error) {
@@ -149,42 +142,38 @@ async function withDataDir(
   }
 }
 
+/** Locks the member's data directory, and opens nothing in it. @throws as `openDataDir` */
+export function openMemberDataDir(
+  options: Pick<DiskOptions, "fs" | "engine" | "dataDir" | "walDir" | "lockDirectory">,
+): Promise<DataDir> {
+  const { fs, engine } = options;
+  return openDataDir({
+    fs,
+    dataDir: options.dataDir,
+    walDir: options.walDir,
+    formatVersion: engine.formatVersion,
+    engine: engine.name,
+    settings: storedEngineOf(engine).settings,
+    ...(options.lockDirectory === undefined ? {} : { lock: options.lockDirectory }),
+  });
+}
+
 const STORE_ELSEWHERE =
   "the engine's directory is a link or a mount, but a snapshot of the leader would be stored " +
   "beside it; put the whole data directory on that disk instead";
 
-/**
- * Refuses an empty directory before the engine creates a new store in it. Otherwise, putting the
- * real files back would mix two stores, and the engine might mistake the real files for leftovers.
- */
-async function refuseLostStore(options: DiskOptions, dataDir: DataDir): Promise<void> {
-  const { fs, engine } = options;
-  // Others may keep their data in another place.
-  if (!isEngineName(engine.name) || engine.name === "memory") return;
-  if (!dataDir.hasWal || (await filesOfStore(fs, dataDir.engineDirectory)).length > 0) return;
-  const position = { index: 0, term: 0 };
-  const snapshots = await readValidSnapshots(fs, dataDir.walDirectory, position.index);
-  try {
-    await receivedToTakeUp(installContext(options, dataDir), { snapshots, position });
-  } catch (error) {
-    await refuseUnnamedStore(fs, dataDir);
-    throw error;
-  }
-}
-
 async function openParts(options: OpeningOptions, dataDir: DataDir): Promise<OpenedDisk> {
-  const { fs, engine, logger } = options;
+  const { fs, logger } = options;
   await removeTemporary(fs, dataDir.snapDirectory);
   const path = dataDir.engineDirectory;
   if (await fs.isElsewhere?.(path)) logger.warn(STORE_ELSEWHERE, { path });
-  await refuseLostStore(options, dataDir);
   // Also without the setting: better a start that fails than a read that ends the member.
   if (dataDir.formatVersion >= COMPRESSED_FORMAT_VERSION) loadZstd((text) => logger.warn(text));
   let backend: Backend | undefined;
   let found: OpenedRaftLog | undefined;
   try {
     const context = installContext(options, dataDir);
-    backend = await engine.open({ directory: path, warn: context.warn });
+    backend = await openEngine(context, options);
     if (dataDir.hasWal) await checkBuckets(backend);
     await defragmentAtStart(backend, options);
     if (!dataDir.hasWal) {

@@ -41,6 +41,9 @@ export class ClientListener {
   #http2Pages: Http2Handler | undefined;
   /** Serves HTTP/2 where no gRPC is served. */
   #pagesOnly: GrpcServer | undefined;
+  #pages: Pages | undefined;
+  /** The HTTP/2 connections that wait for `serve`, with their first bytes, after `serveEarly`. */
+  #waiting: Map<Socket, Buffer> | undefined;
 
   constructor({ clock, plainToo = false, ...options }: ClientListenerOptions) {
     const { tls } = options;
@@ -65,26 +68,25 @@ export class ClientListener {
     return this.#port.address;
   }
 
+  /** Until `serve`, HTTP/1.1 gets these pages. HTTP/2 goes on waiting, since it may carry gRPC. */
+  serveEarly(pages: Pages): void {
+    this.#waiting = new Map();
+    this.#serveHttp1(pages);
+    this.#accept();
+  }
+
   /** Connections are served from now on, those that came early too. */
   serve(servers: ClientServers): void {
+    const waiting = this.#waiting;
+    this.#waiting = undefined;
     this.#grpc = servers.grpc;
     if (servers.http !== undefined) {
-      this.#http = createSocketHttp(servers.http, {
-        headersTimeout: serverLimits.requestHeadTimeoutMs,
-        maxHeaderSize: serverLimits.requestHeadBytesMax,
-        // Clients reuse idle connections and would find them closed; etcd never closes them.
-        keepAliveTimeout: 0,
-        // A watch's request goes on for as long as its client likes. The gateway bounds the others.
-        requestTimeout: 0,
-        IncomingMessage: UpgradableRequest,
-      });
-      routeWebSocketUpgrades(this.#http);
-      this.#responses = new OpenResponses(this.#http);
+      this.#serveHttp1(servers.http);
       this.#http2Pages = createHttp2Pages(servers.http, this.#clock);
       if (servers.grpc === undefined) this.#pagesOnly = createPagesServer(this.#clock);
     }
-    const closeIdle = () => this.#http?.closeIdleConnections();
-    this.#port.serve((socket) => this.#hand(socket), closeIdle);
+    if (waiting === undefined) this.#accept();
+    for (const [socket, head] of waiting ?? []) this.#handHttp2(socket, head);
   }
 
   /**
@@ -104,15 +106,48 @@ export class ClientListener {
     this.#port.close();
   }
 
+  #accept(): void {
+    const closeIdle = () => this.#http?.closeIdleConnections();
+    this.#port.serve((socket) => this.#hand(socket), closeIdle);
+  }
+
+  #serveHttp1(pages: Pages): void {
+    this.#pages = pages;
+    if (this.#http !== undefined) return;
+    this.#http = createSocketHttp((request, response) => this.#pages?.(request, response), {
+      headersTimeout: serverLimits.requestHeadTimeoutMs,
+      maxHeaderSize: serverLimits.requestHeadBytesMax,
+      // Clients reuse idle connections and would find them closed; etcd never closes them.
+      keepAliveTimeout: 0,
+      // A watch's request goes on for as long as its client likes. The gateway bounds the others.
+      requestTimeout: 0,
+      IncomingMessage: UpgradableRequest,
+    });
+    routeWebSocketUpgrades(this.#http);
+    this.#responses = new OpenResponses(this.#http);
+  }
+
+  #handHttp2(socket: Socket, head: Buffer): void {
+    const waiting = this.#waiting;
+    const pages = socket instanceof TLSSocket ? this.#http2Pages : undefined;
+    const http2 = this.#grpc ?? (pages && this.#pagesOnly);
+    if (waiting !== undefined && waiting.size < serverLimits.earlyConnectionsMax) {
+      waiting.set(socket, head);
+      socket.once("close", () => waiting.delete(socket));
+    } else if (http2 === undefined) {
+      socket.destroy();
+    } else {
+      http2.handle(socket, head, pages);
+      this.#turns.add(socket);
+    }
+  }
+
   #hand(socket: Socket): void {
     this.#turns.accepted();
     const options = { clock: this.#clock, timeoutMs: serverLimits.firstBytesTimeoutMs };
     sniffProtocol(socket, options, (protocol, head) => {
-      const pages = socket instanceof TLSSocket ? this.#http2Pages : undefined;
-      const http2 = this.#grpc ?? (pages && this.#pagesOnly);
-      if (protocol === "http2" && http2 !== undefined) {
-        http2.handle(socket, head, pages);
-        this.#turns.add(socket);
+      if (protocol === "http2") {
+        this.#handHttp2(socket, head);
       } else if (protocol === "http1" && this.#http !== undefined) {
         if (head.length > 0) socket.unshift(head);
         this.#http.emit("connection", socket);

@@ -8,7 +8,7 @@ import { applyPauses } from "../apply/apply-pauses.js";
 import { writtenKeys } from "../apply/written-keys.js";
 import { authLimits } from "../auth/limits.js";
 import { Passwords } from "../auth/passwords.js";
-import { closeMember, type MemberParts, openMember } from "../boot/open-member.js";
+import { closeMember, type MemberParts } from "../boot/open-member.js";
 import type { Cluster } from "../cluster/cluster.js";
 import { Consensus } from "../consensus/consensus.js";
 import { LeaderTransfer } from "../consensus/leadership/leader-transfer.js";
@@ -23,6 +23,7 @@ import { applyConfChange } from "../membership/apply-conf-change.js";
 import { PeerLink } from "../membership/peer-link.js";
 import { type MembershipParts, wireMembership } from "../membership/wire-membership.js";
 import { Quota } from "../quota.js";
+import { openOrRepair, type RepairHost } from "../repair/open-or-repair.js";
 import { OpenStreams } from "../rpc/call/open-streams.js";
 import type { LocalClient } from "../rpc/concurrency/local-client.js";
 import type { StatusFacts } from "../rpc/maintenance.js";
@@ -107,8 +108,9 @@ export class Member {
   static async start(
     options: MemberOptions,
     onOpened: (peerHandler: RequestListener, member: Member) => void,
+    repairHost: RepairHost = {},
   ): Promise<Member> {
-    const member = new Member(await openMember(options));
+    const member = new Member(await openOrRepair(options, repairHost));
     try {
       await member.revisionTimes.open();
       onOpened(member.#peers.handle, member);
@@ -309,6 +311,8 @@ export class Member {
       consensus: () => this.consensus,
       membership: () => this.#membership.membership,
       storageVersion: () => this.maintenance.storageVersion(),
+      position: () => this.#parts.position.current,
+      corruption: () => undefined,
       onRemoved: () => this.#removed(),
       onCorruption: ({ message: error }) => {
         const reason = "this leader can't read its store to send it";

@@ -18,8 +18,11 @@ import type { OpenedStore } from "../state/open-store.js";
 import type { ReceivedStores } from "../state/received-stores.js";
 import { PeerAnswers, type PeerAnswersOptions } from "./peer-answers.js";
 import { SnapshotExchange, type SnapshotExchangeOptions } from "./snapshot-exchange.js";
+import { StoreDonor, type StoreDonorOptions } from "./store-donor.js";
 
-export interface PeerLinkOptions extends Omit<PeerAnswersOptions, "consensus" | "clock"> {
+export interface PeerLinkOptions
+  extends Omit<PeerAnswersOptions, "consensus" | "clock">,
+    Pick<StoreDonorOptions, "position" | "corruption"> {
   readonly member: MemberOptions;
   readonly id: MemberId;
   readonly cluster: Cluster;
@@ -42,6 +45,7 @@ export class PeerLink implements Peers {
   readonly #options: PeerLinkOptions;
   readonly #transport: MemberTransport;
   readonly #snapshots: SnapshotExchange;
+  readonly #donor: StoreDonor;
   /** Reused, because a leader keeps polling the members' versions. */
   readonly #kept = new KeptConnections();
   readonly #stopping = new AbortController();
@@ -84,6 +88,7 @@ export class PeerLink implements Peers {
         receiveSnapshot: (message, db) => this.#snapshots.receiveDatabase(message, db),
         receiveStore: (message, store) => this.#snapshots.receiveStore(message, store),
         dropSnapshot: (message) => this.#snapshots.drop(message),
+        donate: (request, coding) => this.#donor.respond(request, coding),
         onRemoved,
         members: () => answers().members(),
         promote: (other, token) => answers().promote(other, token),
@@ -97,6 +102,7 @@ export class PeerLink implements Peers {
     });
     this.handle = this.#transport.handle;
     this.#snapshots = new SnapshotExchange({ ...options, transport: this.#transport });
+    this.#donor = new StoreDonor(options);
   }
 
   send(messages: readonly Message[]): void {
@@ -109,7 +115,7 @@ export class PeerLink implements Peers {
   }
 
   needsLog(): boolean {
-    return this.#snapshots.needsLog;
+    return this.#snapshots.needsLog || this.#donor.needsLog;
   }
 
   isSnapshotAhead(id: MemberId): boolean {
@@ -166,7 +172,7 @@ export class PeerLink implements Peers {
   async stop(): Promise<void> {
     this.#stopping.abort();
     this.#kept.close();
-    await this.#transport.stop();
+    await Promise.all([this.#transport.stop(), this.#donor.stop()]);
     this.#snapshots.stop();
   }
 

@@ -45,7 +45,7 @@ export interface SnapshotExchangeOptions {
  * After a snapshot has arrived, its receiver still needs the entries that follow it. Compacting
  * them at once would force another snapshot. Source: etcd releaseDelayAfterSnapshot.
  */
-const LOG_HOLD_MS = 30_000;
+export const LOG_HOLD_MS = 30_000;
 
 /**
  * How long a receiver may take to acknowledge a snapshot. After that, the log is held as if it had.

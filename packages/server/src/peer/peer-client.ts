@@ -9,14 +9,30 @@ import {
   messageOf,
   parseGoBool,
 } from "@kvorum/base";
+import type { Message } from "@kvorum/raft";
 import type { ClusterMember } from "../cluster/cluster-member.js";
 import type { DialTls } from "../tls/dial-tls.js";
 import { parseMembers } from "./codec/members-json.js";
 import { decodeNumbers, encodeNumbers, RENEWALS_PATH } from "./codec/renewals-codec.js";
+import {
+  type DonorResponse,
+  decodeDonorResponse,
+  encodeRepairJson,
+  REPAIR_PATH,
+  REPAIR_STORE_PATH,
+  type RepairRequest,
+  TICKET_HEADER,
+} from "./codec/repair-codec.js";
 import { firstAnswer } from "./first-answer.js";
 import { Dialer, type KeptConnections } from "./http/dialer.js";
 import { callPeer, type HttpAnswer } from "./http/http-call.js";
-import { headerOf, parseHexId, TIMEOUT_HEADER } from "./http/peer-headers.js";
+import {
+  headerOf,
+  type LocalIdentity,
+  parseHexId,
+  requestHeaders,
+  TIMEOUT_HEADER,
+} from "./http/peer-headers.js";
 import { peerLimits } from "./limits.js";
 import { PeerError } from "./peer-error.js";
 import type {
@@ -25,6 +41,7 @@ import type {
   LeaseTimeToLiveAnswer,
   PromoteAnswer,
 } from "./peer-host.js";
+import { postStore, type StoreChunks } from "./snapshot/post-store.js";
 
 export interface PeerClientOptions {
   readonly clock: Clock;
@@ -59,6 +76,14 @@ export interface Target {
   readonly signal?: AbortSignal | undefined;
   /** Without them the call has a connection of its own. */
   readonly kept?: KeptConnections;
+}
+
+/** The member that has ordered a store. */
+export interface DonationTarget {
+  /** Its registered peer URLs. */
+  readonly urls: readonly string[];
+  readonly ticket: string;
+  readonly signal: AbortSignal;
 }
 
 export type HashKvReply = HashKvAnswer | { readonly kind: "cluster-mismatch" };
@@ -176,6 +201,42 @@ export class PeerClient {
     return { kind: "failed", reason: `unknown error: ${text}` };
   }
 
+  /** Asks for a store to repair this member with; with a ticket, orders it. */
+  async askDonor(
+    target: Target,
+    local: LocalIdentity,
+    request: Omit<RepairRequest, "from">,
+  ): Promise<DonorResponse> {
+    const body = encodeRepairJson({ ...request, from: local.memberId });
+    const headers = { ...requestHeaders(local), "Content-Type": "application/json" };
+    const answer = await this.#call(target, { path: REPAIR_PATH, method: "POST", headers, body });
+    if (answer.status !== 200) throw refused(answer);
+    return decodeDonorResponse(answer.body);
+  }
+
+  /** Sends a store to the member that has ordered it, at the first of its URLs that responds. */
+  async postDonation(order: DonationTarget, message: Message, content: StoreChunks): Promise<void> {
+    const { urls, ticket, signal } = order;
+    const timeoutMs = peerLimits.handshakeTimeoutMs;
+    // The store is read only once, so the URL must be known before. Any status will do.
+    const reach = async (url: string, ended: AbortSignal) => {
+      const target = { url, timeoutMs, signal: ended };
+      await this.#call(target, { path: REPAIR_PATH, method: "GET", headers: {} });
+      return url;
+    };
+    let failure: unknown = new PeerError("UNREACHABLE", "the member has no peer URL");
+    const onFailure = (_: string, error: unknown) => {
+      failure = error;
+    };
+    const url = await firstAnswer(urls, reach, { clock: this.#clock, signal, onFailure });
+    if (url === undefined) throw failure;
+    const post = { url, path: REPAIR_STORE_PATH, headers: { [TICKET_HEADER]: ticket }, signal };
+    const route = { dialer: this.#dialer, clock: this.#clock };
+    const answer = await postStore(route, { ...post, message, content, probes: false });
+    if (answer instanceof PeerError) throw answer;
+    if (answer.status !== 204) throw refused(answer);
+  }
+
   /** Renews a lease at the leader. */
   async leaseKeepAlive(target: Target, id: LeaseId): Promise<LeaseKeepAliveAnswer> {
     const body = etcdserverpb.LeaseKeepAliveRequest.encode({ ID: id }).finish();
@@ -245,6 +306,10 @@ export class PeerClient {
       { ...rest, url, timeoutMs, body, answerBytesMax, signal, kept },
     );
   }
+}
+
+function refused({ status, body }: HttpAnswer): PeerError {
+  return new PeerError("REFUSED", body.toString("utf8", 0, 1000).trimEnd(), { status });
 }
 
 function readHash(body: Buffer): HashKvAnswer {

@@ -1,8 +1,10 @@
+import type { Coding } from "@kvorum/backends/recordstream";
 import type { LeaseId, MainRevision, MemberId } from "@kvorum/base";
 import type { HashCaller } from "@kvorum/mvcc";
 import type { Entry, Message } from "@kvorum/raft";
 import type { ClusterMember } from "../cluster/cluster-member.js";
 import type { ArrivingStore } from "../storage/snapshot/send-store.js";
+import type { DonorResponse, RepairRequest } from "./codec/repair-codec.js";
 
 /**
  * What a member does for the others, as its transport sees it. Methods that return a promise report
@@ -29,6 +31,8 @@ export interface PeerHost extends PeerQueries {
   receiveStore(message: Message, store: ArrivingStore): Promise<void>;
   /** Discards the snapshot of a `message` that is not stepped, e.g. from a since-removed sender. */
   dropSnapshot(message: Message): void;
+  /** Responds to a member that repairs its store, and begins to send this one if it is ordered. */
+  donate(request: RepairRequest, coding: Coding): Promise<DonorResponse>;
   /** Another member says that this one was removed from the cluster for good. May come repeatedly. */
   onRemoved(): void;
 }

@@ -71,6 +71,7 @@ export interface PeerTransportStat {
  *   A --POST /raft/snapshot/records-> B      a snapshot with its records, if B's requests say that it
  *                                            takes them; members of Kvorum do
  *   A --POST /raft/snapshot/files---> B      a snapshot with its engine's files, likewise
+ *   A --POST /members/repair--------> B      asks for B's store; see `repair-codec.ts`
  *
  * The source is etcd's rafthttp.
  */

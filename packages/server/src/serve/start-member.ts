@@ -1,6 +1,7 @@
 import type { RequestListener } from "node:http";
 import { Member } from "../member/member.js";
 import type { MemberOptions } from "../member-options.js";
+import type { RepairHost } from "../repair/open-or-repair.js";
 
 export const REMOVED = "this member was removed from its cluster";
 
@@ -13,6 +14,7 @@ export const REMOVED = "this member was removed from its cluster";
 export function startMember(
   options: MemberOptions,
   onOpened: (member: Member, peerHandler: RequestListener) => void,
+  repairHost?: RepairHost,
 ): Promise<Member> {
   const { signal } = options;
   return new Promise((resolve, reject) => {
@@ -42,12 +44,13 @@ export function startMember(
     const onAbort = () => failStart(new Error("the start was given up", { cause: signal?.reason }));
     if (signal?.aborted) onAbort();
     signal?.addEventListener("abort", onAbort);
-    Member.start({ ...options, onFault, onRemoved }, (peerHandler, member) => {
+    const open = (peerHandler: RequestListener, member: Member): void => {
       opened = member;
       // The start stops the member then.
       if (fault !== undefined) throw fault.error;
       onOpened(member, peerHandler);
-    })
+    };
+    Member.start({ ...options, onFault, onRemoved }, open, repairHost)
       .then((member) => {
         isServing = fault === undefined;
         if (isServing) resolve(member);

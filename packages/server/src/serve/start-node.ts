@@ -8,6 +8,7 @@ import type { Config, TlsConfig } from "../config/config.js";
 import type { ListenUrl } from "../config/listen-url.js";
 import { openRequestOutputs } from "../diagnostics/open-outputs.js";
 import type { RequestOutputs } from "../diagnostics/request-observer.js";
+import type { AccessOptions } from "../http/access.js";
 import { createClientHttp, createMetricsHttp } from "../http/client-http.js";
 import type { HealthOptions } from "../http/health.js";
 import type { NodeHealth } from "../http/node-health.js";
@@ -29,6 +30,7 @@ import { healthOf, healthWhileConverting } from "./member-health.js";
 import { memberOptionsOf } from "./member-options-of.js";
 import { budgetUseOf, factsOf, statsOf } from "./member-stats.js";
 import { memoryBudgetsOf, sharedMemoryBytes } from "./memory-budgets.js";
+import { NodeRepair } from "./repair-at-start.js";
 import { StartLog } from "./start-log.js";
 import { startMember } from "./start-member.js";
 import { type MemberUi, uiOfMember } from "./ui-of-member.js";
@@ -108,6 +110,7 @@ export async function startNode(given: NodeOptions): Promise<StartedNode> {
   };
   let member: Member | undefined;
   let outputs: RequestOutputs | undefined;
+  const repair = new NodeRepair({ config, archive: undefined, display: given.conversionDisplay });
   const budgets = memoryBudgetsOf(sharedMemoryBytes(), config.backend.cacheBytes);
   const metrics = createMetrics({
     services: SERVICES,
@@ -125,19 +128,23 @@ export async function startNode(given: NodeOptions): Promise<StartedNode> {
     await startLog.starting(disk.fs, { nodeVersion, platform, architecture }, chosen.label);
     const parts = { ...disk, engine, metrics, logger, onFault, onRemoved, signal };
     const hasSpareDescriptors = () => binding.connectionLimit.hasPlenty;
-    const handOver = servePeers(peerPorts, options);
+    const peers = peersServer(peerPorts, options, repair);
     const serveMetrics = metricsServer(listening);
+    void repair.begun.then(() => {
+      peers.serveStarting();
+      serveMetrics(serveWhileRepairing(options, { repair, metrics }, listening));
+    });
     outputs = await openRequestOutputs(config.diagnostics, { logger, metrics });
     const onOpened = (opened: Member, peerHandler: RequestListener): void => {
       member = opened;
       member.requests.attach(outputs!);
       backup?.attach(opened);
-      handOver(peerHandler);
+      peers.handOver(peerHandler);
       serveMetrics(healthOptionsOf(options, { member, metrics }));
     };
     const memberOptions = memberOptionsOf(config, { ...parts, hasSpareDescriptors });
     await convertIfNeeded(options, { chosen, memberOptions, serveMetrics });
-    member = await startMember(memberOptions, onOpened);
+    member = await startMember(memberOptions, onOpened, repair);
   } catch (error) {
     close();
     await outputs?.close();
@@ -149,7 +156,7 @@ export async function startNode(given: NodeOptions): Promise<StartedNode> {
   const servesUi = config.http.servesUi && config.grpc.gateway;
   const metricsText = () => metrics.text();
   const ui = servesUi ? uiOfMember({ member, config, logger, metricsText }) : undefined;
-  serveClients(options, { member, metrics, v2, ui }, listening);
+  repair.resume(serveClients(options, { member, metrics, v2, ui }, listening));
   startLog.serving(hexId(member.id));
   const uiUrl = ui && uiUrlOf(listening);
   return { ...running({ member, v2, ui }, listening, close), engine: chosen.label, uiUrl };
@@ -196,20 +203,49 @@ function explained(error: unknown): string {
   return `${message} Yarn's Plug'n'Play can't sync files: set "nodeLinker: node-modules" in .yarnrc.yml`;
 }
 
-/** @returns a function that takes the member's handler once it exists */
-function servePeers(
+/** The peer ports. Until the member has a handler, they hold connections or serve a starting one. */
+function peersServer(
   ports: readonly PeerListener[],
   { config, logger }: NodeOptions,
-): (handler: RequestListener) => void {
-  const starting = config.featureGates.InitialCorruptCheck ? new StartingHandler() : undefined;
-  if (starting !== undefined) for (const port of ports) port.serve(starting.handle);
-  return (handler) => {
-    starting?.handOver(handler);
-    for (const port of ports) {
-      if (starting === undefined) port.serve(handler);
-      logger.info("serving peer traffic", { address: port.address });
-    }
+  repair: NodeRepair,
+): { serveStarting(): void; handOver(handler: RequestListener): void } {
+  const starting = new StartingHandler(() => repair.running?.inbox);
+  let isServing = false;
+  const serve = (handler: RequestListener): void => {
+    if (!isServing) for (const port of ports) port.serve(handler);
+    isServing = true;
   };
+  if (config.featureGates.InitialCorruptCheck) serve(starting.handle);
+  return {
+    serveStarting: () => serve(starting.handle),
+    handOver(handler) {
+      starting.handOver(handler);
+      serve(handler);
+      for (const { address } of ports) logger.info("serving peer traffic", { address });
+    },
+  };
+}
+
+/** Serves probes and metrics on the client ports. @returns their answers */
+function serveWhileRepairing(
+  options: NodeOptions,
+  { repair, metrics }: { readonly repair: NodeRepair; readonly metrics: Metrics },
+  listening: readonly Listening[],
+): HealthOptions {
+  const health = healthOptionsFor(options, { node: repair.health(() => metrics.text()), metrics });
+  const pages = createClientHttp({
+    ...health,
+    ...accessOf(options.config),
+    gateway: repair.defer,
+    v2: repair.defer,
+    ui: repair.defer,
+    // The member checks the deferred requests again.
+    refusesCommonNames: () => false,
+  });
+  for (const { listener, serves } of listening) {
+    if (serves.endsWith("http")) listener.serveEarly(pages);
+  }
+  return health;
 }
 
 /** What answers on the node's ports; undefined: switched off. */
@@ -330,7 +366,22 @@ function metricsServer(listening: readonly Listening[]): (health: HealthOptions)
   };
 }
 
-function serveClients(options: NodeOptions, served: Served, listening: readonly Listening[]): void {
+function accessOf({
+  http,
+  listen,
+  clustering,
+}: Config): Omit<AccessOptions, "refusesCommonNames" | "logger"> {
+  const urls = [...listen.clientUrls, ...clustering.advertiseClientUrls];
+  const ownHosts = [hostname(), ...urls.map(({ host }) => host)];
+  return { corsOrigins: http.corsOrigins, hostWhitelist: http.hostWhitelist, ownHosts };
+}
+
+/** @returns the pages of the client ports */
+function serveClients(
+  options: NodeOptions,
+  served: Served,
+  listening: readonly Listening[],
+): Pages {
   const { config, logger } = options;
   const { member, v2, ui } = served;
   const pages = createClientHttp({
@@ -338,14 +389,7 @@ function serveClients(options: NodeOptions, served: Served, listening: readonly 
     gateway: config.grpc.gateway ? member.gateway.pages : undefined,
     v2: v2?.pages,
     ui: ui?.pages,
-    corsOrigins: config.http.corsOrigins,
-    hostWhitelist: config.http.hostWhitelist,
-    ownHosts: [
-      hostname(),
-      ...[...config.listen.clientUrls, ...config.clustering.advertiseClientUrls].map(
-        ({ host }) => host,
-      ),
-    ],
+    ...accessOf(config),
     refusesCommonNames: () =>
       config.clientTls.clientCertAuth && config.grpc.gateway && member.store.auth.isEnabled,
   });
@@ -364,4 +408,5 @@ function serveClients(options: NodeOptions, served: Served, listening: readonly 
       logger.info(SERVING[kind], { traffic: serves, address: listener.address });
     }
   }
+  return pages;
 }

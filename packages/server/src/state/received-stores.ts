@@ -209,7 +209,7 @@ function openerOfFiles(source: ByteSource, { fs, engine, warn }: InstallContext)
 }
 
 /** A byte source that the member can stop: a pending read then rejects at once. */
-class StoppableSource implements ByteSource {
+export class StoppableSource implements ByteSource {
   readonly #source: ByteSource;
   #reject: (error: StorageError) => void = () => {};
   #error: StorageError | undefined;

@@ -41,6 +41,8 @@ export function pathWithin({
  *                       unchecked      a start skipped records that are not checked yet; optional
  *                       last-scrub     when the store last passed a scrub; optional
  *                       revision-times  when each revision was written; optional
+ *                       repairs.json   the last repairs of the store; optional
+ *                       corrupt-TIME/  the store before the last repair; optional
  *                       wal/           the WAL and its lock, unless --wal-dir is given
  *                       snap/          .snap files, databases on their way in, and db, a text
  *                                      that keeps etcd out

@@ -147,6 +147,7 @@ async function prepare(
   if (owner === undefined && isRestart) throw unknownEngine(paths);
   const engineDirectory = join(paths.memberDirectory, directory);
   await refuseDanglingLink(fs, paths.walDirectory);
+  await refuseDanglingLink(fs, engineDirectory);
   if (!isRestart) refuseRemovedLog({ directory: engineDirectory, path: paths.walDirectory });
   // With a log, a start can tell more: the member may be a new one that was getting its first snapshot.
   const isLost = isRestart
@@ -157,7 +158,8 @@ async function prepare(
   await keepEtcdOut(fs, paths);
   // The process may have ended before engine.json was durable under its name, which says what to keep.
   await fs.syncDirectory(paths.memberDirectory);
-  await fs.makeDirectory(engineDirectory);
+  // Beside a WAL, a missing directory proves a loss. An empty one might only be an unmounted volume.
+  if (!isRestart) await fs.makeDirectory(engineDirectory);
   await fs.makeDirectory(dirname(paths.walDirectory));
   const version = Math.max(formatVersion, content?.version ?? 1);
   const settings = given ?? content?.settings ?? "";
@@ -168,9 +170,9 @@ async function prepare(
   return { ...file, isRestart };
 }
 
-/** The target's disk may not be mounted, and the member's log may be on it. */
-async function refuseDanglingLink(fs: FileSystem, walDirectory: string): Promise<void> {
-  const path = normalize(walDirectory).replace(/(?<=.)\/$/, "");
+/** The target's disk may not be mounted, and the member's log or store may be on it. */
+async function refuseDanglingLink(fs: FileSystem, directory: string): Promise<void> {
+  const path = normalize(directory).replace(/(?<=.)\/$/, "");
   if ((await fs.stat(path)) !== undefined || !(await fs.isElsewhere?.(path))) return;
   const message = `${path} is a link whose target does not exist: mount its disk, or create the target`;
   throw new StorageError("NOT_FOUND", message, { path });

@@ -2,6 +2,7 @@
 // people rewrite engine.json and move stores, so such a directory may be a member's only data.
 import { basename, join, sep } from "node:path";
 import type { FileSystem } from "@kvorum/base";
+import { readCorruptionNote } from "./corruption-note.js";
 import { type DataDirPaths, pathWithin } from "./data-dir-paths.js";
 import { readReceivedMarks } from "./received-marks.js";
 import { StorageError } from "./storage-error.js";
@@ -35,6 +36,8 @@ export function holdsStoreData(paths: DataDirPaths, path: string): boolean {
  */
 export async function refuseUnnamedStore(fs: FileSystem, paths: DataDirPaths): Promise<void> {
   const { memberDirectory, engineDirectory, engineFile } = paths;
+  // A repair has begun, and the other directory is the store that it was building.
+  if ((await readCorruptionNote({ fs, dataDir: paths })) !== undefined) return;
   for (const name of await fs.list(memberDirectory)) {
     if (!STORE.test(name) || name === basename(engineDirectory)) continue;
     if ((await filesOfStore(fs, join(memberDirectory, name))).length === 0) continue;

@@ -2,8 +2,8 @@ import type { View } from "@kvorum/backends";
 import { assert, type LogIndex, type Term } from "@kvorum/base";
 import type { Message } from "@kvorum/raft";
 import { memberFromJson } from "../../cluster/cluster-member.js";
-import { readPosition } from "../../storage/position.js";
-import { encodeMembership } from "../../storage/snap-files/membership-json.js";
+import { type Position, readPosition } from "../../storage/position.js";
+import { encodeMembership, type SnapMembership } from "../../storage/snap-files/membership-json.js";
 import { confStateOf } from "../open-raft-node.js";
 
 /** A MsgSnap whose snapshot says exactly what the view's content stands for. */
@@ -19,10 +19,18 @@ export interface SnapshotMessage {
  * since the core asked. Source: etcd's createMergedSnapshotMessage.
  */
 export async function completeSnapshot(message: Message, view: View): Promise<SnapshotMessage> {
-  const meta = await smallBucket(view, "meta");
-  const { index, term } = readPosition((_bucket, key) => meta.get(textOf(key)));
+  const { index, term, ...membership } = await readStoreHead(view);
   const asked = message.snapshot?.metadata.index ?? 0;
   assert(index >= asked, `a view at index ${index} holds what was applied at ${asked}`);
+  const metadata = { index, term, confState: confStateOf(membership.members) };
+  const snapshot = { metadata, data: encodeMembership(membership) };
+  return { message: { ...message, snapshot }, index, term };
+}
+
+/** The last entry that a store has applied, and its members after that entry. */
+export async function readStoreHead(view: Pick<View, "scan">): Promise<Position & SnapMembership> {
+  const meta = await smallBucket(view, "meta");
+  const position = readPosition((_bucket, key) => meta.get(textOf(key)));
   const members = [...(await smallBucket(view, "members")).values()].map((value) =>
     memberFromJson(Buffer.from(value).toString("utf8")),
   );
@@ -30,17 +38,12 @@ export async function completeSnapshot(message: Message, view: View): Promise<Sn
     BigInt(`0x${id}`),
   );
   const version = (await smallBucket(view, "cluster")).get("clusterVersion");
-  const data = encodeMembership({
-    members,
-    removed,
-    clusterVersion: version === undefined ? undefined : Buffer.from(version).toString("utf8"),
-  });
-  const metadata = { index, term, confState: confStateOf(members) };
-  return { message: { ...message, snapshot: { metadata, data } }, index, term };
+  const clusterVersion = version === undefined ? undefined : Buffer.from(version).toString("utf8");
+  return { ...position, members, removed, clusterVersion };
 }
 
 async function smallBucket(
-  view: View,
+  view: Pick<View, "scan">,
   bucket: "meta" | "members" | "members_removed" | "cluster",
 ): Promise<Map<string, Uint8Array>> {
   const found = new Map<string, Uint8Array>();

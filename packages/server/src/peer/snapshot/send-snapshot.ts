@@ -1,25 +1,18 @@
-import type { ClientRequest, IncomingMessage } from "node:http";
-import { hexId, startLivenessTimer, type Timer } from "@kvorum/base";
+import { hexId } from "@kvorum/base";
 import type { Message } from "@kvorum/raft";
-import { frameMessage } from "../codec/message-stream-codec.js";
-import { KeptConnections } from "../http/dialer.js";
-import { answerOf, callPeer, readBody, toPeerError } from "../http/http-call.js";
 import { requestHeaders } from "../http/peer-headers.js";
 import type { PeerRoute } from "../http/peer-route.js";
-import { peerLimits } from "../limits.js";
 import { PeerError } from "../peer-error.js";
 import type { PeerHost } from "../peer-host.js";
 import { logRefusal, refusalOf } from "../pipeline.js";
+import { postStore, type StoreChunks } from "./post-store.js";
 import { SNAPSHOT_PATHS, type SnapshotForm } from "./snapshot-form.js";
 
 /** A store to send. */
-export interface SnapshotContent {
+export interface SnapshotContent extends StoreChunks {
   readonly form: SnapshotForm;
   /** As announced in the log; the bytes themselves end where `chunks` ends. */
   readonly totalBytes: number;
-  readonly chunks: AsyncIterable<Buffer>;
-  /** Takes back the memory of a chunk that is sent; absent: it is left to the collector. */
-  readonly recycle?: (chunk: Buffer) => void;
   /** Called once, when nothing more is read, whatever came of it. */
   close(): void;
 }
@@ -93,97 +86,17 @@ async function attempt(
   options: SnapshotSenderOptions,
   { url, message, content }: Delivery,
 ): Promise<PeerError | undefined> {
-  const { local, peerId, dialer, logger, signal } = options;
+  const { local, peerId, logger, signal } = options;
   if (url === undefined) return new PeerError("UNREACHABLE", "the peer has no URL");
   const path = SNAPSHOT_PATHS[content.form];
-  const headers = { ...requestHeaders(local), "Content-Type": "application/octet-stream" };
-  const kept = new KeptConnections();
-  const target = { url, path, method: "POST", headers, signal, kept } as const;
-  try {
-    await probe(options, url, kept);
-    const request = dialer.open(target);
-    try {
-      const response = await upload(request, { head: frameMessage(message), content, options });
-      const body = await readBody(response, peerLimits.answerBytesMax);
-      const answer = { status: response.statusCode ?? 0, headers: response.headers, body };
-      const refusal = refusalOf(answer, `${url}${path}`);
-      if (refusal === undefined) return undefined;
-      logRefusal(refusal, { answer, logger, local, peerId });
-      // The receiver says why it could not save it; etcd leaves that out.
-      if (refusal.status !== 500) return refusal;
-      const reason = body.toString("utf8").trimEnd();
-      return new PeerError("REFUSED", `${refusal.message}: ${reason}`, { status: refusal.status });
-    } finally {
-      request.destroy();
-    }
-  } catch (error) {
-    return toPeerError(error, target);
-  } finally {
-    kept.close();
-  }
-}
-
-/**
- * Waits for any response on the connection that the snapshot will use. A small snapshot fits into
- * the socket buffers, so a proxy that accepts and stays silent would look like a receiver that
- * syncs, and be waited for as long.
- */
-async function probe(route: PeerRoute, url: string, kept: KeptConnections): Promise<void> {
-  await callPeer(route, {
-    url,
-    path: "/raft/probing",
-    method: "GET",
-    headers: {},
-    signal: route.signal,
-    kept,
-    body: undefined,
-    timeoutMs: peerLimits.handshakeTimeoutMs,
-    answerBytesMax: peerLimits.answerBytesMax,
-  });
-}
-
-async function upload(
-  request: ClientRequest,
-  {
-    head,
-    content,
-    options: { clock },
-  }: {
-    readonly head: Buffer;
-    readonly content: SnapshotContent;
-    readonly options: SnapshotSenderOptions;
-  },
-): Promise<IncomingMessage> {
-  let stall: Timer | undefined;
-  const watch = (limitMs: number) => {
-    stall?.clear();
-    const stop = () => request.destroy(new PeerError("TIMED_OUT", "i/o timeout"));
-    stall = startLivenessTimer(clock, limitMs, stop);
-  };
-  // An answer that comes before the end is a refusal: the rest need not be sent.
-  const answer = answerOf(request);
-  answer.catch(() => {});
-  const isAnswered = answer.then(
-    () => true,
-    () => true,
-  );
-  try {
-    request.write(head);
-    for await (const chunk of content.chunks) {
-      if (request.destroyed) break;
-      watch(peerLimits.snapshotStallMs);
-      // After an error the kernel may still read the chunk, so it is not used again.
-      const sent = (error?: Error | null) => void (error ? undefined : content.recycle?.(chunk));
-      if (request.write(chunk, sent)) continue;
-      const drained = new Promise<boolean>((resolve) =>
-        request.once("drain", () => resolve(false)),
-      );
-      if (await Promise.race([drained, isAnswered])) break;
-    }
-    watch(peerLimits.snapshotAnswerTimeoutMs);
-    if (!request.destroyed) request.end();
-    return await answer;
-  } finally {
-    stall?.clear();
-  }
+  const post = { url, path, headers: requestHeaders(local), signal, message, content };
+  const answer = await postStore(options, { ...post, probes: true });
+  if (answer instanceof PeerError) return answer;
+  const refusal = refusalOf(answer, `${url}${path}`);
+  if (refusal === undefined) return undefined;
+  logRefusal(refusal, { answer, logger, local, peerId });
+  // The receiver says why it could not save it; etcd leaves that out.
+  if (refusal.status !== 500) return refusal;
+  const reason = answer.body.toString("utf8").trimEnd();
+  return new PeerError("REFUSED", `${refusal.message}: ${reason}`, { status: refusal.status });
 }

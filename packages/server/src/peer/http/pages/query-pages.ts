@@ -4,6 +4,7 @@ import { etcdVersion } from "../../../config/version.js";
 import { respond, respondError } from "../../../http/respond.js";
 import { membersToJson } from "../../codec/members-json.js";
 import { decodeNumbers, encodeNumbers, RENEWALS_PATH } from "../../codec/renewals-codec.js";
+import { REPAIR_PATH } from "../../codec/repair-codec.js";
 import { peerLimits } from "../../limits.js";
 import { PeerError } from "../../peer-error.js";
 import type { HashKvAnswer, LeaseRefusal } from "../../peer-host.js";
@@ -11,6 +12,7 @@ import { readBody } from "../http-call.js";
 import { headerOf, TIMEOUT_HEADER } from "../peer-headers.js";
 import type { Exchange, PeerPages } from "./exchange.js";
 import { refuseMethod, respondJsonError } from "./raft-checks.js";
+import { serveRepairRequest } from "./repair-pages.js";
 
 type Page = (pages: PeerPages, exchange: Exchange) => void | Promise<void>;
 
@@ -18,6 +20,7 @@ const PAGES: ReadonlyMap<string, Page> = new Map<string, Page>([
   ["/raft/probing", serveProbe],
   ["/members", serveMembers],
   ["/members/hashkv", serveHashKv],
+  [REPAIR_PATH, serveRepairRequest],
   ["/leases", serveLeaseKeepAlive],
   [RENEWALS_PATH, serveRenewals],
   ["/leases/internal", serveLeaseTimeToLive],

@@ -1,0 +1,199 @@
+import { etcdserverpb } from "@kvorum/api";
+import type { Coding } from "@kvorum/backends/recordstream";
+import { hexId, type MemberId, messageOf, rethrowInvariant } from "@kvorum/base";
+import { checkedView } from "@kvorum/mvcc";
+import { type Message, MessageType } from "@kvorum/raft";
+import type { Cluster } from "../cluster/cluster.js";
+import type { Consensus } from "../consensus/consensus.js";
+import { completeSnapshot } from "../consensus/log/complete-snapshot.js";
+import type { MemberOptions } from "../member-options.js";
+import type { DonorRefusal, DonorResponse, RepairRequest } from "../peer/codec/repair-codec.js";
+import type { InstallContext } from "../state/install-snapshot.js";
+import { isCorruption } from "../state/is-corruption.js";
+import type { OpenedStore } from "../state/open-store.js";
+import type { Position } from "../storage/position.js";
+import { endWith } from "../storage/snapshot/end-with.js";
+import { holdStore } from "../storage/snapshot/hold-store.js";
+import { sendStore } from "../storage/snapshot/send-store.js";
+import { compareFingerprints } from "../storage/wal/fingerprints.js";
+import { LOG_HOLD_MS } from "./snapshot-exchange.js";
+
+export interface StoreDonorOptions {
+  readonly member: MemberOptions;
+  readonly id: MemberId;
+  readonly cluster: Cluster;
+  readonly opened: OpenedStore;
+  readonly context: InstallContext;
+  /** Wired after this. */
+  readonly consensus: () => Consensus;
+  /** The last applied entry. */
+  readonly position: () => Position;
+  /** The corruption that this member has met in its own store, if any. */
+  readonly corruption: () => Error | undefined;
+  readonly onCorruption: (error: Error) => void;
+}
+
+/** Each request reads WAL segments. Source: one for each other member of a cluster of five. */
+const REQUESTS_IN_FLIGHT_MAX = 4;
+
+interface Transfer {
+  readonly abort: AbortController;
+  /** Never rejects. */
+  readonly ended: Promise<void>;
+}
+
+/**
+ * Sends this member's store to a member that repairs its own. It needs no leader and no quorum,
+ * since a store is a function of committed entries. It sends records and never files, so that each
+ * record's checksum and the store's digest are checked on the way out.
+ */
+export class StoreDonor {
+  readonly #options: StoreDonorOptions;
+  /** By receiver. A new order ends the transfer before it. */
+  readonly #transfers = new Map<MemberId, Transfer>();
+  #requestsInFlight = 0;
+  #logHeldUntilMs = 0;
+  #isStopped = false;
+
+  constructor(options: StoreDonorOptions) {
+    this.#options = options;
+  }
+
+  /** Whether a receiver is about to need the entries that follow the store that it gets. */
+  get needsLog(): boolean {
+    return this.#transfers.size > 0 || this.#options.member.clock.nowMs() < this.#logHeldUntilMs;
+  }
+
+  /** Responds before an ordered store is sent. */
+  async respond(request: RepairRequest, coding: Coding): Promise<DonorResponse> {
+    const { id: donor, opened, context, position, consensus } = this.#options;
+    const { from, fingerprints, ticket } = request;
+    const refusal = this.#refusalOf(from);
+    if (refusal !== undefined) return { kind: "refusal", donor, ...refusal };
+    const wal = { fs: context.fs, directory: context.dataDir.walDirectory };
+    this.#requestsInFlight++;
+    const history = await compareFingerprints(wal, fingerprints).finally(() => {
+      this.#requestsInFlight--;
+    });
+    if (ticket !== undefined && history !== "other" && !this.#isStopped) {
+      this.#begin(from, { ticket, coding });
+    }
+    const { index, term } = position();
+    const sizeBytes = Math.ceil(opened.buffered.sizes.heldBytes);
+    const { leader } = consensus().node;
+    return { kind: "offer", donor, index, term, sizeBytes, history, leader };
+  }
+
+  /** Resolves when no view is read any more. */
+  async stop(): Promise<void> {
+    this.#isStopped = true;
+    const transfers = [...this.#transfers.values()];
+    for (const { abort } of transfers) abort.abort();
+    await Promise.all(transfers.map(({ ended }) => ended));
+  }
+
+  #refusalOf(from: MemberId): Pick<DonorRefusal, "why" | "reason"> | undefined {
+    const { cluster, opened, corruption } = this.#options;
+    if (cluster.isRemoved(from)) {
+      return { why: "removed", reason: `member ${hexId(from)} was removed from its cluster` };
+    }
+    if (corruption() !== undefined) return { why: "corrupt", reason: "its own store is corrupt" };
+    const other = (reason: string) => ({ why: "other", reason }) as const;
+    if (cluster.member(from) === undefined) return other(`it knows no member ${hexId(from)}`);
+    // The alarm need not name the member that is wrong, unless that one's corruption is proven.
+    const isInDoubt = opened.alarms
+      .list()
+      .some(({ alarm, memberID }) => alarm === etcdserverpb.AlarmType.CORRUPT && memberID !== from);
+    if (isInDoubt) return other("the alarm CORRUPT is raised");
+    return this.#requestsInFlight < REQUESTS_IN_FLIGHT_MAX ? undefined : other("it is busy");
+  }
+
+  #begin(to: MemberId, order: Order): void {
+    const { member, onCorruption } = this.#options;
+    const previous = this.#transfers.get(to);
+    previous?.abort.abort();
+    const abort = new AbortController();
+    const fields = { "remote-peer-id": hexId(to) };
+    const run = async (): Promise<void> => {
+      await previous?.ended;
+      try {
+        await this.#send(to, order, abort.signal);
+        this.#logHeldUntilMs = member.clock.nowMs() + LOG_HOLD_MS;
+        member.logger.info("sent the store for a repair", fields);
+      } catch (error) {
+        rethrowInvariant(error);
+        const text = "failed to send the store for a repair";
+        member.logger.warn(text, { ...fields, error: messageOf(error) });
+        if (isCorruption(error)) onCorruption(error);
+      } finally {
+        if (this.#transfers.get(to)?.abort === abort) this.#transfers.delete(to);
+      }
+    };
+    this.#transfers.set(to, { abort, ended: run() });
+  }
+
+  async #send(to: MemberId, { ticket, coding }: Order, signal: AbortSignal): Promise<void> {
+    const { member, id, cluster, opened, context } = this.#options;
+    const { buffered, backend } = opened;
+    signal.throwIfAborted();
+    const takeView = () =>
+      checkedView(buffered.sizes, async () => {
+        // Entries that wrote nothing still advance the position, and only a commit stores it.
+        await buffered.flush();
+        return backend.view();
+      });
+    const held = await holdStore({ fs: context.fs, engineDirectory: undefined, takeView });
+    const { message, index } = await completeSnapshot(
+      { ...EMPTY_SNAPSHOT_MESSAGE, from: id, to },
+      held.view,
+    ).catch(async (error: unknown) => {
+      await held.close();
+      throw error;
+    });
+    const fields = { "remote-peer-id": hexId(to), "snapshot-index": index };
+    member.logger.info("sending the store for a repair", fields);
+    const spool = { fs: context.fs, path: `${context.dataDir.snapDirectory}/tmp-to-${hexId(to)}` };
+    const sizeBytes = buffered.sizes.heldBytes;
+    const stream = sendStore(held, {
+      form: "records",
+      coding,
+      spool,
+      clock: member.clock,
+      sizeBytes,
+    });
+    let readFailure: unknown;
+    const chunks = endWith(stream.chunks, async (failure) => {
+      readFailure = failure;
+    });
+    const content = { chunks, recycle: (chunk: Buffer) => stream.memory.give(chunk) };
+    const urls = cluster.member(to)?.peerUrls ?? [];
+    try {
+      await member.peerClient.postDonation({ urls, ticket, signal }, message, content);
+    } catch (error) {
+      throw readFailure ?? error;
+    } finally {
+      await chunks.return();
+    }
+  }
+}
+
+interface Order {
+  readonly ticket: string;
+  readonly coding: Coding;
+}
+
+/** Raft never sees it: it only carries the store's position and members. */
+const EMPTY_SNAPSHOT_MESSAGE: Message = {
+  type: MessageType.Snap,
+  to: 0n,
+  from: 0n,
+  term: 0,
+  logTerm: 0,
+  index: 0,
+  entries: [],
+  commit: 0,
+  snapshot: undefined,
+  reject: false,
+  rejectHint: 0,
+  context: new Uint8Array(0),
+};

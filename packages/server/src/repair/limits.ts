@@ -1,0 +1,17 @@
+/** Limits and intervals of the repair of a member's store. */
+export const repairLimits = {
+  /** A start refuses another repair after this many within `windowMs`: that disk is failing. */
+  repairsMax: 2,
+  windowMs: 24 * 3_600_000,
+  /** Between two rounds over the sources. It doubles after each transfer that fails. */
+  retryMs: 500,
+  retryMsMax: 60_000,
+  /** How often the log repeats why a member waits for a source. */
+  reminderMs: 60_000,
+  /** How often the log reports a transfer's progress. */
+  progressMs: 5_000,
+  /** From a donor's consent to the head of its store. Source: two of `handshakeTimeoutMs`. */
+  arrivalMs: 20_000,
+  /** The newest entries of this size keep their data when the WAL is read, for fingerprints. */
+  loadedBytesMax: 64 * 1024 * 1024,
+} as const;

@@ -1,0 +1,201 @@
+import type { ClusterId, FileSystem, LogIndex, MemberId, Term } from "@kvorum/base";
+import {
+  ConfChangeType,
+  decodeConfChange,
+  type Entry,
+  EntryType,
+  type HardState,
+} from "@kvorum/raft";
+import { memberFromJson } from "../cluster/cluster-member.js";
+import { type DataDirPaths, dataDirPaths } from "../storage/data-dir-paths.js";
+import { decodeMembership, type SnapMembership } from "../storage/snap-files/membership-json.js";
+import { SnapStore } from "../storage/snap-files/snap-store.js";
+import { StorageError } from "../storage/storage-error.js";
+import { type Fingerprint, sampleFingerprints } from "../storage/wal/fingerprints.js";
+import { readValidSnapshots, readWal, type WalContent } from "../storage/wal/read-wal.js";
+import { FOUNDING_TERM, type WalSnapshot } from "../storage/wal/records.js";
+import { repairLimits } from "./limits.js";
+
+export interface WalMember {
+  readonly isVoter: boolean;
+  /** Empty if neither a .snap file nor an entry names them. */
+  readonly peerUrls: readonly string[];
+}
+
+export interface ReadMemberWalOptions {
+  readonly fs: FileSystem;
+  readonly dataDir: DataDirPaths;
+  /** Reads only from the newest snapshot record on, which is cheap enough for a running member. */
+  readonly isNewestOnly?: boolean;
+}
+
+/** What a member's WAL says about the stores that it can continue from. */
+export class MemberWal {
+  readonly memberId: MemberId;
+  readonly clusterId: ClusterId;
+  readonly hardState: HardState;
+  /** The oldest snapshot record from which the log has no gap. No older store will do. */
+  readonly base: WalSnapshot;
+  /** The committed snapshot records from `base` on, ascending. */
+  readonly snapshots: readonly WalSnapshot[];
+  /** The log's last entry, committed or not. */
+  readonly lastIndex: LogIndex;
+  /** Of some committed proposals, newest first. */
+  readonly fingerprints: readonly Fingerprint[];
+  /** The members that the newest .snap file names as removed. */
+  readonly removed: readonly MemberId[];
+  /** Where each term begins, ascending from `base`. */
+  readonly #terms: WalSnapshot[];
+  readonly #confChanges: readonly Entry[];
+  readonly #snapMembers: SnapMembership["members"];
+
+  /**
+   * Reads the WAL without changing it.
+   * @throws StorageError if the WAL is corrupt, or is not this data directory's
+   */
+  static async read(options: ReadMemberWalOptions): Promise<MemberWal> {
+    const records = await readRecords(options);
+    const membership = await readSnapMembership(options, records);
+    const { base, content } = await readLongestLog(options, records);
+    const snapshots = records.filter(({ index }) => index >= base.index);
+    return new MemberWal(content, snapshots, membership);
+  }
+
+  private constructor(
+    { metadata, hardState, entries }: WalContent,
+    snapshots: readonly WalSnapshot[],
+    membership: SnapMembership | undefined,
+  ) {
+    this.memberId = metadata.memberId;
+    this.clusterId = metadata.clusterId;
+    this.hardState = hardState;
+    this.base = snapshots[0]!;
+    this.snapshots = snapshots;
+    this.lastIndex = this.base.index + entries.length;
+    this.fingerprints = sampleFingerprints(entries, hardState.commit);
+    this.removed = membership?.removed ?? [];
+    this.#snapMembers = membership?.members ?? [];
+    this.#terms = [this.base];
+    for (const { index, term } of entries) {
+      if (term !== this.#terms.at(-1)!.term) this.#terms.push({ index, term });
+    }
+    this.#confChanges = entries
+      .filter(({ type }) => type === EntryType.ConfChange)
+      .map((entry) => ({ ...entry, data: Uint8Array.from(entry.data) }));
+  }
+
+  /** Whether an empty store and the log make the member whole. */
+  get isComplete(): boolean {
+    return this.base.index === 0;
+  }
+
+  /** Whether the log begins with a restore, which reuses the ids of the cluster before it. */
+  get isRestored(): boolean {
+    return this.base.term === FOUNDING_TERM;
+  }
+
+  /** Undefined before `base` and after `lastIndex`. */
+  termAt(index: LogIndex): Term | undefined {
+    if (index > this.lastIndex) return undefined;
+    return this.#terms.findLast((begin) => begin.index <= index)?.term;
+  }
+
+  /**
+   * The members after the entry at `index`. It may include one whose addition was refused as it
+   * was applied, since the log has that entry all the same.
+   */
+  membersAt(index: LogIndex): Map<MemberId, WalMember> {
+    const start = this.snapshots.findLast((record) => record.index <= index) ?? this.base;
+    const { voters = [], learners = [] } = start.confState ?? {};
+    const isVoter = new Map([...voters, ...learners].map((id) => [id, voters.includes(id)]));
+    const urls = new Map(this.#snapMembers.map(({ id, peerUrls }) => [id, peerUrls]));
+    for (const entry of this.#confChanges) {
+      const change = entry.index <= index ? decodeConfChange(entry.type, entry.data) : undefined;
+      if (change === undefined || !("nodeId" in change)) continue;
+      const { type, nodeId, context } = change;
+      const named =
+        context.length > 0 ? memberFromJson(Buffer.from(context).toString()) : undefined;
+      if (named?.peerUrls.length) urls.set(nodeId, named.peerUrls);
+      if (entry.index <= start.index || type === ConfChangeType.UpdateNode) continue;
+      if (type === ConfChangeType.RemoveNode) isVoter.delete(nodeId);
+      else isVoter.set(nodeId, type === ConfChangeType.AddNode || isVoter.get(nodeId) === true);
+    }
+    return new Map(
+      [...isVoter].map(([id, isVoter]) => [id, { isVoter, peerUrls: urls.get(id) ?? [] }]),
+    );
+  }
+
+  /** Whether the committed entries or the newest .snap file have removed this member. */
+  isRemoved(id: MemberId): boolean {
+    const { commit } = this.hardState;
+    if (this.removed.includes(id)) return true;
+    if (this.membersAt(commit).has(id)) return false;
+    const changes = this.#confChanges.filter(({ index }) => index <= commit);
+    return changes.some(({ index }) => this.membersAt(index - 1).has(id));
+  }
+}
+
+/** The committed snapshot records that a start could begin from, ascending. */
+async function readRecords(options: ReadMemberWalOptions): Promise<WalSnapshot[]> {
+  const { fs, dataDir, isNewestOnly = false } = options;
+  const readNewest = () => readValidSnapshots(fs, dataDir.walDirectory, Number.MAX_SAFE_INTEGER);
+  const found = isNewestOnly
+    ? await readNewest()
+    : await readValidSnapshots(fs, dataDir.walDirectory).catch((error: unknown) => {
+        // Corruption in segments that only await their purge keeps no member from starting.
+        if (!(error instanceof StorageError) || error.code !== "CORRUPT") throw error;
+        return readNewest();
+      });
+  // Of two records with one index, the earlier was never committed.
+  const records = [...new Map(found.map((record) => [record.index, record])).values()];
+  records.sort((left, right) => left.index - right.index);
+  if (records.length === 0) {
+    const path = dataDir.walDirectory;
+    throw new StorageError("NOT_FOUND", `the WAL in ${path} has no snapshot record`, { path });
+  }
+  // The log of a restore begins at index 1, like any other, but has none of the restored data.
+  const restored = records.findLastIndex(({ term }) => term === FOUNDING_TERM);
+  return records.slice(isNewestOnly ? -1 : Math.max(0, restored));
+}
+
+/** Bisects the records: if the log has no gap after one, it has none after the later ones. */
+async function readLongestLog(
+  { fs, dataDir }: ReadMemberWalOptions,
+  records: readonly WalSnapshot[],
+): Promise<{ readonly base: WalSnapshot; readonly content: WalContent }> {
+  const loading = { applied: Number.MAX_SAFE_INTEGER, bytesMax: repairLimits.loadedBytesMax };
+  const read = async (base: WalSnapshot) => {
+    const content = await readWal({ fs, directory: dataDir.walDirectory, snapshot: base, loading });
+    return { base, content };
+  };
+  let longest: Awaited<ReturnType<typeof read>> | undefined;
+  // Usually the oldest record will do, so it is tried first.
+  for (let low = 0, high = records.length - 1, at = 0; low < high; at = (low + high) >>> 1) {
+    const log = await read(records[at]!).catch((error: unknown) => {
+      if (!(error instanceof StorageError) || error.code === "IO") throw error;
+    });
+    if (log === undefined || log.content.replacedBy !== undefined) low = at + 1;
+    else [longest, high] = [log, at];
+  }
+  return longest ?? (await read(records.at(-1)!));
+}
+
+/** The .snap files stay in the data directory, so they also tell a --wal-dir of another member. */
+async function readSnapMembership(
+  { fs, dataDir }: ReadMemberWalOptions,
+  records: readonly WalSnapshot[],
+): Promise<SnapMembership | undefined> {
+  const { path, snapDirectory, walDirectory } = dataDir;
+  const { found, broken } = await new SnapStore({ fs, directory: snapDirectory }).loadNewest(
+    records,
+  );
+  if (found !== undefined) return decodeMembership(found.snapshot.data);
+  const isApart = walDirectory !== dataDirPaths(path).walDirectory;
+  if (!isApart || broken.length > 0 || records.at(-1)!.index === 0) return undefined;
+  throw new StorageError(
+    "EXISTS",
+    `the WAL in ${walDirectory} records none of the .snap files in ${snapDirectory}, so it may be ` +
+      "another member's. Name this member's WAL with --wal-dir",
+    { path: walDirectory },
+  );
+}

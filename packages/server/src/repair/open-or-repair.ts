@@ -1,0 +1,182 @@
+// Repair as a step of the start: open, and if the store is corrupt or lost, replace it and open
+// again. Until it has a store the member runs no Raft and serves nobody, so to its cluster it is down.
+import { goDuration, humanBytes, messageOf, shellWord } from "@kvorum/base";
+import { openMemberDataDir } from "../boot/open-disk.js";
+import { type MemberParts, openMember } from "../boot/open-member.js";
+import type { MemberOptions } from "../member-options.js";
+import type { DonationInbox } from "../peer/http/pages/repair-pages.js";
+import { installContext } from "../state/install-snapshot.js";
+import type { DataDir } from "../storage/data-dir.js";
+import { readRepairs } from "../storage/repair-history.js";
+import { secureLog } from "../storage/wal/secure-log.js";
+import { fetchStore } from "./fetch-store.js";
+import { repairLimits } from "./limits.js";
+import { findMarkedStore, ownWal } from "./local-sources.js";
+import { MemberWal } from "./member-wal.js";
+import { PeerSource } from "./peer-source.js";
+import { blamesStore, mayBeUnmounted, reasonOf } from "./proven-damage.js";
+import { RepairError } from "./repair-error.js";
+import { findRepairLoop } from "./repair-limit.js";
+import { beginRepair, isSameRepair, switchStore } from "./replace-store.js";
+import type { RepairContext, RepairSource } from "./source.js";
+
+/** What the host of a member adds to a repair. */
+export interface RepairHost {
+  /** Peer URLs from the configuration, for peers whose URLs the WAL doesn't have. */
+  readonly peerUrls?: readonly string[];
+  /** The member's backup archive. */
+  readonly archive?: RepairSource | undefined;
+  /** Called with a repair when it begins and as it goes on, and with undefined at its end. */
+  readonly onRepair?: (repair: RunningRepair | undefined) => void;
+}
+
+export interface RunningRepair {
+  /** What is wrong with the store. */
+  readonly reason: string;
+  /** What the repair is doing, or waits for. */
+  readonly status: string;
+  /** The peer port must pass donated stores to it. */
+  readonly inbox: DonationInbox;
+}
+
+/**
+ * As `openMember`, but with `autoRepair` a store that is proven corrupt or lost is replaced first.
+ * While a source may yet turn up, it waits for one, as a member waits for a quorum.
+ * @throws as `openMember`; RepairError "REFUSED", whose cause is the store's error
+ */
+export async function openOrRepair(options: MemberOptions, host: RepairHost): Promise<MemberParts> {
+  // The limit on repairs ends this loop if each new store is corrupt again.
+  for (;;) {
+    try {
+      return await openMember(options);
+    } catch (error) {
+      const isRepairable = options.autoRepair && options.engine.capabilities.persistent;
+      if (!isRepairable || !blamesStore(error)) throw error;
+      const dataDir = await openMemberDataDir(options);
+      try {
+        if (!dataDir.hasWal || (await mayBeUnmounted(options.fs, dataDir.engineDirectory)))
+          throw error;
+        await new StartRepair({ options, host, dataDir, damage: error }).run();
+      } finally {
+        await dataDir.release();
+      }
+    }
+  }
+}
+
+interface StartRepairOptions {
+  readonly options: MemberOptions;
+  readonly host: RepairHost;
+  readonly dataDir: DataDir;
+  readonly damage: Error;
+}
+
+/** One repair of a start, and what it tells the log and the host. */
+class StartRepair {
+  readonly #parts: StartRepairOptions;
+  readonly #reason: string;
+  readonly #peers: PeerSource;
+  #status = "reading the WAL";
+  #isTransferring = false;
+
+  constructor(parts: StartRepairOptions) {
+    this.#parts = parts;
+    this.#reason = reasonOf(parts.damage);
+    this.#peers = new PeerSource(parts.options, parts.host.peerUrls ?? []);
+  }
+
+  async run(): Promise<void> {
+    const { options, host, dataDir, damage } = this.#parts;
+    const { clock, logger } = options;
+    const startMs = clock.nowMs();
+    const fields = { path: dataDir.engineDirectory, error: this.#reason };
+    logger.error("the store is corrupt; repairing it", fields);
+    this.#show();
+    const timer = clock.every(repairLimits.progressMs, () => {
+      if (this.#isTransferring) logger.info("repair in progress", { status: this.#status });
+      this.#show();
+    });
+    try {
+      const outcome = await this.#repair();
+      const took = goDuration(Math.round(clock.nowMs() - startMs));
+      logger.warn("repaired the store", { ...outcome, took });
+    } catch (error) {
+      options.signal?.throwIfAborted();
+      if (!isExpected(error)) throw error;
+      const text = `${this.#reason}. The member was not repaired: ${messageOf(error)}`;
+      throw new RepairError("REFUSED", text, { cause: damage });
+    } finally {
+      timer.clear();
+      host.onRepair?.(undefined);
+    }
+  }
+
+  async #repair(): Promise<Record<string, string | number>> {
+    const { options, host } = this.#parts;
+    const context = await this.#prepare();
+    const sources = [ownWal, this.#peers, ...(host.archive ? [host.archive] : [])];
+    const store =
+      (await findMarkedStore(context)) ??
+      (await fetchStore(context, sources, {
+        remedy: this.#remedy(),
+        onWait: (why, { isNews }) => {
+          this.#status = `waiting for a source: ${why}`;
+          this.#isTransferring = false;
+          if (isNews) options.logger.error("waiting for a source to repair the store", { why });
+        },
+      }));
+    const reason = this.#reason;
+    const kept = await switchStore(context, store, { ...options, reason });
+    return {
+      source: store.source,
+      "store-index": store.head.index,
+      "wal-last-index": context.wal.lastIndex,
+      ...(kept !== undefined && { "old-store": kept, note: OLD_STORE_NOTE }),
+    };
+  }
+
+  /** @throws RepairError "REFUSED" if repairs keep recurring; StorageError if the WAL is corrupt */
+  async #prepare(): Promise<RepairContext> {
+    const { options, dataDir } = this.#parts;
+    const { fs, clock, signal } = options;
+    await dataDir.lockLog();
+    if (!options.unsafeNoSync) await secureLog(fs, dataDir.walDirectory);
+    const wal = await MemberWal.read({ fs, dataDir });
+    const nowMs = clock.wallMs();
+    const evidence = await beginRepair({ fs, dataDir }, { error: this.#reason, timeMs: nowMs });
+    const repairs = await readRepairs({ fs, dataDir });
+    const earlier = repairs.filter((each) => !isSameRepair(each, { evidence }));
+    const loop = findRepairLoop(earlier, { nowMs, ...dataDir });
+    // A start has always rebuilt a deleted store from a complete WAL, however often.
+    const isRebuild = wal.isComplete && (await fs.stat(dataDir.engineDirectory)) === undefined;
+    if (loop !== undefined && !isRebuild) throw new RepairError("REFUSED", loop);
+    const onProgress = (doneBytes: number, totalBytes: number): void => {
+      const total = humanBytes(Math.max(doneBytes, totalBytes));
+      this.#status = `building a new store, ${humanBytes(doneBytes)} of about ${total}`;
+      this.#isTransferring = true;
+    };
+    return { ...installContext(options, dataDir), wal, clock, evidence, signal, onProgress };
+  }
+
+  #remedy(): string {
+    const { dataDir, walDir } = this.#parts.options;
+    const flags = `--data-dir ${shellWord(dataDir)}${walDir ? ` --wal-dir ${shellWord(walDir)}` : ""}`;
+    return (
+      "With a snapshot of this cluster, run this while the member is stopped " +
+      `(docs/operations/repair.md): kvorumutl repair ${flags} --snapshot FILE`
+    );
+  }
+
+  #show(): void {
+    const { inbox } = this.#peers;
+    this.#parts.host.onRepair?.({ reason: this.#reason, status: this.#status, inbox });
+  }
+}
+
+const OLD_STORE_NOTE =
+  "the old store is kept as evidence until the next repair, and may be deleted";
+
+/** Errors of the disk, the engine and the repair have a code. Others are bugs, and keep their stack. */
+function isExpected(error: unknown): boolean {
+  return typeof (error as { readonly code?: unknown } | undefined)?.code === "string";
+}

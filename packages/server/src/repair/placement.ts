@@ -1,0 +1,80 @@
+import { hexId, type LogIndex, type Term } from "@kvorum/base";
+import type { SnapMembership } from "../storage/snap-files/membership-json.js";
+import type { MemberWal } from "./member-wal.js";
+import { RepairError } from "./repair-error.js";
+
+/** What a store stands for: the last entry that it has applied, and the members after it. */
+export interface StoreHead extends SnapMembership {
+  readonly index: LogIndex;
+  readonly term: Term;
+}
+
+/**
+ * How a store and the WAL fit together.
+ * - "within": the store is at an entry of the log, which is replayed from there.
+ * - "beyond": it is past the log's end, or has committed other entries than the log's uncommitted
+ *   tail. It replaces the log, as a leader's snapshot would.
+ */
+export type Placement = "within" | "beyond";
+
+/**
+ * Decides whether the member can go on from a store. Passing does not prove a common history, since
+ * a restore reuses ids, indexes and terms: each source has to show that in its own way.
+ * @throws RepairError "UNSUITABLE" for a store of another history; "UNAVAILABLE" if only a later
+ *   store will do
+ */
+export function placeStore(wal: MemberWal, head: StoreHead): Placement {
+  const placement = placePosition(wal, head);
+  if (head.removed.includes(wal.memberId)) {
+    throw new RepairError("UNSUITABLE", "this member was removed from the store's cluster");
+  }
+  // --force-new-cluster keeps the term, so only its removals tell its entries from those it dropped.
+  const expected = placement === "within" ? wal.membersAt(head.index) : undefined;
+  const stranger = head.members.find(({ id }) =>
+    expected ? !expected.has(id) : wal.isRemoved(id),
+  );
+  if (stranger !== undefined) {
+    throw otherHistory(`it has the member ${hexId(stranger.id)}, which the WAL has not`);
+  }
+  if (head.members.some(({ id }) => id === wal.memberId)) return placement;
+  throw new RepairError("UNAVAILABLE", `the store does not name member ${hexId(wal.memberId)}`);
+}
+
+/** The part of `placeStore` that needs only the index and the term. */
+export function placePosition(
+  wal: MemberWal,
+  { index, term }: Pick<StoreHead, "index" | "term">,
+): Placement {
+  const { base, hardState } = wal;
+  if (index < base.index) {
+    const what = `the store is at index ${index}, but the WAL needs one at index ${base.index} or later`;
+    throw new RepairError("UNAVAILABLE", what);
+  }
+  if (wal.termAt(index) === term) return "within";
+  const committed = Math.min(index, hardState.commit);
+  const committedTerm = wal.termAt(committed) ?? 0;
+  if (index <= hardState.commit || term < committedTerm) {
+    const theirs = `it is at index ${index} of term ${term}`;
+    throw otherHistory(
+      `${theirs}, and the WAL has committed ${committed} in term ${committedTerm}`,
+    );
+  }
+  if (isSoleVoter(wal)) {
+    throw otherHistory(`it has entry ${index} of term ${term}, which this sole voter never wrote`);
+  }
+  return "beyond";
+}
+
+/** Nothing is committed without a sole voter, unless its log goes on to add another. */
+function isSoleVoter(wal: MemberWal): boolean {
+  return [wal.hardState.commit, wal.lastIndex].every((index) => {
+    const voters = [...wal.membersAt(index)].filter(([, { isVoter }]) => isVoter);
+    return voters.length === 1 && voters[0]![0] === wal.memberId;
+  });
+}
+
+/** @param evidence what shows it */
+export function otherHistory(evidence: string): RepairError {
+  const what = "the store is of another history, as from before a restore or --force-new-cluster";
+  return new RepairError("UNSUITABLE", `${what}: ${evidence}`);
+}

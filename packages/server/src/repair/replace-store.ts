@@ -1,0 +1,157 @@
+// Puts a new store under a member's own WAL.
+//
+//   note -> build, mark -> [.snap file, WAL record, hard state] -> list the repair
+//        -> move the old store aside -> switch engine.json -> remove the mark and the note
+//
+// After a crash before the switch, the next start repairs again, and takes the marked store if
+// there is one. The WAL changes only for a store beyond it, and only as for a leader's snapshot.
+import { basename, join } from "node:path";
+import type { Backend } from "@kvorum/backends";
+import type { LogIndex } from "@kvorum/base";
+import { confStateOf } from "../consensus/open-raft-node.js";
+import { buildStore, type InstallContext, removeReceived } from "../state/install-snapshot.js";
+import { removeStore } from "../state/remove-store.js";
+import {
+  type CorruptionNote,
+  type NoteLocation,
+  readCorruptionNote,
+  removeCorruptionNote,
+  writeCorruptionNote,
+} from "../storage/corruption-note.js";
+import { pathWithin } from "../storage/data-dir-paths.js";
+import { markReceived, receivedName, removeMark } from "../storage/received-marks.js";
+import { readRepairs, writeRepairs } from "../storage/repair-history.js";
+import { SnapStore } from "../storage/snap-files/snap-store.js";
+import { findLeftovers } from "../storage/unnamed-stores.js";
+import { Wal } from "../storage/wal/wal.js";
+import type { NewStore, RepairContext } from "./source.js";
+
+const EVIDENCE_PREFIX = "corrupt-";
+
+/**
+ * Makes sure that there is a corruption note. Its time identifies the repair across restarts.
+ * @returns where the old store will be kept
+ */
+export async function beginRepair(
+  location: NoteLocation,
+  seen: Omit<CorruptionNote, "directory">,
+): Promise<string> {
+  const note = await readCorruptionNote(location);
+  if (note === undefined) await writeCorruptionNote(location, seen);
+  const time = new Date((note ?? seen).timeMs).toISOString().replace(/[-:]/g, "");
+  return join(location.dataDir.memberDirectory, EVIDENCE_PREFIX + time);
+}
+
+/**
+ * Builds and marks a store that `placeStore` has accepted. First it frees the space of other
+ * unused stores, and of the previous repair's evidence. Nothing of the new store stays if it fails.
+ * @param open creates the store in a directory that doesn't exist yet
+ */
+export async function buildNewStore(
+  context: RepairContext,
+  store: Omit<NewStore, "name">,
+  open: (directory: string) => Promise<Backend>,
+): Promise<NewStore> {
+  await removeUnusedStores(context);
+  const { index } = store.head;
+  const name = newStoreName(context, index);
+  const { backend } = await buildStore(context, name, { index, open });
+  await backend.close();
+  await markReceived(context, name);
+  return { ...store, name };
+}
+
+export interface SwitchOptions {
+  /** What was wrong with the old store. */
+  readonly reason: string;
+  readonly walSegmentBytes?: number | undefined;
+}
+
+/**
+ * Makes the new store the member's.
+ * @returns where the old store is now; undefined if there was none
+ */
+export async function switchStore(
+  context: RepairContext,
+  store: NewStore,
+  options: SwitchOptions,
+): Promise<string | undefined> {
+  const { clock, dataDir, evidence } = context;
+  const { reason } = options;
+  if (store.placement === "beyond") await recordSnapshot(context, store, options);
+  const earlier = (await readRepairs(context)).filter((each) => !isSameRepair(each, context));
+  const repair = { timeMs: clock.wallMs(), reason, source: store.source, evidence };
+  await writeRepairs(context, [...earlier, repair]);
+  const kept = await keepOldStore(context, reason);
+  await dataDir.useEngineDirectory(store.name);
+  await removeMark(context, store.name);
+  await removeCorruptionNote(context);
+  return kept;
+}
+
+/** A repair that was interrupted may be listed already. The data directory may have moved since. */
+export function isSameRepair(...pair: readonly { readonly evidence: string }[]): boolean {
+  return new Set(pair.map(({ evidence }) => basename(evidence))).size === 1;
+}
+
+/** The vote stays, unless the term rises: in that term this member has not voted. */
+async function recordSnapshot(
+  { fs, dataDir, wal: { snapshots } }: RepairContext,
+  { head }: NewStore,
+  { walSegmentBytes }: SwitchOptions,
+): Promise<void> {
+  const { index, term } = head;
+  const confState = confStateOf(head.members);
+  await new SnapStore({ fs, directory: dataDir.snapDirectory }).save({ ...head, confState });
+  const { wal, hardState } = await Wal.open({
+    fs,
+    directory: dataDir.walDirectory,
+    snapshot: snapshots.at(-1)!,
+    loading: { applied: 0, bytesMax: 0 },
+    ...(walSegmentBytes !== undefined && { segmentBytes: walSegmentBytes }),
+  });
+  try {
+    await wal.saveSnapshot({ index, term, confState });
+    const promised = term > hardState.term ? { term, vote: 0n } : hardState;
+    await wal.append({ ...promised, commit: index }, [], { sync: true });
+  } finally {
+    await wal.close();
+  }
+}
+
+/** A link, a mount, or a directory that holds the WAL stays where it is. */
+async function keepOldStore(
+  { fs, dataDir, evidence }: RepairContext,
+  reason: string,
+): Promise<string | undefined> {
+  const { engineDirectory: directory, walDirectory, memberDirectory } = dataDir;
+  if ((await fs.stat(evidence)) === undefined) {
+    if ((await fs.stat(directory)) === undefined) return undefined;
+    const holdsWal = pathWithin({ directory, path: walDirectory }) !== undefined;
+    if (holdsWal || (await fs.isElsewhere?.(directory))) return directory;
+    await fs.rename(directory, evidence);
+    await fs.syncDirectory(memberDirectory);
+  }
+  await fs.writeFile(join(evidence, "error.txt"), Buffer.from(`${reason}\n`));
+  return evidence;
+}
+
+async function removeUnusedStores(context: RepairContext): Promise<void> {
+  const { fs, dataDir, evidence } = context;
+  const { memberDirectory, engineDirectory } = dataDir;
+  await removeReceived(context, engineDirectory);
+  const older = (await fs.list(memberDirectory))
+    .filter((name) => name.startsWith(EVIDENCE_PREFIX) && name !== basename(evidence))
+    .map((name) => join(memberDirectory, name));
+  for (const path of [...older, ...(await findLeftovers(context, [engineDirectory]))]) {
+    if ((await fs.stat(path))?.isDirectory) {
+      await removeStore({ fs, directory: path, skipsPauses: () => true });
+    }
+  }
+}
+
+/** Named like a received snapshot, so that any release removes it if the repair is cut off. */
+function newStoreName({ dataDir }: InstallContext, index: LogIndex): string {
+  const name = receivedName(index, 0xe0);
+  return name === basename(dataDir.engineDirectory) ? receivedName(index, 0xe1) : name;
+}

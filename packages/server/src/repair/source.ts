@@ -1,0 +1,33 @@
+import type { Clock } from "@kvorum/base";
+import type { InstallContext } from "../state/install-snapshot.js";
+import type { MemberWal } from "./member-wal.js";
+import type { Placement, StoreHead } from "./placement.js";
+
+/** A member that is being repaired. Its data directory and its WAL are locked. */
+export interface RepairContext extends InstallContext {
+  readonly wal: MemberWal;
+  readonly clock: Clock;
+  /** Where the old store is moved to. */
+  readonly evidence: string;
+  readonly signal: AbortSignal | undefined;
+  /** Called as a store is built. `totalBytes` is an estimate. */
+  readonly onProgress: (doneBytes: number, totalBytes: number) => void;
+}
+
+/** A complete, durable and closed store beside the one in use. */
+export interface NewStore {
+  /** The name of its directory within the member's directory. */
+  readonly name: string;
+  readonly head: StoreHead;
+  readonly placement: Placement;
+  /** For the log, such as "member 8e9e05c52164694d". */
+  readonly source: string;
+}
+
+/** Somewhere to get a store from. It must make sure that the store shares the WAL's history. */
+export interface RepairSource {
+  /** For the list of what was tried, such as "its peers". */
+  readonly name: string;
+  /** @throws RepairError "UNSUITABLE" if no later try can succeed; any other error if one may */
+  fetch(context: RepairContext): Promise<NewStore>;
+}

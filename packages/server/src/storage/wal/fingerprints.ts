@@ -1,0 +1,72 @@
+// Tells whether two WALs share a history. Ids, indexes and terms can't: ids derive from URLs, and
+// a restore begins again at term 1. But a proposal has an id of its member, that member's start time
+// and a counter, so two logs with the same proposal at one index are equal up to there.
+import { createHash } from "node:crypto";
+import { WireReader } from "@kvorum/api";
+import type { FileSystem, LogIndex, Term } from "@kvorum/base";
+import { type Entry, EntryType } from "@kvorum/raft";
+import { decodeEntry } from "../decode-entry.js";
+import { listSegments } from "./read-wal.js";
+import { RecordType } from "./records.js";
+import { scanSegments } from "./scan.js";
+
+export interface Fingerprint {
+  readonly index: LogIndex;
+  readonly term: Term;
+  /** 128 bits of the SHA-256 of the entry's data, in hex. */
+  readonly hash: string;
+}
+
+/** "unknown": the WAL has none of the entries. */
+export type SharedHistory = "same" | "other" | "unknown";
+
+/**
+ * Fingerprints of the proposals up to `commit`, newest first. Their distances double, so that a few
+ * dozen reach a member that lags far behind. Entries without data are passed over.
+ */
+export function sampleFingerprints(entries: readonly Entry[], commit: LogIndex): Fingerprint[] {
+  const proposals = entries.filter(
+    ({ index, type, data }) => index <= commit && type === EntryType.Normal && data.length > 0,
+  );
+  const sample = new Set<Entry>();
+  for (let back = 1; back < proposals.length; back *= 2) sample.add(proposals.at(-back)!);
+  if (proposals.length > 0) sample.add(proposals[0]!);
+  return [...sample].map(({ index, term, data }) => ({ index, term, hash: hashOf(data) }));
+}
+
+/**
+ * Compares another member's fingerprints with this WAL, which may be in use. The newest entry that
+ * both have in the same term decides. One of another term says nothing, as it may have been replaced.
+ * @throws StorageError "CORRUPT" | "IO"
+ */
+export async function compareFingerprints(
+  { fs, directory }: { readonly fs: FileSystem; readonly directory: string },
+  fingerprints: readonly Fingerprint[],
+): Promise<SharedHistory> {
+  const byIndex = new Map(fingerprints.map((each) => [each.index, each]));
+  const indexes = [...byIndex.keys()];
+  let newest: { readonly index: LogIndex; readonly isEqual: boolean } | undefined;
+  for (const segment of (await listSegments(fs, directory)).toReversed()) {
+    if (indexes.every((index) => index < segment.index)) continue;
+    await scanSegments({
+      fs,
+      directory,
+      segments: [segment],
+      reusesMemory: true,
+      onRecord(record) {
+        if (record.type !== RecordType.Entry) return;
+        const { index, term, data } = decodeEntry(new WireReader(record.data));
+        const theirs = byIndex.get(index);
+        if (theirs?.term !== term || index < (newest?.index ?? 0)) return;
+        newest = { index, isEqual: theirs.hash === hashOf(data) };
+      },
+    });
+    if (newest !== undefined) return newest.isEqual ? "same" : "other";
+    if (indexes.every((index) => index >= segment.index)) break;
+  }
+  return "unknown";
+}
+
+function hashOf(data: Uint8Array): string {
+  return createHash("sha256").update(data).digest("hex").slice(0, 32);
+}
