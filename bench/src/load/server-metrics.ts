@@ -1,7 +1,7 @@
 import { request as requestHttp } from "node:http";
 import { request as requestHttps } from "node:https";
 import { nodeClock } from "@kvorum/base/node";
-import type { TlsOptions } from "../wire/transport.js";
+import { contextOf, type TlsOptions } from "../wire/transport.js";
 
 /** Looks up a metric without labels; undefined if the server has none of that name. */
 export type Metrics = (name: string) => number | undefined;
@@ -20,8 +20,10 @@ export async function readMetrics(address: string, tls: TlsOptions | undefined):
 
 /** "" where there are none. */
 function readPage(address: string, tls: TlsOptions | undefined): Promise<string> {
-  const { skipVerify, ca, cert, key } = tls ?? {};
-  const trust = { ca, cert, key, rejectUnauthorized: skipVerify !== true };
+  const trust = tls && {
+    secureContext: contextOf(tls),
+    rejectUnauthorized: tls.skipVerify !== true,
+  };
   // No connection outlives its answer.
   const agent = false;
   return new Promise((resolve) => {

@@ -1,6 +1,7 @@
 import { connect as connectTcp, type Socket } from "node:net";
 import { connect as connectTls, createSecureContext, type SecureContext } from "node:tls";
 import { messageOf } from "@kvorum/base";
+import { explainUntrusted, withSystemTrust } from "@kvorum/base/node";
 import { BenchError } from "../bench-error.js";
 
 /** What proves the server and, where asked for, the client; PEM. */
@@ -79,12 +80,13 @@ function openTls({ host, port, onBytes }: TransportOptions, tls: TlsOptions): So
     rejectUnauthorized: tls.skipVerify !== true,
     secureContext: contextOf(tls),
   });
+  explainUntrusted(socket, "give its CA with --cacert");
   socket.on("data", (bytes: Buffer) => onBytes(bytes, bytes.length));
   return socket;
 }
 
 /** Reading the certificates again for each connection would take longer than its handshake. */
-function contextOf(tls: TlsOptions): SecureContext {
+export function contextOf(tls: TlsOptions): SecureContext {
   const known = contexts.get(tls);
   if (known !== undefined) return known;
   const context = createSecureContext({
@@ -92,6 +94,7 @@ function contextOf(tls: TlsOptions): SecureContext {
     ...(tls.cert === undefined ? {} : { cert: tls.cert }),
     ...(tls.key === undefined ? {} : { key: tls.key }),
   });
+  if (tls.ca === undefined) withSystemTrust(context);
   contexts.set(tls, context);
   return context;
 }

@@ -3,7 +3,7 @@ import type { OptionKinds } from "@kvorum/base/node";
 
 /** Certificates and a key, in PEM format. */
 export interface TlsCertificates {
-  /** The CA certificates to verify the server against. Default: the system's. */
+  /** The CA certificates to verify the server against. Default: the system's and Node's. */
   readonly ca?: Buffer;
   /** This client's certificate and key; both or none. */
   readonly cert?: Buffer;
@@ -63,6 +63,8 @@ export interface ClientOptions {
    * certificates that need attention. By default, certificate problems become process warnings.
    */
   readonly onWarning?: (text: string) => void;
+  /** The remedy that errors name for an untrusted certificate, such as a program's own flag. */
+  readonly caAdvice?: string;
   readonly clock?: Clock;
 }
 
@@ -77,6 +79,7 @@ export const CLIENT_KINDS: OptionKinds<ClientOptions> = {
   sendBytesMax: "other",
   receiveBytesMax: "other",
   onWarning: "other",
+  caAdvice: "other",
   clock: "other",
 };
 

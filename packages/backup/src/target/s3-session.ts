@@ -1,9 +1,16 @@
 import { readFile } from "node:fs/promises";
 import { Agent } from "node:https";
 import type { Socket } from "node:net";
+import { createSecureContext } from "node:tls";
 import { S3Client, type S3ClientConfig, type S3ServiceException } from "@aws-sdk/client-s3";
 import { decodePem, messageOf, systemCode } from "@kvorum/base";
-import { asTrustAnchors, limitDial, nodeClock } from "@kvorum/base/node";
+import {
+  asTrustAnchors,
+  explainUntrusted,
+  limitDial,
+  nodeClock,
+  withSystemTrust,
+} from "@kvorum/base/node";
 import {
   loadConfig,
   NODE_REGION_CONFIG_FILE_OPTIONS,
@@ -228,10 +235,12 @@ function regionOfProfile(): Promise<string> {
 
 /** The SDK's own agent, with a deadline for the handshake. */
 function agentFor(ca: Buffer | undefined): Agent {
-  const agent = new Agent({ keepAlive: true, maxSockets: 50, ...(ca && { ca }) });
+  const trust = ca ? { ca } : { secureContext: withSystemTrust(createSecureContext()) };
+  const agent = new Agent({ keepAlive: true, maxSockets: 50, ...trust });
   const connect = agent.createConnection.bind(agent);
   agent.createConnection = (options, callback) => {
     const socket = connect(options, callback) as Socket;
+    explainUntrusted(socket, "give its CA with --backup-s3-ca-file");
     limitDial(socket, {
       clock: nodeClock,
       // The SDK retries after this code.

@@ -1,13 +1,18 @@
 import { type IncomingMessage, request as requestPlain } from "node:http";
 import { request as requestSecure } from "node:https";
 import { isIP } from "node:net";
-import type { TLSSocket } from "node:tls";
+import { createSecureContext, type TLSSocket } from "node:tls";
 import { type Clock, messageOf } from "@kvorum/base";
-import { checkServerName, warnOfMisuse } from "@kvorum/base/node";
+import {
+  checkServerName,
+  explainUntrusted,
+  warnOfMisuse,
+  withSystemTrust,
+} from "@kvorum/base/node";
 import { ClientError } from "../client-error.js";
 import type { TlsOptions } from "../client-options.js";
 import { parseEndpoint } from "../transport/endpoint.js";
-import { prepareTls, reloadTls } from "../transport/prepare-tls.js";
+import { CA_ADVICE, prepareTls, reloadTls } from "../transport/prepare-tls.js";
 
 /** Ten times the size of a typical /metrics response. */
 const RESPONSE_BYTES_MAX = 8 * 1024 ** 2;
@@ -15,6 +20,7 @@ const RESPONSE_BYTES_MAX = 8 * 1024 ** 2;
 interface ReadOptions {
   readonly tls: TlsOptions | undefined;
   readonly onWarning?: ((text: string) => void) | undefined;
+  readonly caAdvice?: string | undefined;
   readonly timeoutMs: number;
   readonly clock: Clock;
 }
@@ -52,7 +58,8 @@ export async function readMetrics(endpoint: string, options: ReadOptions): Promi
   }).finally(() => timer.clear());
 }
 
-function open(text: string, { tls, onWarning = warnOfMisuse }: ReadOptions, signal: AbortSignal) {
+function open(text: string, options: ReadOptions, signal: AbortSignal) {
+  const { tls, onWarning = warnOfMisuse, caAdvice = CA_ADVICE } = options;
   const endpoint = parseEndpoint(text);
   const isSecure = endpoint.tls === "require" || (endpoint.tls !== "never" && tls !== undefined);
   const isSocket = endpoint.target.startsWith("unix:");
@@ -70,9 +77,13 @@ function open(text: string, { tls, onWarning = warnOfMisuse }: ReadOptions, sign
   const request = requestSecure(url, {
     ...common,
     ...prepared,
+    ...(prepared.ca ? {} : { secureContext: withSystemTrust(createSecureContext(prepared)) }),
     // An IP address is verified, but may not be sent as the server's name.
     ...(serverName === undefined ? {} : { servername: isIP(serverName) === 0 ? serverName : "" }),
     checkServerIdentity: (host, peer) => checkServerName(serverName ?? host, peer, onWarning),
   });
-  return request.once("socket", (socket) => trust.attach(socket as TLSSocket, "serverAuth"));
+  return request.once("socket", (socket) => {
+    trust.attach(socket as TLSSocket, "serverAuth");
+    explainUntrusted(socket, caAdvice);
+  });
 }

@@ -55,13 +55,14 @@ export class Relay {
 
   /** Reads /metrics from the first endpoint that serves it. @throws ClientError */
   async metrics(timeoutMs: number): Promise<string> {
-    const { endpoints, tls, onWarning } = this.#options;
+    const { endpoints, tls, onWarning, caAdvice } = this.#options;
     let failure: unknown;
     for (const endpoint of endpoints) {
       try {
         return await readMetrics(endpoint, {
           tls,
           onWarning,
+          caAdvice,
           timeoutMs,
           clock: this.#transport.clock,
         });

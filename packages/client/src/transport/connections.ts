@@ -178,7 +178,7 @@ export class Connections {
     clearDialTimer(connection);
     if (connection.channel !== undefined) closeChannel(connection.channel);
     const { endpoint, keepaliveMs } = connection;
-    connection.credentials ??= credentials(endpoint, this.#options.tls, this.#options.onWarning);
+    connection.credentials ??= credentials(endpoint, this.#options.tls, this.#options);
     const settings = { credentials: connection.credentials, keepaliveMs, isApart };
     const channel = openChannel(endpoint, this.#options, settings);
     connection.channel = channel;

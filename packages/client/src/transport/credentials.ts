@@ -2,22 +2,36 @@ import { isIP, type Socket } from "node:net";
 import nodeTls, { type ConnectionOptions, type TLSSocket } from "node:tls";
 import { ChannelCredentials } from "@grpc/grpc-js";
 import { messageOf } from "@kvorum/base";
-import { checkServerName, type DirectTrust, warnOfMisuse } from "@kvorum/base/node";
+import {
+  checkServerName,
+  type DirectTrust,
+  explainUntrusted,
+  warnOfMisuse,
+  withSystemTrust,
+} from "@kvorum/base/node";
 import { ClientError } from "../client-error.js";
-import type { TlsOptions } from "../client-options.js";
+import type { ClientOptions, TlsOptions } from "../client-options.js";
 import type { Endpoint } from "./endpoint.js";
 import { limitHandshake, plainCredentials } from "./limit-handshake.js";
-import { prepareTls, reloadTls, sameCertificates, warnIfExpired } from "./prepare-tls.js";
+import {
+  CA_ADVICE,
+  prepareTls,
+  reloadTls,
+  sameCertificates,
+  warnIfExpired,
+} from "./prepare-tls.js";
 
 /**
- * What secures the channel to an endpoint.
- * @param onWarning gets each text once
+ * What secures the channel to an endpoint. `onWarning` gets each text once.
  * @throws ClientError "OPTIONS"
  */
 export function credentials(
   endpoint: Endpoint,
   given: TlsOptions | undefined,
-  onWarning: (text: string) => void = warnOfMisuse,
+  {
+    onWarning = warnOfMisuse,
+    caAdvice = CA_ADVICE,
+  }: Pick<ClientOptions, "onWarning" | "caAdvice"> = {},
 ): ChannelCredentials {
   const isTls = endpoint.tls === "require" || (endpoint.tls !== "never" && given !== undefined);
   if (!isTls) return plainCredentials();
@@ -51,7 +65,12 @@ export function credentials(
     connector.connect = async (plain) => {
       warnIfExpired(current.cert, warn);
       const { connectionOptions } = current.createConnector(...parameters) as unknown as Connector;
-      return { socket: await handshake(plain, connectionOptions, current.trust), secure: true };
+      if (current.trustsSystem) withSystemTrust(connectionOptions.secureContext!);
+      // A call that runs into its deadline says no more than that, so this is a warning too.
+      const explain = (socket: TLSSocket) =>
+        explainUntrusted(socket, caAdvice, (text) => warn(`${endpoint.target}: ${text}`));
+      const socket = await handshake(plain, connectionOptions, { trust: current.trust, explain });
+      return { socket, secure: true };
     };
     return connector;
   };
@@ -72,7 +91,9 @@ function load(tls: TlsOptions, warn: (text: string) => void) {
       checkServerIdentity: (host, peer) => checkServerName(host, peer, warn),
     });
     const createConnector = secure._createSecureConnector.bind(secure);
-    return { tls, cert, trust, secure, createConnector };
+    // grpc-js takes the file of this variable for `ca`.
+    const trustsSystem = rejectUnauthorized && !ca && !process.env.GRPC_DEFAULT_SSL_ROOTS_FILE_PATH;
+    return { tls, cert, trust, trustsSystem, secure, createConnector };
   } catch (cause) {
     const reason = messageOf(cause);
     throw new ClientError("OPTIONS", `the TLS options are not usable: ${reason}`, { cause });
@@ -80,7 +101,14 @@ function load(tls: TlsOptions, warn: (text: string) => void) {
 }
 
 /** Replaces the handshake of grpc-js, which gives no access to the socket before it ends. */
-function handshake(plain: Socket, given: ConnectionOptions, trust: DirectTrust) {
+function handshake(
+  plain: Socket,
+  given: ConnectionOptions,
+  {
+    trust,
+    explain,
+  }: { readonly trust: DirectTrust; readonly explain: (socket: TLSSocket) => void },
+) {
   const options = { ...given, socket: plain };
   // grpc-js sends the host as the server's name (SNI), also an IP address. RFC 6066 forbids that,
   // and Node refuses it from 25 on. The certificate is still checked against the address.
@@ -88,6 +116,7 @@ function handshake(plain: Socket, given: ConnectionOptions, trust: DirectTrust) 
   return new Promise<TLSSocket>((resolve, reject) => {
     const socket = nodeTls.connect(options, () => resolve(socket));
     trust.attach(socket, "serverAuth");
+    explain(socket);
     limitHandshake(socket);
     socket.on("error", (error) => {
       reject(error);

@@ -5,6 +5,8 @@ import { asTrustAnchors, DirectTrust, nodeClock } from "@kvorum/base/node";
 import { ClientError } from "../client-error.js";
 import type { TlsCertificates, TlsOptions } from "../client-options.js";
 
+export const CA_ADVICE = "give its CA as tls.ca";
+
 /** The TLS options in the form that Node takes. */
 export interface PreparedTls {
   readonly ca: Buffer | undefined;

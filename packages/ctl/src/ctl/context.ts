@@ -32,6 +32,8 @@ export function offlineVerb<F extends Flags>(spec: VerbSpec<CtlContext, F>): Ctl
 export interface Security {
   readonly tls: TlsOptions | undefined;
   readonly auth: AuthOptions | undefined;
+  /** The flag that names the CA file; "--cacert" if absent. */
+  readonly caFlag?: string;
 }
 
 /**
@@ -125,13 +127,14 @@ export class CtlContext {
     return client;
   }
 
-  #clientOptions({ tls, auth }: Security): ClientOptions {
+  #clientOptions({ tls, auth, caFlag = "--cacert" }: Security): ClientOptions {
     const { flags } = this;
     return {
       endpoints: this.endpoints,
       dialTimeoutMs: flags["dial-timeout"],
       keepaliveTimeMs: flags["keepalive-time"],
       keepaliveTimeoutMs: flags["keepalive-timeout"],
+      caAdvice: `give its CA with ${caFlag}`,
       onWarning: (text) => warn(this.io, text),
       ...(flags["max-request-bytes"] > 0 ? { sendBytesMax: flags["max-request-bytes"] } : {}),
       ...(flags["max-recv-bytes"] > 0 ? { receiveBytesMax: flags["max-recv-bytes"] } : {}),

@@ -72,6 +72,7 @@ async function joinedCluster(
     receiveBytesMax: discoveryLimits.answerBytesMax,
     clock: nodeClock,
     ...tlsOf(service),
+    caAdvice: "give its CA with --discovery-cacert",
     onWarning: (error) => logger.warn("problem with the discovery service's connection", { error }),
     ...(userName === "" ? {} : { auth: { username: userName, password } }),
   });

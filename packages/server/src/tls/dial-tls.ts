@@ -1,5 +1,5 @@
 import type { ConnectionOptions, DetailedPeerCertificate, TLSSocket } from "node:tls";
-import { checkServerName, type DirectTrust } from "@kvorum/base/node";
+import { checkServerName, type DirectTrust, withSystemTrust } from "@kvorum/base/node";
 import type { TlsConfig } from "../config/config.js";
 import { opensslCiphers } from "../config/tls-names.js";
 import type { Logger } from "../observe/logger.js";
@@ -18,7 +18,7 @@ export interface DialTls {
 
 /**
  * Prepares TLS for dialing other members. It presents the client certificate, or else the server
- * certificate, and verifies the peer against the CA file, or else Node's authorities. Common name,
+ * certificate, and verifies the peer against the CA file, or else the system's CAs. Common name,
  * host name and revocation are checked as for clients. With `--peer-auto-tls` the certificates are
  * self-signed, so nothing is verified.
  * @param isIdle no member is known to use TLS. The files may then be placeholders, as optional
@@ -63,6 +63,7 @@ export function createDialTls(config: TlsConfig, logger: Logger, { isIdle = fals
     };
     // Node would parse key and certificates for each connection, which costs more than the handshake.
     const secureContext = checkedContext(options, paths);
+    if (authorities.ca === undefined && !config.autoTls) withSystemTrust(secureContext);
     trust = authorities.trust;
     return { ...options, secureContext };
   };

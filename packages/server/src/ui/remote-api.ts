@@ -1,5 +1,6 @@
 import { ApiError, type DecodableType, decodeMessage } from "@kvorum/api";
 import type { Clock } from "@kvorum/base";
+import { ClientError } from "@kvorum/client";
 import type { Relay } from "@kvorum/client/relay";
 import type { Metadata } from "@kvorum/grpc";
 import { IDLE } from "../auth/tokens/tokens.js";
@@ -47,8 +48,10 @@ export class RemoteApi implements MemberAccess {
     try {
       return decodeMessage(responseType, await relay.unary(call, request, "read"));
     } catch (cause) {
-      const { grpcCode, message } = relay.errorOf(cause);
-      throw new ApiError(grpcCode, message, { cause });
+      const error = relay.errorOf(cause);
+      // Why no attempt succeeded, such as an untrusted certificate, says more than that time is up.
+      const { message } = error.cause instanceof ClientError ? error.cause : error;
+      throw new ApiError(error.grpcCode, message, { cause });
     }
   }
 

@@ -85,5 +85,5 @@ async function security(context: CtlContext, flags: FlagValues<typeof mirrorFlag
     password: flags["dest-password"],
     prompt: "Destination Password: ",
   });
-  return { tls, auth };
+  return { tls, auth, caFlag: "--dest-cacert" };
 }

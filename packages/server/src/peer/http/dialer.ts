@@ -6,9 +6,9 @@ import {
 } from "node:http";
 import { Agent as HttpsAgent, request as requestHttps } from "node:https";
 import type { TcpSocketConnectOpts } from "node:net";
-import type { TLSSocket } from "node:tls";
+import { createSecureContext, type SecureContext, type TLSSocket } from "node:tls";
 import type { Clock } from "@kvorum/base";
-import { limitDial } from "@kvorum/base/node";
+import { explainUntrusted, limitDial, withSystemTrust } from "@kvorum/base/node";
 import type { DialTls } from "../../tls/dial-tls.js";
 import { peerLimits } from "../limits.js";
 import { PeerError } from "../peer-error.js";
@@ -16,7 +16,7 @@ import { explainRefusal } from "./explain-refusal.js";
 import { sharedLookup } from "./shared-lookup.js";
 
 export interface DialerOptions {
-  /** For https URLs; undefined: Node's certificate authorities, no certificate of its own. */
+  /** For https URLs; undefined: the system's CAs, no certificate of its own. */
   readonly tls: DialTls | undefined;
   readonly clock: Clock;
   /** For the name's lookup and the TCP connection. The TLS handshake has a limit of its own. */
@@ -64,6 +64,7 @@ export class KeptConnections {
  */
 export class Dialer {
   readonly #options: DialerOptions;
+  #systemContext: SecureContext | undefined;
 
   constructor(options: DialerOptions) {
     this.#options = options;
@@ -83,7 +84,7 @@ export class Dialer {
       ...(signal === undefined ? {} : { signal }),
     };
     const request = target.isSecure
-      ? requestHttps({ ...options, ...this.#options.tls?.options() })
+      ? requestHttps({ ...options, ...(this.#options.tls?.options() ?? this.#systemTrust()) })
       : requestHttp(options);
     request.setSocketKeepAlive(true, peerLimits.tcpKeepAliveMs);
     request.once("socket", (socket) => {
@@ -97,9 +98,15 @@ export class Dialer {
       });
       if (!target.isSecure) return;
       this.#options.tls?.attach?.(socket as TLSSocket);
+      explainUntrusted(socket, "give its CA with --peer-trusted-ca-file");
       explainRefusal(request, socket);
     });
     return request;
+  }
+
+  #systemTrust() {
+    this.#systemContext ??= withSystemTrust(createSecureContext());
+    return { secureContext: this.#systemContext };
   }
 
   /** Time-out for each address of a name but the last. Node's default is too low for a far peer. */
