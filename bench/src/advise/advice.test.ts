@@ -2,9 +2,7 @@ import { describe, expect, it } from "vitest";
 import type { Comparison, RunRecord } from "../compare/run-record.js";
 import { resultOf } from "../load/load-result.js";
 import { Tally } from "../load/tally.js";
-import { renderHtml } from "../report/page/html-page.js";
-import { readmeText } from "../report/readme-text.js";
-import { renderText } from "../report/render-text.js";
+import { renderHtml, renderMarkdown, renderText } from "../report/render.js";
 import { adviceOf } from "./advice.js";
 import { MEASURES, weightsOf } from "./measures.js";
 
@@ -111,7 +109,7 @@ describe("the rule", () => {
   ])("gives no advice if %s", (_, isKept, reason) => {
     const whole = reportOf({ a: { all: 3 }, lmdb: {}, b: {} });
     const report = { ...whole, runs: whole.runs.filter(isKept) };
-    for (const text of [renderText(report, 200), renderHtml(report), readmeText([report])]) {
+    for (const text of [renderText(report, 200), renderHtml(report), renderMarkdown([report])]) {
       expect(text).toContain(`no advice: ${reason}`);
       expect(text).not.toContain("--backend");
     }
@@ -182,7 +180,7 @@ describe("the screen", () => {
   it("is also a page and a Markdown table", () => {
     expect(renderHtml(report)).toContain("--backend &#39;lmdb?values=zstd&#39;");
     expect(renderHtml(report)).not.toMatch(/NaN|undefined/);
-    expect(readmeText([report])).toContain(
+    expect(renderMarkdown([report])).toContain(
       "| restart: to the first read | 300 ms | 297 ms (no clear difference, 0.",
     );
   });

@@ -2,7 +2,7 @@ import type { Comparison, ReportedTarget } from "../compare/run-record.js";
 import { rowName } from "../compare/settings.js";
 import { type FigureLine, figureLine } from "../report/figure-cells.js";
 import { formatNumber, formatPercent } from "../report/format.js";
-import { runsOf, samplesOf, summarize } from "../report/summary.js";
+import { hitRatios, runsOf, samplesOf } from "../report/summary.js";
 import { pairedRatio, type Ratio, type Samples, verdictOf } from "../statistics/paired-ratio.js";
 import { rank } from "../statistics/ranking.js";
 import { MEASURES, type Measure, PREFERENCES, type Preference, weightsOf } from "./measures.js";
@@ -121,9 +121,7 @@ function withReference(report: Comparison, reference: ReportedTarget | undefined
 /** What a row measures, with the steady rate or the highest cache hit ratio that was seen. */
 function detailOf(report: Comparison, { workload, detail, serves }: Measure): string {
   if (serves === "latency") return `at ${formatNumber(Number(report.options.steadyRate))}/s`;
-  const ratios = report.targets.flatMap(
-    ({ name }) => summarize(report, workload, name)?.figures.cacheHitRatio ?? [],
-  );
+  const ratios = hitRatios(report, workload);
   if (ratios.length === 0) return detail;
   return `${detail}, ${formatPercent(Math.max(...ratios))} cached`;
 }

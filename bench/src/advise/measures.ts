@@ -1,6 +1,5 @@
-import { type Figure, figureOf, latencyOf } from "../report/figure-cells.js";
-import { formatBytes, formatLatency, formatNumber } from "../report/format.js";
-import { rateOf } from "../report/summary.js";
+import type { Figure } from "../report/figure-cells.js";
+import * as q from "../report/quantities.js";
 
 /** What `--prefer` takes. */
 export const PREFERENCES = ["latency", "throughput", "disk", "memory"] as const;
@@ -13,100 +12,42 @@ export interface Measure extends Figure {
   /** Its weight if nothing is preferred. */
   readonly weight: number;
   /** The preference under which it counts most. */
-  readonly serves?: Preference;
+  readonly serves: Preference | undefined;
 }
 
-const perSecond = (rate: number): string => `${formatNumber(rate)}/s`;
-const milliseconds = (ms: number): string => formatLatency(ms * 1000);
-const RATE = { of: rateOf, format: perSecond, isLessBetter: false };
+type Row = [
+  workload: string,
+  label: string,
+  detail: string,
+  q.Quantity,
+  weight: number,
+  Preference?,
+];
 
 /** docs/choosing-an-engine.md states these weights: change both together. */
-export const MEASURES: readonly Measure[] = [
-  {
-    label: "sustained writes",
-    detail: "until committed",
-    workload: "put",
-    ...RATE,
-    weight: 2,
-    serves: "throughput",
-  },
-  {
-    label: "p99 of writes",
-    detail: "at a steady rate",
-    workload: "put-steady",
-    of: latencyOf(({ p99Us }) => p99Us),
-    format: formatLatency,
-    weight: 2,
-    serves: "latency",
-  },
-  {
-    label: "engine reads",
-    detail: "one key",
-    workload: "range-uncached",
-    ...RATE,
-    weight: 2,
-    serves: "throughput",
-  },
-  {
-    label: "lists",
-    detail: "pages",
-    workload: "list",
-    ...RATE,
-    weight: 1,
-    serves: "throughput",
-  },
-  {
-    label: "compaction",
-    detail: "of equal history",
-    workload: "compaction",
-    of: figureOf("tookMs"),
-    format: milliseconds,
-    weight: 1,
-  },
-  {
-    label: "writes in compaction",
-    detail: "until committed",
-    workload: "put-during-compaction",
-    ...RATE,
-    weight: 1,
-  },
-  {
-    label: "restart",
-    detail: "to the first read",
-    workload: "restart",
-    of: figureOf("readyMs"),
-    format: milliseconds,
-    weight: 1,
-  },
-  {
-    label: "disk",
-    detail: "without the WAL",
-    workload: "restart",
-    of: (run) => run.storeBytes,
-    format: formatBytes,
-    weight: 2,
-    serves: "disk",
-  },
-  {
-    label: "bytes written",
-    detail: "per byte put",
-    workload: "put",
-    of: (run) => run.writeAmplification,
-    format: formatNumber,
-    weight: 1,
-    serves: "disk",
-  },
-  {
-    label: "memory",
-    detail: "peak, equal work",
-    workload: "overwrite",
-    format: formatBytes,
-    // 0 where the system does not tell.
-    of: (run) => run.anonymousPeakBytes || undefined,
-    weight: 1,
-    serves: "memory",
-  },
+const ROWS: readonly Row[] = [
+  ["put", "sustained writes", "until committed", q.RATE, 2, "throughput"],
+  ["put-steady", "p99 of writes", "at a steady rate", q.P99, 2, "latency"],
+  ["range-uncached", "engine reads", "one key", q.RATE, 2, "throughput"],
+  ["list", "lists", "pages", q.RATE, 1, "throughput"],
+  ["compaction", "compaction", "of equal history", q.milliseconds("tookMs"), 1],
+  ["put-during-compaction", "writes in compaction", "until committed", q.RATE, 1],
+  ["restart", "restart", "to the first read", q.milliseconds("readyMs"), 1],
+  ["restart", "disk", "without the WAL", q.STORE, 2, "disk"],
+  ["put", "bytes written", "per byte put", q.WRITTEN, 1, "disk"],
+  ["overwrite", "memory", "peak, equal work", q.PEAK_MEMORY, 1, "memory"],
 ];
+
+export const MEASURES: readonly Measure[] = ROWS.map(
+  ([workload, label, detail, quantity, weight, serves]) => ({
+    ...quantity,
+    workload,
+    label,
+    detail,
+    weight,
+    serves,
+  }),
+);
 
 /** The share of the whole weight that the preferred rows get. */
 const PREFERRED_SHARE = 0.75;

@@ -71,6 +71,8 @@ export async function advise({ flags, text }: CommandLine): Promise<number> {
     data: data.dataset,
     snapshotPath: snapshot,
     watchesMemory: true,
+    // One failure rules an engine out of the advice, so its other rounds would be lost time.
+    dropsFailed: true,
     isSecure: flags.tls ?? false,
     moreArgs: limitArgs(data),
     described: {

@@ -5,9 +5,8 @@ import { type inSession, runComparison } from "../compare/run-comparison.js";
 import type { Comparison } from "../compare/run-record.js";
 import { parseMembers, settingsOf } from "../compare/settings.js";
 import { checkLoadOptions } from "../load/load-options.js";
-import { renderHtml } from "../report/page/html-page.js";
-import { renderText } from "../report/render-text.js";
-import { renderFaults } from "../report/table.js";
+import { faultsOf } from "../report/conditions.js";
+import { renderHtml, renderText } from "../report/render.js";
 import {
   CLUSTER_WORKLOADS,
   findWorkloads,
@@ -89,7 +88,7 @@ export function report(comparison: Comparison, { json, html }: ReportPaths): num
   writeFileSync(json, JSON.stringify(comparison));
   writeFileSync(html, renderHtml(comparison));
   console.log(`Written: ${json}, ${html}`);
-  return renderFaults(comparison).length === 0 ? 0 : 1;
+  return faultsOf(comparison).length === 0 ? 0 : 1;
 }
 
 /** Those that the flags name, else those that suit the size. @throws BenchError "USAGE" */

@@ -6,8 +6,7 @@ import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { expect, it, onTestFinished, vi } from "vitest";
 import { readReport } from "../report/read-report.js";
-import { readmeText } from "../report/readme-text.js";
-import { renderText } from "../report/render-text.js";
+import { renderMarkdown, renderText } from "../report/render.js";
 
 vi.setConfig({ testTimeout: 120_000 });
 
@@ -61,7 +60,7 @@ it("compares engines, and leaves out the one with a wrong result", async () => {
   expect(output).toContain(renderText(report, undefined));
   for (const text of [
     readFileSync(run.pathOf("bench-engines.html"), "utf8"),
-    readmeText([report]),
+    renderMarkdown([report]),
   ]) {
     expect(text).toContain("reads beside commits, gets/s");
     expect(text).toContain("kvorumutl check-engine");

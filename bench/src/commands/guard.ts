@@ -13,8 +13,8 @@ import {
   ratiosByRound,
   type Verdict,
 } from "../guard/judge.js";
+import { faultsOf } from "../report/conditions.js";
 import { formatRatio } from "../report/format.js";
-import { renderFaults } from "../report/table.js";
 import { median } from "../statistics/median.js";
 import { findWorkloads } from "../workloads/catalogue.js";
 import type { Workload } from "../workloads/workload.js";
@@ -91,7 +91,7 @@ function measure({ flags, text }: CommandLine, targets: readonly Target[]): Prom
 }
 
 function printFaults(comparison: Comparison): void {
-  for (const line of renderFaults(comparison)) console.log(line);
+  for (const line of faultsOf(comparison)) console.log(line);
 }
 
 /** Prints them, and returns the exit code. */

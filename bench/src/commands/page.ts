@@ -1,9 +1,8 @@
 import { writeFileSync } from "node:fs";
 import { BenchError } from "../bench-error.js";
 import { joinReports } from "../report/join-reports.js";
-import { renderHtml } from "../report/page/html-page.js";
 import { readReport } from "../report/read-report.js";
-import { renderText } from "../report/render-text.js";
+import { renderHtml, renderText } from "../report/render.js";
 import type { CommandLine } from "./flags.js";
 import { writableFile } from "./output-paths.js";
 

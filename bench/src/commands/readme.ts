@@ -4,7 +4,7 @@ import { BenchError } from "../bench-error.js";
 import { renderChart } from "../report/chart.js";
 import { joinReports } from "../report/join-reports.js";
 import { readReport } from "../report/read-report.js";
-import { readmeText } from "../report/readme-text.js";
+import { renderMarkdown } from "../report/render.js";
 import type { CommandLine } from "./flags.js";
 import { writableFile } from "./output-paths.js";
 
@@ -26,7 +26,7 @@ export async function readme({ flags }: CommandLine): Promise<number> {
     writeFileSync(chart, renderChart(joinReports(reports)[0]!));
     console.log(`Written: ${chart}`);
   }
-  const table = readmeText(reports);
+  const table = renderMarkdown(reports);
   writeFileSync(file, `${text.slice(0, begin)}${BEGIN}\n${table}\n${text.slice(end)}`);
   console.log(`Written: ${file}`);
   return 0;

@@ -1,13 +1,13 @@
 import type { LoadOptions } from "../load/load-options.js";
 import type { Dataset } from "../workloads/dataset.js";
 import type { Identity } from "./identity.js";
-import type { Comparison, FailedRun, ReportKind, RunRecord } from "./run-record.js";
+import type { Comparison, FailedRun, RunRecord } from "./run-record.js";
 import type { Setting } from "./settings.js";
 import type { Target } from "./target.js";
 
 /** What a comparison is told to measure. */
 export interface ComparisonOptions {
-  readonly kind: ReportKind;
+  readonly kind: string;
   /** The command line, for the report. */
   readonly command: string;
   readonly targets: readonly Target[];
@@ -21,6 +21,8 @@ export interface ComparisonOptions {
   readonly snapshotPath?: string | undefined;
   /** Records the peak of anonymous memory in each run. */
   readonly watchesMemory?: boolean;
+  /** A server that has failed once is not measured again. */
+  readonly dropsFailed?: boolean;
   /** Clients and peers speak TLS, with an authority made for this comparison. */
   readonly isSecure: boolean;
   /** Added between the members of a cluster. */

@@ -71,8 +71,7 @@ function targetsFor({ failures, options }: Session, script: Script, round: numbe
   const needsControl = script.isIsolated && script.rows.at(-1)!.workload.needsControl;
   return orderOf(options.targets, round).filter(({ name, isPersistent }) => {
     const own = failures.filter(({ target }) => target === name);
-    // One failure rules an engine out of the advice, so its other rounds would be lost time.
-    if (options.kind === "advise") return own.length === 0;
+    if (options.dropsFailed) return own.length === 0;
     const isBroken = own.some((failure) => failure.workload === "start" && failure.round === round);
     return !isBroken && (isPersistent || !needsControl);
   });
@@ -87,7 +86,7 @@ interface Lineup {
 
 async function runScript(session: Session, script: Script, lineup: Lineup): Promise<void> {
   const { group, round, snapshot } = lineup;
-  const { kind, watchesMemory } = session.options;
+  const { dropsFailed, watchesMemory } = session.options;
   const isSliced = script.interleaving === "slices" && group.length > 1;
   const start = {
     targets: group,
@@ -111,7 +110,7 @@ async function runScript(session: Session, script: Script, lineup: Lineup): Prom
           : runRow(session, host, row, { round, yieldTurn: isWhole ? undefined : yieldTurn });
       const areRight = isSliced ? await inTurns(hosts, run) : [];
       if (!isSliced) for (const host of hosts) areRight.push(await run(host));
-      if (isFill || kind === "advise") hosts = hosts.filter((_, i) => areRight[i]);
+      if (isFill || dropsFailed) hosts = hosts.filter((_, i) => areRight[i]);
     }
   });
 }

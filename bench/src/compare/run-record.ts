@@ -74,18 +74,12 @@ export interface CurvePosition {
   readonly curve: string;
 }
 
-export type ReportKind =
-  | "compare"
-  | "growth"
-  | "large"
-  | "kubernetes"
-  | "kubernetes-load"
-  | "advise"
-  | "engines";
+/** The family of workloads in which every server gets the same load, so rates say nothing. */
+export const STEADY = "At a steady rate";
 
 export interface Comparison {
-  /** What was asked for; a comparison unless given. */
-  readonly kind?: ReportKind;
+  /** Its entry in report/kinds.ts; "compare" unless given. */
+  readonly kind?: string;
   /** The command line that made it. */
   readonly command?: string;
   /** The commit of the bench and of the servers that it starts; reports of 0.1.0 may have none. */

@@ -5,7 +5,7 @@ import { watchedChanges } from "../large/watched.js";
 import { DEFAULT_LOAD } from "../load/load-options.js";
 import { Population } from "../objects/population.js";
 import { StoredObjects } from "../objects/stored-objects.js";
-import { renderText } from "../report/render-text.js";
+import { renderText } from "../report/render.js";
 import { runStore, storeSetting } from "./run-store.js";
 import { kvorumTarget } from "./target.js";
 

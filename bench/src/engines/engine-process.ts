@@ -2,8 +2,8 @@ import { BackendError, loadEngine } from "@kvorum/backends";
 import { stackOf } from "@kvorum/base";
 import { withSourceLines } from "@kvorum/base/node";
 import { BenchError } from "../bench-error.js";
-import type { EngineStep } from "./engines-report.js";
 import { type EngineTask, measureEngine, type StepResult } from "./measure-engine.js";
+import type { EngineStep } from "./steps.js";
 
 export interface EngineRequest extends EngineTask {
   /** The value of `--backend`. It may hold secrets, so it is no argument of the process. */

@@ -10,8 +10,8 @@ import {
   type ScanBatch,
 } from "@kvorum/backends";
 import { expect, it, onTestFinished } from "vitest";
-import { ENGINE_STEPS } from "./engines-report.js";
 import { measureEngine, type StepResult } from "./measure-engine.js";
+import { ENGINE_STEPS } from "./steps.js";
 
 /** Replaces methods of a correct store. It is called at each opening, counting from 1. */
 type Change = (

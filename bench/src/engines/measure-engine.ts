@@ -4,7 +4,7 @@ import { nodeClock } from "@kvorum/base/node";
 import { Bench } from "tinybench";
 import { directoryBytes, processUsage, usedBetween } from "../compare/process-usage.js";
 import { CheckedStore, COMMIT_BYTES_MAX, COMMIT_RECORDS_MAX } from "./checked-store.js";
-import type { EngineStep } from "./engines-report.js";
+import type { EngineStep } from "./steps.js";
 
 /** One round of one engine. */
 export interface EngineTask {

@@ -13,8 +13,8 @@ import { TurnMeter } from "../compare/turn-meter.js";
 import { resultOf } from "../load/load-result.js";
 import { Tally } from "../load/tally.js";
 import type { EngineMessage, EngineRequest } from "./engine-process.js";
-import { ENGINE_STEPS } from "./engines-report.js";
 import type { StepResult } from "./measure-engine.js";
+import { ENGINE_STEPS } from "./steps.js";
 
 const SCRIPT = fileURLToPath(new URL("../../dist/engines/engine-process.js", import.meta.url));
 

@@ -1,7 +1,7 @@
 import { BenchError } from "../bench-error.js";
+import { STEADY } from "../compare/run-record.js";
 import type { Row } from "../compare/settings.js";
 import type { LoadOptions } from "../load/load-options.js";
-import { STEADY } from "../report/client-lines.js";
 import { type ClientOptions, ClientProcess } from "./client-process.js";
 import { clientResult } from "./client-result.js";
 import type { ClientPhase } from "./phases.js";

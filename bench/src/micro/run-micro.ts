@@ -3,11 +3,11 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { loadEngine } from "@kvorum/backends";
 import { messageOf } from "@kvorum/base";
-import Table from "cli-table3";
 import { Bench } from "tinybench";
 import { BenchError } from "../bench-error.js";
 import type { Target } from "../compare/target.js";
 import { formatNumber, shortName } from "../report/format.js";
+import { bordered } from "../report/terminal.js";
 import { CODEC_STAGE } from "./codec-stage.js";
 import { ENGINE_STAGE } from "./engine-stage.js";
 import { GRPC_STAGE } from "./grpc-stage.js";
@@ -39,11 +39,7 @@ export async function runMicro(options: {
   readonly engines: readonly Target[];
   readonly stages: string | undefined;
 }): Promise<number> {
-  const table = new Table({
-    head: ["stage", "engine", "case", "median, us", "mean +- %", "a second"],
-    colAligns: ["left", "left", "left", "right", "right", "right"],
-    style: { head: [], border: [], compact: true },
-  });
+  const table = [["stage", "engine", "case", "median, us", "mean +- %", "a second"]];
   for (const stage of chooseStages(options.stages)) {
     for (const target of stage.isPerEngine ? options.engines : [undefined]) {
       const engine = shortName(target?.name ?? "");
@@ -55,7 +51,7 @@ export async function runMicro(options: {
       table.push(...rows.map((row) => [stage.name, engine, ...row]));
     }
   }
-  console.log(table.toString());
+  console.log(bordered(table, 3));
   return 0;
 }
 

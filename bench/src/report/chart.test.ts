@@ -2,7 +2,7 @@ import { fileURLToPath } from "node:url";
 import { expect, it } from "vitest";
 import { renderChart } from "./chart.js";
 import { readReport } from "./read-report.js";
-import { readmeText } from "./readme-text.js";
+import { renderMarkdown } from "./render.js";
 
 const RECORDED = "../../testdata/self-comparisons/compare-busy-machine.json";
 const report = readReport(fileURLToPath(new URL(RECORDED, import.meta.url)));
@@ -34,7 +34,7 @@ it("refuses a report whose rates have no intervals, or were set by --rate", () =
 });
 
 it("takes the tables' latencies only from a run with --rate, and no rates from it", () => {
-  expect(readmeText([report])).not.toContain("p99");
-  expect(readmeText([openLoop])).toMatch(/Latency at 5,000 requests a second.*\| put, p99 \|/s);
-  expect(readmeText([openLoop])).not.toContain("| put |");
+  expect(renderMarkdown([report])).not.toContain("p99");
+  expect(renderMarkdown([openLoop])).toMatch(/Latency at 5,000 requests a second.*\| put, p99 \|/s);
+  expect(renderMarkdown([openLoop])).not.toContain("| put |");
 });

@@ -3,8 +3,9 @@ import type { Comparison } from "../compare/run-record.js";
 import { isOpenLoop, referenceName, roundsRun } from "./conditions.js";
 import { type FigureCell, type FigureLine, figureLine } from "./figure-cells.js";
 import { escapeHtml, formatFinding, shortName } from "./format.js";
+import { COMPARE } from "./kinds/compare.js";
+import { kindOf } from "./kinds.js";
 import { type Axis, linearAxis } from "./page/axis.js";
-import { CHARTED } from "./readme-figures.js";
 
 /** In pixels. `left` and `right` bound the axis; names stand before it, and figures behind it. */
 const LAYOUT = { width: 820, left: 220, right: 600, top: 68, row: 20, gap: 14, bottom: 30 };
@@ -31,12 +32,12 @@ const COLORS = 4;
  * @throws BenchError "USAGE" if the report has no such ratios
  */
 export function renderChart(report: Comparison): string {
-  const isRates = (report.kind ?? "compare") === "compare" && !isOpenLoop(report);
-  const lines = (isRates ? CHARTED : [])
+  const { charted = [] } = kindOf(report);
+  const lines = (isOpenLoop(report) ? [] : charted)
     .map((figure) => figureLine(report, figure))
     .filter(({ cells }) => cells.some(({ ratio }) => ratio?.interval !== undefined));
   if (lines.length === 0) {
-    const workloads = CHARTED.map(({ workload }) => workload).join(", ");
+    const workloads = COMPARE.charted!.map(({ workload }) => workload).join(", ");
     const needs = `two servers, two rounds, no --rate, and one of the workloads ${workloads}`;
     throw new BenchError("USAGE", `--chart needs a report of compare with ${needs}`);
   }

@@ -33,12 +33,10 @@ export function isOpenLoop({ options }: Pick<Comparison, "options">): boolean {
 }
 
 /** The machine and the commit, for a page that outlives both. */
-export function provenance({ kind, machine, commit }: Comparison): string {
+export function provenance({ machine, commit }: Comparison, { isShared = true } = {}): string {
   const [system = ""] = (machine.system ?? "").split(" ");
   const facts = [
-    kind === "engines"
-      ? machine.processor
-      : `${machine.processor} shared by servers and load generator`,
+    `${machine.processor}${isShared ? " shared by servers and load generator" : ""}`,
     machine.memory,
     system.slice(0, 1).toUpperCase() + system.slice(1),
     machine.node?.replace(/^v/, "Node "),
@@ -47,8 +45,24 @@ export function provenance({ kind, machine, commit }: Comparison): string {
   return `Measured on ${facts.filter(Boolean).join(", ")}.`;
 }
 
+/** Everything that went wrong, a line each; empty when nothing did. */
+export function faultsOf({ failures, runs }: Comparison): string[] {
+  const failed = failures.map((run) => `${run.target}: ${run.workload} failed: ${run.reason}`);
+  const wrong = runs.flatMap((run) =>
+    Object.entries(run.result.errors).map(
+      ([what, times]) => `${run.target}: ${run.workload}: ${what} (${times} times)`,
+    ),
+  );
+  return [...failed, ...wrong];
+}
+
+/** What a reader must know before trusting the figures. */
+export function warningsOf(report: Comparison): string[] {
+  return [moduleNote(report), busyMachineNote(report)].filter((text) => text !== "");
+}
+
 /** What the bench can't tell about engines that don't come with Kvorum; "" if there are none. */
-export function moduleNote({ targets }: Pick<Comparison, "targets">): string {
+function moduleNote({ targets }: Pick<Comparison, "targets">): string {
   const modules = targets.filter(({ backend }) => backend && !isEngineName(backend.split("?")[0]!));
   if (modules.length === 0) return "";
   const names = formatList(modules.map(({ name }) => shortName(name)));
@@ -65,7 +79,7 @@ const OTHER_SHARE_MIN = 0.1;
 const DISTURBED_SHARE_MIN = 0.2;
 
 /** A warning if other processes competed for the CPU; "" if not. */
-export function busyMachineNote({ runs, machine }: Comparison): string {
+function busyMachineNote({ runs, machine }: Comparison): string {
   const cores = Number.parseInt(machine.processor ?? "", 10) || 1;
   const limit = Math.max(OTHER_CORES_MIN, OTHER_SHARE_MIN * cores);
   const known = runs.flatMap(({ otherCores }) => otherCores ?? []);

@@ -1,8 +1,9 @@
 import type { Comparison } from "../compare/run-record.js";
 import type { Verdict } from "../statistics/paired-ratio.js";
-import { type FigureLine, figureLine, rateFigure } from "./figure-cells.js";
+import { type FigureLine, figureLine } from "./figure-cells.js";
 import { formatFinding, formatList, NO_CLEAR_DIFFERENCE } from "./format.js";
-import { wrap } from "./wrap.js";
+import { BARE_RATE } from "./quantities.js";
+import { wrap } from "./terminal.js";
 
 /** The workloads whose ratios the summary quotes, and what it calls them. */
 const HEADLINES = new Map([
@@ -17,7 +18,9 @@ const NAMES_MAX = 3;
 export function engineSummary(comparison: Comparison, width: number | undefined): string[] {
   const { targets, workloads } = comparison;
   if (targets.length < 2) return [];
-  const lines = workloads.map(({ name }) => figureLine(comparison, rateFigure(name, name)));
+  const lines = workloads.map(({ name }) =>
+    figureLine(comparison, { workload: name, label: name, ...BARE_RATE }),
+  );
   const indent = Math.max(...targets.map(({ name }) => name.length)) + 2;
   return targets.flatMap(({ name }, column) => {
     const parts = [headlines(lines, column), verdicts(lines, column), wins(lines, name)];
@@ -27,11 +30,10 @@ export function engineSummary(comparison: Comparison, width: number | undefined)
 }
 
 function headlines(lines: readonly FigureLine[], column: number): string {
-  const known = lines.flatMap(({ label, cells }) => {
-    const [, workload = label] = /^(.*)@3-leader$/.exec(label) ?? [];
-    const name = HEADLINES.get(workload);
+  const known = lines.flatMap(({ workload, cells }) => {
+    const name = HEADLINES.get(workload.replace(/@3-leader$/, ""));
     if (name === undefined) return [];
-    return [{ label: workload === label ? name : `${name} of three members`, cells }];
+    return [{ label: HEADLINES.has(workload) ? name : `${name} of three members`, cells }];
   });
   const quoted = (known.length > 0 ? known : lines.slice(0, NAMES_MAX)).flatMap(
     ({ label, cells }) => {

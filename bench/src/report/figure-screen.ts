@@ -1,12 +1,16 @@
 import type { Comparison } from "../compare/run-record.js";
 import type { Ratio } from "../statistics/paired-ratio.js";
-import { aligned } from "./aligned.js";
 import type { FigureLine } from "./figure-cells.js";
 import { formatBrief, shortName, UNCLEAR_LEGEND } from "./format.js";
-import { wrap } from "./wrap.js";
+import { aligned, wrap } from "./terminal.js";
 
 /** A row of figures, with a few words on what exactly was measured. */
 export type DetailedLine = FigureLine & { readonly detail: string };
+
+/** The same rows for a table that has no line for the details. */
+export function withDetails(lines: readonly DetailedLine[], separator = ", "): FigureLine[] {
+  return lines.map((line) => ({ ...line, label: line.label + separator + line.detail }));
+}
 
 interface ScreenOptions {
   /** Characters of a line. */
@@ -15,7 +19,7 @@ interface ScreenOptions {
   readonly scores?: ReadonlyMap<string, Ratio>;
 }
 
-export const WIDTH_DEFAULT = 100;
+const WIDTH_DEFAULT = 100;
 
 /** A table for a terminal, with its legend: a row for each figure, a column for each target. */
 export function figureScreen(

@@ -6,6 +6,11 @@ export function formatNumber(value: number | undefined): string {
   return Number(value.toPrecision(3)).toLocaleString("en-US", { maximumFractionDigits: 3 });
 }
 
+/** Every digit, thousands apart. It also takes the options of a saved report. */
+export function formatWhole(value: unknown): string {
+  return Number(value).toLocaleString("en-US");
+}
+
 const UNITS = ["B", "KiB", "MiB", "GiB"] as const;
 
 export function formatBytes(bytes: number): string {

@@ -1,10 +1,8 @@
 import { fileURLToPath } from "node:url";
 import { describe, expect, it } from "vitest";
 import { renderChart } from "./chart.js";
-import { renderHtml } from "./page/html-page.js";
 import { readReport } from "./read-report.js";
-import { readmeText } from "./readme-text.js";
-import { renderText } from "./render-text.js";
+import { renderHtml, renderMarkdown, renderText } from "./render.js";
 import { REPORTS } from "./test-reports.js";
 
 /** The files in testdata/golden are snapshots of these tests, which `--update` rewrites. */
@@ -28,7 +26,7 @@ describe.each(Object.entries(ALL))("a report of %s", (name, report) => {
   });
 
   it("as Markdown", async () => {
-    await expect(`${readmeText([report])}\n`).toMatchFileSnapshot(golden("markdown"));
+    await expect(`${renderMarkdown([report])}\n`).toMatchFileSnapshot(golden("markdown"));
   });
 
   it("as a page", async () => {

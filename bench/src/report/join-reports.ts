@@ -1,4 +1,5 @@
 import type { Comparison } from "../compare/run-record.js";
+import { kindOf } from "./kinds.js";
 
 /**
  * Merges reports of the same measurement, made at different times, into one with all their rounds:
@@ -9,7 +10,7 @@ import type { Comparison } from "../compare/run-record.js";
 export function joinReports(reports: readonly Comparison[]): Comparison[] {
   const joined = new Map<string, Comparison>();
   for (const report of reports) {
-    const isStore = report.kind === "kubernetes";
+    const isStore = kindOf(report).isMeasuredInParts;
     const identity = isStore ? storeIdentityOf(report) : identityOf(report);
     const before = joined.get(identity);
     const both = isStore ? joinStores : join;

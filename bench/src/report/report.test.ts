@@ -6,15 +6,11 @@ import type { LoadResult } from "../load/load-result.js";
 import { mergeResults } from "../load/merge-results.js";
 import { median, spread } from "../statistics/median.js";
 import { formatBytes, formatLatency, formatNumber, formatRatio } from "./format.js";
-import { renderGrowth } from "./growth-table.js";
 import { joinReports } from "./join-reports.js";
-import { largeLines } from "./large-lines.js";
-import { renderLarge } from "./large-table.js";
 import { linearAxis, logAxis } from "./page/axis.js";
-import { renderHtml } from "./page/html-page.js";
-import { readmeText } from "./readme-text.js";
-import { renderText } from "./render-text.js";
-import { summarize } from "./summary.js";
+import { P99 } from "./quantities.js";
+import { renderHtml, renderMarkdown, renderText } from "./render.js";
+import { medianOf, summarize } from "./summary.js";
 import { renderTable } from "./table.js";
 
 function result(ratePerSecond: number, errors: Record<string, number> = {}): LoadResult {
@@ -194,32 +190,34 @@ describe("the report", () => {
     expect(open).toEqual([]);
   });
 
+  it("refuses a kind of report that it doesn't know", () => {
+    expect(() => renderHtml({ ...LARGE, kind: "later" })).toThrow("a report of the kind later");
+  });
+
   it("draws growth as curves, and writes it as tables", () => {
     expect(renderHtml(GROWING)).toContain("put rate over keys");
     expect(renderHtml(GROWING).match(/<circle/g)).toHaveLength(3 * 2 * 2);
-    const [head, , etcd] = renderGrowth(GROWING).split("\n").slice(1);
+    const [head, , etcd] = renderText(GROWING, undefined).split("\n").slice(1);
     expect(head).toMatch(/put rate over keys .* 10 .* 1,000/);
     expect(etcd).toMatch(/etcd .* 1,000 .* 500/);
   });
 
   it("holds a large store against the reference", () => {
-    const memory = largeLines(LARGE).find(({ label }) => label.includes("after the fill"))!;
-    expect(memory.cells.map(({ ratio }) => ratio?.value)).toEqual([undefined, 2]);
-    expect(renderLarge(LARGE)).toContain("191 MiB (2.00x)");
+    expect(renderText(LARGE, undefined)).toMatch(/after the fill .* 95 MiB .* 191 MiB \(2.00x\)/);
     expect(renderHtml(LARGE)).toContain("1,000 keys");
   });
 
   it("writes the README's table, with what the reference is better at and with errors", () => {
-    const text = readmeText([SLOWING, LARGE]);
+    const text = renderMarkdown([SLOWING, LARGE]);
     expect(text).toContain("| work | etcd | lmdb |");
     expect(text).toContain("| put | 500 | 1,500 (3.30x, 2.08-5.24) |");
     expect(text).not.toContain("is ahead");
-    expect(readmeText([LARGE, LARGE])).toContain(
+    expect(renderMarkdown([LARGE, LARGE])).toContain(
       "etcd is ahead of every engine in: resident memory",
     );
     expect(text).not.toContain("Errors");
     const wrong = comparison([run("etcd", 0, 10), run("kvorum lmdb", 0, 20, { odd: 7 })]);
-    expect(readmeText([wrong])).toContain("no rate counts: kvorum lmdb: put: odd (7 times)");
+    expect(renderMarkdown([wrong])).toContain("no rate counts: kvorum lmdb: put: odd (7 times)");
   });
 
   it("makes one table of reports of the same measurement", () => {
@@ -231,7 +229,7 @@ describe("the report", () => {
       ratePerSecond: 700,
       ratio: { value: expect.closeTo(Math.sqrt(8)) },
     });
-    expect(readmeText([first, second])).toContain("Medians of 2 interleaved rounds in 2 runs");
+    expect(renderMarkdown([first, second])).toContain("Medians of 2 interleaved rounds in 2 runs");
     expect(joinReports([first, LARGE])).toEqual([first, LARGE]);
     const other = { ...second, options: { ...second.options, keys: 7 } };
     expect(joinReports([first, other])).toEqual([first, other]);
@@ -255,20 +253,16 @@ describe("the report", () => {
     expect(more).toBeUndefined();
     expect(joined!.options.tookSeconds).toBe(180);
     expect(joined!.workloads.map(({ name }) => name)).toEqual(["fill", "range", "list"]);
-    const [fill, range] = ["fill", "range of one pod"].map((label) =>
-      largeLines(joined!)
-        .find((line) => line.label === label)!
-        .cells.at(-1),
-    );
-    expect([fill!.ratio?.value, range!.ratio?.value]).toEqual([2, 3]);
-    expect(readmeText([joined!])).toContain("1 GB, one server at a time");
+    expect(renderMarkdown([joined!])).toContain("| fill | 100 B/s | 200 B/s (2.00x) |");
+    expect(renderMarkdown([joined!])).toContain("| range of one pod | 10/s | 30/s (3.00x) |");
+    expect(renderMarkdown([joined!])).toContain("1 GB, one server at a time");
     expect(renderHtml(joined!)).toContain("Its changes are those of a running cluster");
   });
 
   it("says nothing of a run in which no call was answered", () => {
     const none = { ...result(0), latency: new LatencyHistogram().summary() };
     const silent = comparison([{ ...run("kvorum lmdb", 0, 0), result: none }]);
-    expect(summarize(silent, "put", "kvorum lmdb")!.p99Us).toBeNaN();
+    expect(medianOf(silent.runs, P99)).toBeNaN();
     expect(renderTable(silent)).not.toContain("0 us");
   });
 
@@ -280,10 +274,12 @@ describe("the report", () => {
 
   it("shows the interval and no finding where the rounds disagree", () => {
     const noisy = roundsOf({ etcd: [100, 100, 100], "kvorum lmdb": [67, 130, 60] });
-    for (const text of [renderText(noisy, 80), renderHtml(noisy), readmeText([noisy])]) {
+    for (const text of [renderText(noisy, 80), renderHtml(noisy), renderMarkdown([noisy])]) {
       expect(text.replace(/\s+/g, " ")).toContain("no clear difference, 0.27-2.39");
     }
-    expect(readmeText([noisy])).toContain("| put | 100 | 67 (no clear difference, 0.27-2.39) |");
+    expect(renderMarkdown([noisy])).toContain(
+      "| put | 100 | 67 (no clear difference, 0.27-2.39) |",
+    );
     expect(renderHtml(noisy)).not.toMatch(/class="(best|bad)/);
   });
 
@@ -313,7 +309,7 @@ describe("the report", () => {
     const forms = (report: Comparison) => [
       renderText(report, 100),
       renderHtml(report),
-      readmeText([report]),
+      renderMarkdown([report]),
     ];
     for (const text of forms(withOthers(0.9))) expect(text).toContain("used about 0.9 of 2 cores");
     for (const text of forms(withOthers(0.1))) expect(text).not.toContain("other processes");

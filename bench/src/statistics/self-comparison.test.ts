@@ -2,17 +2,15 @@ import { readdirSync } from "node:fs";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { expect, it } from "vitest";
-import { renderHtml } from "../report/page/html-page.js";
 import { readReport } from "../report/read-report.js";
-import { readmeText } from "../report/readme-text.js";
-import { renderText } from "../report/render-text.js";
+import { renderHtml, renderMarkdown, renderText } from "../report/render.js";
 
 /** Real reports of `--engines lmdb,lmdb`, without their histograms and timelines. */
 const RECORDED = fileURLToPath(new URL("../../testdata/self-comparisons", import.meta.url));
 
 it.each(readdirSync(RECORDED))("finds no winner between an engine and itself: %s", (name) => {
   const report = readReport(join(RECORDED, name));
-  const forms = [renderText(report, 250), readmeText([report]), renderHtml(report)];
+  const forms = [renderText(report, 250), renderMarkdown([report]), renderHtml(report)];
   for (const text of forms) {
     expect(text).toContain("no clear difference");
     const intervals = [

@@ -1,3 +1,5 @@
+import { formatBytes, formatLatency } from "../format.js";
+
 /** One axis of a plot. */
 export interface Axis {
   /** Where on the axis a value lies, 0 to 1. */
@@ -57,9 +59,16 @@ export function pointAxis(
   return { title, place, ticks: values.map((value) => ({ value, label: label(value) })) };
 }
 
-/** The binary unit in which so many bytes are said. */
-export function bytesUnit(bytes: number): number {
-  return 1024 ** Math.max(0, Math.floor(Math.log2(Math.max(1, bytes)) / 10));
+/** For these latencies in microseconds. */
+export function latencyAxis(all: readonly number[], what = "p99"): Axis {
+  const bounds = { least: Math.max(1, Math.min(...all)), most: Math.max(...all) };
+  return logAxis(bounds, `${what} (logarithmic)`, formatLatency);
+}
+
+/** For these sizes, with ticks that are round in their binary unit. */
+export function bytesAxis(all: readonly number[], title: string): Axis {
+  const most = Math.max(1, ...all);
+  return linearAxis(most, title, formatBytes, 1024 ** Math.floor(Math.log2(most) / 10));
 }
 
 /** 1, 2 or 5 times a power of ten, at least `value`. */

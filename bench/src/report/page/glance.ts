@@ -1,31 +1,28 @@
 import type { Comparison, ReportedWorkload } from "../../compare/run-record.js";
 import { ratioNote } from "../conditions.js";
-import { figureLine, rateFigure } from "../figure-cells.js";
+import { figureLine } from "../figure-cells.js";
 import { escapeHtml, formatPercent, formatRate } from "../format.js";
+import { BARE_RATE } from "../quantities.js";
 import { failuresOf, summarize } from "../summary.js";
-import { columnHead, MARKS_NOTE, markedCell } from "./marks.js";
+import { columnHead, MARKS_NOTE, markedCell, table, tableRow } from "./figure-table.js";
 import { familiesOf, type Part } from "./parts.js";
 import { anchorOf } from "./words.js";
 
 /** Every workload against every target: the rate, its ratio, and the best engine. */
 export function glance(comparison: Comparison): Part {
   const { targets } = comparison;
-  const head = targets.map(columnHead).join("");
   const rows = familiesOf(comparison).map(({ heading, workloads }) => {
     const title = `<th scope="row" colspan="${targets.length + 1}">${escapeHtml(heading)}</th>`;
     const lines = workloads.map((workload) => row(comparison, workload)).join("");
     return `<tr class="family">${title}</tr>${lines}`;
   });
-  const body = `<thead><tr><th>workload</th>${head}</tr></thead><tbody>${rows.join("")}</tbody>`;
   const legend = `<p class="dim">${escapeHtml(ratioNote(comparison))} ${MARKS_NOTE}</p>`;
-  return {
-    heading: "At a glance",
-    content: `${legend}<div class="scroll"><table>${body}</table></div>`,
-  };
+  const content = legend + table("workload", targets.map(columnHead), rows);
+  return { heading: "At a glance", content };
 }
 
 function row(comparison: Comparison, workload: ReportedWorkload): string {
-  const line = figureLine(comparison, rateFigure(workload.name, workload.name));
+  const line = figureLine(comparison, { workload: workload.name, label: "", ...BARE_RATE });
   const cells = line.cells.map((cell) => {
     const summary = summarize(comparison, workload.name, cell.target);
     if (summary === undefined) {
@@ -41,5 +38,5 @@ function row(comparison: Comparison, workload: ReportedWorkload): string {
     return markedCell(line, { ...cell, text }, hits + errors);
   });
   const link = `<a href="#${anchorOf(workload.name)}">${escapeHtml(workload.title)}</a>`;
-  return `<tr><th scope="row">${link}</th>${cells.join("")}</tr>`;
+  return tableRow(link, cells);
 }

@@ -1,12 +1,13 @@
 import type { Comparison } from "../../compare/run-record.js";
-import { busyMachineNote, moduleNote, roundsRun } from "../conditions.js";
+import { faultsOf, roundsRun, warningsOf } from "../conditions.js";
 import { escapeHtml, formatList } from "../format.js";
-import { renderFaults } from "../table.js";
+import type { Method } from "../kind.js";
 import type { Part } from "./parts.js";
 import { words } from "./words.js";
 
 /** Who is compared, when, on what, and how to read it. */
-export function introduction({ kind, ...comparison }: Comparison): string {
+export function introduction(comparison: Comparison, method: Partial<Method> = {}): string {
+  const { setup, order, hasWhiskers } = { ...IN_TURNS, ...method };
   const { targets, startedAt, machine } = comparison;
   const names = targets.map(({ name, version }) =>
     version === undefined || version === "unknown" || name.includes(version)
@@ -15,35 +16,33 @@ export function introduction({ kind, ...comparison }: Comparison): string {
   );
   const when = `${startedAt.slice(0, 10)} ${startedAt.slice(11, 16)} UTC`;
   const rounds = roundsRun(comparison);
-  const whiskers = kind === "engines" ? "" : "; whiskers show the slowest and the fastest";
-  const order = kind === "engines" ? ENGINES_ALONE : kind === "kubernetes" ? ALONE : IN_TURNS;
+  const whiskers = hasWhiskers ? "; whiskers show the slowest and the fastest" : "";
   const medians =
     rounds > 1
       ? `Figures are medians of ${rounds} interleaved rounds${whiskers}. A ratio to the reference ` +
         `is taken within each round; their geometric mean is shown.`
       : `One round, in which ${order}: no figure has been repeated, so read small differences as none.`;
-  const warnings = [moduleNote(comparison), busyMachineNote(comparison)]
-    .filter((note) => note !== "")
-    .map((note) => `<p class="status faults">${escapeHtml(note)}</p>`);
+  const warnings = warningsOf(comparison).map(
+    (note) => `<p class="status faults">${escapeHtml(note)}</p>`,
+  );
   const where = [machine.processor, machine.memory].filter(Boolean).join(", ");
   return (
     `<p>${escapeHtml(formatList(names))} on one machine (${escapeHtml(where)}), ${escapeHtml(when)}. ` +
-    `${kind === "engines" ? NO_SERVER : SHARED}</p><p class="dim">${medians}</p>${warnings.join("")}`
+    `${setup}</p><p class="dim">${medians}</p>${warnings.join("")}`
   );
 }
 
-const SHARED =
-  "Servers, load generator and disk share it, so figures say how the servers compare there and " +
-  "nothing about a network.";
-const NO_SERVER =
-  "No server ran: behind a member's cache and write buffer, engines differ less than here.";
-const ENGINES_ALONE = "one engine ran after the other";
-const IN_TURNS = "every workload ran on one server after the other";
-const ALONE = "one server ran after the other, each from its start to the removal of its data";
+const IN_TURNS: Method = {
+  setup:
+    "Servers, load generator and disk share it, so figures say how the servers compare there and " +
+    "nothing about a network.",
+  order: "every workload ran on one server after the other",
+  hasWhiskers: true,
+};
 
 /** What went wrong, or that nothing did: never hidden. */
 export function faults(comparison: Comparison): string {
-  const lines = renderFaults(comparison).map((line) => `<li>${escapeHtml(line)}</li>`);
+  const lines = faultsOf(comparison).map((line) => `<li>${escapeHtml(line)}</li>`);
   if (lines.length === 0) {
     return (
       `<p class="status clean">Every response of every run was checked and correct. An error would be ` +

@@ -1,26 +1,27 @@
 import type { Comparison } from "../../compare/run-record.js";
 import { escapeHtml } from "../format.js";
+import type { Line } from "./svg-plot.js";
 
 /** Colours there are beside the reference's; further targets begin anew. */
 const COLORS = 6;
 
-/** The class that colours each target, by its name: the reference is grey, whoever else is there. */
-export function seriesClasses({ targets }: Pick<Comparison, "targets">): Map<string, string> {
-  const classes = new Map<string, string>();
-  let next = 0;
-  for (const { name, isReference } of targets) {
-    classes.set(name, isReference ? "reference" : `s${next++ % COLORS}`);
-  }
-  return classes;
+/** The class that colours a target: the reference is grey, whoever else is there. */
+export function seriesOf({ targets }: Comparison, target: string): string {
+  const i = targets
+    .filter(({ isReference }) => !isReference)
+    .findIndex(({ name }) => name === target);
+  return i < 0 ? "reference" : `s${i % COLORS}`;
+}
+
+export function lineOf(report: Comparison, target: string, points: Line["points"]): Line {
+  return { series: seriesOf(report, target), label: target, points };
 }
 
 /** Swatches with names, as a line of its own, so that it never covers a curve. */
-export function legend(classes: ReadonlyMap<string, string>, shown: readonly string[]): string {
-  const items = shown.map((name) => {
-    const look = classes.get(name) ?? "";
-    return `<li class="${look}"><i></i>${escapeHtml(name)}</li>`;
-  });
-  return `<ul class="legend">${items.join("")}</ul>`;
+export function legend(report: Comparison, shown: readonly string[]): string {
+  const item = (name: string) =>
+    `<li class="${seriesOf(report, name)}"><i></i>${escapeHtml(name)}</li>`;
+  return `<ul class="legend">${shown.map(item).join("")}</ul>`;
 }
 
 /** A plot with its caption and legend. */

@@ -2,7 +2,7 @@ import { escapeHtml } from "../format.js";
 import type { Axis } from "./axis.js";
 
 export interface Line {
-  /** Class that colours it, of `seriesClasses`. */
+  /** Class that colours it, from `seriesOf`. */
   readonly series: string;
   readonly label: string;
   /** In the order of `x`. */

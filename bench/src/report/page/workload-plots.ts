@@ -1,32 +1,55 @@
-import type { RunRecord } from "../../compare/run-record.js";
+import type { Comparison, RunRecord } from "../../compare/run-record.js";
 import type { UsagePoint } from "../../compare/usage-watch.js";
 import type { TimelinePoint } from "../../load/tally.js";
-import { escapeHtml, formatLatency, formatList } from "../format.js";
+import { escapeHtml, formatList } from "../format.js";
 import type { Summary } from "../summary.js";
-import { linearAxis, logAxis } from "./axis.js";
-import { CURVE_SAMPLES_MIN } from "./curve-samples.js";
-import { figure } from "./series.js";
+import { type Axis, latencyAxis, linearAxis, logAxis } from "./axis.js";
+import { figure, lineOf } from "./series.js";
 import { type Line, svgPlot } from "./svg-plot.js";
 import { compact } from "./words.js";
 
-type Classes = ReadonlyMap<string, string>;
+/** Fewer samples than this have no curve; their median is said beside the bar. */
+export const CURVE_SAMPLES_MIN = 100;
+/** Server usage is sampled twice a second; fewer points than this show no trend. */
+const USAGE_POINTS_MIN = 8;
+/** More points than this are drawn as their means, or a line turns into an area. */
+const POINTS_MAX = 100;
+const SMALL_HEIGHT = 190;
+
+/** A plot with a line for each target, from its typical run. */
+interface RunPlot {
+  readonly caption: string;
+  /** The plot is drawn if one target has `samplesMin`. It then shows every target that has any. */
+  readonly samples: (run: RunRecord) => number;
+  readonly samplesMin: number;
+  readonly points: (run: RunRecord) => Line["points"];
+  /** Default: seconds. */
+  readonly x?: Axis;
+  readonly y: (heights: readonly number[]) => Axis;
+}
 
 /**
  * The plots of one workload; "" when there is nothing to draw.
  * @param isSteady all targets got the same load, so latency is plotted over time instead of rate
  */
 export function workloadPlots(
+  report: Comparison,
   summaries: readonly Summary[],
-  classes: Classes,
   { isSteady }: { readonly isSteady: boolean },
 ): string {
-  const isDisturbed = summaries.some(({ typical }) => typical.result.bands !== undefined);
-  const latency = latencyPlot(summaries, classes);
-  if (isDisturbed) {
-    return grid(latency) + BANDS_NOTE + grid(disturbedPlots(summaries, classes), " pairs");
+  const drawn = (...plots: RunPlot[]) =>
+    grid(plots.map((plot) => draw(report, summaries, plot)).join(""));
+  if (summaries.some(({ typical }) => typical.result.bands !== undefined)) {
+    return drawn(latencyCurve()) + BANDS_NOTE + grid(disturbedPlots(report, summaries), " pairs");
   }
-  const course = isSteady ? coursePlot(summaries, classes) : timelinePlot(summaries, classes);
-  return grid(latency + course) + grid(usagePlots(summaries, classes));
+  const unit = summaries[0]!.unit === "events" ? "puts" : "requests";
+  return (
+    drawn(latencyCurve(), isSteady ? LATENCY_OVER_TIME : rateOverTime(unit)) +
+    drawn(
+      usage("CPU cores that the server keeps busy", "processors", (point) => point.processors),
+      usage("Resident memory of the server", "MiB", (point) => point.rssBytes / 2 ** 20),
+    )
+  );
 }
 
 const BANDS_NOTE =
@@ -38,153 +61,97 @@ function grid(figures: string, more = ""): string {
   return figures === "" ? "" : `<div class="plots${more}">${figures}</div>`;
 }
 
-/**
- * A plot is drawn if one server has `least` samples. It then shows every server that has any, as the
- * legend promises; `lacking` is HTML that names the others.
- */
-function drawable(
-  summaries: readonly Summary[],
-  samples: (run: RunRecord) => number,
-  least: number,
-) {
-  const isDrawn = summaries.some(({ typical }) => samples(typical) >= least);
-  const shown = summaries.filter(({ typical }) => isDrawn && samples(typical) > 0);
+function draw(report: Comparison, summaries: readonly Summary[], plot: RunPlot): string {
+  const { caption, samples, samplesMin } = plot;
+  const shown = summaries.filter(({ typical }) => samples(typical) > 0);
+  if (shown.every(({ typical }) => samples(typical) < samplesMin)) return "";
+  const lines = shown.map(({ target, typical }) => lineOf(report, target, plot.points(typical)));
+  if (heightsOf(lines).length === 0) return "";
   const names = summaries.filter((summary) => !shown.includes(summary)).map(({ target }) => target);
   const lacking =
     names.length === 0 ? "" : `<p class="dim">No samples of ${escapeHtml(formatList(names))}.</p>`;
-  return { shown, lacking };
+  const { x = secondsAxis(lines) } = plot;
+  return figure(caption, svgPlot({ lines, x, y: plot.y(heightsOf(lines)) }), lacking);
 }
 
 /** Percentiles on an axis where each further nine is as far: 90, 99, 99.9, 99.99 %. */
-function latencyPlot(summaries: readonly Summary[], classes: Classes): string {
-  const { shown, lacking } = drawable(
-    summaries,
-    (run) => run.result.latency.count,
-    CURVE_SAMPLES_MIN,
-  );
-  if (shown.length === 0) return "";
+function latencyCurve(): RunPlot {
   const beyond = (fraction: number): number => 1 / Math.max(1e-4, 1 - fraction);
-  const lines = shown.map(({ target, typical }) =>
-    lineOf(
-      target,
-      classes,
-      typical.result.curve.map(
-        ({ fraction, latencyUs }) => [beyond(fraction), Math.max(1, latencyUs)] as const,
-      ),
-    ),
-  );
-  const all = lines.flatMap((line) => line.points.map(([, us]) => us));
   const percent = (value: number): string => `${Number(((1 - 1 / value) * 100).toFixed(3))} %`;
-  const x = logAxis({ least: 1, most: 1e4 }, "fraction of the calls that took at most", percent);
-  const bounds = { least: Math.min(...all), most: Math.max(...all) };
-  const y = logAxis(bounds, "latency (logarithmic)", formatLatency);
-  return figure("Latency", svgPlot({ lines, x, y }), lacking);
+  return {
+    caption: "Latency",
+    samples: (run) => run.result.latency.count,
+    samplesMin: CURVE_SAMPLES_MIN,
+    points: ({ result }) =>
+      result.curve.map((at) => [beyond(at.fraction), Math.max(1, at.latencyUs)]),
+    x: logAxis({ least: 1, most: 1e4 }, "fraction of the calls that took at most", percent),
+    y: (all) => latencyAxis(all, "latency"),
+  };
 }
 
-function timelinePlot(summaries: readonly Summary[], classes: Classes): string {
-  const { shown, lacking } = drawable(summaries, (run) => run.result.timeline.length, 2);
-  if (shown.length === 0) return "";
-  const lines = shown.map(({ target, typical }) =>
-    lineOf(
-      target,
-      classes,
-      over(typical.result.timeline, (point) => point.ratePerSecond),
-    ),
-  );
-  const unit = shown[0]!.typical.result.unit === "events" ? "puts" : "requests";
-  const y = linearAxis(most(lines), `${unit} a second`, compact);
-  return figure("Rate over time", svgPlot({ lines, x: secondsAxis(lines), y }), lacking);
+const TIMELINE = { samples: (run: RunRecord) => run.result.timeline.length, samplesMin: 2 };
+
+function rateOverTime(unit: string): RunPlot {
+  return {
+    ...TIMELINE,
+    caption: "Rate over time",
+    points: ({ result }) => over(result.timeline, rateAt),
+    y: (all) => linearAxis(Math.max(...all), `${unit} a second`, compact),
+  };
 }
 
-function coursePlot(summaries: readonly Summary[], classes: Classes): string {
-  const { shown, lacking } = drawable(summaries, (run) => run.result.timeline.length, 2);
-  const lines = shown.map(({ target, typical }) => {
-    const answered = typical.result.timeline.filter(({ ratePerSecond }) => ratePerSecond > 0);
-    const points = over(answered, ({ p99Us }) => Math.max(1, p99Us));
-    return lineOf(target, classes, points);
-  });
-  const all = lines.flatMap(({ points }) => points.map(([, us]) => us));
-  if (all.length === 0) return "";
-  const bounds = { least: Math.min(...all), most: Math.max(...all) };
-  const y = logAxis(bounds, "p99 (logarithmic)", formatLatency);
-  return figure("Latency over time", svgPlot({ lines, x: secondsAxis(lines), y }), lacking);
+const LATENCY_OVER_TIME: RunPlot = {
+  ...TIMELINE,
+  caption: "Latency over time",
+  points: ({ result }) => over(result.timeline.filter(rateAt), p99At),
+  y: latencyAxis,
+};
+
+function usage(caption: string, unit: string, of: (point: UsagePoint) => number): RunPlot {
+  return {
+    caption,
+    samples: (run) => run.usage?.length ?? 0,
+    samplesMin: USAGE_POINTS_MIN,
+    points: (run) => run.usage!.map((point) => [point.atMs / 1000, of(point)]),
+    y: (all) => linearAxis(Math.max(...all), unit, compact),
+  };
 }
-
-/** Server usage is sampled twice a second; fewer points than this show no trend. */
-const USAGE_POINTS_MIN = 8;
-
-/** What the servers used over time, in runs that are long enough to show it. */
-function usagePlots(summaries: readonly Summary[], classes: Classes): string {
-  const { shown, lacking } = drawable(summaries, (run) => run.usage?.length ?? 0, USAGE_POINTS_MIN);
-  if (shown.length === 0) return "";
-  const pick = (of: (point: UsagePoint) => number) =>
-    shown.map(({ target, typical }) =>
-      lineOf(
-        target,
-        classes,
-        typical.usage!.map((point) => [point.atMs / 1000, of(point)] as const),
-      ),
-    );
-  const busy = pick(({ processors }) => processors);
-  const memory = pick(({ rssBytes }) => rssBytes / 2 ** 20);
-  const x = secondsAxis(busy);
-  const busyAxis = linearAxis(most(busy), "processors", compact);
-  const memoryAxis = linearAxis(most(memory), "MiB", compact);
-  return (
-    figure(
-      "CPU cores that the server keeps busy",
-      svgPlot({ lines: busy, x, y: busyAxis }),
-      lacking,
-    ) +
-    figure("Resident memory of the server", svgPlot({ lines: memory, x, y: memoryAxis }), lacking)
-  );
-}
-
-const SMALL_HEIGHT = 190;
 
 /**
  * For each target the rate and the p99 over time, all on one scale; what disturbed it stands behind
  * as bands, and a dashed line where the disturbing began.
  */
-function disturbedPlots(summaries: readonly Summary[], classes: Classes): string {
-  const shown = summaries.filter(({ typical }) => typical.result.timeline.length > 1);
-  const pick = (of: (point: TimelinePoint) => number) =>
-    shown.map(({ target, typical }) => lineOf(target, classes, over(typical.result.timeline, of)));
-  const rates = pick((point) => point.ratePerSecond);
-  const p99s = pick((point) => Math.max(1, point.p99Us));
-  if (rates.length === 0) return "";
-  const x = secondsAxis(rates);
-  const rateAxis = linearAxis(most(rates), "puts a second", compact);
-  const latencies = p99s.flatMap(({ points }) => points.map(([, us]) => us)).filter((us) => us > 1);
-  const bounds = { least: Math.min(...latencies), most: Math.max(...latencies) };
-  const latencyAxis = logAxis(bounds, "p99 (logarithmic)", formatLatency);
-  return shown
-    .map(({ target, typical }, i) => {
-      const bands = (typical.result.bands ?? []).map(({ fromMs, toMs }) => ({
-        from: fromMs / 1000,
-        to: toMs / 1000,
-      }));
-      const common = { x, bands, mark: typical.result.seconds, height: SMALL_HEIGHT };
-      const points = p99s[i]!.points.filter(([, us]) => us > 1);
-      return (
-        figure(`${target}: rate`, svgPlot({ ...common, lines: [rates[i]!], y: rateAxis })) +
-        figure(
-          `${target}: p99`,
-          svgPlot({ ...common, lines: [{ ...p99s[i]!, points }], y: latencyAxis }),
-        )
-      );
-    })
-    .join("");
+function disturbedPlots(report: Comparison, summaries: readonly Summary[]): string {
+  const shown = summaries
+    .filter(({ typical }) => typical.result.timeline.length > 1)
+    .map(({ target, typical: { result } }) => ({
+      result,
+      rate: lineOf(report, target, over(result.timeline, rateAt)),
+      p99: lineOf(
+        report,
+        target,
+        over(result.timeline, p99At).filter(([, us]) => us > 1),
+      ),
+    }));
+  if (shown.length === 0) return "";
+  const rates = shown.map(({ rate }) => rate);
+  const rateAxis = linearAxis(Math.max(...heightsOf(rates)), "puts a second", compact);
+  const p99Axis = latencyAxis(heightsOf(shown.map(({ p99 }) => p99)));
+  const plots = shown.flatMap(({ result, rate, p99 }) => {
+    const bands = (result.bands ?? []).map((at) => ({ from: at.fromMs / 1e3, to: at.toMs / 1e3 }));
+    const common = { x: secondsAxis(rates), bands, mark: result.seconds, height: SMALL_HEIGHT };
+    return [
+      figure(`${rate.label}: rate`, svgPlot({ ...common, lines: [rate], y: rateAxis })),
+      figure(`${p99.label}: p99`, svgPlot({ ...common, lines: [p99], y: p99Axis })),
+    ];
+  });
+  return plots.join("");
 }
 
-function lineOf(target: string, classes: Classes, points: Line["points"]): Line {
-  return { series: classes.get(target) ?? "", label: target, points };
-}
+const rateAt = (point: TimelinePoint): number => point.ratePerSecond;
+const p99At = (point: TimelinePoint): number => Math.max(1, point.p99Us);
 
-function over(
-  timeline: readonly TimelinePoint[],
-  of: (point: TimelinePoint) => number,
-): Line["points"] {
+function over(timeline: readonly TimelinePoint[], of: typeof rateAt): Line["points"] {
   const group = Math.ceil(timeline.length / POINTS_MAX);
   const points: [x: number, y: number][] = [];
   for (let i = 0; i < timeline.length; i += group) {
@@ -195,14 +162,11 @@ function over(
   return points;
 }
 
-/** More points than this are drawn as their means, or a line turns into an area. */
-const POINTS_MAX = 100;
-
-function most(lines: readonly Line[]): number {
-  return Math.max(...lines.flatMap(({ points }) => points.map(([, y]) => y)));
+function heightsOf(lines: readonly Line[]): number[] {
+  return lines.flatMap(({ points }) => points.map(([, y]) => y));
 }
 
-function secondsAxis(lines: readonly Line[]) {
+function secondsAxis(lines: readonly Line[]): Axis {
   const last = Math.max(...lines.flatMap(({ points }) => points.map(([x]) => x)));
   return linearAxis(last, "seconds", compact);
 }

@@ -1,29 +1,32 @@
-import type { Comparison, ReportedWorkload } from "../../compare/run-record.js";
-import { STEADY } from "../client-lines.js";
+import { type Comparison, type ReportedWorkload, STEADY } from "../../compare/run-record.js";
 import {
   escapeHtml,
-  formatBytes,
   formatFinding,
   formatInterval,
-  formatLatency,
   formatNumber,
   formatPercent,
   formatRate,
   formatRatio,
 } from "../format.js";
-import { type Summary, summarize } from "../summary.js";
+import * as q from "../quantities.js";
+import { type Column, type Summary, shown, summarize } from "../summary.js";
 import { bars } from "./bars.js";
-import { CURVE_SAMPLES_MIN } from "./curve-samples.js";
-import { legend } from "./series.js";
+import { plainTable } from "./figure-table.js";
+import { familiesOf, type Part } from "./parts.js";
+import { legend, seriesOf } from "./series.js";
 import { anchorOf, words } from "./words.js";
-import { workloadPlots } from "./workload-plots.js";
+import { CURVE_SAMPLES_MIN, workloadPlots } from "./workload-plots.js";
+
+/** A part for each family of workloads. */
+export function workloadSections(report: Comparison): Part[] {
+  return familiesOf(report).map(({ heading, workloads }) => ({
+    heading,
+    content: workloads.map((workload) => workloadSection(report, workload)).join(""),
+  }));
+}
 
 /** One workload: bars of rates, plots, and every figure in a table that can be opened. */
-export function workloadSection(
-  comparison: Comparison,
-  workload: ReportedWorkload,
-  classes: ReadonlyMap<string, string>,
-): string {
+function workloadSection(comparison: Comparison, workload: ReportedWorkload): string {
   const summaries = comparison.targets
     .map(({ name }) => summarize(comparison, workload.name, name))
     .filter((summary) => summary !== undefined);
@@ -41,12 +44,12 @@ export function workloadSection(
         summary.ratio === undefined || isReference(comparison, summary)
           ? ""
           : formatFinding(summary.ratio),
-      series: classes.get(summary.target) ?? "",
+      series: seriesOf(comparison, summary.target),
     })),
   );
-  const plots = workloadPlots(summaries, classes, { isSteady: workload.family === STEADY });
-  const shown = summaries.map(({ target }) => target);
-  const drawn = plots === "" ? "" : `${plots}${legend(classes, shown)}`;
+  const plots = workloadPlots(comparison, summaries, { isSteady: workload.family === STEADY });
+  const names = summaries.map(({ target }) => target);
+  const drawn = plots === "" ? "" : `${plots}${legend(comparison, names)}`;
   return `${open}${rates}${drawn}${details(summaries)}</section>`;
 }
 
@@ -57,28 +60,26 @@ function isReference({ targets }: Comparison, { target }: Summary): boolean {
 function barText(summary: Summary): string {
   const rate = formatRate(summary.ratePerSecond, summary.unit);
   const isSingle = summary.typical.result.latency.count < CURVE_SAMPLES_MIN;
-  return isSingle ? `${formatLatency(summary.p50Us)}, ${rate}` : rate;
+  return isSingle ? `${shown(q.P50)(summary)}, ${rate}` : rate;
 }
-
-type Column = readonly [name: string, cell: (summary: Summary) => string];
 
 const COLUMNS: readonly Column[] = [
   ["rate", (s) => formatRate(s.ratePerSecond, s.unit)],
   ["spread", (s) => formatPercent(s.spread)],
   ["to the reference", (s) => formatRatio(s.ratio?.value)],
   ["its interval", (s) => formatInterval(s.ratio)],
-  ["p50", (s) => formatLatency(s.p50Us)],
-  ["p99", (s) => formatLatency(s.p99Us)],
-  ["p99.9", (s) => formatLatency(s.p999Us)],
-  ["server CPU s", (s) => formatNumber(s.cpuSeconds)],
-  ["CPU us each", (s) => formatNumber(s.cpuUsPerOperation)],
-  ["leader's CPU us each", (s) => formatNumber(s.leaderCpuUsPerOperation)],
-  ["client CPU s", (s) => formatNumber(s.generatorCpuSeconds)],
-  ["resident memory", (s) => formatBytes(s.rssBytes)],
-  ["leader's memory", (s) => formatBytes(s.leaderRssBytes)],
-  ["store on disk", (s) => formatBytes(s.storeBytes)],
-  ["disk with log", (s) => formatBytes(s.diskBytes)],
-  ["write amplification", (s) => formatNumber(s.writeAmplification)],
+  ["p50", shown(q.P50)],
+  ["p99", shown(q.P99)],
+  ["p99.9", shown(q.P999)],
+  ["server CPU s", shown(q.number((run) => run.cpuSeconds))],
+  ["CPU us each", shown(q.number(q.CPU.of))],
+  ["leader's CPU us each", shown(q.number(q.cpuEach((run) => run.leaderCpuSeconds).of))],
+  ["client CPU s", shown(q.GENERATOR_CPU)],
+  ["resident memory", shown(q.RSS)],
+  ["leader's memory", shown(q.bytes((run) => run.leaderRssBytes))],
+  ["store on disk", shown(q.STORE)],
+  ["disk with log", shown(q.DISK)],
+  ["write amplification", shown(q.WRITTEN)],
 ];
 
 /** Every figure; columns that say nothing for any target are left out. */
@@ -90,11 +91,7 @@ function details(summaries: readonly Summary[]): string {
     ["errors", (s) => String(s.errors)],
   ];
   const telling = columns.filter(([, cell]) => summaries.some((summary) => cell(summary) !== "-"));
-  const head = telling.map(([name]) => `<th scope="col">${escapeHtml(name)}</th>`).join("");
-  const rows = summaries.map((summary) => {
-    const cells = telling.map(([, cell]) => `<td>${escapeHtml(cell(summary))}</td>`).join("");
-    return `<tr><th scope="row">${escapeHtml(summary.target)}</th>${cells}</tr>`;
-  });
-  const table = `<table><thead><tr><th>server</th>${head}</tr></thead><tbody>${rows.join("")}</tbody></table>`;
-  return `<details><summary>All figures</summary><div class="scroll">${table}</div></details>`;
+  const rows = summaries.map((one) => [one.target, ...telling.map(([, cell]) => cell(one))]);
+  const table = plainTable([["server", ...telling.map(([head]) => head)], ...rows]);
+  return `<details><summary>All figures</summary>${table}</details>`;
 }

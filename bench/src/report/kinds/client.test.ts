@@ -1,14 +1,12 @@
 import { expect, it } from "vitest";
-import { recordsOf, reportedRows } from "../compare/run-parts.js";
-import type { Comparison } from "../compare/run-record.js";
-import type { Row } from "../compare/settings.js";
-import type { ClientReport } from "../kubernetes/client-process.js";
-import { clientResult } from "../kubernetes/client-result.js";
-import { CLIENT_PHASES } from "../kubernetes/phases.js";
-import { STEADY } from "./client-lines.js";
-import { largeLines } from "./large-lines.js";
-import { renderHtml } from "./page/html-page.js";
-import { readmeText } from "./readme-text.js";
+import { recordsOf, reportedRows } from "../../compare/run-parts.js";
+import type { Comparison } from "../../compare/run-record.js";
+import { STEADY } from "../../compare/run-record.js";
+import type { Row } from "../../compare/settings.js";
+import type { ClientReport } from "../../kubernetes/client-process.js";
+import { clientResult } from "../../kubernetes/client-result.js";
+import { CLIENT_PHASES } from "../../kubernetes/phases.js";
+import { renderHtml, renderMarkdown, renderText } from "../render.js";
 
 const PHASES = CLIENT_PHASES.filter(({ name }) => ["update-watched", "steady"].includes(name));
 const ROWS = PHASES.map(({ name, parts }): Row => {
@@ -62,7 +60,9 @@ const report: Comparison = {
 };
 
 it("has a line for each figure that was measured, with those of the parts", () => {
-  const lines = largeLines(report).map(({ label, cells }) => [label, cells[0]!.text]);
+  const lines = [...renderText(report, undefined).matchAll(/│ (.*?) +│ +(.*) │/g)].map((row) =>
+    row.slice(1),
+  );
   expect(Object.fromEntries(lines)).toMatchObject({
     "update-watched: time": "2 s",
     "update-watched: rate": "1.5/s",
@@ -88,9 +88,10 @@ it("has a line for each figure that was measured, with those of the parts", () =
 });
 
 it("makes a short table for the docs", () => {
-  const text = readmeText([report]);
+  const text = renderMarkdown([report]);
   expect(text).toContain("etcd's own Go client: 3 pods. One round");
   expect(text).toContain("| update-watched: rate | 1.5/s |");
+  expect(text).toContain("| update-watched: CPU time per call | 100 ms |");
   expect(text).not.toMatch(/update-watched: p50|: client/);
 });
 

@@ -1,0 +1,28 @@
+import type { Comparison } from "../compare/run-record.js";
+import type { Figure } from "./figure-cells.js";
+import type { Part } from "./page/parts.js";
+
+/** How one kind of report is shown. Warnings and errors are added for every kind alike. */
+export interface Kind {
+  /** The page's title. */
+  readonly title: string;
+  /** Paragraphs for a terminal. @param width characters of a line, where that is known */
+  screen(report: Comparison, width: number | undefined): string[];
+  /** Paragraphs for a Markdown page. */
+  markdown(report: Comparison): string[];
+  page(report: Comparison): Part[];
+  /** Replaces what the page's introduction says of servers that take turns. */
+  readonly method?: Partial<Method>;
+  /** Its servers and workloads may be measured in separate runs, which then make one report. */
+  readonly isMeasuredInParts?: true;
+  /** The rows that `--chart` draws. */
+  readonly charted?: readonly Figure[];
+}
+
+export interface Method {
+  /** What shared the machine, as a sentence. */
+  readonly setup: string;
+  /** What followed what within a round. */
+  readonly order: string;
+  readonly hasWhiskers: boolean;
+}

@@ -1,0 +1,30 @@
+import { BenchError } from "../bench-error.js";
+import type { Comparison } from "../compare/run-record.js";
+import type { Kind } from "./kind.js";
+import { ADVISE } from "./kinds/advise.js";
+import { CLIENT } from "./kinds/client.js";
+import { COMPARE } from "./kinds/compare.js";
+import { ENGINES } from "./kinds/engines.js";
+import { GROWTH } from "./kinds/growth.js";
+import { LARGE } from "./kinds/large.js";
+import { STORE_OF_OBJECTS } from "./kinds/store.js";
+
+/** Every kind of report, by the name that saved reports have. */
+const KINDS = {
+  compare: COMPARE,
+  growth: GROWTH,
+  large: LARGE,
+  kubernetes: STORE_OF_OBJECTS,
+  "kubernetes-load": CLIENT,
+  advise: ADVISE,
+  engines: ENGINES,
+};
+
+export type ReportKind = keyof typeof KINDS;
+
+/** @throws BenchError "USAGE" for a kind of a later release */
+export function kindOf({ kind = "compare" }: Comparison): Kind {
+  if (Object.hasOwn(KINDS, kind)) return KINDS[kind as ReportKind];
+  const remedy = "use the release that wrote it";
+  throw new BenchError("USAGE", `this bench can't show a report of the kind ${kind}: ${remedy}`);
+}

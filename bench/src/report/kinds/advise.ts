@@ -1,0 +1,53 @@
+import { type Advice, adviceOf } from "../../advise/advice.js";
+import { adviceHeading, adviceText } from "../../advise/advice-text.js";
+import { provenance, ratioNote } from "../conditions.js";
+import { figureScreen, withDetails } from "../figure-screen.js";
+import { escapeHtml } from "../format.js";
+import type { Kind } from "../kind.js";
+import { markdownTable } from "../markdown.js";
+import { figureTable } from "../page/figure-table.js";
+import type { Part } from "../page/parts.js";
+import { workloadSections } from "../page/workload-section.js";
+import { wrap } from "../terminal.js";
+
+/** The report of `advise`: for each size of cluster a table and the advice. */
+export const ADVISE: Kind = {
+  title: "Kvorum: which engine to take",
+  screen: (report, width) => [
+    adviceOf(report)
+      .map((advice) => screenOf(advice, width))
+      .join("\n\n"),
+  ],
+  markdown: (report) =>
+    adviceOf(report).flatMap((advice) => [
+      `**${adviceHeading(advice)}** ${ratioNote(advice.comparison)} ${provenance(report)}`,
+      markdownTable(report, withDetails(advice.lines, ": ")),
+      adviceText(advice)
+        .map(([lead, text]) => (lead === "Flag:" ? `- ${lead} \`${text}\`` : `- ${lead} ${text}`))
+        .join("\n"),
+    ]),
+  page: (report) => [...adviceOf(report).map(partOf), ...workloadSections(report)],
+};
+
+function screenOf(advice: Advice, width: number | undefined): string {
+  const { comparison, lines, scores } = advice;
+  return [
+    wrap(adviceHeading(advice), { width }),
+    "",
+    ...(lines.length === 0 ? [] : [figureScreen(comparison, lines, { width, scores }), ""]),
+    ...adviceText(advice).map(([lead, text]) =>
+      // A flag must stay on one line to be pasted.
+      lead === "Flag:" ? lead.padEnd(8) + text : wrap(text, { lead: lead.padEnd(8), width }),
+    ),
+  ].join("\n");
+}
+
+function partOf(advice: Advice): Part {
+  const said = adviceText(advice).map(
+    ([lead, text]) => `<p><strong>${lead}</strong> ${escapeHtml(text)}</p>`,
+  );
+  return {
+    heading: advice.members === 1 ? "Advice" : `Advice for ${advice.members} members`,
+    content: said.join("") + figureTable(advice.comparison, withDetails(advice.lines)),
+  };
+}

@@ -1,0 +1,113 @@
+import type { Comparison } from "../../compare/run-record.js";
+import { isOpenLoop, provenance, ratioNote } from "../conditions.js";
+import { engineSummary } from "../engine-summary.js";
+import { type Figure, type FigureRow, figureLine, figuresOf, hasValues } from "../figure-cells.js";
+import { formatPercent, formatWhole } from "../format.js";
+import type { Kind } from "../kind.js";
+import { behindText, markdownTable, roundsText } from "../markdown.js";
+import { glance } from "../page/glance.js";
+import { workloadSections } from "../page/workload-section.js";
+import { CPU, P50, P99, BARE_RATE as RATE, RSS } from "../quantities.js";
+import { hitRatios } from "../summary.js";
+import { renderTable } from "../table.js";
+import { wrap } from "../terminal.js";
+
+/** The report of `compare`. The manual gets only the rows that are listed below. */
+export const COMPARE: Kind = {
+  title: "Kvorum: engines side by side",
+  screen: (report, width) => [
+    renderTable(report, width),
+    wrap(ratioNote(report), { width }),
+    ...engineSummary(report, width),
+  ],
+  markdown(report) {
+    if (isOpenLoop(report)) {
+      const rate = formatWhole(/[\d.]+/.exec(String(report.options.loop)));
+      return section(report, `Latency at ${rate} requests a second, in an open loop`, LATENCIES);
+    }
+    return Object.entries({
+      "Requests (or events) a second of one member": ONE_MEMBER,
+      "Three members on that machine, all beside the load generator": THREE_MEMBERS,
+    })
+      .filter(([, rows]) =>
+        rows.some((row) => report.runs.some((r) => r.workload === row.workload)),
+      )
+      .flatMap(([opening, rows]) => section(report, opening, rows));
+  },
+  page: (report) => [glance(report), ...workloadSections(report)],
+  charted: figuresOf([
+    ["put", "put", RATE],
+    ["range", "cached read", RATE],
+    ["range-uncached", "engine read", RATE],
+    ["put-alone", "put, one client", RATE],
+  ]),
+};
+
+const ONE_MEMBER = figuresOf([
+  ["put", "put", RATE],
+  ["range", "cached read of one key", RATE],
+  ["range-uncached", "engine read of one key", RATE],
+  ["range-serializable", "cached read, serializable", RATE],
+  ["mixed", "20 % put, 80 % cached read", RATE],
+  ["txn-put", "txn: compare and put", RATE],
+  ["put-alone", "one client: put", RATE],
+  ["range-alone", "one client: cached read", RATE],
+  ["range-100k", "range of 100,000 keys", RATE],
+  ["watch-1k", "watch: 1,000 watchers, 100 streams", RATE],
+  ["watch-10k", "watch: 10,000 watchers, 10 streams", RATE],
+  ["watch-10k", "answer of a put that 10,000 watch, p50", P50],
+  ["kubernetes", "Kubernetes-like mix", RATE],
+  ...[..."abcdef"].map((x): FigureRow => [`ycsb-${x}`, `YCSB ${x.toUpperCase()}`, RATE]),
+  ["put", "server CPU of a put", CPU],
+  ["put", "resident memory after puts", RSS],
+]);
+
+const THREE_MEMBERS = figuresOf([
+  ["put@3-leader", "put at the leader", RATE],
+  ["put@3-follower", "put at a follower", RATE],
+  ["range@3-leader", "cached read at the leader", RATE],
+  ["range@3-follower", "cached read at a follower", RATE],
+  ["range-uncached@3-leader", "engine read at the leader", RATE],
+  ["range-uncached@3-follower", "engine read at a follower", RATE],
+  ["mixed@3-leader", "20 % put, 80 % cached read at the leader", RATE],
+  ["txn-put@3-leader", "txn: compare and put at the leader", RATE],
+  ["put-alone@3-leader", "one client: put at the leader", RATE],
+  ["watch-1k@3-leader", "watch: 1,000 watchers at the leader", RATE],
+  ["put@3-leader", "CPU of all members for a put", CPU],
+  ["put@3-leader", "resident memory of all members after puts", RSS],
+]);
+
+/** The rows of a run with `--rate`. A closed loop has none, since its latency is mostly queueing. */
+const LATENCIES = Object.entries({
+  put: "put",
+  range: "cached read of one key",
+  "range-uncached": "engine read of one key",
+  "put@3-leader": "put at the leader of three members",
+}).flatMap(([workload, label]) => [
+  { workload, label: `${label}, p50`, ...P50 },
+  { workload, label: `${label}, p99`, ...P99 },
+]);
+
+function section(report: Comparison, opening: string, figures: readonly Figure[]): string[] {
+  const { options } = report;
+  const tls = options.transport === "TLS" ? "TLS, " : "";
+  const lines = figures
+    .map((figure) => figureLine(report, { ...figure, label: withHitRatio(report, figure) }))
+    .filter(hasValues);
+  return [
+    `${opening}. ${roundsText(report)}, ${options.secondsPerRun} s each; ${tls}` +
+      `${options.keyBytes}-byte keys, ${options.valueBytes}-byte values, ` +
+      `${formatWhole(options.keys)} keys, ${options.connections} connections with ` +
+      `${options.streamsPerConnection} streams each. ${ratioNote(report)} ${provenance(report)}`,
+    markdownTable(report, lines, "work"),
+    ...behindText(lines),
+  ];
+}
+
+/** The label of a rate, with the engines' cache hit ratios where they were measured. */
+function withHitRatio(report: Comparison, { label, workload, isLessBetter }: Figure): string {
+  const ratios = hitRatios(report, workload);
+  if (ratios.length === 0 || isLessBetter !== false) return label;
+  const bounds = new Set([Math.min(...ratios), Math.max(...ratios)].map(formatPercent));
+  return `${label} (${[...bounds].join(" to ")} cache hits)`;
+}

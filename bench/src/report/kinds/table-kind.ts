@@ -1,0 +1,50 @@
+import type { Comparison } from "../../compare/run-record.js";
+import { ratioNote } from "../conditions.js";
+import { type Figure, figureLine, withRatio } from "../figure-cells.js";
+import { formatWhole } from "../format.js";
+import type { Kind } from "../kind.js";
+import { behindText, markdownTable } from "../markdown.js";
+import { figureTable } from "../page/figure-table.js";
+import { workloadSections } from "../page/workload-section.js";
+import { bordered, wrap } from "../terminal.js";
+
+interface TableKind extends Omit<Kind, "screen" | "markdown" | "page"> {
+  /** Those of workloads that did not run are left out. */
+  figures(report: Comparison): readonly Figure[];
+  /** Fewer rows, for the manual. Default: all. */
+  readonly headlines?: (report: Comparison) => readonly Figure[];
+  /** The paragraph above the table in the manual. */
+  opening(report: Comparison): string;
+  /** How to read the table on the page. */
+  readonly note: string;
+}
+
+/** A kind of report that is one table, with a row for each figure and a column for each server. */
+export function tableKind(kind: TableKind): Kind {
+  const { figures, headlines = figures, opening, note } = kind;
+  const linesOf = (report: Comparison, chosen = figures) =>
+    chosen(report)
+      .filter(({ workload }) => report.workloads.some(({ name }) => name === workload))
+      .map((figure) => figureLine(report, figure));
+  return {
+    ...kind,
+    screen(report, width) {
+      const { options, targets } = report;
+      const head = [
+        `${options.data ?? `${options.keys} keys`}`,
+        ...targets.map(({ name }) => name),
+      ];
+      const rows = linesOf(report).map(({ label, cells }) => [label, ...cells.map(withRatio)]);
+      return [bordered([head, ...rows]), wrap(ratioNote(report), { width })];
+    },
+    markdown(report) {
+      const lines = linesOf(report, headlines);
+      return [opening(report), markdownTable(report, lines), ...behindText(lines)];
+    },
+    page(report) {
+      const heading = `${report.options.data ?? `${formatWhole(report.options.keys)} keys`}`;
+      const content = figureTable(report, linesOf(report), note);
+      return [{ heading, content }, ...workloadSections(report)];
+    },
+  };
+}

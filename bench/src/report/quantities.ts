@@ -1,0 +1,62 @@
+import type { RunRecord } from "../compare/run-record.js";
+import type { LatencySummary } from "../load/latency-histogram.js";
+import { formatBytes, formatLatency, formatNumber, formatRatio } from "./format.js";
+
+/** Something that a run measured: how to read it from the run, and how to show it. */
+export interface Quantity {
+  /** Undefined where the run did not measure it. */
+  readonly of: (run: RunRecord) => number | undefined;
+  readonly format: (value: number) => string;
+  /** False where more is better; less is, unless given. */
+  readonly isLessBetter?: boolean;
+  /** It is a ratio already, so comparing it with another server's says nothing. */
+  readonly isShare?: true;
+}
+
+/** A function of the run, or the name of one of its further figures. */
+type Source = Quantity["of"] | string;
+
+function unit(format: Quantity["format"], traits: Partial<Quantity> = {}) {
+  return (source: Source): Quantity => ({
+    of: typeof source === "string" ? (run) => run.result.figures[source] : source,
+    format,
+    ...traits,
+  });
+}
+
+export const number = unit(formatNumber);
+export const bytes = unit(formatBytes);
+export const microseconds = unit(formatLatency);
+export const milliseconds = unit((ms) => formatLatency(ms * 1000));
+export const perSecond = unit((rate) => `${formatNumber(rate)}/s`, { isLessBetter: false });
+export const percent = unit((share) => `${formatNumber(share * 100)} %`);
+export const times = unit(formatRatio, { isShare: true });
+
+function latency(name: keyof LatencySummary): Quantity {
+  return microseconds(({ result }) =>
+    result.latency.count === 0 ? undefined : result.latency[name],
+  );
+}
+
+/** CPU time for each thing counted. It covers the warm-up, and so does the total. */
+export function cpuEach(secondsOf: Quantity["of"]): Quantity {
+  return microseconds((run) => ((secondsOf(run) ?? Number.NaN) * 1e6) / run.result.total);
+}
+
+export const RATE = perSecond((run) => run.result.ratePerSecond);
+/** For a table that names the unit elsewhere. */
+export const BARE_RATE: Quantity = { ...RATE, format: formatNumber };
+export const TIME = microseconds((run) => run.result.seconds * 1e6);
+export const P50 = latency("p50Us");
+export const P99 = latency("p99Us");
+export const P999 = latency("p999Us");
+export const LONGEST = latency("maxUs");
+export const CPU = cpuEach((run) => run.cpuSeconds);
+export const GENERATOR_CPU = number((run) => run.generatorCpuSeconds);
+export const RSS = bytes((run) => run.rssBytes);
+/** The record has 0 where the system does not tell. */
+export const PEAK_MEMORY = bytes((run) => run.anonymousPeakBytes || undefined);
+export const DISK = bytes((run) => run.diskBytes);
+export const STORE = bytes((run) => run.storeBytes);
+export const WRITTEN = number((run) => run.writeAmplification);
+export const RATE_SHARE: Quantity = { ...percent("rateShare"), isLessBetter: false, isShare: true };
