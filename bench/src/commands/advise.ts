@@ -1,71 +1,64 @@
 import { existsSync, statSync } from "node:fs";
-import { tmpdir } from "node:os";
 import { resolve } from "node:path";
 import { type AdviceData, compresses, generatedData, snapshotData } from "../advise/advice-data.js";
 import { adviceSetting, type Script } from "../advise/advice-script.js";
 import { PREFERENCES } from "../advise/measures.js";
 import { BenchError } from "../bench-error.js";
-import { runComparison } from "../compare/run-comparison.js";
 import { parseMembers } from "../compare/settings.js";
 import type { Target } from "../compare/target.js";
 import { shortName } from "../report/format.js";
-import { checkLoad, report, withProgress } from "./compare.js";
+import type { CommandLine } from "./command-line.js";
 import { checkDisk, memberBytesOf } from "./disk-space.js";
-import { loadOptions, numbered, optionalTarget, roundsOf, targetsOf } from "./flag-values.js";
-import type { CommandLine, Flags } from "./flags.js";
+import {
+  loadOptions,
+  numbered,
+  optionalTarget,
+  roundsOf,
+  scratchOf,
+  targetsOf,
+} from "./flag-values.js";
+import type { Flags } from "./flags.js";
 import { interleaved } from "./interleaving.js";
-import { type ReportPaths, reportPaths } from "./output-paths.js";
+import { measureAndReport } from "./measure.js";
 import { warn } from "./warn.js";
 
-/** Five rounds halve the interval of three. More and shorter ones lose the time to their starts. */
-const QUICK = {
-  rounds: 5,
-  seconds: 0.6,
-  warmupSeconds: 0.15,
-  keyCount: 25_000,
-  overwrites: 25_000,
-};
-const FULL = { rounds: 5, seconds: 2, warmupSeconds: 0.5, keyCount: 100_000, overwrites: 100_000 };
+const OVERWRITES = { quick: 25_000, full: 100_000 };
 /** Large values get fewer overwrites, so that these stay below this many bytes for each of the above. */
 const OVERWRITE_BYTES = 1_000;
 /** Large values get a lower steady rate, which every engine and disk should keep up with. */
 const STEADY = { rate: 1_000, bytesPerSecond: 10e6 };
 
 /** Measures engines and says which to take; returns the exit code. @throws BenchError */
-export async function advise({ flags, text }: CommandLine): Promise<number> {
-  const paths = reportPaths(flags, "bench-advice");
-  const plan = flags.quick ? QUICK : FULL;
+export async function advise(line: CommandLine): Promise<number> {
+  const { flags } = line;
   const prefer = preferenceOf(flags);
-  const members = parseMembers(flags.members ?? "1");
-  const rounds = roundsOf(flags, plan.rounds);
-  const { seconds, warmupSeconds, keyCount } = plan;
-  const asked = checkLoad(loadOptions(flags, { seconds, warmupSeconds, keyCount }));
+  const members = parseMembers(flags.members!);
+  const rounds = roundsOf(flags);
+  const asked = loadOptions(flags);
   const named = await enginesOf(flags);
   const { snapshot } = flags;
-  if (snapshot !== undefined) refuseOverwriting(snapshot, paths);
+  if (snapshot !== undefined) refuseOverwriting(snapshot, flags);
   const data =
     snapshot === undefined ? generatedData(asked) : await snapshotData(snapshot, asked.seed);
   const putBytes = data.shape.keyBytes + data.shape.valueBytes;
   const script: Script = {
     fills: snapshot === undefined,
-    overwrites: Math.ceil(plan.overwrites * Math.min(1, OVERWRITE_BYTES / putBytes)),
+    overwrites: Math.ceil(
+      OVERWRITES[flags.quick ? "quick" : "full"] * Math.min(1, OVERWRITE_BYTES / putBytes),
+    ),
     steadyRate:
       asked.ratePerSecond ?? Math.ceil(Math.min(STEADY.rate, STEADY.bytesPerSecond / putBytes)),
   };
   const load = { ...asked, ...data.shape, ratePerSecond: undefined };
-  const scratchDir = flags["scratch-dir"];
-  const directory = scratchDir ?? tmpdir();
+  const directory = scratchOf(flags);
   const { storeBytes } = data;
   // The snapshot's private copy takes as much as a store.
   await checkDisk(directory, storeBytes + Math.max(...members) * memberBytesOf(load, storeBytes));
   const targets = compresses(data, warn) ? await withCompressed(named) : named;
   const settings = members.map((count) => adviceSetting(count, script));
-  const comparison = await withProgress(runComparison, {
+  return measureAndReport(line, {
     kind: "advise",
-    command: text,
     load,
-    rounds,
-    scratchDir,
     targets,
     settings: await interleaved(settings, { directory, servers: targets.length, load, storeBytes }),
     data: data.dataset,
@@ -73,7 +66,6 @@ export async function advise({ flags, text }: CommandLine): Promise<number> {
     watchesMemory: true,
     // One failure rules an engine out of the advice, so its other rounds would be lost time.
     dropsFailed: true,
-    isSecure: flags.tls ?? false,
     moreArgs: limitArgs(data),
     described: {
       data: data.description,
@@ -91,7 +83,6 @@ export async function advise({ flags, text }: CommandLine): Promise<number> {
       transport: flags.tls ? "TLS" : "plain text",
     },
   });
-  return report(comparison, paths);
 }
 
 function preferenceOf({ prefer }: Flags): string | undefined {
@@ -130,12 +121,12 @@ async function withCompressed(targets: readonly Target[]): Promise<Target[]> {
 }
 
 /** The snapshot is only read, even if a slip names it as a report. @throws BenchError "USAGE" */
-function refuseOverwriting(snapshot: string, paths: ReportPaths): void {
+function refuseOverwriting(snapshot: string, { json, html }: Flags): void {
   const identity = (path: string): string => {
     const found = existsSync(path) ? statSync(path) : undefined;
     return found === undefined ? resolve(path) : `${found.dev} ${found.ino}`;
   };
-  for (const [flag, path] of Object.entries(paths)) {
+  for (const [flag, path] of Object.entries({ json: json!, html: html! })) {
     if (identity(path) !== identity(snapshot)) continue;
     throw new BenchError("USAGE", `--${flag} ${path} is the snapshot: name another file`);
   }

@@ -1,9 +1,10 @@
 import { readFileSync } from "node:fs";
+import { tmpdir } from "node:os";
 import { BackendError, ENGINE_NAMES, isEngineName, shownBackend } from "@kvorum/backends";
 import { decodePem } from "@kvorum/base";
 import { BenchError } from "../bench-error.js";
 import { findEtcds, kvorumTarget, type Target } from "../compare/target.js";
-import { DEFAULT_LOAD, type LoadOptions } from "../load/load-options.js";
+import { checkLoadOptions, DEFAULT_LOAD, type LoadOptions } from "../load/load-options.js";
 import type { TlsOptions } from "../wire/transport.js";
 import type { Flags } from "./flags.js";
 import { warn } from "./warn.js";
@@ -60,54 +61,50 @@ async function namedTarget(engine: string, i: number, all: readonly string[]): P
   }
 }
 
-/** So short that all of a quick comparison ends within a few minutes. */
-const QUICK_LOAD = { ...DEFAULT_LOAD, warmupSeconds: 0.3, seconds: 0.7, keyCount: 10_000 };
-
-export type Defaults = Pick<LoadOptions, "seconds" | "warmupSeconds" | "keyCount">;
-
 /** A load that knows no endpoints yet. */
 export type OpenEnded = Omit<LoadOptions, "endpoints">;
 
-/** @param defaults where they differ from those of a comparison */
-export function loadOptions(flags: Flags, defaults: Partial<Defaults> = {}): OpenEnded {
-  const base = { ...(flags.quick ? QUICK_LOAD : DEFAULT_LOAD), ...defaults };
-  return {
-    tls: undefined,
-    connections: numberOf("connections", flags.connections, base.connections),
-    streams: numberOf("streams", flags.streams, base.streams),
-    ratePerSecond: flags.rate === undefined ? undefined : numberOf("rate", flags.rate, 0),
-    warmupSeconds: numberOf("warmup", flags.warmup, base.warmupSeconds),
-    seconds: numberOf("seconds", flags.seconds, base.seconds),
-    keyCount: numberOf("keys", flags.keys, base.keyCount),
-    keyBytes: numberOf("key-size", flags["key-size"], base.keyBytes),
-    valueBytes: numberOf("value-size", flags["value-size"], base.valueBytes),
-    entropy: numberOf("entropy", flags.entropy, base.entropy),
-    isSequential: flags.sequential ?? base.isSequential,
-    seed: numberOf("seed", flags.seed, base.seed),
-    processes: numberOf("processes", flags.processes, base.processes),
-  };
+/** @throws BenchError "USAGE" */
+export function loadOptions(flags: Flags): OpenEnded {
+  const load = { ...DEFAULT_LOAD, isSequential: flags.sequential ?? false };
+  for (const [flag, option] of LOAD_FLAGS) load[option] = numberOf(flags, flag) ?? load[option];
+  return checkLoad({ ...load, ratePerSecond: numberOf(flags, "rate") });
+}
+
+const LOAD_FLAGS = [
+  ["connections", "connections"],
+  ["streams", "streams"],
+  ["warmup", "warmupSeconds"],
+  ["seconds", "seconds"],
+  ["keys", "keyCount"],
+  ["key-size", "keyBytes"],
+  ["value-size", "valueBytes"],
+  ["entropy", "entropy"],
+  ["seed", "seed"],
+  ["processes", "processes"],
+] as const;
+
+/** Checks the load's options before any server is started. @throws BenchError "USAGE" */
+export function checkLoad(load: OpenEnded): OpenEnded {
+  checkLoadOptions({ ...load, endpoints: ["to be started"] });
+  return load;
 }
 
 /** @throws BenchError "USAGE" */
-export function numberOf(name: string, text: string | undefined, fallback: number): number {
-  if (text === undefined) return fallback;
-  const value = Number(text);
-  if (text.trim() === "" || Number.isNaN(value)) {
-    throw new BenchError("USAGE", `--${name} ${JSON.stringify(text)} is no number`);
-  }
-  return value;
+export function numberOf(flags: Flags, name: keyof Flags): number | undefined {
+  return flags[name] === undefined ? undefined : parseNumber(name, String(flags[name]));
 }
 
-const BYTE_UNITS: Readonly<Record<string, number>> = {
-  MB: 1e6,
-  GB: 1e9,
-  MiB: 2 ** 20,
-  GiB: 2 ** 30,
-};
+function parseNumber(name: keyof Flags, text: string): number {
+  if (text.trim() !== "" && !Number.isNaN(Number(text))) return Number(text);
+  throw new BenchError("USAGE", `--${name} ${JSON.stringify(text)} is no number`);
+}
+
+const BYTE_UNITS: Record<string, number> = { MB: 1e6, GB: 1e9, MiB: 2 ** 20, GiB: 2 ** 30 };
 
 /** "20GB". @throws BenchError "USAGE" */
-export function bytesOf(name: string, text: string | undefined, fallback: number): number {
-  if (text === undefined) return fallback;
+export function bytesOf(flags: Flags, name: keyof Flags): number {
+  const text = String(flags[name]);
   const [, number, unit] = /^(\d+(?:\.\d+)?) ?([MG]i?B)$/.exec(text) ?? [];
   const bytes = Number(number) * (BYTE_UNITS[unit ?? ""] ?? 0);
   if (bytes > 0) return bytes;
@@ -118,22 +115,22 @@ export function bytesOf(name: string, text: string | undefined, fallback: number
 }
 
 /** Whole numbers from 1 that grow. @throws BenchError "USAGE" */
-export function numbersOf(
-  name: string,
-  text: string | undefined,
-  fallback: readonly number[],
-): readonly number[] {
-  if (text === undefined) return fallback;
-  const values = text.split(",").map((part) => numberOf(name, part, 0));
+export function numbersOf(flags: Flags, name: keyof Flags): readonly number[] {
+  const text = String(flags[name]);
+  const values = text.split(",").map((part) => parseNumber(name, part));
   if (values.some((value, i) => !Number.isInteger(value) || value <= (values[i - 1] ?? 0))) {
     throw new BenchError("USAGE", `--${name} ${text}: whole numbers that grow, such as 10,100`);
   }
   return values;
 }
 
+export function scratchOf(flags: Flags): string {
+  return flags["scratch-dir"] ?? tmpdir();
+}
+
 /** A whole number of rounds from 1. @throws BenchError "USAGE" */
-export function roundsOf(flags: Flags, fallback: number): number {
-  const rounds = numberOf("rounds", flags.rounds, fallback);
+export function roundsOf(flags: Flags): number {
+  const rounds = numberOf(flags, "rounds")!;
   if (Number.isInteger(rounds) && rounds >= 1) return rounds;
   throw new BenchError("USAGE", `--rounds ${rounds}: must be a whole number from 1`);
 }
@@ -143,8 +140,8 @@ const ROUND_TRIP_MS_MAX = 200;
 
 /** @param members the sizes of the clusters. @throws BenchError "USAGE" */
 export function roundTripOf(flags: Flags, members: readonly number[]): number {
-  const text = flags["round-trip"];
-  const ms = numberOf("round-trip", text?.replace(/(?<=\d) ?ms$/i, ""), 0);
+  const text = flags["round-trip"] ?? "0";
+  const ms = parseNumber("round-trip", text.replace(/(?<=\d) ?ms$/i, ""));
   if (ms < 0 || ms > ROUND_TRIP_MS_MAX) {
     throw new BenchError("USAGE", `--round-trip ${text}: must be 0 to ${ROUND_TRIP_MS_MAX} ms`);
   }
@@ -168,7 +165,7 @@ export function tlsOptions(flags: Flags): TlsOptions | undefined {
 /** The file as OpenSSL reads it, see `decodePem`. @throws BenchError "USAGE" */
 function readPem(name: "cacert" | "cert" | "key", path: string | undefined): Buffer | undefined {
   if (path === undefined) return undefined;
-  const bytes = read(name, path);
+  const bytes = readFileOf(name, path);
   const decoded = decodePem(bytes, name === "key" ? "private key" : "certificate");
   if (decoded.kind === "pem") return decoded.bytes;
   const message = `--${name} ${path} ${decoded.message}`;
@@ -178,7 +175,8 @@ function readPem(name: "cacert" | "cert" | "key", path: string | undefined): Buf
   return bytes;
 }
 
-function read(name: string, path: string): Buffer {
+/** The file that a flag names. @throws BenchError "USAGE" */
+export function readFileOf(name: string, path: string): Buffer {
   try {
     return readFileSync(path);
   } catch (cause) {

@@ -2,8 +2,9 @@ import { describe, expect, it } from "vitest";
 import { BenchError } from "../bench-error.js";
 import { parseMembers, settingsOf } from "../compare/settings.js";
 import { findWorkloads } from "../workloads/catalogue.js";
+import { parseCommandLine } from "./command-line.js";
 import { loadOptions, numbersOf, roundsOf, targetsOf } from "./flag-values.js";
-import { parseCommandLine, VERBS } from "./flags.js";
+import { VERBS } from "./flags.js";
 import { helpText } from "./help.js";
 import { programName } from "./program-name.js";
 
@@ -55,13 +56,27 @@ describe("the command line", () => {
   it("reads numbers, lists and rounds, or names the flag that is wrong", () => {
     const { flags } = parseCommandLine(["--keys", "500", "--quick"]);
     expect(loadOptions(flags)).toMatchObject({ keyCount: 500, seconds: 0.7 });
-    expect(loadOptions({}, { keyCount: 7 })).toMatchObject({ keyCount: 7, seconds: 3 });
-    expect(numbersOf("keys", "10,200", [])).toEqual([10, 200]);
-    expect(faultOf(() => numbersOf("keys", "200,10", []))).toContain("--keys 200,10");
-    expect(faultOf(() => numbersOf("keys", "1.5", []))).toContain("--keys 1.5");
+    expect(loadOptions({ keys: "7" })).toMatchObject({ keyCount: 7, seconds: 3 });
+    expect(numbersOf({ keys: "10,200" }, "keys")).toEqual([10, 200]);
+    expect(faultOf(() => numbersOf({ keys: "200,10" }, "keys"))).toContain("--keys 200,10");
+    expect(faultOf(() => numbersOf({ keys: "1.5" }, "keys"))).toContain("--keys 1.5");
     expect(faultOf(() => loadOptions({ seconds: "soon" }))).toContain('--seconds "soon"');
-    expect(faultOf(() => roundsOf({ rounds: "0" }, 3))).toContain("--rounds 0");
+    expect(faultOf(() => roundsOf({ rounds: "0" }))).toContain("--rounds 0");
   });
+
+  it.each(["large", "large --data kubernetes", "advise --quick", "compare --quick", "growth"])(
+    "names in the help every default that %s uses",
+    (line) => {
+      const { verb, flags, given } = parseCommandLine(line.split(" "));
+      const entries = helpText(verb)
+        .split(/\n(?= {2}--)/)
+        .map((text) => text.replace(/\s+/g, " "));
+      for (const [name, value] of Object.entries(flags).filter(([name]) => !(name in given))) {
+        const entry = entries.find((text) => text.startsWith(` --${name} `));
+        if (entry !== undefined) expect(entry).toMatch(new RegExp(`(default|;) ${value}[ ;)]`));
+      }
+    },
+  );
 
   it.each(VERBS)("has a help of %s within a terminal's width", (verb) => {
     const lines = helpText(verb).split("\n");

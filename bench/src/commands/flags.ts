@@ -1,8 +1,13 @@
-import { parseArgs } from "node:util";
-import { BenchError } from "../bench-error.js";
-import { programName } from "./program-name.js";
+import { ENGINE_NAMES } from "@kvorum/backends";
+import { PREFERENCES } from "../advise/measures.js";
+import { OPTIONAL_PHASE_NAMES, USUAL_PHASE_NAMES } from "../large/phases.js";
+import { DEFAULT_LOAD } from "../load/load-options.js";
 
-/** The bench's commands. */
+/**
+ * Every flag of the bench, with its commands, its help and its defaults. The parser, the commands
+ * and `--help` all read this table.
+ */
+
 export const VERBS = [
   "compare",
   "growth",
@@ -18,237 +23,455 @@ export const VERBS = [
 ] as const;
 export type Verb = (typeof VERBS)[number];
 
-/** Those that start servers and report. */
-const COMPARING = ["compare", "growth", "large"] as const;
-const STARTING = [...COMPARING, "kubernetes"] as const;
-/** Those that may go to servers that run already. */
-const REACHING = ["load", "kubernetes"] as const;
+/** Flags that give a command other defaults. */
+export const VARIANTS = ["quick", "data"] as const;
 
-interface Flag {
-  readonly type: "string" | "boolean";
+/** The most specific entry counts, also where it is undefined. */
+type ByCommand<T> = Partial<Record<"all" | Verb | `${Verb} --${(typeof VARIANTS)[number]}`, T>>;
+
+export interface Flag {
+  /** What the help calls its value; a flag without one is a switch. */
+  readonly value?: string;
   readonly multiple?: true;
-  readonly short?: string;
   /** Where the flag means something; given elsewhere it is an error. */
   readonly verbs: readonly Verb[];
+  readonly help: string | ByCommand<string>;
+  readonly defaults?: ByCommand<string | number | undefined>;
+  readonly ignored?: readonly Mode[];
 }
 
-/** Every flag of the bench. help.ts describes them. */
-export const FLAGS = {
-  etcd: { type: "string", multiple: true, verbs: [...STARTING, "guard"] },
-  "no-etcd": { type: "boolean", verbs: STARTING },
-  "no-kvorum": { type: "boolean", verbs: STARTING },
-  engines: { type: "string", verbs: [...STARTING, "guard", "micro", "advise", "engines"] },
-  members: { type: "string", verbs: ["compare", "kubernetes", "advise"] },
-  "round-trip": { type: "string", verbs: ["compare", "kubernetes"] },
-  workloads: { type: "string", verbs: ["compare", "kubernetes", "load", "guard"] },
-  quick: { type: "boolean", verbs: ["compare", "load", "advise"] },
-  rounds: { type: "string", verbs: [...STARTING, "advise", "engines"] },
-  seconds: { type: "string", verbs: [...STARTING, "load", "advise"] },
-  warmup: { type: "string", verbs: [...COMPARING, "load", "advise"] },
-  connections: { type: "string", verbs: [...COMPARING, "load", "advise"] },
-  streams: { type: "string", verbs: [...COMPARING, "load", "advise"] },
-  rate: { type: "string", verbs: ["compare", "large", "kubernetes", "load", "advise"] },
-  keys: { type: "string", verbs: [...COMPARING, "load", "advise", "engines"] },
-  "key-size": { type: "string", verbs: [...COMPARING, "load", "advise"] },
-  "value-size": { type: "string", verbs: [...STARTING, "load", "advise", "engines"] },
-  snapshot: { type: "string", verbs: ["advise"] },
-  prefer: { type: "string", verbs: ["advise"] },
-  data: { type: "string", verbs: ["large"] },
-  size: { type: "string", verbs: ["large"] },
-  phases: { type: "string", verbs: ["large"] },
-  "time-lapse": { type: "boolean", verbs: ["large"] },
-  updates: { type: "string", verbs: ["large"] },
-  profile: { type: "string", verbs: ["kubernetes"] },
-  nodes: { type: "string", verbs: ["kubernetes"] },
-  pods: { type: "string", verbs: ["kubernetes"] },
-  workers: { type: "string", verbs: ["kubernetes"] },
-  watchers: { type: "string", verbs: ["kubernetes"] },
-  entropy: { type: "string", verbs: [...COMPARING, "load", "advise", "engines"] },
-  sequential: { type: "boolean", verbs: ["compare", "load"] },
-  seed: { type: "string", verbs: [...STARTING, "load", "advise"] },
-  processes: { type: "string", verbs: [...COMPARING, "load", "guard"] },
-  endpoint: { type: "string", multiple: true, verbs: REACHING },
-  "no-fill": { type: "boolean", verbs: ["load"] },
-  tls: { type: "boolean", verbs: [...STARTING, "load", "advise"] },
-  cacert: { type: "string", verbs: REACHING },
-  cert: { type: "string", verbs: REACHING },
-  key: { type: "string", verbs: REACHING },
-  "insecure-skip-tls-verify": { type: "boolean", verbs: REACHING },
-  json: { type: "string", verbs: [...STARTING, "load", "advise", "engines"] },
-  html: { type: "string", verbs: [...STARTING, "page", "advise", "engines"] },
-  "scratch-dir": { type: "string", verbs: [...STARTING, "guard", "advise", "engines"] },
-  guard: { type: "boolean", verbs: ["guard", "compare"] },
-  update: { type: "boolean", verbs: ["guard"] },
-  against: { type: "string", verbs: ["guard"] },
-  stages: { type: "string", verbs: ["micro"] },
-  from: { type: "string", multiple: true, verbs: ["readme", "page"] },
-  file: { type: "string", verbs: ["readme"] },
-  chart: { type: "string", verbs: ["readme"] },
-  help: { type: "boolean", short: "h", verbs: VERBS },
-} as const satisfies Record<string, Flag>;
-
 /** A way to run a command in which some of its flags have no effect. */
-interface Mode {
-  readonly holds: (verb: Verb, flags: Flags) => boolean;
-  readonly ignores: readonly (keyof typeof FLAGS)[];
+export interface Mode {
+  readonly verb?: Verb;
+  /** The flag that must be given, or missing, for this mode. */
+  readonly given?: string;
+  readonly missing?: string;
   /** Worded to follow "--flag means nothing". */
   readonly where: string;
   /** True where a release accepted these flags: they get a warning instead of an error. */
   readonly isTolerated?: true;
 }
 
-const MODES: readonly Mode[] = [
-  {
-    holds: (_, flags) => flags.snapshot !== undefined,
-    ignores: ["keys", "key-size", "value-size", "entropy"],
-    where: "with --snapshot, whose keys and values are used",
-  },
-  {
-    holds: (verb, flags) => verb === "large" && flags.data !== undefined,
-    ignores: ["rounds", "keys", "key-size", "value-size", "entropy", "processes"],
-    where: "with --data",
-  },
-  {
-    holds: (verb, flags) => verb === "large" && flags.data === undefined,
-    ignores: ["size", "phases", "updates", "time-lapse"],
-    where: "without --data kubernetes",
-  },
-  {
-    holds: (_, flags) => flags.endpoint !== undefined,
-    ignores: ["engines", "etcd", "no-etcd", "no-kvorum", "scratch-dir", "round-trip"],
-    where: "with --endpoint, which starts no server",
-  },
-  {
-    holds: (verb, flags) => verb === "kubernetes" && flags.endpoint === undefined,
-    ignores: ["cacert", "cert", "key", "insecure-skip-tls-verify"],
-    where: "without --endpoint; --tls makes certificates for the run",
-  },
-  {
-    holds: (_, flags) => flags["no-kvorum"] === true,
-    ignores: ["engines"],
-    where: "with --no-kvorum",
-  },
-  {
-    holds: (_, flags) => flags["no-etcd"] === true,
-    ignores: ["etcd"],
-    where: "with --no-etcd",
-    isTolerated: true,
-  },
-  {
-    holds: (verb) => verb === "compare",
-    ignores: ["guard"],
-    where: "to compare, which judges no ratio; the command guard does",
-    isTolerated: true,
-  },
-  {
-    holds: (verb) => verb === "large",
-    ignores: ["processes"],
-    where: "to large, whose load comes from one process",
-    isTolerated: true,
-  },
-  {
-    holds: (_, flags) => flags.cert === undefined,
-    ignores: ["key"],
-    where: "without --cert, and does not turn TLS on",
-    isTolerated: true,
-  },
-  {
-    holds: (_, flags) => flags.key === undefined,
-    ignores: ["cert"],
-    where: "without --key: no client certificate is sent",
-    isTolerated: true,
-  },
-  {
-    holds: (_, flags) => flags["insecure-skip-tls-verify"] === true,
-    ignores: ["cacert"],
-    where: "with --insecure-skip-tls-verify",
-    isTolerated: true,
-  },
-];
+const withFlag = (given: string, why = ""): Mode => ({ given, where: `with --${given}${why}` });
+const tolerated = (mode: Mode): Mode => ({ ...mode, isTolerated: true });
 
-export type Flags = ReturnType<typeof parse>["values"];
+const SNAPSHOT = withFlag("snapshot", ", whose keys and values are used");
+const DATA = withFlag("data");
+const ENDPOINT = withFlag("endpoint", ", which starts no server");
+const NO_DATA: Mode = { missing: "data", where: "without --data kubernetes" };
+const NO_ENDPOINT: Mode = {
+  verb: "kubernetes",
+  missing: "endpoint",
+  where: "without --endpoint; --tls makes certificates for the run",
+};
 
-export interface CommandLine {
-  readonly verb: Verb;
-  readonly flags: Flags;
-  /** As it may be typed again. */
-  readonly text: string;
-  /** One line for each flag or value that is accepted and has no effect. */
-  readonly warnings: readonly string[];
-}
+const COMPARING = ["compare", "growth", "large"] as const;
+const STARTING = [...COMPARING, "kubernetes"] as const;
+const REPORTING = [...STARTING, "advise", "engines"] as const;
+const LOADING = [...COMPARING, "load", "advise"] as const;
 
-/** @throws BenchError "USAGE" */
-export function parseCommandLine(args: readonly string[]): CommandLine {
-  const { values: flags, positionals, tokens } = parse(args);
-  const [named, ...rest] = positionals;
-  const verb = VERBS.find((known) => known === (named ?? (flags.guard ? "guard" : "compare")));
-  if (verb === undefined) {
-    throw new BenchError(
-      "USAGE",
-      `${named} is no command; there are: ${VERBS.join(", ")}\n${see()}`,
-    );
-  }
-  if (rest.length > 0) {
-    throw new BenchError("USAGE", `${rest.join(" ")}: only one command can be given\n${see()}`);
-  }
-  for (const name of Object.keys(flags) as (keyof typeof FLAGS)[]) {
-    const { verbs }: Flag = FLAGS[name];
-    if (verbs.includes(verb)) continue;
-    const where = verbs.join(", ");
-    throw new BenchError("USAGE", `--${name} means nothing to ${verb}, only to ${where}\n${see()}`);
-  }
-  const shown = args.map((word) => (/^[\w@%+=:,./-]+$/.test(word) ? word : JSON.stringify(word)));
-  const warnings = [...overridden(flags, tokens), ...checkModes(verb, flags)];
-  return { verb, flags, text: [programName(), ...shown].join(" "), warnings };
-}
+const STARTED = { verbs: STARTING, ignored: [ENDPOINT] };
+const RUNNING = { verbs: ["load", "kubernetes"], ignored: [NO_ENDPOINT] } as const;
+const GENERATED = { verbs: [...LOADING, "engines"], ignored: [SNAPSHOT, DATA] } as const;
+const OBJECTS = { verbs: ["large"], ignored: [NO_DATA] } as const;
+const CLUSTER = { value: "N", verbs: ["kubernetes"] } as const;
 
-/** Returns a warning for each ignored flag that is tolerated. @throws BenchError "USAGE" */
-function checkModes(verb: Verb, flags: Flags): string[] {
-  const warnings: string[] = [];
-  for (const { holds, ignores, where, isTolerated } of MODES) {
-    if (!holds(verb, flags)) continue;
-    for (const name of ignores) {
-      if (flags[name] === undefined) continue;
-      const message = `--${name} means nothing ${where}`;
-      if (!isTolerated) throw new BenchError("USAGE", `${message}\n${see()}`);
-      warnings.push(message);
-    }
-  }
-  return warnings;
-}
+const quick = (value: number) => ({ "compare --quick": value, "load --quick": value });
 
-/** A flag that takes one value keeps the last. Scripts may rely on that, so it is no error. */
-function overridden(flags: Flags, tokens: ReturnType<typeof parse>["tokens"]): string[] {
-  return Object.entries(flags).flatMap(([name, last]) => {
-    if (typeof last !== "string") return [];
-    const isLost = tokens.some(
-      (token) => token.kind === "option" && token.name === name && token.value !== last,
-    );
-    // An engine's settings may hold secrets.
-    const kept = name === "engines" ? "the last" : `--${name} ${last}`;
-    return isLost ? [`--${name} is given more than once: only ${kept} counts`] : [];
-  });
-}
+const SELECTION = {
+  snapshot: {
+    value: "FILE",
+    verbs: ["advise"],
+    help: "your own data: a snapshot of etcd or Kvorum, which is only read",
+  },
+  prefer: {
+    value: "WHAT",
+    verbs: ["advise"],
+    help: `${PREFERENCES.join(", ")} (default: a balance of all)`,
+  },
+  workloads: {
+    value: "LIST",
+    verbs: ["compare", "kubernetes", "load", "guard"],
+    help: {
+      all: "names from the list below; ycsb means A to F (default: all but those)",
+      kubernetes: "names from the list below (default: all)",
+      guard: "workloads to run",
+    },
+    defaults: { guard: "put,range,mixed,txn-put" },
+  },
+  stages: {
+    value: "LIST",
+    verbs: ["micro"],
+    help: "stages to time (default: all); an unknown name lists them",
+  },
+  rounds: {
+    value: "N",
+    verbs: REPORTING,
+    help: "repetitions; medians are shown, and more rounds separate smaller differences from noise",
+    // Rounds count for more than their length: five halve the interval of three.
+    defaults: { all: 1, compare: 5, "compare --quick": 1, advise: 5, engines: 5, guard: 3 },
+    ignored: [DATA],
+  },
+  quick: {
+    verbs: ["compare", "load", "advise"],
+    help: {
+      all: "few workloads and short runs: a few minutes",
+      advise: "short runs on fewer keys: indicative, in a few minutes",
+    },
+  },
+  update: { verbs: ["guard"], help: "rewrite bench/guard.json instead of checking against it" },
+  against: {
+    value: "DIR",
+    verbs: ["guard"],
+    help: "compare with another built checkout in the same run; needs no etcd",
+  },
+} as const satisfies Record<string, Flag>;
 
-function see(): string {
-  return `${programName()} --help tells all commands, and COMMAND --help its flags`;
-}
+const SERVERS = {
+  engines: {
+    value: "LIST",
+    verbs: [...STARTING, "guard", "micro", "advise", "engines"],
+    help: {
+      all: "engine names or module paths (default: those that store on disk)",
+      ...Object.fromEntries(
+        ["compare", "guard", "micro"].map((verb) => [
+          verb,
+          `engine names or module paths (default ${ENGINE_NAMES})`,
+        ]),
+      ),
+    },
+    ignored: [ENDPOINT, withFlag("no-kvorum")],
+  },
+  etcd: {
+    value: "PATH",
+    multiple: true,
+    verbs: [...STARTING, "guard"],
+    help:
+      "an etcd to compare with (default: the one on PATH); may be repeated. The first etcd is the " +
+      "reference, or else the first engine",
+    ignored: [ENDPOINT, tolerated(withFlag("no-etcd"))],
+  },
+  "no-etcd": { ...STARTED, help: "measure only Kvorum" },
+  "no-kvorum": { ...STARTED, help: "measure only etcd" },
+  members: {
+    value: "LIST",
+    verbs: ["compare", "kubernetes", "advise"],
+    help: {
+      compare:
+        "cluster sizes: 1, 3 or 1,3. With 3, each workload runs at the leader and again at a " +
+        "follower, those that restart or restore a server are left out, and fewer run by default",
+      advise: "cluster sizes: 1, 3 or 1,3",
+      kubernetes: "cluster size, 1 or 3; the client uses the members round-robin",
+    },
+    defaults: { all: 1 },
+  },
+  "round-trip": {
+    ...STARTED,
+    value: "MS",
+    verbs: ["compare", "kubernetes"],
+    help: "simulated round-trip time between the members (default 0)",
+  },
+  tls: {
+    verbs: [...STARTING, "load", "advise"],
+    help: {
+      all: "use TLS for clients and peers, with certificates generated for the run",
+      kubernetes: "use TLS; servers that it starts get certificates generated for the run",
+      load: "use TLS",
+    },
+  },
+  "scratch-dir": {
+    ...STARTED,
+    value: "DIR",
+    verbs: [...REPORTING, "guard"],
+    help: "a directory on the disk to measure (default: the temporary directory)",
+  },
+} as const satisfies Record<string, Flag>;
 
-function parse(args: readonly string[]) {
-  try {
-    return parseArgs({
-      args: [...args],
-      options: FLAGS,
-      strict: true,
-      allowPositionals: true,
-      tokens: true,
-    });
-  } catch (error) {
-    const text = error instanceof Error ? error.message : String(error);
-    // Node's advice on dashes in positional arguments leads nowhere here.
-    throw new BenchError(
-      "USAGE",
-      `${text.replace(/\. To specify a positional.*$/s, "")}\n${see()}`,
-    );
-  }
+const RUNNING_SERVERS = {
+  endpoint: {
+    value: "ADDRESS",
+    multiple: true,
+    verbs: RUNNING.verbs,
+    help: {
+      load: "HOST:PORT of a server; may be repeated, and connections are spread round-robin",
+      kubernetes:
+        "[NAME=]HOST:PORT[,HOST:PORT...], the members of a cluster; may be repeated, and the " +
+        "first is the reference. All keys are under /kvorum-bench/, and are removed at the end",
+    },
+  },
+  "no-fill": { verbs: ["load"], help: "skip writing the keys first, because they already exist" },
+  cacert: {
+    ...RUNNING,
+    value: "FILE",
+    help: "the CA of the servers' certificates",
+    ignored: [NO_ENDPOINT, tolerated(withFlag("insecure-skip-tls-verify"))],
+  },
+  cert: {
+    ...RUNNING,
+    value: "FILE",
+    help: "a client certificate",
+    ignored: [
+      NO_ENDPOINT,
+      tolerated({ missing: "key", where: "without --key: no client certificate is sent" }),
+    ],
+  },
+  key: {
+    ...RUNNING,
+    value: "FILE",
+    help: "its private key",
+    ignored: [
+      NO_ENDPOINT,
+      tolerated({ missing: "cert", where: "without --cert, and does not turn TLS on" }),
+    ],
+  },
+  "insecure-skip-tls-verify": { ...RUNNING, help: "accept any server certificate" },
+} as const satisfies Record<string, Flag>;
+
+const STORED = {
+  keys: {
+    ...GENERATED,
+    value: "N",
+    help: {
+      all: "number of keys",
+      growth: "a list of growing numbers of keys; 5000000 adds some 6 minutes",
+      engines: "records in the store; without it, at most 32 MB of values",
+    },
+    defaults: {
+      all: DEFAULT_LOAD.keyCount,
+      ...quick(10_000),
+      growth: "10000,100000,1000000",
+      large: 1_000_000,
+      "large --data": undefined,
+      "advise --quick": 25_000,
+      engines: 50_000,
+    },
+  },
+  "key-size": {
+    ...GENERATED,
+    value: "BYTES",
+    verbs: LOADING,
+    help: "size of a key",
+    defaults: { all: DEFAULT_LOAD.keyBytes },
+  },
+  "value-size": {
+    ...GENERATED,
+    value: "BYTES",
+    verbs: [...REPORTING, "load"],
+    help: { all: "size of a value", kubernetes: "size of a pod" },
+    defaults: { all: DEFAULT_LOAD.valueBytes, kubernetes: undefined },
+  },
+  entropy: {
+    ...GENERATED,
+    value: "X",
+    help: "incompressible fraction of a value, 0 to 1",
+    defaults: { all: DEFAULT_LOAD.entropy },
+  },
+  profile: {
+    ...CLUSTER,
+    value: "NAME",
+    help: "quick, small or large: 20, 200 or 5,000 nodes",
+    defaults: { all: "small" },
+  },
+  nodes: { ...CLUSTER, help: "number of nodes" },
+  pods: { ...CLUSTER, help: "number of pods" },
+} as const satisfies Record<string, Flag>;
+
+const STORED_OBJECTS = {
+  data: {
+    value: "kubernetes",
+    verbs: ["large"],
+    help: "pods, nodes, leases, events and others as an API server stores them",
+  },
+  size: {
+    ...OBJECTS,
+    value: "BYTES",
+    help: "total size of keys and values",
+    defaults: { all: "1GB" },
+  },
+  phases: {
+    ...OBJECTS,
+    value: "LIST",
+    help:
+      "phases to run; fill always runs, and the report is written after each. The default is " +
+      `${USUAL_PHASE_NAMES.join(", ")}; only when named: ${OPTIONAL_PHASE_NAMES.join(", ")}`,
+  },
+  updates: {
+    ...OBJECTS,
+    value: "MINUTES",
+    help: "update and compact once a minute for this long, then measure disk and memory",
+  },
+  "time-lapse": { ...OBJECTS, help: "run those as fast as the server accepts them" },
+} as const satisfies Record<string, Flag>;
+
+const LOAD = {
+  seconds: {
+    value: "S",
+    verbs: [...LOADING, "kubernetes"],
+    help: { all: "measured time of a run", kubernetes: "length of the steady phase" },
+    defaults: {
+      all: DEFAULT_LOAD.seconds,
+      ...quick(0.7),
+      compare: 2,
+      large: 10,
+      kubernetes: undefined,
+      advise: 2,
+      "advise --quick": 0.6,
+    },
+  },
+  warmup: {
+    value: "S",
+    verbs: LOADING,
+    help: "warm-up time before a run",
+    // In large, the servers come from a restart when the first puts begin.
+    defaults: {
+      all: DEFAULT_LOAD.warmupSeconds,
+      ...quick(0.3),
+      large: 2,
+      "large --data": 1,
+      advise: 0.5,
+      "advise --quick": 0.15,
+    },
+  },
+  connections: {
+    value: "N",
+    verbs: LOADING,
+    help: {
+      all: "client connections",
+      growth:
+        "a list of growing numbers of connections; the steps of --keys use 20 with 50 streams",
+    },
+    // With --data the load is as wide as that of a few busy API servers.
+    defaults: { all: DEFAULT_LOAD.connections, growth: "1,10,100,1000", "large --data": 10 },
+  },
+  streams: {
+    value: "N",
+    verbs: LOADING,
+    help: "concurrent requests on each connection",
+    defaults: { all: DEFAULT_LOAD.streams, growth: 1, "large --data": 10 },
+  },
+  workers: { ...CLUSTER, help: "concurrent requests" },
+  watchers: { ...CLUSTER, help: "watches that follow all pods" },
+  rate: {
+    value: "N",
+    verbs: ["compare", "large", "kubernetes", "load", "advise"],
+    help: {
+      all:
+        "open loop: requests per second, sent whether or not the server keeps up (default: closed " +
+        "loop, in which each request waits for the previous one)",
+      large: "requests per second during defragmentation; everything else is a closed loop",
+      kubernetes: "requests per second in the steady phase",
+      advise: "puts per second while the p99 is measured (default 1000, less above 10 kB)",
+    },
+    // At this rate etcd queues every call during a stall of seconds; it refuses those beyond 5,000.
+    defaults: { large: 1000, "large --data": undefined },
+  },
+  sequential: { verbs: ["compare", "load"], help: "use keys in order, not at random" },
+  processes: {
+    value: "N",
+    verbs: [...COMPARING, "load", "guard"],
+    help: "load generator processes that share the connections",
+    defaults: { all: DEFAULT_LOAD.processes },
+    ignored: [
+      DATA,
+      tolerated({ verb: "large", where: "to large, whose load comes from one process" }),
+    ],
+  },
+  seed: {
+    value: "N",
+    verbs: [...LOADING, "kubernetes"],
+    help: "random seed",
+    defaults: { all: DEFAULT_LOAD.seed },
+  },
+} as const satisfies Record<string, Flag>;
+
+const reportFiles = (extension: string) => ({
+  compare: `bench-report.${extension}`,
+  growth: `bench-growth.${extension}`,
+  large: `bench-large.${extension}`,
+  "large --data": `bench-kubernetes.${extension}`,
+  kubernetes: `bench-kubernetes-load.${extension}`,
+  advise: `bench-advice.${extension}`,
+  engines: `bench-engines.${extension}`,
+});
+
+const REPORT = {
+  from: {
+    value: "FILE",
+    multiple: true,
+    verbs: ["readme", "page"],
+    help: "a JSON report; may be repeated, and reports of the same measurement are merged",
+    defaults: { all: reportFiles("json").compare },
+  },
+  json: {
+    value: "FILE",
+    verbs: [...REPORTING, "load"],
+    help: { all: "all results", load: "the result of each workload" },
+    defaults: reportFiles("json"),
+  },
+  html: {
+    value: "FILE",
+    verbs: [...REPORTING, "page"],
+    help: {
+      all: "a report with plots",
+      page: "the page to write (default: the report's name with .html)",
+    },
+    defaults: reportFiles("html"),
+  },
+  file: {
+    value: "FILE",
+    verbs: ["readme"],
+    help: "the page to update, between its markers (default docs/bench.md)",
+  },
+  chart: {
+    value: "FILE",
+    verbs: ["readme"],
+    help: "also write an SVG of the first report's rates, as ratios with intervals",
+  },
+} as const satisfies Record<string, Flag>;
+
+/** The flags under the headings of the help. */
+export const SECTIONS: Readonly<Record<string, Readonly<Record<string, Flag>>>> = {
+  Selection: SELECTION,
+  "What to measure": SERVERS,
+  "Servers that run already": RUNNING_SERVERS,
+  Data: STORED,
+  "A cluster's objects instead of keys of one size": STORED_OBJECTS,
+  Load: LOAD,
+  Report: REPORT,
+};
+
+export const FLAGS = {
+  ...SELECTION,
+  ...SERVERS,
+  ...RUNNING_SERVERS,
+  ...STORED,
+  ...STORED_OBJECTS,
+  ...LOAD,
+  ...REPORT,
+  guard: {
+    verbs: ["guard", "compare"],
+    help: "the older spelling of the command",
+    ignored: [
+      tolerated({
+        verb: "compare",
+        where: "to compare, which judges no ratio; the command guard does",
+      }),
+    ],
+  },
+  help: { verbs: VERBS, help: "this text" },
+} as const satisfies Record<string, Flag>;
+
+type ValueOf<F> = F extends { multiple: true }
+  ? string[]
+  : F extends { value: string }
+    ? string
+    : boolean;
+export type Flags = {
+  readonly [Name in keyof typeof FLAGS]?: ValueOf<(typeof FLAGS)[Name]> | undefined;
+};
+
+/** @param variant one of `VARIANTS` that is given */
+export function entryFor<T>(entries: ByCommand<T>, verb: Verb, variant?: string): T | undefined {
+  const key = [`${verb} --${variant}`, verb, "all"].find((name) => name in entries);
+  return entries[key as keyof typeof entries];
 }

@@ -1,7 +1,6 @@
 import { readFileSync, writeFileSync } from "node:fs";
 import { fileURLToPath } from "node:url";
 import { BenchError } from "../bench-error.js";
-import { runComparison } from "../compare/run-comparison.js";
 import type { Comparison } from "../compare/run-record.js";
 import { settingsOf } from "../compare/settings.js";
 import { ofCheckout, type Target } from "../compare/target.js";
@@ -18,15 +17,14 @@ import { formatRatio } from "../report/format.js";
 import { median } from "../statistics/median.js";
 import { findWorkloads } from "../workloads/catalogue.js";
 import type { Workload } from "../workloads/workload.js";
-import { withProgress } from "./compare.js";
+import type { CommandLine } from "./command-line.js";
 import { loadOptions, targetsOf } from "./flag-values.js";
-import type { CommandLine, Flags } from "./flags.js";
+import type { Flags } from "./flags.js";
+import { measure } from "./measure.js";
 
 const GUARD_FILE = fileURLToPath(new URL("../../guard.json", import.meta.url));
-const WORKLOADS = ["put", "range", "mixed", "txn-put"];
-const ROUNDS = 3;
-/** Length of a run: longer than in a quick comparison, since the ratios are kept. */
-const SECONDS = 1.5;
+/** A run is longer than in a quick comparison, since the ratios are kept. */
+const LOAD = { seconds: 1.5, warmupSeconds: 0.3, keyCount: 10_000 };
 
 /**
  * Compares a short run with the checked-in ratios to etcd, which hold on any machine far better
@@ -40,7 +38,7 @@ export async function runGuard(line: CommandLine): Promise<number> {
   if (targets.every((target) => target.backend !== undefined)) {
     throw new BenchError("USAGE", "the guard needs an etcd to compare with: --etcd PATH");
   }
-  const comparison = await measure(line, targets);
+  const comparison = await compare(line, targets);
   const known = JSON.parse(readFileSync(GUARD_FILE, "utf8")) as GuardRatios;
   const reference = comparison.targets.find((target) => target.isReference);
   console.log(`Held against ${reference?.name} ${reference?.version ?? ""}`.trimEnd());
@@ -61,7 +59,7 @@ async function runAgainst(line: CommandLine, directory: string): Promise<number>
   }
   const targets = await targetsOf({ ...line.flags, "no-etcd": true });
   const pairs = targets.map((target) => [target, ofCheckout(target, directory)] as const);
-  const comparison = await measure(line, pairs.flat());
+  const comparison = await compare(line, pairs.flat());
   console.log(`Held against ${directory}`);
   printFaults(comparison);
   const twins = new Map(pairs.map(([target, twin]) => [target.name, twin.name]));
@@ -71,23 +69,16 @@ async function runAgainst(line: CommandLine, directory: string): Promise<number>
 
 /** The workloads that are judged; a report also lists the fill that precedes them. */
 function workloadsOf({ workloads }: Flags): readonly Workload[] {
-  return findWorkloads(workloads?.split(",") ?? WORKLOADS);
+  return findWorkloads(workloads!.split(","));
 }
 
-function measure({ flags, text }: CommandLine, targets: readonly Target[]): Promise<Comparison> {
-  const workloads = workloadsOf(flags);
+function compare(line: CommandLine, targets: readonly Target[]): Promise<Comparison> {
+  const workloads = workloadsOf(line.flags);
   // The checked-in ratios are those of workloads that share a server, which keeps the guard short.
   const isIsolated = workloads.some((workload) => workload.isUncached);
-  return withProgress(runComparison, {
-    kind: "compare",
-    command: text,
-    targets,
-    rounds: ROUNDS,
-    isSecure: false,
-    settings: settingsOf([1], workloads).map((setting) => ({ ...setting, isIsolated })),
-    load: loadOptions({ ...flags, quick: true }, { seconds: SECONDS }),
-    scratchDir: flags["scratch-dir"],
-  });
+  const settings = settingsOf([1], workloads).map((setting) => ({ ...setting, isIsolated }));
+  const load = { ...loadOptions(line.flags), ...LOAD };
+  return measure(line, { kind: "compare", targets, settings, load });
 }
 
 function printFaults(comparison: Comparison): void {

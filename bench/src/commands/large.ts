@@ -1,55 +1,75 @@
-import { runComparison } from "../compare/run-comparison.js";
-import { type Setting, settingsOf } from "../compare/settings.js";
+import { writeFileSync } from "node:fs";
+import { BenchError } from "../bench-error.js";
+import { runStore, storeSetting } from "../compare/run-store.js";
+import { settingsOf } from "../compare/settings.js";
+import { findPhases } from "../large/phases.js";
+import { Population } from "../objects/population.js";
+import { StoredObjects } from "../objects/stored-objects.js";
+import { formatNumber } from "../report/format.js";
 import { findWorkloads } from "../workloads/catalogue.js";
-import { checkLoad, QUOTA_ARGS, report, withProgress } from "./compare.js";
-import { loadOptions, roundsOf, targetsOf } from "./flag-values.js";
-import type { CommandLine, Flags } from "./flags.js";
-import { largeCluster } from "./large-cluster.js";
-import { reportPaths } from "./output-paths.js";
+import type { CommandLine } from "./command-line.js";
+import { bytesOf, loadOptions, numberOf, targetsOf } from "./flag-values.js";
+import { measureAndReport, type Plan, QUOTA_ARGS, QUOTA_BYTES } from "./measure.js";
 
-const KEYS = 1_000_000;
-const SECONDS = 10;
-/** The servers come from a restart when the first puts begin. */
-const WARM_UP_SECONDS = 2;
 /** In this order: the store is as the filling left it until puts begin. */
 const WORKLOADS = ["start", "restart", "snapshot-save", "put-compacting", "put-defragmenting"];
-/**
- * Calls a second while latency is measured during defragmentation. The loop is open, so that a
- * stalled server does not get away with fewer late calls. The rate is low enough for etcd to queue
- * every call during a stall of seconds: it refuses new ones once 5,000 are waiting.
- */
-const DEFRAGMENT_RATE = "1000";
+/** The quota covers the data, their history and what a compaction leaves free. */
+const QUOTA_PER_DATA_BYTE = 5;
 
 /** What a large store costs; returns the exit code. @throws BenchError */
 export async function large(line: CommandLine): Promise<number> {
-  const { flags, text } = line;
-  if (flags.data !== undefined) return largeCluster(line);
-  const paths = reportPaths(flags, "bench-large");
-  const load = checkLoad({
-    ...loadOptions(flags, { keyCount: KEYS, seconds: SECONDS, warmupSeconds: WARM_UP_SECONDS }),
-    ratePerSecond: undefined,
-  });
-  const comparison = await withProgress(runComparison, {
+  if (line.flags.data !== undefined) return largeOfObjects(line);
+  const load = loadOptions(line.flags);
+  // This loop is open, so that a stalled server does not get away with fewer late calls.
+  const rows = settingsOf([1], findWorkloads(WORKLOADS))[0]!.rows.map((row) =>
+    row.name === "put-defragmenting"
+      ? { ...row, load: { ratePerSecond: load.ratePerSecond } }
+      : row,
+  );
+  return measureAndReport(line, {
     kind: "large",
-    command: text,
-    load,
-    settings: [largeSetting(flags)],
-    targets: await targetsOf(flags, "persistent"),
-    rounds: roundsOf(flags, 1),
-    isSecure: flags.tls ?? false,
+    load: { ...load, ratePerSecond: undefined },
+    settings: [{ members: 1, rows }],
+    targets: await targetsOf(line.flags, "persistent"),
     moreArgs: QUOTA_ARGS,
-    scratchDir: flags["scratch-dir"],
   });
-  return report(comparison, paths);
 }
 
-function largeSetting(flags: Flags): Setting {
-  const { ratePerSecond } = checkLoad(
-    loadOptions({ ...flags, rate: flags.rate ?? DEFRAGMENT_RATE }),
+async function largeOfObjects(line: CommandLine): Promise<number> {
+  const { flags } = line;
+  if (flags.data !== "kubernetes") {
+    throw new BenchError("USAGE", `--data ${flags.data}: there is only kubernetes`);
+  }
+  const minutes = numberOf(flags, "updates") ?? 0;
+  const isTimeLapse = flags["time-lapse"] ?? false;
+  if (isTimeLapse && minutes <= 0) {
+    throw new BenchError("USAGE", "--time-lapse shortens --updates MINUTES: give that, too");
+  }
+  const phases = findPhases(flags.phases, minutes, { isTimeLapse });
+  const sizeBytes = bytesOf(flags, "size");
+  const load = loadOptions(flags);
+  const quotaBytes = Math.max(QUOTA_BYTES, Math.round(QUOTA_PER_DATA_BYTE * sizeBytes));
+  const population = new Population(load.seed);
+  const plan: Plan = {
+    kind: "kubernetes",
+    load,
+    settings: [storeSetting(phases)],
+    targets: await targetsOf(flags, "persistent"),
+    moreArgs: ["--quota-backend-bytes", String(quotaBytes)],
+    described: {
+      data: `${formatNumber(sizeBytes / 1e9)} GB of Kubernetes' objects`,
+      rounds: 1,
+      connections: load.connections,
+      streamsPerConnection: load.streams,
+      secondsPerRead: load.seconds,
+      seed: load.seed,
+    },
+  };
+  return measureAndReport(line, plan, (options) =>
+    runStore(options, {
+      phases,
+      share: () => ({ objects: new StoredObjects(population), sizeBytes }),
+      keep: (soFar) => writeFileSync(flags.json!, JSON.stringify(soFar)),
+    }),
   );
-  const [setting] = settingsOf([1], findWorkloads(WORKLOADS));
-  const rows = setting!.rows.map((row) =>
-    row.name === "put-defragmenting" ? { ...row, load: { ratePerSecond } } : row,
-  );
-  return { members: 1, rows };
 }

@@ -10,7 +10,7 @@ import { kvorumTarget } from "../compare/target.js";
 import { connectAll } from "../load/connect-all.js";
 import { DEFAULT_LOAD } from "../load/load-options.js";
 import { RpcClient } from "../workloads/rpc-client.js";
-import { parseCommandLine } from "./flags.js";
+import { parseCommandLine } from "./command-line.js";
 import { load } from "./load.js";
 
 async function start(env = {}) {

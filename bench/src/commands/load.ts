@@ -1,30 +1,28 @@
 import { writeFileSync } from "node:fs";
 import { BenchError } from "../bench-error.js";
 import { connectAll } from "../load/connect-all.js";
-import { checkLoadOptions, type LoadOptions } from "../load/load-options.js";
+import type { LoadOptions } from "../load/load-options.js";
 import type { LoadResult } from "../load/load-result.js";
 import { formatLatency, formatNumber, formatRate } from "../report/format.js";
 import { fill } from "../workloads/kv-workloads.js";
 import { RpcClient } from "../workloads/rpc-client.js";
 import { runMetered } from "../workloads/run-metered.js";
 import type { Workload } from "../workloads/workload.js";
+import type { CommandLine } from "./command-line.js";
 import { workloadsOf } from "./compare.js";
 import { loadOptions, tlsOptions } from "./flag-values.js";
-import type { CommandLine } from "./flags.js";
 import { warnOfIgnoredFlags } from "./ignored-flags.js";
-import { writableFile } from "./output-paths.js";
 
 /** Against servers that somebody else runs; returns the exit code. @throws BenchError */
-export async function load({ flags }: CommandLine): Promise<number> {
-  if (flags.json !== undefined) writableFile("json", flags.json);
+export async function load({ flags, given }: CommandLine): Promise<number> {
   const endpoints = flags.endpoint ?? [];
   if (endpoints.length === 0) throw new BenchError("USAGE", "load needs --endpoint HOST:PORT");
-  const given = { ...loadOptions(flags), tls: tlsOptions(flags), endpoints };
-  const options = checkLoadOptions(given);
+  const tls = tlsOptions(flags);
+  const options = { ...loadOptions(flags), tls, endpoints };
   const chosen = workloadsOf(flags);
   const isSpared = flags.workloads === undefined && (await holdsKeys(options));
   const workloads = chosen.filter((workload) => whyLeftOut(workload, isSpared) === undefined);
-  warnOfIgnoredFlags(flags, workloads);
+  warnOfIgnoredFlags(given, workloads);
   let errors = 0;
   const note = (name: string, found: Readonly<Record<string, number>>): void => {
     for (const [what, times] of Object.entries(found)) {

@@ -4,21 +4,18 @@ import { messageOf } from "@kvorum/base";
 import { BenchError } from "../bench-error.js";
 import type { Flags } from "./flags.js";
 
-export interface ReportPaths {
-  readonly json: string;
-  readonly html: string;
-}
-
-/**
- * Where a report goes. Call it before measuring, so that a wrong path costs no run.
- * @param name the default of both files, without the extension
- * @throws BenchError "USAGE"
- */
-export function reportPaths(flags: Flags, name: string): ReportPaths {
-  return {
-    json: writableFile("json", flags.json ?? `${name}.json`),
-    html: writableFile("html", flags.html ?? `${name}.html`),
-  };
+/** Call it before measuring, so that a wrong path costs no run. @throws BenchError "USAGE" */
+export function checkPaths(flags: Flags): void {
+  const directory = flags["scratch-dir"];
+  if (directory !== undefined) {
+    // Without the trailing "/." a plain file would pass.
+    checked("scratch-dir", directory, () =>
+      accessSync(`${directory || "."}${sep}.`, constants.W_OK),
+    );
+  }
+  for (const flag of ["json", "html", "chart"] as const) {
+    if (flags[flag] !== undefined) writableFile(flag, flags[flag]);
+  }
 }
 
 /**
@@ -34,12 +31,6 @@ export function writableFile(flag: string, path: string): string {
   const target = found === undefined ? `${dirname(path)}${sep}` : path;
   checked(flag, path, () => accessSync(target, constants.W_OK));
   return path;
-}
-
-/** @throws BenchError "USAGE" unless files can be made in `path` */
-export function checkDirectory(flag: string, path: string): void {
-  // Without the trailing "/." a plain file would pass.
-  checked(flag, path, () => accessSync(`${path || "."}${sep}.`, constants.W_OK));
 }
 
 function checked<T>(flag: string, path: string, look: () => T): T {

@@ -1,12 +1,12 @@
-import { readFileSync, writeFileSync } from "node:fs";
+import { writeFileSync } from "node:fs";
 import { fileURLToPath } from "node:url";
 import { BenchError } from "../bench-error.js";
 import { renderChart } from "../report/chart.js";
 import { joinReports } from "../report/join-reports.js";
 import { readReport } from "../report/read-report.js";
 import { renderMarkdown } from "../report/render.js";
-import type { CommandLine } from "./flags.js";
-import { writableFile } from "./output-paths.js";
+import type { CommandLine } from "./command-line.js";
+import { readFileOf } from "./flag-values.js";
 
 const PAGE = fileURLToPath(new URL("../../../docs/bench.md", import.meta.url));
 const BEGIN = "<!-- bench:begin -->";
@@ -15,27 +15,18 @@ const END = "<!-- bench:end -->";
 /** Writes the tables of reports between the marks of a page. @throws BenchError "USAGE" */
 export async function readme({ flags }: CommandLine): Promise<number> {
   const file = flags.file ?? PAGE;
-  const reports = (flags.from ?? ["bench-report.json"]).map(readReport);
-  const text = read(file);
+  const reports = flags.from!.map(readReport);
+  const text = readFileOf("file", file).toString();
   const [begin, end] = [text.indexOf(BEGIN), text.indexOf(END)];
   if (begin < 0 || end < begin) {
     throw new BenchError("USAGE", `${file} has no marks ${BEGIN} and ${END}`);
   }
   if (flags.chart !== undefined) {
-    const chart = writableFile("chart", flags.chart);
-    writeFileSync(chart, renderChart(joinReports(reports)[0]!));
-    console.log(`Written: ${chart}`);
+    writeFileSync(flags.chart, renderChart(joinReports(reports)[0]!));
+    console.log(`Written: ${flags.chart}`);
   }
   const table = renderMarkdown(reports);
   writeFileSync(file, `${text.slice(0, begin)}${BEGIN}\n${table}\n${text.slice(end)}`);
   console.log(`Written: ${file}`);
   return 0;
-}
-
-function read(path: string): string {
-  try {
-    return readFileSync(path, "utf8");
-  } catch (cause) {
-    throw new BenchError("USAGE", `--file ${path} can't be read`, { cause });
-  }
 }

@@ -1,17 +1,18 @@
 import { thisBuild, withManualPaths } from "@kvorum/base/node";
 import { runMicro } from "../micro/run-micro.js";
 import { advise } from "./advise.js";
+import { type CommandLine, parseCommandLine } from "./command-line.js";
 import { compare } from "./compare.js";
 import { engines } from "./engines.js";
 import { targetsOf } from "./flag-values.js";
-import { type CommandLine, parseCommandLine, type Verb } from "./flags.js";
+import type { Verb } from "./flags.js";
 import { growth } from "./growth.js";
 import { runGuard } from "./guard.js";
 import { helpText } from "./help.js";
 import { kubernetes } from "./kubernetes.js";
 import { large } from "./large.js";
 import { load } from "./load.js";
-import { checkDirectory } from "./output-paths.js";
+import { checkPaths } from "./output-paths.js";
 import { page } from "./page.js";
 import { readme } from "./readme.js";
 import { warn } from "./warn.js";
@@ -28,7 +29,7 @@ const COMMANDS: Readonly<Record<Verb, (line: CommandLine) => Promise<number>>> =
   readme,
   micro: async ({ flags }) =>
     runMicro({ engines: await targetsOf({ ...flags, "no-etcd": true }), stages: flags.stages }),
-  guard: (line) => runGuard(line),
+  guard: runGuard,
 };
 
 /** Runs what the command line asks for; returns the exit code. @throws BenchError */
@@ -45,7 +46,6 @@ export async function runCommand(args: readonly string[]): Promise<number> {
     console.log(withManualPaths(helpText(isNamed ? line.verb : undefined)));
     return 0;
   }
-  const scratchDir = line.flags["scratch-dir"];
-  if (scratchDir !== undefined) checkDirectory("scratch-dir", scratchDir);
+  checkPaths(line.flags);
   return COMMANDS[line.verb](line);
 }
