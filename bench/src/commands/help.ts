@@ -1,4 +1,4 @@
-import { CLIENT_PHASES } from "../kubernetes/phases.js";
+import { clientPhases } from "../kubernetes/phases.js";
 import { PROFILES } from "../kubernetes/profile.js";
 import { wrap } from "../report/terminal.js";
 import { WORKLOADS } from "../workloads/catalogue.js";
@@ -81,7 +81,7 @@ const DESCRIPTIONS: Partial<Record<Verb, string>> = {
 const WORKLOADS_OF: Partial<Record<Verb, readonly Pick<Workload, "name" | "title">[]>> = {
   compare: WORKLOADS,
   load: WORKLOADS.filter((workload) => !workload.needsControl && !workload.isUncached),
-  kubernetes: CLIENT_PHASES.map(({ name, title }) => ({ name, title: title(PROFILES.small) })),
+  kubernetes: clientPhases(PROFILES.small),
 };
 
 function flagsOf(verb: Verb, flags: Readonly<Record<string, Flag>> = FLAGS): [string, Flag][] {

@@ -17,7 +17,7 @@ import { measureAndReport, QUOTA_ARGS } from "./measure.js";
 export async function kubernetes(line: CommandLine): Promise<number> {
   const { flags } = line;
   const profile = profileOf(flags);
-  const phases = findClientPhases(flags.workloads);
+  const phases = findClientPhases(profile, flags.workloads);
   const seed = numberOf(flags, "seed")!;
   const rounds = roundsOf(flags);
   const [members = 1, ...more] = parseMembers(flags.members!);

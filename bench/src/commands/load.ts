@@ -1,11 +1,10 @@
 import { writeFileSync } from "node:fs";
 import { BenchError } from "../bench-error.js";
-import { connectAll } from "../load/connect-all.js";
 import type { LoadOptions } from "../load/load-options.js";
 import type { LoadResult } from "../load/load-result.js";
 import { formatLatency, formatNumber, formatRate } from "../report/format.js";
 import { fill } from "../workloads/kv-workloads.js";
-import { RpcClient } from "../workloads/rpc-client.js";
+import { withClient } from "../workloads/rpc-client.js";
 import { runMetered } from "../workloads/run-metered.js";
 import type { Workload } from "../workloads/workload.js";
 import type { CommandLine } from "./command-line.js";
@@ -69,11 +68,6 @@ function whyLeftOut(workload: Workload, isSpared: boolean): string | undefined {
 }
 
 async function holdsKeys(options: LoadOptions): Promise<boolean> {
-  const [connection] = await connectAll(options, 1);
-  try {
-    const all = { key: Buffer.alloc(1), rangeEnd: Buffer.alloc(1), countOnly: true };
-    return (await new RpcClient(connection!).range(all)).count > 0;
-  } finally {
-    connection!.close();
-  }
+  const all = { key: Buffer.alloc(1), rangeEnd: Buffer.alloc(1), countOnly: true };
+  return (await withClient(options, (client) => client.range(all))).count > 0;
 }

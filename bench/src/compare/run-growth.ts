@@ -88,7 +88,6 @@ function fillFrom(first: number): Workload {
   return {
     name: "fill",
     title: "fill",
-    needsFill: false,
     isWrite: true,
     run: ({ load }) => fill(load, first),
   };

@@ -2,11 +2,11 @@ import type { ReportedWorkload, RunRecord } from "./run-record.js";
 import type { Row } from "./settings.js";
 
 /** A row as the report has it, and its parts behind it. */
-export function reportedRows({ name, title, family, point, parts = {} }: Row): ReportedWorkload[] {
+export function reportedRows({ name, title, family, point, workload }: Row): ReportedWorkload[] {
   const common = { ...(family && { family }) };
   return [
     { name, title, ...common, ...(point && { point }) },
-    ...Object.entries(parts).map(([part, ofPart]) => ({
+    ...Object.entries(workload.parts ?? {}).map(([part, ofPart]) => ({
       ...common,
       name: partName(name, part),
       title: ofPart,

@@ -1,9 +1,10 @@
 import { join } from "node:path";
 import type { Phase, PhaseContext } from "../large/phase.js";
+import type { WorkloadContext } from "../workloads/workload.js";
 import type { ComparisonOptions, Session } from "./comparison-session.js";
 import { inSession, runRow, withHosts } from "./run-comparison.js";
 import type { Comparison } from "./run-record.js";
-import type { Row, Setting } from "./settings.js";
+import { type Row, rowAlone, type Setting } from "./settings.js";
 import type { Target } from "./target.js";
 
 export interface StoreOptions {
@@ -49,13 +50,10 @@ async function runHost(session: Session, target: Target, store: StoreOptions): P
 }
 
 function rowOf(phase: Phase, share?: Omit<PhaseContext, "load" | "server">): Row {
-  const { name, title } = phase;
-  const workload = {
-    name,
-    title,
-    needsFill: false,
-    run: (context: Parameters<Row["workload"]["run"]>[0]) =>
-      phase.run({ ...context, ...share } as PhaseContext),
+  const run = async (context: WorkloadContext) => {
+    const before = share!.objects.putBytes;
+    const result = await phase.run({ ...context, ...share! });
+    return { ...result, putBytes: share!.objects.putBytes - before };
   };
-  return { workload, name, title, side: "leader", family: "Phases" };
+  return rowAlone({ name: phase.name, title: phase.title, family: "Phases", run });
 }

@@ -9,8 +9,6 @@ import type { ReportedWorkload } from "./run-record.js";
 export interface Row extends ReportedWorkload {
   readonly workload: Workload;
   readonly side: Side;
-  /** Titles of the result's parts, each a row of the report behind this one. */
-  readonly parts?: Readonly<Record<string, string>>;
   /** Where its load differs from that of the comparison. */
   readonly load?: Partial<Omit<LoadOptions, "endpoints">>;
 }

@@ -2,17 +2,19 @@ import { type LoadResult, resultOf, sumOfErrors } from "../load/load-result.js";
 import { SLICE_MS } from "../load/session.js";
 import { Tally } from "../load/tally.js";
 import type { ClientReport } from "./client-process.js";
-import type { ClientPhase } from "./phases.js";
 
 /** These are timed like calls, but ask nothing of the server. */
 const NO_CALLS: readonly string[] = ["event", "client delay"];
 
 /** What the Go program has seen of a phase, as every load reports it. */
-export function clientResult(phase: ClientPhase, report: ClientReport): LoadResult {
+export function clientResult(
+  report: ClientReport,
+  phase: Record<"calls" | "parts", readonly string[]>,
+): LoadResult {
   const kinds = Object.entries(report.calls);
   const calls = kinds.filter(([kind]) => !NO_CALLS.includes(kind));
   const total = calls.reduce((sum, [, { samples }]) => sum + samples.length / 2, 0);
-  const parts = Object.keys(phase.parts).map((kind) => [kind, ofKind(report, kind)] as const);
+  const parts = phase.parts.map((kind) => [kind, ofKind(report, kind)] as const);
   return {
     ...ofKinds(report, phase.calls),
     total,

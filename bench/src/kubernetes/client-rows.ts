@@ -1,9 +1,7 @@
 import { BenchError } from "../bench-error.js";
-import { STEADY } from "../compare/run-record.js";
-import type { Row } from "../compare/settings.js";
+import { type Row, rowAlone } from "../compare/settings.js";
 import type { LoadOptions } from "../load/load-options.js";
 import { type ClientOptions, ClientProcess } from "./client-process.js";
-import { clientResult } from "./client-result.js";
 import type { ClientPhase } from "./phases.js";
 
 /** Rows whose load the Go program makes: for every server a process of it, from phase to phase. */
@@ -27,19 +25,13 @@ export function clientRows(phases: readonly ClientPhase[], options: ClientOption
     return client;
   };
   const rows = phases.map((phase, i): Row => {
-    const title = phase.title(options.profile);
-    const workload = {
-      name: phase.name,
-      title,
-      needsFill: false,
-      async run({ load }: { readonly load: LoadOptions }) {
-        const client = i === 0 ? await start(load) : processes.get(load.endpoints.join());
-        if (client === undefined) throw new BenchError("CLIENT", "no pods were created before");
-        return clientResult(phase, await client.run(phase.name));
-      },
+    const run = async ({ load }: { readonly load: LoadOptions }) => {
+      const client = i === 0 ? await start(load) : processes.get(load.endpoints.join());
+      if (client === undefined) throw new BenchError("CLIENT", "no pods were created before");
+      return phase.run(client);
     };
-    const family = phase.name === "steady" ? STEADY : "As fast as the server can";
-    return { workload, name: phase.name, title, side: "all", family, parts: phase.parts };
+    const { prepare: _, ...described } = phase;
+    return { ...rowAlone({ ...described, run }), side: "all" };
   });
   return {
     rows,

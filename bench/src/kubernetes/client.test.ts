@@ -12,7 +12,7 @@ import { ClientConnection } from "../wire/connection.js";
 import { RpcClient } from "../workloads/rpc-client.js";
 import { buildClient, SOURCES } from "./build-client.js";
 import { type ClientRows, clientRows } from "./client-rows.js";
-import { CLIENT_PHASES } from "./phases.js";
+import { clientPhases } from "./phases.js";
 import { PROFILES } from "./profile.js";
 
 /** The Go program against a Kvorum: that it runs, counts, and finds what is wrong. */
@@ -45,7 +45,7 @@ describe.skipIf(reason !== undefined)("the load through etcd's Go client", () =>
 
   beforeAll(async () => {
     const program = await buildClient(() => undefined);
-    client = clientRows(CLIENT_PHASES, { program, profile: PROFILE, seed: 1 });
+    client = clientRows(clientPhases(PROFILE), { program, profile: PROFILE, seed: 1 });
     const target = await kvorumTarget("memory");
     host = await startHost(target, { directory, members: 1, identity: undefined });
     load = { ...DEFAULT_LOAD, endpoints: [host.members[0]!.endpoint] };

@@ -1,10 +1,9 @@
 import { createPrng } from "@kvorum/base";
-import { connectAll } from "../load/connect-all.js";
 import type { LoadOptions } from "../load/load-options.js";
 import { rangeObject } from "../objects/object-reads.js";
 import type { StoredObjects } from "../objects/stored-objects.js";
-import { RpcClient } from "../workloads/rpc-client.js";
-import { runObjectLoad } from "./object-load.js";
+import { withClient } from "../workloads/rpc-client.js";
+import { forCalls, runObjectLoad } from "./object-load.js";
 
 /** The keys of all objects. */
 export const REGISTRY = { key: Buffer.from("/registry/"), rangeEnd: Buffer.from("/registry0") };
@@ -16,17 +15,16 @@ export async function checkObjects(
   load: LoadOptions,
   objects: StoredObjects,
 ): Promise<Record<string, number>> {
-  const [connection] = await connectAll(load, 1);
-  const { count } = await new RpcClient(connection!).range({ ...REGISTRY, countOnly: true });
-  connection!.close();
+  const { count } = await withClient(load, (client) =>
+    client.range({ ...REGISTRY, countOnly: true }),
+  );
   // A failed call may or may not have created or deleted its object.
   const isWhole = Math.abs(count - objects.live) <= objects.inHand;
   const prng = createPrng(load.seed);
-  let left = READS;
   const { errors } = await runObjectLoad({
     load: { ...load, connections: 1 },
     choose: () => rangeObject(objects, Math.max(0, objects.pickAny(prng))),
-    goesOn: () => --left > 0,
+    goesOn: forCalls(READS),
   });
   return { ...errors, ...(!isWhole && { [`${count} objects are there, not ${objects.live}`]: 1 }) };
 }

@@ -1,15 +1,7 @@
-import { createPrng } from "@kvorum/base";
-import { connectAll } from "../load/connect-all.js";
 import { type LoadResult, sumOfErrors } from "../load/load-result.js";
-import { nextChange } from "../objects/cluster-life.js";
-import { RpcClient } from "../workloads/rpc-client.js";
-import {
-  beside,
-  joinedWithBefore,
-  STEADY_ALONE_SECONDS,
-  STEADY_RATE_PER_SECOND,
-} from "./disturbance.js";
-import { forSeconds, runObjectLoad } from "./object-load.js";
+import { withClient } from "../workloads/rpc-client.js";
+import { duringCall, STEADY_ALONE_SECONDS, STEADY_RATE_PER_SECOND } from "./disturbance.js";
+import { changesOf, forCalls, forSeconds, runObjectLoad } from "./object-load.js";
 import type { Phase, PhaseContext } from "./phase.js";
 
 /** Changes before the compaction, most of which leave a revision that it removes. */
@@ -38,35 +30,23 @@ async function runCompaction(
 ): Promise<LoadResult> {
   const { objects } = context;
   const load = { ...context.load, ratePerSecond };
-  const prng = createPrng(load.seed + (ratePerSecond ?? 0));
-  const choose = () => nextChange(objects, prng);
-  const before = objects.putBytes;
-  let left = CHANGES;
-  const changes = await runObjectLoad({ load: context.load, choose, goesOn: () => --left > 0 });
+  const { choose } = changesOf(context, ratePerSecond ?? 0);
+  const changes = await runObjectLoad({ load: context.load, choose, goesOn: forCalls(CHANGES) });
   const normal =
     ratePerSecond === undefined
       ? changes
       : await runObjectLoad({ load, choose, goesOn: forSeconds(STEADY_ALONE_SECONDS) });
-  const disturbed = await beside({ load, choose }, (onBegin) => compact(context, onBegin));
-  const { result, tookMs } = disturbed;
-  const joined = joinedWithBefore(normal, disturbed);
+  const result = await duringCall(normal, { load, choose }, (onBegin) =>
+    withClient(load, async (client) => {
+      onBegin();
+      await client.compact(objects.revision);
+      return {};
+    }),
+  );
+  const { tookMs, ...figures } = result.figures;
   return {
-    ...joined,
-    errors: normal === changes ? joined.errors : sumOfErrors(changes.errors, joined.errors),
-    putBytes: objects.putBytes - before,
-    figures: {
-      undisturbedPerSecond: normal.ratePerSecond,
-      undisturbedP99Us: normal.latency.p99Us,
-      rateShare: result.ratePerSecond / normal.ratePerSecond,
-      p99Ratio: result.latency.p99Us / normal.latency.p99Us,
-      compactionMs: tookMs,
-      dataBytes: objects.liveBytes,
-    },
+    ...result,
+    errors: normal === changes ? result.errors : sumOfErrors(changes.errors, result.errors),
+    figures: { ...figures, compactionMs: tookMs!, dataBytes: objects.liveBytes },
   };
-}
-
-async function compact({ load, objects }: PhaseContext, onBegin: () => void): Promise<void> {
-  const [connection] = await connectAll(load, 1);
-  onBegin();
-  await new RpcClient(connection!).compact(objects.revision).finally(() => connection!.close());
 }

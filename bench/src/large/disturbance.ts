@@ -1,6 +1,6 @@
 import { nodeClock } from "@kvorum/base/node";
-import { type LoadResult, sumOfErrors } from "../load/load-result.js";
-import { joined } from "../workloads/disturbed-put.js";
+import type { LoadResult } from "../load/load-result.js";
+import { comparedWith } from "../workloads/beside.js";
 import { type ObjectLoad, runObjectLoad } from "./object-load.js";
 
 /** The load beside a long call ends after so many seconds; the call itself is waited for. */
@@ -14,36 +14,15 @@ export const STEADY_RATE_PER_SECOND = 300;
 /** For so long it runs alone before. */
 export const STEADY_ALONE_SECONDS = 8;
 
-export interface Disturbed<T> {
-  /** The load's result for the duration of the call. */
-  readonly result: LoadResult;
-  readonly answer: T;
-  readonly tookMs: number;
-}
-
-/** The result during the call, appended to the result of the same load before the call. */
-export function joinedWithBefore(
-  normal: LoadResult,
-  { result, tookMs }: Disturbed<unknown>,
-): LoadResult {
-  const fromMs = normal.seconds * 1000;
-  return {
-    ...result,
-    total: normal.total + result.total,
-    timeline: joined(normal, result),
-    bands: [{ fromMs, toMs: fromMs + tookMs }],
-    errors: sumOfErrors(normal.errors, result.errors),
-  };
-}
-
 /**
- * Runs a load for as long as one long call lasts.
- * @param call makes the call on its own connection, and calls `onBegin` once connected
+ * Runs a load for as long as one long call lasts, and compares it with the same load before.
+ * @param call connects, calls `onBegin`, makes the call, and resolves to its own figures
  */
-export async function beside<T>(
+export async function duringCall(
+  normal: LoadResult,
   { load, choose }: Omit<ObjectLoad, "goesOn">,
-  call: (onBegin: () => void) => Promise<T>,
-): Promise<Disturbed<T>> {
+  call: (onBegin: () => void) => Promise<LoadResult["figures"]>,
+): Promise<LoadResult> {
   let onBegin = (): void => {};
   const begun = new Promise<void>((resolve) => {
     onBegin = resolve;
@@ -56,6 +35,8 @@ export async function beside<T>(
   const startMs = nodeClock.nowMs();
   const goesOn = (): boolean =>
     endMs === undefined && nodeClock.nowMs() < startMs + SECONDS_MAX * 1000;
-  const [answer, result] = await Promise.all([called, runObjectLoad({ load, choose, goesOn })]);
-  return { result, answer, tookMs: endMs! - startMs };
+  const [figures, result] = await Promise.all([called, runObjectLoad({ load, choose, goesOn })]);
+  const [fromMs, tookMs] = [normal.seconds * 1000, endMs! - startMs];
+  const bands = [{ fromMs, toMs: fromMs + tookMs }];
+  return comparedWith(normal, { ...result, bands, figures: { ...figures, tookMs } });
 }

@@ -24,13 +24,12 @@ export const FILL: Phase = {
   async run({ load, objects, sizeBytes }) {
     const result = await fillStore(objects, { load, sizeBytes });
     await new Promise<void>((resolve) => nodeClock.after(COMMIT_WAIT_MS, resolve));
-    const { live, liveBytes, putBytes } = objects;
+    const { live, liveBytes } = objects;
     return {
       ...result,
       unit: "bytes",
       count: liveBytes,
       total: liveBytes,
-      putBytes,
       ratePerSecond: liveBytes / result.seconds,
       figures: { objects: live, dataBytes: liveBytes, objectsPerSecond: live / result.seconds },
     };

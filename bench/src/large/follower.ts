@@ -1,11 +1,7 @@
-import { createPrng } from "@kvorum/base";
-import { BenchError } from "../bench-error.js";
-import { type LoadResult, resultOf, sumOfErrors } from "../load/load-result.js";
-import { SLICE_MS } from "../load/session.js";
-import { Tally } from "../load/tally.js";
-import { nextChange } from "../objects/cluster-life.js";
+import { type LoadResult, sumOfErrors, timedResult } from "../load/load-result.js";
+import { ownServer } from "../workloads/workload.js";
 import { checkObjects } from "./check-objects.js";
-import { runObjectLoad } from "./object-load.js";
+import { changesOf, forCalls, runObjectLoad } from "./object-load.js";
 import type { Phase, PhaseContext } from "./phase.js";
 
 /**
@@ -27,12 +23,10 @@ export const FOLLOWER: Phase = {
   run: runFollower,
 };
 
-async function runFollower({ load, objects, server }: PhaseContext): Promise<LoadResult> {
-  if (server === undefined) throw new BenchError("CHECK", "only our own server gets a follower");
-  const prng = createPrng(load.seed);
-  let left = CHANGES;
-  const choose = () => nextChange(objects, prng);
-  const changes = await runObjectLoad({ load, choose, goesOn: () => --left > 0 });
+async function runFollower(context: PhaseContext): Promise<LoadResult> {
+  const [{ objects }, server] = [context, ownServer(context)];
+  const { load, choose } = changesOf(context, 0);
+  const changes = await runObjectLoad({ load, choose, goesOn: forCalls(CHANGES) });
   let isBack = false;
   const [{ endpoint, readyMs, cpuMs, copyMs, stop }, meanwhile] = await Promise.all([
     server.addFollower().finally(() => {
@@ -45,14 +39,10 @@ async function runFollower({ load, objects, server }: PhaseContext): Promise<Loa
     }),
   ]);
   const wrong = await checkObjects({ ...load, endpoints: [endpoint] }, objects).finally(stop);
-  const tally = new Tally(SLICE_MS);
-  tally.measure(0, Number.POSITIVE_INFINITY);
-  tally.success(0, readyMs);
-  const seconds = readyMs / 1000;
-  return {
-    ...resultOf(tally, { seconds, untilMs: 0, unit: "bytes", count: objects.liveBytes }),
-    timeline: [],
+  return timedResult([readyMs], {
+    unit: "bytes",
+    count: objects.liveBytes,
     errors: sumOfErrors(changes.errors, meanwhile.errors, wrong),
     figures: { readyMs, cpuMs, copyMs, timesCopy: readyMs / copyMs, dataBytes: objects.liveBytes },
-  };
+  });
 }

@@ -1,3 +1,4 @@
+import { createPrng } from "@kvorum/base";
 import { nodeClock } from "@kvorum/base/node";
 import { runClosedLoop } from "../load/closed-loop.js";
 import { connectAll } from "../load/connect-all.js";
@@ -6,6 +7,8 @@ import { type LoadResult, resultOf } from "../load/load-result.js";
 import { runOpenLoop } from "../load/open-loop.js";
 import type { Operation } from "../load/operation.js";
 import { Tally } from "../load/tally.js";
+import { nextChange } from "../objects/cluster-life.js";
+import type { PhaseContext } from "./phase.js";
 
 export interface ObjectLoad {
   readonly load: LoadOptions;
@@ -47,4 +50,28 @@ export async function runObjectLoad({ load, choose, goesOn }: ObjectLoad): Promi
 export function forSeconds(seconds: number): () => boolean {
   const endMs = nodeClock.nowMs() + seconds * 1000;
   return () => nodeClock.nowMs() < endMs;
+}
+
+/** A condition that holds for so many calls. */
+export function forCalls(count: number): () => boolean {
+  let left = count;
+  return () => --left > 0;
+}
+
+/**
+ * The changes of a running cluster, as a load without an end.
+ * @param seedOffset gives each phase changes of its own
+ * @param onChange called as each change begins
+ */
+export function changesOf(
+  { load, objects }: PhaseContext,
+  seedOffset: number,
+  onChange = (): unknown => undefined,
+): Omit<ObjectLoad, "goesOn"> {
+  const prng = createPrng(load.seed + seedOffset);
+  const choose = (): Operation => {
+    onChange();
+    return nextChange(objects, prng);
+  };
+  return { load, choose };
 }

@@ -1,6 +1,5 @@
-import type { LoadResult } from "../load/load-result.js";
 import type { StoredObjects } from "../objects/stored-objects.js";
-import type { WorkloadContext } from "../workloads/workload.js";
+import type { Workload, WorkloadContext } from "../workloads/workload.js";
 
 /** What a phase knows of the one server that it measures. */
 export interface PhaseContext extends WorkloadContext {
@@ -11,12 +10,4 @@ export interface PhaseContext extends WorkloadContext {
 }
 
 /** One part of the measurement of a store. They run in their order, on one server after the other. */
-export interface Phase {
-  /** As `--phases` has it. */
-  readonly name: string;
-  /** One line for people. */
-  readonly title: string;
-  /** It runs only if `--phases` names it. */
-  readonly isOptional?: boolean;
-  run(context: PhaseContext): Promise<LoadResult>;
-}
+export type Phase = Workload<PhaseContext>;

@@ -1,20 +1,15 @@
-import { createPrng } from "@kvorum/base";
 import { nodeClock } from "@kvorum/base/node";
-import { BenchError } from "../bench-error.js";
-import { type LoadResult, resultOf, sumOfErrors } from "../load/load-result.js";
-import { SLICE_MS } from "../load/session.js";
-import { Tally } from "../load/tally.js";
-import { nextChange } from "../objects/cluster-life.js";
-import type { ServerControl, StartCost } from "../workloads/workload.js";
+import { type LoadResult, sumOfErrors, timedResult } from "../load/load-result.js";
+import { ownServer } from "../workloads/workload.js";
 import { checkObjects } from "./check-objects.js";
-import { runObjectLoad } from "./object-load.js";
+import { changesOf, forCalls, runObjectLoad } from "./object-load.js";
 import type { Phase, PhaseContext } from "./phase.js";
 
 /** Stops the server as an operator does, and starts it again. */
 export const RESTART: Phase = {
   name: "restart",
   title: "restart after an orderly stop, to the first linearizable answer",
-  run: (context) => runRestart(context, (server) => server.restart()),
+  run: (context) => runRestart(context, "restart"),
 };
 
 /** Changes right before the server is killed: its log is ahead of its store then. */
@@ -25,34 +20,17 @@ export const CRASH: Phase = {
   name: "crash",
   title: "restart after a SIGKILL, to the first linearizable answer",
   async run(context) {
-    const { load, objects } = context;
-    const prng = createPrng(load.seed + 3);
-    let left = CHANGES;
-    const choose = () => nextChange(objects, prng);
-    const changes = await runObjectLoad({ load, choose, goesOn: () => --left > 0 });
-    const result = await runRestart(context, (server) => server.crash());
+    const changes = await runObjectLoad({ ...changesOf(context, 3), goesOn: forCalls(CHANGES) });
+    const result = await runRestart(context, "crash");
     return { ...result, errors: sumOfErrors(changes.errors, result.errors) };
   },
 };
 
-async function runRestart(
-  context: PhaseContext,
-  restart: (server: ServerControl) => Promise<StartCost>,
-): Promise<LoadResult> {
-  const { load, server, objects } = context;
-  if (server === undefined) throw new BenchError("CHECK", "only a server of our own is restarted");
-  const tally = new Tally(SLICE_MS);
-  tally.measure(0, Number.POSITIVE_INFINITY);
+async function runRestart(context: PhaseContext, how: "restart" | "crash"): Promise<LoadResult> {
+  const { load, objects } = context;
   const startMs = nodeClock.nowMs();
-  const { readyMs, cpuMs } = await restart(server);
-  const stopMs = nodeClock.nowMs() - startMs - readyMs;
-  tally.success(0, readyMs);
+  const { readyMs, cpuMs } = await ownServer(context)[how]();
+  const figures = { readyMs, cpuMs, stopMs: nodeClock.nowMs() - startMs - readyMs };
   const errors = await checkObjects(load, objects);
-  const seconds = readyMs / 1000;
-  return {
-    ...resultOf(tally, { seconds, untilMs: 0, unit: "keys", count: objects.live }),
-    errors,
-    timeline: [],
-    figures: { readyMs, cpuMs, stopMs },
-  };
+  return timedResult([readyMs], { unit: "keys", count: objects.live, errors, figures });
 }

@@ -1,12 +1,10 @@
-import { createPrng } from "@kvorum/base";
 import { nodeClock } from "@kvorum/base/node";
 import { runClosedLoop } from "../load/closed-loop.js";
 import { connectAll } from "../load/connect-all.js";
 import { type LoadResult, resultOf } from "../load/load-result.js";
 import { Tally } from "../load/tally.js";
-import { nextChange } from "../objects/cluster-life.js";
 import { RpcClient } from "../workloads/rpc-client.js";
-import { SLICE_MS } from "./object-load.js";
+import { changesOf, SLICE_MS } from "./object-load.js";
 import type { Phase, PhaseContext } from "./phase.js";
 import { MINUTE_CHANGES } from "./updates.js";
 
@@ -26,14 +24,10 @@ export function timeLapseOf(minutes: number): Phase {
   };
 }
 
-async function runTimeLapse({ load, objects }: PhaseContext, minutes: number): Promise<LoadResult> {
-  const prng = createPrng(load.seed + 2);
+async function runTimeLapse(context: PhaseContext, minutes: number): Promise<LoadResult> {
+  const { objects } = context;
   let changes = 0;
-  const choose = () => {
-    changes++;
-    return nextChange(objects, prng);
-  };
-  const before = objects.putBytes;
+  const { load, choose } = changesOf(context, 2, () => changes++);
   const connections = await connectAll(load);
   const tally = new Tally(SLICE_MS);
   const startMs = nodeClock.nowMs();
@@ -56,8 +50,5 @@ async function runTimeLapse({ load, objects }: PhaseContext, minutes: number): P
   const restMs = LAST_REST_MS * Math.min(1, minutes);
   await new Promise<void>((resolve) => nodeClock.after(restMs, resolve));
   const figures = { dataBytes: objects.liveBytes, longestCompactionMs };
-  return {
-    ...resultOf(tally, { seconds: (untilMs - startMs) / 1000, untilMs, figures }),
-    putBytes: objects.putBytes - before,
-  };
+  return resultOf(tally, { seconds: (untilMs - startMs) / 1000, untilMs, figures });
 }

@@ -1,10 +1,7 @@
-import { createPrng } from "@kvorum/base";
 import { nodeClock } from "@kvorum/base/node";
-import { connectAll } from "../load/connect-all.js";
 import type { LoadResult } from "../load/load-result.js";
-import { nextChange } from "../objects/cluster-life.js";
-import { RpcClient } from "../workloads/rpc-client.js";
-import { runObjectLoad } from "./object-load.js";
+import { type RpcClient, withClient } from "../workloads/rpc-client.js";
+import { changesOf, runObjectLoad } from "./object-load.js";
 import type { Phase, PhaseContext } from "./phase.js";
 
 /** Changes a second: a cluster of some thousand nodes. */
@@ -33,49 +30,38 @@ interface Life {
 async function runUpdates(context: PhaseContext, minutes: number): Promise<LoadResult> {
   const { objects } = context;
   const load = { ...context.load, ratePerSecond: RATE_PER_SECOND };
-  const prng = createPrng(load.seed + 2);
-  const before = objects.putBytes;
   const life: Life = { changes: 0, isOver: false };
-  const choose = () => {
-    life.changes++;
-    return nextChange(objects, prng);
-  };
+  const { choose } = changesOf(context, 2, () => life.changes++);
   const goesOn = (): boolean => life.changes < minutes * MINUTE_CHANGES;
   const [result, longestMs] = await Promise.all([
     runObjectLoad({ load, choose, goesOn }).finally(() => {
       life.isOver = true;
     }),
-    compactEachMinute(context, life),
+    withClient(load, (client) => compactEachMinute(context, client, life)),
   ]);
-  return {
-    ...result,
-    putBytes: objects.putBytes - before,
-    figures: { dataBytes: objects.liveBytes, longestCompactionMs: longestMs },
-  };
+  return { ...result, figures: { dataBytes: objects.liveBytes, longestCompactionMs: longestMs } };
 }
 
 /**
  * Compacts as the API server does: up to the revision of one period earlier. Resolves to the
  * duration of the longest compaction.
  */
-async function compactEachMinute({ load, objects }: PhaseContext, life: Life): Promise<number> {
-  const [connection] = await connectAll(load, 1);
-  const client = new RpcClient(connection!);
+async function compactEachMinute(
+  { objects }: PhaseContext,
+  client: RpcClient,
+  life: Life,
+): Promise<number> {
   let longestMs = 0;
-  try {
-    let known = objects.revision;
-    for (let due = MINUTE_CHANGES; !life.isOver; ) {
-      await new Promise<void>((resolve) => nodeClock.after(POLL_MS, resolve));
-      if (life.changes < due && !life.isOver) continue;
-      due = life.changes + MINUTE_CHANGES;
-      const revision = known;
-      known = objects.revision;
-      const startMs = nodeClock.nowMs();
-      await client.compact(revision);
-      longestMs = Math.max(longestMs, nodeClock.nowMs() - startMs);
-    }
-    return longestMs;
-  } finally {
-    connection!.close();
+  let known = objects.revision;
+  for (let due = MINUTE_CHANGES; !life.isOver; ) {
+    await new Promise<void>((resolve) => nodeClock.after(POLL_MS, resolve));
+    if (life.changes < due && !life.isOver) continue;
+    due = life.changes + MINUTE_CHANGES;
+    const revision = known;
+    known = objects.revision;
+    const startMs = nodeClock.nowMs();
+    await client.compact(revision);
+    longestMs = Math.max(longestMs, nodeClock.nowMs() - startMs);
   }
+  return longestMs;
 }

@@ -1,5 +1,5 @@
 import type { CurvePoint, LatencySummary } from "./latency-histogram.js";
-import type { Tally, TimelinePoint } from "./tally.js";
+import { SLICE_MS, Tally, type TimelinePoint } from "./tally.js";
 
 /** What one run of one workload against one server measured. */
 export interface LoadResult {
@@ -77,4 +77,16 @@ export function resultOf(
     figures: options.figures ?? {},
     histogram: tally.latencies.toText(),
   };
+}
+
+/** The result of single long operations, such as a restart, which took `tookMs` each. */
+export function timedResult(
+  tookMs: readonly number[],
+  { errors = {}, ...counted }: Partial<Pick<LoadResult, "unit" | "count" | "figures" | "errors">>,
+): LoadResult {
+  const tally = new Tally(SLICE_MS);
+  tally.measure(0, Number.POSITIVE_INFINITY);
+  for (const ms of tookMs) tally.success(0, ms);
+  const seconds = tookMs.reduce((sum, ms) => sum + ms, 0) / 1000;
+  return { ...resultOf(tally, { ...counted, seconds, untilMs: 0 }), timeline: [], errors };
 }

@@ -1,37 +1,24 @@
 import { createPrng } from "@kvorum/base";
 import { nodeClock } from "@kvorum/base/node";
-import { BenchError } from "../bench-error.js";
-import { connectAll } from "../load/connect-all.js";
 import type { LoadOptions } from "../load/load-options.js";
-import { type Band, type LoadResult, sumOfErrors } from "../load/load-result.js";
+import type { Band, LoadResult } from "../load/load-result.js";
 import { createSource, runLoad } from "../load/session.js";
+import { beside, comparedWith, type Disturbance } from "./beside.js";
+import { revisionOf } from "./compaction.js";
 import { putOperation } from "./put-operation.js";
-import { RpcClient } from "./rpc-client.js";
 import type { Workload } from "./workload.js";
 
 /** Between two compactions or defragmentations, at least. */
 const PAUSE_MS = 200;
 
-interface Disturb {
-  /** Disturbs a server once; called again and again. */
-  readonly once: (client: RpcClient) => Promise<void>;
-  /**
-   * Pause after each disturbance for as long as it lasted. A server that stalled can then work off
-   * its queue, as it could after an operator's single defragmentation.
-   */
-  readonly restsAsLong: boolean;
-}
-
 /**
  * Puts, first undisturbed, then for the same time while something else goes on. The result covers
  * the second half; its figures compare it with the first.
  */
-function disturbed(name: string, title: string, disturb: Disturb): Workload {
-  const family = "Maintenance";
+function disturbed(name: string, title: string, disturb: Disturbance): Workload {
   return {
     name,
     title,
-    family,
     needsFill: true,
     touchesWholeStore: true,
     takesRate: true,
@@ -43,99 +30,32 @@ function disturbed(name: string, title: string, disturb: Disturb): Workload {
 export const PUT_WHILE_COMPACTING = disturbed(
   "put-compacting",
   "put while the history is compacted again and again",
-  {
-    async once(client) {
-      const { header } = await client.range({ key: Buffer.from("k") });
-      await client.compact(header!.revision);
-    },
-    restsAsLong: false,
-  },
+  { once: async (client) => client.compact(await revisionOf(client)), pauseMs: () => PAUSE_MS },
 );
 
 export const PUT_WHILE_DEFRAGMENTING = disturbed(
   "put-defragmenting",
   "put while the store is defragmented half of the time",
-  { once: (client) => client.defragment(), restsAsLong: true },
+  // A server that stalled can work off its queue, as after an operator's single defragmentation.
+  { once: (client) => client.defragment(), pauseMs: (tookMs) => Math.max(PAUSE_MS, tookMs) },
 );
 
-async function runDisturbed(load: LoadOptions, disturb: Disturb): Promise<LoadResult> {
+async function runDisturbed(load: LoadOptions, disturb: Disturbance): Promise<LoadResult> {
   const prng = createPrng(load.seed);
   const operation = putOperation({ ...createSource(load), prng });
   const normal = await runLoad(load, () => operation);
-  const disturbance = await startDisturbing(load, disturb);
-  try {
-    let startMs = nodeClock.nowMs();
-    const result = await runLoad(load, () => operation, {
-      onMeasuring: () => {
-        startMs = nodeClock.nowMs();
-      },
-    });
-    const { bands, errors } = await disturbance.stop();
-    const spentMs = bands.reduce((sum, { fromMs, toMs }) => sum + toMs - fromMs, 0);
-    const figures = {
-      undisturbedPerSecond: normal.ratePerSecond,
-      undisturbedP99Us: normal.latency.p99Us,
-      rateShare: result.ratePerSecond / normal.ratePerSecond,
-      p99Ratio:
-        result.latency.count === 0 ? Number.NaN : result.latency.p99Us / normal.latency.p99Us,
-      disturbances: bands.length,
-      disturbanceMs: spentMs / Math.max(1, bands.length),
-    };
-    return {
-      ...result,
-      figures,
-      timeline: joined(normal, result),
-      // What the server spends is counted over both halves.
-      total: normal.total + result.total,
-      writes: normal.writes + result.writes,
-      errors: sumOfErrors(normal.errors, result.errors, errors),
-      bands: bandsOnTimeline(bands, startMs, load),
-    };
-  } finally {
-    await disturbance.stop();
-  }
-}
-
-interface Disturbance {
-  /** Lets the last one end; resolves to when each began and ended, and to what went wrong. */
-  stop(): Promise<{ readonly bands: Band[]; readonly errors: Readonly<Record<string, number>> }>;
-}
-
-/** Disturbs until it is stopped; ends by itself at the first failure. */
-async function startDisturbing(load: LoadOptions, disturb: Disturb): Promise<Disturbance> {
-  const [connection] = await connectAll(load, 1);
-  const client = new RpcClient(connection!);
-  const bands: Band[] = [];
-  const errors: Record<string, number> = {};
-  let isOver = false;
-  const disturbing = (async () => {
-    while (!isOver) {
-      const fromMs = nodeClock.nowMs();
-      await disturb.once(client);
-      const toMs = nodeClock.nowMs();
-      bands.push({ fromMs, toMs });
-      const pauseMs = disturb.restsAsLong ? Math.max(PAUSE_MS, toMs - fromMs) : PAUSE_MS;
-      await new Promise<void>((resolve) => nodeClock.after(pauseMs, resolve));
-    }
-  })().catch((error: unknown) => {
-    if (!(error instanceof BenchError)) throw error;
-    errors[error.message] = 1;
-  });
-  return {
-    async stop() {
-      isOver = true;
-      await disturbing;
-      connection!.close();
-      return { bands, errors };
-    },
+  let startMs = nodeClock.nowMs();
+  const onMeasuring = (): void => {
+    startMs = nodeClock.nowMs();
   };
-}
-
-/** Both halves on one time axis, so that a plot shows the difference. */
-export function joined(first: LoadResult, second: LoadResult): LoadResult["timeline"] {
-  const offsetMs = first.seconds * 1000;
-  const moved = second.timeline.map((point) => ({ ...point, atMs: point.atMs + offsetMs }));
-  return [...first.timeline, ...moved];
+  const run = () => runLoad(load, () => operation, { onMeasuring });
+  const { bands, ...result } = await beside(load, disturb, run);
+  const spentMs = bands.reduce((sum, { fromMs, toMs }) => sum + toMs - fromMs, 0);
+  const figures = {
+    disturbances: bands.length,
+    disturbanceMs: spentMs / Math.max(1, bands.length),
+  };
+  return comparedWith(normal, { ...result, figures, bands: bandsOnTimeline(bands, startMs, load) });
 }
 
 /** The part of each that lies within the second half, on that axis. */

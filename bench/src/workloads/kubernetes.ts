@@ -29,7 +29,6 @@ const PREFIX = "/kvorum-bench/mix/";
 export const KUBERNETES: Workload = {
   name: "kubernetes",
   title: `Kubernetes-like: ${NODES} nodes, ${OBJECTS} objects, ${WATCHERS} watches`,
-  needsFill: false,
   connectionsMax: NODES,
   run: ({ load }) => runKubernetes(load),
 };

@@ -31,7 +31,6 @@ export const FILL: Workload = {
   name: "fill",
   title: "fill: every key put once, in order",
   family: "Keys and transactions",
-  needsFill: false,
   isWrite: true,
   // Loads the code of the server's metrics page, whose CPU time is not the fill's.
   prepare: ({ load }) => awaitCommits(load),
@@ -75,7 +74,7 @@ function range(
 
 /** Traits of a workload of small unary calls. */
 export const UNARY = { canSplit: true, takesRate: true, takesStreams: true } as const;
-const WRITES = { needsFill: false, isWrite: true } as const;
+const WRITES = { isWrite: true } as const;
 /** Traits of a workload that reads from a warm cache. */
 export const CACHED_READS = { needsFill: true, isRead: true, prepare: warmCache } as const;
 const READS = { needsFill: true, isRead: true } as const;

@@ -17,7 +17,6 @@ const TTL_SECONDS = 3600;
 export const LEASE_KEEPALIVE: Workload = {
   name: "lease-keepalive",
   title: `keepalive of ${LEASES} leases, a stream each`,
-  needsFill: false,
   run: ({ load }) => runKeepAlive(load),
 };
 

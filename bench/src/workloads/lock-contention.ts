@@ -18,7 +18,6 @@ const COUNTERS = 8;
 export const LOCK_CONTENTION: Workload = {
   name: "lock-contention",
   title: `${CLIENTS} clients add to ${COUNTERS} counters, optimistically`,
-  needsFill: false,
   connectionsMax: CLIENTS,
   run: ({ load }) => runContention(load),
 };

@@ -3,16 +3,15 @@ import { closeSync, mkdtempSync, openSync, rmSync, writeSync } from "node:fs";
 import { join } from "node:path";
 import { nodeClock } from "@kvorum/base/node";
 import { BenchError } from "../bench-error.js";
-import { connectAll } from "../load/connect-all.js";
-import { type LoadResult, resultOf } from "../load/load-result.js";
+import { type LoadResult, timedResult } from "../load/load-result.js";
 import { ProtoScan } from "../load/proto-scan.js";
-import { runCount, SLICE_MS } from "../load/session.js";
-import { Tally } from "../load/tally.js";
+import { runCount } from "../load/session.js";
 import type { Call } from "../wire/call.js";
 import { GrpcStatus } from "../wire/call.js";
 import type { ClientConnection } from "../wire/connection.js";
 import { datasetOf } from "./dataset.js";
-import type { Workload, WorkloadContext } from "./workload.js";
+import { withClient } from "./rpc-client.js";
+import { ownServer, type Workload, type WorkloadContext } from "./workload.js";
 
 /** Stops and starts the server, and counts its keys; the rate is keys a second until it serves. */
 export const RESTART: Workload = {
@@ -21,24 +20,12 @@ export const RESTART: Workload = {
   needsFill: true,
   needsControl: true,
   hasFixedConnections: true,
-  run: runRestart,
+  async run(context) {
+    const { readyMs } = await ownServer(context).restart();
+    const [count, errors] = [context.load.keyCount, await countKeys(context)];
+    return timedResult([readyMs], { unit: "keys", count, errors, figures: { readyMs } });
+  },
 };
-
-async function runRestart(context: WorkloadContext): Promise<LoadResult> {
-  const { load, server } = context;
-  if (server === undefined) throw new BenchError("CHECK", "only a server of our own is restarted");
-  const tally = new Tally(SLICE_MS);
-  tally.measure(0, Number.POSITIVE_INFINITY);
-  const { readyMs } = await server.restart();
-  tally.success(0, readyMs);
-  await countKeys(context, tally);
-  const seconds = readyMs / 1000;
-  return {
-    ...resultOf(tally, { seconds, untilMs: 0, unit: "keys", count: load.keyCount }),
-    timeline: [],
-    figures: { readyMs },
-  };
-}
 
 /** Streams a snapshot and checks its checksum; the rate is bytes a second. */
 export const SNAPSHOT_SAVE: Workload = {
@@ -46,31 +33,19 @@ export const SNAPSHOT_SAVE: Workload = {
   title: "snapshot save: the whole store as etcd's file",
   needsFill: true,
   hasFixedConnections: true,
-  run: runSnapshot,
+  run: ({ load, onConnected }) =>
+    withClient(load, async ({ connection }) => {
+      onConnected?.();
+      const startMs = nodeClock.nowMs();
+      const count = await receiveSnapshot(connection);
+      const tookMs = nodeClock.nowMs() - startMs;
+      return timedResult([tookMs], {
+        unit: "bytes",
+        count,
+        figures: { snapshotBytes: count, tookMs },
+      });
+    }),
 };
-
-async function runSnapshot({ load, onConnected }: WorkloadContext): Promise<LoadResult> {
-  const [connection] = await connectAll(load, 1);
-  onConnected?.();
-  const tally = new Tally(SLICE_MS);
-  tally.measure(0, Number.POSITIVE_INFINITY);
-  const startMs = nodeClock.nowMs();
-  try {
-    const bytes = await receiveSnapshot(connection!);
-    const tookMs = nodeClock.nowMs() - startMs;
-    tally.success(0, tookMs);
-    const result = resultOf(tally, {
-      seconds: tookMs / 1000,
-      untilMs: 0,
-      unit: "bytes",
-      count: bytes,
-      figures: { snapshotBytes: bytes, tookMs },
-    });
-    return { ...result, timeline: [] };
-  } finally {
-    connection!.close();
-  }
-}
 
 /** Restores a snapshot, starts a server on it and counts its keys; the rate is bytes a second. */
 export const SNAPSHOT_RESTORE: Workload = {
@@ -82,34 +57,27 @@ export const SNAPSHOT_RESTORE: Workload = {
   run: runRestore,
 };
 
-async function runRestore({ load, server }: WorkloadContext): Promise<LoadResult> {
-  if (server === undefined) throw new BenchError("CHECK", "only a server of our own is restored");
+async function runRestore(context: WorkloadContext): Promise<LoadResult> {
+  const [{ load }, server] = [context, ownServer(context)];
   const directory = mkdtempSync(`${server.dataDir}-snapshot-`);
-  const [connection] = await connectAll(load, 1);
-  const tally = new Tally(SLICE_MS);
-  tally.measure(0, Number.POSITIVE_INFINITY);
   try {
     const path = join(directory, "snapshot.db");
     const file = openSync(path, "w");
-    const bytes = await receiveSnapshot(connection!, (part) => writeSync(file, part));
-    closeSync(file);
-    const restored = await server.restore(path);
-    await countKeys({ load: { ...load, endpoints: [restored.endpoint] }, server }, tally);
-    await restored.stop();
-    tally.success(0, restored.restoreMs);
-    const seconds = restored.restoreMs / 1000;
-    const result = resultOf(tally, { seconds, untilMs: 0, unit: "bytes", count: bytes });
-    return { ...result, timeline: [], figures: { restoreMs: restored.restoreMs } };
+    const count = await withClient(load, ({ connection }) =>
+      receiveSnapshot(connection, (part) => writeSync(file, part)),
+    ).finally(() => closeSync(file));
+    const { endpoint, restoreMs, stop } = await server.restore(path);
+    const errors = await countKeys({ load: { ...load, endpoints: [endpoint] }, server });
+    await stop();
+    return timedResult([restoreMs], { unit: "bytes", count, errors, figures: { restoreMs } });
   } finally {
-    connection!.close();
     rmSync(directory, { recursive: true, force: true });
   }
 }
 
-/** Every key must be there; what is not is an error of the tally. */
-async function countKeys(context: WorkloadContext, tally: Tally): Promise<void> {
-  const counted = await runCount({ ...context.load, connections: 1 }, datasetOf(context).count, 1);
-  for (const what of Object.keys(counted.errors)) tally.error(what);
+/** Every key must be there; resolves to the errors. */
+async function countKeys(context: WorkloadContext): Promise<LoadResult["errors"]> {
+  return (await runCount({ ...context.load, connections: 1 }, datasetOf(context).count, 1)).errors;
 }
 
 const CHECKSUM_BYTES = 32;

@@ -1,6 +1,8 @@
 import { etcdserverpb } from "@kvorum/api";
 import { BenchError } from "../bench-error.js";
 import { callOnce } from "../load/call-once.js";
+import { connectAll } from "../load/connect-all.js";
+import type { LoadOptions } from "../load/load-options.js";
 import type { ClientConnection } from "../wire/connection.js";
 
 /**
@@ -91,4 +93,13 @@ export class RpcClient {
   #call(method: string, bytes: Uint8Array): Promise<Buffer> {
     return callOnce(this.connection, `/etcdserverpb.${method}`, Buffer.from(bytes));
   }
+}
+
+/** Gives `work` a connection of its own, and closes that afterwards. */
+export async function withClient<T>(
+  load: LoadOptions,
+  work: (client: RpcClient) => Promise<T>,
+): Promise<T> {
+  const [connection] = await connectAll(load, 1);
+  return work(new RpcClient(connection!)).finally(() => connection!.close());
 }

@@ -1,8 +1,5 @@
-import { BenchError } from "../bench-error.js";
-import { type LoadResult, resultOf } from "../load/load-result.js";
-import { SLICE_MS } from "../load/session.js";
-import { Tally } from "../load/tally.js";
-import type { Workload, WorkloadContext } from "./workload.js";
+import { timedResult } from "../load/load-result.js";
+import { ownServer, type StartCost, type Workload } from "./workload.js";
 
 const STARTS = 5;
 
@@ -10,27 +7,15 @@ const STARTS = 5;
 export const START: Workload = {
   name: "start",
   title: "start on an empty directory, to the first linearizable answer",
-  needsFill: false,
   needsControl: true,
   hasFixedConnections: true,
-  run: runStarts,
+  async run(context) {
+    const starts: StartCost[] = [];
+    while (starts.length < STARTS) starts.push(await ownServer(context).startEmpty());
+    const sum = (name: keyof StartCost) => starts.reduce((total, start) => total + start[name], 0);
+    const figures = { readyMs: sum("readyMs") / STARTS, startCpuMs: sum("cpuMs") / STARTS };
+    const times = starts.map(({ readyMs }) => readyMs);
+    const result = timedResult(times, { unit: "starts", figures });
+    return { ...result, startedCpuSeconds: sum("cpuMs") / 1000 };
+  },
 };
-
-async function runStarts({ server }: WorkloadContext): Promise<LoadResult> {
-  if (server === undefined) throw new BenchError("CHECK", "only a server of our own is started");
-  const tally = new Tally(SLICE_MS);
-  tally.measure(0, Number.POSITIVE_INFINITY);
-  let [readyMs, cpuMs] = [0, 0];
-  for (let i = 0; i < STARTS; i++) {
-    const started = await server.startEmpty();
-    tally.success(0, started.readyMs);
-    readyMs += started.readyMs;
-    cpuMs += started.cpuMs;
-  }
-  return {
-    ...resultOf(tally, { seconds: readyMs / 1000, untilMs: 0, unit: "starts" }),
-    timeline: [],
-    startedCpuSeconds: cpuMs / 1000,
-    figures: { readyMs: readyMs / STARTS, startCpuMs: cpuMs / STARTS },
-  };
-}

@@ -40,7 +40,6 @@ export function watchFanout(name: string, fanout: Fanout): Workload {
   return {
     name,
     title: `watch: ${show(watchers)} watchers on ${show(watchStreams)} streams, ${show(puts)} puts`,
-    needsFill: false,
     canSplit: true,
     connectionsMax: watchStreams,
     run: ({ load, team }) => runFanout(load, fanout, team ?? ALONE),

@@ -24,7 +24,6 @@ const NUMBER_DIGITS = 10;
 export const WATCH_LATENCY: Workload = {
   name: "watch-latency",
   title: `latency of events: ${PUTS_PER_SECOND} puts/s, ${WATCHERS} watchers of all of them`,
-  needsFill: false,
   run: ({ load }) => runLatency(load),
 };
 

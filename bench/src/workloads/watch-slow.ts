@@ -24,7 +24,6 @@ const SLOW_WINDOW_BYTES = 65_535;
 export const WATCH_SLOW: Workload = {
   name: "watch-slow",
   title: `put with ${FAST_WATCHERS} fast watchers and ${SLOW_CONNECTIONS} clients that stand still`,
-  needsFill: false,
   takesStreams: true,
   run: ({ load }) => runSlow(load),
 };

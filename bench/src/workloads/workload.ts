@@ -1,3 +1,4 @@
+import { BenchError } from "../bench-error.js";
 import type { LoadOptions } from "../load/load-options.js";
 import type { LoadResult } from "../load/load-result.js";
 import type { YieldTurn } from "../load/sliced-load.js";
@@ -62,15 +63,23 @@ export interface Team {
   meet(): Promise<void>;
 }
 
-export interface Workload {
+/**
+ * A thing to measure. The phases of `large --data` and `kubernetes` and the steps of `engines` are
+ * workloads too, each with a context of its own.
+ */
+export interface Workload<Context = WorkloadContext, Result = LoadResult> {
   /** As on the command line. */
   readonly name: string;
   /** One line for people. */
   readonly title: string;
   /** Heading under which a report shows it. */
   readonly family?: string;
+  /** Titles of the result's parts, each a row of the report behind this one. */
+  readonly parts?: Readonly<Record<string, string>>;
+  /** True where it runs only if it is named. */
+  readonly isOptional?: boolean;
   /** True where every key of the key space must have been put before. */
-  readonly needsFill: boolean;
+  readonly needsFill?: boolean;
   /** True where it reads records: its result gets the server's cache hit ratio. */
   readonly isRead?: boolean;
   /** True where it writes: the rate of a closed loop counts until the engine has committed. */
@@ -92,6 +101,12 @@ export interface Workload {
   /** The most of the load's connections that it uses; undefined means all. */
   readonly connectionsMax?: number;
   /** Brings the server into the state that `run` measures; nothing of it is timed or charged. */
-  readonly prepare?: (context: WorkloadContext) => Promise<unknown>;
-  run(context: WorkloadContext): Promise<LoadResult>;
+  readonly prepare?: (context: Context) => Promise<unknown>;
+  run(context: Context): Promise<Result>;
+}
+
+/** @throws BenchError "CHECK" against a server that somebody else runs */
+export function ownServer({ server }: WorkloadContext): ServerControl {
+  if (server !== undefined) return server;
+  throw new BenchError("CHECK", "this workload needs a server that the bench has started");
 }

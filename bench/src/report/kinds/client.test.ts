@@ -1,19 +1,18 @@
 import { expect, it } from "vitest";
 import { recordsOf, reportedRows } from "../../compare/run-parts.js";
 import type { Comparison } from "../../compare/run-record.js";
-import { STEADY } from "../../compare/run-record.js";
-import type { Row } from "../../compare/settings.js";
+import { rowAlone } from "../../compare/settings.js";
 import type { ClientReport } from "../../kubernetes/client-process.js";
-import { clientResult } from "../../kubernetes/client-result.js";
-import { CLIENT_PHASES } from "../../kubernetes/phases.js";
+import { clientPhases } from "../../kubernetes/phases.js";
+import { PROFILES } from "../../kubernetes/profile.js";
 import { renderHtml, renderMarkdown, renderText } from "../render.js";
 
-const PHASES = CLIENT_PHASES.filter(({ name }) => ["update-watched", "steady"].includes(name));
-const ROWS = PHASES.map(({ name, parts }): Row => {
-  const workload = { name, title: name, needsFill: false, run: () => Promise.reject() };
-  const family = name === "steady" ? STEADY : "fast";
-  return { workload, name, title: name, side: "leader", parts, family };
-});
+const PHASES = clientPhases(PROFILES.quick).filter(({ name }) =>
+  ["update-watched", "steady"].includes(name),
+);
+const ROWS = PHASES.map(({ prepare: _, ...phase }) =>
+  rowAlone({ ...phase, run: () => Promise.reject() }),
+);
 
 const calls = (latencyMs: number, more = {}) => ({
   // The ends of calls, in no order.
@@ -37,6 +36,8 @@ const SEEN: ClientReport = {
   clientCpuSeconds: 1.2,
 };
 
+const RESULTS = await Promise.all(PHASES.map((phase) => phase.run({ run: async () => SEEN })));
+
 const report: Comparison = {
   kind: "kubernetes-load",
   startedAt: "2026-01-01T00:00:00.000Z",
@@ -45,12 +46,12 @@ const report: Comparison = {
   options: { rounds: 1, data: "3 pods" },
   targets: [{ name: "etcd", isReference: true }],
   workloads: ROWS.flatMap(reportedRows),
-  runs: PHASES.flatMap((phase) =>
+  runs: PHASES.flatMap((phase, i) =>
     recordsOf({
       workload: phase.name,
       target: "etcd",
       round: 0,
-      result: clientResult(phase, SEEN),
+      result: RESULTS[i]!,
       cpuSeconds: 0.6,
       rssBytes: 2 ** 20,
       writeAmplification: undefined,

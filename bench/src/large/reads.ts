@@ -1,13 +1,14 @@
 import { etcdserverpb } from "@kvorum/api";
+import { createPrng } from "@kvorum/base";
 import { nodeClock } from "@kvorum/base/node";
 import { BenchError } from "../bench-error.js";
 import { callOnce } from "../load/call-once.js";
 import { connectAll } from "../load/connect-all.js";
 import { type LoadResult, resultOf } from "../load/load-result.js";
 import { headerRevision, ProtoScan } from "../load/proto-scan.js";
-import { SLICE_MS } from "../load/session.js";
+import { runLoad, SLICE_MS } from "../load/session.js";
 import { Tally } from "../load/tally.js";
-import { readObject } from "../objects/object-reads.js";
+import { rangeObject, readObject } from "../objects/object-reads.js";
 import type { StoredObjects } from "../objects/stored-objects.js";
 import type { ClientConnection } from "../wire/connection.js";
 import type { Phase, PhaseContext } from "./phase.js";
@@ -16,6 +17,16 @@ import type { Phase, PhaseContext } from "./phase.js";
 const PAGE = 500;
 const FIRST = Buffer.from("/registry/pods/");
 const END = Buffer.from("/registry/pods0");
+
+/** Reads pods all over the store, one a call. */
+export const RANGE: Phase = {
+  name: "range",
+  title: "range of one pod, all over the store",
+  run({ load, objects }) {
+    const prng = createPrng(load.seed);
+    return runLoad(load, () => rangeObject(objects, Math.max(0, objects.pick(prng, "pods"))));
+  },
+};
 
 /** Lists the pods page by page, all pages at the revision of the first, as the API server does. */
 export const LIST: Phase = {
