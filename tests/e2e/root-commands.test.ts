@@ -100,6 +100,7 @@ describe.each([
       };
       await expectKept(...convert, "leveldb", "--dry-run");
       await expectKept("defrag", "--data-dir", dataDir);
+      await expectKept("accept", "--data-dir", dataDir);
       await expectKept("snapshot", "save", saved, ...flags);
       expect(fs.statSync(saved)).toMatchObject({ uid: 0, gid: process.getgid!() });
       await expectKept(...convert, "leveldb");

@@ -1,6 +1,7 @@
 import { completionVerb } from "../cli/completion-verb.js";
 import type { FlagValues } from "../cli/flags.js";
 import type { Tool } from "../cli/program.js";
+import { accept } from "./accept.js";
 import { backupList } from "./backup/list.js";
 import { backupRestore } from "./backup/restore.js";
 import { backupVerify } from "./backup/verify.js";
@@ -21,6 +22,7 @@ export const kvorumutl: Tool<UtlContext> = {
   globals,
   environmentPrefixes: [],
   entries: [
+    accept,
     {
       name: "backup",
       summary: "Lists, restores and verifies a continuous backup",
