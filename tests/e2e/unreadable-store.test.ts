@@ -1,4 +1,4 @@
-import { cpSync, renameSync, rmSync, writeFileSync } from "node:fs";
+import { cpSync, existsSync, readFileSync, renameSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { Client, compare, op } from "@kvorum/client";
@@ -19,11 +19,15 @@ let server: EmbeddedServer;
 let client: Client;
 let faults: string[];
 let log: string;
+let noteAtFault: string;
 
 async function start(): Promise<void> {
   faults = [];
   log = "";
-  const onFault = (error: unknown) => void faults.push(String(error));
+  const onFault = (error: unknown) => {
+    noteAtFault = note();
+    faults.push(String(error));
+  };
   server = await startEmbedded({ backend, dataDir, onFault, onLogLine: (line) => (log += line) });
   client = new Client({ endpoints: [...server.endpoints] });
 }
@@ -34,6 +38,14 @@ async function stop(): Promise<void> {
 }
 
 const mark = (): string => join(dataDir, "member", "damaged");
+
+/** The corruption note; empty if there is none. */
+function note(): string {
+  const path = join(dataDir, "member", "corruption");
+  return existsSync(path) ? readFileSync(path, "utf8") : "";
+}
+
+const page = (path: string) => fetch(`http://${server.endpoints[0]}${path}`);
 
 const filled = join(scratchDirectory("readable"), "data");
 
@@ -62,6 +74,7 @@ test.each([
   // A watch waits until its client is closed.
   const reading = read().catch(() => "failed");
   await expect.poll(() => faults).toEqual([expect.stringContaining("some file is damaged")]);
+  expect(noteAtFault).toContain("some file is damaged");
   await client.close();
   expect(await reading).not.toHaveProperty("kvs");
   await expect.poll(() => log).toContain("closed etcd server");
@@ -89,6 +102,38 @@ test.each([
   expect(log).toMatch(/"level":"warn".*some file is damaged/);
   await client.kv.put("other", "");
   expect(faults).toEqual([]);
+  expect(note()).toContain("some file is damaged");
+});
+
+test("a member that serves on stays ready, and /readyz and its metrics say why", async () => {
+  expect(await (await page("/metrics")).text()).toContain("\nkvorum_store_corrupt 0\n");
+  await expect(client.maintenance.hashKv(0)).rejects.toThrow();
+  const ready = await page("/readyz");
+  expect([ready.status, await ready.text()]).toEqual([
+    200,
+    "[!]store corrupt, serving on: some file is damaged\nok\n",
+  ]);
+  expect(await (await page("/readyz?exclude=data_corruption")).text()).toBe("ok\n");
+  const metrics = await (await page("/metrics")).text();
+  expect(metrics).toContain("\nkvorum_store_corrupt 1\n");
+  expect(metrics).toContain('kvorum_store_corruption_info{error="some file is damaged"} 1');
+});
+
+test("a past repair shows in /readyz?verbose and the metrics, without a record's bytes", async () => {
+  await stop();
+  rmSync(mark());
+  const reason = 'the record 726f6f74 of bucket "authUsers" is corrupt; some advice';
+  const repair = { timeMs: 1_000_000, reason, source: "member 7", evidence: "/old" };
+  writeFileSync(join(dataDir, "member", "repairs.json"), JSON.stringify([repair]));
+  await start();
+  expect(await (await page("/readyz")).text()).toBe("ok\n");
+  expect(await (await page("/readyz?verbose")).text()).toContain(
+    '[i]store repaired at 1970-01-01T00:16:40.000Z from member 7: the record of bucket "authUsers" is corrupt\nok\n',
+  );
+  const metrics = await (await page("/metrics")).text();
+  expect(metrics).toContain("\nkvorum_repairs_total 1\n");
+  expect(metrics).toContain("\nkvorum_last_repair_timestamp_seconds 1000\n");
+  expect(metrics).toMatch(/^kvorum_last_repair_info\{reason="the record of .*source="member 7"/m);
 });
 
 test("records that a scan leaves out fail a snapshot, and are a fault in a watch", async () => {
@@ -96,6 +141,7 @@ test("records that a scan leaves out fail a snapshot, and are a fault in a watch
   const lost = `the engine has lost ${KEYS} of the records`;
   await expect(client.maintenance.snapshot().next()).rejects.toThrow(lost);
   expect(log).toContain(lost);
+  expect(note()).toContain(lost);
   expect(faults).toEqual([]);
   const changes = client.watch("k", { prefix: true, startRevision: 2 }).changes();
   // A watch waits until its client is closed.
@@ -105,6 +151,7 @@ test("records that a scan leaves out fail a snapshot, and are a fault in a watch
 
 test("a physical compaction that fails says why", async () => {
   await expect(client.kv.compact(KEYS, { physical: true })).rejects.toThrow("some file is damaged");
+  expect(note()).toContain("some file is damaged");
 });
 
 test("an engine that has failed by itself is a fault, too", async () => {

@@ -96,6 +96,11 @@ export class SimulatedMember {
     return this.#member;
   }
 
+  /** A crash replaces it. */
+  get fileSystem(): MemoryFileSystem {
+    return this.#fs;
+  }
+
   /** Starts the member and lets time pass until it serves. */
   async start(): Promise<Member> {
     const starting = this.begin();

@@ -9,6 +9,7 @@ import type { MemberParts } from "../boot/open-member.js";
 import type { Member } from "../member/member.js";
 import { SEGMENT_BYTES } from "../storage/limits.js";
 import { readPosition } from "../storage/position.js";
+import { endWith } from "../storage/snapshot/end-with.js";
 import { paceSnapshot } from "../storage/snapshot/pace-snapshot.js";
 import { sendStore } from "../storage/snapshot/send-store.js";
 import { listSegments } from "../storage/wal/read-wal.js";
@@ -131,6 +132,7 @@ export class MemberSource implements BackupSource {
         throw new Error("a leader's snapshot has replaced the store");
       }
     } catch (error) {
+      this.#member.noticeCorruption(error);
       await view?.close();
       throw error;
     } finally {
@@ -142,9 +144,10 @@ export class MemberSource implements BackupSource {
     // Brotli, since the archive must be readable with any Node.
     const { chunks, memory } = sendStore(held, { ...sending, form: "records", coding: "brotli" });
     const requests = () => store.currentRevision + store.counters.ranges;
+    const watched = endWith(chunks, async (failure) => this.#member.noticeCorruption(failure));
     return {
       state,
-      chunks: paceSnapshot(chunks, { clock, requests }),
+      chunks: paceSnapshot(watched, { clock, requests }),
       recycle: (chunk) => memory.give(chunk),
       close: async () => void (await chunks.return()),
     };

@@ -1,19 +1,23 @@
 import { HeaderEncoder } from "@kvorum/api";
 import { Cluster } from "../cluster/cluster.js";
 import { checkBeforeServing } from "../corruption/check-before-serving.js";
+import { SeenCorruption } from "../corruption/seen-corruption.js";
 import type { MemberOptions } from "../member-options.js";
 import { type OpenedStore, type OpenStoreOptions, openStore } from "../state/open-store.js";
 import { type Position, writePosition } from "../storage/position.js";
+import { checkSuspectStore, removeUncheckedMark } from "./check-suspect-store.js";
 import { closeDisk, type OpenedDisk, openDisk } from "./open-disk.js";
 import { tooManyLearners } from "./too-many-learners.js";
 
 /** What a member is made of that takes time to open. Its owner closes it with `closeMember`. */
 export interface MemberParts {
+  /** Its `onFault` first writes the corruption note, if that is the cause. */
   readonly options: MemberOptions;
   readonly disk: OpenedDisk;
   readonly opened: OpenedStore;
   /** How it was opened, for opening another one. */
   readonly opening: OpenStoreOptions;
+  readonly corruption: SeenCorruption;
   readonly cluster: Cluster;
   readonly header: HeaderEncoder;
   /** Moves with the applied entries; the committer writes it with the content it stands for. */
@@ -26,10 +30,20 @@ export interface MemberParts {
  * @throws StorageError | BackendError naming what is wrong with the directory or its files; Error
  *   when the check for corruption finds other data on another member
  */
-export async function openMember(options: MemberOptions): Promise<MemberParts> {
-  options.signal?.throwIfAborted();
-  const disk = await openDisk(options);
+export async function openMember(given: MemberOptions): Promise<MemberParts> {
+  given.signal?.throwIfAborted();
+  const disk = await openDisk(given);
   const { log, backend } = disk;
+  await checkSuspectStore(given, disk).catch(async (error: unknown) => {
+    // The first error says what is wrong, and a corrupt engine may fail to close.
+    await backend.close().catch(() => {});
+    await closeDisk(disk);
+    throw error;
+  });
+  let current: OpenedStore | undefined;
+  const engineDirectory = () => current?.engineDirectory ?? disk.dataDir.engineDirectory;
+  const corruption = new SeenCorruption({ ...given, engineDirectory });
+  const options: MemberOptions = { ...given, onFault: (error) => corruption.fault(error) };
   const header = new HeaderEncoder({ clusterId: log.clusterId, memberId: log.memberId });
   const position = { current: disk.position };
   const opening: OpenStoreOptions = {
@@ -43,11 +57,14 @@ export async function openMember(options: MemberOptions): Promise<MemberParts> {
     beforeCommit: (put) => writePosition(put, position.current),
     afterCommit: ({ durationMs }) =>
       options.metrics.histograms.backendCommit.observe(durationMs / 1000),
+    onScanError: (error) => corruption.notice(error),
   };
   const opened = await openStore(opening).catch(async (error: unknown) => {
+    await corruption.settled();
     await closeDisk(disk);
     throw error;
   });
+  current = opened;
   log.writes.onWritten((tookMs) => opened.buffered.scaler.logWritten(tookMs));
   try {
     const cluster = new Cluster({ id: log.clusterId, store: opened.buffered });
@@ -55,23 +72,28 @@ export async function openMember(options: MemberOptions): Promise<MemberParts> {
     const fault = tooManyLearners(cluster.members(), options.learnersMax);
     if (fault !== undefined) options.logger.warn(fault);
     await checkBeforeServing(options, { disk, opened, cluster });
-    return { options, disk, opened, opening, cluster, header, position };
+    void opened.store.startCheckEnded().then(() => removeUncheckedMark(options, disk.dataDir));
+    return { options, disk, opened, opening, corruption, cluster, header, position };
   } catch (error) {
-    await closeMember({ disk, opened });
+    await closeMember({ options, disk, opened, corruption });
     throw error;
   }
 }
 
 /** Makes the store durable, closes it and the log, and gives the directory free. */
 export async function closeMember({
+  options,
   disk,
   opened,
-}: Pick<MemberParts, "disk" | "opened">): Promise<void> {
+  corruption,
+}: Pick<MemberParts, "options" | "disk" | "opened" | "corruption">): Promise<void> {
   try {
     opened.watchHub.close();
     await opened.store.close();
     await opened.buffered.close();
   } finally {
+    await corruption.settled();
+    await removeUncheckedMark(options, disk.dataDir);
     await closeDisk(disk);
   }
 }

@@ -11,6 +11,8 @@ export interface NodeHealth {
   serializableRead(): Promise<void>;
   /** Reads through the cluster. @throws an error whose message is shown, also on the time-out */
   linearizableRead(timeoutMs: number): Promise<void>;
+  /** One line each on the state of the store, for /readyz; absent: nothing to say. */
+  storeRemarks?(): { readonly corruption: string | undefined; readonly repair: string | undefined };
   versions(): NodeVersions;
   /** The metrics page in Prometheus' text format. */
   metricsText(): Promise<string>;

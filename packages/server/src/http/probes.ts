@@ -43,6 +43,9 @@ export function findProbe(path: string): Probe | undefined {
 /**
  * Runs the checks, one after the other, and answers 200 "ok" or 503 with a line for each check.
  * ?verbose adds the lines to a good answer, ?exclude=name leaves a check out.
+ *
+ * A member that serves from a corrupt store says so, but stays ready. It may be the only member, or
+ * all may be corrupt, and a load balancer would then have nowhere to send requests.
  */
 export async function serveProbe(
   options: HealthOptions,
@@ -67,19 +70,26 @@ export async function serveProbe(
     logger.warn("some health checks cannot be excluded", { "missing-health-checks": names });
   }
   const names = probe.checks.filter((name) => !excluded.includes(name));
-  const { lines, isGood } = await runChecks(options, probe.type, names);
+  const { lines: checks, isGood } = await runChecks(options, probe.type, names);
+  const remarks = names.includes("data_corruption") ? options.node.storeRemarks?.() : undefined;
+  const warning = remarkLine("[!]", remarks?.corruption);
+  const lines = checks + remarkLine("[i]", remarks?.repair) + warning;
   if (!isGood) {
     respondError(response, 503, lines);
     logger.error("Health check error", { path, reason: lines, "status-code": 503 });
     return;
   }
-  const body = `${query.has("verbose") ? lines : ""}ok\n`;
+  const body = `${query.has("verbose") ? lines : warning}ok\n`;
   response.writeHead(200, {
     "Content-Type": "text/plain; charset=utf-8",
     "X-Content-Type-Options": "nosniff",
     "Content-Length": Buffer.byteLength(body),
   });
   response.end(body);
+}
+
+function remarkLine(sign: string, text: string | undefined): string {
+  return text === undefined ? "" : `${sign}${text.replaceAll("\n", " ")}\n`;
 }
 
 async function runChecks(

@@ -32,6 +32,7 @@ import { installContext } from "../state/install-snapshot.js";
 import type { OpenedStore } from "../state/open-store.js";
 import { ReceivedStores } from "../state/received-stores.js";
 import { RemovalWatch } from "../storage/removal-watch.js";
+import { type PastRepair, readRepairs } from "../storage/repair-history.js";
 import { type LeaderDuties, wireLeaderDuties } from "./leader-duties.js";
 import { Leadership } from "./leadership.js";
 import { MemberLog } from "./member-log.js";
@@ -40,6 +41,7 @@ import { NoSpaceAlarm } from "./no-space-alarm.js";
 import { StoreMaintenance } from "./store-maintenance.js";
 import { wireApplier } from "./wire-applier.js";
 import { type RaftParts, wireRaftNode } from "./wire-raft-node.js";
+import { type ScrubParts, wireScrubber } from "./wire-scrubber.js";
 import { type SnapshotParts, wireSnapshots } from "./wire-snapshots.js";
 
 /** Follows a member's entries. */
@@ -92,6 +94,8 @@ export class Member {
   readonly #leadership: Leadership;
   readonly #leases: LeaseAuthority;
   readonly #passwords: Passwords;
+  readonly #scrub: ScrubParts;
+  #repairs: readonly PastRepair[] = [];
   /** Periodically logs why the member does not serve yet. */
   #reminder: Timer | undefined;
   #removalWatch: RemovalWatch | undefined;
@@ -113,6 +117,7 @@ export class Member {
     const member = new Member(await openOrRepair(options, repairHost));
     try {
       await member.revisionTimes.open();
+      member.#repairs = await readRepairs({ fs: options.fs, dataDir: member.#parts.disk.dataDir });
       onOpened(member.#peers.handle, member);
       await member.#begin();
     } catch (error) {
@@ -134,11 +139,7 @@ export class Member {
     this.requests = new RequestObserver({ ...options, auth: opened.auth });
     this.quota = new Quota(options.quotaBytes, () => opened.buffered.stat().sizeBytes);
     this.#ids = new ProposalIds({ memberId: this.id, wallMs: clock.wallMs() });
-    this.maintenance = new StoreMaintenance({
-      member: options,
-      opened,
-      snapDirectory: disk.dataDir.snapDirectory,
-    });
+    this.maintenance = this.#wireMaintenance();
     this.#received = new ReceivedStores(installContext(options, disk.dataDir), disk.position.index);
     this.#peers = this.#wirePeers();
     this.#leadership = new Leadership({
@@ -190,7 +191,26 @@ export class Member {
     });
     this.#passwords = new Passwords(options.auth?.bcryptCost ?? authLimits.bcryptCost);
     ({ grpc: this.grpc, gateway: this.gateway, local: this.local } = this.#wireServices());
+    this.#scrub = this.#wireScrubber();
     this.#log.opened(parts);
+  }
+
+  /** The first error that showed the store to be corrupt; undefined while it counts as intact. */
+  get corruption(): Error | undefined {
+    return this.#parts.corruption.error;
+  }
+
+  /**
+   * Takes the error of a read of the store that no request depends on. If it is corruption, the
+   * member notes it and serves on until it can be repaired. Other errors are ignored.
+   */
+  noticeCorruption(error: unknown): void {
+    this.#parts.corruption.notice(error);
+  }
+
+  /** The past repairs of this member's store, oldest first. */
+  get repairs(): readonly PastRepair[] {
+    return this.#repairs;
   }
 
   /**
@@ -229,6 +249,7 @@ export class Member {
       lateHeartbeats: this.consensus.lateHeartbeats,
       learnerPromotions: this.#membership.membership.promotions,
       snapshotsInstalling: this.#snapshots.installer.isInstalling ? 1 : 0,
+      lastScrubMs: this.#scrub.scrubber.lastSuccessMs,
       walWriteBytes: this.#parts.disk.log.writes.bytes,
     };
   }
@@ -258,6 +279,7 @@ export class Member {
     this.#reminder.clear();
     this.revisionTimes.start();
     this.#log.published(requestTimeoutMs);
+    await this.#scrub.scrubber.start();
   }
 
   /** The other members no longer answer, so calls that wait for them would only delay the stop. */
@@ -280,7 +302,9 @@ export class Member {
     this.#duties.stop();
     this.maintenance.stop();
     this.#openStreams.stop();
-    await Promise.all([this.grpc.drain(), this.gateway.drain(), drained]);
+    this.#scrub.repairExit.stop();
+    const scrubEnded = this.#scrub.scrubber.stop();
+    await Promise.all([this.grpc.drain(), this.gateway.drain(), drained, scrubEnded]);
     this.#passwords.close();
     this.#leases.stop();
     await this.#observer?.stop();
@@ -312,12 +336,30 @@ export class Member {
       membership: () => this.#membership.membership,
       storageVersion: () => this.maintenance.storageVersion(),
       position: () => this.#parts.position.current,
-      corruption: () => undefined,
+      corruption: () => this.corruption,
       onRemoved: () => this.#removed(),
-      onCorruption: ({ message: error }) => {
+      onCorruption: (error) => {
+        this.noticeCorruption(error);
         const reason = "this leader can't read its store to send it";
-        this.#transfer.yieldLeadership(reason, { error }).catch(options.onFault);
+        this.#transfer.yieldLeadership(reason, { error: error.message }).catch(options.onFault);
       },
+    });
+  }
+
+  #wireMaintenance(): StoreMaintenance {
+    const { options, opened, disk } = this.#parts;
+    return new StoreMaintenance({
+      member: options,
+      opened,
+      snapDirectory: disk.dataDir.snapDirectory,
+      onScanError: (error) => this.noticeCorruption(error),
+    });
+  }
+
+  #wireScrubber(): ScrubParts {
+    return wireScrubber(this.#parts, {
+      isConnected: (id) => this.#peers.connectedSinceMs(id) !== undefined,
+      handOver: () => this.#transfer.handOver(),
     });
   }
 

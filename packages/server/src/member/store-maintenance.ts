@@ -17,6 +17,8 @@ export interface StoreMaintenanceOptions {
   readonly opened: OpenedStore;
   /** Holds temporary files. */
   readonly snapDirectory: string;
+  /** Told why a defragmentation or a snapshot has failed, since it may have met corruption. */
+  readonly onScanError?: (error: unknown) => void;
 }
 
 /** A defragmentation is throttled for this long after a client request. */
@@ -79,6 +81,7 @@ export class StoreMaintenance {
         this.#progress = progress;
       }, this.#urgencyRule());
     } catch (error) {
+      this.#options.onScanError?.(error);
       this.#refuseWhenStopping();
       throw error;
     }
@@ -128,7 +131,14 @@ export class StoreMaintenance {
    * The store's current state as an etcd snapshot file. However slow the reader is, the engine is
    * released within a time that depends on the snapshot's size; see `runAhead`.
    */
-  async openSnapshot(): Promise<SnapshotStream> {
+  openSnapshot(): Promise<SnapshotStream> {
+    return this.#openSnapshot().catch((error: unknown) => {
+      this.#options.onScanError?.(error);
+      throw error;
+    });
+  }
+
+  async #openSnapshot(): Promise<SnapshotStream> {
     const { member, opened, snapDirectory } = this.#options;
     const startMs = member.clock.nowMs();
     this.#snapshotsOpened++;
@@ -145,7 +155,8 @@ export class StoreMaintenance {
   #throttled(startMs: number, snapshot: BoltStream): BoltStream {
     const { clock, metrics } = this.#options.member;
     const requests = () => this.#requests();
-    const chunks = endWith(paceSnapshot(snapshot.chunks, { clock, requests }), async () => {
+    const chunks = endWith(paceSnapshot(snapshot.chunks, { clock, requests }), async (failure) => {
+      if (failure !== undefined) this.#options.onScanError?.(failure);
       // A generator that never began doesn't end its source.
       await snapshot.chunks.return();
       metrics.histograms.backendSnapshot.observe((clock.nowMs() - startMs) / 1000);

@@ -18,6 +18,7 @@ import {
 import { type Labels, type MetricFamily, registerFamily, type Sample } from "./metric-family.js";
 import { type NodeStats, statFamilies } from "./node-stats.js";
 import { processFamilies } from "./process-metrics.js";
+import { type RepairFacts, repairFamilies } from "./repair-metrics.js";
 import { type BudgetUse, resourceFamilies } from "./resource-metrics.js";
 import {
   createServerHistograms,
@@ -26,7 +27,7 @@ import {
 } from "./server-histograms.js";
 
 /** Facts that the metrics page has as labels, in lines whose value is 1. */
-export interface NodeFacts {
+export interface NodeFacts extends RepairFacts {
   /** "3.7.1" */
   readonly serverVersion: string;
   /** "v20.20.0" */
@@ -90,6 +91,7 @@ export function createMetrics(options: MetricsOptions): Metrics {
     ...factFamilies(() => facts),
     buildFamily(),
     alarmsFamily(() => facts),
+    ...repairFamilies(() => facts),
     gatesFamily(options.featureGates),
     ...statFamilies(() => stats),
     ...resourceFamilies(options.budgets ?? (() => [])),

@@ -64,6 +64,10 @@ const table = [
   row("committedRevision", "gauge", "kvorum_engine_committed_revision", "Newest revision that the storage engine has committed."),
   row("defragDoneBytes", "gauge", "kvorum_defrag_done_bytes", "Bytes that the running defragmentation has processed; absent while none runs."),
   row("defragTotalBytes", "gauge", "kvorum_defrag_total_bytes", "Total bytes that the running defragmentation must process; absent while none runs."),
+  row("isCorrupt", "gauge", "kvorum_store_corrupt", "1 while the member serves from a store in which it has found corruption."),
+  row("lastScrubSeconds", "gauge", "kvorum_scrub_last_success_timestamp_seconds", "Time when the store last passed a scrub, seconds since the epoch; absent before the first."),
+  row("repairs", "counter", "kvorum_repairs_total", "Repairs of this member's store, across restarts; the last 100 are counted."),
+  row("lastRepairSeconds", "gauge", "kvorum_last_repair_timestamp_seconds", "Time of the last repair, seconds since the epoch; absent before the first."),
   row("snapshotApplies", "gauge", "etcd_server_snapshot_apply_in_progress_total", "1 while a snapshot from the leader is being applied."),
 ] as const;
 

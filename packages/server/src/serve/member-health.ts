@@ -6,6 +6,7 @@ import type { NodeHealth } from "../http/node-health.js";
 import type { Member } from "../member/member.js";
 import { alarmName } from "../member/member-status.js";
 import { openFilesLimit } from "../observe/process-metrics.js";
+import { publicReason } from "../observe/repair-metrics.js";
 
 const PROBE: etcdserverpb.RangeRequest = {
   ...etcdserverpb.RangeRequest.decode(new Uint8Array(0)),
@@ -40,6 +41,7 @@ export function healthOf(
           },
         });
       }),
+    storeRemarks: () => storeRemarksOf(member),
     versions: () => ({
       server: etcdVersion,
       cluster: cluster.version === "" ? undefined : cluster.version,
@@ -67,6 +69,16 @@ export function healthWhileConverting(metricsText: () => Promise<string>): NodeH
     versions: () => ({ server: etcdVersion, cluster: undefined, storage: undefined }),
     metricsText,
     debugVars: () => ({}),
+  };
+}
+
+function storeRemarksOf({ corruption, repairs }: Member) {
+  const last = repairs.at(-1);
+  // An edited history may hold a time that no date has, for which `toJSON` doesn't throw.
+  const when = last && new Date(last.timeMs).toJSON();
+  return {
+    corruption: corruption && `store corrupt, serving on: ${publicReason(corruption.message)}`,
+    repair: last && `store repaired at ${when} from ${last.source}: ${publicReason(last.reason)}`,
   };
 }
 

@@ -18,6 +18,7 @@ export function statsOf(member: Member): NodeStats {
   const [transport, json] = [grpc.stat(), gateway.stat()];
   const counts = member.counts();
   const defragmentation = member.maintenance.defragmentProgress;
+  const lastRepair = member.repairs.at(-1);
   const flag = (value: boolean) => (value ? 1 : 0);
   return {
     authRevision: opened.auth.revision,
@@ -68,6 +69,10 @@ export function statsOf(member: Member): NodeStats {
     readIndexesSlow: reads.slowRounds,
     slowApplies: counts.slowApplies,
     snapshotApplies: counts.snapshotsInstalling,
+    isCorrupt: flag(member.corruption !== undefined),
+    ...(counts.lastScrubMs !== undefined && { lastScrubSeconds: counts.lastScrubMs / 1000 }),
+    repairs: member.repairs.length,
+    ...(lastRepair && { lastRepairSeconds: lastRepair.timeMs / 1000 }),
   };
 }
 
@@ -90,15 +95,18 @@ export function budgetUseOf(member: Member, budgets: MemoryBudgets): BudgetUse[]
 /** What the metrics page says in words; before the member has started, only the versions. */
 export function factsOf(
   member: Member | undefined,
-  { runtimeVersion, engine }: Pick<NodeFacts, "runtimeVersion" | "engine">,
+  { engine, repairing }: Pick<NodeFacts, "engine" | "repairing">,
 ): NodeFacts {
   const version = member?.cluster.version ?? "";
   return {
     serverVersion: etcdVersion,
-    runtimeVersion,
+    runtimeVersion: process.version,
     engine,
     memberId: member?.id.toString(16),
     clusterVersion: version === "" ? undefined : version.replace(/\.0$/, ""),
+    corruption: member?.corruption?.message,
+    repairing,
+    lastRepair: member?.repairs.at(-1),
     alarms: member?.store.alarms
       .list()
       .map(({ alarm, memberID }) => ({ type: alarmName(alarm), memberId: memberID.toString(16) })),

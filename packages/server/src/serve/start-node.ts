@@ -120,7 +120,7 @@ export async function startNode(given: NodeOptions): Promise<StartedNode> {
     families: backup?.families,
     stats: () => (member === undefined ? {} : statsOf(member)),
     budgets: () => (member === undefined ? [] : budgetUseOf(member, budgets)),
-    facts: () => factsOf(member, { runtimeVersion: process.version, engine: engine.name }),
+    facts: () => factsOf(member, { engine: engine.name, repairing: repair.running?.reason }),
   });
   const { onFault, onRemoved, signal } = options;
   try {

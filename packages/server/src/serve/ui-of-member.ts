@@ -81,6 +81,7 @@ async function openHost(options: UiOfMemberOptions): Promise<UiHost> {
       user: null,
     },
     member: async (one, asker) => (one.ID === member.id ? own : connections().to(one, asker)),
+    publishedMetrics: async (one) => connections().publishedMetrics(one),
     close: () => others?.close(),
   };
   return new UiHost({

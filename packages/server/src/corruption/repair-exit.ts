@@ -1,0 +1,115 @@
+import { type MemberId, messageOf, pause, rethrowInvariant } from "@kvorum/base";
+import type { MemberOptions } from "../member-options.js";
+import type { SeenCorruption } from "./seen-corruption.js";
+
+/** What the other members say when asked for a store. */
+export interface Donors {
+  /** Some member can donate, and the next start would go through with the repair. */
+  readonly isRepairable: boolean;
+  /** "other": it runs, but can't donate for another reason. One that did not respond is absent. */
+  readonly answers: ReadonlyMap<MemberId, "donor" | "corrupt" | "other">;
+}
+
+export interface RepairExitOptions {
+  readonly id: MemberId;
+  readonly member: Pick<MemberOptions, "clock" | "logger" | "onFault" | "exitsForRepair">;
+  readonly corruption: Pick<SeenCorruption, "error">;
+  readonly voters: () => readonly MemberId[];
+  readonly isConnected: (id: MemberId) => boolean;
+  /** Resolves with the answers so far once `signal` is aborted. */
+  readonly askDonors: (signal: AbortSignal) => Promise<Donors>;
+  /** Transfers leadership, if this member has it. */
+  readonly handOver: () => Promise<void>;
+}
+
+/** How long the other members have to respond. */
+const ASK_MS_MAX = 5_000;
+/** The answers allow an exit for this long after the question. The same on all members. */
+const ANSWERS_VALID_MS = 10_000;
+/** The wait before the first question. It exceeds `ANSWERS_VALID_MS`; see `RepairExit`. */
+const FIRST_WAIT_MS = 12_000;
+const RETRY_MS = 60_000;
+
+/**
+ * Ends a member whose corruption no request has needed yet, so that its next start repairs it. It
+ * does so only if the repair has a source and the other voters keep a quorum.
+ *
+ * Corrupt members leave in the order of their ids: each counts on those with higher ids to stay, and
+ * never on those with lower ones. So whoever has the highest id among those that leave has counted a
+ * quorum that stays. A member may also find its own corruption just after it was counted as intact.
+ * It then waits until that answer has expired, and sees who has left.
+ */
+export class RepairExit {
+  readonly #options: RepairExitOptions;
+  readonly #stopping = new AbortController();
+  #running: Promise<void> | undefined;
+
+  constructor(options: RepairExitOptions) {
+    this.#options = options;
+  }
+
+  /** Keeps trying for as long as the store is corrupt. Idempotent. */
+  begin(): void {
+    if (this.#options.member.exitsForRepair !== true) return;
+    this.#running ??= this.#run().finally(() => {
+      this.#running = undefined;
+    });
+  }
+
+  stop(): void {
+    this.#stopping.abort();
+  }
+
+  async #run(): Promise<void> {
+    const { member, corruption } = this.#options;
+    const { signal } = this.#stopping;
+    const { error } = corruption;
+    const isWanted = () => !signal.aborted && error !== undefined && corruption.error === error;
+    let logged: string | undefined;
+    for (let waitMs = FIRST_WAIT_MS; ; waitMs = RETRY_MS) {
+      await pause(member.clock, waitMs, signal);
+      if (!isWanted()) return;
+      const expiresMs = member.clock.nowMs() + ANSWERS_VALID_MS;
+      const obstacle = await this.#prepare().catch((cause: unknown) => {
+        rethrowInvariant(cause);
+        return messageOf(cause);
+      });
+      if (!isWanted()) return;
+      if (obstacle === undefined && member.clock.nowMs() < expiresMs) break;
+      const reason = obstacle ?? "the other members responded too late";
+      if (reason !== logged) member.logger.warn("can't exit for a repair yet", { reason });
+      logged = reason;
+    }
+    member.logger.warn("exiting, so that the next start repairs the store");
+    member.onFault(error);
+  }
+
+  /** @returns why this member must stay; undefined if it may exit */
+  async #prepare(): Promise<string | undefined> {
+    const { id, voters, isConnected, handOver } = this.#options;
+    const others = () => voters().filter((voter) => voter !== id && isConnected(voter));
+    const isQuorum = (count: number) => count > voters().length / 2;
+    const noQuorum = "the other members would have no quorum";
+    if (!isQuorum(others().length)) return noQuorum;
+    const { isRepairable, answers } = await this.#ask();
+    if (!isRepairable) return "no repair from another member is possible now";
+    const stays = (voter: MemberId) =>
+      answers.get(voter) === "corrupt" ? voter > id : answers.has(voter);
+    const keepQuorum = () => isQuorum(others().filter(stays).length);
+    if (keepQuorum()) await handOver();
+    return keepQuorum() ? undefined : noQuorum;
+  }
+
+  async #ask(): Promise<Donors> {
+    const asking = new AbortController();
+    const abort = () => asking.abort();
+    const timer = this.#options.member.clock.after(ASK_MS_MAX, abort);
+    this.#stopping.signal.addEventListener("abort", abort);
+    try {
+      return await this.#options.askDonors(asking.signal);
+    } finally {
+      timer.clear();
+      this.#stopping.signal.removeEventListener("abort", abort);
+    }
+  }
+}

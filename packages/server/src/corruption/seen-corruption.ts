@@ -1,0 +1,114 @@
+import { dirname } from "node:path";
+import { messageOf, rethrowInvariant } from "@kvorum/base";
+import type { MemberOptions } from "../member-options.js";
+import { isCorruption } from "../state/is-corruption.js";
+import {
+  type NoteLocation,
+  removeCorruptionNote,
+  writeCorruptionNote,
+  writeCorruptionNoteSync,
+} from "../storage/corruption-note.js";
+
+export interface SeenCorruptionOptions
+  extends Pick<MemberOptions, "fs" | "clock" | "logger" | "onFault"> {
+  /** The one in use; a leader's snapshot changes it. */
+  readonly engineDirectory: () => string;
+}
+
+/** The corruption that a running member has met in its store, and the note for its next start. */
+export class SeenCorruption {
+  readonly #options: SeenCorruptionOptions;
+  #seen: { readonly error: Error; readonly directory: string; isNoted: boolean } | undefined;
+  /** The changes of the note that are in flight; they run in order. */
+  #writing: Promise<void> | undefined;
+  #listener: (() => void) | undefined;
+
+  constructor(options: SeenCorruptionOptions) {
+    this.#options = options;
+  }
+
+  /** The first error that showed the store in use to be corrupt. */
+  get error(): Error | undefined {
+    return this.#seen?.directory === this.#options.engineDirectory() ? this.#seen.error : undefined;
+  }
+
+  /** `listener` is called when `notice` first finds a store corrupt. There is one listener. */
+  onNoticed(listener: () => void): void {
+    this.#listener = listener;
+  }
+
+  /** Takes the error of a read that no request depends on, and ignores it unless it is corruption. */
+  notice(error: unknown): void {
+    if (!isCorruption(error)) return;
+    const isFirst = this.error === undefined;
+    this.#note(error);
+    if (!isFirst) return;
+    const message = "the store is corrupt; serving on until it can be repaired";
+    this.#options.logger.error(message, { error: error.message });
+    this.#listener?.();
+  }
+
+  /** Ends the member by `onFault`, after writing the note if the error is corruption. */
+  fault(error: unknown): void {
+    if (isCorruption(error)) this.#note(error);
+    const { onFault } = this.#options;
+    if (this.#writing === undefined) onFault(error);
+    else void this.#writing.then(() => onFault(error));
+  }
+
+  /** The whole store has passed a check that began after the error. */
+  clear(): void {
+    this.#seen = undefined;
+    this.#enqueue(() => removeCorruptionNote(this.#location()));
+  }
+
+  /** Call it before the data directory is unlocked. */
+  async settled(): Promise<void> {
+    await this.#writing;
+  }
+
+  #note(error: Error): void {
+    const { clock, engineDirectory } = this.#options;
+    if (this.#seen === undefined || this.error === undefined) {
+      this.#seen = { error, directory: engineDirectory(), isNoted: false };
+    }
+    const seen = this.#seen;
+    if (seen.isNoted) return;
+    const note = { error: seen.error.message, timeMs: clock.wallMs() };
+    const location = this.#location();
+    try {
+      // Synchronous where possible: a failed store must not serve while its note is written.
+      seen.isNoted = this.#writing === undefined && writeCorruptionNoteSync(location, note);
+    } catch (cause) {
+      this.#failed(cause);
+      return;
+    }
+    if (seen.isNoted) return;
+    this.#enqueue(async () => {
+      if (!seen.isNoted) await writeCorruptionNote(location, note);
+      seen.isNoted = true;
+    });
+  }
+
+  #enqueue(change: () => Promise<void>): void {
+    const writing = (this.#writing ?? Promise.resolve())
+      .then(change)
+      .catch((error: unknown) => this.#failed(error))
+      .finally(() => {
+        if (this.#writing === writing) this.#writing = undefined;
+      });
+    this.#writing = writing;
+  }
+
+  /** Only logged, since the corruption is the error that the operator must see. */
+  #failed(error: unknown): void {
+    rethrowInvariant(error);
+    this.#options.logger.warn("failed to update the corruption note", { error: messageOf(error) });
+  }
+
+  #location(): NoteLocation {
+    const engineDirectory = this.#options.engineDirectory();
+    const dataDir = { memberDirectory: dirname(engineDirectory), engineDirectory };
+    return { fs: this.#options.fs, dataDir };
+  }
+}
