@@ -65,12 +65,27 @@ export interface MemberAnswer {
   readonly engine: string | null;
   /** Null unless the member runs with `--backup-url`. */
   readonly backup: BackupAnswer | null;
+  /** Null if its metrics could not be read. */
+  readonly integrity: IntegrityAnswer | null;
   /** Whether it reports no error but alarms and, unless a learner, serves a linearizable read. */
   readonly isHealthy: boolean;
   /** Why it is not healthy, or what else is wrong, in a sentence; null: nothing. */
   readonly problem: string | null;
   /** Null when it did not answer. */
   readonly status: MemberStatus | null;
+}
+
+/** Corruption and repairs of a member's store; each field is null if it does not apply. */
+export interface IntegrityAnswer {
+  /** The error, while the member serves from a corrupt store. */
+  readonly corruption: string | null;
+  /** The reason, while it repairs its store. */
+  readonly repairing: string | null;
+  readonly lastRepair: {
+    readonly timeMs: number;
+    readonly reason: string;
+    readonly source: string;
+  } | null;
 }
 
 export interface MemberStatus {

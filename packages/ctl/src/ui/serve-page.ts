@@ -85,6 +85,7 @@ function accessTo(client: ClientOptions): ClusterAccess {
       user: userOf(client),
     },
     member: (member, asker) => members.to(member, asker),
+    publishedMetrics: (member) => members.publishedMetrics(member),
     close() {
       api.close();
       members.close();

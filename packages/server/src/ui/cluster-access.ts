@@ -39,6 +39,8 @@ export interface ClusterAccess extends ApiAccess {
    * @throws ApiError when none of its addresses answers as this member
    */
   member(member: etcdserverpb.Member, asker: Asker): Promise<MemberAccess>;
+  /** The page /metrics at a member's published URLs, whoever serves it there. @throws any error */
+  publishedMetrics(member: etcdserverpb.Member): Promise<string>;
   /** Ends every call to other servers. */
   close(): void;
 }

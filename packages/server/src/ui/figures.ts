@@ -1,4 +1,4 @@
-import type { BackupAnswer, DefragmentAnswer } from "@kvorum/ui/host-api";
+import type { BackupAnswer, DefragmentAnswer, IntegrityAnswer } from "@kvorum/ui/host-api";
 
 /** A histogram as Prometheus writes it, the series of all labels added up. */
 export interface Distribution {
@@ -14,6 +14,7 @@ export interface Figures {
   readonly isDefragmenting: boolean | null;
   readonly defragmentation: DefragmentAnswer | null;
   readonly backup: BackupAnswer | null;
+  readonly integrity: IntegrityAnswer;
   readonly quotaBytes: number | null;
   readonly memoryBytes: number | null;
   readonly sizeBytes: number | null;
@@ -35,6 +36,7 @@ const COMMITS = "etcd_disk_backend_commit_duration_seconds";
 export function readFigures(page: string): Figures {
   const values = new Map<string, number>();
   const histograms = new Map([REQUESTS, LOG_SYNCS, COMMITS].map((name) => [name, new Series()]));
+  const labelsByName = new Map<string, string>();
   let engine: string | null = null;
   let backupError: string | null = null;
   for (const line of page.split("\n")) {
@@ -49,6 +51,7 @@ export function readFigures(page: string): Figures {
     // Go's etcd has one engine.
     if (name === "etcd_server_go_version" && labels.includes('="go')) engine = "bbolt";
     if (labels === "") values.set(name, value);
+    else labelsByName.set(name, labels);
   }
   const gauge = (name: string) => values.get(name) ?? null;
   const totalBytes = gauge("kvorum_defrag_total_bytes");
@@ -70,6 +73,7 @@ export function readFigures(page: string): Figures {
             revision: gauge("kvorum_backup_revision") || null,
             lastError: backupError,
           },
+    integrity: integrityOf(labelsByName, gauge("kvorum_last_repair_timestamp_seconds")),
     quotaBytes: gauge("etcd_server_quota_backend_bytes"),
     memoryBytes: gauge("process_resident_memory_bytes"),
     sizeBytes: gauge("etcd_mvcc_db_total_size_in_bytes"),
@@ -80,6 +84,25 @@ export function readFigures(page: string): Figures {
     requests: histograms.get(REQUESTS)!.sum(),
     logSyncs: histograms.get(LOG_SYNCS)!.sum(),
     commits: histograms.get(COMMITS)!.sum(),
+  };
+}
+
+function integrityOf(
+  labelsByName: ReadonlyMap<string, string>,
+  lastRepairSeconds: number | null,
+): IntegrityAnswer {
+  const label = (metric: string, name: string) => labelOf(labelsByName.get(metric) ?? "", name);
+  const timeMs = (lastRepairSeconds ?? Number.NaN) * 1000;
+  return {
+    corruption: label("kvorum_store_corruption_info", "error"),
+    repairing: label("kvorum_repair_in_progress", "reason"),
+    lastRepair: Number.isNaN(new Date(timeMs).getTime())
+      ? null
+      : {
+          timeMs,
+          reason: label("kvorum_last_repair_info", "reason") ?? "",
+          source: label("kvorum_last_repair_info", "source") ?? "",
+        },
   };
 }
 

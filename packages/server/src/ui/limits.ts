@@ -12,4 +12,6 @@ export const uiLimits = {
   askTimeoutMs: 5_000,
   /** A request that is passed on to another server; clientv3's defaultClientMaxSendSize. */
   relayedBytesMax: 2 * 1024 ** 2,
+  /** For the metrics of a member that has just failed to respond, and may have used up a timeout. */
+  secondTryMs: 1_000,
 } as const;

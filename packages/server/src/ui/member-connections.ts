@@ -4,6 +4,7 @@ import type { ClientOptions } from "@kvorum/client";
 import { Relay } from "@kvorum/client/relay";
 import { Status } from "@kvorum/grpc";
 import type { Asker } from "./cluster-access.js";
+import { uiLimits } from "./limits.js";
 import { RemoteApi } from "./remote-api.js";
 import { memberIdOf } from "./status-of.js";
 
@@ -58,6 +59,11 @@ export class MemberConnections {
     } catch (cause) {
       throw new ApiError(Status.UNAVAILABLE, reasons.join("; "), { cause });
     }
+  }
+
+  /** As `ClusterAccess.publishedMetrics`. */
+  publishedMetrics({ clientURLs }: etcdserverpb.Member): Promise<string> {
+    return Promise.any(clientURLs.map((url) => this.#at(url).metrics(uiLimits.secondTryMs)));
   }
 
   close(): void {

@@ -76,3 +76,23 @@ it("reads the backup's state where it is on, with its error as it is", async () 
     null,
   ]);
 });
+
+it("shows a corrupt store, a past repair, and the repair of a member that can't respond", async () => {
+  const repaired = [
+    'kvorum_store_corruption_info{error="a bad page"} 1',
+    "kvorum_last_repair_timestamp_seconds 1700000000.5",
+    'kvorum_last_repair_info{reason="a lost write",source="member 2"} 1',
+  ].join("\n");
+  const cluster = fakeCluster([
+    { id: 1n, name: "a", status: {}, metrics: () => repaired },
+    { id: 2n, name: "b", metrics: () => 'kvorum_repair_in_progress{reason="no store"} 1' },
+    // Some other server is at its address.
+    { id: 3n, name: "c", metrics: () => repaired },
+  ]);
+  const lastRepair = { timeMs: 1_700_000_000_500, reason: "a lost write", source: "member 2" };
+  expect((await readMembers(cluster, asker)).members.map(({ integrity }) => integrity)).toEqual([
+    { corruption: "a bad page", repairing: null, lastRepair },
+    { corruption: null, repairing: "no store", lastRepair: null },
+    null,
+  ]);
+});

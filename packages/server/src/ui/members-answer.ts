@@ -41,7 +41,8 @@ async function readMember(
   }
   const access = await orReason(cluster.member(member, asker));
   if (typeof access === "string") {
-    return { member, status: access, figures: access, readProblem: access };
+    const figures = (await figuresWhileRepairing(cluster, member)) ?? access;
+    return { member, status: access, figures, readProblem: access };
   }
   const [status, figures, readProblem] = await Promise.all([
     orReason(statusOf(access, asker)),
@@ -50,6 +51,15 @@ async function readMember(
     member.isLearner ? undefined : orReason(readThrough(access, asker)),
   ]);
   return { member, status, figures, readProblem };
+}
+
+/** A member that repairs its store serves its metrics, but can't yet say which member it is. */
+async function figuresWhileRepairing(
+  cluster: ClusterAccess,
+  member: etcdserverpb.Member,
+): Promise<Figures | undefined> {
+  const figures = await orReason(cluster.publishedMetrics(member).then(readFigures));
+  return typeof figures === "string" || figures.integrity.repairing === null ? undefined : figures;
 }
 
 /**
@@ -99,6 +109,7 @@ function memberAnswer({ member, status, figures, readProblem }: Found, leader: b
     isLeader: member.ID === leader,
     engine: typeof figures === "string" ? null : figures.engine,
     backup: typeof figures === "string" ? null : figures.backup,
+    integrity: typeof figures === "string" ? null : figures.integrity,
     isHealthy: problem === null,
     problem: problem ?? (typeof figures === "string" ? figures : null),
     status: isAnswering ? memberStatus(status, figures) : null,

@@ -55,8 +55,8 @@ export class RemoteApi implements MemberAccess {
     }
   }
 
-  metrics(): Promise<string> {
-    return this.#options.relay.metrics(uiLimits.askTimeoutMs);
+  metrics(timeoutMs: number = uiLimits.askTimeoutMs): Promise<string> {
+    return this.#options.relay.metrics(timeoutMs);
   }
 
   close(): void {

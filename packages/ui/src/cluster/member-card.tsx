@@ -2,6 +2,7 @@ import type { AlarmAnswer, DefragmentAnswer, MemberAnswer, MemberStatus } from "
 import { ConfirmButton } from "../parts/confirm-button.js";
 import { Failure } from "../parts/failure.js";
 import { bytesText, idText, integerText } from "../parts/number-text.js";
+import { Time } from "../parts/time.js";
 import type { MemberTask } from "./member-tasks.js";
 
 export interface MemberCardProps {
@@ -21,6 +22,8 @@ export function MemberCard(props: MemberCardProps) {
   const { member, task } = props;
   const name = member.name === "" ? "(not started)" : member.name;
   const health = healthOf(member, props.alarms);
+  const { repairing, corruption, lastRepair = null } = member.integrity ?? {};
+  const problem = repairing ?? member.problem ?? corruption ?? null;
   const isBusy = task?.state === "running";
   return (
     <article class="member" aria-label={name}>
@@ -30,13 +33,22 @@ export function MemberCard(props: MemberCardProps) {
       </header>
       <p class={`health ${health.level}`}>
         {health.text}
-        {member.problem === null ? null : <span class="quiet"> {member.problem}</span>}
+        {problem === null ? null : <span class="quiet"> {problem}</span>}
       </p>
       <dl>
         <Fact name="ID" text={idText(member.id)} />
         <Fact name="Engine" text={member.engine ?? "unknown"} />
         {member.status === null ? null : (
           <StatusFacts status={member.status} committedIndex={props.committedIndex} />
+        )}
+        {lastRepair === null ? null : (
+          <div>
+            <dt>Repaired</dt>
+            <dd>
+              <Time timeMs={lastRepair.timeMs} /> from {lastRepair.source}, because{" "}
+              {lastRepair.reason}
+            </dd>
+          </div>
         )}
         <Fact name="Address" text={member.clientUrls.join(" ")} />
       </dl>
@@ -124,9 +136,12 @@ function Fact({ name, text }: { readonly name: string; readonly text: string }) 
   );
 }
 
-function healthOf({ id, isHealthy, status }: MemberAnswer, alarms: readonly AlarmAnswer[]) {
+function healthOf(member: MemberAnswer, alarms: readonly AlarmAnswer[]) {
+  const { id, isHealthy, status, integrity } = member;
+  if (integrity?.repairing) return { level: "limited", text: "Repairing its store" };
   if (status === null) return { level: "bad", text: "Does not answer: see whether it runs." };
   if (!isHealthy) return { level: "bad", text: "Not healthy" };
+  if (integrity?.corruption) return { level: "bad", text: "Corrupt, serving on" };
   const own = alarms.find(({ memberId }) => memberId === id)?.alarm;
   if (own !== undefined) return { level: "bad", text: `Has raised the ${own} alarm` };
   const other = alarms[0]?.alarm;

@@ -58,6 +58,7 @@ export function fakeCluster(members: readonly FakeMember[]): ClusterAccess {
         metrics: async () => found.metrics?.() ?? "",
       };
     },
+    publishedMetrics: async ({ ID }) => members.find(({ id }) => id === ID)?.metrics?.() ?? "",
     close() {},
   };
 }
