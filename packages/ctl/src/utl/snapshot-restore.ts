@@ -10,6 +10,7 @@ import type { Io } from "../cli/io.js";
 import { consoleLine } from "./console-line.js";
 import { utlVerb } from "./context.js";
 import { restoreForOwner } from "./owner/restore-for-owner.js";
+import { warnOfAlarms } from "./restored-alarms.js";
 
 export const restoreFlags = {
   "data-dir": flag.string("Path to the output data directory"),
@@ -60,6 +61,7 @@ export const snapshotRestore = utlVerb({
     }
     try {
       await restoreMember(io, file, given);
+      await warnOfAlarms(io, file);
     } catch (cause) {
       if (isAbsent(cause, file))
         throw new CtlError("error", `open ${file}: no such file or directory`);

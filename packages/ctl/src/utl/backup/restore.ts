@@ -8,6 +8,7 @@ import type { Io } from "../../cli/io.js";
 import { parseTimeFlag } from "../../cli/parse-time.js";
 import { consoleWarning } from "../console-line.js";
 import { formatOf, utlVerb } from "../context.js";
+import { warnOfAlarms } from "../restored-alarms.js";
 import { restoreFlags, restoreMember, restoreOptionsOf } from "../snapshot-restore.js";
 import { writeSnapshot } from "../snapshot-save.js";
 import { archiveFlags, withArchive, withWorkspace } from "./archive-access.js";
@@ -108,6 +109,7 @@ async function restoreTo(
       await replica.close();
     }
     const member = dataDir === undefined ? undefined : await restoreMember(io, file, given);
+    await warnOfAlarms(io, file);
     const bump = given["bump-revision"];
     const bumpedRevision = member && bump > 0 ? member.latestRevision + bump : undefined;
     const time = timeMs === undefined ? null : timeText(timeMs);
