@@ -62,7 +62,7 @@ async function waitingVerb(verb: "restore" | "verify", wrap = (words: string[]) 
   });
   const [, response] = await once(server, "request");
   expect(readdirSync(scratch)).toHaveLength(1);
-  return { child, exited, response, left: () => readdirSync(scratch) };
+  return { child, exited, response, server, left: () => readdirSync(scratch) };
 }
 
 test.each([
@@ -86,6 +86,23 @@ test("under nohup, a hang-up doesn't interrupt", async () => {
   child.kill("SIGHUP");
   response.writeHead(404).end("<Error><Code>NoSuchBucket</Code></Error>");
   expect([await exited, left()]).toEqual([1, []]);
+});
+
+test("a reader says that it waits after broken connections, and asks again", async () => {
+  const { child, exited, response, server } = await waitingVerb("verify");
+  let stderr = "";
+  child.stderr.on("data", (chunk) => {
+    stderr += chunk;
+  });
+  // The SDK makes three attempts of its own.
+  let resets = 2;
+  server.on("request", ({ socket }, next) => {
+    if (resets-- > 0) socket.destroy();
+    else next.end("<ListBucketResult></ListBucketResult>");
+  });
+  response.socket.destroy();
+  await Promise.all([exited, once(child.stderr, "end")]);
+  expect(stderr).toMatch(/cannot list: .*; retrying in 250ms\n.*holds no backup/s);
 });
 
 const hasScript = process.platform === "linux" && spawnSync("script", ["--version"]).status === 0;

@@ -1,15 +1,21 @@
+import { spawnSync } from "node:child_process";
 import { readdirSync, readFileSync, rmSync, statSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
+import { fileURLToPath } from "node:url";
+import { etcdserverpb } from "@kvorum/api";
 import { Archive, openTarget } from "@kvorum/backup";
 import { nodeClock } from "@kvorum/base/node";
+import { Client } from "@kvorum/client";
 import { afterAll, beforeAll, describe, expect, test, vi } from "vitest";
 import { entriesOf } from "../../packages/backup/src/format/entries.js";
 import { backupJson, backupMetrics, backupVerb, enableAuth, ROOT } from "../support/backup.js";
 import { launchKvorum, startKvorum } from "../support/processes.js";
-import { auth, kv, put, Rpc } from "../support/rpc.js";
+import { auth, kv, maintenance, put, Rpc } from "../support/rpc.js";
 import { removeScratch, scratchDirectory } from "../support/scratch.js";
 
 /** One member with --backup-url, and the verbs of `kvorumutl backup` as an operator meets them. */
+
+const KVORUMUTL = fileURLToPath(new URL("../../packages/ctl/bin/kvorumutl.js", import.meta.url));
 
 afterAll(removeScratch);
 
@@ -145,4 +151,36 @@ describe("a member's archive", () => {
     expect(stderr).toMatch(/several timelines.*ends at revision 4,.*ends at revision 104,/s);
     expect(await backupJson("verify", url)).toMatchObject({ problems: [], ranges: [{}, {}] });
   });
+});
+
+test("both restores name the alarms that come back, and their advice works", async () => {
+  const scratch = scratchDirectory("backup");
+  const [snapshot, dataDir] = [join(scratch, "snapshot.db"), join(scratch, "data")];
+  const url = `file://${join(scratch, "archive")}`;
+  const node = await startKvorum("lmdb", { args: ["--backup-url", url] });
+  await vi.waitUntil(async () => (await backupMetrics(node.endpoint)).revision === 1, 60_000);
+  const rpc = new Rpc(node.endpoint);
+  const action = etcdserverpb.AlarmRequest_AlarmAction.ACTIVATE;
+  for (const alarm of [etcdserverpb.AlarmType.NOSPACE, etcdserverpb.AlarmType.CORRUPT]) {
+    await rpc.call(maintenance.alarm, { action, alarm, memberID: 0xabcn });
+  }
+  rpc.close();
+  await node.stop();
+  expect(readdirSync(join(node.dataDir, "member"))).toContain("backup-state");
+
+  const named = /NOSPACE of member abc: .*alarm disarm.*\n.*CORRUPT of member abc: .*alarm disarm/;
+  expect((await backupVerb("restore", url, "--output", snapshot)).stderr).toMatch(named);
+  const restore = ["snapshot", "restore", snapshot, "--data-dir", dataDir];
+  expect(spawnSync(KVORUMUTL, restore, { encoding: "utf8" }).stderr).toMatch(named);
+
+  const restored = await startKvorum("lmdb", { dataDir });
+  const client = new Client({ endpoints: [restored.endpoint] });
+  try {
+    await expect(client.kv.put("key", "value")).rejects.toThrow("corrupt");
+    await client.maintenance.alarmDisarm();
+    await client.kv.put("key", "value");
+  } finally {
+    client.close();
+    await restored.stop();
+  }
 });

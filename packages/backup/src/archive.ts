@@ -1,5 +1,5 @@
 import { setMaxListeners } from "node:events";
-import { type Clock, equalBytes, goDuration, type LogIndex } from "@kvorum/base";
+import { type Clock, equalBytes, goDuration, type LogIndex, pause } from "@kvorum/base";
 import { BackupError, objectError } from "./backup-error.js";
 import type { Segment } from "./format/entries.js";
 import { type Content, seal, unseal } from "./format/envelope.js";
@@ -24,6 +24,11 @@ export interface ArchiveOptions {
   readonly clock: Clock;
   /** Aborts the calls in flight, and fails later ones. */
   readonly signal?: AbortSignal | undefined;
+  /**
+   * If given, reads and listings are retried after a transient failure, and this is told of each
+   * wait. An archiver needs none: it repeats whole jobs.
+   */
+  readonly onRetry?: ((error: TargetError, delayMs: number) => void) | undefined;
 }
 
 export interface ListedSegment extends ListedObject {
@@ -53,6 +58,11 @@ export class Archive {
     return new Archive({ ...this.#options, signal });
   }
 
+  /** The time by this machine's clock. */
+  wallMs(): number {
+    return this.#options.clock.wallMs();
+  }
+
   seal(name: string, header: object, body: readonly Uint8Array[] = []): Buffer {
     return seal(name, { header, body }, this.#options.key);
   }
@@ -69,7 +79,8 @@ export class Archive {
 
   async read(name: string): Promise<Content<unknown>> {
     const { target, key } = this.#options;
-    const bytes = await this.#call((signal) => target.read(name, signal)).catch(blame(name));
+    const read = () => this.#call((signal) => target.read(name, signal));
+    const bytes = await this.#retry(read).catch(blame(name));
     if (bytes === undefined) throw objectError("MISSING", name, "is missing");
     return unseal(name, bytes, key);
   }
@@ -93,7 +104,7 @@ export class Archive {
 
   /** Undefined if there is no such object. */
   sizeOf(name: string): Promise<number | undefined> {
-    return this.#call((signal) => this.#options.target.sizeOf(name, signal));
+    return this.#retry(() => this.#call((signal) => this.#options.target.sizeOf(name, signal)));
   }
 
   /** The objects whose names begin with `prefix` and sort after `after`, in order. */
@@ -173,7 +184,11 @@ export class Archive {
   }
 
   /** One level of names, sorted here, since some S3 servers list in another order. */
-  async #level(prefix: string): Promise<ListedObject[]> {
+  #level(prefix: string): Promise<ListedObject[]> {
+    return this.#retry(() => this.#listLevel(prefix));
+  }
+
+  async #listLevel(prefix: string): Promise<ListedObject[]> {
     const controller = new AbortController();
     const listing = this.#options.target.list({ prefix, signal: controller.signal });
     const objects = listing[Symbol.asyncIterator]();
@@ -190,6 +205,31 @@ export class Archive {
     return [...level.keys()].sort().map((name) => level.get(name)!);
   }
 
+  async #retry<Result>(attempt: () => Promise<Result>): Promise<Result> {
+    const { clock, signal, onRetry } = this.#options;
+    const { retryDelayMsMin, retryDelayMsMax, retryMsMax } = backupLimits;
+    let deadlineMs: number | undefined;
+    for (
+      let delayMs: number = retryDelayMsMin;
+      ;
+      delayMs = Math.min(2 * delayMs, retryDelayMsMax)
+    ) {
+      try {
+        return await attempt();
+      } catch (cause) {
+        if (onRetry === undefined || !(cause instanceof TargetError && cause.isTransient))
+          throw cause;
+        deadlineMs ??= clock.nowMs() + retryMsMax;
+        if (clock.nowMs() >= deadlineMs) {
+          const message = `${cause.message}; gave up after retrying for ${goDuration(retryMsMax)}`;
+          throw new TargetError(cause.code, message, { cause });
+        }
+        onRetry(cause, delayMs);
+        await pause(clock, delayMs, signal);
+      }
+    }
+  }
+
   async #call<Result>(
     run: (signal: AbortSignal) => Promise<Result>,
     controller = new AbortController(),
@@ -200,7 +240,7 @@ export class Archive {
     signal?.addEventListener("abort", abort);
     const timer = clock.after(backupLimits.callTimeoutMs, () => {
       const message = `${this.url} has not answered for ${goDuration(backupLimits.callTimeoutMs)}`;
-      controller.abort(new TargetError("UNAVAILABLE", message));
+      controller.abort(new TargetError("UNAVAILABLE", message, { isTransient: true }));
     });
     try {
       return await run(controller.signal);

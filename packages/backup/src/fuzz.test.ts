@@ -107,7 +107,8 @@ function hasShapeOf(model: unknown, value: unknown): boolean {
   if (typeof model === "number") return Number.isSafeInteger(value) && (value as number) >= 0;
   if (typeof model !== "object" || model === null) return typeof value === typeof model;
   if (!Array.isArray(model)) {
-    const fields = Object.entries(model);
+    const isOmitted = (name: string) => name === "steadyFrom" && !(name in Object(value));
+    const fields = Object.entries(model).filter(([name]) => !isOmitted(name));
     return fields.every(([name, field]) => hasShapeOf(field, Reflect.get(Object(value), name)));
   }
   if (!Array.isArray(value)) return false;

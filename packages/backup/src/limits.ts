@@ -28,6 +28,29 @@ export const backupLimits = {
   baseRetryMs: 10_000,
   retentionIntervalMsMax: 10 * MINUTE_MS,
 
+  /** A member that has not seen a base's age itself keeps this many more intervals of bases. */
+  clockJumpsTolerated: 2,
+  /** How often retention repeats that it keeps what has expired by the wall clock. */
+  holdLogIntervalMs: 24 * 60 * MINUTE_MS,
+  /** The most that one tick adds to a member's uptime. */
+  tickMsMax: MINUTE_MS,
+  /** The uptime that a crash of an idle member can lose. */
+  stateSaveIntervalMs: MINUTE_MS,
+  /** Times that run backwards by more are a clock step. Source: a revision's may be 1.5 s late. */
+  clockStepMsMin: 2_000,
+  /** A base's time is read after the store's flush, and a reader has another machine's clock. */
+  clockSkewMsMax: MINUTE_MS,
+  /** How far from its time a restore looks for the jump that a clock step may have undone. */
+  gapSearchMs: 60 * MINUTE_MS,
+  /** How many segments `list` reads to find clock steps: some ten seconds on S3. */
+  listedSegmentsMax: 5_000,
+
+  /** A reader's first wait after a transient failure. It doubles up to the second value. */
+  retryDelayMsMin: 250,
+  retryDelayMsMax: 15_000,
+  /** A reader gives up a call that has kept failing for this long. */
+  retryMsMax: 2 * MINUTE_MS,
+
   /** Retention gives up a run after this many refused deletions. */
   refusedRemovalsMax: 256,
   /** How often an idle leader checks that the target still has its last object. */

@@ -5,16 +5,17 @@ import { expect, test } from "vitest";
 import { Archive } from "./archive.js";
 import { asBackupError, BackupError } from "./backup-error.js";
 import { timelineOf } from "./format/names.js";
-import { listArchive } from "./read/catalog.js";
+import { listArchive, readCatalog } from "./read/catalog.js";
+import { findClockSteps } from "./read/clock-steps.js";
 import { type RestorePoint, restore } from "./read/restore.js";
 import { verifyArchive } from "./read/verify.js";
 import { openTarget } from "./target/open-target.js";
 import type { Target } from "./target/target.js";
-import { openReplica } from "./testing/cluster.js";
-import { NOTICE_SECONDS, RETENTION_SECONDS, World } from "./testing/world.js";
+import { openReplica, type TestMember } from "./testing/cluster.js";
+import { type Episode, NOTICE_SECONDS, RETENTION_SECONDS, World } from "./testing/world.js";
 
 /**
- * The backup's three invariants, against a target with every fault that we know of:
+ * The backup's three invariants, against every fault of a target or a clock that we know of:
  *
  * 1. A restore gives the state that was asked for, or fails, and `list` and `verify` agree with it.
  * 2. What the leader reports as archived can be restored.
@@ -36,6 +37,7 @@ const HARMLESS: Step[] = [
   (world) => world.run(1 + world.prng.below(15)),
   (world) => world.elect(),
   (world) => world.restart(),
+  (world) => world.replace(),
   function toggleLoad(world) {
     world.isIdle = !world.isIdle;
   },
@@ -55,8 +57,25 @@ const HARMLESS: Step[] = [
     await checkReaders(world);
     world.target.isLocked = () => false;
   },
+  gap,
   fillUp,
   readDuringRetention,
+];
+
+const CLOCKS: Step[] = [
+  function stepWhileRunning(world) {
+    return withWrongClock(world, world.leader, () => {});
+  },
+  function startWithWrongClock(world) {
+    return withWrongClock(world, world.leader, () => world.restart());
+  },
+  function leadForAMoment(world) {
+    return withWrongClock(world, world.follower, () => world.elect());
+  },
+  async function pauseForWeeks(world) {
+    await world.pause((2 + world.prng.below(5)) * 7 * 86_400_000);
+    await checkGoesOn(world);
+  },
 ];
 
 const ROLLBACKS: Step[] = [
@@ -116,21 +135,17 @@ const LOSSES: Step[] = [
   },
 ];
 
-const RARE_SEEDS = [
-  // Retention removes the base that a window ended with, after another one has replaced it.
-  225_782,
-  // A revision is both in a broken base and in an earlier window whose end is corrupt.
-  500_191,
-];
 const drawnSeeds = Array.from({ length: seeds }, (_, i) => firstSeed + i);
 
-test.each([...drawnSeeds, ...RARE_SEEDS])("seed %i", async (seed) => {
+test.each(drawnSeeds)("seed %i", async (seed) => {
   const world = new World(seed);
   const faults = [[], ROLLBACKS, LOSSES, [...ROLLBACKS, ...LOSSES]][seed % 4]!;
+  const hasClockFaults = seed % 3 !== 0;
   try {
     await world.run(1 + world.prng.below(30));
     for (let step = 0; step < 12; step++) {
       await world.pick(faults.length > 0 && world.chance(2) ? faults : HARMLESS)(world);
+      if (hasClockFaults && world.chance(4)) await world.pick(CLOCKS)(world);
       if (world.chance(2)) await checkReaders(world);
       await world.run(world.prng.below(world.chance(4) ? 30 : 4));
     }
@@ -168,17 +183,71 @@ async function timelinesOf(world: World): Promise<string[]> {
   return [...new Set([...(await world.site.archive.windows()).keys()].map(timelineOf))];
 }
 
+/** @param change puts the wrong clock to use, and later the right one */
+async function withWrongClock(
+  world: World,
+  { machine }: TestMember,
+  change: () => Promise<void> | void,
+): Promise<void> {
+  const { site, cluster } = world;
+  const skewMs = world.pick(world.skews);
+  // A wrong clock that begins or ends in an idle time may leave no trace.
+  world.isBusy = true;
+  const first = cluster.log.length;
+  await world.run(2);
+  const fromMs = site.clock.wallMs();
+  world.tell(`a clock is off by ${skewMs} ms`);
+  machine.setSkew(skewMs);
+  await change();
+  await world.run(2 + world.prng.below(world.chance(3) ? 40 : 8));
+  world.tell("the clock is right");
+  machine.setSkew(0);
+  const toMs = site.clock.wallMs();
+  await change();
+  await world.run(2);
+  world.isBusy = false;
+  const indexes = Array.from({ length: cluster.log.length - first }, (_, i) => first + 1 + i);
+  world.episodes.push({ skewMs, fromMs, toMs, indexes });
+  await checkReaders(world);
+  if (world.chance(3)) await checkGoesOn(world);
+}
+
+/** Without anybody's help, bases are taken and expire again. */
+async function checkGoesOn(world: World): Promise<void> {
+  world.isBusy = true;
+  await world.run(RETENTION_SECONDS + NOTICE_SECONDS);
+  world.isBusy = false;
+  expect(world.secondsSinceBase, "the last base").toBeLessThan(RETENTION_SECONDS / 2 + 3);
+  if (isHealthy(world)) expect(world.expiredBases(NOTICE_SECONDS), "expired").toBe(0);
+}
+
+/** The WAL drops entries during an outage. The timeline goes on, even after a restart. */
+async function gap(world: World): Promise<void> {
+  await world.run(NOTICE_SECONDS);
+  const timelines = await timelinesOf(world);
+  world.tell("outage with a gap");
+  world.target.isDown = true;
+  world.cluster.propose("put", 3);
+  await world.run(1 + world.prng.below(5));
+  world.purgeWal();
+  if (world.chance(2)) await world.restart();
+  world.target.isDown = false;
+  await world.run(3);
+  if (isHealthy(world)) expect(await timelinesOf(world), "after a gap").toEqual(timelines);
+}
+
 async function fillUp(world: World): Promise<void> {
   const { target } = world;
   // The space is used up, or leaves room for a few segments, or others take all that is freed.
   target.quotaBytes = world.pick([target.usedBytes, target.usedBytes + 1500, 0]);
   world.tell(`full at ${target.quotaBytes} bytes`);
-  if (world.chance(4)) world.purgeWal();
+  // The WAL's backlog takes a while to reach its bound.
+  await world.run(1 + world.prng.below(12));
+  if (world.chance(2)) world.purgeWal();
+  if (world.chance(2)) await world.restart();
   await world.run(RETENTION_SECONDS + NOTICE_SECONDS);
   const { archiver } = world.leader;
-  // After a restart and a gap, a leader can't tell that the timeline is its own, and leaves it alone.
-  const knowsTimeline = archiver.status.baseTimeMs > 0;
-  if (knowsTimeline && isHealthy(world) && (await timelinesOf(world)).length === 1) {
+  if (isHealthy(world) && (await timelinesOf(world)).length === 1) {
     expect(world.expiredBases(NOTICE_SECONDS), "expired on a full target").toBe(0);
   }
   if (archiver.lagMs > 12_000) expect(archiver.status.lastError).toContain("the target is full");
@@ -247,7 +316,10 @@ async function checkRestore(
   const warnings: string[] = [];
   const onWarning = (message: string) => warnings.push(message);
   const restored = await restore({ ...wanted, openReplica, onWarning }).catch(asBackupError);
-  if (restored instanceof BackupError) return restored;
+  if (restored instanceof BackupError) {
+    if (point.kind === "time") checkChoices(world, { ...wanted, ...point }, restored);
+    return restored;
+  }
   const { entries, revision } = restored.replica;
   const what = `${JSON.stringify(point)} gave entry ${entries.length}, with [${warnings}]`;
   const end = ends.get(restored.timeline)!;
@@ -263,7 +335,8 @@ async function checkRestore(
     expect(revision, what).toBe(point.revision);
     const later = entries.slice(world.cluster.logAt(revision).length);
     if (later.some(isAuth) && !hasWarned(/as of/)) expect(later.filter(isAuth), what).toEqual([]);
-  } else {
+  } else if (isBeyondProof(world, restored.timeline, point.timeMs)) return { revision, warnings };
+  else {
     expected = proposedMs.findLastIndex((timeMs) => timeMs <= point.timeMs) + 1;
     expect(revision, what).toBe(world.revisionAt(expected));
     expect(entries.length, what).toBeLessThanOrEqual(expected);
@@ -272,6 +345,53 @@ async function checkRestore(
     expect(hasWarned(/lacks|may have changed|may have gone on/), `users: ${what}`).toBe(true);
   }
   return { revision, warnings };
+}
+
+/** How much of an episode's entries a timeline has. */
+function traceOf(world: World, timeline: string, { indexes }: Episode) {
+  const restorable = world.holdings.restorable.get(timeline);
+  const { length } = indexes.filter((index) => restorable?.has(index));
+  return length === 0 ? "none" : length === indexes.length ? "whole" : "part";
+}
+
+/** Once the step has expired or is lost, the rest of a wrong clock's times look right. */
+function isBeyondProof(world: World, timeline: string, timeMs: number): boolean {
+  return world.episodes.some(
+    (episode) =>
+      traceOf(world, timeline, episode) === "part" &&
+      timeMs >= episode.fromMs + Math.min(0, episode.skewMs) - 2_000 &&
+      timeMs <= episode.toMs + Math.max(0, episode.skewMs) + 2_000,
+  );
+}
+
+/** Only a wrong clock makes a time ambiguous, and the right revision is among those named. */
+function checkChoices(
+  world: World,
+  { timeline, timeMs }: { timeline?: string; timeMs: number },
+  { message }: BackupError,
+): void {
+  const named = /is ambiguous: (?:.* revision ([\d or]+), and)?.* of (\d+) to (\d+)/.exec(message);
+  if (named === null) return;
+  expect(world.episodes, message).not.toEqual([]);
+  const index = world.cluster.proposedMs.findLastIndex((each) => each <= timeMs) + 1;
+  if (timeline === undefined || !isHealthy(world) || isBeyondProof(world, timeline, timeMs)) return;
+  if (!world.holdings.restorable.get(timeline)?.has(index)) return;
+  const revision = world.revisionAt(index);
+  const isListed = named[1]?.split(" or ").includes(String(revision));
+  const isInRange = Number(named[2]) <= revision && revision <= Number(named[3]);
+  expect(isListed || isInRange, `${revision} is not named: ${message}`).toBe(true);
+}
+
+/** The segments' hints save reads, and hide no step. */
+async function checkClockSteps(world: World, timeline: string, shown: (readonly unknown[])[]) {
+  const { archive } = world.site;
+  const { windows } = await readCatalog(archive, timeline);
+  const { clockSteps } = await findClockSteps(windows, { archive, depthOf: () => "all" });
+  for (const steps of shown) expect(steps, "clock steps").toEqual(clockSteps);
+  const traces = world.episodes.map((episode) => traceOf(world, timeline, episode));
+  const whole = traces.filter((trace) => trace === "whole").length;
+  expect(clockSteps.length, "clock steps").toBeGreaterThanOrEqual(whole);
+  if (traces.every((trace) => trace === "none")) expect(clockSteps).toEqual([]);
 }
 
 async function checkReaders(world: World): Promise<void> {
@@ -288,6 +408,7 @@ async function checkReaders(world: World): Promise<void> {
     const { ranges, problems } = report;
     if (isHealthy(world)) expect(problems, "verify of a healthy archive").toEqual([]);
     if (problems.length === 0) {
+      await checkClockSteps(world, timeline, [report.clockSteps, listing.clockSteps]);
       expect(newest, "verify passes").toMatchObject({ revision: ranges.at(-1)!.lastRevision });
       const listed = listing.summaries.map(({ first, problem }) => problem ?? first?.revision);
       expect(listed, "list").toEqual(ranges.map(({ firstRevision }) => firstRevision));

@@ -49,6 +49,11 @@ export interface SegmentHeader {
   /** The index of the newest complete base, and the cost of replay from there to `last`. */
   readonly base: LogIndex;
   readonly replayBytes: number;
+  /**
+   * The log's times have not run backwards since this index, so a reader need not look for clock
+   * steps there. Releases up to 0.2.0 neither write nor read it.
+   */
+  readonly steadyFrom?: LogIndex;
 }
 
 type Check = (value: unknown) => boolean;
@@ -87,6 +92,7 @@ export function isSegmentHeader(value: unknown): value is SegmentHeader {
     times: (times) => Array.isArray(times) && times.every(isRun),
     base: isCount,
     replayBytes: isCount,
+    steadyFrom: (index) => index === undefined || isCount(index),
   });
 }
 

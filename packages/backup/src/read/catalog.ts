@@ -1,8 +1,10 @@
 import type { LogIndex } from "@kvorum/base";
 import type { Archive } from "../archive.js";
-import { asBackupError, BackupError, objectError } from "../backup-error.js";
+import { asBackupError, BackupError, isAccessProblem, objectError } from "../backup-error.js";
 import type { Mark, SegmentHeader } from "../format/headers.js";
 import { type BaseId, firstIndexOf, manifestPrefix, RETIRED, timelineOf } from "../format/names.js";
+import { backupLimits } from "../limits.js";
+import { type ClockReport, findClockSteps } from "./clock-steps.js";
 import { despiteRetention } from "./despite-retention.js";
 import { checkParts, missingSegment, segmentAfter } from "./read-objects.js";
 
@@ -25,7 +27,7 @@ export interface Catalog {
   readonly unfinished: readonly string[];
 }
 
-export interface Listing {
+export interface Listing extends ClockReport {
   readonly summaries: readonly WindowSummary[];
   readonly unfinished: readonly string[];
 }
@@ -88,11 +90,18 @@ export function listArchive(archive: Archive, timeline?: string): Promise<Listin
     const { windows, unfinished } = await readCatalog(archive, timeline);
     const summaries: WindowSummary[] = [];
     for (const window of windows) summaries.push(await summarize(archive, window));
-    return { summaries, unfinished };
+    const scan = { archive, segmentsMax: backupLimits.listedSegmentsMax };
+    // With the wrong key, or in cold storage, each segment would be asked for in vain.
+    const readable = windows.filter((_, i) => !isDenied(summaries[i]!));
+    return { summaries, unfinished, ...(await findClockSteps(readable, scan)) };
   };
   const isFinal = ({ summaries, unfinished }: Listing) =>
     unfinished.length === 0 && summaries.every(({ problem }) => problem === undefined);
   return despiteRetention(archive, read, { isFinal });
+}
+
+function isDenied({ problem }: WindowSummary): boolean {
+  return problem !== undefined && isAccessProblem(problem);
 }
 
 /** Checks a window's ends. Only `verifyArchive` finds a problem in the middle. */

@@ -94,7 +94,8 @@ export async function* readParts(
   }
 }
 
-async function* prefetch<Item extends { readonly sizeBytes: number }, Loaded>(
+/** Each item with the promise of its load, in order. */
+export async function* prefetch<Item extends { readonly sizeBytes: number }, Loaded>(
   items: AsyncIterable<Item>,
   load: (item: Item) => Promise<Loaded>,
 ): AsyncGenerator<readonly [Item, Promise<Loaded>], void> {

@@ -13,9 +13,9 @@ export interface Goal {
   readonly index: LogIndex;
 }
 
-/** Bytes of a base, or revisions of the log. */
+/** Bytes of a base, revisions of the log, or bases whose log was searched for clock steps. */
 export interface Progress {
-  readonly step: "base" | "replay";
+  readonly step: "base" | "replay" | "times";
   readonly done: number;
   readonly total: number;
 }

@@ -45,7 +45,7 @@ export async function resolveTime(
     throw withRestorable(asBackupError(error), revision);
   }
   // A later base shows that nothing else was written, but only if the log leads up to it.
-  const later = [base, ...window.bases].find((other) => other.timeMs >= timeMs);
+  const later = window.bases.find((other) => other.index >= base.index && other.timeMs >= timeMs);
   if (!isCovered && later !== undefined) {
     if (end < later.index) throw withRestorable(missingSegment(window.name, end), revision);
     isCovered = true;

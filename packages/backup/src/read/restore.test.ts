@@ -272,6 +272,38 @@ test("verify compares each base with the replay, and reports what is restorable"
   ]);
 });
 
+test("a revision whose base is broken comes from an earlier window with a corrupt end", async () => {
+  const { site, cluster, leader } = await startedSite();
+  await cluster.load(2);
+  cluster.propose("lease");
+  await site.run(1);
+  cluster.propose("lease", 2);
+  leader.floor = cluster.log.length;
+  await site.run(3);
+  site.target.objects.set(site.names(/log/).at(-1)!, Buffer.from("corrupt"));
+  site.target.objects.delete(site.names(/parts/).at(-1)!);
+  const { replica } = await site.restore({ kind: "revision", revision: 7 });
+  expect(replica.entries).toEqual(cluster.logAt(7));
+});
+
+test("verify doesn't take a last segment that expires as it is read for a loss", async () => {
+  const site = Object.assign(new TestSite(), { retentionMs: 20_000 });
+  const { cluster } = await startedSite(site);
+  await cluster.load(2);
+  await site.run(10);
+  const last = site.names(/log/).at(-1)!;
+  const read = site.target.read.bind(site.target);
+  const slow = vi.spyOn(site.target, "read").mockImplementation(async (name) => {
+    if (name !== last) return read(name);
+    slow.mockRestore();
+    await cluster.load(1);
+    await site.run(26);
+    expect(site.names(/log/)).not.toContain(last);
+    return read(name);
+  });
+  expect((await site.verify()).problems).toEqual([]);
+});
+
 test("a verify that retention outruns says so, and blames no object", async () => {
   const { site, cluster } = await startedSite(
     Object.assign(new TestSite(), { retentionMs: 4_000 }),

@@ -3,6 +3,7 @@ import type { Archive } from "../archive.js";
 import { asBackupError, BackupError, isAccessProblem } from "../backup-error.js";
 import type { BaseId } from "../format/names.js";
 import { lostFirstBase, readCatalog, readEnd, summarize, type Window } from "./catalog.js";
+import { checkClock } from "./check-clock.js";
 import { despiteRetention } from "./despite-retention.js";
 import { laterAuthWarning } from "./later-auth.js";
 import { type Goal, Replay, type ReplayOptions } from "./replay.js";
@@ -79,7 +80,7 @@ async function restoreOnce<Opened extends Replica>(
   }
   const revision = point.kind === "revision" ? point.revision : undefined;
   const plan = await (point.kind === "time"
-    ? planTime(archive, windows, point.timeMs)
+    ? planTime(options, windows, point.timeMs)
     : planRevision(archive, windows, revision));
   const { replay, window, base } = await follow(options, plan);
   const { replica, timeMs, index } = replay;
@@ -154,10 +155,13 @@ async function planRevision(
 }
 
 async function planTime(
-  archive: Archive,
+  options: Pick<RestoreOptions<Replica>, "archive" | "onProgress" | "onWarning">,
   windows: readonly Window[],
   timeMs: number,
 ): Promise<Plan> {
+  const { archive, onWarning } = options;
+  const warning = await checkClock(options, windows, timeMs);
+  if (warning !== undefined) onWarning(warning);
   const isEarlyEnough = (base: BaseId) => base.timeMs <= timeMs;
   const window = windowWith(windows, isEarlyEnough);
   if (window === undefined) throw tooEarly(windows, timeText(timeMs));

@@ -3,6 +3,7 @@ import type { Archive } from "../archive.js";
 import { asBackupError, type BackupError, isAccessProblem, objectError } from "../backup-error.js";
 import { MARKERS, manifestName, markerName, parseName, RETIRED } from "../format/names.js";
 import { missingBase, readCatalog, readEnd, type Window } from "./catalog.js";
+import { type ClockStep, findClockSteps } from "./clock-steps.js";
 import { despiteRetention, outrun } from "./despite-retention.js";
 import { missingSegment } from "./read-objects.js";
 import { Replay, type ReplayOptions } from "./replay.js";
@@ -29,6 +30,8 @@ export interface VerifyReport {
   readonly unfinished: readonly string[];
   /** Windows of which retention removed all that was checked. What they hold now is unchecked. */
   readonly expired: string[];
+  /** They make a restore to a time ambiguous, but no revision less restorable. */
+  readonly clockSteps: readonly ClockStep[];
 }
 
 /**
@@ -52,7 +55,7 @@ async function verifyOnce(options: VerifyOptions): Promise<VerifyReport> {
     () => readCatalog(archive, timeline),
     { isFinal: () => false },
   );
-  const report: VerifyReport = {
+  const report: Findings = {
     ranges: [],
     problems: [],
     comparedBases: 0,
@@ -69,8 +72,13 @@ async function verifyOnce(options: VerifyOptions): Promise<VerifyReport> {
     if (!check.addTo(report, from) && (from !== RETIRED || isLast))
       report.expired.push(window.name);
   }
-  return report;
+  const readable = windows.filter(({ timeline }) =>
+    report.ranges.some((range) => range.timeline === timeline),
+  );
+  return { ...report, clockSteps: (await findClockSteps(readable, options)).clockSteps };
 }
+
+type Findings = Omit<VerifyReport, "clockSteps">;
 
 class WindowCheck {
   readonly #options: VerifyOptions;
@@ -96,7 +104,11 @@ class WindowCheck {
     if (from === undefined) this.#note(objectError("MISSING", `${MARKERS}${name}-*`, "is missing"));
     else await this.#archive.read(markerName(name, from)).catch(this.#note);
     this.#base = bases.at(-1)?.index ?? 0;
-    const end = await readEnd(this.#archive, this.#window).catch(this.#note);
+    // The last segment may expire between its listing and its read.
+    const findEnd = () => readEnd(this.#archive, this.#window);
+    const end = await despiteRetention(this.#archive, findEnd, { isFinal: () => true }).catch(
+      this.#note,
+    );
     // With the wrong key, or in cold storage, every object would be named.
     if (this.#problems.filter(({ problem }) => isAccessProblem(problem)).length === 2) return;
     try {
@@ -121,7 +133,7 @@ class WindowCheck {
    * @param from where the window's marker is now
    * @returns false if all bases that were checked have expired meanwhile
    */
-  addTo(report: VerifyReport, from: LogIndex | undefined): boolean {
+  addTo(report: Findings, from: LogIndex | undefined): boolean {
     const hasMoved = from !== undefined && from !== this.#window.from;
     const first = this.#window.bases.find(({ index }) => index === from);
     const start = hasMoved

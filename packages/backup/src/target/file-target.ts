@@ -15,6 +15,8 @@ const PARTIAL_AGE_MS_MAX = 24 * 3_600_000;
 const NO_LINKS = ["EPERM", "ENOTSUP", "EOPNOTSUPP", "ENOSYS"];
 /** What `rmdir` fails with for a folder that must stay, such as a link or a mount point. */
 const STAYS = ["ENOTEMPTY", "EEXIST", "ENOENT", "ENOTDIR", "EBUSY"];
+/** What a network mount fails with while its server is away. */
+const TRANSIENT = /^E(IO|STALE|AGAIN|INTR|BUSY|TIMEDOUT|NOTCONN|REMOTEIO|CONN\w+|HOST\w+|NET\w+)$/;
 
 /**
  * A directory, usually on another machine's disk. An object is a file that only its owner can read.
@@ -187,7 +189,9 @@ export class FileTarget implements Target {
       signal?.throwIfAborted();
       const fail = (cause: unknown): void => {
         const message = `${this.url}: cannot ${what}: ${messageOf(cause)}`;
-        reject(new TargetError(codeOf(what, cause), message, { cause }));
+        // An error without a code is this class's own, about a volume that has gone.
+        const isTransient = TRANSIENT.test(systemCode(cause) ?? "EAGAIN");
+        reject(new TargetError(codeOf(what, cause), message, { cause, isTransient }));
       };
       const onAbort = (): void => {
         leaveQueue?.();

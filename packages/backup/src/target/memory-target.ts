@@ -46,6 +46,7 @@ export class MemoryTarget implements Target {
   close(): void {}
 
   #check(): void {
-    if (this.isDown) throw new TargetError("UNAVAILABLE", `${this.url} is down`);
+    if (!this.isDown) return;
+    throw new TargetError("UNAVAILABLE", `${this.url} is down`, { isTransient: true });
   }
 }

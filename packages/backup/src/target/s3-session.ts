@@ -46,6 +46,8 @@ export class S3Session {
   #client: S3Client;
   /** Whether the region is from AWS's settings, which may be meant for AWS and not this server. */
   #isRegionGuessed: boolean;
+  /** Until a call has succeeded, a server that can't be reached is taken for a wrong endpoint. */
+  #hasConnected = false;
 
   /** @throws TargetError "INVALID" */
   static async open(bucket: Bucket, options: S3Options): Promise<S3Session> {
@@ -105,11 +107,14 @@ export class S3Session {
     });
     signal?.addEventListener("abort", abort);
     try {
-      return await Promise.race([this.#attempt(what, job, call.signal), aborted]);
+      const result = await Promise.race([this.#attempt(what, job, call.signal), aborted]);
+      this.#hasConnected = true;
+      return result;
     } catch (error) {
       signal?.throwIfAborted();
       if (!call.signal.aborted) throw error;
-      throw this.#failure(what, `no answer within ${CALL_TIMEOUT_MS / 1000} s`);
+      const why = `no answer within ${CALL_TIMEOUT_MS / 1000} s`;
+      throw this.#failure(what, why, { code: "UNAVAILABLE", isTransient: true });
     } finally {
       timer.clear();
       signal?.removeEventListener("abort", abort);
@@ -179,11 +184,27 @@ export class S3Session {
     } else if (name === "InvalidObjectState") {
       text += "; it is in an archive storage class: restore it in S3 first";
     }
-    return this.#failure(what, text, codeOf(what, error));
+    const isTransient = this.#isTransient(error);
+    return this.#failure(what, text, { code: codeOf(what, error), isTransient });
   }
 
-  #failure(what: Action, why: string, code: TargetError["code"] = "UNAVAILABLE"): TargetError {
-    return new TargetError(code, `${this.#bucket.url}: cannot ${what}: ${why}`);
+  /** A wrong name, key or certificate must fail at once. */
+  #isTransient(error: unknown): boolean {
+    const status = statusOf(error);
+    // A body that can't be parsed comes with the status of success.
+    if (status === undefined || status < 300) {
+      return this.#hasConnected || /^(ECONNRESET|EPIPE|EAI_AGAIN)$/.test(systemCode(error) ?? "");
+    }
+    const isBusy = /Throttl|SlowDown|Unavailable|Internal|Timeout/.test(nameOf(error));
+    return isBusy || status === 408 || status === 429 || (status >= 500 && status !== 501);
+  }
+
+  #failure(
+    what: Action,
+    why: string,
+    { code, isTransient }: Pick<TargetError, "code" | "isTransient">,
+  ): TargetError {
+    return new TargetError(code, `${this.#bucket.url}: cannot ${what}: ${why}`, { isTransient });
   }
 }
 

@@ -222,3 +222,24 @@ test.each([
 ])("%j is refused at once", async (options, message) => {
   await expect(openTarget("s3://bucket", options)).rejects.toThrow(message);
 });
+
+const cutBody: RequestListener = (_, response) => {
+  response.writeHead(200, { "content-length": 100 }).write("<List", () => response.destroy());
+};
+
+test.each([
+  ["a body that is cut short", true, cutBody],
+  ["a reset", true, ((request) => request.socket.resetAndDestroy()) satisfies RequestListener],
+  ["503", true, refusal(503, "SlowDown")],
+  ["a proxy's 502", true, refusal(502, "")],
+  ["429", true, refusal(429, "TooManyRequests")],
+  ["a timeout's 400", true, refusal(400, "RequestTimeout")],
+  ["a wrong key", false, refusal(403, "InvalidAccessKeyId")],
+  ["a wrong bucket", false, refusal(404, "NoSuchBucket")],
+])("after %s, a reader's retry may help: %s", async (_, isTransient, listener) => {
+  vi.stubEnv("AWS_MAX_ATTEMPTS", "1");
+  const target = await targetOn(listener);
+  await expect(target.read("a")).rejects.toMatchObject({ isTransient });
+  const listing = target.list({ prefix: "" })[Symbol.asyncIterator]();
+  await expect(listing.next()).rejects.toMatchObject({ isTransient });
+});

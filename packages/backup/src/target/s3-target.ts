@@ -110,7 +110,8 @@ class S3Target implements Target {
       }
       if (!page.IsTruncated) return;
       if (!page.NextContinuationToken || page.NextContinuationToken === token) {
-        throw new TargetError("UNAVAILABLE", `${this.url}: the listing is incomplete`);
+        const message = `${this.url}: the listing is incomplete`;
+        throw new TargetError("UNAVAILABLE", message, { isTransient: true });
       }
       token = page.NextContinuationToken;
     }

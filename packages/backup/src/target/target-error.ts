@@ -6,9 +6,16 @@ export class TargetError extends Error {
    * read this object, as in an archive storage class.
    */
   readonly code: "INVALID" | "UNAVAILABLE" | "FULL" | "UNREADABLE";
+  /** The same call may well succeed in a moment, as after a broken connection or a 503. */
+  readonly isTransient: boolean;
 
-  constructor(code: TargetError["code"], message: string, options?: ErrorOptions) {
+  constructor(
+    code: TargetError["code"],
+    message: string,
+    options?: ErrorOptions & { readonly isTransient?: boolean },
+  ) {
     super(message, options);
     this.code = code;
+    this.isTransient = options?.isTransient ?? false;
   }
 }

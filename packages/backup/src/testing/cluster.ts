@@ -1,4 +1,4 @@
-import { SimulatedClock } from "@kvorum/base";
+import { type Clock, MemoryFileSystem, SimulatedClock } from "@kvorum/base";
 import { Archive } from "../archive.js";
 import type { BackupKey } from "../format/key.js";
 import type { EntryEffect, Replica } from "../read/replica.js";
@@ -133,14 +133,42 @@ export class TestCluster {
     return member!;
   }
 
-  start() {
-    return new TestMember(this);
+  start(machine = new TestMachine(this.site.clock)) {
+    return new TestMember(this, machine);
   }
 
   /** The log up to the entry that made this revision. */
   logAt(revision: number) {
     const ends = this.log.flatMap((entry, i) => (entry.startsWith("put") ? [i + 1] : []));
     return this.log.slice(0, ends[revision - 2]);
+  }
+}
+
+/** What outlasts a member's restart: its disk, and a wall clock that may be wrong. */
+export class TestMachine {
+  fs = new MemoryFileSystem();
+  readonly clock: Clock;
+  readonly #trueClock: Clock;
+  readonly #skews: { readonly afterMs: number; readonly skewMs: number }[] = [];
+
+  constructor(trueClock: Clock) {
+    this.#trueClock = trueClock;
+    this.clock = {
+      wallMs: () => trueClock.wallMs() + (this.#skews.at(-1)?.skewMs ?? 0),
+      nowMs: () => trueClock.nowMs(),
+      after: (delayMs, callback) => trueClock.after(delayMs, callback),
+      every: (periodMs, callback) => trueClock.every(periodMs, callback),
+      soon: (callback) => trueClock.soon(callback),
+    };
+  }
+
+  setSkew(skewMs: number): void {
+    this.#skews.push({ afterMs: this.#trueClock.wallMs(), skewMs });
+  }
+
+  /** What the clock showed at a true time. */
+  readingAt(timeMs: number): number {
+    return timeMs + (this.#skews.findLast(({ afterMs }) => afterMs < timeMs)?.skewMs ?? 0);
   }
 }
 
@@ -152,13 +180,36 @@ export class TestMember {
   floor = 1;
   retained = 0;
 
-  constructor(readonly cluster: TestCluster) {
+  constructor(
+    readonly cluster: TestCluster,
+    readonly machine: TestMachine,
+  ) {
     const { site } = cluster;
     const log = (message: string) => this.logged.push(message);
-    const { archive, clock, retentionMs } = site;
+    const { archive, retentionMs } = site;
+    const { clock, fs } = machine;
+    const stateFile = { fs, path: "/backup-state", isStale: false };
     const logger = { info: log, warn: log };
-    this.archiver = new Archiver({ archive, clock, retentionMs, logger, source: this.#source() });
+    const source = this.#source();
+    this.archiver = new Archiver({ archive, clock, retentionMs, logger, source, stateFile });
     site.members.add(this);
+  }
+
+  /** Ends the process without a last upload or write. */
+  async kill(): Promise<void> {
+    const { site } = this.cluster;
+    const { isDown } = site.target;
+    site.target.isDown = true;
+    this.machine.fs = this.machine.fs.crash("keep");
+    await this.archiver.stop();
+    site.target.isDown = isDown;
+    site.members.delete(this);
+  }
+
+  /** Starts the member again, with the same disk. */
+  revive(): TestMember {
+    const next = Object.assign(this.cluster.start(this.machine), { floor: this.floor });
+    return this.cluster.leader === this ? this.cluster.elect(next) : next;
   }
 
   #source(): BackupSource {
@@ -182,7 +233,10 @@ export class TestMember {
       retain: async (index) => {
         this.retained = index;
       },
-      timeOf: (revision) => cluster.times[revision],
+      timeOf: (revision) => {
+        const timeMs = cluster.times[revision];
+        return timeMs && this.machine.readingAt(timeMs);
+      },
       storeBytes: () => 0,
       async openBase() {
         const state = applied();

@@ -2,7 +2,7 @@ import { setImmediate } from "node:timers/promises";
 import { createPrng, type Prng } from "@kvorum/base";
 import { expect } from "vitest";
 import { importKey } from "../format/key.js";
-import { parseName } from "../format/names.js";
+import { parseName, timelineOf } from "../format/names.js";
 import { TestCluster, type TestMember, TestSite, ToyStore } from "./cluster.js";
 import { FaultyTarget } from "./faulty-target.js";
 import { type Holdings, holdingsOf } from "./oracle.js";
@@ -10,6 +10,14 @@ import { type Holdings, holdingsOf } from "./oracle.js";
 export const RETENTION_SECONDS = 24;
 /** Within this time a leader audits its window, also if it must first wait out a failure. */
 export const NOTICE_SECONDS = RETENTION_SECONDS / 4 + 13;
+
+/** A time in which the leader's clock was wrong, with the entries around it. Times are true. */
+export interface Episode {
+  readonly skewMs: number;
+  readonly fromMs: number;
+  readonly toMs: number;
+  readonly indexes: readonly number[];
+}
 
 /** A cluster that backs up to a faulty target. Each second checks the writer's invariants. */
 export class World {
@@ -28,7 +36,14 @@ export class World {
   /** While an object is corrupt in a way that no audit can see. */
   hasHiddenFault = false;
   isIdle = false;
+  /** At least one put a second, whatever `isIdle` says. */
+  isBusy = false;
+  /** How far a wrong clock is ahead or behind. Retention is proof against two jumps ahead. */
+  readonly skews: readonly number[];
+  readonly episodes: Episode[] = [];
   readonly #members: TestMember[];
+  /** The second in which each manifest appeared. Pauses don't count. */
+  readonly #baseSeconds = new Map<string, number>();
 
   constructor(seed: number) {
     this.prng = createPrng(seed);
@@ -43,10 +58,16 @@ export class World {
     this.cluster.propose("user");
     this.#members = [this.cluster.start(), this.cluster.start()];
     this.cluster.elect(this.#members[0]);
+    const sizes = [5_000, 20_000, 40_000, 3_600_000, 365 * 86_400_000];
+    this.skews = [this.pick(sizes), -this.pick(sizes)];
   }
 
   get leader(): TestMember {
     return this.cluster.leader!;
+  }
+
+  get follower(): TestMember {
+    return this.#members.find((member) => member !== this.leader)!;
   }
 
   get holdings(): Holdings {
@@ -71,20 +92,34 @@ export class World {
 
   elect(): void {
     this.tell("election");
-    this.cluster.elect(this.#members.find((member) => member !== this.leader));
+    this.cluster.elect(this.follower);
     this.disturbedAt = this.second;
   }
 
-  /** The leader crashes, and its successor knows nothing of the archive. */
+  /** The leader crashes, and leads again after its start. */
   async restart(): Promise<void> {
     this.tell("restart");
     const crashed = this.leader;
-    const { isDown } = this.target;
-    this.target.isDown = true;
-    await crashed.archiver.stop();
-    this.target.isDown = isDown;
-    this.site.members.delete(crashed);
-    this.#members[this.#members.indexOf(crashed)] = this.cluster.elect(this.cluster.start());
+    await crashed.kill();
+    this.#members[this.#members.indexOf(crashed)] = crashed.revive();
+    this.disturbedAt = this.second;
+  }
+
+  /** The leader is lost with its disk, and its successor knows nothing of the archive. */
+  async replace(): Promise<void> {
+    this.tell("leader replaced");
+    const lost = this.leader;
+    await lost.kill();
+    this.#members[this.#members.indexOf(lost)] = this.cluster.elect(this.cluster.start());
+    this.disturbedAt = this.second;
+  }
+
+  /** No member runs for so long. */
+  async pause(durationMs: number): Promise<void> {
+    this.tell(`pause of ${durationMs} ms`);
+    for (const member of this.#members) await member.kill();
+    this.site.clock.jumpWall(durationMs);
+    for (const [i, member] of this.#members.entries()) this.#members[i] = member.revive();
     this.disturbedAt = this.second;
   }
 
@@ -103,6 +138,7 @@ export class World {
     for (let count = this.isIdle ? 0 : this.prng.below(4); count > 0; count--) {
       cluster.propose(this.pick(["put", "put", "put", "put", "user", "enable", "txn", "lease"]));
     }
+    if (this.isBusy) cluster.propose("put");
     const before = { holdings: this.holdings, reported: this.leader.archiver.status.revision };
     this.second++;
     if (target.isDown) this.disturbedAt = this.second;
@@ -111,6 +147,9 @@ export class World {
     // The other jobs need no thread, so they are now done, or wait for the log.
     await setImmediate();
     const { holdings } = this;
+    for (const name of site.names(/bases/)) {
+      if (!this.#baseSeconds.has(name)) this.#baseSeconds.set(name, this.second);
+    }
     this.#checkReported(holdings, before.reported);
     if (this.disturbedAt < this.second) this.#checkRetained(before.holdings, holdings);
   }
@@ -139,13 +178,31 @@ export class World {
     }
   }
 
-  /** How many bases have a successor that was past the cutoff so many seconds ago. */
+  /**
+   * How many bases of the last timeline have a successor that had expired so many seconds ago, both
+   * by the cluster's uptime and by its own time, unless that is in the future.
+   */
   expiredBases(seconds: number): number {
-    const cutoffMs = this.site.clock.wallMs() - this.site.retentionMs - seconds * 1000;
-    const old = this.site.names(/bases/).filter((name) => {
+    const nowMs = this.site.clock.wallMs();
+    const ageSeconds = RETENTION_SECONDS + seconds;
+    const bases = this.site.names(/bases/).flatMap((name) => {
       const parsed = parseName(name);
-      return parsed?.kind === "manifest" && parsed.base.timeMs <= cutoffMs;
+      if (parsed?.kind !== "manifest") return [];
+      const second = this.#baseSeconds.get(name)!;
+      return [{ ...parsed.base, timeline: timelineOf(parsed.window), second }];
     });
-    return Math.max(0, old.length - 1);
+    const { timeline } = bases.toSorted((a, b) => a.second - b.second).at(-1) ?? {};
+    const last = bases
+      .filter((base) => base.timeline === timeline)
+      .findLastIndex(
+        ({ second, timeMs }) =>
+          this.second - second >= ageSeconds &&
+          (timeMs > nowMs || nowMs - timeMs >= 1000 * ageSeconds),
+      );
+    return Math.max(0, last);
+  }
+
+  get secondsSinceBase(): number {
+    return this.second - Math.max(...this.#baseSeconds.values());
   }
 }

@@ -348,6 +348,16 @@ describe("retention", () => {
     await expectWhole(site, cluster);
   });
 
+  test("may remove the base that a window ended with, once another has replaced it", async () => {
+    const site = Object.assign(new TestSite(), { retentionMs: 20_000 });
+    const { leader } = await startedSite(site);
+    const [first] = site.names(/bases/);
+    site.target.objects.delete(site.names(/parts/)[0]!);
+    await site.run(60);
+    expect(site.names(/bases/)).not.toContain(first);
+    expect(leader.archiver.status.errors).toBe(1);
+  });
+
   test("keeps the last base of an idle cluster", async () => {
     const site = new TestSite();
     site.retentionMs = 4_000;

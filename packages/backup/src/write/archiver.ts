@@ -1,21 +1,20 @@
-import type { Clock, Term, Timer } from "@kvorum/base";
+import type { Term, Timer } from "@kvorum/base";
 import type { Archive } from "../archive.js";
 import { newTimeline, timelineOf, windowName } from "../format/names.js";
 import { backupLimits } from "../limits.js";
+import { retentionIntervalMs } from "./expiry.js";
 import { type Head, headOfBase, type Located, locate } from "./locate.js";
 import { Marks } from "./marks.js";
-import { applyRetention, retentionIntervalMs } from "./retention.js";
-import type { BackupLogger, BackupSource } from "./source.js";
+import { applyRetention } from "./retention.js";
+import type { BackupSource } from "./source.js";
+import { StateFile, type StateFileOptions } from "./state-file.js";
 import { BackupStatus } from "./status.js";
 import { uploadBase } from "./upload-base.js";
 import { type Interruption, WindowWriter, type WindowWriterOptions } from "./window-writer.js";
 
-export interface ArchiverOptions {
+export interface ArchiverOptions extends StateFileOptions {
   readonly archive: Archive;
   readonly source: BackupSource;
-  readonly clock: Clock;
-  readonly logger: BackupLogger;
-  readonly retentionMs: number;
 }
 
 /** The work of one role. Aborted when the member gains or loses leadership, or its window ends. */
@@ -24,6 +23,8 @@ interface Session {
   readonly term: Term | undefined;
   readonly controller: AbortController;
   writer?: WindowWriter;
+  /** The timeline that this leader has found to be its cluster's. Retention touches no other. */
+  timeline?: string | undefined;
   /** When each job may run again. */
   logDueMs: number;
   maintenanceDueMs: number;
@@ -40,6 +41,7 @@ export class Archiver {
   readonly #options: ArchiverOptions;
   readonly #marks = new Marks();
   readonly #foreign = new Set<string>();
+  readonly #state: StateFile;
   readonly #timer: Timer;
   #session = newSession(undefined);
   /** The archive's end, as last seen. */
@@ -59,13 +61,13 @@ export class Archiver {
     const { clock, logger } = options;
     this.#options = options;
     this.status = new BackupStatus(clock, logger);
+    this.#state = new StateFile(options);
     this.#timer = clock.every(backupLimits.shipIntervalMs, () => this.#tick());
   }
 
   /** The age of the oldest entry that is not known to be archived. */
   get lagMs(): number {
-    const { oldest } = this.#marks;
-    return oldest === undefined ? 0 : Math.max(0, this.#options.clock.wallMs() - oldest.timeMs);
+    return this.#marks.ageMs(this.#options.clock.nowMs());
   }
 
   get isActive(): boolean {
@@ -87,6 +89,7 @@ export class Archiver {
     timer.clear();
     controller.abort();
     await this.settled();
+    await this.#state.flush();
   }
 
   /** Resolves when the log's job has ended, if it is running. A base may still wait for the log. */
@@ -102,6 +105,9 @@ export class Archiver {
   #tick(): void {
     const { source, clock } = this.#options;
     this.#mark();
+    this.#state.tick();
+    // After a step back, the base in flight must not look abandoned.
+    this.#abandonedBeforeMs = Math.min(this.#abandonedBeforeMs, clock.wallMs());
     const term = source.leaderTerm();
     if (term !== this.#session.term) {
       this.#gapReason = undefined;
@@ -125,9 +131,9 @@ export class Archiver {
       });
     }
     // It needs no writer and waits for no upload, since on a full target they wait for it.
-    const head = this.#head;
-    if (term !== undefined && head !== undefined && clock.nowMs() >= session.retentionDueMs) {
-      this.#retentionJob ??= this.#runRetention(session, timelineOf(head.window)).finally(() => {
+    const { timeline } = session;
+    if (timeline !== undefined && clock.nowMs() >= session.retentionDueMs) {
+      this.#retentionJob ??= this.#runRetention(session, timeline).finally(() => {
         this.#retentionJob = undefined;
       });
     }
@@ -137,7 +143,7 @@ export class Archiver {
     const { source, clock } = this.#options;
     const state = source.applied();
     if (state === undefined || state.index <= (this.#head?.index ?? 0)) return;
-    this.#marks.add({ ...state, timeMs: Math.round(clock.wallMs()) });
+    this.#marks.add({ ...state, timeMs: Math.round(clock.wallMs()) }, clock.nowMs());
   }
 
   #endSession(nextTerm: Term | undefined): void {
@@ -176,12 +182,14 @@ export class Archiver {
   }
 
   async #runRetention(session: Session, timeline: string): Promise<void> {
-    const { archive, clock, logger, retentionMs } = this.#contextOf(session);
-    const cutoffMs = clock.wallMs() - retentionMs;
+    const { archive, clock, logger, retentionMs, observedAgeMs } = this.#contextOf(session);
+    const ages = { retentionMs, wallMs: clock.wallMs(), observedAgeMs };
     const intervalMs = retentionIntervalMs(retentionMs);
     try {
-      const expiry = { timeline, cutoffMs, abandonedBeforeMs: this.#abandonedBeforeMs };
-      const { removed, problem } = await applyRetention(archive, expiry);
+      const abandonedBeforeMs = this.#abandonedBeforeMs;
+      const result = await applyRetention(archive, { ...ages, timeline, abandonedBeforeMs });
+      const { removed, problem } = result;
+      if (session === this.#session) this.status.retained(result);
       if (removed > 0) logger.info("removed expired backup objects", { objects: removed });
       session.retentionDueMs = clock.nowMs() + intervalMs;
       if (problem === undefined) this.status.succeeded("retention");
@@ -204,6 +212,7 @@ export class Archiver {
   async #lead(session: Session): Promise<void> {
     session.writer ??= new WindowWriter(this.#contextOf(session), await this.#takeOver(session));
     const { writer } = session;
+    session.timeline = timelineOf(writer.head.window);
     let interruption: Interruption | undefined = writer.interruption;
     while (interruption === undefined) {
       this.#progressed(writer);
@@ -241,6 +250,9 @@ export class Archiver {
     const old = located.kind === "found" ? timelineOf(located.head.window) : undefined;
     const previous = located.kind === "gap" ? located.timeline : old;
     let timeline = previous === known ? known : undefined;
+    // On a full target the base can't be written until retention has made space.
+    session.timeline = timeline;
+    if (timeline === undefined) this.status.retained(undefined);
     timeline ??= this.#begun ??= newTimeline(clock.wallMs());
     const windowFor = async (index: number): Promise<string> => {
       const window = windowName(timeline, index);
@@ -261,10 +273,12 @@ export class Archiver {
     return headOfBase(window, manifest);
   }
 
-  #locate(session: Session): Promise<Located> {
+  async #locate(session: Session): Promise<Located> {
+    await this.#state.loaded;
     const known = this.#head && timelineOf(this.#head.window);
     const trustsKnown = session.term === undefined;
-    return locate({ ...this.#contextOf(session), known, trustsKnown, foreign: this.#foreign });
+    const knowledge = { known, trustsKnown, proven: this.#state.end, foreign: this.#foreign };
+    return locate({ ...this.#contextOf(session), ...knowledge });
   }
 
   #progressed({ head, isRestorable, interruption }: WindowWriter): void {
@@ -273,14 +287,19 @@ export class Archiver {
   }
 
   #reached(head: Head): void {
+    // A new base may supersede older ones, and changes the advice for a full target.
+    if (head.base.mark.index !== this.#head?.base.mark.index) this.#session.retentionDueMs = 0;
     this.#head = head;
+    this.#state.reached(head);
     this.#marks.dropUpTo(head.index);
     this.status.baseTimeMs = head.base.mark.timeMs;
   }
 
   #contextOf({ controller: { signal } }: Session): WindowWriterOptions {
     const archive = this.#options.archive.withSignal(signal);
-    return { ...this.#options, archive, signal, marks: this.#marks, status: this.status };
+    const observedAgeMs = (base: number) => this.#state.observedAgeMs(base);
+    const { status } = this;
+    return { ...this.#options, archive, signal, marks: this.#marks, status, observedAgeMs };
   }
 }
 

@@ -4,6 +4,7 @@ import { BackupError, isAccessProblem } from "../backup-error.js";
 import { fingerprintOf } from "../format/entries.js";
 import type { Manifest, Mark } from "../format/headers.js";
 import { manifestName, RETIRED, timelineOf } from "../format/names.js";
+import { type Reading, readingsOf } from "../format/readings.js";
 import { lostFirstBase, readWindow, type Window } from "../read/catalog.js";
 import type { BackupSource } from "./source.js";
 
@@ -14,11 +15,21 @@ export interface Head {
   readonly fingerprint: string;
   /** The last mark up to `index`. */
   readonly mark: Mark;
+  /** The last time up to `index`, and the index since which times have not run backwards. */
+  readonly reading: Reading;
+  readonly steadyFrom: LogIndex;
   /** The newest base, and the cost of replay from there. */
   readonly base: Manifest;
   readonly replayBytes: number;
   /** The object that ends at `index`: a segment or a manifest, with its size if this member wrote it. */
   readonly object: { readonly name: string; readonly sizeBytes?: number };
+}
+
+/** An end of the archive that a member has seen in its own log. */
+export interface ProvenEnd {
+  readonly timeline: string;
+  readonly index: LogIndex;
+  readonly fingerprint: string;
 }
 
 export type Located =
@@ -32,6 +43,8 @@ export interface LocateOptions {
   readonly source: BackupSource;
   /** The timeline that was this cluster's when the member last looked. */
   readonly known: string | undefined;
+  /** Stands in for an entry that has left the WAL. */
+  readonly proven?: ProvenEnd | undefined;
   /** Accepts the known timeline without reading the member's log. Not for a writer. */
   readonly trustsKnown: boolean;
   /** Timelines of other histories. This call skips them, and adds those that it finds. */
@@ -65,7 +78,7 @@ export async function locate(options: LocateOptions): Promise<Located> {
 
 /** @returns undefined for a window whose first base was never completed */
 async function examine(
-  { archive, source, known, trustsKnown, foreign }: LocateOptions,
+  { archive, source, known, proven, trustsKnown, foreign }: LocateOptions,
   name: string,
   from: LogIndex | undefined,
 ): Promise<Located | undefined> {
@@ -85,10 +98,11 @@ async function examine(
   if (trustsKnown && timeline === known) return { kind: "found", head };
   if (Math.max(head.index, head.base.mark.index) > applied) return { kind: "none" };
   const [entry] = (await source.read(head.index, head.index)) ?? [];
-  if (entry === undefined) {
+  const isProven = proven?.timeline === timeline && proven.index === head.index;
+  if (entry === undefined && !isProven) {
     return { kind: "gap", timeline, reason: `entry ${head.index} is no longer in the WAL` };
   }
-  if (fingerprintOf(entry) !== head.fingerprint) {
+  if ((entry === undefined ? proven?.fingerprint : fingerprintOf(entry)) !== head.fingerprint) {
     foreign.add(timeline);
     return { kind: "none" };
   }
@@ -104,17 +118,21 @@ async function readHead(archive: Archive, found: Window, applied: LogIndex): Pro
   const base = await archive.readManifest(window, newest);
   const listed = await archive.segmentAt(window, applied);
   if (listed === undefined) return headOfBase(window, base);
-  const { header } = await archive.readSegment(listed);
+  const segment = await archive.readSegment(listed);
+  const { header } = segment;
   // The segment may predate the newest base, or name one that was lost and must be replaced.
   let replayBytes = header.base === newest.index ? header.replayBytes : 0;
   if (header.base > newest.index) replayBytes = 2 ** 50;
-  const { last: index, fingerprint } = header;
+  const { last: index, fingerprint, steadyFrom = index } = header;
   const mark = header.marks.at(-1)!;
-  return { window, index, fingerprint, mark, base, replayBytes, object: { name: listed.name } };
+  const clock = { reading: readingsOf(segment).at(-1) ?? mark, steadyFrom };
+  const object = { name: listed.name };
+  return { window, index, fingerprint, mark, ...clock, base, replayBytes, object };
 }
 
 export function headOfBase(window: string, base: Manifest): Head {
   const { mark, fingerprint } = base;
   const object = { name: manifestName(window, mark) };
-  return { window, index: mark.index, fingerprint, mark, base, replayBytes: 0, object };
+  const clock = { reading: mark, steadyFrom: mark.index };
+  return { window, index: mark.index, fingerprint, mark, ...clock, base, replayBytes: 0, object };
 }

@@ -5,6 +5,7 @@ import { backupLimits } from "../limits.js";
 /** The states that a member has passed, about one a second, and that aren't archived yet. */
 export class Marks {
   #marks: Mark[] = [];
+  readonly #addedMs = new WeakMap<Mark, number>();
 
   get oldest(): Mark | undefined {
     return this.#marks[0];
@@ -14,13 +15,19 @@ export class Marks {
     return this.#marks.at(-1);
   }
 
+  /** The oldest mark's age by the monotonic clock; 0 if there is none. */
+  ageMs(nowMs: number): number {
+    return this.oldest === undefined ? 0 : nowMs - this.#addedMs.get(this.oldest)!;
+  }
+
   /** Ignored unless the index has moved. */
-  add(mark: Mark): void {
+  add(mark: Mark, nowMs: number): void {
     if (mark.index <= (this.newest?.index ?? 0)) return;
     if (this.#marks.length >= backupLimits.marksMax) {
       this.#marks = this.#marks.filter((_, i) => i % 2 === 0);
     }
     this.#marks.push(mark);
+    this.#addedMs.set(mark, nowMs);
   }
 
   upTo(index: LogIndex): Mark[] {

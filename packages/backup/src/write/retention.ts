@@ -12,77 +12,88 @@ import {
 } from "../format/names.js";
 import { backupLimits } from "../limits.js";
 import { checkParts, readParts } from "../read/read-objects.js";
+import { type Ages, type Expiry, judgeExpiry } from "./expiry.js";
 
-export interface Expiry {
+export interface RetentionOptions extends Ages {
+  /** Proven to be this cluster's. */
   readonly timeline: string;
-  /** Every point from this time on must stay restorable. */
-  readonly cutoffMs: number;
   /** An upload of a base that began before this time will not be completed. */
   readonly abandonedBeforeMs: number;
 }
 
 export interface RetentionResult {
   readonly removed: number;
+  readonly keptBases: number;
+  readonly hold: Expiry["hold"];
   /** Why something that has expired is still there, or a marker isn't. */
   readonly problem: Error | undefined;
 }
 
 /**
- * Removes what no restore to the cutoff or later needs: all before the last intact base that is that
- * old. Touches only one timeline, and only names that an archiver writes. An interrupted run leaves
+ * Removes what no restore within the retention needs: all before the last intact base that has
+ * expired. Touches only one timeline, and only names that an archiver writes. An interrupted run leaves
  * the archive valid, and the next one finishes it.
  */
-export function applyRetention(archive: Archive, expiry: Expiry): Promise<RetentionResult> {
-  return new RetentionRun(archive, expiry).run();
-}
-
-export function retentionIntervalMs(retentionMs: number): number {
-  return Math.min(backupLimits.retentionIntervalMsMax, retentionMs / 4);
+export function applyRetention(
+  archive: Archive,
+  options: RetentionOptions,
+): Promise<RetentionResult> {
+  return new RetentionRun(archive, options).run();
 }
 
 class RetentionRun {
   readonly #archive: Archive;
-  readonly #expiry: Expiry;
+  readonly #options: RetentionOptions;
   #removed = 0;
   #refused = 0;
   #problem: Error | undefined;
 
-  constructor(archive: Archive, expiry: Expiry) {
+  constructor(archive: Archive, options: RetentionOptions) {
     this.#archive = archive;
-    this.#expiry = expiry;
+    this.#options = options;
   }
 
   async run(): Promise<RetentionResult> {
     const windows = [...(await this.#archive.windows())].filter(
-      ([window]) => timelineOf(window) === this.#expiry.timeline,
+      ([window]) => timelineOf(window) === this.#options.timeline,
     );
     const oldest = windows.find(([, from]) => from !== RETIRED)?.[0];
+    const basesOf = new Map<string, BaseId[]>();
+    for (const [window, marked = 0] of windows) {
+      if (marked !== RETIRED) basesOf.set(window, await this.#archive.bases(window, marked));
+    }
+    const all = [...basesOf.values()].flat();
+    const { expired, hold } = judgeExpiry(all, this.#options);
+    let keptBases = all.length;
     let isCovered = false;
     for (const [window, marked] of windows.reverse()) {
       if (isCovered || marked === RETIRED) {
         await this.#removeWindow(window);
         continue;
       }
-      const bases = await this.#archive.bases(window, marked ?? 0);
-      const first = await this.#firstToKeep(window, bases, { hasOlderWindow: window !== oldest });
+      const bases = basesOf.get(window)!;
+      const candidates = bases.filter((base) => expired.has(base));
+      const oldestBase = window === oldest ? bases[0] : undefined;
+      const first = await this.#firstToKeep(window, candidates, oldestBase);
       isCovered = first !== undefined;
+      if (first !== undefined) keptBases -= all.indexOf(first);
       const from = first?.index ?? marked ?? 0;
       const names = this.#expired(window, { from, first, bases });
       if (first === undefined || from === marked) await this.#removeAll(names);
       else if (!(await this.#moveMarker({ window, from }, names))) continue;
       await this.#removeAll(this.#markersBefore(window, from));
     }
-    return { removed: this.#removed, problem: this.#problem };
+    return { removed: this.#removed, keptBases, hold, problem: this.#problem };
   }
 
   /** A base that takes over from older ones is read first: a restore may still be using those. */
   async #firstToKeep(
     window: string,
-    bases: readonly BaseId[],
-    { hasOlderWindow }: { readonly hasOlderWindow: boolean },
+    expired: readonly BaseId[],
+    oldest: BaseId | undefined,
   ): Promise<BaseId | undefined> {
-    for (const base of bases.filter(({ timeMs }) => timeMs <= this.#expiry.cutoffMs).reverse()) {
-      if (base === bases[0] && !hasOlderWindow) return base;
+    for (const base of expired.toReversed()) {
+      if (base === oldest) return base;
       try {
         const manifest = await this.#archive.readManifest(window, base);
         await checkParts(this.#archive, window, manifest);
@@ -109,7 +120,7 @@ class RetentionRun {
     // Parts without a manifest are from a failed upload, or from the one in flight.
     const complete = new Set(bases.map(nameOf));
     const isOver = (base: BaseId) =>
-      base.timeMs < this.#expiry.abandonedBeforeMs || nameOf(base) < nameOf(bases.at(-1) ?? base);
+      base.timeMs < this.#options.abandonedBeforeMs || nameOf(base) < nameOf(bases.at(-1) ?? base);
     for await (const { name } of archive.list(`${window}/parts/`)) {
       const parsed = parseName(name);
       if (parsed?.kind !== "part") continue;

@@ -1,14 +1,16 @@
-import { type Clock, type MainRevision, messageOf } from "@kvorum/base";
+import { type Clock, goDuration, type MainRevision, messageOf } from "@kvorum/base";
 import { backupLimits } from "../limits.js";
 import { TargetError } from "../target/target-error.js";
+import type { RetentionResult } from "./retention.js";
 import type { BackupLogger } from "./source.js";
 
 /** The archiver's concurrent jobs: the log, audits with bases, and retention. */
 type Job = "log" | "maintenance" | "retention";
 
-const FULL_REMEDY =
-  "the target is full, and retention frees only what has expired: " +
-  "add space, or shorten --backup-retention";
+interface Failure {
+  readonly error: unknown;
+  readonly loggedMs: number;
+}
 
 /** What the archiver reports to metrics and the log. */
 export class BackupStatus {
@@ -20,7 +22,10 @@ export class BackupStatus {
   gaps = 0;
   readonly #clock: Clock;
   readonly #logger: BackupLogger;
-  readonly #failures = new Map<Job, { readonly message: string; readonly loggedMs: number }>();
+  readonly #failures = new Map<Job, Failure>();
+  /** Undefined until retention has run in a timeline that is proven to be this cluster's. */
+  #keptBases: number | undefined;
+  #holdLogDueMs = 0;
   #loss: string | undefined;
 
   constructor(clock: Clock, logger: BackupLogger) {
@@ -31,7 +36,9 @@ export class BackupStatus {
   /** Undefined unless a job's last attempt failed, or a loss is not made up for yet. */
   get lastError(): string | undefined {
     const failure = this.#failures.get("log") ?? this.#failures.get("maintenance");
-    return failure?.message ?? this.#loss ?? this.#failures.get("retention")?.message;
+    if (failure !== undefined) return this.#messageOf(failure.error);
+    const ofRetention = this.#failures.get("retention");
+    return this.#loss ?? (ofRetention && this.#messageOf(ofRetention.error));
   }
 
   /** This revision can be restored, so any loss is made up for. */
@@ -54,10 +61,25 @@ export class BackupStatus {
     this.#logger.warn(message, fields);
   }
 
+  /** @param result undefined if the leader has no timeline to which retention may be applied */
+  retained(result: RetentionResult | undefined): void {
+    this.#keptBases = result?.keptBases;
+    const nowMs = this.#clock.nowMs();
+    if (result?.hold === undefined || nowMs < this.#holdLogDueMs) return;
+    this.#holdLogDueMs = nowMs + backupLimits.holdLogIntervalMs;
+    const { base, remainingMs } = result.hold;
+    const message =
+      "backup retention keeps bases that have expired only by the wall clock: " +
+      "a clock is or was wrong, or this member has not run all that time";
+    this.#logger.warn(message, {
+      "base-time": new Date(base.timeMs).toISOString(),
+      "resumes-within": goDuration(1000 * Math.ceil(remainingMs / 1000)),
+    });
+  }
+
   failed(job: Job, error: unknown, lagMs: number): void {
     this.errors++;
-    const isFull = error instanceof TargetError && error.code === "FULL";
-    const message = isFull ? `${messageOf(error)}; ${FULL_REMEDY}` : messageOf(error);
+    const message = this.#messageOf(error);
     const nowMs = this.#clock.nowMs();
     let loggedMs = this.#failures.get(job)?.loggedMs;
     if (loggedMs === undefined || nowMs - loggedMs >= backupLimits.errorLogIntervalMs) {
@@ -65,7 +87,7 @@ export class BackupStatus {
       this.#logger.warn("backup failed; retrying", fields);
       loggedMs = nowMs;
     }
-    this.#failures.set(job, { message, loggedMs });
+    this.#failures.set(job, { error, loggedMs });
   }
 
   succeeded(job: Job): void {
@@ -77,5 +99,17 @@ export class BackupStatus {
     this.#failures.delete("maintenance");
     this.#failures.delete("retention");
     this.#loss = undefined;
+    this.#keptBases = undefined;
+  }
+
+  /** A shorter retention is advised only if there is a base that it would remove. */
+  #messageOf(error: unknown): string {
+    if (!(error instanceof TargetError) || error.code !== "FULL") return messageOf(error);
+    const remedy =
+      (this.#keptBases ?? 0) > 1
+        ? "retention frees only what has expired: add space, or shorten --backup-retention"
+        : "retention keeps the last base, and all timelines that are not proven to be this " +
+          "cluster's: add space, or remove an old timeline";
+    return `${error.message}; the target is full, and ${remedy}`;
   }
 }

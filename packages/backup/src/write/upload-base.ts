@@ -17,6 +17,8 @@ export interface BaseUpload {
   readonly logger: BackupLogger;
   /** The newest base so far. One that replaces it at the same index must sort after it. */
   readonly after?: BaseId;
+  /** The log's last time. A base never has an earlier one, or a clock step could hide in it. */
+  readonly notBeforeMs?: number;
   /** Called once the base's index is known. @returns the window that it goes into */
   readonly windowFor: (index: LogIndex) => Promise<string>;
   /** Awaited before the manifest is written. */
@@ -30,7 +32,8 @@ export async function uploadBase(
   const { archive, source, clock, status, logger } = upload;
   const stream = await source.openBase();
   const earliestMs = upload.after?.index === stream.state.index ? upload.after.timeMs + 1 : 0;
-  const mark: Mark = { ...stream.state, timeMs: Math.max(earliestMs, Math.round(clock.wallMs())) };
+  const timeMs = Math.max(earliestMs, upload.notBeforeMs ?? 0, Math.round(clock.wallMs()));
+  const mark: Mark = { ...stream.state, timeMs };
   const names: string[] = [];
   const put = async (name: string, header: object, body: readonly Uint8Array[]): Promise<void> => {
     const sealed = archive.seal(name, header, body);

@@ -4,12 +4,13 @@ import type { Archive } from "../archive.js";
 import { compressEntries, fingerprintOf, packEntries } from "../format/entries.js";
 import type { SegmentHeader } from "../format/headers.js";
 import { manifestName, segmentName, timelineOf } from "../format/names.js";
+import { type Reading, readingsOf, runsBackwards } from "../format/readings.js";
 import { backupLimits } from "../limits.js";
 import { readWindow } from "../read/catalog.js";
 import { Audit } from "./audit.js";
+import { baseIntervalMs, retentionIntervalMs } from "./expiry.js";
 import type { Head } from "./locate.js";
 import { type Marks, timeRuns } from "./marks.js";
-import { retentionIntervalMs } from "./retention.js";
 import type { BackupLogger, BackupSource } from "./source.js";
 import type { BackupStatus } from "./status.js";
 import { uploadBase } from "./upload-base.js";
@@ -24,6 +25,7 @@ export interface WindowWriterOptions {
   readonly clock: Clock;
   readonly logger: BackupLogger;
   readonly retentionMs: number;
+  observedAgeMs(base: LogIndex): number;
 }
 
 /** Why a writer can't go on. */
@@ -40,6 +42,7 @@ interface SealedSegment {
   readonly header: SegmentHeader;
   readonly bytes: Buffer;
   readonly costBytes: number;
+  readonly clock: { readonly reading: Reading; readonly steadyFrom: LogIndex };
 }
 
 /**
@@ -98,7 +101,7 @@ export class WindowWriter {
     if (this.#unconfirmed === undefined) {
       return { kind: "gap", reason: `the entries after ${this.#head.index} have left the WAL` };
     }
-    const { name, header, bytes, costBytes } = this.#unconfirmed;
+    const { name, header, bytes, costBytes, clock } = this.#unconfirmed;
     if (!(await archive.create(name, bytes))) return { kind: "conflict" };
     this.#unconfirmed = undefined;
     this.#isFirstSegment = false;
@@ -108,6 +111,7 @@ export class WindowWriter {
     this.#audit.uploaded({ first: this.#head.index + 1, sizeBytes });
     this.#head = {
       ...this.#head,
+      ...clock,
       index: header.last,
       fingerprint: header.fingerprint,
       mark: header.marks.at(-1)!,
@@ -198,15 +202,22 @@ export class WindowWriter {
     const own = marks.upTo(index);
     const revisions = { first: head.mark.revision + 1, last: marks.covering(index)?.revision ?? 0 };
     const costBytes = entriesBytes + backupLimits.segmentCostBytes;
+    const times = timeRuns(revisions, (revision) => source.timeOf(revision));
+    let { reading, steadyFrom } = head;
+    for (const next of readingsOf({ first: 0, header: { marks: own, times } }, reading)) {
+      if (runsBackwards(reading, next)) steadyFrom = index;
+      reading = next;
+    }
     const header: SegmentHeader = {
       previous: head.fingerprint,
       last: index,
       fingerprint,
       entriesBytes,
       marks: own.length > 0 ? own : [head.mark],
-      times: timeRuns(revisions, (revision) => source.timeOf(revision)),
+      times,
       base: head.base.mark.index,
       replayBytes: head.replayBytes + costBytes,
+      steadyFrom,
     };
     const name = segmentName(head.window, head.index + 1);
     const packed = pieces.length === 1 ? pieces[0]! : Buffer.concat(pieces);
@@ -215,7 +226,7 @@ export class WindowWriter {
     freeMemory(packed);
     const bytes = archive.seal(name, header, [body]);
     freeMemory(body);
-    return { name, header, costBytes, bytes };
+    return { name, header, costBytes, bytes, clock: { reading, steadyFrom } };
   }
 
   #isBaseDue(): boolean {
@@ -223,19 +234,24 @@ export class WindowWriter {
     const { index, base, replayBytes } = this.#head;
     if (this.#loss !== undefined) return true;
     if (index === base.mark.index) return false;
+    const wallAgeMs = clock.wallMs() - base.mark.timeMs;
+    const ageMs = Math.max(wallAgeMs, this.#options.observedAgeMs(base.mark.index));
     return (
       replayBytes >= Math.max(backupLimits.replayBytesMin, source.storeBytes()) ||
-      clock.wallMs() - base.mark.timeMs >= Math.min(backupLimits.baseAgeMsMax, retentionMs / 2) ||
+      ageMs >= baseIntervalMs(retentionMs) ||
+      // A base from the future would put off the next one.
+      wallAgeMs < -backupLimits.clockSkewMsMax ||
       !isDeepStrictEqual(base.rules, source.rules)
     );
   }
 
   async #takeBase(): Promise<void> {
-    const { signal } = this.#options;
-    const { window, base, replayBytes: coveredBytes } = this.#head;
+    const { signal, marks } = this.#options;
+    const { window, base, reading, replayBytes: coveredBytes } = this.#head;
     const { manifest } = await uploadBase({
       ...this.#options,
       after: base.mark,
+      notBeforeMs: (marks.newest ?? reading).timeMs,
       windowFor: async () => window,
       // Then a base beyond the end of the log proves that segments are missing.
       beforeManifest: async (index) => {

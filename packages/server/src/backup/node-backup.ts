@@ -1,6 +1,8 @@
+import { join } from "node:path";
 import { Archive, Archiver, openTarget, readKeyFile } from "@kvorum/backup";
 import { messageOf } from "@kvorum/base";
 import { nodeClock, nodeFileSystem } from "@kvorum/base/node";
+import type { MemberParts } from "../boot/open-member.js";
 import type { BackupConfig } from "../config/backup-config.js";
 import type { Member } from "../member/member.js";
 import type { Logger } from "../observe/logger.js";
@@ -34,7 +36,9 @@ export async function openBackup(config: BackupConfig, logger: Logger): Promise<
     attach: (member) =>
       member.observe((parts) => {
         const source = new MemberSource(member, parts, backlogBytesMax);
-        const archiver = new Archiver({ archive, source, clock: nodeClock, logger, retentionMs });
+        const stateFile = stateFileOf(parts);
+        const options = { archive, source, stateFile, logger, retentionMs };
+        const archiver = new Archiver({ ...options, clock: nodeClock });
         running = archiver;
         return {
           onEntry: (entry) => source.onEntry(entry),
@@ -42,6 +46,11 @@ export async function openBackup(config: BackupConfig, logger: Logger): Promise<
         };
       }),
   };
+}
+
+function stateFileOf({ options: { fs, isEphemeral }, disk: { dataDir } }: MemberParts) {
+  const path = join(dataDir.memberDirectory, "backup-state");
+  return isEphemeral ? undefined : { fs, path, isStale: !dataDir.hasWal };
 }
 
 /** What the metrics read from an `Archiver`. */

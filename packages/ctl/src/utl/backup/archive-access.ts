@@ -4,13 +4,14 @@ import { join } from "node:path";
 import { loadEngine } from "@kvorum/backends";
 import {
   Archive,
+  type ArchiveOptions,
   type OpenReplica,
   openTarget,
   type Progress,
   parseBackupUrl,
   readKeyFile,
 } from "@kvorum/backup";
-import { systemCode } from "@kvorum/base";
+import { goDuration, systemCode } from "@kvorum/base";
 import { nodeClock, nodeFileSystem } from "@kvorum/base/node";
 import { ProgressBar } from "@kvorum/base/progress";
 import type { OfflineStore } from "@kvorum/server/backup";
@@ -33,6 +34,8 @@ export const archiveFlags = {
 
 /** How often progress is logged where no terminal shows a bar. */
 const PROGRESS_LINE_MS = 10_000;
+/** Prefetched objects fail together, and one line says it for all. */
+const RETRY_LINE_MS = 1_000;
 
 /** Runs `work` on the archive that the only argument names. @throws CtlError */
 export async function withArchive<Result>(
@@ -58,13 +61,24 @@ export async function withArchive<Result>(
       usesPathStyle: flags["backup-s3-path-style"],
       caFile: flags["backup-s3-ca-file"] || undefined,
     });
-    const archive = new Archive({ target, key, clock: nodeClock, signal });
+    const archive = new Archive({ target, key, clock: nodeClock, signal, onRetry: retryLog(io) });
     return await work(archive).finally(() => target.close());
   } catch (cause) {
     throw signal.aborted
       ? new CtlError("interrupted", "context canceled")
       : failure("error", cause);
   }
+}
+
+function retryLog(io: Io): ArchiveOptions["onRetry"] {
+  let lineDueMs = 0;
+  return ({ message }, delayMs) => {
+    if (nodeClock.nowMs() < lineDueMs) return;
+    lineDueMs = nodeClock.nowMs() + RETRY_LINE_MS;
+    // A progress bar may be on the line.
+    if (io.stderr.isTerminal) io.stderr.write("\r\x1b[K");
+    consoleWarning(io, `${message}; retrying in ${goDuration(delayMs)}`);
+  };
 }
 
 /** @throws CtlError whose message begins with `prefix` */
@@ -145,6 +159,7 @@ function progressDisplay(io: Io): Pick<Workspace, "onProgress" | "endProgress"> 
     if (io.stderr.isTerminal || nodeClock.nowMs() < lineDueMs) return;
     lineDueMs = nodeClock.nowMs() + PROGRESS_LINE_MS;
     if (isBase) consoleLine(io, "loading a base", { bytes: done, of: total });
+    else if (step === "times") consoleLine(io, "checking the times", { bases: done, of: total });
     else consoleLine(io, "replaying the log", { revisions: done, of: total });
   };
   return { onProgress, endProgress };

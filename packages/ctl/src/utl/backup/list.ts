@@ -1,4 +1,11 @@
-import { listArchive, timeText, type WindowSummary } from "@kvorum/backup";
+import {
+  type ClockStep,
+  clockStepText,
+  type Listing,
+  listArchive,
+  timeText,
+  type WindowSummary,
+} from "@kvorum/backup";
 import { CtlError } from "../../cli/ctl-error.js";
 import { drawTable } from "../../output/table.js";
 import { consoleWarning } from "../console-line.js";
@@ -16,11 +23,17 @@ export const backupList = utlVerb({
   async run(context, call) {
     const { io } = context;
     const format = formatOf(context, { simple: asTable, table: asTable, json: asJson });
-    const { summaries, unfinished } = await withArchive(io, call, (archive) =>
+    const listing = await withArchive(io, call, (archive) =>
       listArchive(archive, call.flags.timeline || undefined),
     );
+    const { summaries, unfinished, clockSteps, partlySearched } = listing;
     for (const name of unfinished) consoleWarning(io, `${name} has no complete base`);
-    io.stdout.write(`${format(summaries)}\n`);
+    for (const name of partlySearched) {
+      const rest = '"backup verify" searches all of it';
+      consoleWarning(io, `timeline ${name} was searched only in part for clock steps; ${rest}`);
+    }
+    io.stdout.write(`${format(listing)}\n`);
+    for (const step of clockSteps) consoleWarning(io, clockStepText(step));
     // An old timeline in cold storage is no fault, as long as there is one that can be read.
     const canRead = summaries.some(({ problem }) => problem === undefined);
     const problems: string[] = [];
@@ -45,11 +58,23 @@ function fieldsOf({ timeline, first, last, bases, problem }: WindowSummary) {
   };
 }
 
-function asJson(summaries: readonly WindowSummary[]): string {
-  return JSON.stringify({ windows: summaries.map(fieldsOf) });
+/** Absent if there are none. */
+export function clockStepFields(steps: readonly ClockStep[]) {
+  const clockSteps = steps.map(({ timeline, from, to }) => ({
+    timeline,
+    fromRevision: from.revision,
+    fromTime: timeText(from.timeMs),
+    toRevision: to.revision,
+    toTime: timeText(to.timeMs),
+  }));
+  return steps.length === 0 ? {} : { clockSteps };
 }
 
-function asTable(summaries: readonly WindowSummary[]): string {
+function asJson({ summaries, clockSteps }: Listing): string {
+  return JSON.stringify({ windows: summaries.map(fieldsOf), ...clockStepFields(clockSteps) });
+}
+
+function asTable({ summaries }: Listing): string {
   const head = ["timeline", "first revision", "first time", "last revision", "last time", "bases"];
   const rows = summaries.map((summary) => {
     const { problem: _, ...fields } = fieldsOf(summary);

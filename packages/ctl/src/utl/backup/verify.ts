@@ -1,10 +1,11 @@
 import { tmpdir } from "node:os";
-import { type VerifyReport, verifyArchive } from "@kvorum/backup";
+import { clockStepText, type VerifyReport, verifyArchive } from "@kvorum/backup";
 import { CtlError } from "../../cli/ctl-error.js";
 import { flag } from "../../cli/flags.js";
 import { consoleWarning } from "../console-line.js";
 import { formatOf, utlVerb } from "../context.js";
 import { archiveFlags, withArchive, withWorkspace } from "./archive-access.js";
+import { clockStepFields } from "./list.js";
 
 export const backupVerify = utlVerb({
   name: "verify",
@@ -33,6 +34,7 @@ export const backupVerify = utlVerb({
       );
     }
     io.stdout.write(`${format(report)}\n`);
+    for (const step of report.clockSteps) consoleWarning(io, clockStepText(step));
     const { length } = report.problems;
     if (length === 0) return;
     const count = length === 1 ? "1 problem" : `${length} problems`;
@@ -55,12 +57,13 @@ function asText({ ranges, problems, comparedBases }: VerifyReport): string {
   ].join("\n");
 }
 
-function asJson({ ranges, problems, comparedBases, expired }: VerifyReport): string {
+function asJson({ ranges, problems, comparedBases, expired, clockSteps }: VerifyReport): string {
   const named = problems.map(({ code, object, message }) => ({ code, object, message }));
   return JSON.stringify({
     ranges,
     comparedBases,
     problems: named,
     ...(expired.length > 0 && { expired }),
+    ...clockStepFields(clockSteps),
   });
 }

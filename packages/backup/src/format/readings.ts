@@ -1,0 +1,34 @@
+import type { LogIndex, MainRevision } from "@kvorum/base";
+import { backupLimits } from "../limits.js";
+import type { SegmentHeader } from "./headers.js";
+
+/** What a writer's clock showed at a revision. Marks and the names of bases are readings too. */
+export interface Reading {
+  readonly revision: MainRevision;
+  readonly timeMs: number;
+  /** Absent for the time of a revision. */
+  readonly index?: LogIndex;
+}
+
+/**
+ * A segment's known times and its marks, in the order of their revisions.
+ * @param previous the reading before; what the segment repeats up to there is left out
+ */
+export function readingsOf(
+  {
+    first,
+    header,
+  }: { readonly first: number; readonly header: Pick<SegmentHeader, "marks" | "times"> },
+  previous?: Reading,
+): Reading[] {
+  const from = previous?.revision ?? 0;
+  const times = header.times.flatMap(([revision, timeMs]) =>
+    timeMs === null || revision <= from ? [] : [{ revision, timeMs }],
+  );
+  const marks = header.marks.filter(({ index, revision }) => index >= first && revision >= from);
+  return [...times, ...marks].sort((a, b) => a.revision - b.revision);
+}
+
+export function runsBackwards(from: Reading, to: Reading): boolean {
+  return from.timeMs - to.timeMs > backupLimits.clockStepMsMin;
+}

@@ -1,0 +1,93 @@
+import { BackupError } from "../backup-error.js";
+import type { Reading } from "../format/readings.js";
+import { backupLimits } from "../limits.js";
+import type { Window } from "./catalog.js";
+import {
+  clockStepText,
+  type ScanOptions,
+  type Stretch,
+  stepAt,
+  stepsIn,
+  TimeScan,
+} from "./clock-steps.js";
+import { timeText } from "./resolve-time.js";
+
+/**
+ * Refuses a time that a wrong clock has made ambiguous.
+ *
+ * A step back doesn't say which side of it is wrong. Either the clock had jumped ahead before, or it
+ * jumps ahead later, and such a jump looks like an idle gap at least as long as the step. So all from
+ * the nearest such gap before the step to the nearest one after it is in doubt.
+ *
+ *     ahead:   10:00 -gap-> 11:00 .. 11:05 -step-> 10:05
+ *     behind:                        10:00 -step->  9:00 .. 9:05 -gap-> 10:05
+ *
+ * @param windows all have the same timeline
+ * @returns a warning if times run backwards, but not around `timeMs`
+ * @throws BackupError "UNRESTORABLE" that names the revisions to choose from
+ */
+export async function checkClock(
+  options: Pick<ScanOptions, "archive" | "onProgress">,
+  windows: readonly Window[],
+  timeMs: number,
+): Promise<string | undefined> {
+  const isWithin = ({ base, next }: Stretch, marginMs: number) =>
+    base.timeMs - marginMs <= timeMs && (next === undefined || timeMs <= next.timeMs + marginMs);
+  const scan = async (depthNearby: "steps" | "all"): Promise<Reading[]> => {
+    // A clock that is further ahead makes a base due, and so shows in the names.
+    const depthOf = (stretch: Stretch) => {
+      if (isWithin(stretch, backupLimits.gapSearchMs)) return depthNearby;
+      return isWithin(stretch, backupLimits.baseAgeMsMax) ? "steps" : "name";
+    };
+    const readings = await new TimeScan({ ...options, depthOf }).run(windows);
+    // If the writer's clock is still ahead, only the reader's shows the step.
+    const [last, nowMs] = [readings.at(-1), options.archive.wallMs()];
+    const isAhead = last !== undefined && last.timeMs > nowMs + backupLimits.clockSkewMsMax;
+    if (isAhead && timeMs <= nowMs) readings.push({ revision: last.revision, timeMs: nowMs });
+    return readings;
+  };
+  if (stepsIn(await scan("steps")).length === 0) return undefined;
+  const readings = await scan("all");
+  const doubts = stepsIn(readings).map((at) => doubtAround(readings, at));
+  const fitting = doubts.filter(({ fromMs, toMs }) => fromMs <= timeMs && timeMs <= toMs);
+  const named = fitting[0] ?? doubts.at(-1);
+  if (named === undefined) return undefined;
+  const step = clockStepText(stepAt(windows[0]!.timeline, readings, named.at));
+  if (fitting.length === 0) return `${step}; the result is by the clock at ${timeText(timeMs)}`;
+  const current = readings.filter(
+    (reading, i) => reading.timeMs <= timeMs && timeMs < (readings[i + 1]?.timeMs ?? timeMs + 1),
+  );
+  const choices = [...new Set(current.map(({ revision }) => revision))].join(" or ");
+  const first = Math.min(...fitting.map((doubt) => doubt.first.revision));
+  const last = Math.max(...fitting.map((doubt) => doubt.last.revision));
+  const message =
+    `${step}, so ${timeText(timeMs)} is ambiguous: ` +
+    (choices === "" ? "" : `by the recorded times it was revision ${choices}, and `) +
+    `if the clock was wrong at that moment, any of ${first} to ${last}; ` +
+    "choose one with --to-revision";
+  throw new BackupError("UNRESTORABLE", message);
+}
+
+/** The readings and the times that the step before `readings[at]` puts in doubt. */
+function doubtAround(readings: readonly Reading[], at: number) {
+  const timeAt = (i: number) => readings[i]!.timeMs;
+  const stepMs = timeAt(at - 1) - timeAt(at);
+  const { clockStepMsMin } = backupLimits;
+  const gapMsMin = Math.max(stepMs - clockStepMsMin, clockStepMsMin);
+  const endsGap = (i: number) => i > 0 && timeAt(i) - timeAt(i - 1) >= gapMsMin;
+  const before = readings.findLastIndex((_, i) => i < at && endsGap(i));
+  const after = readings.findIndex((_, i) => i > at && endsGap(i));
+  // The jump is larger than the step by any idle time at the step. The rest of a gap was idle.
+  const jumpMsMax = 2 * stepMs + clockStepMsMin;
+  const aheadFromMs =
+    before < 0 ? timeAt(at) : Math.max(timeAt(before - 1), timeAt(before) - jumpMsMax);
+  const behindToMs =
+    after < 0 ? timeAt(at - 1) : Math.min(timeAt(after), timeAt(after - 1) + jumpMsMax);
+  return {
+    at,
+    fromMs: Math.min(timeAt(at), aheadFromMs),
+    toMs: Math.max(timeAt(at - 1), behindToMs),
+    first: readings[before < 0 ? at - 1 : before - 1]!,
+    last: readings[after < 0 ? at : after]!,
+  };
+}

@@ -1,0 +1,159 @@
+import type { Archive, ListedSegment } from "../archive.js";
+import { asBackupError } from "../backup-error.js";
+import type { BaseId } from "../format/names.js";
+import { type Reading, readingsOf, runsBackwards } from "../format/readings.js";
+import { backupLimits } from "../limits.js";
+import type { Window } from "./catalog.js";
+import { prefetch } from "./read-objects.js";
+import type { Progress } from "./replay.js";
+import { timeText } from "./resolve-time.js";
+
+/** Two consecutive times of a timeline that run backwards. One of them is from a wrong clock. */
+export interface ClockStep {
+  readonly timeline: string;
+  readonly from: Reading;
+  readonly to: Reading;
+}
+
+/** The log from a base up to the next one of its window, or to the window's end. */
+export interface Stretch {
+  readonly window: string;
+  readonly base: BaseId;
+  readonly next: BaseId | undefined;
+}
+
+export interface ScanOptions {
+  readonly archive: Archive;
+  /** How much of a stretch is read: its base's name, what may hold a clock step, or all. */
+  readonly depthOf?: (stretch: Stretch) => "name" | "steps" | "all";
+  readonly segmentsMax?: number;
+  readonly onProgress?: ((progress: Progress) => void) | undefined;
+}
+
+export interface ClockReport {
+  readonly clockSteps: readonly ClockStep[];
+  /** Timelines in which `segmentsMax` has cut the search short. */
+  readonly partlySearched: readonly string[];
+}
+
+export async function findClockSteps(
+  windows: readonly Window[],
+  options: ScanOptions,
+): Promise<ClockReport> {
+  const clockSteps: ClockStep[] = [];
+  const partlySearched: string[] = [];
+  for (const timeline of new Set(windows.map((window) => window.timeline))) {
+    const scan = new TimeScan(options);
+    const readings = await scan.run(windows.filter((window) => window.timeline === timeline));
+    for (const at of stepsIn(readings)) clockSteps.push(stepAt(timeline, readings, at));
+    if (scan.isCutShort) partlySearched.push(timeline);
+  }
+  return { clockSteps, partlySearched };
+}
+
+/** The positions of the readings that are earlier than their predecessors. */
+export function stepsIn(readings: readonly Reading[]): number[] {
+  return readings.flatMap((to, i) => (i > 0 && runsBackwards(readings[i - 1]!, to) ? [i] : []));
+}
+
+export function stepAt(timeline: string, readings: readonly Reading[], at: number): ClockStep {
+  const plain = ({ revision, timeMs }: Reading) => ({ revision, timeMs });
+  return { timeline, from: plain(readings[at - 1]!), to: plain(readings[at]!) };
+}
+
+export function clockStepText({ timeline, from, to }: ClockStep): string {
+  const [before, after] = [from, to].map(
+    (at) => `${timeText(at.timeMs)} at revision ${at.revision}`,
+  );
+  return `times run backwards in timeline ${timeline}, from ${before} to ${after}`;
+}
+
+/**
+ * Collects one timeline's readings. Where a segment vouches for the times before it, only that one
+ * is read. A corrupt or missing segment has no readings: `verify` names it, and so does a restore
+ * that needs it.
+ */
+export class TimeScan {
+  isCutShort = false;
+  readonly #options: ScanOptions;
+  #segments = 0;
+  /** The log is known to have no step from this index up to the current stretch's end. */
+  #steadyFrom = Number.POSITIVE_INFINITY;
+
+  constructor(options: ScanOptions) {
+    this.#options = options;
+  }
+
+  /** @returns the readings, oldest revision first */
+  async run(windows: readonly Window[]): Promise<Reading[]> {
+    const stretches = windows.flatMap(({ name, bases }) =>
+      bases.map((base, i): Stretch => ({ window: name, base, next: bases[i + 1] })),
+    );
+    const found = new Map<Stretch, Reading[]>();
+    for (const stretch of stretches.toReversed()) {
+      found.set(stretch, await this.#read(stretch).catch((error) => skip(error) ?? []));
+      this.#options.onProgress?.({ step: "times", done: found.size, total: stretches.length });
+    }
+    const readings: Reading[] = [];
+    for (const stretch of stretches) {
+      const log = found.get(stretch)!;
+      // A slow flush makes a base's time later than that of the next writes.
+      const lateMs = stretch.base.timeMs - (log[0] ?? stretch.base).timeMs;
+      if (lateMs <= 0 || lateMs > backupLimits.clockSkewMsMax) readings.push(stretch.base);
+      for (const reading of log) readings.push(reading);
+    }
+    return readings;
+  }
+
+  async #read(stretch: Stretch): Promise<Reading[]> {
+    const { archive, depthOf } = this.#options;
+    const { window, base, next } = stretch;
+    if (next === undefined) this.#steadyFrom = Number.POSITIVE_INFINITY;
+    const isReversed = next !== undefined && runsBackwards(base, next);
+    const depth = isReversed ? "all" : (depthOf?.(stretch) ?? "steps");
+    if (depth === "name" || this.isCutShort) return [];
+    if (depth === "all") return this.#readAll(stretch);
+    if (this.#steadyFrom < base.index) return [];
+    const listed = await (next
+      ? archive.segmentAt(window, next.index)
+      : archive.lastSegment(window));
+    const last = listed && (await archive.readSegment(listed).catch(skip));
+    this.#steadyFrom = last?.header.steadyFrom ?? Number.POSITIVE_INFINITY;
+    const isSteady = last !== undefined && this.#steadyFrom <= base.index;
+    return isSteady ? within(stretch, readingsOf(last)) : this.#readAll(stretch);
+  }
+
+  async #readAll(stretch: Stretch): Promise<Reading[]> {
+    const { archive } = this.#options;
+    const readings: Reading[] = [];
+    const read = (listed: ListedSegment) => archive.readSegment(listed);
+    for await (const [, reading] of prefetch(this.#list(stretch), read)) {
+      const segment = await reading.catch(skip);
+      const own = segment === undefined ? [] : readingsOf(segment, readings.at(-1));
+      for (const each of within(stretch, own)) readings.push(each);
+    }
+    return readings;
+  }
+
+  async *#list({ window, base, next }: Stretch): AsyncGenerator<ListedSegment, void> {
+    const { archive, segmentsMax = Number.POSITIVE_INFINITY } = this.#options;
+    const start = await archive.segmentAt(window, base.index + 1);
+    for await (const listed of archive.segments(window, start ? start.first - 1 : base.index)) {
+      if (next !== undefined && listed.first > next.index) return;
+      this.isCutShort = ++this.#segments > segmentsMax;
+      if (this.isCutShort) return;
+      yield listed;
+    }
+  }
+}
+
+/** A segment may begin before a base and end after it. */
+function within({ base, next }: Stretch, readings: readonly Reading[]): Reading[] {
+  const isAfter = ({ index, revision }: Reading, other: BaseId) =>
+    index === undefined ? revision > other.revision : index > other.index;
+  return readings.filter((each) => isAfter(each, base) && !(next && isAfter(each, next)));
+}
+
+function skip(error: unknown): undefined {
+  asBackupError(error);
+}

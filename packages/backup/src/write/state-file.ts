@@ -1,0 +1,142 @@
+import { createHash } from "node:crypto";
+import {
+  type Clock,
+  type FileSystem,
+  type LogIndex,
+  messageOf,
+  rethrowInvariant,
+  utf8,
+} from "@kvorum/base";
+import { timelineOf } from "../format/names.js";
+import { backupLimits } from "../limits.js";
+import type { Head, ProvenEnd } from "./locate.js";
+import type { BackupLogger } from "./source.js";
+
+export interface StateFileOptions {
+  /** Undefined: the state lasts only as long as the process. */
+  readonly stateFile?:
+    | {
+        readonly fs: FileSystem;
+        readonly path: string;
+        /** A member that begins a new WAL may have found the file of another history. */
+        readonly isStale: boolean;
+      }
+    | undefined;
+  readonly clock: Clock;
+  readonly logger: BackupLogger;
+  readonly retentionMs: number;
+}
+
+interface State {
+  end: ProvenEnd | undefined;
+  /** How long the member has run, over all its starts, by the monotonic clock. */
+  uptimeMs: number;
+  /** The uptime at which the member first saw each base. Ascending. */
+  bases: (readonly [index: LogIndex, uptimeMs: number])[];
+}
+
+/**
+ * What a member has seen of the archive, kept across restarts: the proof of which timeline is its
+ * own, and the ages of the bases by a clock that can't be set.
+ *
+ * The file is a line of JSON after its checksum. It changes with each segment, so it is overwritten
+ * in place and never synced. An old or lost state only makes retention keep more.
+ */
+export class StateFile {
+  readonly #options: StateFileOptions;
+  readonly #state: State = { end: undefined, uptimeMs: 0, bases: [] };
+  /** Never rejects. Wait for it before the first use of `end` or `reached`. */
+  readonly loaded: Promise<void>;
+  #lastTickMs: number;
+  #saveDueMs = 0;
+  #saving: Promise<void> | undefined;
+  #isFailing = false;
+
+  constructor(options: StateFileOptions) {
+    this.#options = options;
+    this.#lastTickMs = options.clock.nowMs();
+    this.loaded = this.#load().catch((error: unknown) => this.#warn("load", error));
+  }
+
+  get end(): ProvenEnd | undefined {
+    return this.#state.end;
+  }
+
+  /** The cluster has been at or beyond this base's index for at least so long. */
+  observedAgeMs(index: LogIndex): number {
+    const { bases, uptimeMs } = this.#state;
+    return uptimeMs - (bases.find(([seen]) => seen >= index)?.[1] ?? uptimeMs);
+  }
+
+  reached({ window, index, fingerprint, base }: Head): void {
+    const state = this.#state;
+    const timeline = timelineOf(window);
+    if (timeline !== state.end?.timeline) state.bases = [];
+    const isNewBase = base.mark.index > (state.bases.at(-1)?.[0] ?? 0);
+    if (isNewBase) state.bases.push([base.mark.index, state.uptimeMs]);
+    else if (fingerprint === state.end?.fingerprint) return;
+    state.end = { timeline, index, fingerprint };
+    this.#saveDueMs = 0;
+    void this.#saveIfDue();
+  }
+
+  /** Call about once a second. */
+  tick(): void {
+    const { clock, retentionMs } = this.#options;
+    const state = this.#state;
+    // Even a monotonic clock may leap, as when a virtual machine is moved.
+    state.uptimeMs += Math.min(clock.nowMs() - this.#lastTickMs, backupLimits.tickMsMax);
+    this.#lastTickMs = clock.nowMs();
+    while (state.uptimeMs - (state.bases[1]?.[1] ?? state.uptimeMs) > retentionMs) {
+      state.bases.shift();
+    }
+    void this.#saveIfDue();
+  }
+
+  async flush(): Promise<void> {
+    await this.#saving;
+    this.#saveDueMs = 0;
+    await this.#saveIfDue();
+  }
+
+  async #load(): Promise<void> {
+    if (this.#options.stateFile === undefined) return;
+    const { fs, path, isStale } = this.#options.stateFile;
+    if ((await fs.stat(path)) === undefined) return;
+    if (isStale) return fs.remove(path);
+    const [checksum, json = ""] = (await fs.readFile(path)).toString().split("\n");
+    if (checksum !== checksumOf(json)) throw new Error("its checksum is wrong");
+    Object.assign(this.#state, JSON.parse(json));
+  }
+
+  async #saveIfDue(): Promise<void> {
+    const { clock, stateFile, retentionMs } = this.#options;
+    const isDue = this.#saving === undefined && clock.nowMs() >= this.#saveDueMs;
+    if (!isDue || stateFile === undefined || this.#state.end === undefined) return;
+    this.#saveDueMs = clock.nowMs() + Math.min(backupLimits.stateSaveIntervalMs, retentionMs / 10);
+    this.#saving = this.#write(stateFile).catch((error: unknown) => this.#warn("save", error));
+    await this.#saving;
+    this.#saving = undefined;
+  }
+
+  async #write({ fs, path }: { readonly fs: FileSystem; readonly path: string }): Promise<void> {
+    const file = await fs.open(path, (await fs.stat(path)) === undefined ? "create" : "read-write");
+    const json = JSON.stringify(this.#state);
+    await file.write(utf8(`${checksumOf(json)}\n${json}\n`), 0).finally(() => file.close());
+    this.#isFailing = false;
+  }
+
+  #warn(verb: "load" | "save", error: unknown): void {
+    rethrowInvariant(error);
+    const { logger, stateFile } = this.#options;
+    const fields = { path: stateFile?.path, error: messageOf(error) };
+    const message = `failed to ${verb} the backup's state; retention may keep bases longer`;
+    if (!this.#isFailing) logger.warn(message, fields);
+    this.#isFailing = verb === "save";
+  }
+}
+
+/** Another format needs another prefix, so that each release ignores a file that it can't read. */
+function checksumOf(json: string): string {
+  return createHash("sha256").update(`format 1 ${json}`).digest("hex");
+}
