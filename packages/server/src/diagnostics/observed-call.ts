@@ -156,8 +156,8 @@ export class ObservedCall implements CallRecord, CountedCall, AuditedCall {
     if (this.#kind === "local") return;
     this.#span?.end(code, message);
     if (this.#kind === "stream") traffic.closed(this);
-    else if (tookMs > slowRequestMs) logger.warn("request stats", this.#logFields(code, tookMs));
-    else if (logger.isDebug) logger.debug("request stats", this.#logFields(code, tookMs));
+    else if (tookMs > slowRequestMs) this.#log("warn", code, tookMs);
+    else if (logger.isDebug) this.#log("debug", code, tookMs);
     // Cancelling is the normal way to end a watch or a keep-alive stream.
     const isNormal = code === Status.OK || (code === Status.CANCELLED && this.#kind === "stream");
     if (!isNormal) this.errors++;
@@ -185,32 +185,22 @@ export class ObservedCall implements CallRecord, CountedCall, AuditedCall {
     return this.#stats;
   }
 
-  /** The request is decoded in getters: under overload the log's sampler drops most of these lines. */
-  #logFields(code: StatusCode, tookMs: number) {
-    const stats = () => this.#requestStats();
-    const { sentBytes } = this;
-    const count = this.#responseCount;
-    return {
-      "start time": new Date(this.#observers.clock.wallMs() - tookMs),
+  #log(level: "debug" | "warn", code: StatusCode, tookMs: number): void {
+    const { logger, clock } = this.#observers;
+    // Under overload every request is slow, and the log's sampler drops most of these lines.
+    if (logger.drops?.(level, "request stats")) return;
+    const stats = this.#requestStats();
+    logger[level]("request stats", {
+      "start time": new Date(clock.wallMs() - tookMs),
       "time spent": `${tookMs.toFixed(3)}ms`,
       remote: this.#call.peer.address,
       "response type": this.method.path,
-      get "request count"() {
-        return stats().count;
-      },
-      get "request size"() {
-        return stats().sizeBytes;
-      },
-      get "response count"() {
-        return stats() === NO_STATS ? -1 : count;
-      },
-      get "response size"() {
-        return stats() === NO_STATS ? -1 : sentBytes;
-      },
-      get "request content"() {
-        return stats().content;
-      },
+      "request count": stats.count,
+      "request size": stats.sizeBytes,
+      "response count": stats === NO_STATS ? -1 : this.#responseCount,
+      "response size": stats === NO_STATS ? -1 : this.sentBytes,
+      "request content": stats.content,
       "status code": code,
-    };
+    });
   }
 }

@@ -9,27 +9,43 @@ interface Tally {
 /** Samples repeated log lines: each second, the first hundred pass, then every hundredth. */
 export class LogSampler {
   readonly #clock: Clock;
-  readonly #tallies = new Map<string, Tally>();
+  /** By level, then by message: a joined key would be built and hashed for every line. */
+  readonly #tallies = new Map<string, Map<string, Tally>>();
 
   constructor(clock: Clock) {
     this.#clock = clock;
   }
 
+  /** Counts a line, and says whether to write it. */
   admits(level: string, message: string): boolean {
-    const second = Math.floor(this.#clock.nowMs() / 1000);
-    const key = `${level}:${message}`;
-    const tally = this.#tallies.get(key);
-    if (tally === undefined) {
-      if (this.#tallies.size >= observeLimits.sampledMessagesMax) this.#tallies.clear();
-      this.#tallies.set(key, { second, count: 1 });
-      return true;
-    }
-    if (tally.second !== second) {
-      tally.second = second;
-      tally.count = 0;
-    }
-    tally.count++;
-    const { sampleFirst, sampleThereafter } = observeLimits;
-    return tally.count <= sampleFirst || (tally.count - sampleFirst) % sampleThereafter === 0;
+    return passes(++this.#tallyOf(level, message).count);
   }
+
+  /** Says whether `admits` would refuse the line, and counts it only then. */
+  drops(level: string, message: string): boolean {
+    const tally = this.#tallyOf(level, message);
+    if (passes(tally.count + 1)) return false;
+    tally.count++;
+    return true;
+  }
+
+  #tallyOf(level: string, message: string): Tally {
+    const second = Math.floor(this.#clock.nowMs() / 1000);
+    let tallies = this.#tallies.get(level);
+    if (tallies === undefined) {
+      tallies = new Map();
+      this.#tallies.set(level, tallies);
+    }
+    let tally = tallies.get(message);
+    if (tally?.second === second) return tally;
+    if (tallies.size >= observeLimits.sampledMessagesMax) tallies.clear();
+    tally = { second, count: 0 };
+    tallies.set(message, tally);
+    return tally;
+  }
+}
+
+function passes(count: number): boolean {
+  const { sampleFirst, sampleThereafter } = observeLimits;
+  return count <= sampleFirst || (count - sampleFirst) % sampleThereafter === 0;
 }

@@ -165,3 +165,14 @@ describe("log files", () => {
     expect(() => createLogger({ config, clock: new TestClock() })).toThrow(/ENOENT/);
   });
 });
+
+it("asking before each line builds only the lines that are written, and as many as without", () => {
+  const [plain, asking] = [collect(), collect()];
+  let built = 0;
+  for (let i = 0; i < 1_000; i++) {
+    plain.logger.warn("slow");
+    if (!asking.logger.drops!("warn", "slow")) asking.logger.warn("slow", { line: built++ });
+  }
+  expect([plain.lines.length, asking.lines.length, built]).toEqual([109, 109, 109]);
+  expect(asking.logger.drops!("debug", "other")).toBe(true);
+});

@@ -14,6 +14,11 @@ export type LogFields = Readonly<Record<string, unknown>>;
 export interface Logger {
   /** True if debug lines are written. Lets a hot path skip building their fields. */
   readonly isDebug?: boolean;
+  /**
+   * True if this line would not be written, and it then counts as logged. A path that may log for
+   * every request asks before it builds the fields.
+   */
+  drops?(level: "debug" | "warn", message: string): boolean;
   debug(message: string, fields?: LogFields): void;
   info(message: string, fields?: LogFields): void;
   warn(message: string, fields?: LogFields): void;
@@ -82,6 +87,7 @@ export function createLogger({ config, clock, sink }: LoggerOptions): NodeLogger
   // Each method passes itself, so that the caller shown is the frame below it.
   const logger: NodeLogger = {
     isDebug: config.level === "debug",
+    drops: (level, message) => !lines.isLevelEnabled(level) || sampler.drops(level, message),
     debug: function debug(message, fields) {
       write("debug", message, fields, debug);
     },

@@ -181,13 +181,15 @@ export class Peer {
     const { cells, context } = this.#options;
     cells.sendFailures.value++;
     const text = "dropped internal Raft message since sending buffer is full";
-    context.logger.warn(text, {
-      "message-type": messageName(message.type),
-      "local-member-id": hexId(context.local.memberId),
-      from: hexId(message.from),
-      "remote-peer-id": hexId(this.id),
-      "remote-peer-active": this.status.isActive,
-    });
+    if (!context.logger.drops?.("warn", text)) {
+      context.logger.warn(text, {
+        "message-type": messageName(message.type),
+        "local-member-id": hexId(context.local.memberId),
+        from: hexId(message.from),
+        "remote-peer-id": hexId(this.id),
+        "remote-peer-active": this.status.isActive,
+      });
+    }
     context.host.reportUnreachable(this.id);
     if (message.type === MessageType.Snap) context.host.reportSnapshot(message, false);
   }

@@ -72,9 +72,12 @@ export class Identities {
   }
 
   #refuse(token: string): never {
-    const digest = createHash("sha256").update(token).digest("hex");
-    const fingerprint = digest.slice(0, FINGERPRINT_DIGITS);
-    this.#logger.warn("invalid auth token", { "token-fingerprint": fingerprint });
+    const message = "invalid auth token";
+    if (!this.#logger.drops?.("warn", message)) {
+      const digest = createHash("sha256").update(token).digest("hex");
+      const fingerprint = digest.slice(0, FINGERPRINT_DIGITS);
+      this.#logger.warn(message, { "token-fingerprint": fingerprint });
+    }
     throw apiError("invalidAuthToken");
   }
 
