@@ -90,6 +90,7 @@ export const CPU_SECONDS: Readonly<Record<string, number>> = {
   "packages/server/src/rpc/auth.test.ts": 4,
   "packages/server/src/rpc/kv/large-values.test.ts": 25,
   "packages/server/src/rpc/kv/many-lists.test.ts": 13,
+  "packages/server/src/rpc/kv/slow-engine.test.ts": 8,
   "packages/server/src/rpc/response/read-admission.test.ts": 4,
   "packages/server/src/rpc/stop-while-sending.test.ts": 4,
   "packages/server/src/rpc/watch/watch-output.test.ts": 5,

@@ -67,10 +67,11 @@ export interface FastBackend extends Backend {
   /**
    * While `isCold`, prefetches these records of bucket "key", or most of them, into the page cache.
    * Missing keys are harmless.
+   * @param caller says whether it waits for a promise; otherwise it reads the records at once
    * @returns a promise, which never rejects, if other threads do the reading
    * @throws BackendError as `get`
    */
-  readAhead?(keys: readonly Buffer[]): void | Promise<void>;
+  readAhead?(keys: readonly Buffer[], caller?: { readonly waits: boolean }): void | Promise<void>;
   /** Called after each commit, for a store whose blind deletes can't tell how much they free. */
   noteDeleted?(records: DeletedRecords): void;
 }

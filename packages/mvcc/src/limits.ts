@@ -111,6 +111,8 @@ export const limits = {
   sharedBatch: { bytesMin: 256 * 1024, lookBytes: 32 * 1024 },
   /** Records prefetched from the disk at once: about 10 ms for a cluster's objects. */
   readAheadRecords: 256,
+  /** Gets may wait this long for the engine in one turn. Source: a tenth of a heartbeat interval. */
+  keyReadsTurnMs: 10,
   /**
    * Bytes of records that a reply or watch response reads up front. The remainder is read while it
    * is sent. In a plain range cached records don't count: deferring them made a range of 100,000

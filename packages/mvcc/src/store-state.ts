@@ -77,6 +77,8 @@ export interface StoreState {
   readonly timeBudget: TimeBudget;
   /** Reads of single keys so far. */
   keyReads: number;
+  /** The time that `readLatest` has spent on uncached records since `GatheredReads` last ran. */
+  keyReadsMs: number;
   /** See `TxnLists`. */
   readonly txnListsBytesMax: number;
   /** For what watchers are told of puts. */

@@ -23,9 +23,10 @@ import { emptyRevision } from "./key-index/found-revision.js";
 import type { KeyRange } from "./key-index/packed/key-tree.js";
 import { limits } from "./limits.js";
 import { Pins } from "./pins.js";
-import { type GatheredRead, GatheredReads, prefetchKeys } from "./read/gathered-reads.js";
+import { type DeferredRead, type GatheredRead, GatheredReads } from "./read/gathered-reads.js";
 import { type KeySizesVisitor, visitKeySizes } from "./read/key-sizes.js";
 import { LargeReads } from "./read/large-reads.js";
+import { prefetchKeys } from "./read/prefetch.js";
 import { rangeInChunks } from "./read/range.js";
 import { type RangeChunk, rangeChunks } from "./read/range-stream.js";
 import { type LatestRecord, readLatest } from "./read/read-latest.js";
@@ -91,6 +92,7 @@ export class Store implements WatchSource {
       remainingKeys: new RemainingKeyCounts(restored.index),
       timeBudget: new TimeBudget(clock, () => state.currentRevision + state.keyReads),
       keyReads: 0,
+      keyReadsMs: 0,
       largeReads: new LargeReads(txnListsBytesMax * limits.largeReadShare, clock),
       txnListsBytesMax,
       slab: new Slab(),
@@ -188,11 +190,23 @@ export class Store implements WatchSource {
   }
 
   /**
-   * Before `readLatest`: takes a read that would wait for the disk, and tells it at the end of the turn
-   * that its record is fetched. @returns false when it should be made at once
+   * Before `readLatest`: queues a read that would block the event loop, and calls it back later.
+   * @returns false when it should be made at once
    */
   gather(read: GatheredRead): boolean {
-    return this.#state.records.isCold && this.#gathered.add(read);
+    return this.#gathered.add(read);
+  }
+
+  /** As `gather`, before `range`. Only a single key waits, and only for the disk. */
+  gatherRange(read: DeferredRead, value: etcdserverpb.RangeRequest): boolean {
+    if (!this.isCold) return false;
+    const success = [{ request: { $case: "requestRange", value } } as const];
+    return this.#gathered.addTxn(read, { compare: [], success, failure: [] });
+  }
+
+  /** As `gatherRange`, before `readTxn`. */
+  gatherTxn(read: DeferredRead, request: etcdserverpb.TxnRequest): boolean {
+    return this.isCold && this.#gathered.addTxn(read, request);
   }
 
   /**

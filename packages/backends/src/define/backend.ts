@@ -56,6 +56,7 @@ export class DefinedBackend implements FastBackend {
   /** Set if the store has `prefetch`. */
   readonly #coldReads: ColdReads<DiskReads> | undefined;
   readonly #prefetches = new Set<Promise<void>>();
+  #prefetchesAsync = false;
   #hasPrefetchFailed = false;
   /** The size that the store reports, if it has `stat`. */
   #stat: BackendStat | undefined;
@@ -103,11 +104,16 @@ export class DefinedBackend implements FastBackend {
     return this.#coldReads?.isCold === true;
   }
 
-  readAhead(keys: readonly Buffer[]): Promise<void> | undefined {
+  readAhead(
+    keys: readonly Buffer[],
+    caller?: { readonly waits: boolean },
+  ): Promise<void> | undefined {
     this.#health.check();
-    if (this.#closing !== undefined) return undefined;
+    // Prefetches that nobody waits for would read each record twice, and pile up in the thread pool.
+    if (this.#closing !== undefined || (this.#prefetchesAsync && !caller?.waits)) return undefined;
     const prefetch = this.#coldReads?.readAhead(keys.length, () => this.#prefetch(keys));
     if (prefetch === undefined) return undefined;
+    this.#prefetchesAsync = true;
     this.#prefetches.add(prefetch);
     return prefetch.then(() => void this.#prefetches.delete(prefetch));
   }

@@ -60,8 +60,8 @@ export interface Store extends Scannable {
 
   /**
    * Loads these records into a cache, with overlapping disk reads, since `get` is about to ask for
-   * them. Called only while reads come from the disk. If it returns a promise, gets of single keys
-   * wait for that without blocking the member. Keys may be absent, and errors are only logged.
+   * them. Called only while reads come from the disk. If it returns a promise, only gets of single
+   * keys use it, and wait for that without blocking the member. Keys may be absent, and errors are only logged.
    */
   prefetch?(bucket: Bucket, keys: readonly Buffer[]): unknown;
 

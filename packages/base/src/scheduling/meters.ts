@@ -7,6 +7,7 @@ const QUEUES = [
   "connections",
   "proposals",
   "reads",
+  "key_reads",
   "long_replies",
   "large_reads",
   "engine_views",

@@ -62,3 +62,31 @@ test("one stall does not make the next pieces long", () => {
   clock.advance(0);
   expect(share.ms).toBeLessThan(2);
 });
+
+test.each([
+  ["beside short requests", undefined],
+  ["alone", () => 0],
+])("slices that stall take turns, %s", (_, shortRequests) => {
+  const clock = new SimulatedClock();
+  const budget = new TimeBudget(clock, shortRequests);
+  const order: number[] = [];
+  let [lastTurnMs, turnMsMax] = [0, 0];
+  const turn = () => {
+    turnMsMax = Math.max(turnMsMax, clock.nowMs() - lastTurnMs);
+    lastTurnMs = clock.nowMs();
+    if (order.length < 160) clock.soon(turn);
+  };
+  const slice = (work: number, left: number) => {
+    const startMs = clock.nowMs();
+    order.push(work);
+    clock.stall(50);
+    budget.notePiece(startMs);
+    if (left > 1) budget.soon(() => slice(work, left - 1));
+  };
+  clock.soon(turn);
+  for (let work = 0; work < 16; work++) budget.soon(() => slice(work, 10));
+  clock.advance(0);
+  expect(order).toHaveLength(160);
+  expect(turnMsMax).toBeLessThanOrEqual(100);
+  expect(new Set(order.slice(0, 32)).size).toBe(16);
+});

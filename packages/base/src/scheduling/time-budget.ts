@@ -19,6 +19,10 @@ const OUTLIER_FACTOR = 8;
 const SHARED_MS = 250;
 /** The same for a request that arrived at an unknown time before the long work began. */
 const SHARED_MS_MIN = 10;
+/** A slice this long has stalled, usually on a disk. Source: three times a full slice of a read. */
+const STALL_MS = 10;
+/** After stalls this long, other slices wait for the next turn. Source: half a heartbeat interval. */
+const STALLS_MS_MAX = 50;
 
 /**
  * Sizes the time slices of long work. Together they get as much of an event loop turn as all other
@@ -31,6 +35,8 @@ const SHARED_MS_MIN = 10;
 export class TimeBudget {
   readonly #clock: Clock;
   readonly #waiting: (() => void)[] = [];
+  /** The time of the slices that stalled in this turn. */
+  #stalledMs = 0;
   #freeTurns = 0;
   #ms = LEAST_MS;
   /** The moving average of other work's time per turn. */
@@ -63,6 +69,10 @@ export class TimeBudget {
    */
   notePiece(startMs: number): void {
     const tookMs = this.#clock.nowMs() - startMs;
+    if (tookMs >= STALL_MS) {
+      if (this.#stalledMs === 0) this.#clock.soon(this.#forgetStalls);
+      this.#stalledMs += tookMs;
+    }
     if (tookMs < LEAST_MS || !this.#isShared()) return;
     if (this.#slices++ === 0) {
       this.#othersSinceMs = startMs;
@@ -75,9 +85,19 @@ export class TimeBudget {
 
   /** Calls back in a later turn, once requests that arrived during the last slices have run. */
   soon(callback: () => void): void {
-    if (this.#slices === 0) this.#clock.soon(callback);
-    else this.#waiting.push(callback);
+    const resume = (): void => {
+      if (this.#stalledMs < STALLS_MS_MAX) callback();
+      else this.#clock.soon(resume);
+    };
+    // Work that has just stalled skips a turn, or it would always come before the work that waits.
+    const next = this.#stalledMs === 0 ? resume : () => this.#clock.soon(resume);
+    if (this.#slices === 0) this.#clock.soon(next);
+    else this.#waiting.push(next);
   }
+
+  readonly #forgetStalls = (): void => {
+    this.#stalledMs = 0;
+  };
 
   #isShared(): boolean {
     if (this.#shortRequests === undefined) return true;

@@ -201,10 +201,14 @@ export class BufferedBackend implements RecordStore {
     return this.#backend.isCold === true;
   }
 
-  readAhead(revisions: readonly Revision[]): void {
+  readAhead(
+    revisions: readonly Revision[],
+    caller?: { readonly waits: boolean },
+  ): void | Promise<void> {
     if (revisions.length === 0) return;
     try {
-      this.#backend.readAhead?.(revisions.map(({ main, sub }) => encodeRevisionKey(main, sub)));
+      const keys = revisions.map(({ main, sub }) => encodeRevisionKey(main, sub));
+      return this.#backend.readAhead?.(keys, caller);
     } catch (error) {
       this.fail(error);
     }

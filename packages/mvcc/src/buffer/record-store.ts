@@ -37,8 +37,11 @@ export interface RecordStore extends BufferedStore {
   engineRecord(main: number, sub: number): Uint8Array | undefined;
   /** Recent reads went to the disk, and the engine can prefetch. Cheap to call. */
   readonly isCold: boolean;
-  /** Prefetches the records of these puts. */
-  readAhead(revisions: readonly Revision[]): void;
+  /** Prefetches the records of these puts; see `FastBackend.readAhead`. */
+  readAhead(
+    revisions: readonly Revision[],
+    caller?: { readonly waits: boolean },
+  ): void | Promise<void>;
   /** A frozen view of the settled commits. Unlike `view`, it does not flush. */
   engineView(): Promise<View>;
   /** The generations not yet settled, oldest first; the last takes new records. */

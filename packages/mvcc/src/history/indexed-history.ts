@@ -2,7 +2,7 @@ import type { MainRevision } from "@kvorum/base";
 import type { KeyRange } from "../key-index/packed/key-tree.js";
 import type { ChangeSink } from "../key-index/revision-sinks.js";
 import { limits } from "../limits.js";
-import { prefetchRevisions } from "../read/gathered-reads.js";
+import { prefetchRevisions } from "../read/prefetch.js";
 import type { StoreState } from "../store-state.js";
 import type { History, Revision, StoreEvent } from "../types.js";
 import { DeleteEvent } from "./delete-event.js";

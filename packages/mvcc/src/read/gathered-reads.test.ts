@@ -63,10 +63,63 @@ test("the reads of one turn wait for the disk together, and no others wait", asy
   expect(readUnfetched).toEqual([]);
 });
 
-test("so many at most", async () => {
-  const putOff = await Promise.all(Array.from({ length: KEYS }, (_, i) => read(keyOf(i))));
-  expect(putOff.filter(Boolean)).toHaveLength(limits.readAheadRecords);
+test("any number of reads is prefetched, a batch at a time", async () => {
+  await Promise.all(Array.from({ length: KEYS }, (_, i) => read(keyOf(i))));
+  const batch = limits.readAheadRecords;
+  expect(fetched.map(({ length }) => length)).toEqual([batch, batch, KEYS - 2 * batch]);
+  expect(readUnfetched).toEqual([]);
 });
+
+test("reads wait for an asynchronous prefetch, and a compaction does not wait for them", async () => {
+  let finish: (() => void) | undefined;
+  const readAhead = () =>
+    new Promise<void>((resolve) => {
+      finish = resolve;
+    });
+  Object.assign(engine, { readAhead });
+  const reading = read(keyOf(5));
+  opened.store.put(putOf(keyOf(0), "newer"));
+  await opened.store.compact(opened.store.currentRevision).done;
+  await expect.poll(() => finish).toBeDefined();
+  expect(readUnfetched).not.toContain(5);
+  finish!();
+  await reading;
+  expect(readUnfetched).toContain(5);
+});
+
+test("gets at a revision and in read-only transactions wait together", async () => {
+  const { store } = opened;
+  const revision = store.currentRevision;
+  store.put(putOf(keyOf(1), "newer"));
+  const old = rangeOf({ key: keyOf(1) }, { revision });
+  const txn = txnOf([get(3), get(4, { countOnly: true })], { compare: [hasValue(2)] });
+  await Promise.all([
+    new Promise<void>((fetched) => store.gatherRange({ fetched }, old)),
+    new Promise<void>((fetched) => store.gatherTxn({ fetched }, txn)),
+  ]);
+  await store.range(old);
+  store.readTxn(txn);
+  expect([fetched, readUnfetched]).toEqual([[[1, 2, 3]], []]);
+  expect(store.gatherRange({ fetched: expect.fail }, rangeOf({ key: "k", rangeEnd: "l" }))).toBe(
+    false,
+  );
+});
+
+test("a writing transaction prefetches what it compares, then what it gets", () => {
+  const success = [op.put(putOf("other", "value")), get(3), get(4)];
+  opened.store.txn(txnOf(success, { compare: [hasValue(1), hasValue(2)], failure: [get(5)] }));
+  expect([fetched.flat(), readUnfetched]).toEqual([[1, 2, 3, 4], []]);
+});
+
+function get(i: number, options: Parameters<typeof rangeOf>[1] = {}) {
+  return op.range(rangeOf({ key: keyOf(i) }, options));
+}
+
+function hasValue(i: number): etcdserverpb.Compare {
+  const targetUnion = { $case: "value", value: Buffer.from("value") } as const;
+  const target = etcdserverpb.Compare_CompareTarget.VALUE;
+  return etcdserverpb.Compare.create({ key: Buffer.from(keyOf(i)), target, targetUnion });
+}
 
 test("a store is closed behind them", async () => {
   const order: string[] = [];

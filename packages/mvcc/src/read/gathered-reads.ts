@@ -1,97 +1,120 @@
-import { bytesToLatin1 } from "@kvorum/base";
-import { emptyRevision } from "../key-index/found-revision.js";
-import type { KeyRange } from "../key-index/packed/key-tree.js";
+import type { etcdserverpb } from "@kvorum/api";
+import { bytesToLatin1, Fifo, QueueMeter } from "@kvorum/base";
 import { limits } from "../limits.js";
 import type { StoreState } from "../store-state.js";
 import type { KeyAt, Revision } from "../types.js";
+import { keysReadBy, uncachedRevisions } from "./prefetch.js";
 
-/** A read of the key `bytes[start, end)` that may be deferred. */
-export interface GatheredRead {
-  readonly bytes: Uint8Array;
-  readonly start: number;
-  readonly end: number;
-  /** Called after the prefetch. The record is in memory unless the key has changed since. */
+/** A read that may be deferred. */
+export interface DeferredRead {
+  /** Once true, nothing is prefetched for it. */
+  readonly cancelled?: boolean;
+  /** Called when it is the read's turn. Its records were prefetched, if the engine can do that. */
   fetched(): void;
 }
 
+/** A read of the key `bytes[start, end)`. */
+export interface GatheredRead extends DeferredRead {
+  readonly bytes: Uint8Array;
+  readonly start: number;
+  readonly end: number;
+}
+
+interface Waiting {
+  readonly read: DeferredRead;
+  readonly revisions: readonly Revision[];
+}
+
 /**
- * Batches reads of single keys whose records are on disk. Run one by one, each read would block the
- * event loop until its pages arrive. So the reads of a turn are deferred to its end, and then wait
- * for the disk together.
+ * Queues reads of single keys that would block the event loop: all while records come from the
+ * disk, and otherwise those beyond a turn's time for the engine. At the end of a turn, a batch of
+ * them waits for the disk together, and is then served for one time slice:
+ *
+ *     add --> queued --prefetch, a batch at a time--> prefetched --time slices--> fetched()
+ *
+ * The transport's limit of calls bounds the queue.
  */
 export class GatheredReads {
   readonly #state: StoreState;
-  #reads: GatheredRead[] = [];
-  #revisions: Revision[] = [];
+  readonly #queued = new Fifo<Waiting>();
+  readonly #prefetched = new Fifo<DeferredRead>();
+  readonly #meter: QueueMeter;
+  /** Set while reads wait. It releases the pin that keeps the store from closing. */
+  #release: (() => void) | undefined;
 
   constructor(state: StoreState) {
     this.#state = state;
+    this.#meter = new QueueMeter("key_reads", state.clock);
   }
 
   /** @returns false when the read gains nothing by waiting, and is not taken */
   add(read: GatheredRead): boolean {
-    const { index, reader, currentRevision, pins, clock } = this.#state;
+    const { records, reader, keyReadsMs, currentRevision } = this.#state;
+    if (!records.isCold && keyReadsMs < limits.keyReadsTurnMs) return false;
     const { bytes, start, end } = read;
-    const isFull = this.#reads.length === limits.readAheadRecords;
-    if (isFull || reader.latest.find(bytes, start, end)) return false;
-    const found = emptyRevision();
-    if (!index.find(bytesToLatin1(bytes.subarray(start, end)), currentRevision, found))
-      return false;
-    if (reader.holds(found)) return false;
-    this.#revisions.push(found);
-    if (this.#reads.push(read) > 1) return true;
-    // The pin keeps the store from closing.
-    const release = pins.hold(currentRevision);
-    clock.soon(() => this.#prefetch(release));
+    if (reader.latest.find(bytes, start, end)) return false;
+    const key = bytesToLatin1(bytes.subarray(start, end));
+    return this.#add(read, [{ key, main: currentRevision }]);
+  }
+
+  /** As `add`, for the single keys of a read-only transaction, whichever branch it will take. */
+  addTxn(read: DeferredRead, { compare, success, failure }: etcdserverpb.TxnRequest): boolean {
+    const operations = compare.length === 0 ? success : [...success, ...failure];
+    return this.#add(read, keysReadBy(this.#state, compare, operations));
+  }
+
+  #add(read: DeferredRead, keys: readonly KeyAt[]): boolean {
+    const { pins, clock } = this.#state;
+    // New reads could otherwise keep a closing store open for good.
+    const revisions = pins.isClosing ? [] : uncachedRevisions(this.#state, keys);
+    if (revisions.length === 0) return false;
+    this.#queued.push({ read, revisions });
+    this.#report();
+    if (this.#release !== undefined) return true;
+    // No compaction waits for this revision: a read chooses its own when it is served.
+    this.#release = pins.hold(Number.MAX_SAFE_INTEGER);
+    clock.soon(this.#turn);
     return true;
   }
 
-  #prefetch(release: () => void): void {
-    const reads = this.#reads;
-    const revisions = this.#revisions;
-    this.#reads = [];
-    this.#revisions = [];
+  readonly #turn = (): void => {
+    const prefetching = this.#prefetched.length === 0 ? this.#prefetch() : undefined;
+    if (prefetching instanceof Promise) void prefetching.then(() => this.#serve());
+    else this.#serve();
+  };
+
+  #prefetch(): void | Promise<void> {
+    const { records } = this.#state;
+    const { isCold } = records;
+    const batch: Revision[] = [];
+    while (this.#queued.length > 0 && batch.length < limits.readAheadRecords) {
+      const { read, revisions } = this.#queued.shift()!;
+      if (isCold && !read.cancelled) for (const revision of revisions) batch.push(revision);
+      this.#prefetched.push(read);
+    }
+    return records.readAhead(batch, { waits: true });
+  }
+
+  #serve(): void {
+    const { clock } = this.#state;
+    const endMs = clock.nowMs() + limits.keyReadsTurnMs;
     try {
-      this.#state.records.readAhead(revisions);
-      for (const read of reads) read.fetched();
+      do this.#prefetched.shift()!.fetched();
+      while (this.#prefetched.length > 0 && clock.nowMs() < endMs);
     } finally {
-      release();
+      this.#report();
+      if (this.#queued.length + this.#prefetched.length > 0) clock.soon(this.#turn);
+      else this.#end();
     }
   }
-}
 
-/** Prefetches the first `keysMax` records of a range. */
-export function prefetchRange(
-  { index, reader, records }: StoreState,
-  range: KeyRange,
-  { at, keysMax }: { readonly at: number; readonly keysMax: number },
-): void {
-  if (!records.isCold) return;
-  const found = emptyRevision();
-  const revisions: Revision[] = [];
-  let left = Math.min(keysMax, limits.readAheadRecords);
-  index.visit(range, at, found, () => {
-    if (!reader.holds(found)) revisions.push({ main: found.main, sub: found.sub });
-    return --left > 0;
-  });
-  records.readAhead(revisions);
-}
-
-/** Prefetches the records that the keys had at the given revisions. */
-export function prefetchKeys(state: StoreState, wanted: readonly KeyAt[]): void {
-  const { index, compactRevision } = state;
-  const revisions: Revision[] = [];
-  for (const { key, main } of wanted) {
-    const found = emptyRevision();
-    if (main >= compactRevision && index.find(key, main, found)) revisions.push(found);
+  #end(): void {
+    this.#state.keyReadsMs = 0;
+    this.#release!();
+    this.#release = undefined;
   }
-  prefetchRevisions(state, revisions);
-}
 
-/** Prefetches those of the records that are not in memory. */
-export function prefetchRevisions(
-  { reader, records }: StoreState,
-  revisions: readonly Revision[],
-): void {
-  records.readAhead(revisions.filter((revision) => !reader.holds(revision)));
+  #report(): void {
+    this.#meter.set(this.#queued.length + this.#prefetched.length);
+  }
 }

@@ -13,7 +13,7 @@ import { limits } from "../limits.js";
 import { encodeIndexedKey } from "../record/key-value.js";
 import { readableRevision, type StoreState, toKeyRange } from "../store-state.js";
 import { BatchTimer } from "./batch-timer.js";
-import { prefetchRange } from "./gathered-reads.js";
+import { prefetchRange } from "./prefetch.js";
 import { type RangeAt, RangeRead } from "./range.js";
 import { hasRevisionFilters, isDefaultOrdering } from "./range-options.js";
 import { endsBatch, portionOf, type ReplyBudget, replyBudget } from "./reply-budget.js";

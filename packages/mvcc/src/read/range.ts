@@ -8,7 +8,7 @@ import { limits } from "../limits.js";
 import { encodeIndexedKey } from "../record/key-value.js";
 import { type StoreState, toKeyOrRange } from "../store-state.js";
 import { BareRecords } from "./bare-records.js";
-import { prefetchRange, prefetchRevisions } from "./gathered-reads.js";
+import { prefetchRange, prefetchRevisions } from "./prefetch.js";
 import { RangeItems } from "./range-items.js";
 import {
   hasRevisionFilters,

@@ -43,7 +43,9 @@ export function readLatest(
   if (into.end > bytesMax) return true;
   counters.ranges++;
   if (!isFound) return false;
+  const startMs = state.clock.nowMs();
   const record = reader.readOnce(found.main, found.sub);
+  state.keyReadsMs += state.clock.nowMs() - startMs;
   latest.add(keyBytes, record);
   into.bytes = record;
   into.end = record.length;

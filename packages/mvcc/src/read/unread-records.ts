@@ -8,7 +8,7 @@ import { storedBytes } from "../record/revision-key.js";
 import type { StoreState } from "../store-state.js";
 import type { Revision, UnreadKeyValues } from "../types.js";
 import { BatchTimer } from "./batch-timer.js";
-import { prefetchRevisions } from "./gathered-reads.js";
+import { prefetchRevisions } from "./prefetch.js";
 import { endsBatch, portionOf, type ReplyBudget } from "./reply-budget.js";
 
 /**

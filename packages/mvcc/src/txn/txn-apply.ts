@@ -5,6 +5,7 @@ import {
   type RawResponse,
   type RawTxnResponse,
 } from "@kvorum/api";
+import { keysReadBy, prefetchKeys } from "../read/prefetch.js";
 import { rangeNow } from "../read/range.js";
 import { readableRevision, type StoreState } from "../store-state.js";
 import { holdAll } from "./txn-compare.js";
@@ -20,6 +21,7 @@ interface ChosenTxn {
 
 /** Chooses the branches of the whole tree by the state before any of its writes. */
 export function chooseBranches(state: StoreState, request: etcdserverpb.TxnRequest): ChosenTxn {
+  if (state.records.isCold) prefetchKeys(state, keysReadBy(state, request.compare, []));
   const succeeded = holdAll(state, request.compare);
   const requests = succeeded ? request.success : request.failure;
   const nested: ChosenTxn[] = [];
@@ -83,6 +85,9 @@ function applyBranch(
   transaction: WriteTransaction,
   lists: TxnLists,
 ): RawTxnResponse {
+  if (state.records.isCold && transaction.isAnswered) {
+    prefetchKeys(state, keysReadBy(state, [], requests));
+  }
   const responses: RawResponse[] = [];
   let nestedAt = 0;
   for (const { request } of requests) {

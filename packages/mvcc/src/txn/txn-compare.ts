@@ -4,7 +4,7 @@ import { emptyRevision } from "../key-index/found-revision.js";
 import type { KeyRange } from "../key-index/packed/key-tree.js";
 import { keyAfter } from "../key-index/tree-index.js";
 import { limits } from "../limits.js";
-import { prefetchRange } from "../read/gathered-reads.js";
+import { prefetchRange } from "../read/prefetch.js";
 import { findNewest } from "../read/read-latest.js";
 import { readAtOnce, type SteppedRead } from "../read/time-slices.js";
 import { KeyValueReader } from "../record/key-value.js";

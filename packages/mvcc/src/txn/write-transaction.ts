@@ -10,7 +10,7 @@ import { bytesToLatin1 } from "@kvorum/base";
 import { DeleteEvent } from "../history/delete-event.js";
 import { emptyRevision } from "../key-index/found-revision.js";
 import { limits } from "../limits.js";
-import { prefetchRevisions } from "../read/gathered-reads.js";
+import { prefetchRevisions } from "../read/prefetch.js";
 import {
   chargeBudget,
   fitsReplyBudget,

@@ -275,3 +275,21 @@ test("a probe counts in no metric, and is not repeated without a leader", () => 
   reads.expire();
   expect([outcomes, reads.slowRounds, reads.failedRounds]).toEqual([["failed"], 0, 0]);
 });
+
+test("many slow reads are served over several turns, each once and in order", () => {
+  const served: number[] = [];
+  for (let i = 0; i < 2_000; i++) {
+    const ready = () => {
+      clock.stall(1);
+      served.push(i);
+    };
+    reads.wait({ ready, failed: expect.fail as never });
+  }
+  reads.flush();
+  confirm(0, 5);
+  reads.applied(5);
+  reads.applied(6);
+  expect(served.length).toBeLessThan(50);
+  clock.advance(0);
+  expect(served).toEqual(Array.from({ length: 2_000 }, (_, i) => i));
+});

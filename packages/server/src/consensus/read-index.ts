@@ -27,6 +27,9 @@ interface Round {
 /** An unanswered round is retried after this time. Source: etcd readIndexRetryTime. */
 const RETRY_MS = 500;
 
+/** Confirmed reads are served for `ms` in one turn, and the clock is read after so many. */
+const SLICE = { ms: 20, readsPerCheck: 32 } as const;
+
 /**
  * Overlapping rounds start `perTrip` times per round trip, but at least `gapMsMin` apart. Each
  * slower answer widens the gap by at most the factor `growth`. Source: members on loopback make as
@@ -58,6 +61,8 @@ export class ReadIndexQueue {
   #gapMs: number = OVERLAP.gapMsMin;
   #gapTimer: Timer | undefined;
   #confirmed: Round[] = [];
+  /** Set while confirmed reads wait for the next turn: the index that has been applied. */
+  #resumeIndex: LogIndex | undefined;
   #stopped = false;
   /** Rounds that timed out, for the metrics. */
   failedRounds = 0;
@@ -126,15 +131,35 @@ export class ReadIndexQueue {
     if (readStates.length > 0 && this.#waiting.length > 0) this.#wake();
   }
 
-  /** Serves every confirmed read that `appliedIndex` has reached. */
+  /** Serves every confirmed read that `appliedIndex` has reached, in time slices. */
   applied(appliedIndex: LogIndex): void {
-    while (this.#confirmed.length > 0) {
+    if (this.#resumeIndex !== undefined) {
+      this.#resumeIndex = appliedIndex;
+      return;
+    }
+    let endMs: number | undefined;
+    for (let served = 0; this.#confirmed.length > 0; ) {
       const round = this.#confirmed[0]!;
       if (round.index! > appliedIndex) return;
       this.#confirmed.shift();
-      for (const reader of round.readers) reader.ready();
+      endMs ??= this.#clock.nowMs() + SLICE.ms;
+      for (let i = 0; i < round.readers.length; i++) {
+        if (++served % SLICE.readsPerCheck === 0 && this.#clock.nowMs() >= endMs) {
+          this.#confirmed.unshift({ ...round, readers: round.readers.slice(i) });
+          this.#resumeIndex = appliedIndex;
+          this.#clock.soon(this.#resume);
+          return;
+        }
+        round.readers[i]!.ready();
+      }
     }
   }
+
+  readonly #resume = (): void => {
+    const appliedIndex = this.#resumeIndex!;
+    this.#resumeIndex = undefined;
+    this.applied(appliedIndex);
+  };
 
   /** Retries an unanswered round, and fails the rounds that have timed out. */
   expire(): void {

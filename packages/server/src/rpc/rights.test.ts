@@ -73,7 +73,7 @@ describe("a range", () => {
         return new Promise(() => {});
       },
     };
-    const store = { range: whileReading, rangeChunks: whileReading };
+    const store = { gatherRange: () => false, range: whileReading, rangeChunks: whileReading };
     const service = new KvService({
       opened: { auth: opened.auth, store },
       identities,

@@ -233,6 +233,10 @@ class KeyRead implements ReadOwner, GatheredRead {
     this.end = keyEnd;
   }
 
+  get cancelled(): boolean {
+    return this.#call.cancelled;
+  }
+
   ready(): void {
     if (!this.#options.opened.store.gather(this)) this.fetched();
   }
@@ -242,13 +246,25 @@ class KeyRead implements ReadOwner, GatheredRead {
     const { identities } = this.#options;
     try {
       if (!identities.areNeeded) this.#answer();
-      else identities.identify(this.#call, (who = NOBODY) => this.#answerPermitted(who));
+      else this.#answerIdentified(identities.of(this.#call));
     } catch (error) {
       failRead(this.#call, error);
     }
   }
 
-  #answerPermitted(who: AuthInfo): void {
+  #answerIdentified(found: AuthInfo | undefined | Promise<AuthInfo | undefined>): void {
+    if (!(found instanceof Promise)) {
+      this.#answerPermitted(found);
+      return;
+    }
+    // All reads that waited for one login go on at once, so they need time slices again.
+    const { readQueue } = this.#options;
+    found
+      .then((who) => queueRead(this.#call, readQueue, () => this.#answerPermitted(who)))
+      .catch((error: unknown) => failRead(this.#call, error));
+  }
+
+  #answerPermitted(who: AuthInfo = NOBODY): void {
     const { auth } = this.#options.opened;
     const key = this.bytes.subarray(this.start, this.end);
     refuse(auth.accessRefusal(who, "read", { key, rangeEnd: NO_BYTES }) ?? auth.staleRefusal(who));
@@ -269,7 +285,7 @@ class KeyRead implements ReadOwner, GatheredRead {
 
   #answerAsRange(): void {
     const request = decodeRangeRequest(this.bytes);
-    new StoreRead(this.#call, { query: RANGE, request }, this.#options).ready();
+    new StoreRead(this.#call, { query: RANGE, request }, this.#options).fetched();
   }
 
   /** A separate method, or `#answer` would allocate the closure's context on every call. */

@@ -12,7 +12,11 @@ test("only the first reads under way share their turns, so that places stay free
     return new Promise(() => {});
   };
   for (let i = 0; i < 10; i++) {
-    new StoreRead({ peer: {} } as never, { query: { read } } as never, options as never).ready();
+    new StoreRead(
+      { peer: {} } as never,
+      { query: { read, gather: () => false } } as never,
+      options as never,
+    ).ready();
   }
   expect(shares).toEqual([...Array(8).fill(true), false, false]);
 });

@@ -59,6 +59,10 @@ export class StoreRead<Request> implements ReadOwner, RangeReader {
   }
 
   ready(): void {
+    if (!this.#query.gather(this.#options.opened.store, this, this.#request)) this.fetched();
+  }
+
+  fetched(): void {
     if (this.#call.cancelled) return;
     try {
       queueRead(this.#call, this.#options.readQueue, (isTrial) => this.#begin(isTrial));
@@ -110,6 +114,8 @@ export class StoreRead<Request> implements ReadOwner, RangeReader {
 
 /** What differs between a range and a read-only transaction. */
 interface Query<Request> {
+  /** @returns whether the read waits for its records to be prefetched */
+  gather(store: OpenedStore["store"], read: StoreRead<Request>, request: Request): boolean;
   read(
     store: OpenedStore["store"],
     request: Request,
@@ -124,11 +130,13 @@ interface Query<Request> {
 }
 
 export const RANGE: Query<etcdserverpb.RangeRequest> = {
+  gather: (store, read, request) => store.gatherRange(read, request),
   read: (store, request, reader) => store.range(request, reader),
   refusal: (refusals, who, request) => refusals.range(who, request),
 };
 
 export const TXN: Query<etcdserverpb.TxnRequest> = {
+  gather: (store, read, request) => store.gatherTxn(read, request),
   read: (store, request, reader) => store.readTxn(request, reader),
   refusal: (refusals, who, request) => refusals.txn(who, request),
 };
