@@ -2,7 +2,6 @@ import type { RawRangeResponse } from "@kvorum/api";
 import { BUCKETS, createMemoryEngine, MemoryDisk } from "@kvorum/backends";
 import {
   bigintToBytes,
-  type Clock,
   type CrashMode,
   createPrng,
   MemoryFileSystem,
@@ -18,6 +17,7 @@ import { Store } from "../../store.js";
 import { FakeLeases, putPosition } from "../../testing/open-store.js";
 import { RandomRequests } from "../../testing/random-requests.js";
 import { plain, rangeOf } from "../../testing/requests.js";
+import { copyOf, mortal, settled } from "../../testing/simulated-process.js";
 import { ArrivingIndex } from "./arriving-index.js";
 import { removeIfPresent, TOMBSTONES_ENDING } from "./checkpoint-location.js";
 import { limits } from "./limits.js";
@@ -230,17 +230,8 @@ class Run {
     return { currentRevision, compactRevision, keys, seen, stored, sizes, leases: leases.keys };
   }
 
-  async #settled<Value>(promise: Promise<Value>): Promise<Value> {
-    let isSettled = false;
-    const settle = () => {
-      isSettled = true;
-    };
-    promise.then(settle, settle);
-    for (let ms = 0; !isSettled; ms++) {
-      if (ms > 10_000) throw new Error("nothing happened for ten simulated seconds");
-      await this.#clock.run(1);
-    }
-    return promise;
+  #settled<Value>(promise: Promise<Value>): Promise<Value> {
+    return settled(this.#clock, promise);
   }
 }
 
@@ -249,33 +240,4 @@ async function scanChecked({ buffered }: Pick<Life, "buffered">): Promise<void> 
   const view = await checkedView(buffered.sizes, () => buffered.view());
   for await (const _ of view.scan("key"));
   await view.close();
-}
-
-function mortal(world: Clock, process: { readonly isOver: boolean }): Clock {
-  const alive = (callback: () => void) => () => {
-    if (!process.isOver) callback();
-  };
-  return {
-    wallMs: () => world.wallMs(),
-    nowMs: () => world.nowMs(),
-    after: (delayMs, callback) => world.after(delayMs, alive(callback)),
-    every: (periodMs, callback) => world.every(periodMs, alive(callback)),
-    soon: (callback) => world.soon(alive(callback)),
-  };
-}
-
-async function copyOf(disk: MemoryDisk): Promise<MemoryDisk> {
-  const copy = new MemoryDisk();
-  const from = await createMemoryEngine({ disk }).open({ directory: "/db" });
-  const into = await createMemoryEngine({ disk: copy }).open({ directory: "/db" });
-  const view = await from.view();
-  for (const bucket of BUCKETS) {
-    for await (const { keys, values } of view.scan(bucket)) {
-      await into.commit(keys.map((key, i) => ({ bucket, key, value: values[i]! })));
-    }
-  }
-  await view.close();
-  await from.close();
-  await into.close();
-  return copy;
 }
