@@ -7,6 +7,7 @@ import { ChunkMemory } from "@kvorum/backends/boltfile";
 import { endMark, writePieces } from "@kvorum/backends/filestream";
 import { createPrng, MemoryFileSystem } from "@kvorum/base";
 import { nodeFileSystem as fs, nodeClock } from "@kvorum/base/node";
+import { encodeRevisionKey, verifiedView } from "@kvorum/mvcc";
 import { afterEach, beforeEach, describe, expect, onTestFinished, test, vi } from "vitest";
 import { recordingLogger } from "../observe/testing/recording-logger.js";
 import { type DataDir, openDataDir } from "../storage/data-dir.js";
@@ -85,7 +86,11 @@ async function change(seed: number): Promise<void> {
 
 function hold(): Promise<HeldStore> {
   const { backend, engineDirectory } = leader;
-  return holdStore({ fs, engineDirectory, takeView: () => backend.view() });
+  return holdStore({
+    fs,
+    engineDirectory,
+    takeView: async () => verifiedView(await backend.view()),
+  });
 }
 
 /** @param bytesMax it breaks off behind so many */
@@ -166,6 +171,24 @@ describe("a leader's files", () => {
     const damage = { code: "CORRUPT", message: expect.stringContaining(leader.engineDirectory!) };
     await expect(transfer(held)).rejects.toMatchObject(damage);
     expect(await leftovers()).toEqual([]);
+  });
+
+  const loseRecord = (main: number) =>
+    leader.backend.commit([{ bucket: "key", key: encodeRevisionKey(main, 0), value: undefined }]);
+
+  test("are not sent when they differ from their digest", async () => {
+    await loseRecord(2);
+    await expect(transfer(await hold())).rejects.toThrow('lost a write to bucket "key"');
+    expect(await leftovers()).toEqual([]);
+  });
+
+  test("bring their digest along, which shows the follower a loss behind the checkpoint", async () => {
+    await leader.store.beforeStop();
+    for (const key of ["lost", "kept"]) leader.store.put({ ...PUT, key: Buffer.from(key) });
+    await leader.buffered.flush();
+    await loseRecord(leader.store.currentRevision - 1);
+    await transfer(await hold());
+    await expect(follower()).rejects.toThrow('lost a write to bucket "key"');
   });
 
   test("leave nothing when they break off", async () => {

@@ -13,6 +13,7 @@ import { encodeRevisionKey, revisionKeyMain } from "../../record/revision-key.js
 import { openStore } from "../../testing/open-store.js";
 import { putOf } from "../../testing/requests.js";
 import { FINISHED_COMPACT_KEY } from "../restore.js";
+import { scrubStore } from "../scrub-store.js";
 
 const PATH = "/checkpoint-db";
 let fs: MemoryFileSystem;
@@ -42,7 +43,7 @@ const lose = (main: number): Op => ({
   value: undefined,
 });
 
-async function expectLossAfterStart(): Promise<void> {
+async function expectLossAfterStart(what = "has lost 1 of the records"): Promise<void> {
   const told: string[] = [];
   const checkpoints = {
     fs,
@@ -50,7 +51,7 @@ async function expectLossAfterStart(): Promise<void> {
     onCorruption: (error: unknown) => told.push(String(error)),
   };
   const opened = await openStore({ disk, store: { checkpoints } });
-  await expect.poll(() => told).toEqual([expect.stringContaining("has lost 1 of the records")]);
+  await expect.poll(() => told).toEqual([expect.stringContaining(what)]);
   await opened.close();
 }
 
@@ -76,6 +77,44 @@ test("also below a compaction that the start resumes", async () => {
   await opened.close();
   await commit(lose(7));
   await expectLossAfterStart();
+});
+
+test("a record of another size is found in the background", async () => {
+  await commit({ ...lose(7), value: Buffer.from("another") });
+  await expectLossAfterStart("revision 7.0 has 24 bytes instead of");
+});
+
+test("a forgotten deletion behind the checkpoint fails the start", async () => {
+  const opened = await openStore({ disk, store: { checkpoints: { fs, path: PATH } } });
+  for (const value of ["1", "2"]) opened.store.put(putOf("later", value));
+  const record = opened.buffered.get("key", lose(42).key)!;
+  await opened.store.compact(43).done;
+  await opened.close();
+  await commit({ ...lose(42), value: record });
+  const opening = openStore({ disk, store: { checkpoints: { fs, path: PATH } } });
+  await expect(opening).rejects.toThrow('lost a write to bucket "key"');
+});
+
+test("a start amid a compaction's deletions uses the checkpoint, and counts what is left", async () => {
+  const lines: unknown[] = [];
+  const checkpoints = { fs, path: PATH, onCorruption: (error: unknown) => lines.push(error) };
+  const log = (_: string, fields: unknown) => void lines.push(fields);
+  const store = { checkpoints, compactionBatchLimit: 3, compactionSleepMs: 100 };
+  const opened = await openStore({ disk, store, buffer: { commitOpsMax: 1 } });
+  const closing = new Promise((resolve) =>
+    opened.buffered.onCommitted(({ deletions }) => deletions > 0 && resolve(opened.close())),
+  );
+  opened.store.compact(41).done.catch(() => {});
+  await closing;
+  expect(opened.buffered.sizes.heldCount).toBeGreaterThan(20);
+  const again = await openStore({ disk, store: { checkpoints, log } });
+  expect(again.buffered.sizes.heldCount).toBe(opened.buffered.sizes.heldCount);
+  await again.store.startCheckEnded();
+  await again.store.compactionsDone();
+  await scrubStore(again.buffered);
+  expect(lines[0]).toHaveProperty("checkpoint-rev");
+  expect(lines.filter((line) => line instanceof Error)).toEqual([]);
+  await again.close();
 });
 
 test("a loss among the keys that a start samples fails it, and the checkpoint stays", async () => {

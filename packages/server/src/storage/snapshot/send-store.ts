@@ -1,5 +1,6 @@
+import { BUCKETS } from "@kvorum/backends";
 import { type BoltStream, ChunkMemory, readFully } from "@kvorum/backends/boltfile";
-import { endMark, type SentFile, writePieces } from "@kvorum/backends/filestream";
+import { endMark, type SentFile, waitMark, writePieces } from "@kvorum/backends/filestream";
 import { type ByteSource, type Coding, recordStream } from "@kvorum/backends/recordstream";
 import type { Clock } from "@kvorum/base";
 import type { HeldStore } from "./hold-store.js";
@@ -41,6 +42,7 @@ export function sendStore(held: HeldStore, options: SendStoreOptions): BoltStrea
 function fileStream({ view, checkpoint }: HeldStore): Omit<BoltStream, "totalBytes"> {
   const memory = new ChunkMemory();
   async function* chunks(): AsyncGenerator<Buffer, void, undefined> {
+    yield* scanAhead({ view, checkpoint });
     yield* view.files!(memory);
     const files: SentFile[] = [];
     for (const [name, { file, sizeBytes }] of checkpoint) {
@@ -56,4 +58,22 @@ function fileStream({ view, checkpoint }: HeldStore): Omit<BoltStream, "totalByt
     yield endMark();
   }
   return { chunks: chunks(), memory };
+}
+
+/**
+ * Files are not unpacked, so a scan lets the view compare them with its digest. It skips the
+ * revisions of a store with a checkpoint, which would take several times as long as the transfer.
+ * The digest is in the files, so the receiver compares those as a start does.
+ */
+async function* scanAhead({
+  view,
+  checkpoint,
+}: Omit<HeldStore, "close">): AsyncGenerator<Buffer, void, undefined> {
+  for (const bucket of BUCKETS) {
+    if (bucket === "key" && checkpoint.size > 0) continue;
+    for await (const batch of view.scan(bucket)) {
+      batch.packed?.recycle?.();
+      yield waitMark();
+    }
+  }
 }
