@@ -16,7 +16,7 @@ import { removeScratch, scratchDirectory } from "../support/scratch.js";
 import { testUnless } from "../support/skip.js";
 import { buildPreviousRelease, PREVIOUS, whyNoHistory } from "./previous-release.js";
 
-/** A rolling upgrade from the previous release and a rolling downgrade, as the manual has them. */
+/** A rolling upgrade from the previous release and a downgrade, as the manual has them. */
 
 const CURRENT = fileURLToPath(new URL("../../packages/server/bin/kvorum.js", import.meta.url));
 const ENGINES = ["lmdb", "leveldb", "sqlite"];
@@ -145,7 +145,7 @@ async function restoredByPrevious(bin: string, url: string, revision: number) {
 }
 
 testUnless(whyNoHistory())(
-  "three engines go to this build and back, under writes and with a backup running",
+  "three engines go to this build, back and forth again, under writes and with a backup running",
   async () => {
     const bin = await buildPreviousRelease();
     const previous = join(bin, "kvorum.cjs");
@@ -179,6 +179,8 @@ testUnless(whyNoHistory())(
       member.launch();
       await member.serving();
       await writers.untilMore(10);
+      // A member would repair itself after a false alarm, and pass all other checks.
+      expect(member.log).not.toContain("has lost");
     };
     /** A leader that has just sent a snapshot keeps its log for a while, so this may take a few. */
     const restartBySnapshot = async (member: ClusterMember) => {
@@ -204,6 +206,11 @@ testUnless(whyNoHistory())(
       // A leader of another release takes a new base.
       await expect.poll(() => releaseOfBase(url), { timeout: WITHIN_MS }).not.toBe(release);
     }
+
+    // The previous release has committed to stores that had a digest.
+    command = CURRENT;
+    for (const member of cluster.members) await writers.during(() => restart(member));
+    await check();
 
     await cluster.stopProcesses("SIGKILL");
     expect(await backupJson("verify", url)).toMatchObject({ problems: [] });

@@ -5,7 +5,7 @@ import { fileURLToPath } from "node:url";
 import { promisify } from "node:util";
 
 /** The release that users upgrade from. After a release, this becomes its commit and version. */
-export const PREVIOUS = { commit: "06e454009130c57a93ffed3504a03c398731e97d", version: "0.1.0" };
+export const PREVIOUS = { commit: "d7d3420081fcb99fc4e216f69db7421e4c800bf0", version: "0.2.0" };
 
 const root = fileURLToPath(new URL("../..", import.meta.url));
 const folder = join(root, ".kvorum", `release-${PREVIOUS.commit.slice(0, 7)}`);
