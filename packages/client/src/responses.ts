@@ -54,8 +54,8 @@ export type RoleGetResponse = Response<etcdserverpb.AuthRoleGetResponse>;
 export type RoleListResponse = Response<etcdserverpb.AuthRoleListResponse>;
 
 /**
- * Types a received message: its bytes are Buffers already, because grpc-js hands over Buffers and
- * the decoder slices them, and every server sends a header.
+ * Types a received message: its bytes are Buffers already, as `method` decodes them, and every server
+ * sends a header.
  */
 export function received<T extends { header: unknown }>(message: T): Response<T> {
   message.header ??= { clusterId: 0n, memberId: 0n, revision: 0, raftTerm: 0 };

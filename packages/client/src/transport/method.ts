@@ -25,8 +25,25 @@ export function method<Request, Response>(
   return {
     path: `/${service.fullName}/${definition.name}`,
     serialize: (request) => asBuffer(encodeMessage(requestType, request)),
-    deserialize: (bytes) => decodeMessage(responseType, bytes),
+    deserialize: (bytes) => withBuffers(decodeMessage(responseType, bytes)),
   };
+}
+
+/** The decoder slices the received Buffer, but makes a plain Uint8Array for an absent field. */
+function withBuffers<Message>(message: Message): Message {
+  const fields = message as Record<string, unknown>;
+  for (const name in fields) {
+    const value = fields[name];
+    if (isDone(value)) continue;
+    if (value instanceof Uint8Array) fields[name] = Buffer.from(value);
+    else if (!Array.isArray(value)) withBuffers(value);
+    else for (const each of value) if (!isDone(each)) withBuffers(each);
+  }
+  return message;
+}
+
+function isDone(value: unknown): boolean {
+  return typeof value !== "object" || value instanceof Buffer;
 }
 
 /** Checks that a request can be encoded. On a shared stream, grpc-js would end the whole stream. */
