@@ -4,9 +4,10 @@ import type { Metrics } from "../observe/metrics.js";
 import type { OutcomeHistograms } from "../observe/server-histograms.js";
 import type { AppliedResponse } from "./applied-response.js";
 
-/** Receives the durations of slow applies. */
+/** Receives the entries that were slow to apply. */
 export interface SlowApplies {
-  slowApply(tookMs: number): void;
+  /** @param response undefined: the entry was refused */
+  slowApply(proposal: DecodedProposal, response: AppliedResponse | undefined, tookMs: number): void;
 }
 
 /** Records the metrics of applied entries: their durations, and the TTLs of granted leases. */
@@ -39,7 +40,7 @@ export class ApplyMetrics {
     if (response?.kind === "leaseGrant") this.#metrics.histograms.leaseTtl.observe(response.ttl);
     if (tookMs <= this.#slowMs) return;
     this.#slow++;
-    this.#log.slowApply(tookMs);
+    this.#log.slowApply(proposal, response, tookMs);
   }
 
   #outcomesOf(proposal: DecodedProposal): OutcomeHistograms {

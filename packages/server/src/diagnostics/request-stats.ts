@@ -1,4 +1,5 @@
 import {
+  type DecodedProposal,
   decodeDeleteRangeRequest,
   decodePutRequest,
   decodeRangeRequest,
@@ -27,14 +28,11 @@ const CONTENT_CHARACTERS_MAX = 4_096;
  * @param succeeded which branch a transaction took; undefined if it failed
  */
 export function requestStats(method: string, request: Buffer, succeeded?: boolean): RequestStats {
-  const stats = (count: number, content: string, sizeBytes = request.length) => {
-    const isLong = content.length > CONTENT_CHARACTERS_MAX;
-    return {
-      count,
-      sizeBytes,
-      content: isLong ? `${content.slice(0, CONTENT_CHARACTERS_MAX)}...` : content,
-    };
-  };
+  const stats = (count: number, content: string, sizeBytes = request.length) => ({
+    count,
+    sizeBytes,
+    content: cut(content),
+  });
   try {
     if (method === "KV/Range") return stats(0, rangeText(decodeRangeRequest(request)));
     if (method === "KV/Put") return stats(1, putText(decodePutRequest(request)));
@@ -52,6 +50,35 @@ export function requestStats(method: string, request: Buffer, succeeded?: boolea
     if (error instanceof WireError) return NO_STATS;
     throw error;
   }
+}
+
+/**
+ * Describes an entry's request for the log, without values, passwords and tokens. Source:
+ * InternalRaftStringer in etcd's raft_internal_stringer.go.
+ */
+export function proposalText({ put, deleteRange, txn, other }: DecodedProposal): string {
+  if (put) return cut(`put:<${putText(put)}>`);
+  if (deleteRange) return cut(`delete_range:<${deleteText(deleteRange)}>`);
+  if (txn) return cut(`txn:<${txnText(txn)}>`);
+  const { header: _header, ID: _id, leaseGrant, leaseRevoke, compaction, ...rest } = other ?? {};
+  const id = ({ ID }: { ID: bigint }) =>
+    `id:${BigInt.asUintN(64, ID).toString(16).padStart(16, "0")}`;
+  if (leaseGrant) return `lease_grant:<ttl:${leaseGrant.TTL}-second ${id(leaseGrant)}>`;
+  if (leaseRevoke) return `lease_revoke:<${id(leaseRevoke)}>`;
+  if (compaction) return `compaction:<${fieldsText({ ...compaction })}>`;
+  // Any other request may hold a secret, so it is only named.
+  const [name = "unknown"] = Object.entries(rest).find(([, request]) => request) ?? [];
+  return `${snakeCase(name)}:<>`;
+}
+
+function cut(text: string): string {
+  return text.length > CONTENT_CHARACTERS_MAX
+    ? `${text.slice(0, CONTENT_CHARACTERS_MAX)}...`
+    : text;
+}
+
+function snakeCase(name: string): string {
+  return name.replace(/[A-Z]/g, (upper) => `_${upper.toLowerCase()}`);
 }
 
 function rangeText(range: etcdserverpb.RangeRequest): string {
@@ -121,7 +148,7 @@ function fieldsText(fields: Readonly<Record<string, Field>>): string {
     .map(([name, value]) => {
       const text =
         value instanceof Uint8Array ? goQuote(value.subarray(0, CONTENT_CHARACTERS_MAX)) : value;
-      return `${name.replace(/[A-Z]/g, (upper) => `_${upper.toLowerCase()}`)}:${text}`;
+      return `${snakeCase(name)}:${text}`;
     })
     .join(" ");
 }

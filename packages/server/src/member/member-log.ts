@@ -1,6 +1,9 @@
+import type { DecodedProposal } from "@kvorum/api";
 import { type ClusterId, goDuration, hexId, type LogIndex, type MemberId } from "@kvorum/base";
+import type { AppliedResponse } from "../apply/applied-response.js";
 import type { MemberParts } from "../boot/open-member.js";
 import { etcdVersion, majorMinor } from "../config/version.js";
+import { proposalText } from "../diagnostics/request-stats.js";
 import type { MemberOptions } from "../member-options.js";
 
 /** The progress of a member that is waiting to serve. */
@@ -69,10 +72,20 @@ export class MemberLog {
     }
   }
 
-  slowApply(tookMs: number): void {
-    this.#options.logger.warn("apply request took too long", {
+  slowApply(
+    proposal: DecodedProposal,
+    response: AppliedResponse | undefined,
+    tookMs: number,
+  ): void {
+    const { logger } = this.#options;
+    const message = "apply request took too long";
+    if (logger.drops?.("warn", message)) return;
+    logger.warn(message, {
       took: `${tookMs.toFixed(3)}ms`,
       "expected-duration": `${this.#options.slowApplyMs}ms`,
+      request: proposalText(proposal),
+      // A short request that takes long has usually deleted many keys.
+      ...(response && "deleted" in response && { response: `deleted:${response.deleted}` }),
     });
   }
 
