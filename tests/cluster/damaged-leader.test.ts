@@ -5,7 +5,7 @@ import { eventually, kvorumOn, TestCluster } from "../support/cluster.js";
 import { kv, put, range } from "../support/rpc.js";
 import { sampleOf } from "../support/sample.js";
 
-/** A leader whose files are damaged while it runs, and a follower that needs a snapshot. */
+/** A leader whose files are damaged while it runs, in a record that no request needs. */
 
 const PUTS = 60;
 const MARK = "the value that is damaged";
@@ -30,7 +30,8 @@ test.each(sampleOf(["lmdb", "sqlite"]))(
   async (engine) => {
     const cluster = await TestCluster.start({
       programs: Array(3).fill(kvorumOn(engine)),
-      args: ["--snapshot-count", "20", "--snapshot-catchup-entries", "1"],
+      // With repairs, the leader would soon exit.
+      args: ["--snapshot-count=20", "--snapshot-catchup-entries=1", "--auto-repair=false"],
     });
     try {
       const follower = await cluster.follower();
@@ -49,6 +50,7 @@ test.each(sampleOf(["lmdb", "sqlite"]))(
       });
       expect(Buffer.from(value).toString()).toBe(MARK);
       expect(leader.log).toContain("this leader can't read its store");
+      expect(await readdir(join(leader.spec.dataDir, "member"))).toContain("corruption");
       expect(await cluster.leader()).not.toBe(leader);
       expect(cluster.running()).toHaveLength(3);
     } finally {
@@ -57,3 +59,25 @@ test.each(sampleOf(["lmdb", "sqlite"]))(
   },
   120_000,
 );
+
+test("a leader whose scrub finds corruption hands over, exits, and is repaired", async () => {
+  const programs = Array(3).fill(kvorumOn("lmdb"));
+  const cluster = await TestCluster.start({ programs, args: ["--scrub-interval=2s"] });
+  try {
+    const leader = await cluster.leader();
+    const page = async (path: string) => (await fetch(leader.clientUrl + path)).text();
+    await leader.rpc.call(kv.put, put({ key: Buffer.from("k"), value: Buffer.from(MARK) }));
+    const hash = await cluster.equalHash();
+    expect(await damageMark(leader.spec.dataDir)).toBeGreaterThan(0);
+    expect(await leader.exited).toBe(1);
+    expect(leader.log).toMatch(/serving on.*exiting, so that the next start repairs the store/s);
+    expect(await cluster.leader()).not.toBe(leader);
+    leader.launch();
+    await leader.serving();
+    expect(await cluster.equalHash()).toBe(hash);
+    expect(await page("/readyz?verbose")).toMatch(/store repaired at .*wrong checksum/);
+    expect(await page("/metrics")).toContain("\nkvorum_store_corrupt 0\n");
+  } finally {
+    await cluster.stop();
+  }
+}, 240_000);
