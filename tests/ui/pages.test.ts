@@ -211,6 +211,21 @@ describe.each([
     await page.getByRole("row", { name: "10 min /locks/<b>mine</b>" }).waitFor();
   });
 
+  inBrowser("shows a member with an untrusted certificate as unknown, not as down", async () => {
+    const problem = "the server's certificate is not trusted (self-signed certificate): add its CA";
+    const other = await browser.newPage();
+    await other.route("**/api/members", async (route) => {
+      const answer = await (await route.fetch()).json();
+      const member = { ...answer.members[0], isLeader: false, isHealthy: false, status: null };
+      await route.fulfill({ json: { ...answer, members: [{ ...member, problem }] } });
+    });
+    await cluster.open(other, "/cluster");
+    await other.getByText(`Health unknown ${problem}`).waitFor();
+    expect(await other.getByText("Away").count()).toBe(0);
+    await other.unrouteAll({ behavior: "ignoreErrors" });
+    await other.close();
+  });
+
   inBrowser("shows sizes and traffic, or says that the cluster has none", async () => {
     await put(cluster, "/big/blob", "x".repeat(50_000));
     await cluster.open(page, "/usage");

@@ -111,5 +111,10 @@ function clientOptions(config: TlsConfig, logger: Logger): ClientOptions {
   };
   const onWarning = (error: string) =>
     logger.warn("problem with a connection to another member", { error });
-  return { endpoints: [], tls, onWarning };
+  // A first --trusted-ca-file would also make this member demand certificates of its clients.
+  const caAdvice =
+    ca === undefined
+      ? "add its CA to the system's trust store or NODE_EXTRA_CA_CERTS, and restart the console's member"
+      : "add its CA to --trusted-ca-file of the console's member";
+  return { endpoints: [], tls, onWarning, caAdvice };
 }

@@ -121,9 +121,14 @@ const BY_CODE: Readonly<Record<number, Advice>> = {
   },
 };
 
+export const UNTRUSTED_CERTIFICATE = /certificate is not trusted \(.*?\): (.*?)\.?$/;
+
 /** An unknown error is shown with its own message, minus the "etcdserver: " prefix. */
 export function adviceFor({ code, message }: CallError): Advice {
   for (const [pattern, advice] of BY_TEXT) if (pattern.test(message)) return advice;
+  const remedy = UNTRUSTED_CERTIFICATE.exec(message)?.[1];
+  if (remedy)
+    return { what: "The member's certificate is not trusted.", remedy: `To connect, ${remedy}.` };
   const plain = message.replace(/^etcdserver: /, "");
   const sentence = `${plain.slice(0, 1).toUpperCase()}${plain.slice(1)}.`;
   return BY_CODE[code] ?? { what: sentence, remedy: "Correct the request, then try again." };

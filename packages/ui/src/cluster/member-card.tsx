@@ -1,3 +1,4 @@
+import { UNTRUSTED_CERTIFICATE } from "../api/advice.js";
 import type { AlarmAnswer, DefragmentAnswer, MemberAnswer, MemberStatus } from "../host-api.js";
 import { ConfirmButton } from "../parts/confirm-button.js";
 import { Failure } from "../parts/failure.js";
@@ -102,8 +103,8 @@ function StatusFacts(props: { readonly status: MemberStatus; readonly committedI
       )}
       <Fact name="Revision" text={integerText(status.revision)} />
       <Fact
-        name="Applied"
-        text={`${integerText(status.appliedIndex)}${behind === 0 ? "" : `, ${integerText(behind)} behind`}`}
+        name="Raft index"
+        text={`${integerText(status.appliedIndex)} applied${behind === 0 ? "" : `, ${integerText(behind)} behind`}`}
       />
       {status.isDefragmenting === true ? (
         <Defragmentation progress={status.defragmentation} />
@@ -139,6 +140,7 @@ function Fact({ name, text }: { readonly name: string; readonly text: string }) 
 function healthOf(member: MemberAnswer, alarms: readonly AlarmAnswer[]) {
   const { id, isHealthy, status, integrity } = member;
   if (integrity?.repairing) return { level: "limited", text: "Repairing its store" };
+  if (isUntrusted(member)) return { level: "limited", text: "Health unknown" };
   if (status === null) return { level: "bad", text: "Does not answer: see whether it runs." };
   if (!isHealthy) return { level: "bad", text: "Not healthy" };
   if (integrity?.corruption) return { level: "bad", text: "Corrupt, serving on" };
@@ -150,8 +152,14 @@ function healthOf(member: MemberAnswer, alarms: readonly AlarmAnswer[]) {
   return { level: "good", text: "Healthy" };
 }
 
-function roleOf({ isLeader, isLearner, status }: MemberAnswer): string {
+/** The member answers, but the console's host won't talk to it. */
+function isUntrusted({ status, problem }: MemberAnswer): boolean {
+  return status === null && UNTRUSTED_CERTIFICATE.test(problem ?? "");
+}
+
+function roleOf(member: MemberAnswer): string {
+  const { isLeader, isLearner, status } = member;
   if (isLeader) return "Leader";
   if (isLearner) return "Learner";
-  return status === null ? "Away" : "Follower";
+  return status === null && !isUntrusted(member) ? "Away" : "Follower";
 }
