@@ -1,4 +1,5 @@
 import { type Bytes, textOf } from "../api/bytes.js";
+import { KUBERNETES_OBJECT } from "./kubernetes-schema.js";
 import { type ProtobufField, protobufFields } from "./protobuf-fields.js";
 import { protobufOutline } from "./protobuf-outline.js";
 
@@ -10,7 +11,7 @@ export interface KubernetesObject {
   readonly namespace: string;
   readonly name: string;
   readonly labels: Readonly<Record<string, string>>;
-  /** The rest of an object that is encoded: fields by their numbers. Undefined for one in JSON. */
+  /** All fields of an object in protobuf, as lines of text. Undefined for one in JSON. */
   readonly outline: string | undefined;
 }
 
@@ -49,7 +50,7 @@ function objectOfProtobuf(bytes: Bytes): KubernetesObject | undefined {
     namespace: textAt(meta, 3),
     name: textAt(meta, 1),
     labels: Object.fromEntries(labels),
-    outline: protobufOutline(raw) ?? "",
+    outline: protobufOutline(raw, KUBERNETES_OBJECT) ?? "",
   };
 }
 

@@ -87,7 +87,9 @@ function ObjectView({ object, forms }: { object: KubernetesObject; forms: ValueF
         <JsonText forms={forms} />
       ) : (
         <>
-          <p class="quiet">The fields by their numbers in {object.kind}'s protobuf schema:</p>
+          <p class="quiet">
+            Fields outside the metadata go by their numbers in {object.kind}'s protobuf schema.
+          </p>
           <LongText text={object.outline} />
         </>
       )}
