@@ -74,12 +74,13 @@ function optionsOf(
     width: element.clientWidth,
     height: HEIGHT,
     legend: { show: false },
-    padding: [8, 8, 0, 0],
+    // A time label is centered on its mark, which may be at the right edge.
+    padding: [8, 28, 0, 0],
     cursor: { show: false },
     series: [{}, ...series],
     scales: { y: { range: (_plot, _min, max) => [0, max > 0 ? max * 1.1 : 1] } },
     axes: [
-      { ...axis, size: 22, space: 70, values: (_plot, times) => clockTexts(times) },
+      { ...axis, size: 26, gap: 9, space: 70, values: (_plot, times) => clockTexts(times) },
       { ...axis, size: 62, space: 34, values: (_plot, values) => values.map(textOf) },
     ],
   };

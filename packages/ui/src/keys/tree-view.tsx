@@ -159,8 +159,7 @@ function RowContent({ row }: { readonly row: Row }) {
             {row.label}
           </span>
           <span class="count">
-            {integerText(row.count ?? 0)}
-            <span class="unseen"> {row.count === 1 ? "key" : "keys"}</span>
+            {integerText(row.count ?? 0)} {row.count === 1 ? "key" : "keys"}
           </span>
         </>
       );

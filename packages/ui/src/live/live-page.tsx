@@ -44,7 +44,9 @@ export function LivePage() {
           Paused. Show {integerText(live.waiting.value)} new lines
         </button>
       )}
-      {lines.some((line) => "key" in line) ? null : (
+      {lines.some((line) => "key" in line) ? (
+        <FeedHeadings />
+      ) : (
         <p class="empty">
           {live.filter.value === ""
             ? "Changes appear here as soon as somebody makes one."
@@ -107,6 +109,18 @@ function LiveBar({ live }: { readonly live: LiveState }) {
   );
 }
 
+function FeedHeadings() {
+  return (
+    <div class="feed-headings">
+      <span class="time">Time</span>
+      <span class="change">Change</span>
+      <span class="feed-key">Key</span>
+      <span class="feed-value">Value</span>
+      <span class="feed-revision">Revision</span>
+    </div>
+  );
+}
+
 function FeedRow({ line, times }: { readonly line: NumberedLine; readonly times: RevisionTimes }) {
   const { clock } = useShell();
   const recordedMs = "key" in line ? times.byRevision.value.get(line.revision) : undefined;
@@ -139,7 +153,7 @@ function ChangeRow({ line, time }: { line: ChangeLine; time: preact.ComponentChi
         <span class={`change ${line.kind}`}>{line.kind}</span>
         <span class="feed-key">{keyText(line.key)}</span>
         <span class="feed-value">{line.kind === "deleted" ? "" : previewOf(line.value)}</span>
-        <span class="quiet">{integerText(line.revision)}</span>
+        <span class="feed-revision">{integerText(line.revision)}</span>
       </summary>
       {isOpen.value ? (
         <div class="feed-detail">
