@@ -41,6 +41,7 @@ export function pathWithin({
  *                       unchecked      a start skipped records that are not checked yet; optional
  *                       last-scrub     when the store last passed a scrub; optional
  *                       revision-times  when each revision was written; optional
+ *                       backup-state   what the member has seen of its backup; optional
  *                       repairs.json   the last repairs of the store; optional
  *                       corrupt-TIME/  the store before the last repair; optional
  *                       wal/           the WAL and its lock, unless --wal-dir is given
