@@ -95,6 +95,16 @@ test("an error that a scrub can't confirm is dropped, even if scrubs are off", a
   expect(host.count("finished scrub")).toBe(1);
 });
 
+test("a defragmentation that meets corruption notes it", async () => {
+  const host = new Host();
+  await host.fill();
+  const error = new BackendError("CORRUPT", "a bad page");
+  vi.spyOn(host.member.store.backend, "defragment").mockRejectedValue(error);
+  await expect(host.member.maintenance.defragment()).rejects.toBe(error);
+  await host.clock.run(100);
+  expect([host.member.corruption, await host.has(NOTE)]).toEqual([error, true]);
+});
+
 test("a fault is reported once its note is durable, and a start that passes drops the note", async () => {
   const host: Host = new Host({ onFault: () => host.crash("drop") });
   await host.fill();
