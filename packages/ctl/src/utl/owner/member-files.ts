@@ -32,7 +32,7 @@ const STORE = /^db(-[0-9a-f]+)?$/;
 /** What a start must open outside the store. */
 const NEEDED = /^(engine\.json|lock|db|wal|snap)$|\.(wal|snap)$/;
 /** The other names in `member/`; see `dataDirPaths`. */
-const OPTIONAL = /^(checkpoint-|corruption|unchecked|last-scrub|revision-times)|\.tmp$/;
+const OPTIONAL = /^(checkpoint-|corrupt|unchecked|last-scrub|revision-times|backup-|repair)|\.tmp$/;
 
 /** Looks at every file of a member, at any depth and behind safe links. */
 export function surveyMember({ dataDir, walDir }: MemberLocation): MemberFiles {
