@@ -4,7 +4,7 @@ export type BenchErrorCode =
   | "SERVER" // a server that was to be started did not start or ended early
   | "CHECK" // a reply arrived and was wrong
   | "CLIENT" // etcd's Go client can't be built, or failed as a whole
-  | "MISSING" // the server has no such call, which is no fault of it
+  | "MISSING" // the server or the machine lacks what a workload needs, which is no fault
   | "USAGE"; // a flag or value that means nothing here
 
 export class BenchError extends Error {

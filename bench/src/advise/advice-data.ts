@@ -77,11 +77,16 @@ export async function snapshotData(path: string, seed: number): Promise<AdviceDa
 /** Engines leave smaller records, and those that shrink by less, as they are: docs/engines.md. */
 const COMPRESSED = { bytesMin: 256, savingMin: 1 / 8 };
 
+/** Whether `values=zstd` would make the data an eighth smaller. */
+export function compresses(compressedShare: number): boolean {
+  return compressedShare <= 1 - COMPRESSED.savingMin;
+}
+
 /**
- * Whether `values=zstd` would make the data an eighth smaller.
- * @param warn told if this machine has no zstd, which counts as no
+ * The fraction of the data's size that is left with `values=zstd`.
+ * @param warn told if this machine has no zstd, which counts as 1
  */
-export function compresses({ examples }: AdviceData, warn: (message: string) => void): boolean {
+export function compressedShare({ examples }: AdviceData, warn: (message: string) => void): number {
   let [plain, stored] = [0, 0];
   try {
     for (const { key, value } of examples) {
@@ -93,7 +98,7 @@ export function compresses({ examples }: AdviceData, warn: (message: string) => 
   } catch (error) {
     if (!(error instanceof BackendError)) throw error;
     warn(`values=zstd is left out: ${error.message}`);
-    return false;
+    return 1;
   }
-  return stored <= plain * (1 - COMPRESSED.savingMin);
+  return stored / plain;
 }

@@ -3,10 +3,13 @@ import { findWorkloads } from "../workloads/catalogue.js";
 import { COMPACTION, overwrite, PUT_DURING_COMPACTION } from "../workloads/compaction.js";
 import { FILL } from "../workloads/kv-workloads.js";
 import type { Workload } from "../workloads/workload.js";
+import { COLD_READS } from "./cold-reads.js";
 
 export interface Script {
   /** False where the store is restored from a snapshot. */
   readonly fills: boolean;
+  /** The store for cold reads. */
+  readonly cold: { readonly keyCount: number; readonly entropy: number };
   /** Puts that make the history to compact. */
   readonly overwrites: number;
   /** Puts a second while the latency is measured. */
@@ -16,7 +19,8 @@ export interface Script {
 /**
  * What every engine goes through in one round. It starts without a cache, which the restart turns
  * on. Up to `put` all engines have made the same writes, so each row finds the same store. The last
- * row compacts the history that `put` has left.
+ * row compacts the history that `put` has left. Cold reads have a store of their own, and come
+ * first, so that they change no other row.
  */
 export function adviceSetting(members: number, script: Script): Setting {
   const [read, list, restart, put] = findWorkloads(["range-uncached", "list", "restart", "put"]);
@@ -26,13 +30,11 @@ export function adviceSetting(members: number, script: Script): Setting {
   });
   const steady = rowOf({ ...put!, name: "put-steady", title: "put at a steady rate" });
   const before = [...(script.fills ? [FILL] : []), read!, list!, restart!];
-  return {
-    members,
-    startsUncached: true,
-    rows: [
-      ...[...before, overwrite(script.overwrites)].map(rowOf),
-      { ...steady, load: { ratePerSecond: script.steadyRate } },
-      ...[COMPACTION, put!, PUT_DURING_COMPACTION].map(rowOf),
-    ],
-  };
+  const rows = [
+    { ...rowOf(COLD_READS), load: script.cold },
+    ...[...before, overwrite(script.overwrites)].map(rowOf),
+    { ...steady, load: { ratePerSecond: script.steadyRate } },
+    ...[COMPACTION, put!, PUT_DURING_COMPACTION].map(rowOf),
+  ];
+  return { members, startsUncached: true, rows };
 }

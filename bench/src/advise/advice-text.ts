@@ -37,8 +37,11 @@ export function adviceHeading({ comparison, members }: Advice): string {
   return `${comparison.options.data}; ${size}, ${rounds}.`;
 }
 
-function whyNone({ unfinished, baseline }: Advice): string {
+function whyNone({ unfinished, withoutColdReads, baseline }: Advice): string {
   if (unfinished.length > 0) return `${namesOf(unfinished)} did not complete a round`;
+  if (withoutColdReads.length > 0) {
+    return `--exceeds-memory needs cold reads, which were not measured on ${namesOf(withoutColdReads)}`;
+  }
   if (baseline === undefined) return "no engine completed a clean round";
   return `${shortName(baseline.name)} was not compared with another engine`;
 }

@@ -7,21 +7,23 @@ import { adviceOf } from "./advice.js";
 import { MEASURES, weightsOf } from "./measures.js";
 
 /** An engine's figures as multiples of a common base; `all` makes every one of them that much better. */
-type Profile = Partial<Record<"all" | "writes" | "reads" | "p99" | "disk" | "memory", number>>;
+type Profile = Partial<
+  Record<"all" | "writes" | "reads" | "p99" | "disk" | "memory" | "cold", number>
+>;
 
 const WORKLOADS = [...new Set(MEASURES.map(({ workload }) => workload))];
 const NOISE = [1, 1.02, 0.97, 1.01, 0.99];
 
 function runsOf(engine: string, profile: Profile, round: number, noise: number): RunRecord[] {
-  const { all = 1, writes = 1, reads = 1, p99 = 1, disk = 1, memory = 1 } = profile;
+  const { all = 1, writes = 1, reads = 1, p99 = 1, disk = 1, memory = 1, cold = 1 } = profile;
   const good = all * noise;
-  const rates = { put: writes, "range-uncached": reads };
+  const rates = { put: writes, "range-uncached": reads, "get-cold": cold };
   return WORKLOADS.map((workload) => {
     const tally = new Tally(100);
     tally.measure(0, Number.POSITIVE_INFINITY);
     tally.success(0, (5 * p99) / good);
     const count = 1000 * good * (rates[workload as keyof typeof rates] ?? 1);
-    const figures = { tookMs: 500 / good, readyMs: 300 / good };
+    const figures = { tookMs: 500 / good, readyMs: 300 / good, readBytesPerGet: 4096 / good };
     return {
       workload,
       target: `kvorum ${engine}`,
@@ -80,7 +82,10 @@ describe("the rule", () => {
   });
 
   it("gives the preferred rows three quarters of the weight", () => {
-    const weights = weightsOf(MEASURES, "disk").map((weight) => Math.round(weight * 1000));
+    const weights = weightsOf(
+      MEASURES.filter(({ needsDisk }) => !needsDisk),
+      "disk",
+    ).map((weight) => Math.round(weight * 1000));
     expect(weights).toEqual([45, 45, 45, 23, 23, 23, 23, 500, 250, 23]);
   });
 
@@ -148,6 +153,37 @@ describe("the rule", () => {
   });
 });
 
+describe("cold reads", () => {
+  const ENGINES = { lmdb: {}, a: { cold: 10 } };
+  const without = (report: Comparison, isLeftOut: (run: RunRecord) => boolean) => ({
+    ...report,
+    runs: report.runs.filter((run) => run.workload !== "get-cold" || !isLeftOut(run)),
+  });
+
+  it("are shown, but count in the score only with --exceeds-memory", () => {
+    const report = reportOf(ENGINES);
+    expect(adviceOf(report)[0]!.scores).toEqual(adviceOf(without(report, () => true))[0]!.scores);
+    expect(choiceOf(report)).toBe("lmdb");
+    expect(renderMarkdown([report])).toContain(
+      "| cold reads: not in the score | 1,000/s | 10,100/s",
+    );
+    expect(choiceOf(reportOf(ENGINES, { exceedsMemory: "yes" }))).toBe("a");
+  });
+
+  it("are called not measured where they are missing, and then no advice rests on them", () => {
+    const isOfA = (run: RunRecord): boolean => run.target === "kvorum a";
+    const report = without(reportOf(ENGINES), isOfA);
+    expect(choiceOf(report)).toBe("lmdb");
+    for (const text of [renderText(report, 200), renderHtml(report), renderMarkdown([report])]) {
+      expect(text).toContain("not measured");
+      expect(text).toContain("tmpfs");
+    }
+    const needed = without(reportOf(ENGINES, { exceedsMemory: "yes" }), isOfA);
+    expect(choiceOf(needed)).toBeUndefined();
+    expect(renderText(needed, 200)).toContain("needs cold reads, which were not measured on a");
+  });
+});
+
 describe("the screen", () => {
   const ZSTD = { disk: 0.25, reads: 0.6 };
   const SIX = {
@@ -168,8 +204,8 @@ describe("the screen", () => {
     expect(text).toContain("Flag: --backend 'lmdb?values=zstd'");
   });
 
-  it("fits six engines into 100 columns and 40 lines, and overflows no narrower terminal", () => {
-    expect(renderText(report, 100).split("\n").length).toBeLessThanOrEqual(40);
+  it("fits six engines into 100 columns and 46 lines, and overflows no narrower terminal", () => {
+    expect(renderText(report, 100).split("\n").length).toBeLessThanOrEqual(46);
     for (const width of [100, 80, 50]) {
       const text = renderText(report, width);
       expect(text.split("\n").filter((line) => line.length > width)).toEqual([]);

@@ -1,6 +1,6 @@
 import type { Comparison, ReportedTarget } from "../compare/run-record.js";
 import { rowName } from "../compare/settings.js";
-import { type FigureLine, figureLine } from "../report/figure-cells.js";
+import { type FigureLine, figureLine, hasValues } from "../report/figure-cells.js";
 import { formatNumber, formatPercent } from "../report/format.js";
 import { hitRatios, runsOf, samplesOf } from "../report/summary.js";
 import { pairedRatio, type Ratio, type Samples, verdictOf } from "../statistics/paired-ratio.js";
@@ -17,13 +17,15 @@ export interface Advice {
   readonly lines: readonly (FigureLine & { readonly detail: string })[];
   /** Wins a tie: the report's reference, or if that failed, the first engine that did not. */
   readonly baseline: ReportedTarget | undefined;
-  /** Undefined without a comparison: if an engine is unfinished, or fewer than two had no errors. */
+  /** Undefined without a comparison: if an engine lacks a row of the score, or fewer than two had no errors. */
   readonly choice: ReportedTarget | undefined;
   /** The engines without errors that have not completed a round, as after an interruption. */
   readonly unfinished: readonly ReportedTarget[];
+  /** With `--exceeds-memory`, the engines without errors whose cold reads were not measured. */
+  readonly withoutColdReads: readonly ReportedTarget[];
   /** The score of each other error-free engine, relative to `baseline`; above 1 is better. */
   readonly scores: ReadonlyMap<string, Ratio>;
-  /** The table's rows with ratios to `choice`. */
+  /** The rows of the score, with ratios to `choice`. */
   readonly againstChoice: readonly FigureLine[];
 }
 
@@ -41,17 +43,24 @@ function advise(report: Comparison, asked: Pick<Advice, "members" | "prefer">): 
     ...measure,
     workload: rowName(measure.workload, asked.members),
   }));
-  const measures = planned.filter(
+  const exceedsMemory = report.options.exceedsMemory === "yes";
+  const scored = planned.filter(({ needsDisk }) => exceedsMemory || !needsDisk);
+  const measures = scored.filter(
     ({ workload, of }) => samplesOf(allRunsOf(report, workload), of).size > 0,
   );
-  // The report of an earlier release lacks the rows that were added since.
-  const rows = report.workloads.filter(({ name }) => planned.some((one) => one.workload === name));
   const clean = report.targets.filter(({ name }) => !hasFaults(report, name));
-  const unfinished = clean.filter((target) =>
-    rows.some(({ name }) => runsOf(report, name, target.name).length === 0),
+  const lacking = (some: readonly Measure[]) =>
+    clean.filter((target) =>
+      some.some(({ workload }) => runsOf(report, workload, target.name).length === 0),
+    );
+  // The report of an earlier release lacks the rows that were added since.
+  const listed = scored.filter(({ workload }) =>
+    report.workloads.some(({ name }) => name === workload),
   );
+  const unfinished = lacking(listed.filter(({ needsDisk }) => !needsDisk));
+  const withoutColdReads = lacking(listed.filter(({ needsDisk }) => needsDisk));
   const weights = weightsOf(measures, asked.prefer);
-  const candidates = (unfinished.length === 0 ? clean : [])
+  const candidates = (unfinished.length + withoutColdReads.length === 0 ? clean : [])
     .map((target) => ({ target, merits: meritsOf(report, target.name, { measures, weights }) }))
     .filter(({ merits }) => merits.size > 0);
   const first = candidates.find(({ target }) => target.isReference) ?? candidates[0];
@@ -73,11 +82,14 @@ function advise(report: Comparison, asked: Pick<Advice, "members" | "prefer">): 
     baseline: first?.target,
     choice,
     unfinished,
+    withoutColdReads,
     scores,
-    lines: measures.map((measure) => ({
-      ...figureLine(comparison, measure),
-      detail: detailOf(report, measure),
-    })),
+    lines: planned
+      .map((measure) => ({
+        ...figureLine(comparison, measure),
+        detail: scored.includes(measure) ? detailOf(report, measure) : "not in the score",
+      }))
+      .filter(hasValues),
     againstChoice: measures.map((measure) => figureLine(withReference(report, choice), measure)),
   };
 }
@@ -119,8 +131,9 @@ function withReference(report: Comparison, reference: ReportedTarget | undefined
 }
 
 /** What a row measures, with the steady rate or the highest cache hit ratio that was seen. */
-function detailOf(report: Comparison, { workload, detail, serves }: Measure): string {
-  if (serves === "latency") return `at ${formatNumber(Number(report.options.steadyRate))}/s`;
+function detailOf(report: Comparison, { workload, detail }: Measure): string {
+  if (workload.startsWith("put-steady"))
+    return `at ${formatNumber(Number(report.options.steadyRate))}/s`;
   const ratios = hitRatios(report, workload);
   if (ratios.length === 0) return detail;
   return `${detail}, ${formatPercent(Math.max(...ratios))} cached`;

@@ -24,7 +24,10 @@ type Row = [
   Preference?,
 ];
 
-/** docs/choosing-an-engine.md states these weights: change both together. */
+/**
+ * docs/choosing-an-engine.md states these weights: change both together. Cold reads count only
+ * with `--exceeds-memory`.
+ */
 const ROWS: readonly Row[] = [
   ["put", "sustained writes", "until committed", q.RATE, 2, "throughput"],
   ["put-steady", "p99 of writes", "at a steady rate", q.P99, 2, "latency"],
@@ -36,6 +39,9 @@ const ROWS: readonly Row[] = [
   ["restart", "disk", "without the WAL", q.STORE, 2, "disk"],
   ["put", "bytes written", "per byte put", q.WRITTEN, 1, "disk"],
   ["overwrite", "memory", "peak, equal work", q.PEAK_MEMORY, 1, "memory"],
+  ["get-cold", "cold reads", "the engine alone", q.COLD.rate, 4, "throughput"],
+  ["get-cold", "p99 of cold reads", "the engine alone", q.COLD.p99, 2, "latency"],
+  ["get-cold", "bytes per cold read", "the engine alone", q.COLD.readBytes, 1, "disk"],
 ];
 
 export const MEASURES: readonly Measure[] = ROWS.map(

@@ -1,11 +1,18 @@
 import { existsSync, statSync } from "node:fs";
 import { resolve } from "node:path";
-import { type AdviceData, compresses, generatedData, snapshotData } from "../advise/advice-data.js";
+import {
+  type AdviceData,
+  compressedShare,
+  compresses,
+  generatedData,
+  snapshotData,
+} from "../advise/advice-data.js";
 import { adviceSetting, type Script } from "../advise/advice-script.js";
 import { PREFERENCES } from "../advise/measures.js";
 import { BenchError } from "../bench-error.js";
 import { parseMembers } from "../compare/settings.js";
 import type { Target } from "../compare/target.js";
+import { COLD_STORE_BYTES } from "../engines/cold-gets.js";
 import { shortName } from "../report/format.js";
 import type { CommandLine } from "./command-line.js";
 import { checkDisk, memberBytesOf } from "./disk-space.js";
@@ -41,8 +48,10 @@ export async function advise(line: CommandLine): Promise<number> {
   const data =
     snapshot === undefined ? generatedData(asked) : await snapshotData(snapshot, asked.seed);
   const putBytes = data.shape.keyBytes + data.shape.valueBytes;
+  const share = compressedShare(data, warn);
   const script: Script = {
     fills: snapshot === undefined,
+    cold: coldLoad(data, flags, snapshot === undefined ? asked.entropy : share),
     overwrites: Math.ceil(
       OVERWRITES[flags.quick ? "quick" : "full"] * Math.min(1, OVERWRITE_BYTES / putBytes),
     ),
@@ -54,7 +63,7 @@ export async function advise(line: CommandLine): Promise<number> {
   const { storeBytes } = data;
   // The snapshot's private copy takes as much as a store.
   await checkDisk(directory, storeBytes + Math.max(...members) * memberBytesOf(load, storeBytes));
-  const targets = compresses(data, warn) ? await withCompressed(named) : named;
+  const targets = compresses(share) ? await withCompressed(named) : named;
   const settings = members.map((count) => adviceSetting(count, script));
   return measureAndReport(line, {
     kind: "advise",
@@ -72,6 +81,7 @@ export async function advise(line: CommandLine): Promise<number> {
       rounds,
       members: members.join(" and "),
       prefer: prefer ?? "nothing",
+      ...(flags["exceeds-memory"] && { exceedsMemory: "yes" }),
       accuracy: flags.quick ? "indicative" : "full",
       steadyRate: script.steadyRate,
       overwrites: script.overwrites,
@@ -83,6 +93,16 @@ export async function advise(line: CommandLine): Promise<number> {
       transport: flags.tls ? "TLS" : "plain text",
     },
   });
+}
+
+/** Cold reads get generated values of the data's mean size, which compress as well as the data. */
+function coldLoad({ shape }: AdviceData, flags: Flags, entropy: number): Script["cold"] {
+  const records = Math.ceil(COLD_STORE_BYTES / (shape.keyBytes + shape.valueBytes));
+  // Where the score needs them, the store must be large enough however small the data are.
+  const keyCount = flags["exceeds-memory"]
+    ? Math.ceil(records / Math.max(entropy, 0.25))
+    : Math.min(records, shape.keyCount);
+  return { keyCount, entropy };
 }
 
 function preferenceOf({ prefer }: Flags): string | undefined {

@@ -46,6 +46,7 @@ it("compares engines, and leaves out the one with a wrong result", async () => {
   expect(output).toContain("20 records of 256 bytes, entropy 1; 2 rounds");
   expect(output).toMatch(/interval of its ratio to lmdb/);
   expect(output).toMatch(/kvorumutl\scheck-engine/);
+  expect(output).toMatch(/lmdb: get-cold left out: /);
   expect(run.scratchFiles()).toEqual([]);
 
   const report = readReport(run.pathOf("bench-engines.json"));
@@ -64,6 +65,8 @@ it("compares engines, and leaves out the one with a wrong result", async () => {
   ]) {
     expect(text).toContain("reads beside commits, gets/s");
     expect(text).toContain("kvorumutl check-engine");
+    expect(text).toContain("?reader=library");
+    expect(text).toMatch(/cold reads, gets\/s.*not measured.*steady state, overwrites\/s/s);
   }
 });
 

@@ -1,4 +1,5 @@
 import { BenchError } from "../bench-error.js";
+import { coldRecords } from "../engines/cold-gets.js";
 import { runEngines } from "../engines/run-engines.js";
 import type { CommandLine } from "./command-line.js";
 import { checkDisk } from "./disk-space.js";
@@ -9,8 +10,8 @@ import { measureAndReport } from "./measure.js";
 const STORE_BYTES = 32e6;
 /** The first of five commits is the warm-up. */
 const KEYS_MIN = 5;
-/** An estimate that covers a second copy during defragmentation, and half-empty pages. */
-const DISK_PER_STORE_BYTE = 3;
+/** An estimate that covers the history, a second copy of the data, and half-empty pages. */
+const DISK_PER_STORE_BYTE = 5;
 /** A key, a checksum and what a page spends on a record. */
 const RECORD_OVERHEAD_BYTES = 32;
 
@@ -26,7 +27,8 @@ export async function engines(line: CommandLine): Promise<number> {
     throw new BenchError("USAGE", `--keys ${keyCount}: must be at least ${KEYS_MIN}`);
   }
   const targets = await targetsOf({ ...flags, "no-etcd": true }, "persistent");
-  const storeBytes = keyCount * (valueBytes + RECORD_OVERHEAD_BYTES);
+  const recordBytes = valueBytes + RECORD_OVERHEAD_BYTES;
+  const storeBytes = coldRecords(keyCount, recordBytes) * recordBytes;
   await checkDisk(scratchOf(flags), DISK_PER_STORE_BYTE * storeBytes);
   const load = { ...asked, keyCount };
   const described = { rounds, keys: keyCount, valueBytes, incompressibleShare: entropy };

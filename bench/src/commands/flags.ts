@@ -89,6 +89,10 @@ const SELECTION = {
     verbs: ["advise"],
     help: `${PREFERENCES.join(", ")} (default: a balance of all)`,
   },
+  "exceeds-memory": {
+    verbs: ["advise"],
+    help: "the store will not fit into memory, so cold reads count in the score",
+  },
   workloads: {
     value: "LIST",
     verbs: ["compare", "kubernetes", "load", "guard"],

@@ -39,6 +39,7 @@ it.each([
   ["kubernetes", `kubernetes ${ONE}`],
   ["advise", "advise --engines leveldb,lmdb"],
   ["advise-quick", "advise --engines lmdb --quick --prefer disk --value-size 20000"],
+  ["advise-exceeds-memory", "advise --engines lmdb --quick --exceeds-memory"],
   ["engines", "engines --engines leveldb,lmdb"],
   ["engines-large-values", "engines --engines lmdb --value-size 100000 --rounds 2"],
   ["guard", `guard --engines lmdb --etcd ${process.execPath}`],

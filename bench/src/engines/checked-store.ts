@@ -2,6 +2,7 @@ import { type Engine, type FastBackend, type Op, packedOf, type ScanBatch } from
 import { bigintToBytes, createPrng, equalBytes, utf8 } from "@kvorum/base";
 import { nodeClock } from "@kvorum/base/node";
 import { BenchError } from "../bench-error.js";
+import { directoryBytes, processUsage, usedBetween } from "../compare/process-usage.js";
 import { ValuePool } from "../load/value-pool.js";
 
 export interface CheckedStoreOptions {
@@ -38,11 +39,17 @@ export class CheckedStore {
   readonly #options: CheckedStoreOptions;
   readonly #prng = createPrng(1);
   readonly #values: readonly Buffer[];
+  /** `meterWrites` since the store was created. */
+  readonly writeAmplification: () => number | undefined;
   #backend: FastBackend;
   #appliedIndex = 0n;
   /** Revisions count from 0; those below this one are committed. */
   #revisions = 0;
-  #compactedRevisions = 0;
+  /** Has a 1 for each revision that was deleted. It ends where the last deletion's history did. */
+  #deleted = new Uint8Array(0);
+  #deletedCount = 0;
+  /** What the engine reported last; undefined while the store is open. */
+  #closedBytes: number | undefined;
 
   static async open(options: CheckedStoreOptions): Promise<CheckedStore> {
     return new CheckedStore(options, await options.engine.open({ directory: options.directory }));
@@ -53,6 +60,7 @@ export class CheckedStore {
     this.recordBytes = keyOf(0).length + valueBytes;
     this.#options = options;
     this.#backend = backend;
+    this.writeAmplification = this.meterWrites();
     const pool = new ValuePool({ valueBytes, entropy, prng: this.#prng });
     const length = Math.min(DISTINCT_VALUES_MAX, Math.ceil(DISTINCT_BYTES / this.recordBytes));
     this.#values = Array.from({ length }, (_, number) => {
@@ -85,25 +93,52 @@ export class CheckedStore {
     return tookMs;
   }
 
-  /** Deletes three revisions in four, in commits within a member's bounds. */
-  async compact(): Promise<{ readonly deleted: number }> {
+  /** Appends `count` revisions in commits of `each`; returns the milliseconds of each commit. */
+  async fill(count: number, each: number): Promise<number[]> {
+    const times: number[] = [];
+    for (let left = count; left > 0; left -= each)
+      times.push(await this.append(Math.min(each, left)));
+    return times;
+  }
+
+  /**
+   * Deletes as a compaction does, in commits within a member's bounds; returns their milliseconds.
+   * @param revisions live ones, in ascending order
+   */
+  async remove(revisions: Uint32Array): Promise<number[]> {
     const { deletedBytesMax = Number.POSITIVE_INFINITY } = this.#backend.capabilities;
-    const opsMax = Math.min(COMMIT_RECORDS_MAX, deletedBytesMax / this.recordBytes);
-    let deleted = 0;
-    while (this.#compactedRevisions < this.#revisions) {
+    const opsMax = Math.ceil(Math.min(COMMIT_RECORDS_MAX, deletedBytesMax / this.recordBytes));
+    const deleted = new Uint8Array(this.#revisions);
+    deleted.set(this.#deleted);
+    this.#deleted = deleted;
+    const times: number[] = [];
+    for (let from = 0; from < revisions.length; from += opsMax) {
       const ops: Op[] = [];
-      while (this.#compactedRevisions < this.#revisions && ops.length < opsMax) {
-        const revision = this.#compactedRevisions++;
-        if (this.#isLive(revision)) continue;
+      for (const revision of revisions.subarray(from, from + opsMax)) {
+        deleted[revision] = 1;
         ops.push({ bucket: "key", key: keyOf(revision), value: undefined });
       }
       const bytes = ops.length * this.recordBytes;
-      deleted += ops.length;
-      await this.#commit(ops);
-      const leftBytes = (this.#revisions - deleted) * this.recordBytes;
+      this.#deletedCount += ops.length;
+      times.push(await this.#commit(ops));
+      const leftBytes = (this.#revisions - this.#deletedCount) * this.recordBytes;
       this.#backend.noteDeleted?.({ bytes, leftBytes });
     }
-    return { deleted };
+    return times;
+  }
+
+  /**
+   * Gets revisions as a member does those that arrive together, after one prefetch of them all.
+   * Returns the milliseconds until each one was read.
+   */
+  async readTogether(revisions: readonly number[]): Promise<number[]> {
+    const keys = revisions.map(keyOf);
+    const startMs = nodeClock.nowMs();
+    // A member asks `isCold` first, but an engine may deny that for a store that fits into memory.
+    await this.#backend.readAhead?.(keys, { waits: true });
+    const found = keys.map((key) => [this.#backend.get("key", key), nodeClock.nowMs()] as const);
+    for (const [i, [value]] of found.entries()) this.#checkGet(revisions[i]!, value);
+    return found.map(([, endMs]) => endMs - startMs);
   }
 
   /** Gets `count` random revisions below `end`. */
@@ -135,11 +170,38 @@ export class CheckedStore {
     return tookMs;
   }
 
-  /** Opens the store again, after its backend was closed. */
+  /** The size of the directory, or what the engine reports, which may keep its data elsewhere. */
+  diskBytes(): number {
+    const reported = this.#closedBytes ?? this.#backend.stat().sizeBytes;
+    return Math.max(reported, directoryBytes(this.#options.directory));
+  }
+
+  /** Returns a function that gives the bytes sent to the disk for each byte appended from now on. */
+  meterWrites(): () => number | undefined {
+    const [before, from] = [processUsage(process.pid), this.#revisions];
+    return () => {
+      const { writtenBytes = 0 } = usedBetween(before, processUsage(process.pid));
+      const perRecord = writtenBytes / (this.#revisions - from);
+      // Fewer bytes than can't be compressed mean that the writes bypassed this process's counters.
+      const isSeen = perRecord >= Math.max(1, this.#options.entropy * this.#options.valueBytes);
+      return isSeen ? perRecord / this.recordBytes : undefined;
+    };
+  }
+
+  /** It also waits for the removal of replaced files. Idempotent. */
+  async close(): Promise<number> {
+    this.#closedBytes ??= this.#backend.stat().sizeBytes;
+    const startMs = nodeClock.nowMs();
+    await this.#backend.close();
+    return nodeClock.nowMs() - startMs;
+  }
+
+  /** Opens the store again, after it was closed. */
   async reopen(): Promise<number> {
     const startMs = nodeClock.nowMs();
     this.#backend = await this.#options.engine.open({ directory: this.#options.directory });
     const tookMs = nodeClock.nowMs() - startMs;
+    this.#closedBytes = undefined;
     this.#checkAppliedIndex();
     return tookMs;
   }
@@ -194,9 +256,8 @@ export class CheckedStore {
     }
   }
 
-  /** A compaction keeps one revision in four, scattered by a multiplicative hash. */
   #isLive(revision: number): boolean {
-    return revision >= this.#compactedRevisions || Math.imul(revision, 0x9e3779b1) >>> 30 === 0;
+    return this.#deleted[revision] !== 1;
   }
 
   #nextLive(from: number): number {

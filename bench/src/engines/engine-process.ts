@@ -2,8 +2,8 @@ import { BackendError, loadEngine } from "@kvorum/backends";
 import { stackOf } from "@kvorum/base";
 import { withSourceLines } from "@kvorum/base/node";
 import { BenchError } from "../bench-error.js";
-import { type EngineTask, measureEngine, type StepResult } from "./measure-engine.js";
-import type { EngineStep } from "./steps.js";
+import { measureEngine } from "./measure-engine.js";
+import type { EngineTask, StepResult } from "./step.js";
 
 export interface EngineRequest extends EngineTask {
   /** The value of `--backend`. It may hold secrets, so it is no argument of the process. */
@@ -12,8 +12,9 @@ export interface EngineRequest extends EngineTask {
 
 /** A step is announced first, so that the parent can name it if the engine ends the process. */
 export type EngineMessage =
-  | { readonly kind: "step"; readonly name: EngineStep }
+  | { readonly kind: "step"; readonly name: string }
   | { readonly kind: "result"; readonly result: StepResult }
+  | { readonly kind: "skipped"; readonly reason: string }
   | { readonly kind: "end"; readonly failure?: string };
 
 /** The process of one engine and one round. The parent ends it after the last message. */
@@ -23,7 +24,12 @@ process.once("message", async (task: EngineRequest) => {
   try {
     await measureEngine(await loadEngine(task.backend), task, async (name, measure) => {
       send({ kind: "step", name });
-      send({ kind: "result", result: await measure() });
+      try {
+        send({ kind: "result", result: await measure() });
+      } catch (error) {
+        if (!(error instanceof BenchError) || error.code !== "MISSING") throw error;
+        send({ kind: "skipped", reason: error.message });
+      }
     });
     send({ kind: "end" });
   } catch (error) {

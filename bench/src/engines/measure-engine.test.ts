@@ -7,10 +7,13 @@ import {
   createMemoryEngine,
   MemoryDisk,
   type Op,
+  type OpenOptions,
   type ScanBatch,
 } from "@kvorum/backends";
-import { expect, it, onTestFinished } from "vitest";
-import { measureEngine, type StepResult } from "./measure-engine.js";
+import { nodeClock } from "@kvorum/base/node";
+import { describe, expect, it, onTestFinished } from "vitest";
+import { measureEngine } from "./measure-engine.js";
+import type { StepResult } from "./step.js";
 import { ENGINE_STEPS } from "./steps.js";
 
 /** Replaces methods of a correct store. It is called at each opening, counting from 1. */
@@ -19,12 +22,12 @@ type Change = (
   context: { readonly opening: number; readonly directory: string },
 ) => Partial<Backend> | Promise<Partial<Backend>>;
 
-async function measure(change: Change, { persistent = true, entropy = 1 } = {}) {
+async function measure(change: Change, { persistent = true, entropy = 1, isSteady = false } = {}) {
   const directory = mkdtempSync(join(tmpdir(), "kvorum-engines-"));
   onTestFinished(() => rmSync(directory, { recursive: true }));
   const memory = createMemoryEngine(persistent ? { disk: new MemoryDisk() } : {});
   let opening = 0;
-  const open = async (): Promise<Backend> => {
+  const open = async ({ directory }: OpenOptions): Promise<Backend> => {
     const backend = await memory.open({ directory });
     return {
       capabilities: backend.capabilities,
@@ -38,9 +41,16 @@ async function measure(change: Change, { persistent = true, entropy = 1 } = {}) 
     };
   };
   const results = new Map<string, StepResult>();
-  const task = { directory, keyCount: 100, valueBytes: 64, entropy };
+  const task = {
+    directory,
+    keyCount: 100,
+    valueBytes: 64,
+    entropy,
+    ...(isSteady && { only: "steady" }),
+  };
   await measureEngine({ ...memory, open }, task, async (name, run) => {
-    results.set(name, await run());
+    // These two wait for background work, and have tests of their own.
+    if (isSteady || !["steady", "get-cold"].includes(name)) results.set(name, await run());
   });
   return results;
 }
@@ -128,7 +138,7 @@ it("counts what it committed and deleted, without the warm-up", async () => {
       return ops;
     }),
   );
-  expect([...results.keys()]).toEqual(Object.keys(ENGINE_STEPS));
+  expect([...results.keys()]).toEqual(ENGINE_STEPS.slice(0, -2).map(({ name }) => name));
   expect(results.get("commit-many")).toMatchObject({ unit: "records", count: 80 });
   expect(results.get("commit-one")).toMatchObject({ unit: "records", count: 99 });
   expect(results.get("delete")).toMatchObject({ unit: "records", count: deletions });
@@ -154,3 +164,68 @@ it("neither reopens a volatile engine nor gives it a size on disk", async () => 
   expect(results.has("reopen")).toBe(false);
   expect(results.get("defragment")).not.toHaveProperty("storeBytes");
 });
+
+describe("the steady state", () => {
+  const steady = async (change: Change) =>
+    (await measure(change, { isSteady: true })).get("steady")!;
+
+  it("turns the store over four times, and deletes each replaced revision once", async () => {
+    const live = new Set<string>();
+    let deletions = 0;
+    const result = await steady(
+      commits((ops) => {
+        for (const { key, value } of ops.filter(({ bucket }) => bucket === "key")) {
+          if (value !== undefined) live.add(Buffer.from(key).toString("hex"));
+          else if (live.delete(Buffer.from(key).toString("hex"))) deletions++;
+        }
+        return ops;
+      }),
+    );
+    expect([result.count, deletions, live.size]).toEqual([400, 400, 100]);
+    expect(result.timeline!.at(-1)).toMatchObject({
+      atMs: Math.round(result.ms),
+      ratePerSecond: 0,
+    });
+  });
+
+  it("rejects an engine that ignores its deletions", async () => {
+    const keeping = commits((ops) => ops.filter(({ value }) => value !== undefined));
+    await expect(steady(keeping)).rejects.toThrow("get returned a deleted value");
+  });
+
+  it("waits for work that an engine leaves for later, and counts its CPU time", async () => {
+    const [JOBS, JOB_US] = [30, 5000];
+    let left = JOBS;
+    const leftAtClose: number[] = [];
+    const work = (): void => {
+      for (const before = process.cpuUsage(); cpuUs(process.cpuUsage(before)) < JOB_US; );
+      if (--left > 0) nodeClock.after(10, work);
+    };
+    const result = await steady((backend) => ({
+      commit(ops) {
+        // The work begins with the last overwrite.
+        if (ops.some((op) => op.value && key(499).equals(op.key))) nodeClock.after(10, work);
+        return backend.commit(ops);
+      },
+      close() {
+        leftAtClose.push(left);
+        return backend.close();
+      },
+    }));
+    expect(leftAtClose[0]).toBe(0);
+    expect(result.cpuSeconds).toBeGreaterThan((JOBS * JOB_US) / 1e6);
+    expect(result.ms).toBeGreaterThan(result.timeline!.at(-2)!.atMs);
+  });
+
+  it("reports the disk at the end and at its peak, against the live records", async () => {
+    const liveBytes = 100 * (17 + 64);
+    const result = await steady((backend, { opening }) => ({
+      stat: () => ({ ...backend.stat(), sizeBytes: (opening === 1 ? 5 : 2) * liveBytes }),
+    }));
+    expect(result.figures).toMatchObject({ spaceAmplification: 2, peakSpaceAmplification: 5 });
+  });
+});
+
+function cpuUs({ user, system }: NodeJS.CpuUsage): number {
+  return user + system;
+}

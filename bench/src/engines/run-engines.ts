@@ -5,15 +5,15 @@ import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { nodeFileSystem } from "@kvorum/base/node";
 import type { ComparisonOptions, Session } from "../compare/comparison-session.js";
+import { MemoryWatch } from "../compare/memory-watch.js";
 import { processUsage } from "../compare/process-usage.js";
 import { inSession, orderOf } from "../compare/run-comparison.js";
 import type { Comparison, RunRecord } from "../compare/run-record.js";
 import type { Target } from "../compare/target.js";
 import { TurnMeter } from "../compare/turn-meter.js";
-import { resultOf } from "../load/load-result.js";
-import { Tally } from "../load/tally.js";
+import { timedResult } from "../load/load-result.js";
 import type { EngineMessage, EngineRequest } from "./engine-process.js";
-import type { StepResult } from "./measure-engine.js";
+import type { StepResult } from "./step.js";
 import { ENGINE_STEPS } from "./steps.js";
 
 const SCRIPT = fileURLToPath(new URL("../../dist/engines/engine-process.js", import.meta.url));
@@ -49,7 +49,7 @@ export async function runEngines(options: ComparisonOptions): Promise<Comparison
     ...report,
     options: { ...report.options, rounds: new Set(runs.map(({ round }) => round)).size },
     targets: report.targets.map((target) => ({ ...target, isReference: target === reference })),
-    workloads: Object.entries(ENGINE_STEPS).map(([name, title]) => ({ name, title })),
+    workloads: ENGINE_STEPS.map(({ name, title }) => ({ name, title })),
     runs,
   };
 }
@@ -60,16 +60,15 @@ function hasFailed({ failures }: Pick<Comparison, "failures">, name: string): bo
 
 async function runRound(session: Session, target: Target, round: number): Promise<void> {
   const { keyCount, valueBytes, entropy } = session.options.load;
-  const directory = mkdtempSync(join(session.directory, "store-"));
-  const task = { backend: target.backend!, directory, keyCount, valueBytes, entropy };
-  const { results, step, failure, otherCores } = await runProcess(task);
-  rmSync(directory, { recursive: true, force: true });
-  // Otherwise the next engine's first sync would commit this removal to the journal.
-  await nodeFileSystem.syncDirectory(session.directory);
+  const task = { backend: target.backend!, keyCount, valueBytes, entropy };
+  const outcome = await runEngineProcess(task, session.directory);
+  const { results, skipped, step, failure, otherCores } = outcome;
   const run = { target: target.name, round };
   if (failure === undefined) {
-    for (const [workload, result] of results) {
-      session.runs.push({ ...run, workload, otherCores, ...recordOf(result) });
+    for (const [workload, record] of results)
+      session.runs.push({ ...run, workload, otherCores, ...record });
+    for (const [name, reason] of round === 0 ? skipped : []) {
+      process.stderr.write(`${target.name}: ${name} left out: ${reason}\n`);
     }
   } else if (!session.options.isInterrupted()) {
     // A Ctrl-C reaches the engine's process too, which is no fault of the engine.
@@ -78,11 +77,28 @@ async function runRound(session: Session, target: Target, round: number): Promis
 }
 
 interface Outcome {
-  readonly results: Map<string, StepResult>;
+  readonly results: Map<string, ReturnType<typeof recordOf>>;
+  /** Which steps could not be measured here, and why. */
+  readonly skipped: Map<string, string>;
   /** The last step that began. */
   step: string;
   failure?: string | undefined;
   otherCores?: number | undefined;
+  /** The signal that ended the process before its time. */
+  signal?: string | null;
+}
+
+/** Measures in a new process, in a new directory below `parent`; both are gone when it resolves. */
+export async function runEngineProcess(
+  task: Omit<EngineRequest, "directory">,
+  parent: string,
+): Promise<Outcome> {
+  const directory = mkdtempSync(join(parent, "engine-"));
+  const outcome = await runProcess({ ...task, directory });
+  rmSync(directory, { recursive: true, force: true });
+  // Otherwise the next engine's first sync would commit this removal to the journal.
+  await nodeFileSystem.syncDirectory(parent);
+  return outcome;
 }
 
 /** Resolves once the process has exited. */
@@ -92,13 +108,18 @@ async function runProcess(task: EngineRequest): Promise<Outcome> {
   const kill = (): void => void child.kill("SIGKILL");
   // It goes before the listener that removes the scratch directory.
   process.prependListener("exit", kill);
-  const outcome: Outcome = { results: new Map(), step: "open" };
+  const outcome: Outcome = { results: new Map(), skipped: new Map(), step: "open" };
+  const memory = new MemoryWatch();
+  memory.add(child.pid!);
   let hasEnded = false;
   child.on("message", (message: EngineMessage) => {
     if (hasEnded) return;
     if (message.kind === "step") outcome.step = message.name;
-    else if (message.kind === "result") outcome.results.set(outcome.step, message.result);
-    else if (message.kind === "end") {
+    else if (message.kind === "result") {
+      outcome.results.set(outcome.step, recordOf(message.result, memory.takePeak()));
+    } else if (message.kind === "skipped") {
+      outcome.skipped.set(outcome.step, message.reason);
+    } else if (message.kind === "end") {
       hasEnded = true;
       outcome.failure = message.failure;
       outcome.otherCores = meter.otherCores(processUsage(child.pid!).cpuSeconds ?? Number.NaN);
@@ -111,15 +132,25 @@ async function runProcess(task: EngineRequest): Promise<Outcome> {
     if (hasEnded) return outcome;
     const how = signal === null ? `exited with code ${code}` : `was ended by ${signal}`;
     const hint = code === 0 ? ": a promise of the engine may never settle" : "";
-    return { ...outcome, failure: `its process ${how}${hint}` };
+    return { ...outcome, signal, failure: `its process ${how}${hint}` };
   } finally {
+    memory.stop();
     process.off("exit", kill);
   }
 }
 
-function recordOf(step: StepResult): Omit<RunRecord, "workload" | "target" | "round"> {
-  const { unit, count, ms, storeBytes, writeAmplification } = step;
-  const result = resultOf(new Tally(ms), { unit, count, seconds: ms / 1000, untilMs: 0 });
-  const disk = storeBytes === undefined ? {} : { storeBytes };
-  return { result, writeAmplification, cpuSeconds: undefined, rssBytes: undefined, ...disk };
+function recordOf(
+  step: StepResult,
+  anonymousPeakBytes: number,
+): Omit<RunRecord, "workload" | "target" | "round"> {
+  const { unit, count, ms, latenciesMs = [], figures = {}, timeline = [], ...costs } = step;
+  const result = timedResult(latenciesMs, { unit, count, seconds: ms / 1000, figures });
+  const unknown = { cpuSeconds: undefined, rssBytes: undefined, writeAmplification: undefined };
+  // The total would also count the latencies, of which a step may have more than it did work.
+  return {
+    ...unknown,
+    ...costs,
+    anonymousPeakBytes,
+    result: { ...result, total: count, timeline },
+  };
 }

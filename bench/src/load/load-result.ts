@@ -1,5 +1,5 @@
 import type { CurvePoint, LatencySummary } from "./latency-histogram.js";
-import { SLICE_MS, Tally, type TimelinePoint } from "./tally.js";
+import { Tally, type TimelinePoint } from "./tally.js";
 
 /** What one run of one workload against one server measured. */
 export interface LoadResult {
@@ -79,14 +79,19 @@ export function resultOf(
   };
 }
 
-/** The result of single long operations, such as a restart, which took `tookMs` each. */
+type Counted = Partial<Pick<LoadResult, "unit" | "count" | "seconds" | "figures" | "errors">>;
+
+/**
+ * The result of operations that were timed singly, such as restarts, and took `tookMs` each. Unless
+ * `seconds` is given, they ran one after the other.
+ */
 export function timedResult(
   tookMs: readonly number[],
-  { errors = {}, ...counted }: Partial<Pick<LoadResult, "unit" | "count" | "figures" | "errors">>,
+  { errors = {}, ...counted }: Counted,
 ): LoadResult {
-  const tally = new Tally(SLICE_MS);
+  const tally = new Tally(Number.POSITIVE_INFINITY);
   tally.measure(0, Number.POSITIVE_INFINITY);
   for (const ms of tookMs) tally.success(0, ms);
   const seconds = tookMs.reduce((sum, ms) => sum + ms, 0) / 1000;
-  return { ...resultOf(tally, { ...counted, seconds, untilMs: 0 }), timeline: [], errors };
+  return { ...resultOf(tally, { seconds, ...counted, untilMs: 0 }), errors };
 }

@@ -68,7 +68,9 @@ function moduleNote({ targets }: Pick<Comparison, "targets">): string {
   const names = formatList(modules.map(({ name }) => shortName(name)));
   return (
     `The bench does not check the durability of ${names}, and an engine that skips fsync looks ` +
-    "fast. Run kvorumutl check-engine before you rely on one."
+    "fast. Run kvorumutl check-engine before you rely on one. Built-in engines read their " +
+    "files themselves, so the like-for-like baseline for a module is lmdb, leveldb or sqlite with " +
+    "?reader=library."
   );
 }
 

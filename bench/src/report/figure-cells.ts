@@ -31,11 +31,21 @@ export interface FigureLine {
 export interface FigureCell {
   readonly target: string;
   readonly isReference: boolean;
-  /** "-" where nothing was measured. */
+  /** "-" or "not measured" where there is no value. */
   readonly text: string;
   /** To the reference; undefined for the reference, and for figures that are ratios themselves. */
   readonly ratio: Ratio | undefined;
   readonly verdict: Verdict;
+}
+
+const NOT_MEASURED = "not measured";
+
+/** Explains that text, if a cell has it; else "". */
+export function notMeasuredNote(lines: readonly FigureLine[]): string {
+  return lines.some(({ cells }) => cells.some(({ text }) => text === NOT_MEASURED))
+    ? "Cold reads are measured only where they come from a disk. That needs Linux, koffi, a " +
+        "--scratch-dir that is no tmpfs, and a store of 12 MiB or more that its engine reads from files."
+    : "";
 }
 
 /** Medians over the rounds, and ratios paired by round. */
@@ -44,6 +54,10 @@ export function figureLine(comparison: Comparison, figure: Figure): FigureLine {
   const { targets } = comparison;
   const reference = targets.find(({ isReference }) => isReference)?.name;
   const samples = (target: string) => samplesOf(runsOf(comparison, workload, target), of);
+  // The report of an earlier release does not list the workload, and a failed target has no runs.
+  const isListed = figure.needsDisk && comparison.workloads.some(({ name }) => name === workload);
+  const absent = (name: string) =>
+    isListed && comparison.runs.some(({ target }) => target === name) ? NOT_MEASURED : "-";
   const cells = targets.map(({ name, isReference }) => {
     const value = median([...samples(name).values()]);
     const isHeld = !isReference && reference !== undefined && isShare !== true;
@@ -52,7 +66,7 @@ export function figureLine(comparison: Comparison, figure: Figure): FigureLine {
       target: name,
       isReference,
       ratio,
-      text: Number.isFinite(value) ? format(value) : "-",
+      text: Number.isFinite(value) ? format(value) : absent(name),
       verdict: verdictOf(ratio, { isLessBetter }),
     };
   });

@@ -1,6 +1,6 @@
 import type { Comparison } from "../compare/run-record.js";
 import type { Ratio } from "../statistics/paired-ratio.js";
-import type { FigureLine } from "./figure-cells.js";
+import { type FigureLine, notMeasuredNote } from "./figure-cells.js";
 import { formatBrief, shortName, UNCLEAR_LEGEND } from "./format.js";
 import { aligned, wrap } from "./terminal.js";
 
@@ -35,7 +35,8 @@ export function figureScreen(
       `${UNCLEAR_LEGEND}; * best of the row.`
     : `Under each figure: its ratio to ${base}, which may be noise.`;
   const table = inBlocks(rowsOf(comparison, lines, scores), width);
-  return [...table, ...(comparison.targets.length > 1 ? [wrap(legend, { width })] : [])].join("\n");
+  const notes = [comparison.targets.length > 1 ? legend : "", notMeasuredNote(lines)];
+  return [...table, ...notes.filter(Boolean).map((text) => wrap(text, { width }))].join("\n");
 }
 
 /** Two lines a row: the figures, and under them their ratios. */

@@ -1,6 +1,6 @@
 import type { Comparison } from "../compare/run-record.js";
 import { faultsOf, roundsRun, warningsOf } from "./conditions.js";
-import { type FigureLine, withRatio } from "./figure-cells.js";
+import { type FigureLine, notMeasuredNote, withRatio } from "./figure-cells.js";
 import { shortName } from "./format.js";
 
 /** A row a figure and a column a server, with the ratios in brackets. */
@@ -9,11 +9,13 @@ export function markdownTable(
   lines: readonly FigureLine[],
   corner = "figure",
 ): string {
+  const note = notMeasuredNote(lines);
   const row = (cells: readonly string[]): string => `| ${cells.join(" | ")} |`;
   return [
     row([corner, ...targets.map(({ name }) => shortName(name))]),
     `|${"---|".repeat(targets.length + 1)}`,
     ...lines.map(({ label, cells }) => row([label, ...cells.map(withRatio)])),
+    ...(note === "" ? [] : ["", note]),
   ].join("\n");
 }
 

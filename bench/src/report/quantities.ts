@@ -11,6 +11,8 @@ export interface Quantity {
   readonly isLessBetter?: boolean;
   /** It is a ratio already, so comparing it with another server's says nothing. */
   readonly isShare?: true;
+  /** Some machines can't measure it. Its row then says so, where others are left out. */
+  readonly needsDisk?: true;
 }
 
 /** A function of the run, or the name of one of its further figures. */
@@ -60,3 +62,9 @@ export const DISK = bytes((run) => run.diskBytes);
 export const STORE = bytes((run) => run.storeBytes);
 export const WRITTEN = number((run) => run.writeAmplification);
 export const RATE_SHARE: Quantity = { ...percent("rateShare"), isLessBetter: false, isShare: true };
+
+export const COLD = {
+  rate: { ...RATE, needsDisk: true },
+  p99: { ...P99, needsDisk: true },
+  readBytes: { ...bytes("readBytesPerGet"), needsDisk: true },
+} satisfies Record<string, Quantity>;

@@ -2,7 +2,7 @@ import { createPrng } from "@kvorum/base";
 import type { Comparison, ReportedWorkload, RunRecord } from "../compare/run-record.js";
 
 /**
- * Made-up reports of every kind, in the JSON format of 0.2.0. Their names are spelled out, so they
+ * Made-up reports of every kind, in the JSON format of the release that added them. Their names are spelled out, so they
  * stand for files that users have saved: don't adapt them when the bench changes.
  */
 
@@ -26,7 +26,8 @@ function reportOf({ kind, options, targets, workloads, figures = {} }: Sketch): 
     const [p50Us, p99Us, ratePerSecond] = [near(900), near(4000), near(20_000)];
     const names = figures[workload]?.split(" ") ?? [];
     const isPart = workload.includes(": ");
-    const hasServer = kind !== "engines";
+    // The engines of 0.2.0 had no latencies, CPU time or memory.
+    const hasServer = kind !== "engines" || "steady" in figures;
     return {
       workload,
       target: targets[i]!,
@@ -51,7 +52,10 @@ function reportOf({ kind, options, targets, workloads, figures = {} }: Sketch): 
         curve: [0.5, 0.99].map((fraction) => ({ fraction, latencyUs: fraction * p99Us })),
         timeline: [0, 1000].map((atMs) => ({ atMs, ratePerSecond, p50Us, p99Us })),
         figures: Object.fromEntries(
-          names.map((name) => [name, near(/(Ratio|Share)$/.test(name) ? 0.5 : 7e4)]),
+          names.map((name) => [
+            name,
+            near(/(Ratio|Share)$/.test(name) ? 0.5 : /Amplification/.test(name) ? 2 : 7e4),
+          ]),
         ),
         ...(names.includes("rateShare") && { bands: [{ fromMs: 500, toMs: 900 }] }),
         ...(!isPart && { processesCpuSeconds: near(0.2) }),
@@ -201,5 +205,12 @@ export const REPORTS = {
       "commit-many get scan get-beside-commits",
       "reopen commit-one delete defragment",
     ].flatMap((names) => names.split(" ")),
+  }),
+  "engines-steady": reportOf({
+    kind: "engines",
+    options: { rounds: 3, keys: 50_000, valueBytes: 256, incompressibleShare: 1 },
+    targets: ["kvorum lmdb", "kvorum leveldb"],
+    workloads: ["commit-many", "get", "commit-one", "steady", "get-cold"],
+    figures: { steady: "spaceAmplification peakSpaceAmplification", "get-cold": "readBytesPerGet" },
   }),
 } satisfies Record<string, Comparison>;

@@ -10,7 +10,7 @@ import { writeBoltFileTo } from "@kvorum/backends/boltfile";
 import { nodeFileSystem } from "@kvorum/base/node";
 import { encodeRevisionKey } from "@kvorum/mvcc";
 import { afterEach, beforeEach, expect, it, vi } from "vitest";
-import { compresses, generatedData, snapshotData } from "../advise/advice-data.js";
+import { compressedShare, compresses, generatedData, snapshotData } from "../advise/advice-data.js";
 import { runCommand } from "../commands/run-command.js";
 import type { Comparison } from "../compare/run-record.js";
 import { DEFAULT_LOAD } from "../load/load-options.js";
@@ -100,7 +100,12 @@ it("tries zstd only on data that it makes smaller", async () => {
   await save(times(10, (i) => ({ key: `k${i}`, value: "abc".repeat(200) })));
   const all = [await snapshotData(file, 1), generated({ entropy: 0.3 }), generated({})];
   all.push(generated({ entropy: 0, valueBytes: 100 }));
-  expect(all.map((data) => compresses(data, expect.fail))).toEqual([true, true, false, false]);
+  expect(all.map((data) => compresses(compressedShare(data, expect.fail)))).toEqual([
+    true,
+    true,
+    false,
+    false,
+  ]);
 });
 
 const argsOf = (...more: string[]) => [

@@ -7,6 +7,8 @@ import type { Dataset } from "./dataset.js";
 /** What a workload may do to the server beyond its requests, where the run owns it. */
 export interface ServerControl {
   readonly dataDir: string;
+  /** The value of `--backend`; undefined for etcd. */
+  readonly backend: string | undefined;
   /** Stops the server as an operator does and starts it on the same data. */
   restart(): Promise<StartCost>;
   /** The same after a SIGKILL. */

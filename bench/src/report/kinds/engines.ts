@@ -2,11 +2,15 @@ import type { Comparison } from "../../compare/run-record.js";
 import { provenance, ratioNote } from "../conditions.js";
 import { figureLine, hasValues } from "../figure-cells.js";
 import { type DetailedLine, figureScreen, withDetails } from "../figure-screen.js";
-import { escapeHtml, formatWhole } from "../format.js";
+import { escapeHtml, formatNumber, formatWhole } from "../format.js";
 import type { Kind } from "../kind.js";
 import { markdownTable } from "../markdown.js";
 import { figureTable } from "../page/figure-table.js";
+import type { Part } from "../page/parts.js";
+import { legend } from "../page/series.js";
+import { drawPlot, rateOverTime } from "../page/workload-plots.js";
 import * as q from "../quantities.js";
+import { summarize } from "../summary.js";
 import { wrap } from "../terminal.js";
 
 /** The report of `engines`. */
@@ -27,9 +31,12 @@ export const ENGINES: Kind = {
   ],
   page(report) {
     const table = figureTable(report, withDetails(linesOf(report)));
-    return [{ heading: "Results", content: `<p>${escapeHtml(heading(report))}</p>${table}` }];
+    const content = `<p>${escapeHtml(heading(report))}</p>${table}`;
+    return [{ heading: "Results", content }, ...steadyState(report)];
   },
 };
+
+const FINE_CPU = { ...q.CPU, format: (us: number) => `${formatNumber(us)} us` };
 
 const ROWS: readonly (readonly [step: string, label: string, detail: string, q.Quantity])[] = [
   ["commit-one", "commits of one", "commits/s", q.BARE_RATE],
@@ -43,6 +50,19 @@ const ROWS: readonly (readonly [step: string, label: string, detail: string, q.Q
   ["reopen", "disk", "filled", q.STORE],
   ["defragment", "disk", "defragmented", q.STORE],
   ["reopen", "bytes written", "per byte committed", q.WRITTEN],
+  ["commit-one", "p99", "of a commit of one", q.P99],
+  ["get", "p99", "of a random read", q.P99],
+  ["commit-many", "CPU time", "per record committed", FINE_CPU],
+  ["get-cold", "cold reads", "gets/s", { ...q.COLD.rate, format: formatNumber }],
+  ["get-cold", "cold reads", "p99", q.COLD.p99],
+  ["get-cold", "cold reads", "bytes read per get", q.COLD.readBytes],
+  ["steady", "steady state", "overwrites/s", q.BARE_RATE],
+  ["steady", "worst stall", "longest commit", q.LONGEST],
+  ["steady", "write amplification", "per byte overwritten", q.WRITTEN],
+  ["steady", "space amplification", "at the end", q.number("spaceAmplification")],
+  ["steady", "space amplification", "at its peak", q.number("peakSpaceAmplification")],
+  ["steady", "CPU time", "per overwrite", FINE_CPU],
+  ["steady", "memory", "steady state's peak", q.PEAK_MEMORY],
 ];
 
 /** Without the rows that no engine has a figure for. */
@@ -51,6 +71,21 @@ function linesOf(report: Comparison): DetailedLine[] {
     ...figureLine(report, { workload, label, ...quantity }),
     detail,
   })).filter(hasValues);
+}
+
+function steadyState(report: Comparison): Part[] {
+  const summaries = report.targets.flatMap(({ name }) => summarize(report, "steady", name) ?? []);
+  if (summaries.length === 0) return [];
+  const note =
+    "Every engine makes the same overwrites and compactions, so a faster one ends earlier. Each " +
+    "level is a compaction with the overwrites before it. At the end the rate is zero until the " +
+    "engine's background work has ended and the store is closed; the table counts that time.";
+  const plot = drawPlot(report, summaries, rateOverTime("overwrites"));
+  const names = legend(
+    report,
+    summaries.map(({ target }) => target),
+  );
+  return [{ heading: "Steady state", content: `<p class="dim">${note}</p>${plot}${names}` }];
 }
 
 /** What was measured, in one sentence. */

@@ -1,6 +1,6 @@
 import type { Comparison } from "../../compare/run-record.js";
 import { ratioNote } from "../conditions.js";
-import type { FigureCell, FigureLine } from "../figure-cells.js";
+import { type FigureCell, type FigureLine, notMeasuredNote } from "../figure-cells.js";
 import { escapeHtml, formatFinding, shortName } from "../format.js";
 
 /** A row a figure, a column a server, under a note that says how to read it. */
@@ -13,7 +13,7 @@ export function figureTable(report: Comparison, lines: readonly FigureLine[], no
   );
   return (
     `<p class="dim">${escapeHtml(ratioNote(report))} For times, memory and disk, less is ` +
-    `better. ${MARKS_NOTE} ${note}</p>${table("figure", report.targets.map(columnHead), rows)}`
+    `better. ${MARKS_NOTE} ${note}${notMeasuredNote(lines)}</p>${table("figure", report.targets.map(columnHead), rows)}`
   );
 }
 

@@ -38,7 +38,7 @@ export function workloadPlots(
   { isSteady }: { readonly isSteady: boolean },
 ): string {
   const drawn = (...plots: RunPlot[]) =>
-    grid(plots.map((plot) => draw(report, summaries, plot)).join(""));
+    grid(plots.map((plot) => drawPlot(report, summaries, plot)).join(""));
   if (summaries.some(({ typical }) => typical.result.bands !== undefined)) {
     return drawn(latencyCurve()) + BANDS_NOTE + grid(disturbedPlots(report, summaries), " pairs");
   }
@@ -61,7 +61,7 @@ function grid(figures: string, more = ""): string {
   return figures === "" ? "" : `<div class="plots${more}">${figures}</div>`;
 }
 
-function draw(report: Comparison, summaries: readonly Summary[], plot: RunPlot): string {
+export function drawPlot(report: Comparison, summaries: readonly Summary[], plot: RunPlot): string {
   const { caption, samples, samplesMin } = plot;
   const shown = summaries.filter(({ typical }) => samples(typical) > 0);
   if (shown.every(({ typical }) => samples(typical) < samplesMin)) return "";
@@ -91,7 +91,7 @@ function latencyCurve(): RunPlot {
 
 const TIMELINE = { samples: (run: RunRecord) => run.result.timeline.length, samplesMin: 2 };
 
-function rateOverTime(unit: string): RunPlot {
+export function rateOverTime(unit: string): RunPlot {
   return {
     ...TIMELINE,
     caption: "Rate over time",

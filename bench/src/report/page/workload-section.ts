@@ -32,7 +32,10 @@ function workloadSection(comparison: Comparison, workload: ReportedWorkload): st
     .filter((summary) => summary !== undefined);
   const heading = `<h3>${escapeHtml(workload.title)}</h3>`;
   const open = `<section id="${anchorOf(workload.name)}">${heading}`;
-  if (summaries.length === 0) return `${open}<p>No run succeeded.</p></section>`;
+  if (summaries.length === 0) {
+    const hasFailed = comparison.failures.some((run) => run.workload === workload.name);
+    return `${open}<p>${hasFailed ? "No run succeeded" : "Not measured"}.</p></section>`;
+  }
   const rates = bars(
     summaries.map((summary) => ({
       label: summary.target,

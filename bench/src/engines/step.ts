@@ -1,0 +1,39 @@
+import type { Engine } from "@kvorum/backends";
+import type { RunRecord } from "../compare/run-record.js";
+import type { LoadResult } from "../load/load-result.js";
+import type { Workload } from "../workloads/workload.js";
+import type { CheckedStore } from "./checked-store.js";
+
+/** One round of one engine. */
+export interface EngineTask {
+  /** Exists, and is empty. */
+  readonly directory: string;
+  readonly keyCount: number;
+  readonly valueBytes: number;
+  readonly entropy: number;
+  /** The only step to run. Default: all. */
+  readonly only?: string;
+}
+
+export interface StepContext extends EngineTask {
+  readonly engine: Engine;
+  readonly store: CheckedStore;
+  /** The records of a full commit. */
+  readonly commitRecords: number;
+}
+
+/** What one step measured: `count` of `unit` in `ms`. */
+export interface StepResult
+  extends Partial<Pick<RunRecord, "storeBytes" | "writeAmplification" | "cpuSeconds">>,
+    Partial<Pick<LoadResult, "figures" | "timeline">> {
+  readonly unit: string;
+  readonly count: number;
+  readonly ms: number;
+  readonly latenciesMs?: readonly number[];
+}
+
+/** One with `needsControl` closes its store and opens it again, so the engine must be persistent. */
+export interface EngineStep extends Workload<StepContext, StepResult> {
+  /** It gets a new, empty store; the step before it must have closed the old one. */
+  readonly startsAnew?: true;
+}
