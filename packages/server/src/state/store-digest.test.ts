@@ -10,16 +10,25 @@ import {
   MemoryDisk,
   type Op,
 } from "@kvorum/backends";
-import { snapshotStream } from "@kvorum/backends/boltfile";
+import { type BoltStream, snapshotStream } from "@kvorum/backends/boltfile";
 import { CONSISTENT_INDEX_KEY, StoreDigest } from "@kvorum/backends/digest";
 import { localSource, recordStream } from "@kvorum/backends/recordstream";
-import { utf8 } from "@kvorum/base";
+import { MemoryFileSystem, utf8 } from "@kvorum/base";
 import { nodeClock } from "@kvorum/base/node";
-import { checkedView, checkStore, encodeRevisionKey, isLoss, scrubStore } from "@kvorum/mvcc";
+import {
+  acceptStore,
+  checkedView,
+  checkStore,
+  encodeRevisionKey,
+  isLoss,
+  scrubStore,
+} from "@kvorum/mvcc";
 import { describe, expect, onTestFinished, test } from "vitest";
 import { checkBuckets } from "../boot/check-buckets.js";
 import { Cluster } from "../cluster/cluster.js";
+import { openDataDir } from "../storage/data-dir.js";
 import { readPosition, writePosition } from "../storage/position.js";
+import { exportStore } from "../storage/snapshot/export-store.js";
 import { fillStore } from "../storage/snapshot/fill-store.js";
 import { importRecords } from "../storage/snapshot/import-records.js";
 import { collect } from "../storage/snapshot/test-support.js";
@@ -168,12 +177,25 @@ describe("a stopped store", () => {
 
   test("that is refused gets no commit", async () => {
     const backend = await (await stoppedWith(DAMAGES[1]!))();
-    backend.commit = () => expect.unreachable("a commit");
     const opening = await openingOf(nodeClock, new MemoryDisk());
     let commits = 0;
     const refused = openStore({ ...opening, backend, beforeCommit: () => void commits++ });
     await expect(refused).rejects.toSatisfy(isLoss);
     expect(commits).toBe(0);
+  });
+
+  test("that has lost a write is exported only once it is accepted", async () => {
+    const open = await stoppedWith(DAMAGES[0]!);
+    const place = { fs: new MemoryFileSystem(), dataDir: "/data" };
+    const lock = async () => ({ release: async () => {} });
+    const engine = { ...createMemoryEngine(), open };
+    await (await openDataDir({ ...place, lock, engine: engine.name })).release();
+    const take = async (snapshot: BoltStream) => void (await collect(snapshot));
+    const save = () => exportStore({ ...place, lock, loadEngine: async () => engine, take });
+    await expect(save()).rejects.toThrow(/bucket "key".* kvorumutl accept --data-dir \/data$/);
+    const backend = await open();
+    await acceptStore(backend).finally(() => backend.close());
+    expect(await save()).toMatchObject({ index: POSITION.index });
   });
 
   test.each([[["consistent_index"]], [["consistent_index", "term"]]])(

@@ -1,6 +1,6 @@
 import type { BoltStream } from "@kvorum/backends/boltfile";
-import type { LogIndex } from "@kvorum/base";
-import { verifiedView } from "@kvorum/mvcc";
+import { type LogIndex, shellWord } from "@kvorum/base";
+import { isLoss, MvccError, verifiedView } from "@kvorum/mvcc";
 import { dataDirPaths } from "../data-dir-paths.js";
 import { readPosition } from "../position.js";
 import { type StoppedStoreLocation, withStoppedStore } from "../stopped-store.js";
@@ -25,7 +25,8 @@ export interface ExportReport {
 /**
  * Creates a snapshot file from a stopped member's engine, much as etcd's users copy
  * `member/snap/db`. It needs no WAL, and applies nothing from it.
- * @throws StorageError "NOT_FOUND" when the engine is empty; as `withStoppedStore` and `take`
+ * @throws StorageError "NOT_FOUND" when the engine is empty; MvccError "LOST" if it differs from its
+ *   digest; as `withStoppedStore` and `take`
  */
 export function exportStore(options: ExportOptions): Promise<ExportReport> {
   return withStoppedStore(options, async (backend, path) => {
@@ -34,7 +35,11 @@ export function exportStore(options: ExportOptions): Promise<ExportReport> {
       const advice = "If the log has them, start the member, and use kvorumctl snapshot save";
       throw new StorageError("NOT_FOUND", `${path} holds no data. ${advice}`, { path });
     }
-    const snapshot = await saveSnapshot(verifiedView(await backend.view()));
+    const snapshot = await saveSnapshot(verifiedView(await backend.view())).catch(
+      (error: unknown) => {
+        throw isLoss(error) ? withSalvageAdvice(error, options) : error;
+      },
+    );
     try {
       await options.take(snapshot);
     } finally {
@@ -42,6 +47,13 @@ export function exportStore(options: ExportOptions): Promise<ExportReport> {
     }
     return { index, logEnd: await logEndOf(options) };
   });
+}
+
+/** This command is how an operator saves what is left of a sole member. */
+function withSalvageAdvice(loss: MvccError, { dataDir }: ExportOptions): MvccError {
+  const accept = `kvorumutl accept --data-dir ${shellWord(dataDir)}`;
+  const message = `${loss.message}. To save what is left, first run ${accept}`;
+  return new MvccError(loss.code, message, { cause: loss });
 }
 
 async function logEndOf({ fs, dataDir, walDir }: ExportOptions): Promise<LogIndex | StorageError> {
