@@ -35,7 +35,7 @@ import { scrubStore } from "./scrub-store.js";
 
 // KVORUM_SEED repeats a run, KVORUM_SEEDS makes more of each kind.
 const GIVEN_SEED = process.env.KVORUM_SEED;
-const RUNS = GIVEN_SEED === undefined ? Number(process.env.KVORUM_SEEDS ?? 12) : 1;
+const RUNS = Number(process.env.KVORUM_SEEDS ?? 6);
 const FIRST_SEED = GIVEN_SEED === undefined ? Date.now() % 1_000_000 : Number(GIVEN_SEED);
 const LIVES = 6;
 const PATH = "/checkpoint-db";
@@ -53,26 +53,28 @@ const FAULTS = [
 type Fault = (typeof FAULTS)[number];
 
 test.each(FAULTS)("a damaged store is noticed when %s", async (fault) => {
-  const outcomes = await runSeeds(fault);
-  if (GIVEN_SEED === undefined) expect(outcomes.some(({ damaged }) => damaged > 0)).toBe(true);
+  await runSeeds(fault, RUNS, ({ damaged }) => damaged > 0);
 });
 
 test("kills, earlier releases and checkpoints of other times raise no alarm", async () => {
-  const outcomes = await runSeeds(undefined);
-  if (GIVEN_SEED === undefined) expect(outcomes.some(({ resumed }) => resumed > 0)).toBe(true);
+  await runSeeds(undefined, 2 * RUNS, ({ resumed }) => resumed > 0);
 });
 
-async function runSeeds(fault: Fault | undefined): Promise<Run[]> {
-  const runs: Run[] = [];
-  const count = fault === undefined && GIVEN_SEED === undefined ? 2 * RUNS : RUNS;
-  for (let seed = FIRST_SEED; seed < FIRST_SEED + count; seed++) {
+/** Runs until `count` seeds have reached what the test is about. Later writes undo some faults. */
+async function runSeeds(
+  fault: Fault | undefined,
+  count: number,
+  hasReached: (run: Run) => boolean,
+): Promise<void> {
+  for (let seed = FIRST_SEED, reached = 0; reached < count; seed++) {
+    expect(seed - FIRST_SEED, "seeds that were needed").toBeLessThan(20 * count);
     const run = new Run(seed, fault);
     await run.all().catch((cause: unknown) => {
       throw new Error(`KVORUM_SEED=${seed}`, { cause });
     });
-    runs.push(run);
+    if (GIVEN_SEED !== undefined) return;
+    if (hasReached(run)) reached++;
   }
-  return runs;
 }
 
 interface Life {
