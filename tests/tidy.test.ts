@@ -36,7 +36,17 @@ const SERVER_LAYERS = [
   ["timing", "config", "observe"],
   ["tls", "http", "v2", "cluster", "discovery", "storage", "peer", "listen", "auth"],
   ["member-options", "quota", "state", "apply", "consensus", "lease", "compaction"],
-  ["corruption", "membership", "boot", "convert", "adopt", "gateway", "rpc", "diagnostics"],
+  [
+    "corruption",
+    "membership",
+    "boot",
+    "repair",
+    "convert",
+    "adopt",
+    "gateway",
+    "rpc",
+    "diagnostics",
+  ],
   ["member", "backup", "ui", "serve"],
   ["embed", "released-options", "process", "main", "index"],
 ].flat();
@@ -270,7 +280,7 @@ describe("the import graph", () => {
 
   test("an index stands only at a package's entry and names what it exports", () => {
     const folders =
-      "checksum|progress|keyspace|adopt|backup|convert|conformance|boltfile|recordstream|filestream|define|digest|storage|relay|ui|http2";
+      "checksum|progress|keyspace|adopt|backup|convert|repair|conformance|boltfile|recordstream|filestream|define|digest|storage|relay|ui|http2";
     const entry = new RegExp(`^packages/[a-z]+/src/(index|(${folders})/index)[.]ts$`);
     const indexes = shipped.filter((source) => basename(source.path) === "index.ts");
     expect(indexes.filter((source) => !entry.test(source.path)).map(({ path }) => path)).toEqual(

@@ -1,1 +1,2 @@
+export { planFromArchive } from "./archive-source.js";
 export { OfflineStore, type OfflineStoreOptions } from "./offline-store.js";

@@ -1,18 +1,22 @@
 import { join } from "node:path";
 import { Archive, Archiver, openTarget, readKeyFile } from "@kvorum/backup";
-import { messageOf } from "@kvorum/base";
+import { goDuration, messageOf } from "@kvorum/base";
 import { nodeClock, nodeFileSystem } from "@kvorum/base/node";
 import type { MemberParts } from "../boot/open-member.js";
 import type { BackupConfig } from "../config/backup-config.js";
 import type { Member } from "../member/member.js";
 import type { Logger } from "../observe/logger.js";
 import type { MetricFamily, MetricType } from "../observe/metric-family.js";
+import type { RepairSource } from "../repair/source.js";
 import { StartError } from "../start-error.js";
+import { archiveSource } from "./archive-source.js";
 import { MemberSource } from "./member-source.js";
 
 /** Continuous backup of a node. */
 export interface NodeBackup {
   readonly families: readonly MetricFamily[];
+  /** The archive, for a start that repairs the member's store. */
+  readonly repairSource: RepairSource;
   /** Call before the member applies its first entry. The backup then stops with the member. */
   attach(member: Member): void;
 }
@@ -30,9 +34,15 @@ export async function openBackup(config: BackupConfig, logger: Logger): Promise<
   const target = await openTarget(config.url, config.s3).catch(refuse);
   const archive = new Archive({ target, key, clock: nodeClock });
   logger.info("continuous backup is on", { url: target.url, encrypted: key !== undefined });
+  const onRetry = ({ message }: Error, delayMs: number): void =>
+    logger.warn("failed to read the backup", {
+      error: message,
+      "retry-after": goDuration(delayMs),
+    });
   let running: Archiver | undefined;
   return {
     families: backupFamilies(() => running),
+    repairSource: archiveSource(new Archive({ target, key, clock: nodeClock, onRetry })),
     attach: (member) =>
       member.observe((parts) => {
         const source = new MemberSource(member, parts, backlogBytesMax);

@@ -1,20 +1,29 @@
 import { createHash } from "node:crypto";
+import { isDeepStrictEqual } from "node:util";
 import { decodeProposal, HeaderEncoder } from "@kvorum/api";
 import { BackendError, type Bucket, type Engine } from "@kvorum/backends";
 import type { BoltStream } from "@kvorum/backends/boltfile";
 import type { ByteSource } from "@kvorum/backends/recordstream";
 import type { EntryEffect, Manifest, Replica } from "@kvorum/backup";
-import { type Clock, type FileSystem, type LogIndex, turn } from "@kvorum/base";
+import { type Clock, type FileSystem, type LogIndex, type Term, turn } from "@kvorum/base";
 import { verifiedView } from "@kvorum/mvcc";
 import { Applier, isRefusal } from "../apply/applier.js";
 import { Cluster } from "../cluster/cluster.js";
 import { configLimits } from "../config/limits.js";
+import { confStateOf } from "../consensus/open-raft-node.js";
 import { isStorageVersion } from "../membership/version-monitor.js";
 import type { Logger } from "../observe/logger.js";
 import { createServerHistograms } from "../observe/server-histograms.js";
 import { Quota } from "../quota.js";
 import { type OpenedStore, openStore, type StoreSettings } from "../state/open-store.js";
-import { readPosition, writePosition, writeStorageVersion } from "../storage/position.js";
+import {
+  type Position,
+  readPosition,
+  writeConfState,
+  writePosition,
+  writeStorageVersion,
+} from "../storage/position.js";
+import type { SnapMembership } from "../storage/snap-files/membership-json.js";
 import { fillStore } from "../storage/snapshot/fill-store.js";
 import { importRecords } from "../storage/snapshot/import-records.js";
 import { saveSnapshot } from "../storage/snapshot/save-snapshot.js";
@@ -64,7 +73,8 @@ export class OfflineStore implements Replica {
   readonly #options: OfflineStoreOptions;
   readonly #opened: OpenedStore;
   readonly #applier: Applier;
-  readonly #position: { index: LogIndex };
+  readonly #cluster: Cluster;
+  readonly #position: { index: LogIndex; term: Term };
 
   /** Loads a base. @throws errors of the content and of the engine */
   static async open(
@@ -108,10 +118,11 @@ export class OfflineStore implements Replica {
       opened,
       cluster,
       position,
-    }: { opened: OpenedStore; cluster: Cluster; position: { index: LogIndex } },
+    }: { opened: OpenedStore; cluster: Cluster; position: { index: LogIndex; term: Term } },
   ) {
     this.#options = options;
     this.#opened = opened;
+    this.#cluster = cluster;
     this.#position = position;
     this.#applier = new Applier({
       opened,
@@ -184,14 +195,41 @@ export class OfflineStore implements Replica {
     return saveSnapshot(verifiedView(await this.#opened.buffered.view()));
   }
 
-  async close(): Promise<void> {
+  /**
+   * Makes this a member's store, and commits it. Replay sets neither the term nor the members.
+   * @param membership undefined keeps that of the base
+   * @returns what the store then stands for
+   */
+  async finish(
+    position: Position,
+    membership: SnapMembership | undefined,
+  ): Promise<Position & SnapMembership> {
+    const { buffered } = this.#opened;
+    const cluster = this.#cluster;
+    await this.#compactionsDone();
+    if (membership !== undefined) {
+      const before = confStateOf(cluster.members());
+      for (const id of membership.removed) if (!cluster.isRemoved(id)) cluster.remove(id);
+      for (const member of membership.members) cluster.put(member);
+      const after = confStateOf(cluster.members());
+      if (!isDeepStrictEqual(before, after))
+        writeConfState((bucket, key, value) => buffered.put(bucket, key, value), after);
+    }
+    Object.assign(this.#position, position);
+    await buffered.flush();
+    const members = cluster.members();
+    return { ...position, members, removed: cluster.removed(), clusterVersion: cluster.version };
+  }
+
+  /** Removes the store's files, unless `keepsFiles`. */
+  async close({ keepsFiles = false } = {}): Promise<void> {
     const { watchHub, store, buffered } = this.#opened;
     try {
       watchHub.close();
       await store.close();
       await buffered.close();
     } finally {
-      await this.#options.fs.remove(this.#options.directory, { recursive: true });
+      if (!keepsFiles) await this.#options.fs.remove(this.#options.directory, { recursive: true });
     }
   }
 

@@ -50,12 +50,11 @@ export class ClientListener {
     this.#clock = clock;
     this.#turns = new AcceptTurns(clock);
     this.#port = new HeldPort({ ...options, tls: plainToo ? undefined : tls }, "client");
-    this.#handshakes = plainToo
-      ? tls?.createServer((socket) => {
-          socket.on("error", () => socket.destroy());
-          this.#hand(socket);
-        })
-      : undefined;
+    const onSecured = (socket: Socket): void => {
+      socket.on("error", () => socket.destroy());
+      this.#hand(socket);
+    };
+    this.#handshakes = plainToo ? tls?.createServer(onSecured) : undefined;
   }
 
   /** Resolves once the port is bound. @throws Node's error, for example EADDRINUSE */

@@ -8,7 +8,7 @@ import { findRepairLoop } from "./repair-limit.js";
 export interface DonorCheck {
   /** Whether the next start would repair this member at once. */
   readonly isRepairable: boolean;
-  /** Of the members that responded. "corrupt": it knows that its own store is. */
+  /** Has only the members that responded. "corrupt": it knows that its own store is. */
   readonly answers: ReadonlyMap<MemberId, "donor" | "corrupt" | "other">;
 }
 

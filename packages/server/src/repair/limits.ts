@@ -14,4 +14,7 @@ export const repairLimits = {
   arrivalMs: 20_000,
   /** The newest entries of this size keep their data when the WAL is read, for fingerprints. */
   loadedBytesMax: 64 * 1024 * 1024,
+  /** A snapshot file's newest records are looked for among the entries just before its index. */
+  comparedRecordsMax: 256,
+  comparedEntriesMax: 20_000,
 } as const;

@@ -1,5 +1,6 @@
 // The sources within a member's own data directory.
 import { basename, join } from "node:path";
+import { checkStore } from "@kvorum/mvcc";
 import { readStoreHead } from "../consensus/log/complete-snapshot.js";
 import { isCorruption } from "../state/is-corruption.js";
 import { readReceivedMarks } from "../storage/received-marks.js";
@@ -12,7 +13,7 @@ import type { NewStore, RepairContext, RepairSource } from "./source.js";
 /** An empty store, which the start fills by replaying the whole log. */
 export const ownWal: RepairSource = {
   name: "its own WAL",
-  fetch(context) {
+  async fetch(context) {
     const { wal, engine, warn } = context;
     if (!wal.isComplete) {
       throw new RepairError("UNSUITABLE", `it has only the entries after index ${wal.base.index}`);
@@ -53,7 +54,7 @@ async function examine(
     try {
       const head = await readStoreHead(view);
       const placement = placeStore(wal, head);
-      signal?.throwIfAborted();
+      await checkStore(view, { signal });
       return { head, placement };
     } finally {
       await view.close();

@@ -40,7 +40,7 @@ export class MemberWal {
   readonly snapshots: readonly WalSnapshot[];
   /** The log's last entry, committed or not. */
   readonly lastIndex: LogIndex;
-  /** Of some committed proposals, newest first. */
+  /** A sample of the committed proposals, newest first. */
   readonly fingerprints: readonly Fingerprint[];
   /** The members that the newest .snap file names as removed. */
   readonly removed: readonly MemberId[];
@@ -125,6 +125,11 @@ export class MemberWal {
     );
   }
 
+  /** The last entry up to `index` that may have changed the members; undefined if none has. */
+  lastMembershipChange(index: LogIndex): LogIndex | undefined {
+    return this.#confChanges.findLast((entry) => entry.index <= index)?.index;
+  }
+
   /** Whether the committed entries or the newest .snap file have removed this member. */
   isRemoved(id: MemberId): boolean {
     const { commit } = this.hardState;
@@ -146,7 +151,7 @@ async function readRecords(options: ReadMemberWalOptions): Promise<WalSnapshot[]
         if (!(error instanceof StorageError) || error.code !== "CORRUPT") throw error;
         return readNewest();
       });
-  // Of two records with one index, the earlier was never committed.
+  // If two records have one index, the earlier was never committed.
   const records = [...new Map(found.map((record) => [record.index, record])).values()];
   records.sort((left, right) => left.index - right.index);
   if (records.length === 0) {

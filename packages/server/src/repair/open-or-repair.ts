@@ -8,11 +8,10 @@ import type { DonationInbox } from "../peer/http/pages/repair-pages.js";
 import { installContext } from "../state/install-snapshot.js";
 import type { DataDir } from "../storage/data-dir.js";
 import { readRepairs } from "../storage/repair-history.js";
-import { secureLog } from "../storage/wal/secure-log.js";
 import { fetchStore } from "./fetch-store.js";
 import { repairLimits } from "./limits.js";
 import { findMarkedStore, ownWal } from "./local-sources.js";
-import { MemberWal } from "./member-wal.js";
+import { openWalForRepair } from "./open-wal.js";
 import { PeerSource } from "./peer-source.js";
 import { blamesStore, mayBeUnmounted, reasonOf } from "./proven-damage.js";
 import { RepairError } from "./repair-error.js";
@@ -139,9 +138,8 @@ class StartRepair {
   async #prepare(): Promise<RepairContext> {
     const { options, dataDir } = this.#parts;
     const { fs, clock, signal } = options;
-    await dataDir.lockLog();
-    if (!options.unsafeNoSync) await secureLog(fs, dataDir.walDirectory);
-    const wal = await MemberWal.read({ fs, dataDir });
+    const member = installContext(options, dataDir);
+    const wal = await openWalForRepair(member, { isDurable: !options.unsafeNoSync });
     const nowMs = clock.wallMs();
     const evidence = await beginRepair({ fs, dataDir }, { error: this.#reason, timeMs: nowMs });
     const repairs = await readRepairs({ fs, dataDir });
@@ -155,7 +153,7 @@ class StartRepair {
       this.#status = `building a new store, ${humanBytes(doneBytes)} of about ${total}`;
       this.#isTransferring = true;
     };
-    return { ...installContext(options, dataDir), wal, clock, evidence, signal, onProgress };
+    return { ...member, wal, clock, evidence, signal, onProgress };
   }
 
   #remedy(): string {

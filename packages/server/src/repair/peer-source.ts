@@ -27,7 +27,7 @@ export class PeerSource implements RepairSource {
   readonly #configuredUrls: readonly string[];
   #order: Order | undefined;
 
-  /** @param configuredUrls of --initial-cluster, for peers whose URLs the WAL doesn't have */
+  /** @param configuredUrls those in --initial-cluster, for peers whose URLs the WAL doesn't have */
   constructor(member: MemberOptions, configuredUrls: readonly string[]) {
     this.#member = member;
     this.#configuredUrls = configuredUrls;

@@ -1,4 +1,4 @@
-import type { Clock } from "@kvorum/base";
+import type { Clock, LogIndex } from "@kvorum/base";
 import type { InstallContext } from "../state/install-snapshot.js";
 import type { MemberWal } from "./member-wal.js";
 import type { Placement, StoreHead } from "./placement.js";
@@ -22,6 +22,21 @@ export interface NewStore {
   readonly placement: Placement;
   /** For the log, such as "member 8e9e05c52164694d". */
   readonly source: string;
+}
+
+/** What it takes to check a source. Nothing may be changed with it. */
+export type PlanContext = Pick<RepairContext, "fs" | "dataDir" | "wal" | "signal">;
+
+/** A source that was checked against the WAL, and whose store is yet to be built. */
+export interface Plan {
+  /** The store's index. */
+  readonly index: LogIndex;
+  /** As `NewStore.source`. */
+  readonly source: string;
+  /** Sentences for the operator: what shows the store's history, and what only `build` checks. */
+  readonly checked: string;
+  readonly unchecked: string;
+  build(context: RepairContext): Promise<NewStore>;
 }
 
 /** Somewhere to get a store from. It must make sure that the store shares the WAL's history. */

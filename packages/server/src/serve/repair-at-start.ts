@@ -14,6 +14,8 @@ export interface NodeRepairOptions {
   readonly config: Config;
   readonly archive: RepairHost["archive"];
   readonly display: ConversionDisplay | undefined;
+  /** Called once, when the first repair begins. The node must then serve its ports. */
+  readonly onBegin: () => void;
 }
 
 export class NodeRepair implements RepairHost {
@@ -22,11 +24,7 @@ export class NodeRepair implements RepairHost {
   readonly #options: NodeRepairOptions;
   readonly #waiting = new Map<PageRequest, PageResponse>();
   #running: RunningRepair | undefined;
-  #begin = (): void => {};
-  /** Resolves when the first repair begins. The node must then serve its ports. */
-  readonly begun = new Promise<void>((resolve) => {
-    this.#begin = resolve;
-  });
+  #hasBegun = false;
 
   constructor(options: NodeRepairOptions) {
     this.#options = options;
@@ -43,10 +41,11 @@ export class NodeRepair implements RepairHost {
   }
 
   readonly onRepair = (repair: RunningRepair | undefined): void => {
-    const { config, display } = this.#options;
+    const { config, display, onBegin } = this.#options;
     const isNew = this.#running === undefined;
     this.#running = repair;
-    this.#begin();
+    if (!this.#hasBegun) onBegin();
+    this.#hasBegun = true;
     const store = `the store of ${config.member.dataDir}`;
     if (repair === undefined) display?.show("finished", `The repair of ${store} has ended`);
     else if (isNew) display?.show("begun", `Repairing ${store}: ${repair.reason}`);

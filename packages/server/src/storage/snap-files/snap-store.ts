@@ -112,6 +112,16 @@ export class SnapStore {
     return { found: undefined, broken };
   }
 
+  /** The readable file of the first of `records` that has one. */
+  async loadOldest(records: readonly WalSnapshot[]): Promise<Snapshot | undefined> {
+    const names = await this.#namesNewestFirst();
+    for (const record of records.filter((each) => names.includes(snapName(each)))) {
+      const { found } = await this.loadNewest([record]);
+      if (found !== undefined) return found.snapshot;
+    }
+    return undefined;
+  }
+
   /**
    * Removes the oldest .snap files beyond `maxSnapshots`; 0 keeps all. Databases received from a
    * leader (.snap.db) are left to installs and starts, which know which one is needed.

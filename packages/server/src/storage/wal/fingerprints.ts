@@ -17,6 +17,13 @@ export interface Fingerprint {
   readonly hash: string;
 }
 
+export interface ComparedWal {
+  readonly fs: FileSystem;
+  readonly directory: string;
+  /** Turns an entry's data into what the other side has hashed. */
+  readonly normalize?: (data: Uint8Array) => Uint8Array;
+}
+
 /** "unknown": the WAL has none of the entries. */
 export type SharedHistory = "same" | "other" | "unknown";
 
@@ -40,7 +47,7 @@ export function sampleFingerprints(entries: readonly Entry[], commit: LogIndex):
  * @throws StorageError "CORRUPT" | "IO"
  */
 export async function compareFingerprints(
-  { fs, directory }: { readonly fs: FileSystem; readonly directory: string },
+  { fs, directory, normalize = (data) => data }: ComparedWal,
   fingerprints: readonly Fingerprint[],
 ): Promise<SharedHistory> {
   const byIndex = new Map(fingerprints.map((each) => [each.index, each]));
@@ -55,10 +62,13 @@ export async function compareFingerprints(
       reusesMemory: true,
       onRecord(record) {
         if (record.type !== RecordType.Entry) return;
-        const { index, term, data } = decodeEntry(new WireReader(record.data));
+        const { index, term, type, data } = decodeEntry(new WireReader(record.data));
         const theirs = byIndex.get(index);
         if (theirs?.term !== term || index < (newest?.index ?? 0)) return;
-        newest = { index, isEqual: theirs.hash === hashOf(data) };
+        newest = {
+          index,
+          isEqual: type === EntryType.Normal && theirs.hash === hashOf(normalize(data)),
+        };
       },
     });
     if (newest !== undefined) return newest.isEqual ? "same" : "other";

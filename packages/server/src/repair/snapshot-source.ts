@@ -1,0 +1,122 @@
+// A snapshot file, of Kvorum or of etcd, as the source of a repair.
+import { type BoltFile, readBoltFile, verifySnapshotFile } from "@kvorum/backends/boltfile";
+import type { File } from "@kvorum/base";
+import { readStoreHead } from "../consensus/log/complete-snapshot.js";
+import { refuseAsSnapshot } from "../storage/foreign-data.js";
+import { DiskReserve } from "../storage/snapshot/disk-reserve.js";
+import { type Fill, fillStore, withCheckpoint } from "../storage/snapshot/fill-store.js";
+import { importBolt } from "../storage/snapshot/import-bolt.js";
+import { fromSystemError } from "../storage/storage-error.js";
+import { compareWrites } from "./compare-writes.js";
+import { type Placement, placeStore, type StoreHead } from "./placement.js";
+import { RepairError } from "./repair-error.js";
+import { buildNewStore } from "./replace-store.js";
+import type { Plan, PlanContext, RepairContext } from "./source.js";
+
+export interface SnapshotSourceOptions {
+  readonly path: string;
+  /** For a database that was copied from etcd's data directory, and so has no hash. */
+  readonly skipHashCheck: boolean;
+  /** Takes a file whose history can't be shown to be the WAL's. One that contradicts it never is. */
+  readonly isForced: boolean;
+}
+
+/**
+ * Checks the file's hash, and that the WAL can continue from it.
+ * @throws RepairError; BackendError "FORMAT" if the file is corrupt; StorageError "INVALID" | "IO"
+ */
+export function planFromSnapshot(
+  options: SnapshotSourceOptions,
+  context: PlanContext,
+): Promise<Plan> {
+  const { path, skipHashCheck, isForced } = options;
+  return withFile(context, path, async (file) => {
+    await verifySnapshotFile(file, { skipHashCheck });
+    const bolt = await readBoltFile(file);
+    const head = await readStoreHead(bolt);
+    if (head.term === 0) {
+      const what = `${path} does not say of which term it is, as no snapshot of etcd before 3.5 does`;
+      throw new RepairError("UNSUITABLE", what);
+    }
+    const placement = placeStore(context.wal, head);
+    const history = await checkHistory(context, { bolt, head, placement });
+    if (history.doubt !== undefined && !isForced) {
+      const remedy =
+        "If you are sure that it was taken of this cluster after its last restore, add --force";
+      throw new RepairError("UNSUITABLE", `${history.doubt}. ${remedy}`);
+    }
+    const source = `the snapshot ${path}`;
+    return {
+      index: head.index,
+      source,
+      checked: history.checked,
+      unchecked: "Its records were not imported.",
+      build: (building) =>
+        buildNewStore(building, { head, placement, source }, (directory) => {
+          const { engine, warn } = building;
+          return fillStore(engine, { directory, warn, fill: fillFrom(building, path, directory) });
+        }),
+    };
+  });
+}
+
+/** A file has no cluster id and no entries, so only its records can show its history. */
+async function checkHistory(
+  context: PlanContext,
+  { bolt, head, placement }: { bolt: BoltFile; head: StoreHead; placement: Placement },
+): Promise<{ readonly checked: string; readonly doubt?: string }> {
+  const { wal } = context;
+  const doubtful = (doubt: string) => ({ doubt, checked: `Its history is not proven: ${doubt}.` });
+  if (placement === "beyond") {
+    const where = `the snapshot is at index ${head.index} of term ${head.term}, which the WAL lacks`;
+    return doubtful(`${where}, so nothing shows that it is of the same history`);
+  }
+  const verdict = await compareWrites(context, bolt, head.index);
+  if (verdict === "same") return { checked: "Its newest revisions are writes of the WAL." };
+  if (verdict === "other") {
+    return doubtful(
+      "the snapshot's newest revisions are not the writes that the WAL has up to there",
+    );
+  }
+  const unknown = "the WAL has no puts up to the snapshot's index to compare it with";
+  if (wal.isRestored) return doubtful(`${unknown}, and it may be from before the restore`);
+  return { checked: `Only its index, term and members were compared: ${unknown}.` };
+}
+
+function fillFrom(context: RepairContext, path: string, directory: string): Fill {
+  const { fs, dataDir, signal, onProgress } = context;
+  const reserve = new DiskReserve(fs, dataDir.memberDirectory);
+  return withCheckpoint({ fs, directory }, (store, index) =>
+    withFile(context, path, async (file) => {
+      await importBolt({
+        file,
+        backend: {
+          async commit(ops, onCopied) {
+            await reserve.admit(ops.reduce((sum, { value }) => sum + (value?.length ?? 0), 0));
+            await store.commit(ops, onCopied);
+          },
+        },
+        onBatch(bucket, batch) {
+          signal?.throwIfAborted();
+          index.add(bucket, batch);
+        },
+        onProgress: ({ doneBytes, totalBytes }) => onProgress(doneBytes, totalBytes),
+      });
+    }),
+  );
+}
+
+async function withFile<Result>(
+  { fs }: PlanContext,
+  path: string,
+  use: (file: File) => Promise<Result>,
+): Promise<Result> {
+  let file: File;
+  try {
+    await refuseAsSnapshot(fs, path);
+    file = await fs.open(path, "read");
+  } catch (cause) {
+    throw fromSystemError(cause, "open the snapshot", path);
+  }
+  return use(file).finally(() => file.close());
+}
