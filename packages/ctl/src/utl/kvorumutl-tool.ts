@@ -10,6 +10,7 @@ import { globals, type UtlContext } from "./context.js";
 import { convert } from "./convert.js";
 import { defrag } from "./defrag.js";
 import { hashKv } from "./hashkv.js";
+import { repair } from "./repair.js";
 import { snapshotRestore } from "./snapshot-restore.js";
 import { snapshotSave } from "./snapshot-save.js";
 import { snapshotStatus } from "./snapshot-status.js";
@@ -32,6 +33,7 @@ export const kvorumutl: Tool<UtlContext> = {
     convert,
     defrag,
     hashKv,
+    repair,
     {
       name: "snapshot",
       summary: "Manages etcd node snapshots",
