@@ -40,7 +40,7 @@ export const QUICK = [
 
 /** A slow file guards data if its path has one of these words, so a new one needs no entry. */
 const GUARD_WORDS =
-  /\b(kills?|crash(es)?|power|torn|faults|adopt(ion)?|way-back|conver(t|sion)|backups?|restore|released|mutants|install)\b|\/engine\.test/;
+  /\b(kills?|crash(es)?|power|torn|faults|adopt(ion)?|way-back|conver(t|sion)|backups?|restore|repair|released|mutants|install)\b|\/engine\.test/;
 
 /** These guard data, too, but their paths don't say so. */
 export const GUARD = [
@@ -88,6 +88,7 @@ export const RUNTIME = [
   "packages/server/src/gateway/stream-json-call.test.ts",
   "packages/server/src/membership/snapshot-exchange.test.ts",
   "packages/server/src/peer/snapshot/snapshot.test.ts",
+  "tests/cluster/repair.test.ts",
   "tests/e2e/cold-store.test.ts",
   "tests/e2e/kill.test.ts",
   "tests/e2e/power-loss.test.ts",

@@ -1,0 +1,345 @@
+import { randomBytes } from "node:crypto";
+import {
+  cpSync,
+  existsSync,
+  mkdirSync,
+  readdirSync,
+  readFileSync,
+  renameSync,
+  rmSync,
+  symlinkSync,
+  writeFileSync,
+} from "node:fs";
+import { join } from "node:path";
+import { BackendError, loadEngine } from "@kvorum/backends";
+import { Client, compare, op } from "@kvorum/client";
+import { beforeAll, beforeEach, describe, expect, test } from "vitest";
+import { run } from "../../packages/ctl/src/test-support.js";
+import { kvorumutl } from "../../packages/ctl/src/utl/kvorumutl-tool.js";
+import { type EmbedEngineOptions, startEmbedded } from "../../packages/server/src/embed.js";
+import { backupMetrics } from "../support/backup.js";
+import { eventually } from "../support/cluster.js";
+import { lastingPort } from "../support/cluster-ports.js";
+import { scratchDirectory } from "../support/processes.js";
+import { deleteStore, flipValue, rollBackStore, storeOf } from "../support/store-damage.js";
+
+/** The repair of a sole member: by its start, and by `kvorumutl repair`. */
+
+const MARK = randomBytes(64);
+const root = scratchDirectory("repair");
+const inRoot = (name: string) => join(root, name);
+const dataDir = inRoot("data");
+const inMember = (name: string) => join(dataDir, "member", name);
+const backupUrl = `file://${inRoot("archive")}`;
+const repair = (...flags: string[]) => run(kvorumutl, ["repair", "--data-dir", dataDir, ...flags]);
+
+/** With a fixed peer URL, a restore gives the same ids as the cluster before it. */
+let peerUrl: string;
+let log: string;
+
+async function withMember<Result>(
+  work: (client: Client, endpoint: string) => Promise<Result>,
+  { flags, ...options }: Partial<EmbedEngineOptions> = {},
+): Promise<Result> {
+  log = "";
+  const server = await startEmbedded({
+    backend: "lmdb",
+    dataDir,
+    onLogLine: (line) => {
+      log += line;
+    },
+    ...options,
+    flags: {
+      "snapshot-count": 20,
+      "listen-peer-urls": peerUrl,
+      "initial-advertise-peer-urls": peerUrl,
+      "initial-cluster": `default=${peerUrl}`,
+      ...flags,
+    },
+  });
+  const client = new Client({ endpoints: [...server.endpoints] });
+  try {
+    return await work(client, server.endpoints[0]!);
+  } finally {
+    await client.close();
+    await server.stop();
+  }
+}
+
+/** All that a repair must keep. */
+async function stateOf({ kv, cluster, auth, maintenance, lease }: Client) {
+  const { hash, header } = await maintenance.hashKv(0);
+  return {
+    hash,
+    revision: header!.revision,
+    memberId: header!.memberId,
+    keys: (await kv.get("", { prefix: true })).count,
+    members: (await cluster.memberList()).members.map(({ ID, peerURLs }) => [ID, peerURLs]),
+    users: (await auth.userList()).users,
+    leases: (await lease.leases()).leases,
+  };
+}
+
+async function putMany({ kv }: Client, prefix: string, count: number): Promise<void> {
+  for (let i = 0; i < count; i++) await kv.put(`${prefix}${i}`, `${prefix} value ${i}`);
+}
+
+async function saveSnapshot({ maintenance }: Client, name: string): Promise<void> {
+  const parts: Uint8Array[] = [];
+  for await (const { blob } of maintenance.snapshot()) parts.push(blob);
+  writeFileSync(inRoot(name), Buffer.concat(parts));
+}
+
+/** Waits until the archive has a base. */
+async function backedUp(endpoint: string): Promise<void> {
+  await eventually(
+    "a base",
+    60_000,
+    async () => (await backupMetrics(endpoint)).revision || undefined,
+  );
+}
+
+function replaceDirectory(directory: string, copy: string): void {
+  rmSync(directory, { recursive: true, force: true });
+  cpSync(inRoot(copy), directory, { recursive: true });
+}
+
+const evidence = () => readdirSync(inMember("")).filter((name) => name.startsWith("corrupt-"));
+const withBackup = { flags: { "backup-url": backupUrl } };
+
+beforeAll(async () => {
+  peerUrl = `http://127.0.0.1:${await lastingPort()}`;
+});
+
+describe("a member whose WAL is complete", () => {
+  let expected: Awaited<ReturnType<typeof stateOf>>;
+
+  beforeEach(async () => {
+    rmSync(dataDir, { recursive: true, force: true });
+    expected = await withMember(async (client) => {
+      await client.kv.put("marked", MARK);
+      await putMany(client, "k", 30);
+      return stateOf(client);
+    });
+  });
+
+  test("rebuilds its store, keeps the old one, and says so until later starts", async () => {
+    flipValue(dataDir, MARK);
+    expect(await withMember(stateOf)).toEqual(expected);
+    expect(log).toMatch(/"repaired the store","source":"its own WAL".*may be deleted/);
+    expect(evidence()).toHaveLength(1);
+    expect(readFileSync(join(inMember(evidence()[0]!), "error.txt"), "utf8")).toMatch(/checksum/);
+    const metrics = await withMember(async (_, at) => (await fetch(`http://${at}/metrics`)).text());
+    expect(metrics).toContain("kvorum_repairs_total 1");
+    expect(log).not.toContain("repairing");
+  });
+
+  test("is repaired twice in a day, and then names the failing disk", async () => {
+    for (let round = 0; round < 2; round++) {
+      flipValue(dataDir, MARK);
+      expect(await withMember(stateOf)).toEqual(expected);
+      expect(evidence()).toHaveLength(1);
+    }
+    flipValue(dataDir, MARK);
+    await expect(withMember(stateOf)).rejects.toThrow(/2 times within a day.*repairs\.json/);
+    expect(await repair()).toMatchObject({ code: 0, out: expect.stringContaining("own WAL") });
+    expect(await withMember(stateOf)).toEqual(expected);
+    deleteStore(dataDir);
+    expect(await withMember(stateOf)).toEqual(expected);
+  });
+
+  test("is left alone with --auto-repair=false", async () => {
+    flipValue(dataDir, MARK);
+    const start = withMember(stateOf, { flags: { "auto-repair": false } });
+    await expect(start).rejects.toThrow("wrong checksum");
+    expect(evidence()).toEqual([]);
+  });
+
+  test.each([
+    ["IO", "read: EIO: Input/output error"],
+    ["NO_SPACE", "no space is left"],
+    ["ENGINE", "the library is not installed"],
+  ] as const)("is not repaired after the error %s", async (code, message) => {
+    const open = () => Promise.reject(new BackendError(code, message));
+    const backend = { ...(await loadEngine("lmdb")), open };
+    await expect(withMember(stateOf, { backend })).rejects.toThrow(message);
+    expect(log).not.toContain("repairing");
+    expect(await withMember(stateOf)).toEqual(expected);
+  });
+
+  test("is not repaired if its WAL has lost entries that the store has", async () => {
+    cpSync(inMember("wal"), inRoot("old-wal"), { recursive: true });
+    await withMember((client) => putMany(client, "later", 3));
+    replaceDirectory(inMember("wal"), "old-wal");
+    flipValue(dataDir, MARK);
+    await expect(withMember(stateOf)).rejects.toThrow(/ends with entry/);
+    expect(await repair()).toMatchObject({
+      code: 1,
+      err: expect.stringContaining("may have lost acknowledged writes"),
+    });
+  });
+});
+
+describe("a member whose first WAL segment is purged", () => {
+  let expected: Awaited<ReturnType<typeof stateOf>>;
+
+  beforeAll(async () => {
+    rmSync(dataDir, { recursive: true, force: true });
+    await withMember(async (client, at) => {
+      await client.kv.put("marked", MARK);
+      await backedUp(at);
+      await saveSnapshot(client, "early.db");
+    }, withBackup);
+    cpSync(storeOf(dataDir), inRoot("early-store"), { recursive: true });
+    cpSync(inRoot("archive"), inRoot("early-archive"), { recursive: true });
+    expected = await withMember(async (client) => {
+      const { kv, cluster, auth, lease } = client;
+      // The archive has membership changes as empty entries, and the WAL will have lost these.
+      const { member } = await cluster.memberAdd(["http://127.0.0.1:1"], { isLearner: true });
+      await cluster.memberRemove(member!.ID);
+      await cluster.memberAdd(["http://127.0.0.1:2"], { isLearner: true });
+      await auth.userAdd("ann", "her password");
+      await lease.grant(100_000);
+      // Transactions that fail fill the WAL, but not the store.
+      const filler = Buffer.alloc(1_000_000);
+      for (let i = 0; i < 66; i++) {
+        await kv.txn({
+          compare: [compare.version("none", "=", 1)],
+          success: [op.put("x", filler)],
+        });
+      }
+      await putMany(client, "a", 50);
+      await saveSnapshot(client, "good.db");
+      await putMany(client, "b", 5);
+      return stateOf(client);
+    }, withBackup);
+    rmSync(join(inMember("wal"), "0000000000000000-0000000000000000.wal"));
+    cpSync(dataDir, inRoot("purged"), { recursive: true });
+    cpSync(inRoot("archive"), inRoot("purged-archive"), { recursive: true });
+  });
+
+  beforeEach(() => {
+    replaceDirectory(dataDir, "purged");
+    replaceDirectory(inRoot("archive"), "purged-archive");
+  });
+
+  test.each([
+    ["corrupt", () => flipValue(dataDir, MARK)],
+    ["deleted", () => deleteStore(dataDir)],
+    ["rolled back", () => rollBackStore(dataDir, inRoot("early-store"))],
+  ])("repairs a store that is %s from its backup, and loses nothing", async (_, damage) => {
+    damage();
+    expect(await withMember(stateOf, withBackup)).toEqual(expected);
+    expect(log).toContain(`"source":"the backup at ${backupUrl}`);
+    expect(await withMember(stateOf)).toEqual(expected);
+  });
+
+  test("says which sources it has tried, names the command, and creates no store", async () => {
+    deleteStore(dataDir);
+    replaceDirectory(inRoot("archive"), "early-archive");
+    const signal = new AbortController();
+    // The learner may yet come up, so the start waits.
+    const start = withMember(stateOf, { ...withBackup, signal: signal.signal });
+    await expect
+      .poll(() => log)
+      .toMatch(/own WAL \(.*its peers \(.*its backup at .* ends before index.*kvorumutl repair/);
+    signal.abort();
+    await expect(start).rejects.toThrow();
+    expect(existsSync(storeOf(dataDir))).toBe(false);
+  });
+
+  test.each([
+    ["empty", () => mkdirSync(storeOf(dataDir))],
+    ["a dangling link", () => symlinkSync(inRoot("unmounted"), storeOf(dataDir))],
+  ])("is not repaired, start after start, if its store's directory is %s", async (_, leave) => {
+    renameSync(storeOf(dataDir), join(dataDir, "away"));
+    leave();
+    for (let start = 0; start < 2; start++) {
+      await expect(withMember(stateOf, withBackup)).rejects.toThrow(/mount/);
+    }
+    rmSync(storeOf(dataDir), { recursive: true });
+    renameSync(join(dataDir, "away"), storeOf(dataDir));
+    expect(await withMember(stateOf)).toEqual(expected);
+    expect(existsSync(inMember("repairs.json"))).toBe(false);
+  });
+
+  test("kvorumutl repair takes a snapshot that the WAL reaches, after a dry run that changes nothing", async () => {
+    flipValue(dataDir, MARK);
+    const before = readdirSync(inMember(""));
+    const dryRun = await repair("--snapshot", inRoot("good.db"), "--dry-run");
+    expect(dryRun).toMatchObject({ code: 0, out: expect.stringMatching(/^Would repair/) });
+    expect(readdirSync(inMember(""))).toEqual(before);
+    const { code, out } = await repair("--snapshot", inRoot("good.db"));
+    expect([code, out]).toEqual([0, expect.stringContaining("are writes of the WAL")]);
+    expect(await withMember(stateOf, { flags: { "auto-repair": false } })).toEqual(expected);
+  });
+
+  test("kvorumutl repair takes the archive", async () => {
+    deleteStore(dataDir);
+    expect(await repair("--backup-url", backupUrl)).toMatchObject({ code: 0 });
+    expect(await withMember(stateOf, { flags: { "auto-repair": false } })).toEqual(expected);
+  });
+
+  test("kvorumutl repair refuses what would lose writes, and says what it needs", async () => {
+    const bytes = readFileSync(inRoot("good.db"));
+    bytes[bytes.indexOf(MARK)]! ^= 1;
+    writeFileSync(inRoot("bad.db"), bytes);
+    for (const [flags, reason] of [
+      [[], /Give --snapshot or --backup-url with a store of this cluster at index \d+ or later/],
+      [["--snapshot", inRoot("early.db"), "--force"], /needs one at index \d+ or later/],
+      [["--backup-url", `file://${inRoot("early-archive")}`], /ends before index \d+/],
+      [["--snapshot", inRoot("bad.db")], /expected sha256/],
+      [["--snapshot", inRoot("none.db")], /none\.db/],
+    ] as const) {
+      expect(await repair(...flags)).toMatchObject({ code: 1, err: expect.stringMatching(reason) });
+    }
+    expect(await withMember(stateOf)).toEqual(expected);
+    expect(evidence()).toEqual([]);
+  });
+});
+
+describe("a member that was restored, with the ids, indexes and terms of the cluster before it", () => {
+  const oldUrl = `file://${inRoot("old-archive")}`;
+  let expected: Awaited<ReturnType<typeof stateOf>>;
+
+  beforeAll(async () => {
+    rmSync(dataDir, { recursive: true, force: true });
+    await withMember(
+      async (client, at) => {
+        await backedUp(at);
+        await saveSnapshot(client, "origin.db");
+        await putMany(client, "old", 10);
+        await saveSnapshot(client, "old-within.db");
+        await putMany(client, "older", 40);
+        await saveSnapshot(client, "old-beyond.db");
+      },
+      { flags: { "backup-url": oldUrl } },
+    );
+    rmSync(dataDir, { recursive: true });
+    const cluster = ["--initial-cluster", `default=${peerUrl}`];
+    const urls = ["--initial-advertise-peer-urls", peerUrl];
+    const args = ["snapshot", "restore", inRoot("origin.db"), "--data-dir", dataDir];
+    expect(await run(kvorumutl, [...args, ...cluster, ...urls])).toMatchObject({ code: 0 });
+    expected = await withMember(async (client) => {
+      await putMany(client, "new", 10);
+      await saveSnapshot(client, "new.db");
+      await putMany(client, "newer", 5);
+      return stateOf(client);
+    });
+    deleteStore(dataDir);
+  });
+
+  test("takes no store from before the restore", async () => {
+    for (const [flags, reason] of [
+      [["--snapshot", inRoot("old-within.db")], /are not the writes that the WAL has/],
+      [["--snapshot", inRoot("old-beyond.db"), "--force"], /this sole voter never wrote/],
+      [["--backup-url", oldUrl], /another history/],
+    ] as const) {
+      expect(await repair(...flags)).toMatchObject({ code: 1, err: expect.stringMatching(reason) });
+    }
+    const start = withMember(stateOf, { flags: { "backup-url": oldUrl } });
+    await expect(start).rejects.toThrow(/was not repaired.*another history.*kvorumutl repair/);
+    expect(await repair("--snapshot", inRoot("new.db"))).toMatchObject({ code: 0 });
+    expect(await withMember(stateOf)).toEqual(expected);
+  });
+});
