@@ -207,3 +207,22 @@ test.skipIf(missing !== undefined || !isLinux)(
     expect(openFilesIn(directory)).toEqual([]);
   },
 );
+
+test.skipIf(missing !== undefined)("prefetching reads every key that it is given", async () => {
+  const directory = mkdtempSync(join(tmpdir(), "kvorum-rocksdb-"));
+  onTestFinished(() => rmSync(directory, { recursive: true }));
+  const { definition } = (await import(built)).engine;
+  const settings = { compression: "none", cache: 1e6, writeBuffer: 1e6, threads: 1 };
+  const store = await definition.open({ directory, settings });
+  const keys = [1, 2, 3].map((number) => Buffer.of(number));
+  store.write(keys.map((key) => ({ bucket: "key", key, value: key })));
+  const parts: Buffer[][] = await store.prefetch("key", [...keys, Buffer.of(4), Buffer.of(5)]);
+  await store.close();
+  expect(parts.flat().map((value) => value !== undefined)).toEqual([
+    true,
+    true,
+    true,
+    false,
+    false,
+  ]);
+});

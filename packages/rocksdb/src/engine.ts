@@ -18,6 +18,9 @@ const library = loadLibrary();
 const THREADS = 4;
 const THREADS_MAX = 64;
 
+/** Of the four threads in Node's pool, one stays free for the WAL and one for a compaction. */
+const PREFETCH_THREADS = 2;
+
 /**
  * RocksDB as a storage engine: each bucket is a column family. The library puts values of 2 kB and
  * more into blob files, each value compressed separately. The tree holds only references to them,
@@ -32,6 +35,7 @@ export const engine = defineEngine({
   keyBytesMax: 2_000,
   compactsDuringWrites: true,
   copiesWrites: true,
+  blindDeletes: true,
   fileForm: library.versions.rocksdb,
   settings: {
     compression: ["zstd", "lz4", "snappy", "none"],
@@ -58,6 +62,14 @@ export const engine = defineEngine({
     let pace: DiskPace | undefined;
     return {
       get: (bucket, key) => database[bucket].getSync(key),
+
+      prefetch(bucket, keys) {
+        const size = Math.ceil(keys.length / PREFETCH_THREADS);
+        const parts = Array.from({ length: Math.ceil(keys.length / size) }, (_, i) =>
+          keys.slice(i * size, (i + 1) * size),
+        );
+        return Promise.all(parts.map((part) => database[bucket].getMany(part)));
+      },
 
       write(ops) {
         pace ??= new DiskPace(directory);

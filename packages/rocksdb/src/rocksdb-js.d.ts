@@ -64,6 +64,8 @@ declare module "@harperfast/rocksdb-js" {
     readonly store: { readonly path: string };
     getSync: Readable["getSync"];
     getRange: Readable["getRange"];
+    /** One MultiGet, in a thread of Node's pool unless all values are in RocksDB's memory. */
+    getMany(keys: readonly Uint8Array[]): unknown[] | Promise<unknown[]>;
     putSync(key: Uint8Array, value: Uint8Array, options: InTransaction): void;
     removeSync(key: Uint8Array, options: InTransaction): void;
     transactionSync(
