@@ -53,6 +53,9 @@ exports.start = (name, run) => {
   setTimeout(collectBuffersYoung, KEEP_AFTER_MS).unref();
   // As early as possible, since the clients that return to a server are a burst too.
   if (run === "long") setTimeout(allocateAllYoung, isKept ? THREADS_UP_MS : KEEP_AFTER_MS).unref();
+  // A member says when it serves: its threads have started, and the first requests are about to come.
+  if (run === "long" && isKept) process.once("kvorum:serving", optimizeEarly);
+  else if (run === "long") setTimeout(optimizeEarly, KEEP_AFTER_MS).unref();
   free(cachedData);
   // Known to Node as if it had loaded it: other files of the bundle require it.
   const module = new Module(file);
@@ -129,6 +132,20 @@ function allocateAllYoung() {
   const { bun, deno } = process.versions;
   if ((bun ?? deno) !== undefined) return;
   require("node:v8").setFlagsFromString("--no-allocation-site-pretenuring");
+}
+
+/**
+ * Lets Maglev compile a function after 30 calls instead of 400 to 900, so that the first thousand
+ * requests don't run in the interpreter. V8 prints an error for a flag that it lacks, and Maglev is
+ * off in older versions. Source: TieringManager in V8.
+ */
+function optimizeEarly() {
+  const { node, bun, deno } = process.versions;
+  if (!node.startsWith("24.") || (bun ?? deno) !== undefined) return;
+  for (const flag of ["--invocation-count-for-maglev", "--minimum-invocations-after-ic-update"]) {
+    if (process.execArgv.some((given) => given.replaceAll("_", "-").startsWith(flag))) continue;
+    require("node:v8").setFlagsFromString(`${flag}=30`);
+  }
 }
 
 /**

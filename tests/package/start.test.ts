@@ -67,3 +67,14 @@ test("a command's buffers are collected young", ({ skip }) => {
 test("a server's objects die young again after a burst", () => {
   expect(Math.max(...runTwice(BURST))).toBeLessThan(2e6);
 });
+
+/** Prints 1 if V8's flags change when the member serves, and stays until the code is kept. */
+const SERVE = `const { cachedDataVersionTag } = require("node:v8");
+const before = cachedDataVersionTag();
+process.emit("kvorum:serving");
+console.log(String(Number(cachedDataVersionTag() !== before)));
+setTimeout(() => {}, 2_100);`;
+
+test("a member whose code is kept optimizes early once it serves, if its Node can", () => {
+  expect(runTwice(SERVE)).toEqual([0, process.versions.node.startsWith("24.") ? 1 : 0]);
+});
