@@ -18,7 +18,7 @@ const library = loadLibrary();
 const THREADS = 4;
 const THREADS_MAX = 64;
 
-/** Of the four threads in Node's pool, one stays free for the WAL and one for a compaction. */
+/** Node's pool has four threads: one stays free for the WAL, and one for a compaction. */
 const PREFETCH_THREADS = 2;
 
 /**

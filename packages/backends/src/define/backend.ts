@@ -1,6 +1,6 @@
 import { asBuffer, bytesToLatin1, messageOf } from "@kvorum/base";
 import { checkOps } from "../commit/check-ops.js";
-import { toEngineError } from "../errors/backend-errors.js";
+import { isSqliteCorrupt, toEngineError } from "../errors/backend-errors.js";
 import type { DeletedRecords, FastBackend } from "../fast-paths.js";
 import { Defragmentation } from "../lifecycle/defragmentation.js";
 import { EstimatedSize, treeBytes } from "../lifecycle/estimated-size.js";
@@ -92,11 +92,20 @@ export class DefinedBackend implements FastBackend {
     const file = this.#directory;
     try {
       const sample = this.#coldReads?.before();
-      const stored = this.#store.get(bucket, asBuffer(key)) ?? undefined;
+      const stored = this.#lookUp(bucket, asBuffer(key)) ?? undefined;
       this.#coldReads?.after(sample);
       return stored && checkedValue({ bucket, key, stored, file });
     } catch (error) {
       throw toEngineError(error, file);
+    }
+  }
+
+  #lookUp(bucket: Bucket, key: Buffer): ReturnType<Store["get"]> {
+    try {
+      return this.#store.get(bucket, key);
+    } catch (error) {
+      if (!isSqliteCorrupt(error)) throw error;
+      return this.#store.get(bucket, key);
     }
   }
 

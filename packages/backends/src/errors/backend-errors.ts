@@ -33,6 +33,14 @@ export function toEngineError(error: unknown, directory: string): BackendError {
   return new BackendError(found.code, `${directory}: ${found.message}`, { cause: error });
 }
 
+/**
+ * SQLite also reports a read that failed with EIO as corruption, so one such error proves nothing.
+ * Source: SQLITE_IOERR_CORRUPTFS in os_unix.c and vdbe.c.
+ */
+export function isSqliteCorrupt(error: unknown): boolean {
+  return (nodeSqliteCode(error) ?? codeOf(error)) === "SQLITE_CORRUPT";
+}
+
 function describe(
   code: BackendErrorCode,
   reason: unknown,

@@ -6,7 +6,7 @@ import { corruptRecord, unseal } from "../checksum/record-checksum.js";
 import { checkOps } from "../commit/check-ops.js";
 import { commitInParts } from "../commit/commit-in-parts.js";
 import type { AnyOps } from "../commit/packed-ops.js";
-import { toBackendError } from "../errors/backend-errors.js";
+import { isSqliteCorrupt, toBackendError } from "../errors/backend-errors.js";
 import type { CommitInParts, FastBackend } from "../fast-paths.js";
 import { Defragmentation } from "../lifecycle/defragmentation.js";
 import { Health } from "../lifecycle/health.js";
@@ -131,7 +131,7 @@ export class SqliteBackend implements FastBackend {
         this.#begin.run();
         this.#reading = true;
       }
-      stored = this.#lookups[bucket].get(asBuffer(key));
+      stored = this.#lookUp(bucket, asBuffer(key));
     } catch (error) {
       throw toBackendError(error, this.#file);
     }
@@ -140,6 +140,15 @@ export class SqliteBackend implements FastBackend {
     // A corrupt row header can turn a blob into a number, a text or null.
     if (!Buffer.isBuffer(stored)) throw corruptRecord(this.#file, bucket, key);
     return unseal({ bucket, key, stored, file: this.#file });
+  }
+
+  #lookUp(bucket: Bucket, key: Buffer): unknown {
+    try {
+      return this.#lookups[bucket].get(key);
+    } catch (error) {
+      if (!isSqliteCorrupt(error)) throw error;
+      return this.#lookups[bucket].get(key);
+    }
   }
 
   commit(ops: readonly Op[], onCopied?: () => void): Promise<void> {

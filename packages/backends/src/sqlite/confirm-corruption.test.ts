@@ -1,0 +1,47 @@
+import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { afterAll, expect, onTestFinished, test, vi } from "vitest";
+import { engine as byLibrary } from "./by-library.js";
+import { confirmingCorruption } from "./confirm-corruption.js";
+import { openConnection } from "./connection.js";
+import { engine } from "./engine.js";
+
+const parent = mkdtempSync(join(tmpdir(), "kvorum-confirm-"));
+afterAll(() => rmSync(parent, { recursive: true }));
+
+/** What SQLite makes of a read that failed with EIO. */
+function failRead(): never {
+  throw Object.assign(new Error("database disk image is malformed"), { code: "SQLITE_CORRUPT" });
+}
+
+test("SQLite's report of corruption stands only if the file is corrupt", () => {
+  const file = join(parent, "data.sqlite");
+  openConnection(file).exec("CREATE TABLE t (v); INSERT INTO t VALUES (1)").close();
+  const failing = () => confirmingCorruption(file, failRead);
+  expect(failing).toThrow(expect.objectContaining({ code: "IO" }));
+  const bytes = readFileSync(file);
+  writeFileSync(file, bytes.fill(0xff, bytes.length - 4_096));
+  expect(failing).toThrow(expect.objectContaining({ code: "SQLITE_CORRUPT" }));
+});
+
+test.each([
+  ["direct", engine],
+  ["library", byLibrary],
+])("a get is corrupt only if it fails twice: %s", async (name, tested) => {
+  const store = await tested.open({ directory: join(parent, name) });
+  await store.commit([{ bucket: "key", key: Buffer.of(1), value: Buffer.of(2) }]);
+  const memory = openConnection(":memory:");
+  const get = vi.spyOn(Object.getPrototypeOf(memory.prepare("SELECT 1")), "get");
+  onTestFinished(async () => {
+    get.mockRestore();
+    memory.close();
+    await store.close();
+  });
+  get.mockImplementationOnce(failRead);
+  expect(store.get("key", Buffer.of(1))).toEqual(Buffer.of(2));
+  get.mockImplementation(failRead);
+  expect(() => store.get("key", Buffer.of(1))).toThrow(
+    expect.objectContaining({ code: "CORRUPT" }),
+  );
+});
