@@ -139,11 +139,11 @@ function Fact({ name, text }: { readonly name: string; readonly text: string }) 
 
 function healthOf(member: MemberAnswer, alarms: readonly AlarmAnswer[]) {
   const { id, isHealthy, status, integrity } = member;
-  if (integrity?.repairing) return { level: "limited", text: "Repairing its store" };
+  if (integrity?.repairing) return { level: "limited", text: "Repairing its store:" };
   if (isUntrusted(member)) return { level: "limited", text: "Health unknown" };
   if (status === null) return { level: "bad", text: "Does not answer: see whether it runs." };
   if (!isHealthy) return { level: "bad", text: "Not healthy" };
-  if (integrity?.corruption) return { level: "bad", text: "Corrupt, serving on" };
+  if (integrity?.corruption) return { level: "bad", text: "Corrupt, but still serving:" };
   const own = alarms.find(({ memberId }) => memberId === id)?.alarm;
   if (own !== undefined) return { level: "bad", text: `Has raised the ${own} alarm` };
   const other = alarms[0]?.alarm;
