@@ -37,6 +37,7 @@ const PREREQUISITES: Record<string, () => boolean> = {
   "an etcd before 3.6 on PATH, for the v2 API": () => findV2Etcd() !== undefined,
   "etcdctl on PATH": () => findOnPath("etcdctl") !== undefined,
   "openssl on PATH": () => whyNoCertificates() === undefined,
+  "strace on PATH": () => findOnPath("strace") !== undefined,
   "busybox on PATH": () => findOnPath("busybox") !== undefined,
   "Chromium on PATH or in KVORUM_TEST_CHROMIUM": () => noBrowser === undefined,
   "SeaweedFS, as an S3 server": () => whyNoS3() === undefined,

@@ -118,6 +118,11 @@ export function textRecord({ key, value }: Op): TextRecord {
   return [bytesToLatin1(key), bytesToLatin1(value!)];
 }
 
+/** The same for files that have the same purpose, such as "000012.log" and "000015.log". */
+export function withoutNumbers(text: string): string {
+  return text.replace(/[\da-f]*\d[\da-f]*/gi, "N");
+}
+
 function firstLine(error: unknown): string {
   return String(error).split("\n", 1)[0]!;
 }

@@ -103,6 +103,10 @@ export class ConformanceContext {
     return typeof engine === "string" ? loadEngine(engine) : Promise.resolve(engine);
   }
 
+  get isLoadable(): boolean {
+    return typeof this.#options.engine === "string";
+  }
+
   /** What a child process can load. Skips the running check if there is no such thing. */
   loadable(): string {
     const { engine } = this.#options;

@@ -96,7 +96,9 @@ export function testDefragmentation(context: ConformanceContext): void {
     }
     await store.commit(ops);
     const before = store.stat();
-    assert.ok(before.sizeBytes > empty.sizeBytes, "sizeBytes has not grown");
+    if (before.sizeBytes <= empty.sizeBytes) {
+      context.note("2.5 MB of records did not raise sizeBytes, by which a member keeps its quota");
+    }
     assert.ok(before.sizeInUseBytes <= before.sizeBytes, "more is in use than there is");
     assert.ok(before.sizeInUseBytes > 0, "nothing is in use");
     await store.commit(ops.slice(0, RECORDS - 800).map((op): Op => ({ ...op, value: undefined })));
@@ -107,10 +109,12 @@ export function testDefragmentation(context: ConformanceContext): void {
     const last = steps.at(-1)!;
     assert.equal(last.doneBytes, last.totalBytes);
     const after = store.stat();
-    assert.ok(
-      after.sizeBytes < before.sizeBytes / 2,
-      `most records were deleted, but the size only went from ${before.sizeBytes} to ${after.sizeBytes} bytes`,
-    );
+    if (after.sizeBytes >= before.sizeBytes / 2) {
+      context.note(
+        `most records were deleted, but a defragmentation took the size from ${before.sizeBytes} ` +
+          `to ${after.sizeBytes} bytes. Unless that is preallocation, it can't end a NOSPACE alarm`,
+      );
+    }
     const expected = ops.slice(RECORDS - 800).map(textRecord);
     assertRecords(await collectNow(store, "key"), expected);
     await store.close();

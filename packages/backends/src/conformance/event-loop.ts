@@ -1,7 +1,7 @@
-import assert from "node:assert/strict";
 import { existsSync } from "node:fs";
-import type { Backend, Op } from "../port.js";
-import type { ConformanceContext } from "./context.js";
+import type { DefinedEngine } from "../define/define-engine.js";
+import type { Backend, Engine, Op } from "../port.js";
+import { type ConformanceContext, Violation } from "./context.js";
 import { revisionKey } from "./model.js";
 
 const NAME = "the event loop goes on while a commit is written";
@@ -18,13 +18,22 @@ export function testEventLoop(context: ConformanceContext): void {
     if (!existsSync(directory)) return context.skip("the engine keeps no files");
     let held = 0;
     for (let i = 0; i < COMMITS; i++) if (await holdsUp(store, i)) held++;
-    assert.ok(
-      held < 0.9 * COMMITS,
+    if (held < 0.9 * COMMITS) return;
+    const seen =
       `${held} of ${COMMITS} commits held up the event loop for all of their time: every request ` +
-        "of a member waits with them. Write asynchronously, or in a worker thread, as " +
-        "defineEngine does when it is given `module: import.meta.url`",
-    );
+      "of a member waits with them";
+    throw new Violation(seen, { likelyCause: causeOf(await context.engine()) });
   });
+}
+
+function causeOf(engine: Engine): string {
+  const { definition } = engine as Partial<DefinedEngine>;
+  if (definition === undefined) return "commit waits for the disk in the caller's thread";
+  if (definition.module !== undefined) return "afterWrite or get waits for the disk or for a lock";
+  return (
+    "write waits for the disk in the caller's thread, even if it returns a promise. Use the " +
+    "library's asynchronous calls, or set `module: import.meta.url`"
+  );
 }
 
 async function holdsUp(store: Backend, number: number): Promise<boolean> {

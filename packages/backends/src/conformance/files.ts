@@ -6,10 +6,10 @@ import { ChunkMemory } from "../boltfile/chunk-memory.js";
 import type { FastBackend, FastEngine, FastView } from "../fast-paths.js";
 import { readPieces } from "../filestream/read-pieces.js";
 import { endMark } from "../filestream/write-pieces.js";
-import type { Op } from "../port.js";
+import { BackendError, type Op } from "../port.js";
 import { assertRecords } from "./assertions.js";
 import { type ConformanceContext, collect, collectNow } from "./context.js";
-import { checkError, damage } from "./corruption.js";
+import { damage } from "./damage/corruption.js";
 import { noise, revisionKey } from "./model.js";
 
 const NAME = "the files that another member gets are the store of one moment";
@@ -79,7 +79,7 @@ async function sendUnlessDamaged(
     await saveFiles(await store.view({ files: true }), to);
     return true;
   } catch (error) {
-    checkError(error, from);
+    if (!(error instanceof BackendError)) throw error;
     return false;
   } finally {
     await store?.close();

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import type { DefinedEngine } from "../define/define-engine.js";
 import { BUCKETS, type Op } from "../port.js";
 import { assertBytes, assertRecords, textRecord } from "./assertions.js";
-import { type ConformanceContext, collectNow } from "./context.js";
+import { type ConformanceContext, collectNow, Violation } from "./context.js";
 
 const RECORD = { bucket: "meta", key: Buffer.from("conformance"), value: Buffer.of(1) } as const;
 const DELETION: Op = { ...RECORD, value: undefined };
@@ -38,12 +38,16 @@ export function testFirstCommit(context: ConformanceContext): void {
     const value = store.get(RECORD.bucket, RECORD.key);
     const records = await collectNow(store, RECORD.bucket);
     const hasModule = (engine as Partial<DefinedEngine>).definition?.module !== undefined;
-    assert.ok(
-      !hasModule || (value !== undefined && records.length > 0),
-      "a commit is invisible to reads. The engine sets `module`, so its store is opened twice: a " +
-        "worker thread writes, and an index in this thread's memory never sees that. Remove " +
-        "`module` and make `write` asynchronous, or read from the files",
-    );
+    if (hasModule && (value === undefined || records.length === 0)) {
+      const seen =
+        "a commit is invisible to reads. The engine sets `module`, so its store is opened twice, " +
+        "and a worker thread writes";
+      throw new Violation(seen, {
+        likelyCause:
+          "this thread reads from an old read transaction, cache or index, which `afterWrite` " +
+          "must renew. If it can't, remove `module` and make `write` asynchronous",
+      });
+    }
     assertBytes(value, RECORD.value);
     assertRecords(records, [textRecord(RECORD)]);
   });

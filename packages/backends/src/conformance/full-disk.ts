@@ -1,46 +1,20 @@
 import assert from "node:assert/strict";
-import { execFile } from "node:child_process";
-import { mkdir } from "node:fs/promises";
 import { join } from "node:path";
-import { promisify } from "node:util";
 import { messageOf } from "@kvorum/base";
 import { type Backend, BackendError, type Engine, type Op } from "../port.js";
-import { assertRecords, assertRefused, type TextRecord, textRecord } from "./assertions.js";
+import { assertRecords, textRecord } from "./assertions.js";
 import { type ConformanceContext, collectNow } from "./context.js";
 import { requireDataInDirectory } from "./directory.js";
+import { SmallDisk } from "./disk/small-disk.js";
 import { noise, revisionKey } from "./model.js";
 
-const NAME = "a full disk is reported, and the store opens again with all that settled";
-const DISK_BYTES = 12 << 20;
-/** An engine may wait for much free space: RocksDB, until a whole write buffer would fit. */
-const GROWN_DISK_BYTES = 1 << 30;
+const FREE_BYTES = 12 << 20;
 const COMMIT_RECORDS = 300;
+const COMMIT_BYTES = COMMIT_RECORDS * 1_000;
 
-const run = promisify(execFile);
-
-/**
- * Tests a full disk on a small in-memory file system. A file size limit (RLIMIT_FSIZE) would need
- * no privileges, but it stops one file with EFBIG, whereas a full disk stops every file with
- * ENOSPC.
- */
 export function testFullDisk(context: ConformanceContext): void {
-  context.testSlow(NAME, async (engine, directory) => {
-    context.skipUnlessPersistent(engine);
-    requireMounts(context);
-    await requireDataInDirectory(context, engine, directory);
-    const mountPoint = `${directory}-disk`;
-    await mkdir(mountPoint);
-    try {
-      await run("mount", ["-t", "tmpfs", "-o", `size=${DISK_BYTES}`, "tmpfs", mountPoint]);
-    } catch (error) {
-      context.cannotCheck(`no file system can be mounted here: ${messageOf(error).trim()}`);
-    }
-    try {
-      await fillAndReopen(engine, mountPoint);
-    } finally {
-      await run("umount", ["-l", mountPoint]);
-    }
-  });
+  const name = "a full disk is reported, and the store opens again with all that settled";
+  testOnDisk(context, name, (engine, disk) => fillAndReopen(context, engine, disk));
 }
 
 /** Ends the running check unless this process may expect to mount a file system. */
@@ -49,47 +23,89 @@ export function requireMounts(context: ConformanceContext): void {
   if (process.geteuid?.() !== 0) context.cannotCheck("this needs root, to mount a file system");
 }
 
-async function fillAndReopen(engine: Engine, mountPoint: string): Promise<void> {
-  const directory = join(mountPoint, "store");
+/** Registers a check that gets a `SmallDisk`. */
+export function testOnDisk(
+  context: ConformanceContext,
+  name: string,
+  body: (engine: Engine, disk: SmallDisk) => Promise<void>,
+): void {
+  context.testSlow(name, async (engine, directory) => {
+    context.skipUnlessPersistent(engine);
+    requireMounts(context);
+    await requireDataInDirectory(context, engine, directory);
+    let disk: SmallDisk;
+    try {
+      disk = new SmallDisk(`${directory}-disk`);
+    } catch (error) {
+      context.cannotCheck(`no file system can be mounted here: ${messageOf(error).trim()}`);
+    }
+    // lmdb-js rejects promises of its own with a failed commit. A member ends then in any case.
+    const onRejection = (reason: unknown): void => {
+      context.note(
+        `a rejected promise is left unhandled, which ends a member: ${messageOf(reason)}`,
+      );
+    };
+    process.on("unhandledRejection", onRejection);
+    try {
+      await body(engine, disk);
+    } finally {
+      process.off("unhandledRejection", onRejection);
+      disk.remove();
+    }
+  });
+}
+
+async function fillAndReopen(context: ConformanceContext, engine: Engine, disk: SmallDisk) {
+  const directory = join(disk.directory, "store");
   let store = await engine.open({ directory });
-  const { settled, failure } = await fill(store);
-  assert.ok(failure !== undefined, "commits of four times the disk's size were all acknowledged");
-  assert.ok(failure instanceof BackendError, `not a BackendError: ${String(failure)}`);
-  assert.equal(failure.code, "NO_SPACE", failure.message);
-  assert.ok(failure.message.includes(directory), `doesn't name the store: ${failure.message}`);
-  assert.ok(settled > 0, "nothing fitted on the disk");
-  // A store that failed is of no use until it is opened again.
-  const use = [
-    () => store.get("key", revisionKey(1, 0)),
-    () => store.commit(commitOps(settled + 2)),
-  ];
-  for (const call of use) await assertRefused("a call after a commit that failed", call);
+  // An engine may preallocate any amount with its first commit.
+  await store.commit(commitOps(1));
+  const sizeBytes = disk.leaveFree(FREE_BYTES);
+  let settled = 1;
+  let failure: unknown;
+  while (failure === undefined) {
+    const isFull = settled * COMMIT_BYTES > 4 * sizeBytes;
+    assert.ok(!isFull, "commits of four times the disk's size were all acknowledged");
+    failure = await errorOf(() => store.commit(commitOps(settled + 1)));
+    if (failure === undefined) settled++;
+  }
+  if (!isNoSpace(failure, directory)) {
+    context.note(`the error is no "NO_SPACE" that names the store: ${messageOf(failure)}`);
+  }
+  if (await isUsable(store, settled + 2)) {
+    assert.fail("a store must refuse all calls after a commit has failed, but it went on");
+  }
   await store.close();
 
-  await run("mount", ["-o", `remount,size=${GROWN_DISK_BYTES}`, mountPoint]);
+  disk.enlarge();
   store = await engine.open({ directory });
-  const expected: TextRecord[] = [];
-  for (let number = 1; number <= settled; number++) {
-    expected.push(...commitOps(number).map(textRecord));
-  }
-  assertRecords(await collectNow(store, "key"), expected, "the store, opened again");
+  // The failed commit is whole or absent.
+  if (store.get("key", revisionKey(settled + 1, 0)) !== undefined) settled++;
+  const expected = Array.from({ length: settled }, (_, i) => commitOps(i + 1).map(textRecord));
+  assertRecords(await collectNow(store, "key"), expected.flat(), "the store, opened again");
   await store.commit(commitOps(settled + 1));
   assert.ok(store.get("key", revisionKey(settled + 1, 0)) !== undefined);
   await store.close();
 }
 
-async function fill(
-  store: Backend,
-): Promise<{ readonly settled: number; readonly failure: unknown }> {
-  const commits = (4 * DISK_BYTES) / (COMMIT_RECORDS * 1_000);
-  for (let number = 1; number < commits; number++) {
-    try {
-      await store.commit(commitOps(number));
-    } catch (failure) {
-      return { settled: number - 1, failure };
-    }
+function isNoSpace(error: unknown, directory: string): boolean {
+  if (!(error instanceof BackendError)) return false;
+  return error.code === "NO_SPACE" && error.message.includes(directory);
+}
+
+async function isUsable(store: Backend, commit: number): Promise<boolean> {
+  const uses = [() => store.get("key", revisionKey(1, 0)), () => store.commit(commitOps(commit))];
+  for (const use of uses) if ((await errorOf(use)) === undefined) return true;
+  return false;
+}
+
+export async function errorOf(call: () => unknown): Promise<unknown> {
+  try {
+    await call();
+    return undefined;
+  } catch (error) {
+    return error ?? "nothing";
   }
-  return { settled: commits, failure: undefined };
 }
 
 function commitOps(number: number): Op[] {

@@ -1,17 +1,24 @@
 import { testBuffers, testOrder, testReads } from "./commits.js";
 import type { Rule } from "./context.js";
-import { testCorruption } from "./corruption.js";
 import { testAtomicity, testKilledDefragmentation, testKills } from "./crash/kills.js";
-import { testDirectorySync, testPowerLoss } from "./crash/power-loss.js";
+import { testPowerLoss } from "./crash/power-loss.js";
+import { testCorruption, testMissingFile } from "./damage/corruption.js";
 import { testDefragmentation } from "./defragmentation.js";
+import { testDescriptors } from "./descriptors.js";
 import { testRename } from "./directory.js";
 import { testEventLoop } from "./event-loop.js";
 import { testFiles } from "./files.js";
 import { testFirstCommit, testNewStore } from "./first-use.js";
 import { testFullDisk } from "./full-disk.js";
+import { testFullDefragmentation } from "./full-disk-defragmentation.js";
 import { testLifecycle } from "./lifecycle.js";
+import { testMerges } from "./merges.js";
 import { testRandomOperations } from "./random-operations.js";
 import { testScans } from "./scans.js";
+import { testFailedSync } from "./trace/failed-sync.js";
+import { testFailedWrite } from "./trace/failed-write.js";
+import { testKilledMerges, testKilledOpen } from "./trace/kills.js";
+import { testDirectorySync, testSyncs } from "./trace/syncs.js";
 import { testViews } from "./views.js";
 
 /** The rules of port.ts. Simple ones come first, so the first failure is the nearest to its cause. */
@@ -20,8 +27,7 @@ export const PORT_RULES: readonly Rule[] = [
     id: "new-store",
     text: "a new store opens, is empty, and shares nothing with others",
     likelyCause:
-      "open or write fails (with `module`, open is called twice, so it can't lock), or the data's location " +
-      "does not depend on the directory",
+      "the data's location does not depend on the directory, or get or scan invents records",
     isPrecondition: true,
     define: testNewStore,
   },
@@ -62,13 +68,13 @@ export const PORT_RULES: readonly Rule[] = [
   {
     id: "views",
     text: "a view shows one moment",
-    likelyCause: "the view reads the live store; without `view`, defineEngine makes a correct one",
+    likelyCause: "`view` reads the live store, or `scan` skips or repeats records during a write",
     define: testViews,
   },
   {
     id: "event-loop",
     text: "commits don't block the event loop",
-    likelyCause: "write is synchronous, and `module` is not set",
+    likelyCause: "a commit fails",
     define: testEventLoop,
   },
   {
@@ -79,9 +85,8 @@ export const PORT_RULES: readonly Rule[] = [
   },
   {
     id: "defragment",
-    text: "defragmentation reclaims space and changes no record",
-    likelyCause:
-      "compact is missing, skips or revives records, or leaves later writes in the old file",
+    text: "defragmentation changes no record",
+    likelyCause: "compact skips or revives records, or leaves later writes in the old file",
     define: testDefragmentation,
   },
   {
@@ -95,6 +100,20 @@ export const PORT_RULES: readonly Rule[] = [
     text: "random operations agree with a model",
     likelyCause: "a rare sequence of puts, deletions, views and reopenings is mishandled",
     define: testRandomOperations,
+  },
+  {
+    id: "merges",
+    text: "the engine's own rotations and merges lose and revive nothing",
+    likelyCause:
+      "a merge drops deletions that older files need, prefers an older value or misses a write, " +
+      "or files are read in the wrong order",
+    define: testMerges,
+  },
+  {
+    id: "descriptors",
+    text: "no file descriptors leak",
+    likelyCause: "the engine fails when it is used repeatedly",
+    define: testDescriptors,
   },
   {
     id: "kill",
@@ -117,6 +136,38 @@ export const PORT_RULES: readonly Rule[] = [
     define: testKilledDefragmentation,
   },
   {
+    id: "open-kill",
+    text: "a kill during creation or recovery loses nothing, and the store opens",
+    likelyCause:
+      "open rewrites a file in place or removes it too early, or can't finish a half-made store",
+    define: testKilledOpen,
+  },
+  {
+    id: "merge-kill",
+    text: "a kill while the engine rotates or merges its files loses nothing",
+    likelyCause:
+      "a file is rewritten in place or removed too early, or recovery misreads what is left",
+    define: testKilledMerges,
+  },
+  {
+    id: "syncs",
+    text: "each commit, and each file that it needs, is synced in time",
+    likelyCause: "the engine fails in a long series of commits",
+    define: testSyncs,
+  },
+  {
+    id: "failed-sync",
+    text: "a commit whose sync fails is never acknowledged",
+    likelyCause: "the engine fails in a series of commits, before any sync has failed",
+    define: testFailedSync,
+  },
+  {
+    id: "failed-write",
+    text: "a write to a new file that fails once loses nothing",
+    likelyCause: "the engine fails in a series of commits, before any write has failed",
+    define: testFailedWrite,
+  },
+  {
     id: "durability",
     text: "acknowledged commits survive a power cut",
     likelyCause: "a sync is missing, skipped for some writes, not awaited, or on the wrong file",
@@ -125,7 +176,7 @@ export const PORT_RULES: readonly Rule[] = [
   {
     id: "directory-sync",
     text: "new and renamed files survive a power cut",
-    likelyCause: "the directory is not synced",
+    likelyCause: "the engine fails in a long series of commits",
     define: testDirectorySync,
   },
   {
@@ -135,11 +186,24 @@ export const PORT_RULES: readonly Rule[] = [
     define: testFullDisk,
   },
   {
-    id: "corruption",
-    text: "corrupt files are reported, never read as data",
+    id: "defragment-full",
+    text: "a defragmentation on a full disk loses nothing",
     likelyCause:
-      "recovery takes corruption for the end of the log, or keys and lengths have no checksum",
+      "compact ignores a write error or a short write, or gives up old files before their copy " +
+      "is complete",
+    define: testFullDefragmentation,
+  },
+  {
+    id: "corruption",
+    text: "a corrupt file never makes a member serve wrong data",
+    likelyCause: "the engine fails on an intact store",
     define: testCorruption,
+  },
+  {
+    id: "missing-file",
+    text: "a missing file costs no more than what it held",
+    likelyCause: "the engine fails on an intact store",
+    define: testMissingFile,
   },
   {
     id: "file-copies",

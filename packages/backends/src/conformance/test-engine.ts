@@ -1,4 +1,5 @@
-import type { Engine } from "../port.js";
+import type { DeclaredCapabilities, Engine } from "../port.js";
+import { portOnly } from "../port-only.js";
 import { type Check, ConformanceContext, Skipped, seedOf, Violation } from "./context.js";
 import { PORT_RULES } from "./rules.js";
 
@@ -7,7 +8,7 @@ export interface ConformanceOptions {
    * What `--backend` would be given: a name, a path or a module. An engine object also works, but
    * then the tests that kill a process are skipped, because a child process can't load it.
    */
-  readonly engine: string | Engine;
+  readonly engine: string | Engine<DeclaredCapabilities>;
   /**
    * Registers a test: `test` of vitest, of node:test or of any runner with this shape. A test that
    * does not apply calls `skip` on the context that the runner passes to `run`, if there is one.
@@ -27,12 +28,13 @@ const SLOW_TIMEOUT_MS = 600_000;
 
 /**
  * The conformance kit: registers the checks of the port that `kvorumutl check-engine` runs as
- * tests. It works in temporary directories, asserts with node:assert, and takes about a minute
- * on two idle cores. A skipped test has proved nothing, and prints why.
+ * tests. It works in temporary directories, asserts with node:assert, and takes about two
+ * minutes on an idle machine. A skipped test has proved nothing, and prints why.
  */
 export function testEngine(options: ConformanceOptions): void {
+  const { engine } = options;
   const context = new ConformanceContext({
-    engine: options.engine,
+    engine: typeof engine === "string" ? engine : portOnly(engine),
     seed: seedOf(options.seed),
     onNote: (note) => console.log(`conformance: note: ${note}`),
   });

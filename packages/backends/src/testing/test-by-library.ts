@@ -9,7 +9,7 @@ import { Model, noise } from "../conformance/model.js";
 import { testEngine } from "../conformance/test-engine.js";
 import { loadEngine } from "../load-engine.js";
 import type { Op } from "../port.js";
-import { CRASH_SERIES } from "./test-kit.js";
+import { COSTLY } from "./test-kit.js";
 
 /**
  * What the kit asks of an engine and a library alone does not do, with the reason. Everything else of
@@ -34,7 +34,7 @@ export function testByLibrary(name: "lmdb" | "leveldb" | "sqlite"): void {
   testEngine({
     engine: byLibrary,
     test(title, run) {
-      if (CRASH_SERIES.test(title)) return;
+      if (COSTLY.test(title)) return;
       const reason = BEYOND_LIBRARY[name]?.[title];
       if (reason !== undefined)
         console.log(`${name} by its library: skipped "${title}": ${reason}`);

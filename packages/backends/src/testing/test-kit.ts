@@ -1,10 +1,23 @@
-import { test } from "vitest";
+import { expect, onTestFinished, test, vi } from "vitest";
 import { testEngine } from "../conformance/test-engine.js";
 
-/** Dozens of processes each. tests/e2e/check-engine.test.ts runs them for the shipped engines. */
-export const CRASH_SERIES = /^a (kill|power cut) /;
+/** Many processes or megabytes each. tests/e2e/check-engine.test.ts runs them for shipped engines. */
+export const COSTLY = /^a (kill|power cut|trace|store that lacks) |^100 MB|leaks|without space/;
 
-/** The conformance kit with one series of kills, which is quick enough for each change. */
+/**
+ * The conformance kit with one series of kills, which is quick enough for each change. A built-in
+ * engine must also earn no note.
+ */
 export function testKit(engine: string): void {
-  testEngine({ engine, test: (name, run) => CRASH_SERIES.test(name) || test(name, run) });
+  testEngine({
+    engine,
+    test: (name, run) =>
+      COSTLY.test(name) ||
+      test(name, async (context) => {
+        const log = vi.spyOn(console, "log");
+        onTestFinished(() => log.mockRestore());
+        await Reflect.apply(run, undefined, [context]);
+        expect(log).not.toHaveBeenCalledWith(expect.stringContaining("conformance: note:"));
+      }),
+  });
 }

@@ -2,9 +2,16 @@ import assert from "node:assert/strict";
 import { systemCode, type Timer } from "@kvorum/base";
 import { nodeClock } from "@kvorum/base/node";
 import type { ConformanceContext } from "../context.js";
-import { type Child, startChild } from "../process/child.js";
-import { type Cost, type Round, type Step, type WriterReport, writtenBytesOf } from "./round.js";
-import { EMPTY, type State } from "./workload.js";
+import type { Child } from "../process/child.js";
+import {
+  type Cost,
+  Ledger,
+  type Round,
+  type Step,
+  startWriter,
+  type WriterReport,
+  writtenBytesOf,
+} from "./round.js";
 
 /** When the last step is interrupted. Default: not at all; the process is killed right after it. */
 export interface CrashPoint {
@@ -24,11 +31,9 @@ const MEASURABLE_BYTES = 16 << 10;
  * one before has left, so recovery is always followed by more writes, and never by a clean close.
  */
 export class CrashingStore {
+  readonly ledger = new Ledger();
   readonly #context: ConformanceContext;
   readonly #directory: string;
-  /** The state after the last acknowledged commit, and after each one in flight. */
-  #allowed: State[] = [EMPTY];
-  #nextCommit = 1;
   #lastCrash = "in a new store";
 
   constructor(context: ConformanceContext, directory: string) {
@@ -48,10 +53,7 @@ export class CrashingStore {
     const reports = await this.#runWriter(steps, point);
     let cost: Cost | undefined;
     for (const report of reports) {
-      if (report.kind === "found") this.#allowed = [report.state];
-      if (report.kind === "committing") this.#allowed.push(report.state);
-      if (report.kind === "committing") this.#nextCommit++;
-      if (report.kind === "acknowledged") this.#allowed.shift();
+      this.ledger.note(report);
       if (report.kind === "done") cost = report.cost;
       if (report.kind === "no power cut") this.#context.cannotCheck(report.message);
       if (report.kind === "failed") {
@@ -70,20 +72,14 @@ export class CrashingStore {
 
   async #runWriter(steps: readonly Step[], point: CrashPoint): Promise<WriterReport[]> {
     const input: Round = {
-      backend: this.#context.loadable(),
-      directory: this.#directory,
-      allowed: this.#allowed,
-      firstCommit: this.#nextCommit,
-      steps,
+      ...this.ledger.round(this.#context.loadable(), this.#directory, steps),
       crashAtCall: point.call,
       powerDisk: point.powerDisk,
     };
     const reports: WriterReport[] = [];
     let isEndExpected = false;
     let watch: Timer | undefined;
-    const script = new URL("../../../dist/conformance/crash/writer.js", import.meta.url);
-    const child = startChild<WriterReport>(script, {
-      input,
+    const child = startWriter(input, {
       onReport(report) {
         reports.push(report);
         isEndExpected ||= ["crashing", "done", "failed", "no power cut"].includes(report.kind);

@@ -80,13 +80,6 @@ export function testPowerLoss(context: ConformanceContext): void {
   );
 }
 
-export function testDirectorySync(context: ConformanceContext): void {
-  context.test("a file's name is synced with its directory", async (engine) => {
-    context.skipUnlessPersistent(engine);
-    context.skip("ext4 and XFS hide a missing sync of the directory, and btrfs often does");
-  });
-}
-
 /** A disk of the first file system on which a cut is seen to lose data that was not synced. */
 function makeDisk(context: ConformanceContext, directory: string): PowerDisk {
   const reasons: string[] = [];

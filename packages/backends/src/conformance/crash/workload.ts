@@ -63,10 +63,19 @@ export async function findState(store: Backend, allowed: readonly State[]): Prom
   const known = new Map(allowed.flatMap(({ records }) => records.map((one) => [one.commit, one])));
   const counts = await countRecords(store, known);
   const index = Number(Buffer.from(store.get("meta", INDEX_KEY) ?? []).toString());
-  const found = describe([...counts], index);
+  // The commits that are as every state has them would only lengthen the message.
+  const isAgreed = (commit: number) =>
+    allowed.every(({ records }) =>
+      records.some((one) => one.commit === commit && one.count === counts.get(commit)),
+    );
+  const found = describe(
+    [...counts].filter(([commit]) => !isAgreed(commit)),
+    index,
+  );
   const expected = allowed.map((state) => {
+    const disputed = state.records.filter(({ commit }) => !isAgreed(commit));
     return describe(
-      state.records.map(({ commit, count }) => [commit, count]),
+      disputed.map(({ commit, count }) => [commit, count]),
       state.index,
     );
   });
@@ -76,7 +85,9 @@ export async function findState(store: Backend, allowed: readonly State[]): Prom
   const what = isPartial
     ? "the store holds part of a commit"
     : "the store lacks an acknowledged commit, or part of a commit";
-  assert.fail(`${what}\n  found     ${found}\n  expected  ${expected.join("\n  or        ")}`);
+  assert.fail(
+    `${what}; apart from what is right:\n  found     ${found}\n  expected  ${expected.join("\n  or        ")}`,
+  );
 }
 
 /** How many records of each commit the store has. Their values are checked on the way. */

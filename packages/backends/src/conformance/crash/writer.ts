@@ -10,6 +10,13 @@ import { type Commits, type Round, type Step, type WriterReport, writtenBytesOf 
 import { findState, nextCommit, type State } from "./workload.js";
 
 const COMMITS_IN_FLIGHT = 3;
+const STEP_NAMES = {
+  defragment: "a defragmentation",
+  "keep defragmenting": "a defragmentation",
+  "keep a view": "a new view",
+  reopen: "a close and an open",
+  close: "a close",
+} as const;
 
 const round = childInput<Round>();
 const { directory } = round;
@@ -53,12 +60,24 @@ async function run(): Promise<void> {
 }
 
 async function take(step: Step): Promise<void> {
+  say({ kind: "step", name: typeof step === "object" ? "a commit" : STEP_NAMES[step] });
   if (typeof step === "object") await commit(step);
-  else if (step === "defragment") await store.defragment(() => {});
+  else if (step === "defragment") await defragment();
   else if (step === "keep defragmenting") defragmentForever().catch(fail);
   else if (step === "keep a view") await store.view();
   else await store.close();
   if (step === "reopen") store = await engine.open({ directory });
+  if (!round.stopsAfterSteps) return;
+  say({ kind: "step done" });
+  process.kill(process.pid, "SIGSTOP");
+}
+
+async function defragment(): Promise<void> {
+  try {
+    await store.defragment(() => {});
+  } catch (error) {
+    if (!round.survivesDefragmentation) throw error;
+  }
 }
 
 async function commit(commits: Commits): Promise<void> {

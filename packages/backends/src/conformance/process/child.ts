@@ -3,12 +3,14 @@
 import { spawn } from "node:child_process";
 import { once } from "node:events";
 import { readFileSync, writeSync } from "node:fs";
-import { createInterface } from "node:readline";
+import { createInterface, type Interface } from "node:readline";
 import type { Readable } from "node:stream";
 import { fileURLToPath } from "node:url";
 import { systemCode } from "@kvorum/base";
 
-const REPORTS = 3;
+export const REPORTS = 3;
+/** The descriptor on which a tracer writes. */
+export const TRACE = 4;
 const STDERR_KEPT_CHARACTERS = 2_000;
 /** Node's exit code if a top-level await is pending and nothing is left that could settle it. */
 const UNSETTLED = 13;
@@ -18,6 +20,8 @@ export interface Child {
   kill(): void;
   /** Resolves after the last report, with how the process ended and the end of its stderr. */
   readonly ended: Promise<string>;
+  /** The tracer's lines, if there is one. */
+  readonly trace: Interface | undefined;
 }
 
 export interface ChildOptions<Report> {
@@ -25,12 +29,18 @@ export interface ChildOptions<Report> {
   readonly onReport: (report: Report) => void;
   /** The child leads a process group, so that `killGroup` also ends what it starts. */
   readonly leadsGroup?: boolean;
+  /** A command that runs the child, and writes to `TRACE`. */
+  readonly tracer?: readonly string[];
+  /** Added to this process's variables. */
+  readonly env?: Readonly<Record<string, string>>;
 }
 
 /** @param script a built file, even when this runs from source: a child can't run TypeScript */
 export function startChild<Report>(script: URL, options: ChildOptions<Report>): Child {
-  const child = spawn(process.execPath, [fileURLToPath(script)], {
-    stdio: ["pipe", "ignore", "pipe", "pipe"],
+  const [program, ...args] = [...(options.tracer ?? []), process.execPath, fileURLToPath(script)];
+  const child = spawn(program!, args, {
+    stdio: ["pipe", "ignore", "pipe", "pipe", options.tracer ? "pipe" : "ignore"],
+    env: { ...process.env, ...options.env },
     detached: options.leadsGroup === true,
   });
   // A child that ends before it has read its input is reported by `ended`.
@@ -48,7 +58,10 @@ export function startChild<Report>(script: URL, options: ChildOptions<Report>): 
       return `ended with ${signal ?? `exit code ${code}`}\n${stderr}`.trim();
     },
   );
-  return { pid: child.pid!, kill: () => void child.kill("SIGKILL"), ended };
+  const traced = child.stdio[TRACE] as Readable | null;
+  // A tracer that nobody reads any more must still be able to finish.
+  const trace = traced ? createInterface(traced).on("close", () => traced.resume()) : undefined;
+  return { pid: child.pid!, kill: () => void child.kill("SIGKILL"), ended, trace };
 }
 
 export function childInput<Input>(): Input {

@@ -84,7 +84,10 @@ async function checkRule(rule: Rule): Promise<Outcome> {
 /** A rule's usual cause explains wrong results, not an error that the engine threw. */
 function causeOf(error: unknown): string | undefined {
   if (error instanceof Violation) return error.likelyCause;
-  return error instanceof BackendError ? "a valid call fails with the error above" : undefined;
+  if (!(error instanceof BackendError)) return undefined;
+  return error.code === "LOCKED"
+    ? "close does not release a lock, or `module` is set, which opens the store twice"
+    : "a valid call fails with the error above";
 }
 
 /** A bug in the engine's code, unlike a broken rule, is found by its stack. */

@@ -1,9 +1,13 @@
 import { readFileSync, writeFileSync } from "node:fs";
+import { createRequire } from "node:module";
 import { join } from "node:path";
+import { pathToFileURL } from "node:url";
 
-/** A bug that is planted in examples/bitcask-engine.mjs, and the rule that must catch it. */
+/** A bug that is planted in a sound engine, and the rule that must catch it. */
 export interface Mutant {
   readonly bug: string;
+  /** The engine's path from the repository's root. Default: the Bitcask example. */
+  readonly engine?: string;
   readonly rule: string;
   /** Each text occurs once in the example, and is replaced. */
   readonly edits: readonly (readonly [text: string, replacement: string])[];
@@ -275,11 +279,6 @@ export const MUTANTS: readonly Mutant[] = [
     rule: "full-disk",
     edits: [[APPEND, "await this.#file.appendFile(frame).catch(() => {});"]],
   },
-  {
-    bug: "corruption is taken for the end of the log",
-    rule: "corruption",
-    edits: [["this.#hasFrameAfter(this.sizeBytes, size)", "false"]],
-  },
   { bug: "recovery skips long values", rule: "member-kill", edits: RECOVERY_SKIPS_RECORDS },
   { bug: "recovery skips long values", rule: "member-convert", edits: RECOVERY_SKIPS_RECORDS },
   { bug: "a merge drops its last records", rule: "member-compact", edits: MERGE_DROPS_RECORDS },
@@ -308,17 +307,27 @@ export const MUTANTS: readonly Mutant[] = [
   },
 ];
 
-/** Writes the example with these edits into the directory. @returns its path */
-export function writeMutant(directory: string, edits: Mutant["edits"]): string {
-  const example = new URL("../../../../../examples/bitcask-engine.mjs", import.meta.url);
-  const api = new URL("../../../../backends/dist/define/index.js", import.meta.url);
-  let source = readFileSync(example, "utf8").replace("kvorum/engine", api.href);
+/** Writes the engine with these edits into the directory. @returns its path */
+export function writeMutant(
+  directory: string,
+  edits: Mutant["edits"],
+  engine = "examples/bitcask-engine.mjs",
+): string {
+  const example = new URL(`../../../../../${engine}`, import.meta.url);
+  let source = readFileSync(example, "utf8");
   for (const [text, replacement] of edits) {
     const count = source.split(text).length - 1;
     if (count !== 1) throw new Error(`the example has this ${count} times, not once: ${text}`);
     source = source.replace(text, () => replacement);
   }
   const path = join(directory, "mutant.mjs");
-  writeFileSync(path, source);
+  writeFileSync(path, source.replace(/(?<= from ")(?!node:)[^"]+/g, locationOf));
   return path;
+}
+
+/** A mutant lies in a temporary directory, where no package can be found by its name. */
+function locationOf(name: string): string {
+  const api = new URL("../../../../backends/dist/define/index.js", import.meta.url);
+  if (name.includes("kvorum")) return api.href;
+  return pathToFileURL(createRequire(import.meta.url).resolve(name)).href;
 }

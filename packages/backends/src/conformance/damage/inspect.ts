@@ -1,0 +1,115 @@
+// The store that the kit damages, and what a member would make of it afterwards.
+import { AssertionError } from "node:assert";
+import { bytesToLatin1, latin1ToBytes, messageOf } from "@kvorum/base";
+import { CONSISTENT_INDEX_BYTES, CONSISTENT_INDEX_KEY, StoreDigest } from "../../digest/index.js";
+import { type Backend, BackendError, type Bucket, type Engine, type Op } from "../../port.js";
+import { assertBytes, assertRecords, type TextRecord } from "../assertions.js";
+import { collectNow } from "../context.js";
+import { Model, noise, revisionKey } from "../model.js";
+
+export type Finding =
+  | { readonly kind: "intact" | "reported" }
+  /** The store is as an earlier commit left it, or empty. A member replays its WAL or repairs. */
+  | { readonly kind: "older" | "empty" }
+  /** Records are lost in a way that the digest, or a read of a revision, notices. */
+  | { readonly kind: "noticed" }
+  /** An error that is not "CORRUPT", and a crash, end a member, but may not start a repair. */
+  | { readonly kind: "error" | "crash"; readonly message: string }
+  /** A member would serve wrong data. */
+  | { readonly kind: "wrong"; readonly message: string };
+
+const FILLED: readonly Bucket[] = ["key", "lease", "authUsers"];
+
+/** Commits of 150 kB, each with its number and the store's digest, as a member's have. */
+export function* commitsOf(count: number): Generator<Op[]> {
+  const digest = new StoreDigest();
+  for (let commit = 1; commit <= count; commit++) {
+    const ops = Array.from({ length: 400 }, (_, sub) => {
+      const bucket = FILLED[sub % 20 === 0 ? 1 + (commit % 2) : 0]!;
+      const length = sub === 7 ? 30_000 : 20 + ((commit * 31 + sub * 17) % 600);
+      return { bucket, key: revisionKey(commit, sub), value: noise(length, 400 * commit + sub) };
+    });
+    for (const { bucket, key, value } of ops) digest.add(bucket, key, value);
+    const index = Buffer.alloc(CONSISTENT_INDEX_BYTES);
+    index.writeBigUInt64BE(BigInt(commit));
+    yield [...ops, { bucket: "meta", key: CONSISTENT_INDEX_KEY, value: digest.encode(index) }];
+  }
+}
+
+/** Opens and reads a damaged store that had this many commits. */
+export async function inspect(engine: Engine, directory: string, count: number): Promise<Finding> {
+  try {
+    const store = await engine.open({ directory });
+    try {
+      return await inspectStore(store, count);
+    } finally {
+      await store.close();
+    }
+  } catch (error) {
+    const message = messageOf(error);
+    if (error instanceof AssertionError) return { kind: "wrong", message };
+    const isCorrupt = error instanceof BackendError && error.code === "CORRUPT";
+    if (isCorrupt && message.includes(directory)) return { kind: "reported" };
+    return { kind: "error", message: message.replaceAll(directory, "…") };
+  }
+}
+
+async function inspectStore(store: Backend, count: number): Promise<Finding> {
+  const scans = new Map<Bucket, TextRecord[]>();
+  try {
+    for (const bucket of [...FILLED, "meta"] as const) {
+      scans.set(bucket, await collectNow(store, bucket));
+    }
+  } catch (error) {
+    // A member that starts from an index checkpoint reads records before a scan has.
+    checkGets(store, modelOf(count), { mayLack: FILLED });
+    throw error;
+  }
+  const key = bytesToLatin1(CONSISTENT_INDEX_KEY);
+  const text = scans.get("meta")!.find(([found]) => found === key)?.[1];
+  if (text === undefined) {
+    return { kind: [...scans.values()].some(({ length }) => length > 0) ? "noticed" : "empty" };
+  }
+  const position = latin1ToBytes(text);
+  const stored = StoreDigest.decode(position);
+  const found = new StoreDigest();
+  for (const [bucket, records] of scans) {
+    for (const [key, value] of records) found.add(bucket, latin1ToBytes(key), latin1ToBytes(value));
+    if (stored?.differenceOf(found, bucket) !== undefined) return { kind: "noticed" };
+  }
+  const commits = stored === undefined ? count : Math.min(count, position.readUInt32BE(4));
+  const model = modelOf(commits);
+  for (const [bucket, records] of scans) {
+    assertRecords(records, model.scan(bucket), `a scan of bucket "${bucket}" that threw nothing`);
+  }
+  // A member knows each revision from its index, but not each lease or user.
+  if (!checkGets(store, model, { mayLack: ["key"] })) return { kind: "noticed" };
+  return { kind: commits === count ? "intact" : "older" };
+}
+
+/** @returns whether each record was found; what `get` throws is thrown after the last one */
+function checkGets(store: Backend, model: Model, { mayLack }: { mayLack: readonly Bucket[] }) {
+  let isComplete = true;
+  let failure: unknown;
+  for (const bucket of FILLED) {
+    for (const [key, value] of model.scan(bucket)) {
+      let found: Uint8Array | undefined;
+      try {
+        found = store.get(bucket, latin1ToBytes(key));
+      } catch (error) {
+        failure ??= error;
+        continue;
+      }
+      if (found === undefined && mayLack.includes(bucket)) isComplete = false;
+      else assertBytes(found, latin1ToBytes(value), `a value of bucket "${bucket}" from get`);
+    }
+  }
+  if (failure !== undefined) throw failure;
+  return isComplete;
+}
+
+function modelOf(commits: number): Model {
+  const model = new Model();
+  for (const ops of commitsOf(commits)) model.apply(ops);
+  return model;
+}

@@ -1,0 +1,69 @@
+import assert from "node:assert/strict";
+import { withoutNumbers } from "../assertions.js";
+import type { ConformanceContext } from "../context.js";
+import { CrashingStore } from "../crash/crashing-store.js";
+import { BALLAST, USUAL } from "../crash/kills.js";
+import type { Step } from "../crash/round.js";
+import { HISTORY } from "./history.js";
+import { NAME_CALLS, WRITE_CALLS } from "./strace.js";
+import { TracedWriter, testTraced } from "./traced-writer.js";
+
+/** Recovery has most to do after these: a torn write, and a defragmentation's leftovers. */
+const INTERRUPTED: readonly (readonly [what: string, steps: readonly Step[]])[] = [
+  ["a defragmentation", [{ ...BALLAST, puts: 1_000 }, "defragment"]],
+  ["a commit", [USUAL, { ...USUAL, puts: 6, valueBytes: 1_000_000 }]],
+];
+
+export function testKilledOpen(context: ConformanceContext): void {
+  const stopsAfter = `${NAME_CALLS}|${WRITE_CALLS}`;
+  testTraced(context, "a trace of creation: each kill leaves a usable store", (engine, directory) =>
+    killAtEachChange(new TracedWriter(context, engine, directory), {
+      steps: ["close"],
+      stopsAfter,
+      isUsed: true,
+    }),
+  );
+
+  testTraced(context, "a trace of recovery: no kill loses a commit", async (engine, directory) => {
+    for (const [i, [what, steps]] of INTERRUPTED.entries()) {
+      const store = new CrashingStore(context, `${directory}-${i}`);
+      const cost = (await store.crash(`a kill right after ${what}`, steps))!;
+      await store.crash(`a kill during ${what}`, steps, { progress: { fraction: 0.4, of: cost } });
+      const writer = new TracedWriter(context, engine, `${directory}-${i}`, store.ledger);
+      await killAtEachChange(writer, { steps: ["close"], stopsAfter, isUsed: false });
+    }
+  });
+}
+
+export function testKilledMerges(context: ConformanceContext): void {
+  testTraced(context, "a trace of 42 MB of commits: no kill loses one", (engine, directory) => {
+    const writer = new TracedWriter(context, engine, directory);
+    const steps = HISTORY.slice(0, HISTORY.indexOf("reopen"));
+    return killAtEachChange(writer, { steps, stopsAfter: NAME_CALLS, isUsed: false });
+  });
+}
+
+interface Kills {
+  readonly steps: readonly Step[];
+  readonly stopsAfter: string;
+  readonly isUsed: boolean;
+}
+
+/** The open is killed if the steps only close the store, and otherwise the steps are. */
+function killAtEachChange(writer: TracedWriter, kills: Kills): Promise<void> {
+  const isOfOpen = kills.steps[0] === "close";
+  const counts = new Map<string, number>();
+  const onStop = async (): Promise<void> => {
+    const { change, step } = writer;
+    if (change === "" || change.startsWith("sync")) return;
+    if (!isOfOpen && (step.number === 0 || change.startsWith("write"))) return;
+    // The first and the second of a kind are tried: a merge that has removed one of its inputs
+    // leaves another state than one that has removed two.
+    const kind = `${step.name}: ${withoutNumbers(change)}`;
+    counts.set(kind, (counts.get(kind) ?? 0) + 1);
+    if (!writer.isNew([counts.get(kind) === 1 ? kind : `${kind} again`])) return;
+    const wrong = await writer.crash("nothing", kills);
+    if (wrong !== undefined) assert.fail(`after a kill ${writer.moment}:\n${wrong}`);
+  };
+  return writer.run({ ...kills, onStop });
+}

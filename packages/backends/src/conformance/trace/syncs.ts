@@ -1,0 +1,117 @@
+import { type ConformanceContext, Violation } from "../context.js";
+import type { Step } from "../crash/round.js";
+import type { Loss } from "./crash-images.js";
+import { HISTORY, KEPT, repeated, replacing } from "./history.js";
+import { NAME_CALLS, SYNC_CALLS } from "./strace.js";
+import { type TracedRun, TracedWriter, testTraced } from "./traced-writer.js";
+
+const ONE_PUT: Step = { puts: 0, valueBytes: 0, setsIndex: true };
+
+/** Over 1,024 commits of each kind that an engine might take for unimportant. */
+const MANY_COMMITS: readonly Step[] = [
+  ...repeated(260, replacing(1), { puts: 0, valueBytes: 0, deletes: true }, ONE_PUT, ONE_PUT),
+  "keep a view",
+  { ...replacing(1), times: 30 },
+  "keep defragmenting",
+  ...repeated(10, KEPT),
+];
+
+export function testSyncs(context: ConformanceContext): void {
+  testTraced(context, "a trace shows a sync for each commit", async (engine, directory) => {
+    const writer = new TracedWriter(context, engine, directory);
+    await writer.run({ steps: MANY_COMMITS, onReport: syncWatcher(context, writer) });
+  });
+
+  testTraced(context, "a trace shows that all needed data is synced", async (engine, directory) => {
+    const writer = new TracedWriter(context, engine, directory);
+    await cutPower(context, writer, {
+      onReport: syncWatcher(context, writer),
+      losses: () => ["data"],
+      control: "nothing",
+      likelyCause:
+        "a file is not synced before a commit is acknowledged, or before it is renamed, listed " +
+        "in another file, or replaces older ones",
+    });
+  });
+}
+
+export function testDirectorySync(context: ConformanceContext): void {
+  testTraced(context, "a trace shows that all needed names are synced", (engine, directory) => {
+    const writer = new TracedWriter(context, engine, directory);
+    return cutPower(context, writer, {
+      // Journaling file systems keep a directory's changes in order, and LevelDB relies on that
+      // within its own steps. So removals overtake new names only once a step has ended.
+      losses: () => (writer.step.isDone ? ["names", "new names"] : ["names"]),
+      control: "data",
+      likelyCause:
+        "the directory is not synced after that file is created, renamed or removed. If a " +
+        "library does that, sync the directory yourself before `write` or `compact` resolves",
+    });
+  });
+}
+
+interface Cuts extends Pick<TracedRun, "onReport"> {
+  losses(): readonly Loss[];
+  /** A smaller loss. If the store doesn't survive that either, the fault is another rule's. */
+  readonly control: Loss;
+  readonly likelyCause: string;
+}
+
+/** An unsynced file fails nothing by itself: the store may not need it, or not yet. */
+async function cutPower(context: ConformanceContext, writer: TracedWriter, cuts: Cuts) {
+  const { images, model } = writer;
+  const onStop = async (): Promise<void> => {
+    const occasion = occasionOf(writer);
+    if (occasion === undefined) return;
+    for (const loss of cuts.losses()) {
+      const known = images.differences(cuts.control);
+      const lost = images.differences(loss).filter((text) => !known.includes(text));
+      if (!writer.isNew(lost.map((text) => `${loss}: ${occasion}: ${text}`))) continue;
+      const wrong = await writer.crash(loss);
+      if (wrong === undefined) continue;
+      if ((await writer.crash(cuts.control)) !== undefined) {
+        const rule = cuts.control === "data" ? "syncs" : "merge-kill";
+        context.cannotCheck(`the store fails a milder crash already; see the rule "${rule}"`);
+      }
+      const what = `after a power cut ${writer.moment}, ${lost.slice(0, 4).join(", ")}`;
+      throw new Violation(`${what}, and then:\n${wrong}`, cuts);
+    }
+  };
+  await writer.run({ ...cuts, steps: HISTORY, stopsAfter: `${NAME_CALLS}|${SYNC_CALLS}`, onStop });
+  if (model.writtenAt === 0 && model.syncedWriteAt === 0) context.cannotCheck(UNSEEN);
+  if (!writer.isExplained) context.cannotCheck(UNSEEN);
+}
+
+/** Defined where the store may have begun to rely on something that is not durable yet. */
+function occasionOf({ step, change }: TracedWriter): string | undefined {
+  // Before its first commit, a store has nothing to lose.
+  if (step.number === 0) return undefined;
+  if (step.isDone) return step.name;
+  if (/^(rename|unlink|f?truncate)/.test(change)) return change;
+  return change.startsWith("sync") ? "sync" : undefined;
+}
+
+const UNSEEN = "the engine changes its files in a way that strace does not show";
+
+/** No commit can be durable unless something is written and then synced while it is in flight. */
+function syncWatcher(
+  context: ConformanceContext,
+  { model }: TracedWriter,
+): NonNullable<TracedRun["onReport"]> {
+  const begunAt: number[] = [];
+  let count = 0;
+  return ({ kind }) => {
+    if (kind === "committing") begunAt.push(model.now);
+    if (kind !== "acknowledged") return;
+    const since = begunAt[count++]!;
+    if (model.syncedWriteAt > since) return;
+    // An engine that begins so may write through io_uring, or to a memory map.
+    if (count === 1 && model.writtenAt < since) context.cannotCheck(UNSEEN);
+    const seen = model.writtenAt < since ? "nothing was written" : "no write of it was synced";
+    throw new Violation(`commit ${count} was acknowledged, though ${seen}`, {
+      likelyCause:
+        "the sync is left out for some commits, is not awaited, precedes the write, or is of " +
+        "another file",
+    });
+  };
+}
