@@ -160,8 +160,8 @@ class StartRepair {
     const { dataDir, walDir } = this.#parts.options;
     const flags = `--data-dir ${shellWord(dataDir)}${walDir ? ` --wal-dir ${shellWord(walDir)}` : ""}`;
     return (
-      "With a snapshot of this cluster, run this while the member is stopped " +
-      `(docs/operations/repair.md): kvorumutl repair ${flags} --snapshot FILE`
+      "If there is no source at all, see kvorumutl accept (docs/operations/repair.md). With a " +
+      `snapshot of this cluster, run this while the member is stopped: kvorumutl repair ${flags} --snapshot FILE`
     );
   }
 

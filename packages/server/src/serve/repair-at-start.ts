@@ -6,6 +6,7 @@ import type { NodeHealth } from "../http/node-health.js";
 import type { PageRequest, PageResponse, Pages } from "../http/page.js";
 import { respondError } from "../http/respond.js";
 import { serverLimits } from "../limits.js";
+import { publicReason } from "../observe/repair-metrics.js";
 import type { RepairHost, RunningRepair } from "../repair/open-or-repair.js";
 import type { ConversionDisplay } from "./convert-at-start.js";
 import { healthWhileConverting } from "./member-health.js";
@@ -57,7 +58,7 @@ export class NodeRepair implements RepairHost {
     const whyNotReady = (): string => {
       const repair = this.#running;
       if (repair === undefined) return "the store was repaired, and the member is starting";
-      return `the store is being repaired (${repair.reason}): ${repair.status}`;
+      return `the store is being repaired (${publicReason(repair.reason)}): ${repair.status}`;
     };
     const linearizableRead = () => Promise.reject(new Error(whyNotReady()));
     return { ...healthWhileConverting(metricsText), linearizableRead };
