@@ -1,4 +1,4 @@
-export { REPLACE_MEMBER } from "@kvorum/base";
+export { REPAIR_MEMBER, REPLACE_MEMBER } from "@kvorum/base";
 export { loadZstd } from "./compression/load-zstd.js";
 export { COMPRESSED_FORMAT_VERSION } from "./compression/value-encoding.js";
 export { type DefinedEngine, defineEngine } from "./define/define-engine.js";

@@ -1,4 +1,4 @@
-import { REPLACE_MEMBER } from "@kvorum/base";
+import { REPAIR_MEMBER } from "@kvorum/base";
 
 export type MvccErrorCode =
   | "CORRUPT" // a stored record can't be decoded, or one that the index names is missing
@@ -25,5 +25,5 @@ export function isLoss(error: unknown): error is MvccError {
 
 /** @param what says which record or bucket shows the loss */
 export function lossError(what: string, options?: { readonly cause: unknown }): MvccError {
-  return new MvccError("LOST", `${what}; ${REPLACE_MEMBER}`, options);
+  return new MvccError("LOST", `${what}; ${REPAIR_MEMBER}`, options);
 }

@@ -2,7 +2,7 @@ import { mkdirSync, readdirSync, readFileSync, realpathSync, statSync } from "no
 import { basename, dirname, join } from "node:path";
 import { setTimeout as delay } from "node:timers/promises";
 import type { RocksDatabase, RocksDatabaseOptions } from "@harperfast/rocksdb-js";
-import { BackendError, BUCKETS, type Bucket, REPLACE_MEMBER } from "@kvorum/backends/define";
+import { BackendError, BUCKETS, type Bucket, REPAIR_MEMBER } from "@kvorum/backends/define";
 import { refusePartial } from "./format/refuse-partial.js";
 import { checkMark, removeMark, writeMark } from "./repair/closed-mark.js";
 import { forgetUnfinished } from "./repair/forget-unfinished.js";
@@ -70,7 +70,7 @@ export async function openDatabase(
       const remedy = `RocksDB ${writer} wrote it, and this is ${versions.rocksdb}: use that one`;
       throw new BackendError("ENGINE", `${directory}: ${message}; ${remedy}`, { cause: error });
     }
-    const text = `${directory}: ${message}; ${REPLACE_MEMBER}`;
+    const text = `${directory}: ${message}; ${REPAIR_MEMBER}`;
     throw new BackendError("CORRUPT", text, { cause: error });
   }
 }

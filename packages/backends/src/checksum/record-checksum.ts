@@ -1,4 +1,4 @@
-import { asBuffer, REPLACE_MEMBER } from "@kvorum/base";
+import { asBuffer, REPAIR_MEMBER } from "@kvorum/base";
 import { crc32c } from "@kvorum/base/checksum";
 import { compressedValue, plainLengthOf } from "../compression/compressed-value.js";
 import { loadZstd } from "../compression/load-zstd.js";
@@ -130,7 +130,7 @@ export function corruptRecord(file: string, bucket: Bucket, key: Uint8Array): Ba
   return new BackendError(
     "CORRUPT",
     `${file}: the record ${shown} of bucket "${bucket}" is corrupt (wrong checksum); ` +
-      REPLACE_MEMBER,
+      REPAIR_MEMBER,
   );
 }
 

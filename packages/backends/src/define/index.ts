@@ -1,4 +1,4 @@
-export { REPLACE_MEMBER } from "@kvorum/base";
+export { REPAIR_MEMBER, REPLACE_MEMBER } from "@kvorum/base";
 export { loadEngine } from "../load-engine.js";
 export { nativeError } from "../os/native-library.js";
 export { type ReclaimOptions, reclaimFile } from "../os/reclaim-file.js";

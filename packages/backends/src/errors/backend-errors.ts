@@ -1,4 +1,4 @@
-import { messageOf, REPLACE_MEMBER, systemCode } from "@kvorum/base";
+import { messageOf, REPAIR_MEMBER, systemCode } from "@kvorum/base";
 import { BackendError, type BackendErrorCode } from "../port.js";
 import { whereThrown } from "./where-thrown.js";
 
@@ -63,7 +63,7 @@ function isUnmapped(reason: unknown): boolean {
 const ADVICE: Readonly<Record<BackendErrorCode, string>> = {
   IO: "the disk or the engine failed",
   NO_SPACE: "no space is left; free some and start again",
-  CORRUPT: `the stored data is corrupt; ${REPLACE_MEMBER}`,
+  CORRUPT: `the stored data is corrupt; ${REPAIR_MEMBER}`,
   CLOSED: "the store is closed",
   LOCKED: "in use by another process",
   ENGINE: "the engine can't be used",

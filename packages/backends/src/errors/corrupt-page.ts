@@ -1,9 +1,6 @@
-import { REPLACE_MEMBER } from "@kvorum/base";
+import { REPAIR_MEMBER } from "@kvorum/base";
 import { BackendError } from "../port.js";
 
 export function corruptPage(path: string, page: number, what: string): BackendError {
-  return new BackendError(
-    "CORRUPT",
-    `${path}: corrupt at page ${page}: ${what}; ${REPLACE_MEMBER}`,
-  );
+  return new BackendError("CORRUPT", `${path}: corrupt at page ${page}: ${what}; ${REPAIR_MEMBER}`);
 }

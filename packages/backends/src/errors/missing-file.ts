@@ -1,4 +1,4 @@
-import { REPLACE_MEMBER } from "@kvorum/base";
+import { REPAIR_MEMBER } from "@kvorum/base";
 import { BackendError } from "../port.js";
 
 /**
@@ -9,6 +9,6 @@ export function missingFile(path: string): BackendError {
   return new BackendError(
     "CORRUPT",
     `${path} is missing or corrupt, though other files of the store are there. If they were copied, ` +
-      `copy this one too; otherwise ${REPLACE_MEMBER}`,
+      `copy this one too; otherwise ${REPAIR_MEMBER}`,
   );
 }

@@ -1,5 +1,5 @@
 import type { MessagePort } from "node:worker_threads";
-import { assert, REPLACE_MEMBER } from "@kvorum/base";
+import { assert, REPAIR_MEMBER } from "@kvorum/base";
 import { buildPages } from "../boltfile/build-pages.js";
 import { ChunkMemory } from "../boltfile/chunk-memory.js";
 import { verifiedScan } from "../digest/verified-scan.js";
@@ -191,7 +191,7 @@ function partsOf(
       return countedScan(batchesOf(from, bucket, new BatchMemory(sealed)), request.expected ?? []);
     },
   };
-  const errorOf = (what: string) => new BackendError("CORRUPT", `${what}; ${REPLACE_MEMBER}`);
+  const errorOf = (what: string) => new BackendError("CORRUPT", `${what}; ${REPAIR_MEMBER}`);
   const source = { scan: verifiedScan(counted, errorOf) };
   if (request.kind === "pages") {
     return buildPages(source, { pageSize: request.pageSize, memory }, request.rootPage);
@@ -240,10 +240,7 @@ async function* countedScan(
   }
   const lost = parts.reduce((sum, { lacking }) => sum + Math.max(0, lacking), 0);
   if (lost === 0) return;
-  throw new BackendError(
-    "CORRUPT",
-    `the engine has lost ${lost} of its records; ${REPLACE_MEMBER}`,
-  );
+  throw new BackendError("CORRUPT", `the engine has lost ${lost} of its records; ${REPAIR_MEMBER}`);
 }
 
 function countBelow({ count, bytes, bounds }: PackedRecords, end: Uint8Array): number {

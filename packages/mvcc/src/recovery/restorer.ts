@@ -1,5 +1,5 @@
 import type { FastBatch, View } from "@kvorum/backends";
-import { REPLACE_MEMBER } from "@kvorum/base";
+import { REPAIR_MEMBER } from "@kvorum/base";
 import { MvccError } from "../error.js";
 import { DELETED, type FoundRevision } from "../key-index/found-revision.js";
 import { orderOfTexts } from "../key-index/key-order.js";
@@ -204,5 +204,5 @@ function tombstoneAt({ main, sub }: Revision): WholeRecord {
 
 function misplaced({ main, sub }: Revision, lastMain: number): MvccError {
   const what = `a record of revision ${main}.${sub} can't follow revision ${lastMain}`;
-  return new MvccError("CORRUPT", `${what}; ${REPLACE_MEMBER}`);
+  return new MvccError("CORRUPT", `${what}; ${REPAIR_MEMBER}`);
 }

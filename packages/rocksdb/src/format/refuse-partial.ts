@@ -1,6 +1,6 @@
 import { readdirSync, statSync } from "node:fs";
 import { join } from "node:path";
-import { BackendError, REPLACE_MEMBER } from "@kvorum/backends/define";
+import { BackendError, REPAIR_MEMBER } from "@kvorum/backends/define";
 
 /**
  * Refuses a store that has lost the file CURRENT, as after an interrupted copy. RocksDB refuses it
@@ -15,7 +15,7 @@ export function refusePartial(directory: string): void {
   throw new BackendError(
     "CORRUPT",
     `${current} is missing, though other files of the store are there. If they were copied, copy ` +
-      `this one too; otherwise ${REPLACE_MEMBER}`,
+      `this one too; otherwise ${REPAIR_MEMBER}`,
   );
 }
 

@@ -10,7 +10,7 @@ import {
   writeFileSync,
 } from "node:fs";
 import { join } from "node:path";
-import { BackendError, REPLACE_MEMBER } from "@kvorum/backends/define";
+import { BackendError, REPAIR_MEMBER } from "@kvorum/backends/define";
 
 const FILE = "CLOSED";
 
@@ -34,7 +34,7 @@ export function checkMark(directory: string): void {
   if (name === undefined || numberOf(name) < numberOf(current) || numberOf(current) === 0) return;
   const path = join(directory, name);
   if (name === current && hashOf(path) !== hash) {
-    const text = `${path} has changed since the store was closed: ${REPLACE_MEMBER}`;
+    const text = `${path} has changed since the store was closed: ${REPAIR_MEMBER}`;
     throw new BackendError("CORRUPT", text);
   }
   // This happens when a backup is copied over the store. RocksDB would remove the later tables and
@@ -44,7 +44,7 @@ export function checkMark(directory: string): void {
   throw new BackendError(
     "CORRUPT",
     `${directory} was closed, but has ${later} beside ${current}: two copies are mixed. Copy one of ` +
-      `them into an empty directory; otherwise ${REPLACE_MEMBER}`,
+      `them into an empty directory; otherwise ${REPAIR_MEMBER}`,
   );
 }
 

@@ -1,5 +1,5 @@
 // Checks that refuse a start when the engine and the WAL don't belong together, and their errors.
-import { type Backend, type Bucket, REPLACE_MEMBER } from "@kvorum/backends";
+import { type Backend, type Bucket, REPAIR_MEMBER, REPLACE_MEMBER } from "@kvorum/backends";
 import { type FileSystem, hexId, type LogIndex, type MemberId, utf8 } from "@kvorum/base";
 import { decodeConfChange, EntryType } from "@kvorum/raft";
 import type { OpenedRaftLog } from "../consensus/log/open-raft-log.js";
@@ -141,7 +141,7 @@ export function lostEngine({ engineDirectory }: DataDirPaths, cause?: unknown): 
     "NOT_FOUND",
     `${engineDirectory} has lost its data, and the log does not have them all. If its files were moved, ` +
       "or their disk is not mounted, put them back. Otherwise " +
-      `${REPLACE_MEMBER}.`,
+      `${REPAIR_MEMBER}.`,
     { path: engineDirectory, cause, isStoreLost: true },
   );
 }
@@ -157,7 +157,7 @@ export function outdatedEngine(
     // The text in parentheses is etcd's, which operators search for.
     `${engineDirectory} is at index ${indexes.stored}, but the WAL needs the store of index ` +
       `${indexes.snapshot}: it was rolled back, or a snapshot of the leader was deleted (failed to ` +
-      `find database snapshot file (snap: snapshot file doesn't exist)); ${REPLACE_MEMBER}`,
+      `find database snapshot file (snap: snapshot file doesn't exist)); ${REPAIR_MEMBER}`,
     { path: engineDirectory, cause, isStoreLost: true },
   );
 }

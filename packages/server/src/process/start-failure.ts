@@ -1,5 +1,5 @@
 // A failed start as a sentence and a remedy. The log keeps etcd's texts, which mostly lack the remedy.
-import { REPLACE_MEMBER } from "@kvorum/base";
+import { REPAIR_MEMBER } from "@kvorum/base";
 import type { Config } from "../config/config.js";
 import { hrefsOf } from "../config/listen-url.js";
 import type { ParseResult } from "../config/parse-config.js";
@@ -34,7 +34,7 @@ export function explainUnopenedLog(reason: string): string {
 
 /** The text for a fault that ends the process, before or after it has begun to serve. */
 export function explainFault(reason: string): string {
-  const remedy = `Fix the cause and start again. If the error recurs, ${REPLACE_MEMBER}.`;
+  const remedy = `Fix the cause and start again. If the error recurs, ${REPAIR_MEMBER}.`;
   return `\nKvorum can't go on: ${sentence(reason)}\n${remedy}`;
 }
 

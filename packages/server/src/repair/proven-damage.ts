@@ -1,5 +1,5 @@
 import { BackendError } from "@kvorum/backends";
-import { type FileSystem, REPLACE_MEMBER } from "@kvorum/base";
+import { type FileSystem, REPAIR_MEMBER, REPLACE_MEMBER } from "@kvorum/base";
 import { isCorruption } from "../state/is-corruption.js";
 import { StorageError } from "../storage/storage-error.js";
 import { filesOfStore } from "../storage/unnamed-stores.js";
@@ -18,7 +18,8 @@ export async function mayBeUnmounted(fs: FileSystem, engineDirectory: string): P
 
 /** What the error says is wrong, without the advice that a repair makes needless. */
 export function reasonOf({ message }: Error): string {
-  return message.replace(new RegExp(`[;:.]? (Otherwise |else )?${ADVICE}.*$`, "s"), "");
+  return message.replace(new RegExp(`[;:.]? ([Oo]therwise )?(${ADVICE}).*$`, "s"), "");
 }
 
-const ADVICE = REPLACE_MEMBER.replace(/[().]/g, "\\$&");
+/** An engine module may give either. */
+const ADVICE = `${REPAIR_MEMBER}|${REPLACE_MEMBER}`.replace(/[().]/g, "\\$&");

@@ -1,5 +1,5 @@
 import type { HeaderEncoder } from "@kvorum/api";
-import { type Backend, type FastBackend, REPLACE_MEMBER } from "@kvorum/backends";
+import { type Backend, type FastBackend, REPAIR_MEMBER } from "@kvorum/backends";
 import { type Clock, type LogIndex, type Term, turn, utf8 } from "@kvorum/base";
 import {
   BufferedBackend,
@@ -22,7 +22,7 @@ import { minLeaseTtlSecondsOf, type RaftTiming } from "../timing.js";
 import { Alarms } from "./alarms.js";
 import { isCorruption } from "./is-corruption.js";
 
-const LOST_REVISIONS = `the store lacks revisions that were never compacted, and may have lost keys; ${REPLACE_MEMBER}`;
+const LOST_REVISIONS = `the store lacks revisions that were never compacted, and may have lost keys; ${REPAIR_MEMBER}`;
 
 const CLUSTER_VERSION_KEY = utf8("clusterVersion");
 

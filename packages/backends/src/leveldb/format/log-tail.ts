@@ -1,4 +1,4 @@
-import { REPLACE_MEMBER } from "@kvorum/base";
+import { REPAIR_MEMBER } from "@kvorum/base";
 import { BackendError } from "../../port.js";
 import {
   BLOCK_BYTES,
@@ -56,10 +56,7 @@ export function checkLogTail(file: string, log: Buffer, recordsEnd: number): voi
 }
 
 export function corruptLog(file: string, at: number): BackendError {
-  return new BackendError(
-    "CORRUPT",
-    `${file}: the log is corrupt at byte ${at}; ${REPLACE_MEMBER}`,
-  );
+  return new BackendError("CORRUPT", `${file}: the log is corrupt at byte ${at}; ${REPAIR_MEMBER}`);
 }
 
 function isStart(log: Buffer, at: number, next: number): boolean {

@@ -1,4 +1,4 @@
-import { REPLACE_MEMBER } from "@kvorum/base";
+import { REPAIR_MEMBER } from "@kvorum/base";
 import { BackendError } from "../../port.js";
 
 /**
@@ -161,7 +161,7 @@ export class RecordMerge {
   #outOfOrder(): Error {
     return new BackendError(
       "CORRUPT",
-      `${this.#directory}: records are out of the order of their keys; ${REPLACE_MEMBER}`,
+      `${this.#directory}: records are out of the order of their keys; ${REPAIR_MEMBER}`,
     );
   }
 

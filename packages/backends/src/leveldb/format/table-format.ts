@@ -1,5 +1,5 @@
 import { fstatSync, readSync } from "node:fs";
-import { REPLACE_MEMBER } from "@kvorum/base";
+import { REPAIR_MEMBER } from "@kvorum/base";
 import { crc32c } from "@kvorum/base/checksum";
 import { BackendError } from "../../port.js";
 import { unmask } from "./masked-checksum.js";
@@ -199,6 +199,6 @@ export function readAt(descriptor: number, position: number, length: number): Bu
 export function corrupt(file: string, part: string): BackendError {
   return new BackendError(
     "CORRUPT",
-    `${file}: the ${part} is corrupt (wrong checksum); ${REPLACE_MEMBER}`,
+    `${file}: the ${part} is corrupt (wrong checksum); ${REPAIR_MEMBER}`,
   );
 }

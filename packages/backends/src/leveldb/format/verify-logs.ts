@@ -1,6 +1,6 @@
 import { readFile } from "node:fs/promises";
 import { join } from "node:path";
-import { REPLACE_MEMBER } from "@kvorum/base";
+import { REPAIR_MEMBER } from "@kvorum/base";
 import { missingFile } from "../../errors/missing-file.js";
 import { filesOf } from "../../os/directory.js";
 import { BackendError } from "../../port.js";
@@ -72,7 +72,7 @@ function refuseGap(logs: readonly ReadLog[], inTables: number): void {
       throw new BackendError(
         "CORRUPT",
         `${file} does not continue where the store's other files end: a log is lost, or two copies ` +
-          `are mixed. Copy one of them into an empty directory; otherwise ${REPLACE_MEMBER}`,
+          `are mixed. Copy one of them into an empty directory; otherwise ${REPAIR_MEMBER}`,
       );
     }
     known = Math.max(known, lastSequence);

@@ -1,5 +1,5 @@
 import { closeSync, openSync, readSync } from "node:fs";
-import { REPLACE_MEMBER } from "@kvorum/base";
+import { REPAIR_MEMBER } from "@kvorum/base";
 import { otherFormat } from "../../errors/other-format.js";
 import { BackendError } from "../../port.js";
 
@@ -113,7 +113,7 @@ function readMeta(path: string, bytes: Buffer, position: number): Meta {
   if (!isMeta) {
     throw new BackendError(
       "CORRUPT",
-      `${path}: the meta page at byte ${position} is corrupt; ${REPLACE_MEMBER}`,
+      `${path}: the meta page at byte ${position} is corrupt; ${REPAIR_MEMBER}`,
     );
   }
   return {

@@ -1,5 +1,5 @@
 import { closeSync, openSync, readSync } from "node:fs";
-import { REPLACE_MEMBER } from "@kvorum/base";
+import { REPAIR_MEMBER } from "@kvorum/base";
 import { BackendError } from "../../port.js";
 import { FrameIndex } from "./frame-index.js";
 import {
@@ -78,7 +78,7 @@ export class WalFrames {
   #corrupt(at: number): BackendError {
     return new BackendError(
       "CORRUPT",
-      `${this.#path}: the WAL is corrupt at byte ${at}; ${REPLACE_MEMBER}`,
+      `${this.#path}: the WAL is corrupt at byte ${at}; ${REPAIR_MEMBER}`,
     );
   }
 }

@@ -1,5 +1,5 @@
 import { type FileHandle, open, rename, rm } from "node:fs/promises";
-import { REPLACE_MEMBER } from "@kvorum/base";
+import { REPAIR_MEMBER } from "@kvorum/base";
 import { BackendError } from "../../port.js";
 import { RunningSum } from "../format/running-sum.js";
 import {
@@ -165,7 +165,7 @@ class Journal {
   #corrupt(at: number): BackendError {
     return new BackendError(
       "CORRUPT",
-      `${this.#path}: the WAL is corrupt at byte ${at}, before intact commits; ${REPLACE_MEMBER}`,
+      `${this.#path}: the WAL is corrupt at byte ${at}, before intact commits; ${REPAIR_MEMBER}`,
     );
   }
 }

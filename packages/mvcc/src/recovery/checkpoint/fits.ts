@@ -1,4 +1,4 @@
-import { REPLACE_MEMBER } from "@kvorum/base";
+import { REPAIR_MEMBER } from "@kvorum/base";
 import type { RecordStore } from "../../buffer/record-store.js";
 import { MvccError } from "../../error.js";
 import { emptyRevision } from "../../key-index/found-revision.js";
@@ -33,5 +33,5 @@ export function fits(
   if (missing.length === 0) return true;
   if (present <= missing.length) return false;
   const what = `the engine has lost a record of revision ${missing[0]}`;
-  throw new MvccError("LOST", `${what}; ${REPLACE_MEMBER}`);
+  throw new MvccError("LOST", `${what}; ${REPAIR_MEMBER}`);
 }
