@@ -375,8 +375,14 @@ function checkChoices(
   expect(world.episodes, message).not.toEqual([]);
   const index = world.cluster.proposedMs.findLastIndex((each) => each <= timeMs) + 1;
   if (timeline === undefined || !isHealthy(world) || isBeyondProof(world, timeline, timeMs)) return;
-  if (!world.holdings.restorable.get(timeline)?.has(index)) return;
+  const restorable = world.holdings.restorable.get(timeline);
+  if (!restorable?.has(index)) return;
   const revision = world.revisionAt(index);
+  // A window's first base may have been taken well after its last entry.
+  const beginsWindow =
+    world.site.names(new RegExp(`^windows/${timeline}.*-0+${index}$`)).length > 0;
+  const isFirst = index === Math.min(...restorable);
+  if (isFirst ? message.includes("before the backup") : beginsWindow) return;
   const isListed = named[1]?.split(" or ").includes(String(revision));
   const isInRange = Number(named[2]) <= revision && revision <= Number(named[3]);
   expect(isListed || isInRange, `${revision} is not named: ${message}`).toBe(true);

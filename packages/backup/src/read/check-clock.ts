@@ -57,12 +57,15 @@ export async function checkClock(
   const current = readings.filter(
     (reading, i) => reading.timeMs <= timeMs && timeMs < (readings[i + 1]?.timeMs ?? timeMs + 1),
   );
-  const choices = [...new Set(current.map(({ revision }) => revision))].join(" or ");
+  const revisions = [...new Set(current.map(({ revision }) => revision))].join(" or ");
+  const choices = [
+    ...(timeMs < readings[0]!.timeMs ? ["before the backup"] : []),
+    ...(revisions === "" ? [] : [`revision ${revisions}`]),
+  ].join(" or ");
   const first = Math.min(...fitting.map((doubt) => doubt.first.revision));
   const last = Math.max(...fitting.map((doubt) => doubt.last.revision));
   const message =
-    `${step}, so ${timeText(timeMs)} is ambiguous: ` +
-    (choices === "" ? "" : `by the recorded times it was revision ${choices}, and `) +
+    `${step}, so ${timeText(timeMs)} is ambiguous: by the recorded times it was ${choices}, and ` +
     `if the clock was wrong at that moment, any of ${first} to ${last}; ` +
     "choose one with --to-revision";
   throw new BackupError("UNRESTORABLE", message);
