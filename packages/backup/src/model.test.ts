@@ -227,8 +227,9 @@ async function gap(world: World): Promise<void> {
   const timelines = await timelinesOf(world);
   world.tell("outage with a gap");
   world.target.isDown = true;
-  world.cluster.propose("put", 3);
-  await world.run(1 + world.prng.below(5));
+  world.isBusy = true;
+  await world.run(2 + world.prng.below(4));
+  world.isBusy = false;
   world.purgeWal();
   if (world.chance(2)) await world.restart();
   world.target.isDown = false;
