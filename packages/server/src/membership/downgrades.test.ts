@@ -1,4 +1,5 @@
 import { SimulatedClock } from "@kvorum/base";
+import { MvccError } from "@kvorum/mvcc";
 import { beforeEach, describe, expect, test } from "vitest";
 import type { Cluster, DowngradeState } from "../cluster/cluster.js";
 import type { ClusterMember } from "../cluster/cluster-member.js";
@@ -23,6 +24,7 @@ let lines: string[];
 let downgrades: Downgrades;
 let caughtUp: number;
 let asked: number;
+let readFailure: Error | undefined;
 
 /** What is proposed is applied at once. */
 beforeEach(() => {
@@ -33,6 +35,7 @@ beforeEach(() => {
   lines = [];
   caughtUp = 0;
   asked = 0;
+  readFailure = undefined;
   const members = () => servers.map((_, i) => member(BigInt(i)));
   const cluster = Object.assign(state, { members }) as Partial<Cluster> as Cluster;
   const logger = recordingLogger((level, message) => lines.push(`${level} ${message}`));
@@ -59,7 +62,10 @@ beforeEach(() => {
     setClusterVersion: async (version) => {
       state.version = version;
     },
-    storageVersion: () => storageVersion,
+    storageVersion: () => {
+      if (readFailure !== undefined) throw readFailure;
+      return storageVersion;
+    },
     setStorageVersion: (version) => {
       storageVersion = version;
     },
@@ -143,4 +149,11 @@ test("the leader asks for versions only while the cluster's is below its own", a
   expect([state.version, asked]).toEqual(["3.7.0", 6]);
   await clock.run(60_000);
   expect(asked).toBe(6);
+});
+
+test("a timer leaves an unreadable storage version to the store's report of its fault", async () => {
+  readFailure = new MvccError("UNREADABLE", "a record fails its checksum");
+  await expect(clock.run(5_000)).resolves.toBeUndefined();
+  readFailure = new TypeError("a bug");
+  await expect(clock.run(5_000)).rejects.toThrow("a bug");
 });

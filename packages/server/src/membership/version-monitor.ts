@@ -1,4 +1,5 @@
 import { type Clock, rethrowInvariant, type Timer } from "@kvorum/base";
+import { MvccError } from "@kvorum/mvcc";
 import type { Cluster } from "../cluster/cluster.js";
 import type { ClusterMember } from "../cluster/cluster-member.js";
 import { etcdVersion, majorMinor } from "../config/version.js";
@@ -49,8 +50,14 @@ export class VersionMonitor {
   /** Called every 4 s, and when a leader has begun its term. */
   look(): void {
     const { isLeader, logger } = this.#options;
-    this.#followClusterVersion();
-    this.#tellWhenReady();
+    try {
+      this.#followClusterVersion();
+      this.#tellWhenReady();
+    } catch (error) {
+      // The store has reported it to `onFault`. Thrown from a timer, it would end an embedding host.
+      if (error instanceof MvccError && error.code === "UNREADABLE") return;
+      throw error;
+    }
     if (!isLeader() || this.#isDeciding) return;
     this.#isDeciding = true;
     this.#decide()
