@@ -80,7 +80,7 @@ export async function askDonor(asker: Asker, url: string, ticket?: string): Prom
 /**
  * Without a common entry in both WALs, a store within the log is taken on its index and term. One
  * beyond the log is taken if the donor has a leader, whose snapshot Raft would take just as well.
- * Neither holds for a log that begins with a restore, since the cluster before it may still run.
+ * Neither holds for a WAL that records a restore, since the cluster before it may still run.
  * @throws RepairError
  */
 export function checkHistory(wal: MemberWal, offer: DonorOffer, placement: Placement): void {

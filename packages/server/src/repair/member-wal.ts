@@ -36,6 +36,11 @@ export class MemberWal {
   readonly hardState: HardState;
   /** The oldest snapshot record from which the log has no gap. No older store will do. */
   readonly base: WalSnapshot;
+  /**
+   * Whether the WAL has the record of a restore, which reuses the ids of the cluster before it. A
+   * leader's snapshot may since have moved `base` past it.
+   */
+  readonly isRestored: boolean;
   /** The committed snapshot records from `base` on, ascending. */
   readonly snapshots: readonly WalSnapshot[];
   /** The log's last entry, committed or not. */
@@ -57,20 +62,20 @@ export class MemberWal {
     const records = await readRecords(options);
     const membership = await readSnapMembership(options, records);
     const { base, content } = await readLongestLog(options, records);
-    const snapshots = records.filter(({ index }) => index >= base.index);
-    return new MemberWal(content, snapshots, membership);
+    return new MemberWal(content, { records, base }, membership);
   }
 
   private constructor(
     { metadata, hardState, entries }: WalContent,
-    snapshots: readonly WalSnapshot[],
+    { records, base }: { readonly records: readonly WalSnapshot[]; readonly base: WalSnapshot },
     membership: SnapMembership | undefined,
   ) {
     this.memberId = metadata.memberId;
     this.clusterId = metadata.clusterId;
     this.hardState = hardState;
-    this.base = snapshots[0]!;
-    this.snapshots = snapshots;
+    this.base = base;
+    this.isRestored = records[0]!.term === FOUNDING_TERM;
+    this.snapshots = records.filter(({ index }) => index >= base.index);
     this.lastIndex = this.base.index + entries.length;
     this.fingerprints = sampleFingerprints(entries, hardState.commit);
     this.removed = membership?.removed ?? [];
@@ -87,11 +92,6 @@ export class MemberWal {
   /** Whether an empty store and the log make the member whole. */
   get isComplete(): boolean {
     return this.base.index === 0;
-  }
-
-  /** Whether the log begins with a restore, which reuses the ids of the cluster before it. */
-  get isRestored(): boolean {
-    return this.base.term === FOUNDING_TERM;
   }
 
   /** Undefined before `base` and after `lastIndex`. */
