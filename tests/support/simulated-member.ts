@@ -1,5 +1,3 @@
-import { dirname } from "node:path";
-import { createMemoryEngine, MemoryDisk } from "@kvorum/backends";
 import {
   type Clock,
   type CrashMode,
@@ -13,9 +11,15 @@ import { Member } from "../../packages/server/src/member/member.js";
 import type { MemberOptions } from "../../packages/server/src/member-options.js";
 import { createMetrics } from "../../packages/server/src/observe/metrics.js";
 import { PeerClient } from "../../packages/server/src/peer/peer-client.js";
+import type { RepairHost } from "../../packages/server/src/repair/open-or-repair.js";
+import { dataDirPaths } from "../../packages/server/src/storage/data-dir-paths.js";
+import { restoreSnapshot } from "../../packages/server/src/storage/snapshot/restore-snapshot.js";
+import { SimulatedEngine } from "./simulated-engine.js";
 
 const PEER_URL = "http://127.0.0.1:1";
 const DATA_DIR = "/data";
+const CLUSTER_TOKEN = "simulated";
+export const PATHS = dataDirPaths(DATA_DIR);
 /** By default, the disk and the engine take up to this long for an operation. */
 const LATENCY_MS_MAX = 3;
 const START_WITHIN_MS = 60_000;
@@ -66,9 +70,9 @@ export interface SimulatedMachine {
  */
 export class SimulatedMember {
   readonly clock: SimulatedClock;
+  readonly stores: SimulatedEngine;
   readonly #commitLatencyMs: number;
   readonly #prng: Prng;
-  readonly #disk = new MemoryDisk();
   readonly #options: Partial<MemberOptions>;
   /** What the member reported as its end, other than a crash. */
   readonly faults: unknown[] = [];
@@ -76,12 +80,12 @@ export class SimulatedMember {
   #process: ProcessClock;
   #member: Member | undefined;
   #isLogBroken = false;
-  #volumes = 0;
 
   constructor(prng: Prng, options: Partial<MemberOptions> = {}, machine: SimulatedMachine = {}) {
     this.clock = machine.clock ?? new SimulatedClock();
     this.#commitLatencyMs = machine.commitLatencyMs ?? LATENCY_MS_MAX;
     this.#prng = prng;
+    this.stores = new SimulatedEngine(prng);
     this.#options = options;
     this.#process = new ProcessClock(this.clock);
     this.#fs = new MemoryFileSystem({
@@ -116,10 +120,34 @@ export class SimulatedMember {
   begin(
     optionsFor: (clock: Clock) => Partial<MemberOptions> = () => ({}),
     onOpened: (member: Member) => void = () => {},
+    repairHost: RepairHost = {},
   ): Promise<Member> {
     this.#process = new ProcessClock(this.clock);
     const options = { ...this.#memberOptions(this.#process), ...optionsFor(this.#process) };
-    return Member.start(options, (_, member) => onOpened(member));
+    return Member.start(options, (_, member) => onOpened(member), repairHost);
+  }
+
+  /** Makes the data directory from a snapshot file. The member is named after its peer URL. */
+  async restore(
+    snapshot: Uint8Array,
+    { url, initialCluster }: Readonly<Record<"url" | "initialCluster", string>>,
+  ): Promise<void> {
+    const file = "/snapshot.db";
+    await this.#fs.writeFile(file, snapshot);
+    await restoreSnapshot({
+      fs: this.#fs,
+      file,
+      engine: this.#engine(this.clock),
+      name: url,
+      dataDir: DATA_DIR,
+      initialCluster,
+      initialClusterToken: CLUSTER_TOKEN,
+      initialAdvertisePeerUrls: [url],
+      skipHashCheck: false,
+      bumpRevision: 0,
+      markCompacted: false,
+      lock: async () => ({ release: async () => {} }),
+    });
   }
 
   /** The log's next write fails. The member reports a fault then, which is not noted. */
@@ -134,7 +162,7 @@ export class SimulatedMember {
     this.#isLogBroken = false;
     this.#member = undefined;
     this.#fs = this.#fs.crash(mode);
-    this.#disk.crash();
+    this.stores.crash();
   }
 
   async stop(): Promise<void> {
@@ -166,7 +194,7 @@ export class SimulatedMember {
       engine: this.#engine(clock),
       lockDirectory: async () => ({ release: async () => {} }),
       initialCluster: () => new Map([["default", [PEER_URL]]]),
-      initialClusterToken: "simulated",
+      initialClusterToken: CLUSTER_TOKEN,
       initialClusterState: "new" as const,
       advertisePeerUrls: [PEER_URL],
       advertiseClientUrls: ["http://127.0.0.1:2"],
@@ -225,34 +253,10 @@ export class SimulatedMember {
     };
   }
 
-  /**
-   * A commit becomes durable after a delay. The records are in a volume of `#disk`, and a file in
-   * the engine's directory names the volume. So removing or losing the directory loses the records.
-   */
-  #engine(clock: ProcessClock): MemberOptions["engine"] {
-    const fs = this.#fs;
-    const engine = createMemoryEngine({
-      disk: this.#disk,
-      schedule: (apply) => {
-        clock.after(this.#commitLatencyMs, apply);
-      },
-      pause: () => Promise.resolve(),
+  /** A commit becomes durable after a delay. */
+  #engine(clock: Clock): MemberOptions["engine"] {
+    return this.stores.engineOf(this.#fs, (apply) => {
+      clock.after(this.#commitLatencyMs, apply);
     });
-    const volumeOf = async (directory: string): Promise<string> => {
-      const path = `${directory}/volume`;
-      const found = (await fs.stat(path)) && String(await fs.readFile(path));
-      if (found?.startsWith("volume-")) return found;
-      const volume = `volume-${++this.#volumes}`;
-      await fs.makeDirectory(directory);
-      await fs.writeFile(path, Buffer.from(volume));
-      await fs.syncDirectory(directory);
-      await fs.syncDirectory(dirname(directory));
-      return volume;
-    };
-    return {
-      ...engine,
-      open: async (options) =>
-        engine.open({ ...options, directory: await volumeOf(options.directory) }),
-    };
   }
 }

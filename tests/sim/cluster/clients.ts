@@ -187,7 +187,7 @@ export class Clients {
   }
 }
 
-function putOf(key: string, value: string): etcdserverpb.PutRequest {
+export function putOf(key: string, value: string): etcdserverpb.PutRequest {
   const defaults = etcdserverpb.PutRequest.decode(NOTHING);
   return { ...defaults, key: Buffer.from(key), value: Buffer.from(value) };
 }

@@ -1,4 +1,5 @@
 import { ApiError, etcdserverpb } from "@kvorum/api";
+import type { CrashMode } from "@kvorum/base";
 import type { Machine } from "./machine.js";
 import type { SimulatedCluster } from "./simulated-cluster.js";
 import type { World } from "./world.js";
@@ -13,6 +14,7 @@ const CRASH_POINTS = new Map([
   ["triggering snapshot", 0.01],
   ["added member", 0.02],
   ["removed member", 0.1],
+  ["sending the store for a repair", 0.15],
 ]);
 
 /** Does to a cluster what networks, hardware and operators do. */
@@ -26,15 +28,20 @@ export class Faults {
     this.#world = world;
     this.#cluster = cluster;
     this.#size = cluster.machines.length;
-    cluster.onLog = (machine, message) => {
+    cluster.events.on("log", (machine, message) => {
       if (message === "applied snapshot") this.#snapshotInstalled();
       if (!world.chance(CRASH_POINTS.get(message) ?? 0)) return;
       world.clock.after(world.prng.float() * 12 * machine.diskLatencyMsMax, () => {
         if (this.#isOver) return;
         world.reach(`crash after "${message}"`);
-        this.#crash(machine);
+        this.crash(machine);
       });
-    };
+    });
+  }
+
+  /** Whether `recoverAll` was called. */
+  get isOver(): boolean {
+    return this.#isOver;
   }
 
   /** Injects one fault. Earlier ones may still be in effect. */
@@ -44,12 +51,12 @@ export class Faults {
     const victim = (world.chance(0.5) ? leader : undefined) ?? world.pick(machines)!;
     const others = machines.filter((machine) => machine !== victim);
     const draw = world.prng.below(100);
-    if (draw < 16) this.#crash(victim);
-    else if (draw < 19) for (const machine of machines) this.#crash(machine);
+    if (draw < 16) this.crash(victim);
+    else if (draw < 19) for (const machine of machines) this.crash(machine);
     else if (draw < 30) victim.stop();
-    else if (draw < 42) this.#partition([victim], others);
-    else if (draw < 48) this.#partition([victim, others[0]!], others.slice(1));
-    else if (draw < 52) this.#partition([victim], [world.pick(others)!]);
+    else if (draw < 42) this.partition([victim], others);
+    else if (draw < 48) this.partition([victim, others[0]!], others.slice(1));
+    else if (draw < 52) this.partition([victim], [world.pick(others)!]);
     else if (draw < 55) for (const { url } of others) network.cut(victim.url, url);
     else if (draw < 58) for (const { url } of others) network.cut(url, victim.url);
     else if (draw < 70) {
@@ -80,15 +87,18 @@ export class Faults {
     world.clock.after(world.prng.below(200), () => void this.#moveLeader().catch(world.fail));
   }
 
-  #crash(machine: Machine): void {
+  /** @returns the mode, which is drawn */
+  crash(machine: Machine): CrashMode {
+    const mode = this.#world.pick(["drop", "tear", "keep"] as const)!;
     this.#world.reach("crash");
-    machine.crash(this.#world.pick(["drop", "tear", "keep"] as const)!);
+    machine.crash(mode);
     if (this.#world.chance(0.3)) {
       this.#world.clock.after(5 + this.#world.prng.below(300), () => machine.start());
     }
+    return mode;
   }
 
-  #partition(left: readonly Machine[], right: readonly Machine[]): void {
+  partition(left: readonly Machine[], right: readonly Machine[]): void {
     this.#world.reach("partition");
     for (const one of left) {
       for (const other of right) {

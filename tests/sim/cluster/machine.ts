@@ -1,6 +1,24 @@
-import { type Clock, type CrashMode, createPrng, messageOf } from "@kvorum/base";
+import type { EventEmitter } from "node:events";
+import {
+  type Clock,
+  type CrashMode,
+  createPrng,
+  type FileSystem,
+  type MemoryFileSystem,
+  messageOf,
+} from "@kvorum/base";
+import type { Entry, Message } from "@kvorum/raft";
+import type { MemberParts } from "../../../packages/server/src/boot/open-member.js";
 import type { Member } from "../../../packages/server/src/member/member.js";
 import type { MemberOptions } from "../../../packages/server/src/member-options.js";
+import type { PeerTransportOptions } from "../../../packages/server/src/peer/peer-transport.js";
+import type {
+  RepairHost,
+  RunningRepair,
+} from "../../../packages/server/src/repair/open-or-repair.js";
+import { RepairError } from "../../../packages/server/src/repair/repair-error.js";
+import { isCorruption } from "../../../packages/server/src/state/is-corruption.js";
+import type { SimulatedStore } from "../../support/simulated-engine.js";
 import { SimulatedMember } from "../../support/simulated-member.js";
 import type { Network } from "./network.js";
 import { SimulatedPeerClient } from "./peer-client.js";
@@ -11,11 +29,43 @@ import type { World } from "./world.js";
 const JOIN_REFUSALS =
   /^(cannot fetch cluster info|error validating peerURLs|incompatible with current|couldn't find)/;
 
+/** The store is gone, and a leftover beside it might be the member's data. It captures its name. */
+export const UNNAMED_STORE = /has no data, but (\S+) exists beside it/;
+
+const DIRECTORY_REMOVED = /was removed or moved while this member ran/;
+
+const FILE_CHANGES = new Set([
+  "open",
+  "writeFile",
+  "rename",
+  "remove",
+  "makeDirectory",
+  "syncDirectory",
+]);
+
+/** What the running process of a machine does. */
+export interface MachineEvents {
+  log: [machine: Machine, message: string, fields: Readonly<Record<string, unknown>>];
+  /** Its data directory is open, and Raft is about to run. */
+  opened: [machine: Machine, member: Member];
+  send: [machine: Machine, message: Message];
+  step: [machine: Machine, message: Message];
+  /** It is about to apply the entry. */
+  entry: [machine: Machine, entry: Entry];
+  /** It begins a file operation during a repair. */
+  repairStep: [machine: Machine, operation: string, path: string];
+  /** Its start has ended, since the member can't be repaired. */
+  refused: [machine: Machine, error: Error];
+}
+
 export interface MachineOptions {
   readonly url: string;
   readonly member: Partial<MemberOptions>;
-  /** Called with the message of each line that the member logs. */
-  readonly onLog: (machine: Machine, message: string) => void;
+  /** Those of --initial-cluster. */
+  readonly peerUrls: () => readonly string[];
+  readonly events: EventEmitter<MachineEvents>;
+  /** A stopped machine whose disk this one takes over. */
+  readonly diskOf?: Machine | undefined;
 }
 
 /** One run of the server, from its start to its end. */
@@ -23,6 +73,9 @@ interface Process {
   transport?: SimulatedTransport;
   /** Set once the data directory is open. */
   member?: Member;
+  parts?: MemberParts;
+  repair?: RunningRepair | undefined;
+  readonly givingUp: AbortController;
   isServing: boolean;
   isStopping: boolean;
 }
@@ -31,25 +84,35 @@ interface Process {
 export class Machine {
   readonly url: string;
   readonly diskLatencyMsMax: number;
+  readonly node: SimulatedMember;
   /** The member has learned that it was removed, and is not started again. */
   isRemoved = false;
+  /** Its store was damaged, and no start has opened an intact one since. */
+  isSuspect = false;
   readonly #world: World;
   readonly #network: Network<SimulatedTransport>;
   readonly #options: MachineOptions;
-  readonly #node: SimulatedMember;
   #process: Process | undefined;
+  #holds = 0;
 
   constructor(world: World, network: Network<SimulatedTransport>, options: MachineOptions) {
     this.#world = world;
     this.#network = network;
     this.#options = options;
     this.url = options.url;
-    this.diskLatencyMsMax = world.pick([1, 3, 3, 25])!;
-    this.#node = new SimulatedMember(createPrng(world.prng.below(2 ** 32)), options.member, {
-      clock: world.clock,
-      diskLatencyMsMax: this.diskLatencyMsMax,
-      commitLatencyMs: world.pick([2, 20, 150])!,
-    });
+    const { diskOf } = options;
+    this.diskLatencyMsMax = diskOf?.diskLatencyMsMax ?? world.pick([1, 3, 3, 25])!;
+    this.node =
+      diskOf?.node ??
+      new SimulatedMember(
+        createPrng(world.prng.below(2 ** 32)),
+        {},
+        {
+          clock: world.clock,
+          diskLatencyMsMax: this.diskLatencyMsMax,
+          commitLatencyMs: world.pick([2, 20, 150])!,
+        },
+      );
   }
 
   get isRunning(): boolean {
@@ -66,40 +129,48 @@ export class Machine {
     return this.#process?.isServing && !this.#process.isStopping ? this.member : undefined;
   }
 
-  start(): void {
-    if (this.isRunning || this.isRemoved) return;
+  /** The store that `member` has open. */
+  get store(): SimulatedStore | undefined {
+    return this.member && this.node.stores.lastOpenedIn(this.member.store.engineDirectory!);
+  }
+
+  get repair(): RunningRepair | undefined {
+    return this.#process?.repair;
+  }
+
+  /** @param flags for this start alone */
+  start(flags: Partial<MemberOptions> = {}): void {
+    if (this.isRunning || this.isRemoved || this.#holds > 0) return;
     this.#world.note(this.url, () => "starts");
-    const process: Process = { isServing: false, isStopping: false };
+    const givingUp = new AbortController();
+    const process: Process = { isServing: false, isStopping: false, givingUp };
     this.#process = process;
-    const onOpened = (member: Member) => {
-      process.member = member;
-      this.#countReproposals(member);
-    };
-    this.#node
-      .begin((clock) => this.#optionsOf(process, clock), onOpened)
+    this.node
+      .begin(
+        (clock) => ({ ...this.#optionsOf(process, clock), ...flags }),
+        (member) => this.#opened(process, member),
+        this.#repairHostOf(process),
+      )
       .then(
         () => {
           process.isServing = true;
         },
-        (error: unknown) => {
-          if (process !== this.#process || process.isStopping) return;
-          const mayFail = process.member === undefined && JOIN_REFUSALS.test(messageOf(error));
-          if (!mayFail && !this.isRemoved) this.#fail("could not start", error);
-          this.crash("keep");
-        },
+        (error: unknown) => this.#startFailed(process, error),
       );
   }
 
   crash(mode: CrashMode): void {
     this.#world.note(this.url, () => `ends (${mode})`);
     this.#process?.transport?.kill();
+    if (this.repair !== undefined) this.#network.inboxes.delete(this.url);
     this.#process = undefined;
-    this.#node.crash(mode);
+    this.node.crash(mode);
   }
 
   /** Stops gracefully, as on SIGTERM. */
   stop(): void {
     const process = this.#process;
+    if (process?.repair !== undefined) process.givingUp.abort();
     if (process?.member === undefined || process.isStopping) return;
     this.#world.note(this.url, () => "stops");
     process.isStopping = true;
@@ -111,38 +182,148 @@ export class Machine {
         if (wasLeader && !node.isLeader && node.leader !== 0n) this.#world.reach("hand-over");
         this.crash("keep");
       },
-      (error: unknown) => {
-        if (process === this.#process) this.#fail("could not stop", error);
-      },
+      (error: unknown) => this.#exit(process, "could not stop", error),
     );
+  }
+
+  /** Works on the disk, as an operator or a fault does. No process starts meanwhile. */
+  async service(work: (fs: FileSystem) => Promise<void>): Promise<void> {
+    this.#holds++;
+    try {
+      await work(this.node.fileSystem);
+    } catch (error) {
+      // The power has failed meanwhile.
+      if (!/ESHUTDOWN/.test(messageOf(error))) this.#world.fail(error);
+    } finally {
+      this.#holds--;
+    }
+  }
+
+  /** The member does this every 30 seconds, which is longer than most of its processes live. */
+  purgeWal(): void {
+    const process = this.#process;
+    if (process?.parts === undefined || process.isStopping) return;
+    const { disk, options } = process.parts;
+    disk.log.wal.purge(options.walsMax).catch((error) => {
+      if (process === this.#process) this.#world.fail(error);
+    });
+  }
+
+  /** Whether damage that was done to the store accounts for an error. */
+  explains(error: unknown): boolean {
+    return this.isSuspect && (isCorruption(error) || DIRECTORY_REMOVED.test(messageOf(error)));
+  }
+
+  #opened(process: Process, member: Member): void {
+    if (process !== this.#process) return;
+    const { events } = this.#options;
+    process.member = member;
+    process.transport!.listen();
+    const store = this.store!;
+    if (!store.isDamaged && !store.isForgetful) this.isSuspect = false;
+    this.#countReproposals(member);
+    member.observe((parts) => {
+      process.parts = parts;
+      return {
+        onEntry: (entry) => process === this.#process && events.emit("entry", this, entry),
+        stop: async () => {},
+      };
+    });
+    events.emit("opened", this, member);
+  }
+
+  #startFailed(process: Process, error: unknown): void {
+    if (process !== this.#process || process.isStopping) return;
+    const { signal } = process.givingUp;
+    const isRefusal = error instanceof RepairError || UNNAMED_STORE.test(messageOf(error));
+    if (signal.aborted && error === signal.reason) this.#world.reach("repair given up");
+    else if (isRefusal && this.isSuspect)
+      this.#options.events.emit("refused", this, error as Error);
+    else {
+      const mayFail = process.member === undefined && JOIN_REFUSALS.test(messageOf(error));
+      if (!mayFail && !this.isRemoved) this.#fail("could not start", error);
+    }
+    this.crash("keep");
+  }
+
+  /** The process ends by itself, and its supervisor starts another. */
+  #exit(process: Process, what: string, error: unknown): void {
+    if (process !== this.#process) return;
+    if (!this.explains(error)) {
+      this.#fail(what, error);
+      return;
+    }
+    this.#world.note(this.url, () => `exits: ${messageOf(error)}`);
+    this.#world.reach("exit on corruption");
+    this.crash("keep");
+    this.#world.clock.after(5 + this.#world.prng.below(500), () => this.start());
   }
 
   #optionsOf(process: Process, clock: Clock): Partial<MemberOptions> {
     const { url } = this;
+    const { member, events } = this.#options;
+    const isAlive = () => process === this.#process;
     const log = (message: string, fields: object = {}) => {
-      if (process !== this.#process) return;
+      if (!isAlive()) return;
       this.#world.note(url, () => `logs ${message} ${JSON.stringify(fields, printable)}`);
-      this.#options.onLog(this, message);
+      events.emit("log", this, message, { ...fields });
     };
     return {
+      ...member,
       name: url,
       advertisePeerUrls: [url],
+      signal: process.givingUp.signal,
+      fs: this.#reportingFileSystem(process),
       logger: { debug: log, info: log, warn: log, error: log, fatal: log },
-      peerClient: new SimulatedPeerClient(this.#network, { url, clock }),
-      createTransport: (options) => {
-        // The promises of a crashed process may still run, but must not open its port.
-        if (process !== this.#process) throw new Error("the process has ended");
-        process.transport = new SimulatedTransport(this.#world, this.#network, options);
-        return process.transport;
-      },
-      onFault: (error) => {
-        if (process === this.#process) this.#fail("reported a fault", error);
-      },
+      peerClient: new SimulatedPeerClient(this.#world, this.#network, { url, clock, isAlive }),
+      createTransport: (options) => this.#createTransport(process, options),
+      onFault: (error) => this.#exit(process, "reported a fault", error),
       onRemoved: () => {
         this.isRemoved = true;
         clock.soon(() => this.stop());
       },
     };
+  }
+
+  #createTransport(process: Process, options: PeerTransportOptions): SimulatedTransport {
+    // The promises of a crashed process may still run, but must not open its port.
+    if (process !== this.#process) throw new Error("the process has ended");
+    const { events } = this.#options;
+    process.transport = new SimulatedTransport(this.#world, this.#network, {
+      ...options,
+      onSend: (message) => events.emit("send", this, message),
+      onStep: (message) => events.emit("step", this, message),
+    });
+    return process.transport;
+  }
+
+  #repairHostOf(process: Process): RepairHost {
+    const { inboxes } = this.#network;
+    return {
+      peerUrls: this.#options.peerUrls(),
+      onRepair: (repair) => {
+        if (process !== this.#process) return;
+        process.repair = repair;
+        if (repair === undefined) inboxes.delete(this.url);
+        else inboxes.set(this.url, repair.inbox);
+      },
+    };
+  }
+
+  #reportingFileSystem(process: Process): FileSystem {
+    return new Proxy(this.node.fileSystem, {
+      get: (fs, name: keyof MemoryFileSystem) => {
+        const method: unknown = fs[name];
+        if (typeof method !== "function") return method;
+        return (path: string, ...rest: unknown[]) => {
+          const isStep = process.repair !== undefined && FILE_CHANGES.has(name);
+          if (isStep && process === this.#process) {
+            this.#options.events.emit("repairStep", this, name, path);
+          }
+          return method.call(fs, path, ...rest);
+        };
+      },
+    });
   }
 
   /** A re-proposal shows as the same data being accepted by the core a second time. */

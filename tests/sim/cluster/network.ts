@@ -1,9 +1,14 @@
+import type { IncomingMessage } from "node:http";
 import { type Clock, pause } from "@kvorum/base";
+import type { DonationInbox } from "../../../packages/server/src/peer/http/pages/repair-pages.js";
+import { SnapshotBody } from "../../../packages/server/src/peer/http/pages/snapshot-body.js";
 import { PeerError } from "../../../packages/server/src/peer/peer-error.js";
 import type { World } from "./world.js";
 
 /** TCP sends a lost SYN again after this time. Source: RFC 6298, the initial time-out. */
 const RETRANSMIT_MS = 1_000;
+
+const PIECE_BYTES = 4_096;
 
 /** Shared, because stack traces for every failed dial would take a good part of a run. */
 const TIMED_OUT = new PeerError("TIMED_OUT", "i/o timeout");
@@ -15,10 +20,17 @@ export interface Dialing {
   readonly clock: Clock;
 }
 
+/** Peer URLs. */
+type Ends = Readonly<Record<"from" | "to", string>>;
+
 /** The links between the machines, each of which is known by its peer URL. */
 export class Network<Listener> {
   /** The processes whose peer port is open. */
   readonly listeners = new Map<string, Listener>();
+  /** The processes that wait for a donor's store. Their peer port serves nothing else. */
+  inboxes = new Map<string, DonationInbox>();
+  /** Another network with the same URLs. Its processes, while they run, get the requests of repairs. */
+  former: Network<Listener> | undefined;
   /** The probability that a message, a request or a response is lost. */
   lossRate = 0;
   /** The probability that a message arrives twice. */
@@ -30,6 +42,11 @@ export class Network<Listener> {
   constructor(world: World, latencyMs: number) {
     this.#world = world;
     this.#latencyMs = latencyMs;
+  }
+
+  shareUrlsWith(former: Network<Listener>): void {
+    this.former = former;
+    this.inboxes = former.inboxes;
   }
 
   /** Drops the packets of the connections that `dialer` opens to `listener`, as a firewall does. */
@@ -54,6 +71,23 @@ export class Network<Listener> {
     const world = this.#world;
     const spanMs = world.chance(this.lossRate) ? 600 : this.#latencyMs;
     return this.#latencyMs / 2 + world.prng.float() * spanMs;
+  }
+
+  /**
+   * A request's body, which arrives in pieces so that a fault can interrupt it.
+   * @param isOpen whether both ends are still there
+   */
+  bodyOf(bytes: Buffer, ends: Ends, isOpen: () => boolean): SnapshotBody {
+    return new SnapshotBody(this.#pieces(bytes, ends, isOpen) as unknown as IncomingMessage);
+  }
+
+  async *#pieces(bytes: Buffer, { from, to }: Ends, isOpen: () => boolean): AsyncGenerator<Buffer> {
+    for (let at = 0; at < bytes.length; at += PIECE_BYTES) {
+      await pause(this.#world.clock, this.delayMs());
+      const isLost = this.isCut(from, to) || this.#world.chance(this.lossRate);
+      if (isLost || !isOpen()) throw new PeerError("UNREACHABLE", "aborted");
+      yield bytes.subarray(at, at + PIECE_BYTES);
+    }
   }
 
   /**

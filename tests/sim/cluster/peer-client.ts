@@ -1,22 +1,43 @@
-import type { MemberId } from "@kvorum/base";
+import { type MemberId, messageOf, pause, rethrowInvariant } from "@kvorum/base";
+import type { Message } from "@kvorum/raft";
 import { etcdVersion } from "../../../packages/server/src/config/version.js";
 import {
+  decodeMessage,
+  messageToBytes,
+} from "../../../packages/server/src/peer/codec/message-codec.js";
+import {
+  type DonorResponse,
+  decodeDonorResponse,
+  decodeRepairRequest,
+  encodeRepairJson,
+  type RepairRequest,
+} from "../../../packages/server/src/peer/codec/repair-codec.js";
+import {
+  type DonationTarget,
   PeerClient,
   type RemoteCluster,
   type Target,
 } from "../../../packages/server/src/peer/peer-client.js";
 import { PeerError } from "../../../packages/server/src/peer/peer-error.js";
 import type { PromoteAnswer } from "../../../packages/server/src/peer/peer-host.js";
+import type { StoreChunks } from "../../../packages/server/src/peer/snapshot/post-store.js";
 import type { Dialing, Network } from "./network.js";
 import type { SimulatedTransport } from "./transport.js";
+import type { World } from "./world.js";
+
+interface Process extends Dialing {
+  readonly isAlive: () => boolean;
+}
 
 /** Asks other members over the simulated network. Only the requests that a run makes are here. */
 export class SimulatedPeerClient extends PeerClient {
+  readonly #world: World;
   readonly #network: Network<SimulatedTransport>;
-  readonly #from: Dialing;
+  readonly #from: Process;
 
-  constructor(network: Network<SimulatedTransport>, from: Dialing) {
+  constructor(world: World, network: Network<SimulatedTransport>, from: Process) {
     super({ clock: from.clock, electionTimeoutMs: 0 });
+    this.#world = world;
     this.#network = network;
     this.#from = from;
   }
@@ -54,10 +75,80 @@ export class SimulatedPeerClient extends PeerClient {
     return this.#ask(target, ({ host }) => host.promote(id, token));
   }
 
+  override askDonor(
+    { url, timeoutMs, signal }: Target,
+    { memberId: from }: { readonly memberId: MemberId },
+    request: Omit<RepairRequest, "from">,
+  ): Promise<DonorResponse> {
+    const { former } = this.#network;
+    const network = former?.listeners.has(url) ? former : this.#network;
+    const body = encodeRepairJson({ ...request, from });
+    const serve = async (donor: SimulatedTransport) => {
+      try {
+        return encodeRepairJson(await donor.host.donate(decodeRepairRequest(body), "brotli"));
+      } catch (error) {
+        if (network.listeners.get(url) === donor) rethrowInvariant(error);
+        throw new PeerError("REFUSED", messageOf(error), { status: 500 });
+      }
+    };
+    const response = network.call(this.#from, url, serve, timeoutMs).then(decodeDonorResponse);
+    return unlessAborted(response, signal);
+  }
+
+  /** If the store can't be read to its end, the receiver still gets what was read before. */
+  override async postDonation(
+    { urls: [to = ""], ticket, signal }: DonationTarget,
+    message: Message,
+    content: StoreChunks,
+  ): Promise<void> {
+    const network = this.#network;
+    const { url: from, clock, isAlive } = this.#from;
+    await pause(clock, 3 * network.delayMs());
+    const inbox = network.inboxes.get(to);
+    if (inbox === undefined || network.isCut(from, to)) throw new PeerError("UNREACHABLE", "reset");
+    const chunks: Buffer[] = [];
+    let readFailure: unknown;
+    try {
+      for await (const chunk of content.chunks) {
+        chunks.push(Buffer.from(chunk));
+        content.recycle?.(chunk);
+      }
+    } catch (error) {
+      readFailure = error;
+    }
+    const isReceiving = () => network.inboxes.get(to) === inbox;
+    const isOpen = () => isAlive() && isReceiving() && !signal.aborted;
+    const source = network.bodyOf(Buffer.concat(chunks), { from, to }, isOpen);
+    const snapshot = decodeMessage(messageToBytes(message)).snapshot!;
+    const received = inbox({ ticket, snapshot, source }).catch((error: unknown) => {
+      if (isReceiving()) rethrowInvariant(error);
+      this.#world.reach("donation interrupted");
+      throw readFailure ?? new PeerError("REFUSED", messageOf(error), { status: 500 });
+    });
+    // The connection is reset when the receiver's process ends.
+    const reset = new AbortController();
+    const timer = clock.every(100, () => isReceiving() || reset.abort());
+    await unlessAborted(received, AbortSignal.any([signal, reset.signal])).finally(() =>
+      timer.clear(),
+    );
+  }
+
   #ask<Answer>(
     { url, timeoutMs }: Target,
     serve: (other: SimulatedTransport) => Answer | Promise<Answer>,
   ): Promise<Answer> {
     return this.#network.call(this.#from, url, serve, timeoutMs);
   }
+}
+
+function unlessAborted<Value>(
+  work: Promise<Value>,
+  signal: AbortSignal | undefined,
+): Promise<Value> {
+  return new Promise((resolve, reject) => {
+    const abort = () => reject(new PeerError("UNREACHABLE", "the request was aborted"));
+    if (signal?.aborted) abort();
+    signal?.addEventListener("abort", abort);
+    work.then(resolve, reject).finally(() => signal?.removeEventListener("abort", abort));
+  });
 }

@@ -1,7 +1,11 @@
 import { ApiError, etcdserverpb } from "@kvorum/api";
 import { Clients } from "./clients.js";
+import { Damage } from "./damage.js";
 import { Faults } from "./faults.js";
+import { FormerCluster } from "./former-cluster.js";
 import type { Machine } from "./machine.js";
+import { Promises } from "./promises.js";
+import { Repairs } from "./repairs.js";
 import { SimulatedCluster } from "./simulated-cluster.js";
 import { Watches } from "./watches.js";
 import { World } from "./world.js";
@@ -15,17 +19,28 @@ const REQUEST_GAP_MS_MAX = 160;
 /** Once all faults are undone, the cluster must have converged within this time. */
 const CONVERGE_MS = 120_000;
 
+export interface SeedOptions {
+  /** Most of the faults damage stores. */
+  readonly hasDamage: boolean;
+  /** Is filled with all that happens. */
+  readonly trace?: string[] | undefined;
+}
+
 /**
  * Runs a cluster through random requests and faults, lets it recover, and checks the outcome.
- * @param trace is filled with all that happens
  * @returns how often each path of interest was reached
  */
-export async function runSeed(seed: number, trace?: string[]): Promise<Map<string, number>> {
+export async function runSeed(seed: number, options: SeedOptions): Promise<Map<string, number>> {
+  const { hasDamage, trace } = options;
   const world = new World(seed, trace);
-  const cluster = new SimulatedCluster(world, sizeOf(seed));
+  const { cluster, former } = await found(world, seed, options);
+  new Promises(world, cluster);
+  const repairs = new Repairs(world, cluster);
   const watches = new Watches(world);
   const clients = new Clients(world, cluster, watches);
   const faults = new Faults(world, cluster);
+  const damage = hasDamage ? new Damage({ world, cluster, faults, repairs }) : undefined;
+  for (const machine of cluster.machines) machine.start();
   const load = async (forMs: number) => {
     for (const endMs = world.clock.nowMs() + forMs; world.clock.nowMs() < endMs; ) {
       cluster.provision();
@@ -34,24 +49,44 @@ export async function runSeed(seed: number, trace?: string[]): Promise<Map<strin
       await world.run(world.prng.float() * REQUEST_GAP_MS_MAX);
     }
   };
+  if (damage !== undefined && (former !== undefined || world.chance(0.6))) await damage.age();
   await load(world.pick([100, 3_000, 3_000])!);
   for (let i = 0; i < FAULTS; i++) {
     // A fault matters most while requests are in flight.
     for (let burst = 0; burst < 6; burst++) clients.request();
     await world.run(world.prng.float() * world.pick([1, 10, 50])!);
-    faults.inject();
+    if (i === 0) former?.comeBack();
+    if (i === 1 && former !== undefined) damage!.empty(cluster.machines[0]!);
+    else if (damage !== undefined && world.chance(0.6)) damage.inject();
+    else faults.inject();
     await load(world.pick(PHASES_MS)!);
     faults.recoverSome();
     await load(world.pick([0, 500, 1_500])!);
   }
-  await converge({ world, cluster, watches, clients, faults });
-  clients.check();
+  former?.goAway();
+  const outcome = await converge({ world, cluster, watches, clients, faults, repairs });
+  if (outcome === "stranded") world.reach("no donor reaches the log");
+  else clients.check();
   return world.reached;
 }
 
 /** The number of members that a run begins with. */
-export function sizeOf(seed: number): number {
-  return seed % 2 === 0 ? 3 : 5;
+export function sizeOf(seed: number, { hasDamage }: SeedOptions): number {
+  return seed % (hasDamage ? 6 : 2) === 1 ? 5 : 3;
+}
+
+/** With damage, a third of the clusters are made from another one that goes on. */
+async function found(
+  world: World,
+  seed: number,
+  options: SeedOptions,
+): Promise<{ readonly cluster: SimulatedCluster; readonly former?: FormerCluster }> {
+  const { hasDamage } = options;
+  if (!hasDamage || seed % 3 !== 0) {
+    return { cluster: new SimulatedCluster(world, { size: sizeOf(seed, options), hasDamage }) };
+  }
+  const former = new FormerCluster(world);
+  return { former, cluster: await (seed % 12 === 6 ? former.forceNewCluster() : former.restore()) };
 }
 
 interface Run {
@@ -60,13 +95,20 @@ interface Run {
   readonly watches: Watches;
   readonly clients: Clients;
   readonly faults: Faults;
+  readonly repairs: Repairs;
 }
 
-/** Waits until all members serve and have applied the same entries, then compares their states. */
-async function converge({ world, cluster, watches, clients, faults }: Run): Promise<void> {
-  const endMs = world.clock.nowMs() + CONVERGE_MS;
+/**
+ * Waits until all members serve from intact stores and have applied the same entries, then compares
+ * their states.
+ */
+async function converge(run: Run): Promise<"converged" | "stranded"> {
+  const { world, cluster, watches, clients, faults, repairs } = run;
+  const healedMs = world.clock.nowMs();
+  const endMs = healedMs + CONVERGE_MS;
   const applied = () => cluster.members.map(({ serving }) => serving?.applyLoop.appliedIndex);
   const isLevel = () =>
+    cluster.members.every(({ store, member }) => !store?.isDamaged && !member?.corruption) &&
     cluster.members.every(({ serving }) => serving && watches.hasCaughtUp(serving)) &&
     applied().every((index) => index === cluster.leader?.member?.consensus.node.lastIndex);
   while (world.clock.nowMs() < endMs) {
@@ -75,6 +117,7 @@ async function converge({ world, cluster, watches, clients, faults }: Run): Prom
     for (const machine of cluster.machines) watches.attend(machine);
     await world.run(250);
     cluster.provision();
+    if (await repairs.isStranded(healedMs)) return "stranded";
     if (!isLevel()) continue;
     const before = String(applied());
     const states: string[] = [];
@@ -90,7 +133,7 @@ async function converge({ world, cluster, watches, clients, faults }: Run): Prom
     if (states.length < cluster.members.length) continue;
     world.note("cluster", () => `ends as ${states[0]}`);
     if (new Set(states).size > 1) throw new Error(`the members differ:\n${states.join("\n")}`);
-    return;
+    return "converged";
   }
   const lines = cluster.machines.map(describe).join("\n");
   throw new Error(
@@ -120,13 +163,14 @@ async function stateOf(cluster: SimulatedCluster, machine: Machine): Promise<str
   return JSON.stringify(state, (_, value) => (typeof value === "bigint" ? `${value}` : value));
 }
 
-function describe({ url, member, serving, isRunning, isRemoved }: Machine): string {
+function describe({ url, member, serving, isRunning, isRemoved, store }: Machine): string {
   if (member === undefined) return `${url} ${isRemoved ? "removed" : isRunning ? "opens" : "down"}`;
   const { node } = member.consensus;
   const { softState, confState } = node.status();
   return (
     `${url} ${member.id.toString(16)} ${serving ? "serves" : "does not serve"} as ${softState.role}` +
     ` in term ${node.term}, applied ${member.applyLoop.appliedIndex}, committed` +
-    ` ${node.committedIndex}, last ${node.lastIndex}, ${confState.voters.length} voters`
+    ` ${node.committedIndex}, last ${node.lastIndex}, ${confState.voters.length} voters` +
+    (store?.isDamaged ? ", with a damaged store" : "")
   );
 }

@@ -1,8 +1,9 @@
+import { EventEmitter } from "node:events";
 import { ApiError, type DecodableType } from "@kvorum/api";
 import type { Member } from "../../../packages/server/src/member/member.js";
 import type { MemberOptions } from "../../../packages/server/src/member-options.js";
 import type { Caller } from "../../../packages/server/src/rpc/concurrency/local-client.js";
-import { Machine } from "./machine.js";
+import { Machine, type MachineEvents } from "./machine.js";
 import { Network } from "./network.js";
 import type { SimulatedTransport } from "./transport.js";
 import type { World } from "./world.js";
@@ -19,18 +20,31 @@ interface Method<Request, Response> {
   readonly responseType: DecodableType<Response>;
 }
 
-/** The machines of one cluster and the network between them. The seed chooses their settings. */
+export interface ClusterOptions {
+  readonly size: number;
+  /** Makes most WALs short, so that most repairs need a donor, and the scrubs frequent. */
+  readonly hasDamage: boolean;
+  /** Overrides what the seed has chosen. */
+  readonly settings?: Partial<MemberOptions>;
+  /** A stopped machine of another cluster, whose disk the first machine takes over. */
+  readonly diskOf?: Machine;
+}
+
+/**
+ * The machines of one cluster and the network between them. The seed chooses their settings. The
+ * first machines wait to be started.
+ */
 export class SimulatedCluster {
   readonly machines: Machine[] = [];
   readonly network: Network<SimulatedTransport>;
-  onLog: (machine: Machine, message: string) => void = () => {};
+  readonly events = new EventEmitter<MachineEvents>();
   readonly #world: World;
   readonly #settings: Partial<MemberOptions>;
   /** The peer URLs of the members, as of the highest index that any member has applied. */
   #members: { readonly urls: readonly string[]; readonly index: number };
   #urls = 0;
 
-  constructor(world: World, size: number) {
+  constructor(world: World, { size, hasDamage, settings, diskOf }: ClusterOptions) {
     this.#world = world;
     this.network = new Network(world, world.pick([0.5, 2, 20])!);
     this.#settings = {
@@ -43,9 +57,14 @@ export class SimulatedCluster {
       walSegmentBytes: world.pick([4_096, 16_384])!,
       commitIntervalMs: world.pick([20, 100, 1_000])!,
       indexCheckpoints: { sinceBytesMin: 1, lookIntervalMs: 2_000 },
+      autoRepair: true,
+      exitsForRepair: true,
+      scrubIntervalMs: 10_000,
+      ...(hasDamage && { walSegmentBytes: 1_024, walsMax: world.pick([1, 1, 1, 3, 1_000])! }),
+      ...settings,
     };
     this.#members = { urls: Array.from({ length: size }, () => this.newUrl()), index: size };
-    for (const url of this.#members.urls) this.#addMachine(url, "new");
+    for (const url of this.#members.urls) this.#addMachine(url, "new", diskOf);
   }
 
   /** The machines whose members take clients. */
@@ -77,7 +96,8 @@ export class SimulatedCluster {
       this.#members = { urls: member.cluster.members().map(({ peerUrls }) => peerUrls[0]!), index };
     }
     for (const url of this.#members.urls) {
-      if (!this.machines.some((machine) => machine.url === url)) this.#addMachine(url, "existing");
+      if (!this.machines.some((machine) => machine.url === url))
+        this.#addMachine(url, "existing").start();
     }
   }
 
@@ -109,18 +129,18 @@ export class SimulatedCluster {
     });
   }
 
-  #addMachine(url: string, initialClusterState: "new" | "existing"): void {
+  #addMachine(url: string, initialClusterState: "new" | "existing", diskOf?: Machine): Machine {
     const founders = this.#members.urls;
-    const initialCluster = () => {
-      const urls = initialClusterState === "new" ? founders : this.#members.urls;
-      return new Map(urls.map((each) => [each, [each]]));
-    };
+    const peerUrls = () => (initialClusterState === "new" ? founders : this.#members.urls);
+    const initialCluster = () => new Map(peerUrls().map((each) => [each, [each]]));
     const machine = new Machine(this.#world, this.network, {
       url,
       member: { ...this.#settings, initialClusterState, initialCluster },
-      onLog: (from, message) => this.onLog(from, message),
+      peerUrls,
+      events: this.events,
+      diskOf,
     });
     this.machines.push(machine);
-    machine.start();
+    return machine;
   }
 }

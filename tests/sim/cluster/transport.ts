@@ -1,14 +1,11 @@
-import type { IncomingMessage } from "node:http";
-import { type Clock, type MemberId, pause, rethrowInvariant, type Timer } from "@kvorum/base";
+import { type Clock, type MemberId, rethrowInvariant, type Timer } from "@kvorum/base";
 import { type Message, MessageType, messageName } from "@kvorum/raft";
 import type { MemberTransport } from "../../../packages/server/src/member-options.js";
 import {
   decodeMessage,
   messageToBytes,
 } from "../../../packages/server/src/peer/codec/message-codec.js";
-import { SnapshotBody } from "../../../packages/server/src/peer/http/pages/snapshot-body.js";
 import { peerLimits } from "../../../packages/server/src/peer/limits.js";
-import { PeerError } from "../../../packages/server/src/peer/peer-error.js";
 import type { PeerHost } from "../../../packages/server/src/peer/peer-host.js";
 import type { PeerTransportOptions } from "../../../packages/server/src/peer/peer-transport.js";
 import type { SnapshotContent } from "../../../packages/server/src/peer/snapshot/send-snapshot.js";
@@ -21,8 +18,10 @@ import type { Network } from "./network.js";
 import { Stream } from "./stream.js";
 import type { World } from "./world.js";
 
-/** A snapshot arrives in pieces of this size, so that a fault can interrupt it. */
-const PIECE_BYTES = 4_096;
+interface Options extends PeerTransportOptions {
+  readonly onSend: (message: Message) => void;
+  readonly onStep: (message: Message) => void;
+}
 
 /** Another member, as `Peer` keeps it. */
 interface Remote {
@@ -51,7 +50,7 @@ export class SimulatedTransport implements MemberTransport {
   readonly url: string;
   readonly clock: Clock;
   readonly host: PeerHost;
-  readonly options: PeerTransportOptions;
+  readonly options: Options;
   readonly #world: World;
   readonly #network: Network<SimulatedTransport>;
   readonly #remotes = new Map<MemberId, Remote>();
@@ -60,7 +59,7 @@ export class SimulatedTransport implements MemberTransport {
   readonly #timer: Timer;
   readonly #form: SnapshotForm;
 
-  constructor(world: World, network: Network<SimulatedTransport>, options: PeerTransportOptions) {
+  constructor(world: World, network: Network<SimulatedTransport>, options: Options) {
     this.#world = world;
     this.#network = network;
     this.options = options;
@@ -71,7 +70,11 @@ export class SimulatedTransport implements MemberTransport {
     this.#timer = this.clock.every(peerLimits.redialMs, () => {
       for (const remote of this.#remotes.values()) this.#check(remote);
     });
-    network.listeners.set(this.url, this);
+  }
+
+  /** Opens the port. */
+  listen(): void {
+    this.#network.listeners.set(this.url, this);
   }
 
   readonly handle = (): never => {
@@ -100,6 +103,7 @@ export class SimulatedTransport implements MemberTransport {
     for (const unnumbered of messages) {
       const remote = this.#remotes.get(unnumbered.to);
       if (remote === undefined) continue;
+      this.options.onSend(unnumbered);
       const message = remote.proposals.number(unnumbered);
       if (remote.outgoing) remote.outgoing.write(message);
       else this.#post(remote, message);
@@ -278,6 +282,7 @@ export class SimulatedTransport implements MemberTransport {
     const remote = this.#remotes.get(message.from);
     if (remote?.isPeer && !remote.receipts.admits(message)) return true;
     this.#world.note(this.url, () => describe(message));
+    this.options.onStep(message);
     this.host.step(message);
     return true;
   }
@@ -313,7 +318,13 @@ export class SimulatedTransport implements MemberTransport {
     bytes: Buffer,
   ): Promise<boolean> {
     if (!this.host.isRemoved(message.from)) this.#remote(message.from, sender.url);
-    const body = new SnapshotBody(this.#pieces(sender, bytes) as unknown as IncomingMessage);
+    // The transfer is too short for faults to hit it often.
+    const isReset = this.#world.chance(0.1);
+    const body = this.#network.bodyOf(
+      bytes,
+      { from: sender.url, to: this.url },
+      () => !isReset && sender.#isOpen && this.#isOpen,
+    );
     try {
       if (form === "database") await this.host.receiveSnapshot(message, body.db());
       else await this.host.receiveStore(message, { form, source: body });
@@ -325,16 +336,6 @@ export class SimulatedTransport implements MemberTransport {
     if (this.#step(message)) return true;
     this.host.dropSnapshot(message);
     return false;
-  }
-
-  async *#pieces(sender: SimulatedTransport, bytes: Buffer): AsyncGenerator<Buffer> {
-    const network = this.#network;
-    for (let at = 0; at < bytes.length; at += PIECE_BYTES) {
-      await pause(this.#world.clock, network.delayMs());
-      const isLost = network.isCut(sender.url, this.url) || this.#world.chance(network.lossRate);
-      if (isLost || !sender.#isOpen || !this.#isOpen) throw new PeerError("UNREACHABLE", "aborted");
-      yield bytes.subarray(at, at + PIECE_BYTES);
-    }
   }
 
   #snapshotFailed(error: unknown): false {

@@ -1,5 +1,7 @@
 import { createPrng, type Prng, SimulatedClock } from "@kvorum/base";
 
+const FINISH_MS_MAX = 60_000;
+
 /** What all parts of one simulated cluster share: time, randomness, and the record of the run. */
 export class World {
   readonly clock = new SimulatedClock();
@@ -37,6 +39,19 @@ export class World {
     await undefined;
     await this.clock.run(forMs, drainPromises);
     if (this.#failures.length > 0) throw this.#failures[0];
+  }
+
+  /** Lets time pass until `promise` settles. */
+  async finish<Value>(promise: Promise<Value>): Promise<Value> {
+    let isSettled = false;
+    const settle = () => {
+      isSettled = true;
+    };
+    promise.then(settle, settle);
+    for (const endMs = this.clock.nowMs() + FINISH_MS_MAX; !isSettled; await this.run(10)) {
+      if (this.clock.nowMs() > endMs) throw new Error("nothing happened for a simulated minute");
+    }
+    return promise;
   }
 
   chance(probability: number): boolean {

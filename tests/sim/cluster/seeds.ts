@@ -1,0 +1,109 @@
+import { writeFileSync } from "node:fs";
+import { brotliDecompressSync } from "node:zlib";
+import { afterAll, beforeAll, describe, expect, test, vi } from "vitest";
+import { codecOf } from "../../../packages/backends/src/recordstream/codings.js";
+import { runSeed, sizeOf } from "./run-seed.js";
+
+/** A change of the product changes what a seed does, so a rare path may take more seeds. */
+const SEARCHED_SEEDS_MAX = 100;
+
+export interface Suite {
+  readonly name: string;
+  readonly hasDamage: boolean;
+  /** The number of seeds of the default run. */
+  readonly seeds: number;
+  /** What the default run must reach; otherwise it would pass without testing these. */
+  readonly paths: readonly string[];
+  /** For each size, the first seed that reaches this path must replay exactly. */
+  readonly replayed: { readonly path: string; readonly sizes: readonly number[] };
+}
+
+/**
+ * Defines the tests of a suite of seeds.
+ *
+ *   KVORUM_SEED=7                        replays that run exactly
+ *   KVORUM_SEED=7 KVORUM_TRACE=trace.txt also writes every message, log line and request there
+ *   KVORUM_SEED=1000 KVORUM_SEEDS=2000   runs that many seeds, and prints the paths they reached
+ */
+export function describeSeeds(suite: Suite): void {
+  const { KVORUM_SEED, KVORUM_SEEDS } = process.env;
+  const isDefaultRun = KVORUM_SEED === undefined && KVORUM_SEEDS === undefined;
+  const count = isDefaultRun ? suite.seeds : Number(KVORUM_SEEDS ?? 1);
+  const seeds = Array.from({ length: count }, (_, i) => Number(KVORUM_SEED ?? 1) + i);
+  const runs = new Runs(suite);
+
+  // Node's thread pool decompresses snapshots in real time, which no seed could replay.
+  beforeAll(() => {
+    const spy = vi.spyOn(codecOf("brotli")!, "decompress");
+    spy.mockImplementation(async (payload) => brotliDecompressSync(payload));
+    return () => spy.mockRestore();
+  });
+
+  afterAll(() => {
+    if (!isDefaultRun) console.log(runs.totals());
+  });
+
+  describe(suite.name, { retry: 0, timeout: 300_000 }, () => {
+    test.each(seeds)("stays consistent and recovers (KVORUM_SEED=%i)", (seed) => runs.check(seed));
+
+    if (!isDefaultRun) return;
+
+    test.each(suite.paths)("reaches: %s", async (path) => {
+      await runs.seedReaching(path);
+    });
+
+    test.each(suite.replayed.sizes)("of %i members replays a seed exactly", async (size) => {
+      const { path } = suite.replayed;
+      const seed = await runs.seedReaching(path, (each) => sizeOf(each, suite) === size);
+      const [first, second]: [string[], string[]] = [[], []];
+      await runSeed(seed, { ...suite, trace: first });
+      await runSeed(seed, { ...suite, trace: second });
+      expect(first.some((line) => line.endsWith(`reached ${path}`))).toBe(true);
+      const at = first.findIndex((line, i) => line !== second[i]);
+      expect(second[at], `line ${at} of the trace`).toBe(first[at]);
+      expect(second.length).toBe(first.length);
+    });
+  });
+}
+
+/** The seeds that have passed, and what they have reached. */
+class Runs {
+  readonly #suite: Suite;
+  readonly #reachedBySeed = new Map<number, Map<string, number>>();
+
+  constructor(suite: Suite) {
+    this.#suite = suite;
+  }
+
+  async check(seed: number): Promise<void> {
+    const { KVORUM_TRACE } = process.env;
+    const trace = KVORUM_TRACE === undefined ? undefined : [];
+    try {
+      this.#reachedBySeed.set(seed, await runSeed(seed, { ...this.#suite, trace }));
+    } finally {
+      if (trace !== undefined) writeFileSync(KVORUM_TRACE!, trace.join("\n"));
+    }
+  }
+
+  /** The first seed that reaches the path and is wanted. Seeds that have not run yet are checked. */
+  async seedReaching(path: string, isWanted = (_: number) => true): Promise<number> {
+    for (let seed = 1; seed <= SEARCHED_SEEDS_MAX; seed++) {
+      if (!isWanted(seed)) continue;
+      if (!this.#reachedBySeed.has(seed)) {
+        await this.check(seed).catch((cause) => {
+          throw new Error(`KVORUM_SEED=${seed} fails`, { cause });
+        });
+      }
+      if (this.#reachedBySeed.get(seed)!.has(path)) return seed;
+    }
+    throw new Error(`no seed up to ${SEARCHED_SEEDS_MAX} reaches "${path}"`);
+  }
+
+  totals(): Record<string, number> {
+    const sums = new Map<string, number>();
+    for (const reached of this.#reachedBySeed.values()) {
+      for (const [path, times] of reached) sums.set(path, (sums.get(path) ?? 0) + times);
+    }
+    return Object.fromEntries([...sums].sort());
+  }
+}
