@@ -50,19 +50,19 @@ const ROWS: readonly (readonly [step: string, label: string, detail: string, q.Q
   ["reopen", "disk", "filled", q.STORE],
   ["defragment", "disk", "defragmented", q.STORE],
   ["reopen", "bytes written", "per byte committed", q.WRITTEN],
-  ["commit-one", "p99", "of a commit of one", q.P99],
-  ["get", "p99", "of a random read", q.P99],
+  ["commit-one", "p99 of commits", "one record", q.P99],
+  ["get", "p99 of reads", "from memory", q.P99],
   ["commit-many", "CPU time", "per record committed", FINE_CPU],
   ["get-cold", "cold reads", "gets/s", { ...q.COLD.rate, format: formatNumber }],
-  ["get-cold", "cold reads", "p99", q.COLD.p99],
-  ["get-cold", "cold reads", "bytes read per get", q.COLD.readBytes],
+  ["get-cold", "p99 of cold reads", "from the disk", q.COLD.p99],
+  ["get-cold", "bytes read", "per cold read", q.COLD.readBytes],
   ["steady", "steady state", "overwrites/s", q.BARE_RATE],
   ["steady", "worst stall", "longest commit", q.LONGEST],
   ["steady", "write amplification", "per byte overwritten", q.WRITTEN],
   ["steady", "space amplification", "at the end", q.number("spaceAmplification")],
   ["steady", "space amplification", "at its peak", q.number("peakSpaceAmplification")],
   ["steady", "CPU time", "per overwrite", FINE_CPU],
-  ["steady", "memory", "steady state's peak", q.PEAK_MEMORY],
+  ["steady", "peak memory", "in steady state", q.PEAK_MEMORY],
 ];
 
 /** Without the rows that no engine has a figure for. */
@@ -80,12 +80,14 @@ function steadyState(report: Comparison): Part[] {
     "Every engine makes the same overwrites and compactions, so a faster one ends earlier. Each " +
     "level is a compaction with the overwrites before it. At the end the rate is zero until the " +
     "engine's background work has ended and the store is closed; the table counts that time.";
-  const plot = drawPlot(report, summaries, rateOverTime("overwrites"));
+  const rate = rateOverTime("overwrites");
+  const each = summaries.map((one) => drawPlot(report, [one], { ...rate, caption: one.target }));
   const names = legend(
     report,
     summaries.map(({ target }) => target),
   );
-  return [{ heading: "Steady state", content: `<p class="dim">${note}</p>${plot}${names}` }];
+  const plots = `${drawPlot(report, summaries, rate)}${names}<div class="plots">${each.join("")}</div>`;
+  return [{ heading: "Steady state", content: `<p class="dim">${note}</p>${plots}` }];
 }
 
 /** What was measured, in one sentence. */
