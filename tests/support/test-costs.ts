@@ -189,6 +189,7 @@ export const CPU_SECONDS: Readonly<Record<string, number>> = {
   "bench/src/commands/load.test.ts": 30,
   "bench/src/compare/run-comparison.test.ts": 30,
   "bench/src/compare/run-store.test.ts": 30,
+  "bench/src/engines/cold-gets.test.ts": 6,
   "bench/src/engines/measure-engine.test.ts": 4,
   "bench/src/kubernetes/client.test.ts": 100,
   "bench/src/load/sliced-load.test.ts": 4,
