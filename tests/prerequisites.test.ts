@@ -3,8 +3,10 @@ import { existsSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { expect, test } from "vitest";
 import { whyNoHistory } from "./released/previous-release.js";
+import { findApiServer } from "./support/api-server.js";
 import { whyNoCertificates } from "./support/cluster-certificates.js";
 import { findV2Etcd, isBefore37 } from "./support/etcd-release.js";
+import { whyNoPatroni } from "./support/patroni.js";
 import { powerFileSystems } from "./support/power-disk.js";
 import { findEtcd, findOnPath } from "./support/processes.js";
 import { whyNoS3 } from "./support/s3-server.js";
@@ -13,7 +15,7 @@ import { noBrowser } from "./ui/support.js";
 /**
  * Tests skip where the machine lacks what they need. CI installs all that is listed here and sets
  * KVORUM_TEST_STRICT, so that a failed installation fails the run. `npm run release:check` also sets
- * KVORUM_TEST_RELEASE, which asks for what no installation can give CI.
+ * KVORUM_TEST_RELEASE, which also asks for what CI lacks.
  */
 
 function hasToolBesideEtcd(name: string): boolean {
@@ -41,12 +43,14 @@ const PREREQUISITES: Record<string, () => boolean> = {
   "busybox on PATH": () => findOnPath("busybox") !== undefined,
   "Chromium on PATH or in KVORUM_TEST_CHROMIUM": () => noBrowser === undefined,
   "SeaweedFS, as an S3 server": () => whyNoS3() === undefined,
+  "kube-apiserver on PATH or in KVORUM_TEST_KUBE_APISERVER": () => findApiServer() !== undefined,
   "mkfs.xfs and mkfs.btrfs on PATH": () => ["mkfs.xfs", "mkfs.btrfs"].every(findOnPath),
   // No installation gives a sandbox loop devices. Without them these tests skip, and say so.
   "a file system to cut the power of, if it has loop devices": () =>
     powerFileSystems().length > 0 || !existsSync("/dev/loop-control"),
   ...(KVORUM_TEST_RELEASE && {
     "root and loop devices, to cut the power of a file system": () => powerFileSystems().length > 0,
+    "Patroni and PostgreSQL, as CONTRIBUTING.md says": () => whyNoPatroni() === undefined,
     "the history with the previous release; `git fetch --unshallow` gets it": () =>
       whyNoHistory() === undefined,
   }),

@@ -1,10 +1,11 @@
 import { type ChildProcess, spawn } from "node:child_process";
 import { generateKeyPairSync, randomUUID } from "node:crypto";
 import { once } from "node:events";
-import { readFileSync, writeFileSync } from "node:fs";
+import { existsSync, readFileSync, writeFileSync } from "node:fs";
 import { request } from "node:https";
 import { join } from "node:path";
 import { text } from "node:stream/consumers";
+import { fileURLToPath } from "node:url";
 import { owned } from "./children.js";
 import { eventually } from "./cluster.js";
 import { lastingPort } from "./cluster-ports.js";
@@ -17,8 +18,13 @@ export interface ApiServer {
   stop(): Promise<void>;
 }
 
+const INSTALLED_BY_CI = fileURLToPath(
+  new URL("../../.kvorum/kubernetes/bin/kube-apiserver", import.meta.url),
+);
+
 export function findApiServer(): string | undefined {
-  return process.env.KVORUM_TEST_KUBE_APISERVER || findOnPath("kube-apiserver");
+  if (process.env.KVORUM_TEST_KUBE_APISERVER) return process.env.KVORUM_TEST_KUBE_APISERVER;
+  return existsSync(INSTALLED_BY_CI) ? INSTALLED_BY_CI : findOnPath("kube-apiserver");
 }
 
 export async function startApiServer(path: string, flags: readonly string[]): Promise<ApiServer> {

@@ -50,6 +50,7 @@ export const GUARD = [
   "packages/mvcc/src/recovery/checkpoint/checkpointer.model.test.ts",
   "packages/server/src/state/received-files.test.ts",
   "packages/server/src/storage/snapshot/etcdutl.test.ts",
+  "tests/cluster/kube-apiserver.test.ts",
   "tests/e2e/from-etcd.test.ts",
   "tests/e2e/s3-target.test.ts",
   "tests/e2e/stopped-snapshot.test.ts",
