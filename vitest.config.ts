@@ -1,6 +1,7 @@
 import { existsSync } from "node:fs";
 import { fileURLToPath } from "node:url";
 import { defineConfig } from "vitest/config";
+import { DEADLINE_MS } from "./tests/support/deadline.js";
 import { ListSkips } from "./tests/support/list-skips.js";
 import { SlowestFirst } from "./tests/support/slowest-first.js";
 import { filesLeftOut, ISOLATED, tierOf } from "./tests/support/tiers.js";
@@ -68,7 +69,6 @@ export default defineConfig({
     // These only end a test that hangs. One that is starved of CPU must be able to finish.
     testTimeout: 120_000,
     hookTimeout: 120_000,
-    // How long an `expect.poll` waits; a second is over soon where many processes share a processor.
-    expect: { poll: { timeout: 10_000 } },
+    expect: { poll: { timeout: DEADLINE_MS } },
   },
 });

@@ -1,7 +1,8 @@
 import { existsSync, readdirSync, readFileSync } from "node:fs";
 import { basename, join, relative } from "node:path";
 import { fileURLToPath } from "node:url";
-import { describe, expect, test } from "vitest";
+import { describe, expect, test, vi } from "vitest";
+import { DEADLINE_MS } from "./support/deadline.js";
 import { CPU_SECONDS } from "./support/test-costs.js";
 import { ISOLATED, QUICK, RUNTIME } from "./support/tiers.js";
 
@@ -396,6 +397,52 @@ describe("files", () => {
         (!isTest && text.includes("@ts-expect-error")),
     );
     expect(wrong.map((source) => source.path)).toEqual([]);
+  });
+});
+
+describe("waits in tests", () => {
+  const SHORT_WAITS = [
+    // vitest's option, and that of a child process. Zero turns it off.
+    /(?<![\w-])timeout: ([\d_]+)/g,
+    /\bvi\.wait(?:For|Until)\(.*, ([\d_]+)\);$/gm,
+    /\beventually\(.*?, ([\d_]+),/g,
+    /\.(?:leader|follower|equalHash|serving|untilServing)\(([\d_]+)/g,
+    /const (?:\w+_)?(?:WITHIN|PATIENCE)_MS = ([\d_]+);/g,
+    // The last argument of a test or a hook, or of a wait with a body.
+    /^( *)(?:test|it|(?:before|after)(?:All|Each)|await vi\.wait)\w*\(.*\{\n(?:\1 .*\n|\n)*\1\}, ([\d_]+)\);/gm,
+  ];
+  const shortWaitsIn = (text: string): string[] =>
+    SHORT_WAITS.flatMap((pattern) => [...text.matchAll(pattern)])
+      .filter((match) => {
+        const ms = Number(match.at(-1)!.replaceAll("_", ""));
+        return ms > 0 && ms < DEADLINE_MS;
+      })
+      .map(([found]) => found.split("\n")[0]!.trim());
+
+  test.each([
+    "expect.poll(isUp, { timeout: MS })",
+    "await vi.waitFor(() => check(1), MS);",
+    'eventually("a leader", MS, ask)',
+    "cluster.leader(MS)",
+    "const JOIN_WITHIN_MS = MS;",
+    'test("it", async () => {\n  check();\n\n  check();\n}, MS);',
+  ])("%j is found if it is short", (form) => {
+    const found = ["5_000", "60_000"].map((ms) => shortWaitsIn(form.replace(/\bMS\b/, ms)).length);
+    expect(found).toEqual([1, 0]);
+  });
+
+  test("have at least the suite's deadline", () => {
+    const tests = [...all.filter(({ isTest }) => isTest), ...testsAndScripts()];
+    const short = tests
+      // Simulated time is as quick on a busy machine.
+      .filter(({ path }) => !/^(scripts|tests\/sim)\//.test(path))
+      .flatMap(({ path, text }) => shortWaitsIn(text).map((wait) => `${path}: ${wait}`));
+    expect(short).toEqual([]);
+  });
+
+  test("of vi.waitFor last longer than its own second", async () => {
+    const endMs = Date.now() + 1_200;
+    await expect(vi.waitUntil(() => Date.now() > endMs)).resolves.toBe(true);
   });
 });
 

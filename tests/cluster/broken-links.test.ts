@@ -43,7 +43,7 @@ test("a lock that was given up at a cut-off member and won at another stays held
   await atLeader.lock("e", holder);
   const first = new AbortController();
   const waiting = atFollower.lock("e", lease, { signal: first.signal });
-  await expect.poll(hasKey, { timeout: 20_000 }).toBe(true);
+  await expect.poll(hasKey).toBe(true);
 
   network.lose([{ from: await placeOf(follower) }]);
   first.abort();

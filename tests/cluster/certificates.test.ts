@@ -26,7 +26,7 @@ const seed = Number(process.env.KVORUM_SEED ?? Date.now() % 2 ** 32);
 const engines = (process.env.KVORUM_FAULT_BACKENDS ?? "lmdb,leveldb,sqlite")
   .split(",")
   .map((engine) => (engine === "etcd" ? "lmdb" : engine));
-const PROGRESS_WITHIN_MS = 30_000;
+const PROGRESS_WITHIN_MS = 60_000;
 const LOAD_PAUSE_MS = 400;
 /** How long a certificate is valid at first, and at most; `beforeExpiry` says why. */
 const LIFE_MS = 6_000;

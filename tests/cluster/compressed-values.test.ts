@@ -31,7 +31,7 @@ test("files with compressed values go only to a directory of version 3", async (
     await settled(() => leader.rpc.call(clusterApi.memberAdd, request));
     const { initialCluster } = cluster;
     learner.launch({ initialCluster, state: "existing", token: "etcd-cluster-1" });
-    await expect.poll(() => learner.log, { timeout: 60_000 }).toContain("applied snapshot");
+    await expect.poll(() => learner.log).toContain("applied snapshot");
     expect(learner.log).toContain(`"form":"${form}"`);
     const named = readFileSync(join(learner.spec.dataDir, "member", "engine.json"), "utf8");
     expect(JSON.parse(named)).toMatchObject({ version });

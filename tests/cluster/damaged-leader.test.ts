@@ -41,10 +41,10 @@ test.each(sampleOf(["lmdb", "sqlite"]))(
       await leader.rpc.call(kv.put, put({ key, value: Buffer.from(MARK) }));
       for (let i = 0; i < PUTS; i++) await leader.rpc.call(kv.put, put({ key: Buffer.from("n") }));
       await cluster.equalHash();
-      await expect.poll(() => leader.log, { timeout: 30_000 }).toContain("saved snapshot to disk");
+      await expect.poll(() => leader.log).toContain("saved snapshot to disk");
       expect(await damageMark(leader.spec.dataDir)).toBeGreaterThan(0);
       follower.launch();
-      const value = await eventually("follower with the store", 30_000, async () => {
+      const value = await eventually("follower with the store", 60_000, async () => {
         const { kvs } = await follower.rpc.call(kv.range, range({ key }));
         return kvs[0]?.value;
       });

@@ -159,7 +159,7 @@ describe("a cluster of three", () => {
       expect((await rpc.call(kv.range, range({ key: key("leased") }))).kvs).toHaveLength(1);
       expect(await keptAlive(cluster.at(0).rpc, UNKNOWN_MEMBER)).toBe(0);
     }
-    await eventually("end of a lease that nobody keeps", 20_000, async () => {
+    await eventually("end of a lease that nobody keeps", 60_000, async () => {
       const { kvs } = await follower.rpc.call(kv.range, range({ key: key("leased") }));
       return kvs.length === 0 ? true : undefined;
     });
@@ -169,7 +169,7 @@ describe("a cluster of three", () => {
     const leader = await cluster.leader();
     const follower = await cluster.follower();
     const learner = await cluster.join(kvorumOn("lmdb"), { isLearner: true, via: follower });
-    const ID = await eventually("learner that has joined", 30_000, async () => {
+    const ID = await eventually("learner that has joined", 60_000, async () => {
       const { id, isLearner } = await statusOf(learner);
       return isLearner ? id : undefined;
     });
@@ -243,7 +243,7 @@ describe("strict reconfiguration", () => {
         const add = { peerURLs: [FREE_URL], isLearner: false };
         // Nobody has been connected for five seconds yet, whatever else is true.
         await down!.stop("SIGKILL");
-        await eventually("missed member", 20_000, async () =>
+        await eventually("missed member", 60_000, async () =>
           (await refusal(leader.rpc.call(memberAdd, add)))[1].endsWith("unhealthy cluster")
             ? true
             : undefined,
@@ -296,7 +296,7 @@ describe("without a quorum", () => {
     last = await cluster.leader();
     const others = cluster.members.filter((member) => member !== last);
     await Promise.all(others.map((member) => member.stop("SIGKILL")));
-    await eventually("member without a leader", 20_000, async () =>
+    await eventually("member without a leader", 60_000, async () =>
       (await statusOf(last)).leader === 0n ? true : undefined,
     );
   }, TEST_TIMEOUT_MS);

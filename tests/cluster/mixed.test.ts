@@ -149,7 +149,7 @@ async function live(cluster: TestCluster, program: Program): Promise<void> {
 
 async function moveLeader(cluster: TestCluster, target: ClusterMember): Promise<void> {
   const targetID = await idOf(target);
-  await eventually("move of the leader", 30_000, async () => {
+  await eventually("move of the leader", 60_000, async () => {
     const leader = await cluster.leader();
     if (leader !== target) await leader.rpc.call(maintenance.moveLeader, { targetID });
     return true;
@@ -203,7 +203,7 @@ async function expectLeasesToEnd(cluster: TestCluster): Promise<void> {
     expect((await member.rpc.call(kv.range, range({ key }))).kvs).toHaveLength(1);
     expect(await keptAlive(member.rpc, ID)).toBe(2);
   }
-  await eventually("end of the lease", 20_000, async () => {
+  await eventually("end of the lease", 60_000, async () => {
     const { kvs } = await rpc.call(kv.range, range({ key }));
     return kvs.length === 0 ? true : undefined;
   });

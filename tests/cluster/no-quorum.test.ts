@@ -10,7 +10,6 @@ import { kv, lease, lock, maintenance, put, range } from "../support/rpc.js";
 /** What the members that are left can do. */
 
 const KEY = Buffer.from("k");
-const WITHIN = { timeout: 30_000 };
 
 async function create(count: number, electionMs = 500): Promise<TestCluster> {
   const args = ["--election-timeout", `${electionMs}`];
@@ -26,7 +25,7 @@ async function survivorOf(cluster: TestCluster) {
   await survivor.rpc.call(kv.put, put({ key: KEY, value: Buffer.from("before") }));
   await cluster.at(1).stop("SIGKILL");
   const leader = async () => (await survivor.rpc.call(maintenance.status, {})).leader;
-  await expect.poll(leader, WITHIN).toBe(0n);
+  await expect.poll(leader).toBe(0n);
   return survivor;
 }
 
@@ -64,7 +63,7 @@ test("while a founder has not started, the store has no version that etcd refuse
   const two = [cluster.at(0), cluster.at(1)];
   const bootstrap = { initialCluster: cluster.initialCluster, state: "new", token: "t" } as const;
   for (const member of two) member.launch(bootstrap);
-  await expect.poll(() => two[0]!.log, WITHIN).toContain("set initial cluster version");
+  await expect.poll(() => two[0]!.log).toContain("set initial cluster version");
   await two[0]!.serving();
   expect((await two[0]!.rpc.call(maintenance.status, {})).storageVersion).not.toBe("3.0.0");
 }, 120_000);
@@ -75,7 +74,7 @@ test("a learner that is the last to be left becomes a cluster by force", async (
   await cluster.at(0).rpc.call(kv.put, put({ key: KEY }));
   const learner = await cluster.join(kvorumOn("lmdb"), { isLearner: true });
   const read = () => learner.rpc.call(kv.range, range({ key: KEY, serializable: true }));
-  await expect.poll(read, WITHIN).toMatchObject({ count: 1 });
+  await expect.poll(read).toMatchObject({ count: 1 });
   await cluster.stopProcesses();
   const forced = await startKvorum("lmdb", {
     dataDir: learner.spec.dataDir,
@@ -101,5 +100,5 @@ test("a wait for a lock that was given up while its entry lacked a quorum leaves
   await rpc.call(kv.put, put({ key: Buffer.from("behind them") }));
   const queue = range({ key: Buffer.from("k/"), rangeEnd: Buffer.from("k0") });
   const keys = async () => (await rpc.call(kv.range, queue)).kvs.map(({ key }) => String(key));
-  await expect.poll(keys, WITHIN).toEqual(["k/1"]);
+  await expect.poll(keys).toEqual(["k/1"]);
 }, 120_000);

@@ -8,7 +8,6 @@ import { kvorumOn, TestCluster } from "../support/cluster.js";
 import { base64, ctlAt, datedWrite, stateOf } from "../support/on-call.js";
 
 const ROOT = "--user=root:hush";
-const PATIENCE = { timeout: 60_000 };
 
 let cluster: TestCluster;
 let root: Client;
@@ -79,7 +78,7 @@ test("who deleted it: history gives the revision and time, the audit log the use
   expect([deletion, last]).toMatchObject([{ revision, deleted: true }, intact]);
   const auditLines = () => readFileSync(auditLogOf(1), "utf8").split("\n");
   const lineOf = () => auditLines().find((line) => line.includes(`"revision":${revision}`));
-  await expect.poll(lineOf, PATIENCE).toContain('"user":"batch"');
+  await expect.poll(lineOf).toContain('"user":"batch"');
 });
 
 test("a member that missed a write doesn't date it, but the others do", async () => {

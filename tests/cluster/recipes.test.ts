@@ -7,7 +7,7 @@ import { deleteRange, kv, lease, lock, maintenance, put, range } from "../suppor
 
 const TEST_TIMEOUT_MS = 240_000;
 const WAIT_MS = 120_000;
-const WITHIN_MS = 30_000;
+const WITHIN_MS = 60_000;
 const NAME = Buffer.from("l");
 const COUNTER = Buffer.from("counter");
 

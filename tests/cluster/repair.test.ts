@@ -121,7 +121,7 @@ testUnless(whyNoCertificates())(
       flipValue(second.spec.dataDir, MARK);
       for (const member of [first, second]) member.launch();
       for (const member of [first, second]) {
-        await expect.poll(() => member.log, { timeout: 60_000 }).toContain("waiting for a source");
+        await expect.poll(() => member.log).toContain("waiting for a source");
       }
       donor.launch();
       await expectRepaired(cluster, [first, second]);
@@ -137,7 +137,7 @@ test("a member that waits for a source is alive, is not ready, says why, and sto
     await cluster.stopProcesses();
     flipValue(member.spec.dataDir, MARK);
     member.launch();
-    await expect.poll(() => member.log, { timeout: 60_000 }).toContain("kvorumutl repair");
+    await expect.poll(() => member.log).toContain("kvorumutl repair");
     const get = async (path: string) => {
       const response = await fetch(member.clientUrl + path);
       return `${response.status} ${await response.text()}`;
@@ -148,7 +148,7 @@ test("a member that waits for a source is alive, is not ready, says why, and sto
     await member.stop("SIGINT");
     expect(member.log).not.toContain('"fatal"');
     member.launch();
-    await expect.poll(() => member.log, { timeout: 60_000 }).toContain("waiting for a source");
+    await expect.poll(() => member.log).toContain("waiting for a source");
     // A request waits for the member, as at any start.
     const body = JSON.stringify({ key: btoa("k") });
     const deferred = fetch(`${member.clientUrl}/v3/kv/range`, { method: "POST", body });

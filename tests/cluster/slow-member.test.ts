@@ -8,7 +8,6 @@ import { kv, lease, maintenance, put, range } from "../support/rpc.js";
 
 const ENGINE = fileURLToPath(new URL("../support/stalling-engine.mjs", import.meta.url));
 const MB = 1_000_000;
-const PATIENT = { timeout: 60_000 };
 
 async function putLarge({ rpc }: ClusterMember, megabytes: number): Promise<void> {
   const large = put({ key: Buffer.from("large"), value: Buffer.alloc(MB) });
@@ -84,11 +83,11 @@ test.each(["goes on", "is killed"])(
       const other = await cluster.follower();
       const key = Buffer.from("k");
       for (let i = 0; i < 50; i++) await leader.rpc.call(kv.put, put({ key }));
-      await expect.poll(() => leader.log, PATIENT).toContain("saved snapshot to disk");
+      await expect.poll(() => leader.log).toContain("saved snapshot to disk");
       const stall = join(slow.spec.dataDir, "member", "stall-install");
       writeFileSync(stall, "");
       slow.launch();
-      await expect.poll(() => slow.log, PATIENT).toContain("opened snapshot backend");
+      await expect.poll(() => slow.log).toContain("opened snapshot backend");
 
       await other.stop("SIGKILL");
       // More than stays in memory, and than a segment of the log holds.
@@ -123,7 +122,7 @@ test("a leader that applies nothing lets another lead, so that leases expire", a
     const key = Buffer.from("lock");
     await settled(() => other.rpc.call(kv.put, put({ key, lease: ID })));
     const holders = async () => (await other.rpc.call(kv.range, range({ key }))).kvs.length;
-    await expect.poll(holders, PATIENT).toBe(0);
+    await expect.poll(holders).toBe(0);
     expect(stalled.log).toContain("this leader applies no entries");
     rmSync(stall);
     await cluster.equalHash();
@@ -140,9 +139,7 @@ test("a leader that applies too slowly lets one lead that keeps pace", async () 
     for (const { spec } of [leader, behind])
       writeFileSync(join(spec.dataDir, "member", "slow"), "");
     await putLarge(fit, 200);
-    await expect
-      .poll(() => leader.log, PATIENT)
-      .toContain("this leader applies entries too slowly");
+    await expect.poll(() => leader.log).toContain("this leader applies entries too slowly");
     const { ID } = await settled(() => fit.rpc.call(lease.leaseGrant, { ID: 0n, TTL: 600 }));
     const { TTL } = await fit.rpc.call(lease.leaseTimeToLive, { ID, keys: false });
     expect(TTL).toBeGreaterThan(0);

@@ -25,7 +25,7 @@ interface Members {
 }
 
 /** On a busy machine a member may not answer in time at first. */
-const PATIENCE = { timeout: 60_000, interval: 500 };
+const PATIENCE = { interval: 500 };
 const TEST_MS_MAX = 300_000;
 const ENGINES = ["lmdb", "leveldb", "memory"];
 const EACH = ENGINES.map((engine) => ({ engine, isHealthy: true, problem: null }));

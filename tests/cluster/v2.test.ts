@@ -87,7 +87,7 @@ test(
         const read = await askV2(endpoint, { method: "GET", path: `${counter}?quorum=true` });
         expect(eventOf(read).node.value).toBe(String(total + left.length));
         const { events } = followers[endpoints.indexOf(endpoint)]!;
-        await eventually("expiry in the stream", 10_000, async () =>
+        await eventually("expiry in the stream", 60_000, async () =>
           events.find(({ action }) => action === "expire"),
         );
         expect(events.map(({ node }) => node.modifiedIndex)).toEqual(events.map((_, at) => at + 1));

@@ -6,7 +6,6 @@ import { lastingPort } from "../support/cluster-ports.js";
 /** What a member says of itself before it serves: to probes, to Prometheus and in its log. */
 
 const UNPUBLISHED = "failed to publish local member to cluster through raft";
-const WITHIN = { timeout: 30_000 };
 
 /** The first of two members, with a port for metrics; the second is not started. */
 async function startAlone() {
@@ -22,7 +21,7 @@ async function startAlone() {
   const bootstrap = { initialCluster: cluster.initialCluster, state: "new", token: "t" } as const;
   member.launch(bootstrap);
   const ask = async (path: string) => {
-    const answer = await fetch(url + path, { signal: AbortSignal.timeout(WITHIN.timeout) });
+    const answer = await fetch(url + path);
     return [answer.status, await answer.text()];
   };
   return { cluster, member, bootstrap, ask };
@@ -31,7 +30,7 @@ async function startAlone() {
 test("a member without a quorum is alive and not ready, and says why", async () => {
   const { cluster, member, bootstrap, ask } = await startAlone();
   try {
-    await expect.poll(() => member.log, WITHIN).toContain("serving peer traffic");
+    await expect.poll(() => member.log).toContain("serving peer traffic");
     // All as etcd 3.7.1 answers.
     expect(await ask("/livez")).toEqual([200, "ok\n"]);
     expect(await ask("/health?serializable=true")).toEqual([200, '{"health":"true","reason":""}']);
@@ -44,7 +43,7 @@ test("a member without a quorum is alive and not ready, and says why", async () 
       503,
       expect.stringContaining("[-]linearizable_read failed: etcdserver: request timed out"),
     ]);
-    await expect.poll(() => member.log, WITHIN).toMatch(RegExp(`${UNPUBLISHED}.*no leader is`));
+    await expect.poll(() => member.log).toMatch(RegExp(`${UNPUBLISHED}.*no leader is`));
     expect(member.log).not.toContain("ready to serve client requests");
 
     cluster.at(1).launch(bootstrap);

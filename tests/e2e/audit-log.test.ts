@@ -13,8 +13,6 @@ import { startEmbedded } from "@kvorum/server";
 import { expect, onTestFinished, test, vi } from "vitest";
 import { scratchDirectory } from "../support/scratch.js";
 
-const PATIENCE = { timeout: 30_000 };
-
 async function start(flags: Record<string, string | number | boolean> = {}) {
   const directory = scratchDirectory("audit");
   const path = String(flags["audit-log"] ?? join(directory, "audit.log"));
@@ -86,10 +84,7 @@ test("an expired lease names its keys", async () => {
   await kv.put("session", "", { lease: 255n });
   const expiry = { method: "Lease/Expire", result: "ok", lease: "00000000000000ff", revision: 3 };
   const keys = [{ op: "delete", key: "session" }];
-  await vi.waitFor(
-    () => expect(lines()[2]).toMatchObject({ ...expiry, keys, deleted: 1 }),
-    PATIENCE,
-  );
+  await vi.waitFor(() => expect(lines()[2]).toMatchObject({ ...expiry, keys, deleted: 1 }));
 });
 
 test("changes of users and members, and refused calls, are logged without secrets", async () => {
@@ -154,14 +149,14 @@ test("the file rotates, is reopened after a move, and its lines are counted", as
   const { url, directory, path, clientAs, text } = await start(rotation);
   const write = async (key: string) => {
     await clientAs().kv.put(key, "");
-    await vi.waitFor(() => expect(existsSync(path) && text()).toContain(`"${key}"`), PATIENCE);
+    await vi.waitFor(() => expect(existsSync(path) && text()).toContain(`"${key}"`));
   };
   for (const key of ["a", "b", "c", "d"]) await write(key);
   expect(readdirSync(directory)).toHaveLength(3);
   renameSync(path, `${path}.moved`);
   await write("e");
   const page = async () => (await fetch(`${url}/metrics`)).text();
-  await expect.poll(page, PATIENCE).toContain('kvorum_audit_lines_total{result="written"} 5');
+  await expect.poll(page).toContain('kvorum_audit_lines_total{result="written"} 5');
   expect(await page()).toContain('kvorum_audit_lines_total{result="dropped"} 0');
 });
 

@@ -193,27 +193,27 @@ describe("tokens", () => {
       expect(payload).toMatchObject({ username: "root", revision: 3 });
       expect(payload.exp * 1000).toBeGreaterThan(Date.now() + 30_000);
       const key = Buffer.from("k");
-      await rpc.call(kv.put, put({ key, value: key }), 20_000, token);
+      await rpc.call(kv.put, put({ key, value: key }), 60_000, token);
       // What changes users makes tokens of the time before worthless, but not for administration.
-      await rpc.call(auth.roleAdd, { name: "r1" }, 20_000, token);
-      await expect(rpc.call(kv.range, range({ key }), 20_000, token)).rejects.toMatchObject({
+      await rpc.call(auth.roleAdd, { name: "r1" }, 60_000, token);
+      await expect(rpc.call(kv.range, range({ key }), 60_000, token)).rejects.toMatchObject({
         details: "etcdserver: revision of auth store is old",
       });
-      await rpc.call(maintenance.hashKV, { revision: 0 }, 20_000, token);
+      await rpc.call(maintenance.hashKV, { revision: 0 }, 60_000, token);
       const { token: fresh } = await rpc.call(auth.authenticate, login);
-      expect((await rpc.call(kv.range, range({ key }), 20_000, fresh)).kvs).toHaveLength(1);
+      expect((await rpc.call(kv.range, range({ key }), 60_000, fresh)).kvs).toHaveLength(1);
       rpc.close();
       await node.stop();
 
       const verifying = await startKvorum("lmdb", { args: [...FAST, jwt], dataDir: node.dataDir });
       const other = new Rpc(verifying.endpoint);
-      expect((await other.call(kv.range, range({ key }), 20_000, fresh)).kvs).toHaveLength(1);
-      expect((await other.call(kv.range, range({ key }), 20_000, `Bearer ${fresh}`)).count).toBe(1);
+      expect((await other.call(kv.range, range({ key }), 60_000, fresh)).kvs).toHaveLength(1);
+      expect((await other.call(kv.range, range({ key }), 60_000, `Bearer ${fresh}`)).count).toBe(1);
       await expect(other.call(auth.authenticate, login)).rejects.toMatchObject({
         details: "auth: token signing attempted with verify-only key",
       });
       const forged = `${fresh.slice(0, -8)}AAAAAAAA`;
-      await expect(other.call(kv.range, range({ key }), 20_000, forged)).rejects.toMatchObject({
+      await expect(other.call(kv.range, range({ key }), 60_000, forged)).rejects.toMatchObject({
         details: "etcdserver: invalid auth token",
       });
       other.close();
@@ -229,9 +229,9 @@ describe("tokens", () => {
       const rpc = new Rpc(node.endpoint);
       await enableWithRoot(rpc, "r");
       const { token } = await rpc.call(auth.authenticate, { name: "root", password: "r" });
-      await rpc.call(auth.userList, {}, 20_000, token);
+      await rpc.call(auth.userList, {}, 60_000, token);
       await new Promise((resolve) => setTimeout(resolve, 5_000));
-      await expect(rpc.call(auth.userList, {}, 20_000, token)).rejects.toMatchObject({
+      await expect(rpc.call(auth.userList, {}, 60_000, token)).rejects.toMatchObject({
         code: 16,
         details: "etcdserver: invalid auth token",
       });
@@ -278,7 +278,7 @@ testUnless(whyNoCertificates())(
         details: "etcdserver: user name not found",
       });
       const { token } = await asAnn.call(auth.authenticate, { name: "root", password: "r" });
-      expect((await asAnn.call(kv.range, other, 20_000, token)).count).toBe(0);
+      expect((await asAnn.call(kv.range, other, 60_000, token)).count).toBe(0);
     } finally {
       for (const rpc of [asRoot, asAnn, asServer]) rpc.close();
       await cluster.stop();

@@ -119,7 +119,7 @@ testUnless(hasScript ? undefined : "terminals: needs script(1) of Linux")(
     child.kill("SIGKILL");
     await exited;
     response.writeHead(404).end("<Error><Code>NoSuchBucket</Code></Error>");
-    await expect.poll(() => readFileSync(status, "utf8"), { timeout: 20_000 }).not.toBe("");
+    await expect.poll(() => readFileSync(status, "utf8")).not.toBe("");
     expect([readFileSync(status, "utf8"), left()]).toEqual(["1\n", []]);
   },
 );

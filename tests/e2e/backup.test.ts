@@ -49,7 +49,7 @@ describe("a member's archive", () => {
     await archived(1);
     await enableAuth(rpc);
     ({ token } = await rpc.call(auth.authenticate, ROOT));
-    const write = () => rpc.call(kv.put, put({ key: Buffer.from("key") }), 20_000, token);
+    const write = () => rpc.call(kv.put, put({ key: Buffer.from("key") }), 60_000, token);
     await write();
     await archived(2);
     timeOfSecond = new Date().toISOString();

@@ -42,7 +42,7 @@ describe.each([
 
   /** Resolves when so many stand in the queue. */
   async function queued(name: string, count: number): Promise<void> {
-    await expect.poll(() => keysOf(name), { timeout: 20_000 }).toHaveLength(count);
+    await expect.poll(() => keysOf(name)).toHaveLength(count);
   }
 
   it("one signal bounds many calls without a warning, and keeps none of them", async () => {
@@ -219,7 +219,7 @@ describe.each([
     await open().lease.revoke(deposed.lease);
     expect(await next()).toBe("third");
     expect((await third).isLeader).toBe(true);
-    await expect.poll(() => deposed.isLeader, { timeout: 10_000 }).toBe(false);
+    await expect.poll(() => deposed.isLeader).toBe(false);
     await seen.return();
   });
 

@@ -205,7 +205,7 @@ test("a long conversion reports to probes, systemd and the log; a signal cleans 
     through: ["env", `NOTIFY_SOCKET=${socket}`],
   });
   onTestFinished(() => node.stop("SIGKILL"));
-  await expect.poll(node.log, { timeout: 30_000 }).toContain("conversion in progress");
+  await expect.poll(node.log).toContain("conversion in progress");
   await expect.poll(() => storesIn(dataDir)).toHaveLength(2);
   const statusOf = async (path: string) => (await fetch(metrics + path)).status;
   const paths = ["/livez", "/health?serializable=true", "/readyz", "/health"];

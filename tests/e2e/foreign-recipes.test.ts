@@ -39,7 +39,7 @@ class Run {
   /** Resolves when it has printed so many lines. */
   async lines(count: number): Promise<string[]> {
     const read = () => this.out.split("\n").slice(0, -1);
-    await expect.poll(read, { timeout: 20_000 }).toHaveLength(count);
+    await expect.poll(read).toHaveLength(count);
     return read();
   }
 
@@ -54,7 +54,7 @@ class Run {
 /** Resolves when so many stand in the queue. */
 async function queued(name: string, count: number): Promise<void> {
   const read = async () => (await client.kv.get(`${name}/`, { prefix: true })).count;
-  await expect.poll(read, { timeout: 20_000 }).toBe(count);
+  await expect.poll(read).toBe(count);
 }
 
 needsEtcdctl("etcdctl lock and the client exclude each other", async () => {

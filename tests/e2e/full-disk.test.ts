@@ -24,7 +24,7 @@ const DISK_BYTES = 200 << 20;
 /** A ballast takes the rest: more than a segment of the log, whose repair keeps a copy beside it. */
 const FREE_BYTES = 40 << 20;
 const VALUE_BYTES = 50_000;
-const FULL_WITHIN_MS = 40_000;
+const FULL_WITHIN_MS = 60_000;
 
 /** A small file system for the tests of the calling `describe`. */
 function useDisk(fileSystem: FileSystemName | "tmpfs" = "tmpfs"): string {

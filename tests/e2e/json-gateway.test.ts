@@ -40,9 +40,7 @@ async function waiting(name: string, count: number): Promise<void> {
   const prefix = `${Buffer.from(name, "base64")}/`;
   const request = { key: base64(prefix), range_end: base64(`${prefix.slice(0, -1)}0`) };
   await expect
-    .poll(async () => (await json("kv/range", { ...request, count_only: true })).count, {
-      timeout: 10_000,
-    })
+    .poll(async () => (await json("kv/range", { ...request, count_only: true })).count)
     .toBe(String(count));
 }
 

@@ -107,7 +107,7 @@ describe.each(CASES)("with %s on %s a power loss", (engine, fileSystem) => {
         const learner = await cluster.make(kvorumOn(engine));
         const disk = diskAt(learner.spec.dataDir);
         await cluster.admit(learner, { via, isLearner: true });
-        await expect.poll(() => learner.log, { timeout: 50_000 }).toContain("applied snapshot");
+        await expect.poll(() => learner.log).toContain("applied snapshot");
         await learner.stop("SIGKILL");
         disk.cutPower();
         learner.launch();

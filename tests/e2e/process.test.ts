@@ -55,10 +55,10 @@ describe("a hangup", () => {
       output += bytes;
     });
     await write(node, "first");
-    await expect.poll(() => output, { timeout: 20_000 }).toContain("first");
+    await expect.poll(() => output).toContain("first");
     watch.kill("SIGHUP");
     await write(node, "second");
-    await expect.poll(() => output, { timeout: 20_000 }).toContain("second");
+    await expect.poll(() => output).toContain("second");
     watch.kill();
   });
 });

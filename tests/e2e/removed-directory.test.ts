@@ -9,7 +9,7 @@ test("a member whose data directory is removed ends, and acknowledges no more", 
   const node = await startKvorum("memory");
   try {
     rmSync(node.dataDir, { recursive: true });
-    await expect.poll(() => node.process.exitCode, { timeout: 30_000 }).toBe(1);
+    await expect.poll(() => node.process.exitCode).toBe(1);
     expect(node.log()).toContain("was removed or moved while this member ran");
   } finally {
     await node.stop("SIGKILL");

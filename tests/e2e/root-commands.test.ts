@@ -75,7 +75,7 @@ async function waitingConversion(mode: number) {
   fs.writeFileSync(gate, "");
   const child = owned(spawn(KVORUMUTL, ["convert", ...flags, "--backend", GATED]));
   const isBuilding = () => below(dataDir).some((path) => /db-\w+\/./.test(path));
-  await expect.poll(isBuilding, { timeout: 60_000 }).toBe(true);
+  await expect.poll(isBuilding).toBe(true);
   const ended = once(child, "exit");
   const proceed = () => {
     fs.rmSync(gate);

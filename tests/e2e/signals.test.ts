@@ -144,7 +144,7 @@ test("a signal ends a node that still waits for the other members", async () => 
   });
   nodes.push(node);
   const waits = "became pre-candidate";
-  await expect.poll(() => node.log().includes(waits), { timeout: 30_000 }).toBe(true);
+  await expect.poll(() => node.log().includes(waits)).toBe(true);
   node.process.kill("SIGTERM");
   expect(await node.exited).toBe(null);
   expect(node.process.signalCode).toBe("SIGTERM");

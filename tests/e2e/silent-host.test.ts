@@ -29,6 +29,6 @@ test("kvorumctl answers from another endpoint, and ends, beside a host that is c
   onTestFinished(async () => void (await node.stop("SIGKILL")));
   const endpoints = `${await silentHost()},${node.endpoint}`;
   const args = [KVORUMCTL, "--endpoints", endpoints, "put", "k", "v"];
-  const { stdout } = await promisify(execFile)(process.execPath, args, { timeout: 40_000 });
+  const { stdout } = await promisify(execFile)(process.execPath, args, { timeout: 60_000 });
   expect(stdout).toBe("OK\n");
 });

@@ -1,6 +1,6 @@
 import { expect } from "vitest";
 import { isBefore37 } from "../support/etcd-release.js";
-import { findEtcd, startEtcd, startKvorum } from "../support/processes.js";
+import { findEtcd, type ServerProcess, startEtcd, startKvorum } from "../support/processes.js";
 import { RecipeTranscript } from "../support/recipe-transcript.js";
 import { auth, Rpc } from "../support/rpc.js";
 import { testUnless } from "../support/skip.js";
@@ -17,7 +17,9 @@ const TEST_TIMEOUT_MS = 120_000;
 /** The least that bcrypt takes: its time is not what is tested. */
 const ARGS = ["--bcrypt-cost=4"];
 
-async function compare(script: (side: RecipeTranscript, rpc: Rpc) => Promise<void>): Promise<void> {
+type Script = (side: RecipeTranscript, rpc: Rpc, server: ServerProcess) => Promise<void>;
+
+async function compare(script: Script): Promise<void> {
   const [node, real] = await Promise.all([
     startKvorum("memory", { args: ARGS }),
     startEtcd(etcd!, { args: ARGS }),
@@ -25,9 +27,9 @@ async function compare(script: (side: RecipeTranscript, rpc: Rpc) => Promise<voi
   const rpcs = [new Rpc(node.endpoint), new Rpc(real.endpoint)] as const;
   try {
     const [our, their] = await Promise.all(
-      rpcs.map(async (rpc) => {
+      rpcs.map(async (rpc, i) => {
         const side = new RecipeTranscript(rpc);
-        await script(side, rpc);
+        await script(side, rpc, [node, real][i]!);
         return side.lines;
       }),
     );
@@ -142,22 +144,27 @@ async function elections(side: RecipeTranscript): Promise<void> {
 
 needs37("a leader is observed as in etcd", () => compare(observations), TEST_TIMEOUT_MS);
 
-async function observations(side: RecipeTranscript): Promise<void> {
+async function watcherCount({ endpoint }: ServerProcess): Promise<number> {
+  const page = await (await fetch(`http://${endpoint}/metrics`)).text();
+  return Number(/^etcd_debugging_mvcc_watcher_total (\d+)/m.exec(page)?.[1]);
+}
+
+async function observations(side: RecipeTranscript, _: Rpc, server: ServerProcess): Promise<void> {
   for (const id of [0x10n, 0x20n]) await side.grant(id);
   const empty = side.observe("e");
-  // So that it waits before there is one; without it it reads the first.
-  await new Promise((resolve) => setTimeout(resolve, 500));
+  // So that it waits before there is a leader; else it would read the first one.
+  await expect.poll(() => watcherCount(server)).toBe(1);
   await side.campaign("e", 0x10n, "first"); // created at 2
   const begun = side.observe("e");
-  await begun.waitFor(1);
+  const observed = (count: number) => Promise.all([empty.waitFor(count), begun.waitFor(count)]);
+  await observed(1);
   const second = side.campaignLater("e", 0x20n, "second"); // created at 3
   await side.until("e/20", true);
-  await new Promise((resolve) => setTimeout(resolve, 500));
   await side.proclaim(leaderKey(0x10n, 2), "again");
-  await new Promise((resolve) => setTimeout(resolve, 500));
+  await observed(2);
   await side.resign(leaderKey(0x10n, 2));
   await second.settled();
-  await new Promise((resolve) => setTimeout(resolve, 500));
+  await observed(3);
   await side.proclaim(leaderKey(0x20n, 3), "last");
   await empty.take(4);
   await begun.take(4);

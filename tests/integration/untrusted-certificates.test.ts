@@ -110,12 +110,12 @@ describe.each(Object.entries(DIALERS))("%s", (_, [remedy, dial]) => {
   test("names an untrusted certificate, and the remedy", async () => {
     const text = `certificate is not trusted (unable to verify the first certificate): give its CA`;
     expect(await outcomeOf(dial)).toContain(`${text} ${remedy}`);
-  }, 30_000);
+  });
 
   test("trusts the system's CAs", async () => {
     vi.stubEnv("SSL_CERT_FILE", fileOf(ca.cert));
     expect(await outcomeOf(dial)).toMatch(WAS_REACHED);
-  }, 30_000);
+  });
 });
 
 test("a directory of CAs counts too, but no system's CA counts beside a given one", async () => {

@@ -56,10 +56,13 @@ async function bringTogether(): Promise<void> {
   }
 }
 
-async function askBoth(asked: V2Request): Promise<[our: unknown, their: unknown, index: number]> {
+async function askBoth(
+  asked: V2Request,
+  onHeaders?: () => void,
+): Promise<[our: unknown, their: unknown, index: number]> {
   const [our, their] = await Promise.all([
-    askV2(node.endpoint, asked),
-    askV2(real.endpoint, asked),
+    askV2(node.endpoint, asked, onHeaders),
+    askV2(real.endpoint, asked, onHeaders),
   ]);
   return [comparableV2(our, asked.path), comparableV2(their, asked.path), their.index];
 }
@@ -98,9 +101,9 @@ needsEtcd(
         const fields = `wait=true&recursive=${prng.below(2) === 1}&waitIndex=${since}`;
         return { method: "GET", path: `/v2/keys${plainPath()}?${fields}` };
       });
-      const answers = watches.map((watch) => askBoth(watch));
-      // Both have begun to watch when they answer what was asked after it.
-      await new Promise((resolve) => setTimeout(resolve, 20));
+      let begun = 0;
+      const answers = watches.map((watch) => askBoth(watch, () => void begun++));
+      await expect.poll(() => begun, { interval: 2 }).toBe(2 * watches.length);
       for (let at = 0; at < 12; at++) {
         const asked = requests.next(index);
         if (/wait/.test(asked.path)) continue;

@@ -165,7 +165,7 @@ test("a backup takes a new base after an upgrade, and none after a restart", asy
     await rpc.call(kv.put, put({ key: Buffer.from("key") }));
     rpc.close();
     expected.add(`${version} (commit ${commit})`);
-    await expect.poll(releases, { timeout: 60_000 }).toEqual([...expected]);
+    await expect.poll(releases).toEqual([...expected]);
     await member.stop();
   }
 });

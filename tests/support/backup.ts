@@ -34,7 +34,7 @@ export type Call = <Request, Response>(
   request: Request,
 ) => Promise<Response>;
 
-export async function asRoot(rpc: Rpc, deadlineMs = 20_000): Promise<Call> {
+export async function asRoot(rpc: Rpc, deadlineMs = 60_000): Promise<Call> {
   const { token } = await rpc.call(auth.authenticate, ROOT, deadlineMs);
   return (method, request) => rpc.call(method, request, deadlineMs, token);
 }

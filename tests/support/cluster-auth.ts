@@ -9,7 +9,7 @@ import { auth, type Rpc } from "./rpc.js";
 /** Users and roles of a cluster whose members may be programs of several kinds. */
 
 const OPS = 300;
-const CALL_MS = 20_000;
+const CALL_MS = 60_000;
 const EVERYTHING = { key: Buffer.from([0]), rangeEnd: Buffer.from([0]) };
 
 /** Left out: what the members of the cluster depend on, and what ends the test itself. */

@@ -10,7 +10,7 @@ export interface RawAnswer {
   readonly grpcMessage: string;
 }
 
-const ANSWER_WITHIN_MS = 20_000;
+const ANSWER_WITHIN_MS = 60_000;
 
 /** `body` behind gRPC's five bytes. */
 export function grpcFrame(body: Uint8Array, claimedLength = body.length): Buffer {

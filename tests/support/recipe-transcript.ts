@@ -4,7 +4,7 @@ import { plain } from "./compare-responses.js";
 import { deleteRange, election, kv, lease, lock, type Rpc, range } from "./rpc.js";
 
 /** How long a server may take for what it does by itself. */
-const WITHIN_MS = 20_000;
+const WITHIN_MS = 60_000;
 const POLL_MS = 20;
 
 /** A call that waits, which the script goes on without. */

@@ -1,6 +1,7 @@
 import { beforeEach, expect } from "vitest";
-// Not a setup file itself: those run again for each file of tests, and it would be added each time.
+// Not setup files themselves: those run again for each file of tests, and would be added each time.
 import "./compare-bytes.js";
+import "./patient-waits.js";
 
 /**
  * A test that asserts nothing can't fail, and so it fails. Left out are engines, whose conformance

@@ -7,6 +7,7 @@ import {
   status,
 } from "@grpc/grpc-js";
 import { etcdserverpb, v3electionpb, v3lockpb } from "@kvorum/api";
+import { DEADLINE_MS } from "./deadline.js";
 
 /** A message type of the generated code. */
 interface MessageType<Message> {
@@ -71,7 +72,7 @@ export class Rpc {
   call<Request, Response>(
     method: UnaryMethod<Request, Response>,
     request: Request,
-    deadlineMs = 20_000,
+    deadlineMs = DEADLINE_MS,
     token?: string,
   ): Promise<Response> {
     const metadata = new Metadata();

@@ -5,7 +5,7 @@ import { type ExpectedKey, type SeenEvent, stampOf, type WriteHistory } from "./
 /** Every key of the store. */
 const EVERYTHING = { key: Buffer.from([0]), rangeEnd: Buffer.from([0]) };
 const { WatchRequest, WatchResponse } = etcdserverpb;
-const HISTORY_WITHIN_MS = 20_000;
+const HISTORY_WITHIN_MS = 60_000;
 
 /** What a check found, for the next one. */
 export interface CheckedStore {

@@ -16,16 +16,20 @@ export interface V2Answer {
   readonly body: string;
 }
 
-const ANSWER_MAX_MS = 20_000;
+const ANSWER_MAX_MS = 60_000;
 
-/** Resolves with the whole answer: of a watch, once its event has come. */
-export function askV2(endpoint: string, asked: V2Request): Promise<V2Answer> {
+/**
+ * Resolves with the whole answer: of a watch, once its event has come.
+ * @param onHeaders is called earlier, when a watch has begun
+ */
+export function askV2(endpoint: string, asked: V2Request, onHeaders = () => {}): Promise<V2Answer> {
   const [host, port] = endpoint.split(":");
   const { method, path, body = "" } = asked;
   const form = { "Content-Type": "application/x-www-form-urlencoded" };
   const headers = { ...(body === "" ? {} : form), "Content-Length": Buffer.byteLength(body) };
   return new Promise((resolve, reject) => {
     const sent = request({ host, port, path, method, headers }, (response) => {
+      onHeaders();
       let text = "";
       response.setEncoding("utf8").on("data", (part: string) => {
         text += part;

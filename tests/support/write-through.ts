@@ -31,7 +31,7 @@ export async function writeThrough(
   const progress = () => {
     const goal = Math.max(...answered) + WRITES;
     const isThere = () => failures.length > 0 || Math.min(...answered) > goal;
-    return expect.poll(isThere, { timeout: 60_000 }).toBe(true);
+    return expect.poll(isThere).toBe(true);
   };
   try {
     await progress();

@@ -10,7 +10,6 @@ import { launchBrowser, noBrowser, servePage } from "./support.js";
 const inBrowser = testUnless(noBrowser);
 const besideEtcd = testUnless(noBrowser ?? (findEtcd() === undefined ? "no etcd" : undefined));
 const args = ["--bcrypt-cost=4"];
-const PATIENCE = { timeout: 30_000 };
 const SECRET_KEY = "#/keys/%2Fvault%2Fsecret-name";
 
 let browser: Browser;
@@ -122,14 +121,14 @@ describe("the next user of a tab", () => {
     await page.getByRole("dialog").waitFor();
     expect(await page.innerText("body")).not.toContain("secret");
     expect(await page.evaluate("sessionStorage.length")).toBe(0);
-    await expect.poll(openWatches, PATIENCE).toBe(0);
+    await expect.poll(openWatches).toBe(0);
 
     await signIn(page, "ann");
     await cluster.put("/vault/later", "secret-of-later");
     await page.getByRole("treeitem", { name: "/app/shared" }).waitFor();
     await expectNoSecrets(page);
     for (await page.goBack(); page.url() !== "about:blank"; await page.goBack()) {
-      await expect.poll(() => contentOf(page), PATIENCE).not.toContain("secret");
+      await expect.poll(() => contentOf(page)).not.toContain("secret");
     }
   });
 
@@ -144,7 +143,7 @@ describe("the next user of a tab", () => {
     };
     await page.route("**/v3/kv/range", hold, { times: 1 });
     await page.evaluate(`location.hash = "${SECRET_KEY}"`);
-    await expect.poll(() => deliver, PATIENCE).toBeDefined();
+    await expect.poll(() => deliver).toBeDefined();
     await button(page, "Sign out").click();
     await signIn(page, "ann");
     await deliver!();
@@ -178,7 +177,7 @@ describe("the next user of a tab", () => {
     const noteClose = 'addEventListener("close", () => { window.wasClosed = true; }, true)';
     await page.evaluate(noteClose);
     await page.keyboard.press("Escape");
-    await expect.poll(() => page.evaluate("window.wasClosed"), PATIENCE).toBe(true);
+    await expect.poll(() => page.evaluate("window.wasClosed")).toBe(true);
     expect(await page.innerText("body")).not.toContain("secret");
     await signIn(page, "root");
     await page.getByText("secret-while-locked").waitFor();
@@ -203,11 +202,11 @@ describe("the next user of a tab", () => {
     await button(page, "Sign out").click();
     await page.getByRole("dialog").waitFor();
     await page.evaluate("history.back()");
-    await expect.poll(() => page.url(), PATIENCE).not.toContain("again");
+    await expect.poll(() => page.url()).not.toContain("again");
     const shown =
       "[window.isFirst, !!document.querySelector('dialog[open]'), document.body.innerHTML]";
     await expect
-      .poll(() => page.evaluate(shown), PATIENCE)
+      .poll(() => page.evaluate(shown))
       .toEqual([true, true, expect.not.stringContaining("secret")]);
   });
 

@@ -67,7 +67,7 @@ it("leaves no generator at work when it is ended", async () => {
   const args = "load --workloads put --no-fill --rate 200 --processes 2 --seconds 40".split(" ");
   const bin = fileURLToPath(new URL("../../bin/kvorum-bench.js", import.meta.url));
   const bench = spawn(process.execPath, [bin, ...args, "--endpoint", server.endpoint]);
-  await vi.waitFor(async () => expect(await revision()).toBeGreaterThan(1), 20_000);
+  await vi.waitFor(async () => expect(await revision()).toBeGreaterThan(1));
   bench.kill("SIGHUP");
   // The generators hold its pipes as long as they run.
   expect(await once(bench, "close")).toEqual([130, null]);

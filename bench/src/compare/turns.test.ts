@@ -41,7 +41,7 @@ describe.runIf(isLinux)("servers that take turns", () => {
         order.push(own);
         const [ownBefore, otherBefore] = [hosts[own]!.workDone(), other.workDone()];
         const progress = () => hosts[own]!.workDone() - ownBefore;
-        await expect.poll(progress, { timeout: 30_000 }).toBeGreaterThan(3);
+        await expect.poll(progress).toBeGreaterThan(3);
         // The second host has not been suspended before the first turn.
         if (order.length > 1) expect(other.workDone()).toBe(otherBefore);
         if (turn < 2) await yieldTurn();
@@ -85,6 +85,6 @@ describe.runIf(isLinux)("servers that take turns", () => {
     expect(state()).toBe("T");
     bench.kill("SIGKILL");
     // A container may have no init that collects zombies.
-    await expect.poll(() => state() ?? "Z", { timeout: 30_000 }).toBe("Z");
+    await expect.poll(() => state() ?? "Z").toBe("Z");
   });
 });

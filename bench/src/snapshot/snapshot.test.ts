@@ -194,7 +194,7 @@ it("keeps its copies private, and removes them after Ctrl-C", async () => {
   const child = spawn(process.execPath, [bench, ...argsOf(...SHORT)], { stdio: "ignore" });
   const ended = once(child, "close");
   const session = () => join(scratch, fs.readdirSync(scratch)[0] ?? "none");
-  await expect.poll(() => fs.existsSync(join(session(), "store")), { timeout: 50_000 }).toBe(true);
+  await expect.poll(() => fs.existsSync(join(session(), "store"))).toBe(true);
   expect(fs.statSync(session()).mode & 0o077).toBe(0);
   child.kill("SIGINT");
   expect(await ended).toEqual([1, null]);

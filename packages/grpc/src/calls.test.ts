@@ -369,7 +369,7 @@ it("a plain request that expects 100-continue is told to go on", async () => {
   const session = connect(`http://127.0.0.1:${own.port}`);
   onTestFinished(() => session.destroy());
   const stream = session.request({ ":method": "POST", ":path": "/", expect: "100-Continue" });
-  await once(stream, "continue", { signal: AbortSignal.timeout(5_000) });
+  await once(stream, "continue");
   expect(await text(stream.end("body"))).toBe("body");
 });
 

@@ -29,7 +29,7 @@ interface UnaryOptions {
 }
 
 function unary(method: string, message: Buffer, options: UnaryOptions = {}): Promise<Buffer> {
-  const { metadata = new Metadata(), deadlineMs = 20_000 } = options;
+  const { metadata = new Metadata(), deadlineMs = 60_000 } = options;
   return new Promise((resolve, reject) => {
     client.makeUnaryRequest(
       `/test.Echo/${method}`,

@@ -262,7 +262,7 @@ test("workers of node:cluster don't share a port", () => {
     }`;
   writeFileSync(file, program);
   expect(run(file)).toBe("2\n");
-}, 30_000);
+});
 
 test("an unknown option, and TLS that no URL uses, are warned of", async () => {
   const warn = vi.spyOn(process, "emitWarning").mockImplementation(() => {});

@@ -173,7 +173,7 @@ test("a store gives the space of deleted records back by itself", async () => {
   };
   for (let from = 0; from < 2_000; from += 200) await commit(from, from + 200, value);
   await commit(0, 20_000, () => undefined);
-  await expect.poll(() => backend.stat().sizeBytes, { timeout: 20_000 }).toBeLessThan(5_000_000);
+  await expect.poll(() => backend.stat().sizeBytes).toBeLessThan(5_000_000);
   await backend.close();
 });
 
@@ -189,7 +189,7 @@ test("so it does after few deletions, if it is told that their records were larg
   const backend: FastBackend = await engine.open(place);
   await backend.commit(puts.map((put) => ({ ...put, value: undefined })));
   backend.noteDeleted!({ bytes: 20 * bytes, leftBytes: 0 });
-  await expect.poll(() => backend.stat().sizeBytes, { timeout: 20_000 }).toBeLessThan(5 * bytes);
+  await expect.poll(() => backend.stat().sizeBytes).toBeLessThan(5 * bytes);
   await backend.close();
 });
 

@@ -110,10 +110,7 @@ async function refusedPuts(options: Parameters<Client["kv"]["put"]>[2] = {}) {
   /** Waits until that many attempts have come back and begun their pause. */
   const refused = (count: number) =>
     expect
-      .poll(
-        () => pauses.mock.calls.filter(([ms]) => ms! <= 2 * limits.retryWaitMs).length,
-        PATIENCE,
-      )
+      .poll(() => pauses.mock.calls.filter(([ms]) => ms! <= 2 * limits.retryWaitMs).length)
       .toBe(count);
   await refused(MANY);
   clock.advance(limits.retryWaitMs);
@@ -126,7 +123,6 @@ async function refusedPuts(options: Parameters<Client["kv"]["put"]>[2] = {}) {
 }
 
 const MANY = 8 * limits.retriesAtOnceMax;
-const PATIENCE = { timeout: 20_000 };
 
 test("without a leader few of many calls are repeated, and all once one is answered", async () => {
   const { member, outcomes } = await refusedPuts();
@@ -139,7 +135,7 @@ test("an answer to a new call lets the waiting ones go on", async () => {
   const { member, client } = await refusedPuts();
   member.refusal = { code: status.NOT_FOUND, details: "etcdserver: requested lease not found" };
   await expect(client.kv.put("k", "v")).rejects.toThrow("not found");
-  await expect.poll(() => member.puts, PATIENCE).toBe(2 * MANY + 1);
+  await expect.poll(() => member.puts).toBe(2 * MANY + 1);
 });
 
 test("a learner's refusal does not", async () => {

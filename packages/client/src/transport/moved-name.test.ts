@@ -45,7 +45,7 @@ test.for(["at once", "after a time without an address"])(
       address = undefined;
       answer = put();
       const hasFailed = () => lookup.mock.settledResults.some(({ type }) => type === "rejected");
-      await expect.poll(hasFailed, { timeout: 10_000 }).toBe(true);
+      await expect.poll(hasFailed).toBe(true);
     }
     await serverAt(first.endpoint, 2);
     await serverAt(`127.0.0.2:${port}`, 3);

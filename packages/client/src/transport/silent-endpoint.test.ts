@@ -223,7 +223,7 @@ test.each([0, 1])("a login goes to further endpoints, and takes the answer of %i
   closers.push(() => client.close());
   const login = client.authenticate();
   const areAsked = () => members.every(({ answers }) => answers.length > 0);
-  await expect.poll(areAsked, { timeout: 20_000 }).toBe(true);
+  await expect.poll(areAsked).toBe(true);
   members[at]!.answers[0]!();
   await login;
 });
@@ -294,4 +294,4 @@ test("a lock is taken and given back although a read and a revocation get no ans
   closers.push(() => client.close(), ...servers.map(({ stop }) => stop));
   await (await client.lock("l")).unlock();
   expect(asked.revokes).toBe(2);
-}, 30_000);
+});

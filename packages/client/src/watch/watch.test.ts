@@ -169,7 +169,7 @@ test("a reader who leaves large values unread is taken off the stream, too", asy
     }
   });
   client(endpoint).watch("k");
-  await expect.poll(() => isTakenOff, { timeout: 10_000 }).toBe(true);
+  await expect.poll(() => isTakenOff).toBe(true);
 });
 
 /** Until what the server has sent has arrived: many rounds of the event loop. */

@@ -25,7 +25,7 @@ function ctl(words: readonly string[], options: RunOptions = {}): Promise<Ran> {
 /** Resolves when so many stand in the queue. */
 async function queued(name: string, count: number): Promise<void> {
   const read = async () => (await client.kv.get(`${name}/`, { prefix: true })).count;
-  await expect.poll(read, { timeout: 20_000 }).toBe(count);
+  await expect.poll(read).toBe(count);
 }
 
 /** A command under way. */
@@ -40,7 +40,7 @@ class Running {
 
   /** Resolves when this is what it has printed. */
   async printed(text: string): Promise<void> {
-    await expect.poll(() => this.#stdout.bytes().toString(), { timeout: 20_000 }).toBe(text);
+    await expect.poll(() => this.#stdout.bytes().toString()).toBe(text);
   }
 
   interrupt(): Promise<Ran> {

@@ -42,7 +42,7 @@ test.each(["reads", "leaves"])("portions are short until a slow client %s", asyn
   expect(busy.sendBuffer.isShort).toBe(false);
   if (end === "leaves") slow.client.close();
   else slow.client.send(windowUpdate(0, 17 * MIB), windowUpdate(1, 17 * MIB));
-  await vi.waitFor(() => expect(seen()).toEqual(before), 20_000);
+  await vi.waitFor(() => expect(seen()).toEqual(before));
 });
 
 test("replies in pieces take room from their start, once, and until their end", async () => {

@@ -67,7 +67,7 @@ describe.skipIf(missing !== undefined)("the files that this release of RocksDB w
     expect(new Set(ofNone.map(extname))).toEqual(new Set([".blob"]));
   });
 
-  test("are doubted with any byte changed, or cut anywhere", { timeout: 60_000 }, async () => {
+  test("are doubted with any byte changed, or cut anywhere", async () => {
     const check = new FileCheck("zstd");
     for (const path of await filesOf("zstd", 30)) {
       const whole = fs.readFileSync(path);

@@ -6,7 +6,7 @@ import { afterEach, beforeEach, type MockInstance, vi } from "vitest";
 export const isLinux = process.platform === "linux";
 if (!isLinux) console.log("skipped: the pace of RocksDB's files: it is kept only on Linux");
 
-export const PATIENCE = { timeout: 20_000, interval: 10 };
+export const PATIENCE = { interval: 10 };
 
 /** The names of the files in `directory` that the process has open, removed ones too. */
 export function openFilesIn(directory: string): string[] {

@@ -44,7 +44,7 @@ test("a backlog of large entries reaches the engine in commits of the usual size
     const entry = { type: EntryType.Normal, term: 1, data };
     loop.push(Array.from({ length: 6 }, (_, i) => ({ ...entry, index: first + i })));
   }
-  await vi.waitUntil(() => loop.appliedIndex === 18, { timeout: 10_000 });
+  await vi.waitUntil(() => loop.appliedIndex === 18);
   await buffered.close();
   expect(Math.max(...commits)).toBeLessThanOrEqual(4);
   expect(commits.reduce((sum, ops) => sum + ops)).toBe(18);

@@ -16,7 +16,7 @@ const isExt4 = process.platform === "linux" && files.statfsSync(tmpdir()).type =
 if (!isExt4) console.log("skipped: the space of leftovers: the temporary directory is not on ext4");
 
 const { bytesMin } = LEFTOVER_PINS;
-const PATIENCE = { timeout: 20_000, interval: 5 };
+const PATIENCE = { interval: 5 };
 const lmdb = await loadEngine("lmdb");
 
 let dataDir: string;

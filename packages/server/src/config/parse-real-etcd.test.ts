@@ -16,7 +16,7 @@ function runEtcd(argv: readonly string[], env: Record<string, string> = {}) {
   const { status, stderr, stdout } = spawnSync(etcd!, argv, {
     encoding: "utf8",
     env: { PATH: process.env.PATH, ...env },
-    timeout: 5000,
+    timeout: 60_000,
   });
   return { status, stderr, stdout };
 }

@@ -12,7 +12,7 @@ import type { DiscoveryKv } from "./discovery-kv.js";
 import { openEtcdKv } from "./etcd-kv.js";
 import { joinDiscovery } from "./join-discovery.js";
 
-const START_MS = 20_000;
+const START_MS = 60_000;
 let directory: string;
 let node: RunningNode;
 

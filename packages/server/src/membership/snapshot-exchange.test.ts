@@ -152,7 +152,7 @@ test("a db file that was received survives a power loss", async () => {
 test("a large db file is sent while it is made, and takes no space on the leader's disk", async () => {
   const { exchange, sent, fs } = await leader({ mebibytes: 20 });
   exchange.send(snapshotTo(3n));
-  await expect.poll(() => sent.length, { timeout: 20_000 }).toBe(1);
+  await expect.poll(() => sent.length).toBe(1);
   const { chunks, totalBytes } = sent[0]!.content;
   let bytes = 0;
   for await (const chunk of chunks) {

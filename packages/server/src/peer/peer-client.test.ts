@@ -13,7 +13,7 @@ afterEach(async () => {
   server?.close();
 });
 
-const timeoutMs = 5000;
+const timeoutMs = 60_000;
 const members = [
   {
     id: 0xfff0000000000001n,

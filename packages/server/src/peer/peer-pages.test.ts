@@ -268,7 +268,7 @@ describe("other pages", () => {
     expect(caller.cancelled).toBe(false);
     asked.destroy();
     await hungUp;
-    await expect.poll(() => caller.cancelled, { timeout: 10_000 }).toBe(true);
+    await expect.poll(() => caller.cancelled).toBe(true);
   });
 
   it("hash the store", async () => {

@@ -18,10 +18,10 @@ test("a joining member, which refuses streams, counts as reachable until it is g
     transport.send([messageOf({ type: MessageType.Heartbeat, from: 1n, to: 2n, term: 3 })]);
     const losses = log.filter(({ message }) => message.startsWith("peer became inactive"));
     expect(losses.length).toBeGreaterThan(1);
-  }, 10_000);
+  });
   expect(transport.answersSinceMs(2n)).toBe(sinceMs);
   joining.listener.close();
-  await expect.poll(() => transport.answersSinceMs(2n), { timeout: 10_000 }).toBeUndefined();
+  await expect.poll(() => transport.answersSinceMs(2n)).toBeUndefined();
 });
 
 test("a proxy that answers for a member that is down does not make it reachable", async () => {
@@ -38,6 +38,6 @@ test("a proxy that answers for a member that is down does not make it reachable"
   });
   const { transport } = await cluster.start({ id: 1n });
   transport.addPeer(2n, [`http://127.0.0.1:${(proxy.address() as AddressInfo).port}`]);
-  await expect.poll(() => refusals, { timeout: 10_000 }).toBeGreaterThan(4);
+  await expect.poll(() => refusals).toBeGreaterThan(4);
   expect(transport.answersSinceMs(2n)).toBeUndefined();
 });

@@ -82,7 +82,7 @@ async function isWelcome(server: TlsConfig, dial: TlsConfig, resolver = NO_NAMES
   two.transport.addPeer(1n, [one.url]);
   const isUp = () => two.transport.connectedSinceMs(1n) !== undefined;
   const isRefused = () => one.tlsLog.length > 0;
-  await expect.poll(() => isUp() || isRefused(), { timeout: 5000 }).toBe(true);
+  await expect.poll(() => isUp() || isRefused()).toBe(true);
   return { isUp: isUp(), reason: one.tlsLog[0]?.fields?.error };
 }
 
@@ -91,7 +91,7 @@ describe("members with certificates", () => {
     const one = await start(1n, { server: MEMBER });
     const two = await start(2n, { server: MEMBER });
     cluster.introduce([one, two]);
-    await expect.poll(() => areConnected([one, two]), { timeout: 5000 }).toBe(true);
+    await expect.poll(() => areConnected([one, two])).toBe(true);
     one.transport.send([messageOf({ type: MessageType.Heartbeat, to: 2n, from: 1n, term: 1 })]);
     await expect.poll(() => two.host.stepped.length).toBe(1);
   });

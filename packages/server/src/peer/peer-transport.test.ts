@@ -36,7 +36,7 @@ async function startAll(count: number): Promise<TestMember[]> {
   const members: TestMember[] = [];
   for (let i = 1; i <= count; i++) members.push(await cluster.start({ id: BigInt(i) }));
   cluster.introduce(members);
-  await expect.poll(() => areConnected(members), { timeout: 5000 }).toBe(true);
+  await expect.poll(() => areConnected(members)).toBe(true);
   return members;
 }
 
@@ -159,7 +159,7 @@ describe("a lost stream", () => {
     const again = new PeerListener(testPort({ address: { host: "127.0.0.1", port } }));
     await again.listen();
     again.serve(one.transport.handle);
-    await expect.poll(() => areConnected([one, two]), { timeout: 5000 }).toBe(true);
+    await expect.poll(() => areConnected([one, two])).toBe(true);
     const next = appendOf({ to: 2n, from: 1n, term: 3, index: 15 }, { count: 2 });
     one.transport.send([next]);
     await expect.poll(() => two.host.stepped.length).toBe(2);
@@ -172,7 +172,7 @@ describe("a lost stream", () => {
     const two = await cluster.start({ id: 2n });
     two.transport.addPeer(1n, [one.url]);
     one.transport.addPeer(2n, ["http://127.0.0.1:1", "http://127.0.0.1:2", two.url]);
-    await expect.poll(() => areConnected([one, two]), { timeout: 5000 }).toBe(true);
+    await expect.poll(() => areConnected([one, two])).toBe(true);
   });
 
   it("gives way to a newer one of the same peer and kind", async () => {
@@ -195,8 +195,8 @@ describe("a lost stream", () => {
     const replaced = "closed TCP streaming connection with remote peer";
     await expect.poll(() => one.log.some(({ message }) => message === replaced)).toBe(true);
     // The member dials again at once, and takes the stream back.
-    await expect.poll(() => asked.destroyed, { timeout: 5000 }).toBe(true);
-    await expect.poll(() => areConnected([one, two]), { timeout: 5000 }).toBe(true);
+    await expect.poll(() => asked.destroyed).toBe(true);
+    await expect.poll(() => areConnected([one, two])).toBe(true);
     one.transport.send([beatTo(2n)]);
     await expect.poll(() => two.host.stepped.length).toBe(1);
   });
@@ -290,7 +290,7 @@ describe("without streams", () => {
     one.transport.send(promisesTo(2n, count));
     cluster.introduce([one, two]);
     await expect.poll(() => two.host.stepped.length).toBe(count);
-    await expect.poll(() => areConnected([one, two]), { timeout: 5000 }).toBe(true);
+    await expect.poll(() => areConnected([one, two])).toBe(true);
     expect(one.transport.stat().remotes).toEqual([]);
   });
 

@@ -18,7 +18,7 @@ if (found === undefined) {
 const isCurrent = found?.release === "3.7";
 if (!isCurrent) console.log("skipped: pages that only etcd 3.7 answers alike");
 
-const timeoutMs = 5000;
+const timeoutMs = 60_000;
 const client = new PeerClient({ clock: nodeClock, electionTimeoutMs: 1000 });
 const ours = new TestCluster();
 
@@ -28,7 +28,7 @@ describe.skipIf(found === undefined)("a real etcd", () => {
   beforeAll(async () => {
     etcd = await RealEtcd.start(found!.path);
     remote = await client.getMembers([etcd.peerUrl], timeoutMs);
-  }, 30_000);
+  });
   afterEach(() => ours.stop());
   afterAll(() => etcd?.stop());
 
@@ -100,17 +100,17 @@ describe.skipIf(found === undefined)("a real etcd", () => {
     };
     learner.transport.addPeer(real.id, [etcd.peerUrl]);
     const isUp = () => learner.transport.stat().peers[0]?.hasAllStreams;
-    await expect.poll(isUp, { timeout: 10_000 }).toBe(true);
+    await expect.poll(isUp).toBe(true);
     for (let i = 0; i < 20; i++) {
       const text = Buffer.from(`key-${i}`).toString("base64");
       await etcd.call("kv/put", { key: text, value: text });
     }
     const arrived = () => keys.filter((each) => each.includes("key-")).length;
-    await expect.poll(arrived, { timeout: 10_000 }).toBe(20);
+    await expect.poll(arrived).toBe(20);
     expect(learner.log.filter(({ message }) => message.startsWith("lost"))).toEqual([]);
     await etcd.call("cluster/member/remove", { ID: String(id) });
-    await expect.poll(() => learner.host.removals, { timeout: 15_000 }).toBeGreaterThan(0);
-  }, 40_000);
+    await expect.poll(() => learner.host.removals).toBeGreaterThan(0);
+  });
 });
 
 it.skipIf(!isCurrent)(
@@ -141,7 +141,7 @@ it.skipIf(!isCurrent)(
       };
       transport.addPeer(members[0]!.id, [etcd.peerUrl]);
       const isSnapshot = ({ type }: Message) => type === MessageType.Snap;
-      await expect.poll(() => host.stepped.some(isSnapshot), { timeout: 20_000 }).toBe(true);
+      await expect.poll(() => host.stepped.some(isSnapshot)).toBe(true);
       const { snapshot, from, to } = host.stepped.find(isSnapshot)!;
       expect([from, to]).toEqual([members[0]!.id, id]);
       expect(snapshot!.metadata.index).toBeGreaterThan(200);

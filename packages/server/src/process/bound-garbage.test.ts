@@ -1,21 +1,19 @@
 import { execFileSync } from "node:child_process";
 import { readFileSync } from "node:fs";
+import { setImmediate as nextTurn } from "node:timers/promises";
 import { SimulatedClock } from "@kvorum/base";
 import { expect, test } from "vitest";
 import { boundGarbage } from "./bound-garbage.js";
 
 test("garbage is collected when the process has most of a small memory", async () => {
   const clock = new SimulatedClock();
-  let isCollected = false;
-  const registry = new FinalizationRegistry(() => {
-    isCollected = true;
-  });
-  registry.register(Buffer.alloc(1_000_000), undefined);
+  const garbage = new WeakRef(Buffer.alloc(1_000_000));
+  // A WeakRef keeps its target until the end of the turn.
+  await nextTurn();
   // Less than any process of Node has.
   boundGarbage(clock, 1_000_000);
   clock.advance(1_000);
-  await new Promise((resolve) => setTimeout(resolve, 50));
-  expect(isCollected).toBe(true);
+  expect(garbage.deref()).toBeUndefined();
 });
 
 /** Prints the code that V8 keeps of a script, or whether it takes the one that it is given. */

@@ -41,11 +41,11 @@ test.each(["hashkv", "hash"])("%s ends when its caller leaves", async (method) =
   const views = makeScansEndless();
   const caller = new AbortController();
   const asked = ask(`maintenance/${method}`, {}, caller.signal);
-  await expect.poll(() => views.open, { timeout: 10_000 }).toBe(1);
+  await expect.poll(() => views.open).toBe(1);
   await ask("kv/put", { key: "YQ==" });
 
   caller.abort();
   await expect(asked).rejects.toThrow("aborted");
-  await expect.poll(() => views.open, { timeout: 10_000 }).toBe(0);
+  await expect.poll(() => views.open).toBe(0);
   expect((await ask("kv/compaction", { revision: 3, physical: true })).status).toBe(200);
 });

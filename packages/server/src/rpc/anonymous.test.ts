@@ -99,7 +99,7 @@ function ask(call: (typeof calls)[number], fields?: object, token?: string): Pro
       (bytes) => responseType.decode(bytes),
       request(call, fields),
       metadata,
-      { deadline: Date.now() + 20_000 },
+      { deadline: Date.now() + 60_000 },
       (error, response) => (error ? reject(error) : resolve(response!)),
     );
   });

@@ -47,21 +47,17 @@ test.concurrent.each([
     etcdserverpb.RangeRequest.encode({ ...etcdserverpb.RangeRequest.create(), ...all }).finish(),
   ],
   ["/etcdserverpb.Maintenance/Snapshot", new Uint8Array(0)],
-])(
-  "a member stops while the client of %s does not read",
-  async (path, message) => {
-    const dataDir = join(directory, path.replaceAll("/", "-"));
-    const server = await startEmbedded({ dataDir, backend: "lmdb" });
-    await fill(server);
-    const call = ask(server, path, message);
-    // What the windows hold has come; the rest waits for a reader.
-    await new Promise((resolve) => call.stream.once("response", resolve));
-    await new Promise((resolve) => setTimeout(resolve, 200));
-    await expect(server.stop().then(() => "stopped")).resolves.toBe("stopped");
-    call.end();
-  },
-  30_000,
-);
+])("a member stops while the client of %s does not read", async (path, message) => {
+  const dataDir = join(directory, path.replaceAll("/", "-"));
+  const server = await startEmbedded({ dataDir, backend: "lmdb" });
+  await fill(server);
+  const call = ask(server, path, message);
+  // What the windows hold has come; the rest waits for a reader.
+  await new Promise((resolve) => call.stream.once("response", resolve));
+  await new Promise((resolve) => setTimeout(resolve, 200));
+  await expect(server.stop().then(() => "stopped")).resolves.toBe("stopped");
+  call.end();
+});
 
 test.each([
   ["v3lockpb.Lock/Unlock", "0"],

@@ -42,7 +42,7 @@ async function expire(paths: string[], { value = "x", flags = {} } = {}) {
   await put(INDEX, String(index));
   // A record that is no event makes the member load all the keys at once.
   await put(`${EVENTS}998`, "");
-  await expect.poll(() => records("/v2/nodes"), { timeout: 30_000 }).toEqual([]);
+  await expect.poll(() => records("/v2/nodes")).toEqual([]);
   expect(await records("/v2/keys")).toEqual([]);
 
   const stored = await records(EVENTS);

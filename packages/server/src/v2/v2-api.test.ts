@@ -73,7 +73,7 @@ describe("the v2 API", () => {
     const alarm = JSON.stringify({ action: "ACTIVATE", alarm: "NOSPACE", memberID: 1 });
     await fetch(`${base}/v3/maintenance/alarm`, { method: "POST", body: alarm });
     await expect
-      .poll(() => lines.filter((line) => line.includes("can't expire")), { timeout: 10_000 })
+      .poll(() => lines.filter((line) => line.includes("can't expire")))
       .toEqual([expect.stringContaining("database space exceeded")]);
   });
 

@@ -14,7 +14,7 @@ test("of large changes fewer lines are kept, the newest", async () => {
     state.stop();
   });
   state.start();
-  await expect.poll(() => state.isRunning.value, { timeout: 60_000 }).toBe(false);
+  await expect.poll(() => state.isRunning.value).toBe(false);
   clock.advance(1_000);
   expect(state.lines.value[0]).toMatchObject({ revision: 160 });
   expect(state.lines.value.length).toBeGreaterThan(100);

@@ -127,7 +127,7 @@ test("a store reads ahead once its records come from the disk", async () => {
       store.readAhead!([keyOf(1_000)]);
       return advise.mock.calls.length;
     };
-    await expect.poll(hintsGiven, { timeout: 20_000 }).toBeGreaterThan(0);
+    await expect.poll(hintsGiven).toBeGreaterThan(0);
   } finally {
     for (const spy of [...spies, advise]) spy.mockRestore();
     await store.close();

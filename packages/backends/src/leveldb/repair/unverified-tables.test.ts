@@ -75,9 +75,7 @@ test("a table that LevelDB has replaced is checked, and then its space comes bac
 test("a store finds its damage in the background and ends with it", async () => {
   await damaged(async (path) => {
     const store = await engine.open({ directory });
-    await expect
-      .poll(() => store.commit([]).then(() => undefined, String), { timeout: 20_000 })
-      .toContain(path);
+    await expect.poll(() => store.commit([]).then(() => undefined, String)).toContain(path);
     await store.close();
     expect(linksLeft()).toEqual([]);
   });

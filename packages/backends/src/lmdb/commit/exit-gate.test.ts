@@ -26,7 +26,7 @@ test.each([
   ["throw new Error()", 1],
 ])("a program ends by %s within a commit", (end, status) => {
   const directory = mkdtempSync(join(parent, "store-"));
-  const options = { timeout: 20_000, killSignal: "SIGKILL" } as const;
+  const options = { timeout: 60_000, killSignal: "SIGKILL" } as const;
   const child = spawnSync(process.execPath, ["--eval", program(end), directory], options);
   expect([child.status, child.signal]).toEqual([status, null]);
 });

@@ -21,7 +21,7 @@ test("a store at rest gives the space of its journal back", async () => {
   }
   await store.commit(ops);
   const journal = join(directory, "data.sqlite-wal");
-  await vi.waitFor(() => expect(statSync(journal).size).toBe(0), { timeout: 20_000 });
+  await vi.waitFor(() => expect(statSync(journal).size).toBe(0));
   await store.commit([{ bucket: "meta", key: Buffer.of(1), value: Buffer.of(2) }]);
   expect(noise(300, 1_999).equals(store.get("key", revisionKey(1_999, 0))!)).toBe(true);
   await store.close();

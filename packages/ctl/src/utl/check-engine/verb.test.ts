@@ -167,9 +167,9 @@ test.for(["SIGINT", "SIGTERM", "SIGHUP", "SIGKILL"] as const)(
     await once(child, "exit");
     const nothing = { isMounted: false, isAttached: false, isRunning: false, hasFiles: false };
     // Only after SIGKILL may the cleanup outlast the command.
-    if (signal === "SIGKILL") await expect.poll(remains, { timeout: 60_000 }).toEqual(nothing);
+    if (signal === "SIGKILL") await expect.poll(remains).toEqual(nothing);
     // Another mount namespace may hold the loop device for a while.
     expect({ ...remains(), isAttached: false }).toEqual(nothing);
-    await expect.poll(remains, { timeout: 60_000 }).toEqual(nothing);
+    await expect.poll(remains).toEqual(nothing);
   },
 );

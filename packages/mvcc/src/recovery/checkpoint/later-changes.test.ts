@@ -31,7 +31,7 @@ test.each(["put", "deleted"])(
       return fileOpen(path, mode);
     });
     first.store.put(putOf("a", "1", { lease: LEASE }));
-    await vi.waitUntil(() => String(log.mock.calls).includes("wrote a checkpoint"), 10_000);
+    await vi.waitUntil(() => String(log.mock.calls).includes("wrote a checkpoint"));
     await first.store.close();
     first.disk.crash();
     const { store, leases, close } = await openStore({

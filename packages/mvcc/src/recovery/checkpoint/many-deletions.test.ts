@@ -59,7 +59,7 @@ async function deleteAll(lookIntervalMs: number, beforeCompaction = () => {}) {
     });
   const first = await open(new MemoryDisk(), 1, 1);
   for (let i = 0; i < KEYS; i++) first.store.put(putOf(`k${i}`.padEnd(KEY_BYTES), ""));
-  await vi.waitUntil(() => count("wrote a checkpoint") === 1, 30_000);
+  await vi.waitUntil(() => count("wrote a checkpoint") === 1);
   await first.close();
   lines = [];
   opened = await open(first.disk, 1e9);
@@ -73,7 +73,7 @@ async function deleteAll(lookIntervalMs: number, beforeCompaction = () => {}) {
 
 test("long notes bring a new checkpoint", async () => {
   await deleteAll(1);
-  await vi.waitUntil(() => count("wrote a checkpoint") === 1, 10_000);
+  await vi.waitUntil(() => count("wrote a checkpoint") === 1);
   expect((await fs.stat("/checkpoint.index"))!.sizeBytes).toBeLessThan(KEY_BYTES);
 });
 
@@ -85,7 +85,7 @@ test("and so at an orderly stop", async () => {
 
 test("one that fails is not tried again for the same notes", async () => {
   await deleteAll(1, () => void vi.spyOn(fs, "rename").mockRejectedValue(new Error("disk")));
-  await vi.waitUntil(() => count("failed to write") > 0, 10_000);
+  await vi.waitUntil(() => count("failed to write") > 0);
   await new Promise((resolve) => setTimeout(resolve, 200));
   expect(count("failed to write")).toBe(1);
 });

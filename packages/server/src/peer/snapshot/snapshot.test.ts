@@ -73,7 +73,7 @@ describe("a snapshot", () => {
     };
     one.transport.sendSnapshot(message, db);
     expect(one.transport.stat().snapshotsSending).toBe(1);
-    await expect.poll(() => one.host.snapshots, { timeout: 20_000 }).toHaveLength(1);
+    await expect.poll(() => one.host.snapshots).toHaveLength(1);
     expect(one.host.snapshots).toEqual([{ id: 2n, arrived: true }]);
     expect(arrived).toBe(TOTAL_BYTES);
     expect(hash.digest("hex")).toBe(read.hash.digest("hex"));
@@ -82,7 +82,7 @@ describe("a snapshot", () => {
     expect(one.transport.stat().snapshotsSending).toBe(0);
     // What lies between reader and writer are the buffers of two sockets and the kernel's.
     expect(aheadMax).toBeLessThan(TOTAL_BYTES / 3);
-  }, 30_000);
+  });
 
   it("is read no further while the receiver is busy", async () => {
     const { db, read } = dbOf(TOTAL_BYTES);
@@ -103,13 +103,13 @@ describe("a snapshot", () => {
           before = read.bytes;
           return isStill;
         },
-        { interval: 300, timeout: 10_000 },
+        { interval: 300 },
       )
       .toBe(true);
     expect(read.bytes).toBeLessThan(TOTAL_BYTES / 2);
     goOn();
-    await expect.poll(() => two.host.dbBytes, { timeout: 20_000 }).toBe(TOTAL_BYTES);
-  }, 30_000);
+    await expect.poll(() => two.host.dbBytes).toBe(TOTAL_BYTES);
+  });
 
   it("lets the system look for a receiver's machine that has gone silent", async () => {
     const setKeepAlive = vi.spyOn(Socket.prototype, "setKeepAlive");

@@ -105,10 +105,10 @@ test("a post that comes after its repetition on a stream is dropped", async () =
   onTestFinished(() => cluster.stop());
   const [follower, leader] = [await cluster.start({ id: 1n }), await cluster.start({ id: 2n })];
   cluster.introduce([follower, leader]);
-  await expect.poll(() => areConnected([follower, leader]), { timeout: 5_000 }).toBe(true);
+  await expect.poll(() => areConnected([follower, leader])).toBe(true);
   follower.transport.send([{ ...proposalOf("a"), from: 1n, to: 2n }]);
   const { stepped } = leader.host;
-  await expect.poll(() => stepped.length, { timeout: 5_000 }).toBe(1);
+  await expect.poll(() => stepped.length).toBe(1);
   const { status } = await fetch(`${leader.url}/raft`, {
     method: "POST",
     headers: requestHeaders({

@@ -1,6 +1,7 @@
+import { subscribe, unsubscribe } from "node:diagnostics_channel";
 import { createServer, type Server, type Socket } from "node:net";
 import { SimulatedClock } from "@kvorum/base";
-import { afterEach, expect, it } from "vitest";
+import { afterEach, beforeEach, expect, it } from "vitest";
 import { peerLimits } from "../limits.js";
 import { TestCluster } from "../testing/test-cluster.js";
 import { defaultStreamTimeouts } from "./stream-timeouts.js";
@@ -10,7 +11,13 @@ let server: Server | undefined;
 const sockets: Socket[] = [];
 /** Those of them that asked for a stream, rather than probed. */
 const streams: Socket[] = [];
+/** The member's ends of them. */
+const dialed: Socket[] = [];
+const onDialed = (message: unknown) => void dialed.push((message as { socket: Socket }).socket);
+beforeEach(() => subscribe("net.client.socket", onDialed));
 afterEach(async () => {
+  unsubscribe("net.client.socket", onDialed);
+  dialed.length = 0;
   await cluster.stop();
   server?.close();
   for (const socket of sockets.splice(0)) socket.destroy();
@@ -34,6 +41,12 @@ async function listen(answer: string): Promise<string> {
   return `http://127.0.0.1:${typeof bound === "object" ? bound?.port : 0}`;
 }
 
+/** Resolves once the member has read all that was written to this stream. */
+async function untilRead(stream: Socket): Promise<void> {
+  const end = dialed.find(({ localPort }) => localPort === stream.remotePort)!;
+  await expect.poll(() => end.bytesRead).toBe(stream.bytesWritten);
+}
+
 it.each([
   ["by default", defaultStreamTimeouts],
   ["or later when told so", { readMs: 12_000, writeMs: 5_000 }],
@@ -52,15 +65,14 @@ it.each([
     const alive = streams[0]!;
     // Either a byte 0 of the append stream, or a part of a length: both are signs of life.
     alive.write("1\r\n\0\r\n");
-    await new Promise((resolve) => setTimeout(resolve, 50));
+    await untilRead(alive);
     clock.advance(1000);
     await expect.poll(() => count(lost)).toBe(1);
-    await new Promise((resolve) => setTimeout(resolve, 50));
-    expect(count(lost)).toBe(1);
     expect(streams).toHaveLength(2);
     // The lost one is dialed again.
     clock.advance(peerLimits.redialMs);
     await expect.poll(() => streams.length).toBe(3);
+    expect(count(lost)).toBe(1);
   },
 );
 
@@ -75,7 +87,7 @@ it("streams outlive a pause of this member: their signs of life wait in the sock
   clock.stall(35_000);
   for (const stream of streams) stream.write("1\r\n\0\r\n");
   clock.advance(0);
-  await new Promise((resolve) => setTimeout(resolve, 50));
+  for (const stream of streams) await untilRead(stream);
   clock.advance(peerLimits.streamCheckMs);
   expect(count(lost)).toBe(0);
   clock.advance(defaultStreamTimeouts.readMs);
@@ -92,13 +104,10 @@ it("a peer that refuses at once is dialed ten times a second", async () => {
   await expect.poll(() => streams.length).toBe(2);
   for (let round = 2; round <= 5; round++) {
     await expect
-      .poll(
-        () => {
-          clock.advance(10);
-          return streams.length;
-        },
-        { timeout: 5000 },
-      )
+      .poll(() => {
+        clock.advance(10);
+        return streams.length;
+      })
       .toBe(2 * round);
     expect(clock.nowMs()).toBeGreaterThanOrEqual(peerLimits.redialMs * (round - 1));
   }

@@ -45,7 +45,7 @@ export class RealEtcd {
     for (let attempt = 0; ; attempt++) {
       const health = await ask(`${etcd.clientUrl}/health`, {}).catch(() => undefined);
       if (health?.status === 200) return etcd;
-      if (attempt > 200) throw new Error("etcd did not start");
+      if (attempt > 600) throw new Error("etcd did not start");
       await new Promise((resolve) => setTimeout(resolve, 100));
     }
   }

@@ -28,7 +28,7 @@ test("the cache that answered the last read is given back", async () => {
   await vi.waitFor(() => {
     runInNewContext("gc")();
     expect(memory!.deref() === undefined).toBe(true);
-  }, 5_000);
+  });
 });
 
 test("reads of a large value take turns, share its bytes, and count once", async () => {

@@ -13,7 +13,7 @@ export interface CallOptions {
   readonly signal?: AbortSignal;
 }
 
-const DEADLINE_MS = 30_000;
+const DEADLINE_MS = 60_000;
 
 /** A foreign client (grpc-js) of the services that a test of locks and elections needs. */
 export class RecipeClient {

@@ -196,7 +196,7 @@ test("a compaction waits for the response, and not once the client has gone", as
   expect([areAllDeleted(reading.responses()), isDone]).toEqual([true, false]);
   const lastPiece = vi.spyOn(leaving.call, "writePieces");
   leaving.call.onCancel!();
-  await expect.poll(() => isDone, { timeout: 3_000 }).toBe(true);
+  await expect.poll(() => isDone).toBe(true);
   await leaving.drain();
   expect(lastPiece).not.toHaveBeenCalled();
 });
