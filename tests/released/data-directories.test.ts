@@ -17,6 +17,9 @@ test.each([
   ["c4b1d20", "lmdb", 3],
   ["c4b1d20", "leveldb", 3],
   ["c4b1d20", "sqlite", 3],
+  ["d7d3420", "lmdb", 1],
+  ["d7d3420", "leveldb", 1],
+  ["d7d3420", "sqlite", 2],
 ])("a directory of %s opens whole with %s, at version %i", async (commit, backend, version) => {
   const [engine] = backend.split("?");
   const name = fileURLToPath(new URL(`${commit}-${engine}`, import.meta.url));

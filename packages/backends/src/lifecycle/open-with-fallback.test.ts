@@ -51,7 +51,9 @@ test.each([
 
   isOtherForm = true;
   store = await open();
-  expect(warnings).toEqual([expect.stringMatching(`${directory} is not in .* so ${library} does`)]);
+  expect(warnings).toEqual([
+    expect.stringMatching(`${directory} has a file format .* use ${library} `),
+  ]);
   expect(store.get("key", key)).toEqual(value);
   await store.close();
 });

@@ -45,8 +45,8 @@ export async function openWithFallback(
     const store = await (await loadFallback()).open(options).catch(() => undefined);
     if (store === undefined) throw error;
     warn?.(
-      `${directory} is not in the form that Kvorum reads by itself, so ${format.library} does it, ` +
-        "which takes longer; a member that takes its place, in a new directory, may have that form",
+      `${directory} has a file format that Kvorum's own reader does not know, so scans use ` +
+        `${format.library} and are slower. Replacing the member may give it the usual format`,
     );
     return store;
   }
