@@ -10,7 +10,8 @@ import { recordingLogger } from "../observe/testing/recording-logger.js";
 import { writePosition } from "../storage/position.js";
 import { receivedName } from "../storage/received-marks.js";
 import { segmentName } from "../storage/wal/segment-name.js";
-import { closeDisk, openDisk } from "./open-disk.js";
+import { makeEntries } from "../storage/wal/test-support.js";
+import { closeDisk, openDisk, reopenDisk } from "./open-disk.js";
 import { bootOptions } from "./testing/boot-options.js";
 
 const OTHER = "db-00000000000000c80";
@@ -184,6 +185,31 @@ describe("a store that engine.json does not name", () => {
       path === at(OTHER) ? Promise.reject(new Error("EBUSY")) : nodeFileSystem.remove(path, how);
     expect(await start({ fs: { ...nodeFileSystem, remove } })).toBe(POSITION.index);
     expect(log).toContain("EBUSY");
+  });
+});
+
+describe("a leader's snapshot whose store is gone", () => {
+  /** The log has entries of term 2 beyond that snapshot's index. */
+  async function receiveAndLose(term: number): Promise<void> {
+    const disk = await openDisk(options());
+    const { wal, memberId } = disk.log;
+    await wal.append(undefined, makeEntries(201, 50, { term: 2 }), { sync: true });
+    await wal.saveSnapshot({ index: 220, term, confState: { ...NOBODY, voters: [memberId] } });
+    await wal.append({ term: 3, vote: 0n, commit: 220 }, [], { sync: true });
+    await disk.backend.close();
+    await closeDisk(disk);
+  }
+
+  test("is not needed if the log has its entries", async () => {
+    await receiveAndLose(2);
+    expect(await start()).toBe(POSITION.index);
+  });
+
+  test("is needed by a start and a conversion if it has replaced them", async () => {
+    await receiveAndLose(3);
+    const refusal = "is at index 200, but the WAL needs the store of index 220";
+    await expect(start()).rejects.toThrow(refusal);
+    await expect(reopenDisk(options())).rejects.toThrow(refusal);
   });
 });
 
