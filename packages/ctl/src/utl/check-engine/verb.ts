@@ -17,9 +17,9 @@ export const checkEngine = utlVerb({
   summary: "Checks that a storage engine keeps a member's data safe",
   description:
     "Checks a storage engine with the conformance kit, and then under a real member.\n" +
-    "<engine> is what --backend takes. Power cuts and a full disk need Linux and root; they use\n" +
-    "temporary file systems in the scratch directory. The exit code is 1 if a rule\n" +
-    "fails. A rule that could not be checked does not fail, but the verdict says so.",
+    "<engine> is what --backend takes. Checks of syncs need Linux and strace. Power cuts and a\n" +
+    "full disk need root; they use temporary file systems in the scratch directory. The exit code\n" +
+    "is 1 if a rule fails. A rule that could not be checked does not fail, but the verdict says so.",
   flags: {
     only: flag.strings("Check only these rules, by their names in the verdict (default: all)", []),
     strict: flag.bool("Exit with 1 also if a rule that applies could not be checked"),
