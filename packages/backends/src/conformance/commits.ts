@@ -3,7 +3,8 @@ import { bytesToLatin1, latin1ToBytes } from "@kvorum/base";
 import { BUCKETS, type Op } from "../port.js";
 import { yieldToEvents } from "../scan/scan-batch.js";
 import { assertBytes, assertHolds, assertKeys, assertRecords } from "./assertions.js";
-import { type ConformanceContext, collectNow } from "./context.js";
+import { type ConformanceContext, collectNow, Violation } from "./context.js";
+import { staleCauseOf } from "./first-use.js";
 import { generation, Model, mixedOps, noise, revisionKey } from "./model.js";
 
 const A = Buffer.from("a");
@@ -35,7 +36,16 @@ export function testReads(context: ConformanceContext): void {
   context.testStore("a commit that settled is seen by get at once", async (store) => {
     for (let i = 0; i < 50; i++) {
       await store.commit([{ bucket: "meta", key: A, value: Buffer.of(i) }]);
-      assertBytes(store.get("meta", A), Buffer.of(i));
+      const found = store.get("meta", A);
+      if (found?.length === 1 && found[0]! < i) {
+        throw new Violation(
+          `after commit ${i} has settled, get returns the value of commit ${found[0]}`,
+          {
+            likelyCause: staleCauseOf(await context.engine()),
+          },
+        );
+      }
+      assertBytes(found, Buffer.of(i));
     }
   });
 

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import type { DefinedEngine } from "../define/define-engine.js";
-import { BUCKETS, type Op } from "../port.js";
+import { BUCKETS, type Engine, type Op } from "../port.js";
 import { assertBytes, assertRecords, textRecord } from "./assertions.js";
 import { type ConformanceContext, collectNow, Violation } from "./context.js";
 
@@ -42,13 +42,20 @@ export function testFirstCommit(context: ConformanceContext): void {
       const seen =
         "a commit is invisible to reads. The engine sets `module`, so its store is opened twice, " +
         "and a worker thread writes";
-      throw new Violation(seen, {
-        likelyCause:
-          "this thread reads from an old read transaction, cache or index, which `afterWrite` " +
-          "must renew. If it can't, remove `module` and make `write` asynchronous",
-      });
+      throw new Violation(seen, { likelyCause: staleCauseOf(engine) });
     }
     assertBytes(value, RECORD.value);
     assertRecords(records, [textRecord(RECORD)]);
   });
+}
+
+/** Why a read may miss a commit that has settled. */
+export function staleCauseOf(engine: Engine): string {
+  if ((engine as Partial<DefinedEngine>).definition?.module === undefined) {
+    return "the write resolves too early, or get reads from an old read transaction or cache";
+  }
+  return (
+    "this thread reads from an old read transaction, cache or index, which `afterWrite` must " +
+    "renew. If it can't, remove `module` and make `write` asynchronous"
+  );
 }
