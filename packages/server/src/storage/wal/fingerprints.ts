@@ -7,7 +7,7 @@ import type { FileSystem, LogIndex, Term } from "@kvorum/base";
 import { type Entry, EntryType } from "@kvorum/raft";
 import { decodeEntry } from "../decode-entry.js";
 import { listSegments } from "./read-wal.js";
-import { RecordType } from "./records.js";
+import { decodeHardState, RecordType } from "./records.js";
 import { scanSegments } from "./scan.js";
 
 export interface Fingerprint {
@@ -43,7 +43,8 @@ export function sampleFingerprints(entries: readonly Entry[], commit: LogIndex):
 
 /**
  * Compares another member's fingerprints with this WAL, which may be in use. The newest entry that
- * both have in the same term decides. One of another term says nothing, as it may have been replaced.
+ * both have in the same term decides. One of another term counts only once this WAL has committed
+ * it, as it may be replaced until then.
  * @throws StorageError "CORRUPT" | "IO"
  */
 export async function compareFingerprints(
@@ -55,15 +56,24 @@ export async function compareFingerprints(
   let newest: { readonly index: LogIndex; readonly isEqual: boolean } | undefined;
   for (const segment of (await listSegments(fs, directory)).toReversed()) {
     if (indexes.every((index) => index < segment.index)) continue;
+    /** The first entry of another term that is neither committed nor replaced so far. */
+    let disputed: LogIndex | undefined;
+    let hasDiverged = false;
     await scanSegments({
       fs,
       directory,
       segments: [segment],
       reusesMemory: true,
       onRecord(record) {
+        if (record.type === RecordType.Snapshot) disputed = undefined;
+        if (record.type === RecordType.State && disputed !== undefined) {
+          hasDiverged ||= decodeHardState(record.data).commit >= disputed;
+        }
         if (record.type !== RecordType.Entry) return;
         const { index, term, type, data } = decodeEntry(new WireReader(record.data));
         const theirs = byIndex.get(index);
+        if (index <= (disputed ?? 0)) disputed = undefined;
+        if (theirs !== undefined && theirs.term !== term) disputed ??= index;
         if (theirs?.term !== term || index < (newest?.index ?? 0)) return;
         newest = {
           index,
@@ -71,6 +81,7 @@ export async function compareFingerprints(
         };
       },
     });
+    if (hasDiverged) return "other";
     if (newest !== undefined) return newest.isEqual ? "same" : "other";
     if (indexes.every((index) => index >= segment.index)) break;
   }
