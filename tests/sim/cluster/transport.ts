@@ -56,6 +56,9 @@ export class SimulatedTransport implements MemberTransport {
   readonly #remotes = new Map<MemberId, Remote>();
   readonly #snapshots = new Set<Promise<void>>();
   readonly #stopping = new AbortController();
+  readonly #stopped = new Promise<false>((resolve) =>
+    this.#stopping.signal.addEventListener("abort", () => resolve(false)),
+  );
   readonly #timer: Timer;
   readonly #form: SnapshotForm;
 
@@ -289,9 +292,6 @@ export class SimulatedTransport implements MemberTransport {
 
   /** The store is small, so all of it fits into the sockets' buffers before the other end reads. */
   async #sendSnapshot(remote: Remote, message: Message, content: SnapshotContent): Promise<void> {
-    const stopped = new Promise<false>((resolve) =>
-      this.#stopping.signal.addEventListener("abort", () => resolve(false)),
-    );
     const upload = async () => {
       const chunks: Buffer[] = [];
       for await (const chunk of content.chunks) {
@@ -302,7 +302,7 @@ export class SimulatedTransport implements MemberTransport {
       const serve = (other: SimulatedTransport) =>
         other.#receiveSnapshot(this, head, content.form, Buffer.concat(chunks));
       const answer = this.#network.call(this, remote.url, serve, peerLimits.snapshotStallMs / 3);
-      return Promise.race([answer, stopped]);
+      return Promise.race([answer, this.#stopped]);
     };
     const arrived = await upload().catch((error: unknown) => this.#snapshotFailed(error));
     content.close();
