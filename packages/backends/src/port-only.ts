@@ -27,7 +27,7 @@ export function portOnly(engine: Engine<DeclaredCapabilities>): Engine {
     capabilities,
     ...(formatVersion !== undefined && { formatVersion }),
     ...(hasSettings && { configure: (settings) => portOnly(configure.call(engine, settings)) }),
-    open: async (options) => plainBackend(await engine.open(options)),
+    open: async (options) => plainBackend(await engine.open(options), capabilities),
   };
 }
 
@@ -42,9 +42,10 @@ function isOwn(method: object): boolean {
   return Reflect.get(method, OWN) === method;
 }
 
-function plainBackend(backend: Backend<DeclaredCapabilities>): Backend {
+function plainBackend(backend: Backend<DeclaredCapabilities>, ofEngine: Capabilities): Backend {
   return {
-    capabilities: withDefaults(backend.capabilities),
+    // A module in JavaScript may declare them only once.
+    capabilities: withDefaults(backend.capabilities ?? ofEngine),
     get: (bucket, key) => backend.get(bucket, key),
     commit: (ops) => backend.commit(ops),
     view: async () => plainView(await backend.view()),

@@ -2,6 +2,7 @@ import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterAll, expect, test, vi } from "vitest";
+import { DefinedBackend } from "../define/backend.js";
 import { otherFormat } from "../errors/other-format.js";
 import { loadEngine } from "../load-engine.js";
 
@@ -64,8 +65,7 @@ test.each(["lmdb", "leveldb", "sqlite"])("%s?reader=library opens the same store
   isOtherForm = false;
   for (const [i, reader] of ["library", "direct", "library"].entries()) {
     const store = await (await loadEngine(`${name}?reader=${reader}`)).open({ directory, warn });
-    // Only the direct readers can say where a record lies.
-    expect("readAhead" in store).toBe(reader === "direct");
+    expect(store instanceof DefinedBackend).toBe(reader === "library");
     for (let n = 0; n < i; n++) expect(store.get("key", Buffer.of(n))).toHaveLength(5_000);
     await store.commit([{ bucket: "key", key: Buffer.of(i), value: Buffer.alloc(5_000, i) }]);
     await store.close();
