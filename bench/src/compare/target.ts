@@ -59,7 +59,12 @@ export async function kvorumTarget(engine: string): Promise<Target> {
     // Node on PATH.
     command: "/bin/sh",
     args: [KVORUM, "--backend", engine],
-    env: { ...process.env, PATH: [dirname(process.execPath), process.env.PATH].join(delimiter) },
+    env: {
+      ...process.env,
+      PATH: [dirname(process.execPath), process.env.PATH].join(delimiter),
+      // A repair at a restart would hide that the engine has lost data.
+      KVORUM_AUTO_REPAIR: "false",
+    },
     versionArgs: [KVORUM, "--version"],
     isReference: false,
     isPersistent: capabilities.persistent,

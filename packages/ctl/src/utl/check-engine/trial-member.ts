@@ -31,8 +31,9 @@ export class TrialMember {
       `--listen-client-urls=${LOOPBACK}`,
       `--advertise-client-urls=${LOOPBACK}`,
       `--listen-peer-urls=${LOOPBACK}`,
-      // The WAL is released early, so that a replay can't cover for what the engine has lost.
+      // Neither a replay of the WAL nor a repair may cover for what the engine has lost.
       "--snapshot-count=20",
+      "--auto-repair=false",
       "--log-level=error",
     ]);
     let member: TrialMember | undefined;
