@@ -24,7 +24,7 @@ export interface CrashPoint {
 }
 
 /** With fewer bytes than this, a step's writes are not this process's, and time is the only scale. */
-const MEASURABLE_BYTES = 16 << 10;
+export const MEASURABLE_BYTES = 16 << 10;
 
 /**
  * A store that a series of child processes write to. Each one first checks what the crash of the

@@ -1,6 +1,6 @@
 import { createPrng } from "@kvorum/base";
 import type { ConformanceContext } from "../context.js";
-import { CrashingStore } from "./crashing-store.js";
+import { CrashingStore, MEASURABLE_BYTES } from "./crashing-store.js";
 import type { Commits, Step } from "./round.js";
 
 /** What a member commits under a light load. */
@@ -110,7 +110,12 @@ async function killDuring(context: ConformanceContext, directory: string, plan: 
   // A step that runs to its end once more must not pick up what the killed ones have left.
   if (hits > 0) await store.crash(`kills during ${what}, and a complete one`, steps);
   await store.verify();
-  if (kills > 0 && hits === 0) context.cannotCheck(`${what} always ended before the kill`);
+  if (kills === 0 || hits > 0) return;
+  // LMDB, for one, reuses free pages, so a wrapper of it may leave out `compact`.
+  if (steps.at(-1) === "defragment" && cost.writtenBytes < MEASURABLE_BYTES) {
+    context.skip("a defragmentation writes nothing");
+  }
+  context.cannotCheck(`${what} always ended before the kill`);
 }
 
 /**
