@@ -31,7 +31,7 @@ test.each(sampleOf(["lmdb", "sqlite"]))(
     const cluster = await TestCluster.start({
       programs: Array(3).fill(kvorumOn(engine)),
       // With repairs, the leader would soon exit.
-      args: ["--snapshot-count=20", "--snapshot-catchup-entries=1", "--auto-repair=false"],
+      args: ["--snapshot-count=20", "--snapshot-catchup-entries=1"],
     });
     try {
       const follower = await cluster.follower();
@@ -62,7 +62,10 @@ test.each(sampleOf(["lmdb", "sqlite"]))(
 
 test("a leader whose scrub finds corruption hands over, exits, and is repaired", async () => {
   const programs = Array(3).fill(kvorumOn("lmdb"));
-  const cluster = await TestCluster.start({ programs, args: ["--scrub-interval=2s"] });
+  const cluster = await TestCluster.start({
+    programs,
+    args: ["--scrub-interval=2s", "--auto-repair"],
+  });
   try {
     const leader = await cluster.leader();
     const page = async (path: string) => (await fetch(leader.clientUrl + path)).text();

@@ -54,7 +54,7 @@ async function withCluster(
 ): Promise<void> {
   const cluster = await TestCluster.start({
     ...options,
-    args: [...SNAPSHOTS, ...(options.args ?? [])],
+    args: [...SNAPSHOTS, "--auto-repair", ...(options.args ?? [])],
   });
   try {
     await settled(() =>

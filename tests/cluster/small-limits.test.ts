@@ -8,6 +8,7 @@ import { CheckedWatches } from "../support/checked-watches.js";
 import { eventually, idOf, kvorumOn, TestCluster } from "../support/cluster.js";
 import type { ClusterMember, Program } from "../support/cluster-member.js";
 import { hex, plain } from "../support/compare-responses.js";
+import { NO_REPAIR } from "../support/no-repair.js";
 import { kv, lease, maintenance, range } from "../support/rpc.js";
 import { sampleOf, sampleSize } from "../support/sample.js";
 
@@ -90,7 +91,7 @@ test(
   async () => {
     const prng = createPrng(seed);
     const programs = [kvorumOn("lmdb"), ...engines.map((engine) => withSmallLimits(engine, prng))];
-    const cluster = await TestCluster.start({ programs, args: ARGS });
+    const cluster = await TestCluster.start({ programs, args: [...ARGS, NO_REPAIR] });
     const [reference, ...small] = cluster.members as [ClusterMember, ...ClusterMember[]];
     const load = new CheckedLoad(small, reference, prng);
     const watches = new CheckedWatches(reference, prng);

@@ -196,8 +196,7 @@ describe.each(sampleOf(["lmdb", "sqlite"]))("in %s, which checks no keys,", (eng
       const text = readFileSync(join(directory, name), "latin1");
       writeFileSync(join(directory, name), text.replaceAll(key, `${key.slice(0, -1)}~`), "latin1");
     }
-    const args = ["--auto-repair=false"];
-    const refused = await launchKvorum(engine, { dataDir: node.dataDir, args });
+    const refused = await launchKvorum(engine, { dataDir: node.dataDir });
     onTestFinished(() => refused.stop("SIGKILL"));
     await expect(refused.serving()).rejects.toThrow(`of bucket \\"${bucket}\\" is corrupt`);
   });

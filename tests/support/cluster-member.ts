@@ -3,6 +3,7 @@ import { rmSync } from "node:fs";
 import { fileURLToPath } from "node:url";
 import { type ChannelCredentials, credentials } from "@grpc/grpc-js";
 import { owned } from "./children.js";
+import { NO_REPAIR } from "./no-repair.js";
 import { Rpc } from "./rpc.js";
 
 const KVORUM = fileURLToPath(new URL("../../packages/server/bin/kvorum.js", import.meta.url));
@@ -152,6 +153,8 @@ export class ClusterMember {
     const bootstrap = this.#bootstrap;
     return [
       ...(spec.program.kind === "kvorum" ? ["--backend", spec.program.engine] : []),
+      // Another command may be an earlier release, which lacks the flag.
+      ...(spec.program.kind === "kvorum" && !spec.program.command ? [NO_REPAIR] : []),
       ...["--name", spec.name, "--data-dir", spec.dataDir, "--log-level", "info"],
       ...["--listen-client-urls", this.clientUrl, "--advertise-client-urls", this.clientUrl],
       ...["--listen-peer-urls", listenPeer, "--initial-advertise-peer-urls", this.peerUrl],

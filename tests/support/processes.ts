@@ -5,6 +5,7 @@ import { fileURLToPath } from "node:url";
 import { credentials } from "@grpc/grpc-js";
 import { owned } from "./children.js";
 import { lastingPort } from "./cluster-ports.js";
+import { NO_REPAIR } from "./no-repair.js";
 import { Rpc } from "./rpc.js";
 import { scratchDirectory } from "./scratch.js";
 
@@ -54,7 +55,7 @@ export async function launchKvorum(
   engine: string,
   options: StartOptions = {},
 ): Promise<LaunchedServer> {
-  const args = ["--backend", engine, "--log-level", "warn"];
+  const args = ["--backend", engine, "--log-level", "warn", NO_REPAIR];
   return launchServer(KVORUM, { ...options, args: [...args, ...(options.args ?? [])] });
 }
 
