@@ -12,7 +12,10 @@ const inRoot = (path: string) => fileURLToPath(new URL(`../../../../${path}`, im
 const sqlite = inRoot("examples/sqlite-engine.mjs");
 
 describe.each(["bitcask", "sqlite"])("the %s example", (name) => {
-  testKit(inRoot(`examples/${name}-engine.mjs`));
+  // SQLite's queries skip the records of some corrupt pages, which only the built-in engine checks.
+  const knownNote =
+    name === "sqlite" ? /corrupt at byte \d+, records are silently lost/ : undefined;
+  testKit(inRoot(`examples/${name}-engine.mjs`), knownNote);
 });
 
 test("the guide shows the SQLite example as it is tested", () => {

@@ -30,7 +30,7 @@ test("a store in another form is read by SQLite itself, and the log says so", as
   connection.close();
 
   store = await open();
-  expect(warnings).toEqual([expect.stringContaining(`${directory} is not in the form`)]);
+  expect(warnings).toEqual([expect.stringContaining(`${directory} has a file format`)]);
   await store.commit([{ bucket: "lease", key: second, value: first }]);
   const view = await store.view();
   for await (const { keys } of view.scan("lease")) expect(keys).toEqual([first, second]);

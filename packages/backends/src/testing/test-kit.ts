@@ -7,8 +7,9 @@ export const COSTLY = /^a (kill|power cut|trace|store that lacks) |^100 MB|leaks
 /**
  * The conformance kit with one series of kills, which is quick enough for each change. A built-in
  * engine must also earn no note.
+ * @param knownNote matches the only note that this engine may earn
  */
-export function testKit(engine: string): void {
+export function testKit(engine: string, knownNote?: RegExp): void {
   testEngine({
     engine,
     test: (name, run) =>
@@ -17,7 +18,8 @@ export function testKit(engine: string): void {
         const log = vi.spyOn(console, "log");
         onTestFinished(() => log.mockRestore());
         await Reflect.apply(run, undefined, [context]);
-        expect(log).not.toHaveBeenCalledWith(expect.stringContaining("conformance: note:"));
+        const notes = log.mock.calls.map(String).filter((line) => line.includes(": note:"));
+        expect(notes.filter((note) => !knownNote?.test(note))).toEqual([]);
       }),
   });
 }

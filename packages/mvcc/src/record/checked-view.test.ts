@@ -46,7 +46,9 @@ async function outcomes(view: FastView): Promise<string[]> {
   return Promise.all(reads.map((read) => read.catch(String))).finally(() => view.close());
 }
 
-const ONE_LOST = Array(3).fill(expect.stringMatching(/has lost 1 of .*; replace this member/));
+const ONE_LOST = Array(3).fill(
+  expect.stringMatching(/has lost 1 of .*; repair or replace this member/),
+);
 
 describe.each(["memory", "lmdb", "leveldb", "sqlite"])("on %s", (engine) => {
   test.each([
