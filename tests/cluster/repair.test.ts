@@ -54,7 +54,8 @@ async function withCluster(
 ): Promise<void> {
   const cluster = await TestCluster.start({
     ...options,
-    args: [...SNAPSHOTS, "--auto-repair", ...(options.args ?? [])],
+    programs: options.programs.map((program) => ({ ...program, mayRepair: true })),
+    args: [...SNAPSHOTS, ...(options.args ?? [])],
   });
   try {
     await settled(() =>

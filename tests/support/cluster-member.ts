@@ -16,6 +16,8 @@ export type Program =
       readonly engine: string;
       /** Asked at each start for the command and its first arguments; absent: the executable. */
       readonly command?: () => readonly string[];
+      /** It repairs itself, as by default. */
+      readonly mayRepair?: boolean;
     }
   | { readonly kind: "etcd"; readonly path: string };
 
@@ -151,10 +153,12 @@ export class ClusterMember {
     const { spec } = this;
     const listenPeer = `${spec.scheme}://127.0.0.1:${spec.peerPort}`;
     const bootstrap = this.#bootstrap;
+    const { program } = spec;
+    // Another command may be an earlier release, which lacks the flag.
+    const mayRepair = program.kind === "etcd" || program.command || program.mayRepair;
     return [
       ...(spec.program.kind === "kvorum" ? ["--backend", spec.program.engine] : []),
-      // Another command may be an earlier release, which lacks the flag.
-      ...(spec.program.kind === "kvorum" && !spec.program.command ? [NO_REPAIR] : []),
+      ...(mayRepair ? [] : [NO_REPAIR]),
       ...["--name", spec.name, "--data-dir", spec.dataDir, "--log-level", "info"],
       ...["--listen-client-urls", this.clientUrl, "--advertise-client-urls", this.clientUrl],
       ...["--listen-peer-urls", listenPeer, "--initial-advertise-peer-urls", this.peerUrl],
