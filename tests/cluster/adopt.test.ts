@@ -61,7 +61,9 @@ function reaches({ members }: TestCluster, version: string) {
 
 /** Leaves records of a learner that came and went, in the database and in the log. */
 async function addAndRemoveLearner(cluster: TestCluster): Promise<void> {
-  const { rpc } = cluster.at(0);
+  // etcd's leader silently drops a change while it has not applied the one before. A follower may
+  // answer for that one earlier.
+  const { rpc } = await cluster.leader();
   const request = { peerURLs: ["http://127.0.0.1:1"], isLearner: true };
   const { member } = await settled(() => rpc.call(membership.memberAdd, request));
   await settled(() => rpc.call(membership.memberRemove, { ID: member!.ID }));
