@@ -51,8 +51,10 @@ test("a lock that was given up at a cut-off member and won at another stays held
   await atLeader.revoke(holder);
   await atLeader.lock("e", lease);
   // It is lost too, so its answer shows that the follower has repeated its proposals.
+  const lost: Buffer[] = [];
+  network.onLost = (bytes) => lost.push(bytes);
   const later = atFollower.put("later", "");
-  await sleep(100);
+  await expect.poll(() => Buffer.concat(lost).includes("later")).toBe(true);
   network.heal();
   await later;
   expect(await hasKey()).toBe(true);

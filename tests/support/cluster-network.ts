@@ -46,6 +46,8 @@ export class PeerNetwork {
   #lostPaths: readonly LostPath[] = [];
   /** The delay in each direction, from now on. */
   delayMs = 0;
+  /** Is given the bytes that get lost. */
+  onLost = (_bytes: Buffer): void => {};
 
   /** @returns the port of a new proxy before `peerPort` */
   async expose(peerPort: number): Promise<number> {
@@ -66,8 +68,8 @@ export class PeerNetwork {
     this.#lostPaths = paths;
     for (const link of this.#links) {
       const lost = this.#lostOn(link);
-      if (lost.request) link.outer.unpipe().resume();
-      if (lost.response) link.inner.unpipe().resume();
+      if (lost.request) this.#discard(link.outer);
+      if (lost.response) this.#discard(link.inner);
     }
   }
 
@@ -99,6 +101,11 @@ export class PeerNetwork {
     for (const socket of this.#lost) socket.destroy();
   }
 
+  #discard(socket: Socket): void {
+    socket.unpipe().on("data", (bytes: Buffer) => this.onLost(bytes));
+    socket.resume();
+  }
+
   /** What gets lost on a connection: what the dialing side says, what the dialed one answers. */
   #lostOn({ target, caller }: LinkEnds): { readonly request: boolean; readonly response: boolean } {
     const isTarget = (place: NetworkPlace | undefined) => !place || place.port === target;
@@ -122,7 +129,8 @@ export class PeerNetwork {
       if (this.#lostOn({ target: port, caller }).request) {
         this.#lost.add(outer);
         outer.once("close", () => this.#lost.delete(outer));
-        outer.resume();
+        this.onLost(head);
+        this.#discard(outer);
       } else {
         this.#link({ target: port, caller, outer, inner: connect(peerPort, "127.0.0.1") }, head);
       }
@@ -149,6 +157,6 @@ export class PeerNetwork {
     };
     carry(outer, inner);
     carry(inner, outer);
-    if (this.#lostOn(link).response) inner.unpipe().resume();
+    if (this.#lostOn(link).response) this.#discard(inner);
   }
 }

@@ -1,7 +1,7 @@
 import { status } from "@grpc/grpc-js";
 import { etcdserverpb } from "@kvorum/api";
 import { SimulatedClock } from "@kvorum/base";
-import { afterEach, expect, test } from "vitest";
+import { afterEach, expect, test, vi } from "vitest";
 import { Client } from "../client.js";
 import { breakStream, headerAt, startFakeServer } from "../test-support.js";
 
@@ -13,12 +13,16 @@ afterEach(() => {
 });
 
 /** A server that renews with the TTLs given, in turn, breaks the stream at "break", or is silent. */
-async function leaseServer(answers: readonly (number | "break" | "silence")[]): Promise<string> {
+async function leaseServer(
+  answers: readonly (number | "break" | "silence")[],
+  onRenewal = () => {},
+): Promise<string> {
   let asked = 0;
   const { endpoint, stop } = await startFakeServer({
     leaseKeepAlive: (stream) => {
       stream.on("error", () => undefined);
       stream.on("data", ({ ID }: etcdserverpb.LeaseKeepAliveRequest) => {
+        onRenewal();
         const answer = answers[Math.min(asked++, answers.length - 1)]!;
         if (answer === "break") breakStream(stream);
         else if (answer !== "silence")
@@ -109,9 +113,10 @@ test("each who keeps a lease alive hears of it, and it goes on until the last of
 });
 
 test("a renewal that is not answered fails when the client is closed", async () => {
-  const made = client(await leaseServer(["silence"]));
+  const onRenewal = vi.fn();
+  const made = client(await leaseServer(["silence"], onRenewal));
   const once = made.lease.keepAliveOnce(5n);
-  await new Promise((resolve) => setTimeout(resolve, 50));
+  await expect.poll(() => onRenewal).toHaveBeenCalled();
   made.close();
   await expect(once).rejects.toMatchObject({ code: "CLOSED" });
 });

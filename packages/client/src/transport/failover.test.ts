@@ -3,7 +3,7 @@ import { constants, createServer } from "node:http2";
 import type { AddressInfo } from "node:net";
 import { status } from "@grpc/grpc-js";
 import { etcdserverpb } from "@kvorum/api";
-import { afterEach, expect, test } from "vitest";
+import { afterEach, expect, test, vi } from "vitest";
 import { Client } from "../client.js";
 import { op } from "../kv/txn.js";
 import { limits } from "../limits.js";
@@ -368,10 +368,10 @@ test("a lock that is given up does not wait its TTL for a server that stands sti
 });
 
 test("requests under way fail when the client is closed", async () => {
-  const endpoint = await server({ range: () => undefined });
-  const made = client({ endpoints: [endpoint] });
+  const range = vi.fn();
+  const made = client({ endpoints: [await server({ range })] });
   const pending = made.kv.get("a");
-  await new Promise((resolve) => setTimeout(resolve, 50));
+  await expect.poll(() => range).toHaveBeenCalled();
   made.close();
   await expect(pending).rejects.toMatchObject({ code: "CLOSED" });
 });

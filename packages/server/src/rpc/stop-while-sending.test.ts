@@ -4,7 +4,7 @@ import { type ClientHttp2Stream, connect, type IncomingHttpHeaders } from "node:
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { etcdserverpb } from "@kvorum/api";
-import { afterAll, expect, test } from "vitest";
+import { afterAll, expect, test, vi } from "vitest";
 import { type EmbeddedServer, startEmbedded } from "../embed.js";
 
 const VALUE_BYTES = 1_000_000;
@@ -53,8 +53,7 @@ test.concurrent.each([
   await fill(server);
   const call = ask(server, path, message);
   // What the windows hold has come; the rest waits for a reader.
-  await new Promise((resolve) => call.stream.once("response", resolve));
-  await new Promise((resolve) => setTimeout(resolve, 200));
+  await vi.waitUntil(() => call.stream.readableLength >= call.stream.readableHighWaterMark / 2);
   await expect(server.stop().then(() => "stopped")).resolves.toBe("stopped");
   call.end();
 });
