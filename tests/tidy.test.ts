@@ -407,7 +407,9 @@ describe("waits in tests", () => {
     /\bvi\.wait(?:For|Until)\(.*, ([\d_]+)\);$/gm,
     /\beventually\(.*?, ([\d_]+),/g,
     /\.(?:leader|follower|equalHash|serving|untilServing)\(([\d_]+)/g,
-    /const (?:\w+_)?(?:WITHIN|PATIENCE)_MS = ([\d_]+);/g,
+    /const (?:\w+_)?(?:WITHIN|PATIENCE|DEADLINE)_MS = ([\d_]+);/g,
+    // A call's deadline. One that a client repeats, or that is meant to expire, has a name.
+    /\brpc\.call(?:<.*>)?\(.*, ([\d_]+)(?:, token)?\)/g,
     // The last argument of a test or a hook, or of a wait with a body.
     /^( *)(?:test|it|(?:before|after)(?:All|Each)|await vi\.wait)\w*\(.*\{\n(?:\1 .*\n|\n)*\1\}, ([\d_]+)\);/gm,
   ];
@@ -424,6 +426,8 @@ describe("waits in tests", () => {
     "await vi.waitFor(() => check(1), MS);",
     'eventually("a leader", MS, ask)',
     "cluster.leader(MS)",
+    "await member.rpc.call(kv.put, request, MS);",
+    "const CHANGE_DEADLINE_MS = MS;",
     "const JOIN_WITHIN_MS = MS;",
     'test("it", async () => {\n  check();\n\n  check();\n}, MS);',
   ])("%j is found if it is short", (form) => {

@@ -14,8 +14,8 @@ const { memberAdd, memberList, memberPromote, memberRemove, memberUpdate } =
 const UNKNOWN_MEMBER = 0xdeadn;
 const FREE_URL = "http://127.0.0.1:9";
 const TEST_TIMEOUT_MS = 120_000;
-const CHANGE_DEADLINE_MS = 10_000;
 const ROUNDS_AT_ONCE = 4;
+const LEASE_SECONDS = 10;
 
 type Refusal = readonly [code: number, text: string];
 
@@ -66,7 +66,7 @@ describe("a cluster of three", () => {
     const ask = <Request>(
       method: Parameters<typeof rpc.call<Request, unknown>>[0],
       request: Request,
-    ) => changeRefusal(() => rpc.call(method, request, CHANGE_DEADLINE_MS));
+    ) => changeRefusal(() => rpc.call(method, request));
     const add = (...peerURLs: string[]) => ask(memberAdd, { peerURLs, isLearner: true });
     expect(await add()).toEqual([3, "etcdserver: given member URLs are invalid"]);
     expect(await add("127.0.0.1")).toEqual([3, "etcdserver: given member URLs are invalid"]);
@@ -82,7 +82,7 @@ describe("a cluster of three", () => {
       "etcdserver: Peer URLs already exists",
     ]);
     for (const member of cluster.members) {
-      const promotion = () => member.rpc.call(memberPromote, { ID: second }, CHANGE_DEADLINE_MS);
+      const promotion = () => member.rpc.call(memberPromote, { ID: second });
       expect(await changeRefusal(promotion)).toEqual([
         9,
         "etcdserver: can only promote a learner member",
@@ -96,7 +96,7 @@ describe("a cluster of three", () => {
     const ID = await idOf(target);
     const update = async (peerURLs: string[]) => {
       const request = { ID, peerURLs };
-      const { members } = await follower.rpc.call(memberUpdate, request, CHANGE_DEADLINE_MS);
+      const { members } = await follower.rpc.call(memberUpdate, request);
       expect(members.find((member) => member.ID === ID)?.peerURLs).toEqual(peerURLs);
       for (const member of cluster.members) {
         const found = (await listOf(member)).find((entry) => entry.ID === ID);
@@ -117,7 +117,7 @@ describe("a cluster of three", () => {
       // Every member is asked to change every member: nine changes, of which a leader takes one.
       await Promise.all(
         cluster.members.flatMap(({ rpc }) =>
-          ids.map((ID, i) => rpc.call(memberUpdate, { ID, peerURLs: urlsOf(i, round) }, 30_000)),
+          ids.map((ID, i) => rpc.call(memberUpdate, { ID, peerURLs: urlsOf(i, round) })),
         ),
       );
       for (const member of cluster.members) {
@@ -144,16 +144,16 @@ describe("a cluster of three", () => {
 
   test("keeps leases alive, lists them and reads through followers", async () => {
     const follower = await cluster.follower();
-    const { ID } = await follower.rpc.call(lease.leaseGrant, { ID: 0n, TTL: 3 });
+    const { ID } = await follower.rpc.call(lease.leaseGrant, { ID: 0n, TTL: LEASE_SECONDS });
     const request = put({ key: key("leased"), value: key("x"), lease: ID });
     await cluster.at(0).rpc.call(kv.put, request);
-    for (let i = 0; i < 4; i++) {
-      await sleep(1_200);
-      expect(await keptAlive(follower.rpc, ID)).toBe(3);
+    for (let second = 0; second < LEASE_SECONDS + 2; second++) {
+      await sleep(1_000);
+      expect(await keptAlive(follower.rpc, ID)).toBe(LEASE_SECONDS);
     }
     for (const { rpc } of cluster.members) {
       const left = await rpc.call(lease.leaseTimeToLive, { ID, keys: true });
-      expect(left).toMatchObject({ grantedTTL: 3 });
+      expect(left).toMatchObject({ grantedTTL: LEASE_SECONDS });
       expect(left.TTL).toBeGreaterThan(0);
       expect(left.keys.map(String)).toEqual(["leased"]);
       expect((await rpc.call(kv.range, range({ key: key("leased") }))).kvs).toHaveLength(1);
@@ -191,7 +191,7 @@ describe("a cluster of three", () => {
     const { members } = await settled(() => leader.rpc.call(memberRemove, { ID }));
     expect(members.map((member) => member.ID)).not.toContain(ID);
     expect(await learner.exited).toBe(0);
-    expect(await changeRefusal(() => leader.rpc.call(memberRemove, { ID }, 3_000))).toEqual([
+    expect(await changeRefusal(() => leader.rpc.call(memberRemove, { ID }))).toEqual([
       5,
       "etcdserver: member not found",
     ]);
@@ -347,7 +347,7 @@ describe("without a quorum", () => {
   test("a promotion looks for a leader until there is one", async () => {
     const promotion = refusal(last.rpc.call(memberPromote, { ID: UNKNOWN_MEMBER }));
     const change = { ID: await idOf(last), peerURLs: [last.peerUrl] };
-    const update = last.rpc.call(memberUpdate, change, 30_000);
+    const update = last.rpc.call(memberUpdate, change);
     const other = cluster.members.find((member) => member !== last)!;
     other.launch();
     // A second try must start it again.

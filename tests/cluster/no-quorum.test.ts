@@ -10,6 +10,8 @@ import { kv, lease, lock, maintenance, put, range } from "../support/rpc.js";
 /** What the members that are left can do. */
 
 const KEY = Buffer.from("k");
+/** The deadline of a call that can't succeed. */
+const GIVE_UP_MS = 300;
 
 async function create(count: number, electionMs = 500): Promise<TestCluster> {
   const args = ["--election-timeout", `${electionMs}`];
@@ -49,9 +51,9 @@ test("kvorumctl looks at a member without a leader, and saves its store", async 
 test("writes that were given up without a leader do not happen when one comes", async () => {
   const cluster = await create(2);
   const { rpc } = await survivorOf(cluster);
-  const late = rpc.call(kv.put, put({ key: KEY, value: Buffer.from("late") }), 100);
+  const late = rpc.call(kv.put, put({ key: KEY, value: Buffer.from("late") }), GIVE_UP_MS);
   await expect(late).rejects.toThrow();
-  await expect(rpc.call(lock.unlock, { key: KEY }, 100)).rejects.toThrow();
+  await expect(rpc.call(lock.unlock, { key: KEY }, GIVE_UP_MS)).rejects.toThrow();
   cluster.at(1).launch();
   await cluster.leader();
   await rpc.call(kv.put, put({ key: Buffer.from("behind it") }));
@@ -94,7 +96,7 @@ test("a wait for a lock that was given up while its entry lacked a quorum leaves
   for (const ID of [1n, 2n]) await rpc.call(lease.leaseGrant, { ID, TTL: 600 });
   await rpc.call(lock.lock, { name: KEY, lease: 1n });
   follower.signal("SIGSTOP");
-  const asked = [1n, 2n].map((ID) => rpc.call(lock.lock, { name: KEY, lease: ID }, 300));
+  const asked = [1n, 2n].map((ID) => rpc.call(lock.lock, { name: KEY, lease: ID }, GIVE_UP_MS));
   await Promise.allSettled(asked);
   follower.signal("SIGCONT");
   await rpc.call(kv.put, put({ key: Buffer.from("behind them") }));

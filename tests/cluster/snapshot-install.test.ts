@@ -51,7 +51,7 @@ test("a leader sends a snapshot amid entries that write nothing", async () => {
     const absent = deleteRange({ key: Buffer.from("absent") });
     await eventually("learner with the leader's content", 60_000, async () => {
       // Moves the applied index on and leaves the engine nothing to commit.
-      await leader.rpc.call(kv.deleteRange, absent, 1_000);
+      await leader.rpc.call(kv.deleteRange, absent);
       const { kvs } = await learner.rpc.call(kv.range, range({ key, serializable: true }));
       return kvs[0]?.version === PUTS ? true : undefined;
     });

@@ -131,7 +131,7 @@ describe.each(ENGINES)("etcd3 on %s", (engine) => {
           return await work();
         } catch (error) {
           // The package doesn't wait for a lock that is taken: it says so.
-          if (!/Failed to acquire a lock/.test(String(error)) || attempt > 200) throw error;
+          if (!/Failed to acquire a lock/.test(String(error)) || attempt > 6_000) throw error;
           await new Promise((resolve) => setTimeout(resolve, 10));
         }
       }

@@ -25,7 +25,7 @@ test("many sorts of all keys don't exhaust a small heap", async () => {
     sortBy: "mod",
     order: "descend",
     limit: LIMIT,
-    timeoutMs: 50_000,
+    timeoutMs: 60_000,
   } as const;
   const lists = Array.from({ length: 8 }, (_, i) =>
     client.kv.get("k", { ...options, keysOnly: i % 2 === 0 }),

@@ -37,6 +37,16 @@ async function stop(): Promise<void> {
   await server.stop();
 }
 
+/** Expects that a call ends in a fault of the member, and gets no response for a second after it. */
+async function expectFault(call: (options: { signal: AbortSignal }) => Promise<unknown>) {
+  const giveUp = new AbortController();
+  const giveUpLater = async () => {
+    await expect.poll(() => faults).not.toEqual([]);
+    setTimeout(() => giveUp.abort(), 1_000);
+  };
+  await Promise.all([expect(call({ signal: giveUp.signal })).rejects.toThrow(), giveUpLater()]);
+}
+
 const mark = (): string => join(dataDir, "member", "damaged");
 
 /** The corruption note; empty if there is none. */
@@ -84,8 +94,7 @@ test.each([
 
 test("an entry that was applied by half is applied whole at the next start", async () => {
   const success = [op.put("first", "new"), op.put("k1", "new", { prevKv: true })];
-  const puts = client.kv.txn({ success }, { timeoutMs: 1_000 });
-  await expect(puts).rejects.toThrow();
+  await expectFault((options) => client.kv.txn({ success }, options));
   expect(faults).toHaveLength(1);
   await stop();
   rmSync(mark());
@@ -162,13 +171,13 @@ test("an engine that has failed by itself is a fault, too", async () => {
 
 test("so is a record of the member's own that can't be read", async () => {
   writeFileSync(join(dataDir, "member", "unreadable"), "");
-  await expect(client.maintenance.status({ timeoutMs: 1_000 })).rejects.toThrow();
+  await expectFault((options) => client.maintenance.status(options));
   expect(faults).toEqual([expect.stringContaining("some file is damaged")]);
 });
 
 test("a fault before the member serves fails its start, and frees the directory", async () => {
   const txn = { compare: [compare.value("k1", "=", "old")], success: [op.put("k1", "new")] };
-  await expect(client.kv.txn(txn, { timeoutMs: 1_000 })).rejects.toThrow();
+  await expectFault((options) => client.kv.txn(txn, options));
   await stop();
   rmSync(mark());
   writeFileSync(join(dataDir, "member", "failed"), "");

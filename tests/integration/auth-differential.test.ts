@@ -56,7 +56,7 @@ class Side {
     const token = caller.kind === "user" ? this.tokens.get(caller.name) : tokenOf(caller);
     try {
       const method = METHODS[op.name] as never;
-      const response = await this.rpc.call<unknown, unknown>(method, op.request, 20_000, token);
+      const response = await this.rpc.call<unknown, unknown>(method, op.request, 60_000, token);
       return store === undefined ? plain(response) : comparable(store, response, differences);
     } catch (error) {
       if (store !== undefined) return comparableError(store, error, differences);

@@ -79,7 +79,7 @@ async function atDialer(setting: Setting): Promise<string> {
   const { ca, config, host, warnings } = setting;
   const logger = recordingLogger((_level, _message, { error }) => warnings?.push(String(error)));
   const tls = createDialTls({ ...MUTUAL_TLS, trustedCaFile: fileOf(ca.cert), ...config }, logger);
-  const request = new Dialer({ tls, clock: nodeClock, dialTimeoutMs: 10_000 }).open({
+  const request = new Dialer({ tls, clock: nodeClock, dialTimeoutMs: 60_000 }).open({
     url: await serve(setting),
     path: "/metrics",
     method: "GET",
@@ -105,7 +105,7 @@ async function atClient(setting: Setting): Promise<string> {
 }
 
 async function atMetrics(setting: Setting): Promise<string> {
-  const options = { ...clientOptions(setting), timeoutMs: 10_000, clock: nodeClock };
+  const options = { ...clientOptions(setting), timeoutMs: 60_000, clock: nodeClock };
   return readMetrics(await serve(setting), options).catch(String);
 }
 

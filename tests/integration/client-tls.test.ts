@@ -11,7 +11,7 @@ import { testAuthority, tlsFile } from "../../packages/server/src/tls/testing/te
 
 /** The name that the client sends (SNI), and the one it verifies. The certificate has localhost and 127.0.0.1. */
 
-async function visit(host: string, serverName: string | undefined) {
+async function visit(host: string, serverName: string | undefined, dialTimeoutMs = 60_000) {
   const [cert, key] = ["server.pem", "server.key"].map((name) => readFileSync(tlsFile(name)));
   const server = createSecureServer({ cert, key, allowHTTP1: true }, (request, response) => {
     if (request.url === "/metrics") return void response.end("metrics");
@@ -24,10 +24,10 @@ async function visit(host: string, serverName: string | undefined) {
   server.on("secureConnection", (socket) => sent.add(socket.servername));
   const endpoint = `https://${host}:${(server.address() as AddressInfo).port}`;
   const tls = { ca: testAuthority(), ...(serverName === undefined ? {} : { serverName }) };
-  const client = new Client({ endpoints: [endpoint], tls, dialTimeoutMs: 1_000 });
+  const client = new Client({ endpoints: [endpoint], tls, dialTimeoutMs });
   onTestFinished(() => client.close());
   const call = await client.kv.get("a").then(String, String);
-  const page = await readMetrics(endpoint, { tls, timeoutMs: 10_000, clock: nodeClock }).catch(
+  const page = await readMetrics(endpoint, { tls, timeoutMs: 60_000, clock: nodeClock }).catch(
     String,
   );
   return { call, page, sent: [...sent] };
@@ -50,7 +50,8 @@ test.for([
   async ([host, name], { skip }) => {
     skip(process.platform !== "linux" && host !== "127.0.0.1", "only Linux has all of 127/8");
     const refusal = expect.stringContaining("127.0.0.9 is not in the cert's list");
-    expect(await visit(host, name)).toMatchObject({ call: refusal, page: refusal });
+    // The client reports the refusal when its dial timeout expires.
+    expect(await visit(host, name, 5_000)).toMatchObject({ call: refusal, page: refusal });
   },
 );
 

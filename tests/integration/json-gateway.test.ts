@@ -25,7 +25,7 @@ interface Asked {
 
 /** A stream that does not end by itself is left after this long without a word. */
 const SILENCE_MS = 1_000;
-const ANSWER_MAX_MS = 15_000;
+const ANSWER_MAX_MS = 60_000;
 
 /** Otherwise only its own pages may call. */
 const LIKE_ETCD = { args: ["--cors=*"] };

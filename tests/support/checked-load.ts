@@ -26,7 +26,8 @@ const CLIENTS = 6;
 const PAUSE_MS = 10;
 /** A client's pause between requests while nobody waits for responses, as when a member starts. */
 const REST_MS = 250;
-const DEADLINE_MS = 10_000;
+/** A client then goes on with another request; no test fails by it. */
+const ATTEMPT_TIMEOUT_MS = 10_000;
 const PROGRESS_WITHIN_MS = 120_000;
 const AWAY = [status.UNAVAILABLE, status.DEADLINE_EXCEEDED, status.CANCELLED];
 /** Refusals that random requests may get; the differential test checks that they are right. */
@@ -124,7 +125,11 @@ export class CheckedLoad {
       if (op.kind === "range" && this.#prng.below(3) === 0) {
         return await streamRange(rpc, op.request);
       }
-      return await rpc.call<unknown, Answer>(METHODS[op.kind] as never, op.request, DEADLINE_MS);
+      return await rpc.call<unknown, Answer>(
+        METHODS[op.kind] as never,
+        op.request,
+        ATTEMPT_TIMEOUT_MS,
+      );
     } catch (error) {
       if (isAway(error)) await sleep(PAUSE_MS);
       if (isAway(error) || REFUSALS.includes((error as ServiceError).code)) return undefined;
@@ -135,7 +140,7 @@ export class CheckedLoad {
   async #compare({ name }: ClusterMember, { request, found }: List): Promise<void> {
     const asked = { ...request, serializable: false };
     const expected = await this.#reference.rpc
-      .call(kv.range, asked, DEADLINE_MS)
+      .call(kv.range, asked, ATTEMPT_TIMEOUT_MS)
       .catch((error: ServiceError) => {
         if (isAway(error) || error.details === apiErrorText("compacted")) return undefined;
         throw error;

@@ -4,6 +4,7 @@ import { eventually, idOf, settled, type TestCluster } from "./cluster.js";
 import { type RecordedLoad, sleep } from "./cluster-load.js";
 import type { ClusterMember, Program } from "./cluster-member.js";
 import type { NetworkPlace, PeerNetwork } from "./cluster-network.js";
+import { DEADLINE_MS } from "./deadline.js";
 
 const cluster = etcdserverpb.ClusterDefinition.methods;
 
@@ -12,8 +13,6 @@ export interface FaultContext {
   readonly network: PeerNetwork;
   readonly load: RecordedLoad;
   readonly prng: Prng;
-  /** How soon the members that are left must have a leader. */
-  readonly leaderWithinMs: number;
 }
 
 /**
@@ -70,10 +69,10 @@ async function pick(context: FaultContext, which: "leader" | "follower"): Promis
 
 /** Waits until the members but `victim` have a leader among them and take writes again. */
 async function untilOthersServe(context: FaultContext, victim: ClusterMember): Promise<number> {
-  const { cluster, leaderWithinMs, load } = context;
+  const { cluster, load } = context;
   const start = Date.now();
   const others = cluster.running().filter((member) => member !== victim);
-  await cluster.leader(leaderWithinMs, others);
+  await cluster.leader(DEADLINE_MS, others);
   const tookMs = Date.now() - start;
   await load.progress(PROGRESS_WRITES, PROGRESS_WITHIN_MS);
   return tookMs;
@@ -88,13 +87,13 @@ async function killOne(context: FaultContext, which: "leader" | "follower"): Pro
   return tookMs;
 }
 
-async function killAll({ cluster, leaderWithinMs }: FaultContext): Promise<number> {
+async function killAll({ cluster }: FaultContext): Promise<number> {
   const all = cluster.running();
   await Promise.all(all.map((member) => member.stop("SIGKILL")));
   for (const member of all) member.launch();
   await Promise.all(all.map((member) => member.serving()));
   const start = Date.now();
-  await cluster.leader(leaderWithinMs);
+  await cluster.leader();
   return Date.now() - start;
 }
 
@@ -150,12 +149,12 @@ async function loseFromLeader(context: FaultContext): Promise<number> {
   return await servedMeanwhile(context, victim);
 }
 
-async function splitAll({ cluster, network, prng, leaderWithinMs }: FaultContext): Promise<number> {
+async function splitAll({ cluster, network, prng }: FaultContext): Promise<number> {
   network.cutOff(await Promise.all(cluster.running().map(placeOf)));
   await sleep(500 + prng.below(LASTS_MS_MAX));
   network.heal();
   const start = Date.now();
-  await cluster.leader(leaderWithinMs);
+  await cluster.leader();
   return Date.now() - start;
 }
 

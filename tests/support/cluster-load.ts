@@ -9,7 +9,7 @@ const CLIENTS = 10;
 /** Few, so that clients meet on them. */
 const KEYS = 8;
 /** Short, so that a client leaves a silent member soon. */
-const DEADLINE_MS = 1_500;
+const ATTEMPT_TIMEOUT_MS = 1_500;
 const PAUSE_AFTER_ERROR_MS = 20;
 /** One in this many requests goes to a random member. */
 const VISIT_EVERY = 30;
@@ -72,7 +72,7 @@ export class RecordedLoad {
         this.keys.map((key) =>
           this.#record(CLIENTS + i, key, async () => ({
             kind: "read",
-            value: await readValue(member, key, 10_000),
+            value: await readValue(member, key, 60_000),
           })),
         ),
       );
@@ -116,7 +116,7 @@ export class RecordedLoad {
     const stamp = `${client}-${this.#count++}`;
     if (draw < 30) {
       return await this.#record(client, key, async () => {
-        const value = await readValue(member, key, DEADLINE_MS);
+        const value = await readValue(member, key, ATTEMPT_TIMEOUT_MS);
         seen.set(key, value);
         return { kind: "read", value };
       });
@@ -163,7 +163,7 @@ export class RecordedLoad {
 
   async #write(member: ClusterMember, key: string, value: string): Promise<RegisterOperation> {
     const request = put({ key: Buffer.from(key), value: Buffer.from(value) });
-    const { header } = await member.rpc.call(kv.put, request, DEADLINE_MS);
+    const { header } = await member.rpc.call(kv.put, request, ATTEMPT_TIMEOUT_MS);
     this.#acknowledge(header!.revision, `${key} = ${value}`);
     return { kind: "write", value };
   }
@@ -184,7 +184,7 @@ export class RecordedLoad {
       ],
       failure: [{ request: { $case: "requestRange", value: range({ key: bytes }) } }],
     });
-    const answer = await member.rpc.call(kv.txn, request, DEADLINE_MS);
+    const answer = await member.rpc.call(kv.txn, request, ATTEMPT_TIMEOUT_MS);
     if (answer.succeeded) {
       this.#acknowledge(answer.header!.revision, `${key} = ${value}`);
       return { kind: "swap", expected, value, swapped: true };

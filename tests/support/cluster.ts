@@ -195,7 +195,7 @@ export class TestCluster {
 }
 
 export async function statusOf(member: ClusterMember): Promise<MemberStatus> {
-  const status = await member.rpc.call(maintenance.status, {}, 2_000);
+  const status = await member.rpc.call(maintenance.status, {});
   return {
     id: status.header!.memberId,
     leader: status.leader,

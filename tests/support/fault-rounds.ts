@@ -10,8 +10,6 @@ import { kv, range } from "./rpc.js";
 
 const HEARTBEAT_MS = 50;
 const ELECTION_TIMEOUT_MS = 500;
-/** Elections may be split, and the machine may be busy. */
-const LEADER_WITHIN_ELECTION_TIMEOUTS = 20;
 /** Between members, each way, in every other round: reads and appends overlap then. */
 const DELAY_MS_MAX = 10;
 const BEFORE_FAULT_MS_MAX = 400;
@@ -103,14 +101,12 @@ interface Rounds {
 
 async function oneRound(rounds: Rounds, round: number, fault: FaultName): Promise<void> {
   const { cluster, network, prng, earlier } = rounds;
-  const leaderWithinMs = ELECTION_TIMEOUT_MS * LEADER_WITHIN_ELECTION_TIMEOUTS;
   network.delayMs = round % 2 === 0 ? 0 : 1 + prng.below(DELAY_MS_MAX);
   const load = new RecordedLoad({ cluster, prng, prefix: `r${round}/` });
   let leaderMs: number | undefined;
   try {
     await sleep(prng.below(BEFORE_FAULT_MS_MAX));
-    leaderMs = await FAULTS[fault]({ cluster, network, load, prng, leaderWithinMs });
-    // The elections' bound holds for those that were there; who comes back may need a snapshot.
+    leaderMs = await FAULTS[fault]({ cluster, network, load, prng });
     await cluster.leader();
     await load.progress(AFTER_FAULT_WRITES, AFTER_FAULT_WITHIN_MS);
     await load.finish();
@@ -181,11 +177,7 @@ export function matrixText(
     )
     .map((row) => row.join("  "));
   const run = `${engines.join(", ")}: ${rounds} rounds, seed ${seed}`;
-  const bound = ELECTION_TIMEOUT_MS * LEADER_WITHIN_ELECTION_TIMEOUTS;
-  return [
-    `${run}; election time-out ${ELECTION_TIMEOUT_MS} ms, a leader at most ${bound} ms later`,
-    ...table,
-  ].join("\n");
+  return [`${run}; election timeout ${ELECTION_TIMEOUT_MS} ms`, ...table].join("\n");
 }
 
 function noFigures(): FaultFigures {

@@ -12,7 +12,8 @@ const VALUE_BYTES_MAX = 900;
 const ENTRIES_BEYOND_LOG = 250;
 const WRITERS = 6;
 const WRITER_REST_MS = 100;
-const WRITE_DEADLINE_MS = 3_000;
+/** A writer then turns to the next member; no test fails by it. */
+const ATTEMPT_TIMEOUT_MS = 3_000;
 const FILL_DEADLINE_MS = 60_000;
 const CAUGHT_UP_WITHIN_MS = 120_000;
 /** Who has sent a snapshot keeps its log for half a minute; a new process knows nothing of that. */
@@ -256,10 +257,10 @@ class ScatteredLoad {
   async #write(member: ClusterMember): Promise<void> {
     const number = this.#prng.below(KEYS);
     if (this.#prng.below(5) > 0) {
-      await member.rpc.call(kv.put, this.#putOf(number), WRITE_DEADLINE_MS);
+      await member.rpc.call(kv.put, this.#putOf(number), ATTEMPT_TIMEOUT_MS);
       return;
     }
-    await member.rpc.call(kv.deleteRange, deleteRange({ key: keyOf(number) }), WRITE_DEADLINE_MS);
+    await member.rpc.call(kv.deleteRange, deleteRange({ key: keyOf(number) }), ATTEMPT_TIMEOUT_MS);
   }
 
   #putOf(number: number) {

@@ -9,7 +9,7 @@ const KEYS_PER_CLIENT = 6;
 /** Keys that are only ever written together, by one transaction. */
 const GROUP_KEYS = 4;
 /** Shorter than a round, so that a dead server ends the load soon. */
-const DEADLINE_MS = 5_000;
+const ATTEMPT_TIMEOUT_MS = 5_000;
 
 export interface LoadOptions {
   readonly rpc: Rpc;
@@ -87,19 +87,19 @@ export class KillLoad {
     if (stamp === undefined) {
       const rangeEnd = keys.length > 1 ? Buffer.from(keys[0]!.replace("/0", "0")) : Buffer.alloc(0);
       const request = deleteRange({ key: first, rangeEnd });
-      const answer = await rpc.call(kv.deleteRange, request, DEADLINE_MS);
+      const answer = await rpc.call(kv.deleteRange, request, ATTEMPT_TIMEOUT_MS);
       return { revision: answer.header!.revision, keys: answer.deleted };
     }
     const value = stampedValue(stamp, valueBytes);
     if (keys.length === 1) {
-      const answer = await rpc.call(kv.put, put({ key: first, value }), DEADLINE_MS);
+      const answer = await rpc.call(kv.put, put({ key: first, value }), ATTEMPT_TIMEOUT_MS);
       return { revision: answer.header!.revision, keys: 1 };
     }
     const success = keys.map((key) => ({
       request: { $case: "requestPut" as const, value: put({ key: Buffer.from(key), value }) },
     }));
     const txn = etcdserverpb.TxnRequest.fromPartial({ compare: [], success, failure: [] });
-    const answer = await rpc.call(kv.txn, txn, DEADLINE_MS);
+    const answer = await rpc.call(kv.txn, txn, ATTEMPT_TIMEOUT_MS);
     return { revision: answer.header!.revision, keys: keys.length };
   }
 }

@@ -199,7 +199,7 @@ describe("sniffProtocol", () => {
       incoming.on("end", () => response.end(`http ${incoming.method} ${incoming.url}`));
     });
     const listener = createServer((socket) => {
-      sniffProtocol(socket, { clock: nodeClock, timeoutMs: 5_000 }, (protocol, head) => {
+      sniffProtocol(socket, { clock: nodeClock, timeoutMs: 60_000 }, (protocol, head) => {
         if (protocol === "http2") {
           grpc.handle(socket, head);
         } else {

@@ -45,8 +45,8 @@ afterEach(async () => {
 
 /** "id@header: key=value<previous, -key" of each response, once `count` have come. */
 async function responses(count: number): Promise<string[]> {
-  const isIn = () => output.responses.length >= count;
-  for (let i = 0; i < 1_000 && !isIn(); i++) await new Promise((done) => setTimeout(done, 2));
+  await vi.waitUntil(() => output.responses.length >= count, { interval: 2 });
+  // One that is too many gets the time to come.
   await new Promise((done) => setTimeout(done, 10));
   return output.take().map(print);
 }
@@ -115,12 +115,13 @@ it("gives thousands of revisions to a watcher while writing goes on", async () =
     await new Promise((done) => setImmediate(done));
   }
   const revisions: number[] = [];
-  for (let i = 0; i < 1_000 && revisions.length < total; i++) {
-    await new Promise((done) => setTimeout(done, 5));
+  const hasAll = () => {
     for (const { events } of output.take()) {
       for (const { kv } of events) revisions.push(kv!.modRevision);
     }
-  }
+    return revisions.length >= total;
+  };
+  await vi.waitUntil(hasAll, { interval: 5 });
   expect(revisions).toEqual(Array.from({ length: total }, (_, i) => i + 2));
   expect(hub!.counters.slowWatchers).toBe(0);
 });

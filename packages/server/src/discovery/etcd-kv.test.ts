@@ -53,8 +53,8 @@ afterAll(async () => {
 function kvOf(options: Partial<ClientOptions> = {}): Promise<DiscoveryKv> {
   return openEtcdKv({
     endpoints: [node.addresses[0]!],
-    dialTimeoutMs: 2_000,
-    requestTimeoutMs: 5_000,
+    dialTimeoutMs: 60_000,
+    requestTimeoutMs: 60_000,
     clock: nodeClock,
     ...options,
   });

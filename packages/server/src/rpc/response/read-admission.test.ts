@@ -34,7 +34,7 @@ test("long reads beyond the places are answered whole, and a short one passes th
   onTestFinished(() => spy.mockRestore());
   const byValue = { prefix: true, sortBy: "value", order: "descend", limit: 1 } as const;
   const long = Array.from({ length: READS }, () => client.kv.get("k", byValue));
-  const short = await client.kv.get("k19999", { prefix: true, timeoutMs: 30_000 }).finally(release);
+  const short = await client.kv.get("k19999", { prefix: true, timeoutMs: 60_000 }).finally(release);
   expect(short.count).toBe(1);
   const answers = (await Promise.all(long)).map(({ count, kvs }) => [count, kvs.length]);
   expect(answers).toEqual(Array(READS).fill([KEYS, 1]));

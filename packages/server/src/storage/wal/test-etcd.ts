@@ -35,7 +35,7 @@ export class RealEtcd {
       { env: { PATH: process.env.PATH, HOME: process.env.HOME } },
     );
     const etcd = new RealEtcd(child, url);
-    for (let attempt = 0; attempt < 200; attempt++) {
+    for (let attempt = 0; attempt < 600; attempt++) {
       if (child.exitCode !== null || child.signalCode !== null)
         throw new Error(`etcd ended:\n${etcd.#output}`);
       const health = await fetch(`${url}/health`).catch(() => undefined);
