@@ -136,12 +136,14 @@ function allocateAllYoung() {
 
 /**
  * Lets Maglev compile a function after 30 calls instead of 400 to 900, so that the first thousand
- * requests don't run in the interpreter. V8 prints an error for a flag that it lacks, and Maglev is
- * off in older versions. Source: TieringManager in V8.
+ * requests don't run in the interpreter. That costs up to 50 MiB. V8 prints an error for a flag that
+ * it lacks, and Maglev is off in older versions. Source: TieringManager in V8.
  */
 function optimizeEarly() {
   const { node, bun, deno } = process.versions;
   if (!node.startsWith("24.") || (bun ?? deno) !== undefined) return;
+  // The launcher gives this flag where memory is scarce.
+  if (process.execArgv.includes("--max-semi-space-size=1")) return;
   for (const flag of ["--invocation-count-for-maglev", "--minimum-invocations-after-ic-update"]) {
     if (process.execArgv.some((given) => given.replaceAll("_", "-").startsWith(flag))) continue;
     require("node:v8").setFlagsFromString(`${flag}=30`);

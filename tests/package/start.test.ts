@@ -38,7 +38,7 @@ const BURST = `setTimeout(() => {
 }, 2_100);`;
 
 /** Runs it without and with kept code, which must stay valid. @returns the numbers that it printed */
-function runTwice(command: string): number[] {
+function runTwice(command: string, ...nodeFlags: string[]): number[] {
   const place = mkdtempSync(join(tmpdir(), "kvorum-start-"));
   onTestFinished(() => rmSync(place, { recursive: true }));
   copyFileSync(
@@ -48,7 +48,8 @@ function runTwice(command: string): number[] {
   mkdirSync(join(place, "commands"));
   writeFileSync(join(place, "commands", "one.js"), command);
   const runs = [1, 2].map(() => {
-    const args = ["--expose-gc", "-e", 'require("./start.cjs").start("one.js", "long")'];
+    const start = 'require("./start.cjs").start("one.js", "long")';
+    const args = [...nodeFlags, "--expose-gc", "-e", start];
     const { stdout, stderr } = spawnSync(process.execPath, args, { cwd: place, encoding: "utf8" });
     expect(stderr).not.toContain("flag");
     const [kept] = readdirSync(join(place, "cache"));
@@ -77,4 +78,8 @@ setTimeout(() => {}, 2_100);`;
 
 test("a member whose code is kept optimizes early once it serves, if its Node can", () => {
   expect(runTwice(SERVE)).toEqual([0, process.versions.node.startsWith("24.") ? 1 : 0]);
+});
+
+test("but not where memory is scarce", () => {
+  expect(runTwice(SERVE, "--max-semi-space-size=1")).toEqual([0, 0]);
 });

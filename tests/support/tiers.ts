@@ -78,8 +78,8 @@ export const NOT_GUARD: Readonly<Record<string, string>> = {
 };
 
 /**
- * Files or folders: RocksDB, zstd, what depends on how Node ends its threads and writes to its
- * sockets, and the tests of durability and of equality with etcd.
+ * Files or folders: RocksDB, zstd, V8's flags, what depends on how Node ends its threads and writes
+ * to its sockets, and the tests of durability and of equality with etcd.
  */
 export const RUNTIME = [
   "packages/rocksdb/",
@@ -98,6 +98,7 @@ export const RUNTIME = [
   "tests/e2e/power-loss.test.ts",
   "tests/e2e/root-commands.test.ts",
   "tests/integration/differential.test.ts",
+  "tests/package/start.test.ts",
 ];
 
 /** These get a process of their own: they mock modules, or count what native libraries hold. */
