@@ -1,6 +1,7 @@
 import { setTimeout as delay } from "node:timers/promises";
 import { crc32c } from "@kvorum/base/checksum";
 import { afterEach, beforeEach, describe, expect, onTestFinished, test, vi } from "vitest";
+import { Pins } from "../pins.js";
 import { BatchCursor } from "../record/batch-cursor.js";
 import { encodeRevisionKey } from "../record/revision-key.js";
 import { type OpenedStore, openStore } from "../testing/open-store.js";
@@ -54,10 +55,13 @@ test("nor when a compaction waits for that hash", async () => {
   for (let i = 0; i < 6; i++) store.put(putOf("k", `${i}`));
   await opened.buffered.flush();
   const view = backend.view.bind(backend);
-  vi.spyOn(backend, "view").mockImplementationOnce(() => delay(300).then(view));
+  const waits = vi.spyOn(Pins.prototype, "released");
+  onTestFinished(() => waits.mockRestore());
+  const isClosing = () => waits.mock.contexts.some((pins) => (pins as Pins).isClosing);
+  vi.spyOn(backend, "view").mockImplementationOnce(() => vi.waitUntil(isClosing).then(view));
   const hashed = expect(store.hashKv(3)).rejects.toThrow("timed out");
   store.compact(6).done.catch(() => {});
-  await delay(100);
+  await expect.poll(() => waits).toHaveBeenCalledWith(6);
   await Promise.all([store.close(), hashed]);
 });
 
