@@ -35,7 +35,7 @@ const ARROWS: Record<string, readonly string[]> = {
 const SERVER_LAYERS = [
   ["limits", "start-error", "admission"],
   ["timing", "config", "observe"],
-  ["tls", "http", "v2", "cluster", "discovery", "storage", "peer", "listen", "auth"],
+  ["tls", "http", "v2", "cluster", "discovery", "storage", "history", "peer", "listen", "auth"],
   ["member-options", "quota", "state", "apply", "consensus", "lease", "compaction"],
   [
     "corruption",

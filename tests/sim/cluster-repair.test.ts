@@ -35,6 +35,5 @@ describeSeeds({
     'crash after "sending the store for a repair"',
     "donor found its store damaged",
     "other history refused",
-    "former member refused",
   ],
 });

@@ -35,6 +35,7 @@ export { ApiError, type ApiErrorName, apiError, apiErrorName, apiErrorText } fro
 export * as authpb from "./gen/auth.js";
 export * as kvorumpb from "./gen/diagnostics.js";
 export * as healthpb from "./gen/health.js";
+export * as historypb from "./gen/history.js";
 export * as mvccpb from "./gen/kv.js";
 export * as leasepb from "./gen/lease.js";
 export * as raftpb from "./gen/raft.js";

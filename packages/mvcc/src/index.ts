@@ -43,7 +43,7 @@ export { scrubStore } from "./recovery/scrub-store.js";
 export { RecordSizes, type RemovedSizes, type SizeClass } from "./released/record-sizes.js";
 export { Store, type StoreStat } from "./store.js";
 export type { StoreOptions } from "./store-options.js";
-export type { StoreCounters, StoreTimings } from "./store-state.js";
+export type { RecordSum, StoreCounters, StoreTimings } from "./store-state.js";
 export type {
   History,
   Revision,

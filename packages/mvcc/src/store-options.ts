@@ -3,7 +3,7 @@ import type { RecordStore } from "./buffer/record-store.js";
 import type { LeaseAttachments } from "./lease/lease-attachments.js";
 import type { CheckpointOptions } from "./recovery/checkpoint/checkpointer.js";
 import type { RestoreOptions } from "./recovery/restore.js";
-import type { StoreCounters, StoreTimings } from "./store-state.js";
+import type { RecordSum, StoreCounters, StoreTimings } from "./store-state.js";
 import type { WatchSink } from "./types.js";
 
 /** What `Store.open` takes. */
@@ -24,6 +24,8 @@ export interface StoreOptions {
   readonly checkpoints?: CheckpointOptions | undefined;
   /** The counters of the store that this one replaces; new ones when absent. */
   readonly counters?: StoreCounters | undefined;
+  /** Extended by each record that a write adds; a new one when absent. */
+  readonly sum?: RecordSum | undefined;
   readonly timings?: StoreTimings | undefined;
   readonly log?: ((message: string, fields: Readonly<Record<string, unknown>>) => void) | undefined;
   /**

@@ -46,6 +46,14 @@ export function noCounts(): StoreCounters {
   };
 }
 
+/**
+ * A running CRC-32C of the records that writes add, in their order. It is equal on members that
+ * have applied the same entries alike. Its owner may set it between writes.
+ */
+export interface RecordSum {
+  value: number;
+}
+
 /** Told how long the store's longer work took, in milliseconds; for the metrics. */
 export interface StoreTimings {
   /** A compaction's work on a piece of the index: other work waited for it. */
@@ -84,6 +92,7 @@ export interface StoreState {
   /** For what watchers are told of puts. */
   readonly slab: Slab;
   readonly counters: StoreCounters;
+  readonly sum: RecordSum;
   readonly timings: StoreTimings | undefined;
   currentRevision: MainRevision;
   /** -1 when never compacted. */

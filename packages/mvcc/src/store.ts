@@ -97,6 +97,7 @@ export class Store implements WatchSource {
       txnListsBytesMax,
       slab: new Slab(),
       counters,
+      sum: options.sum ?? { value: 0 },
       timings: options.timings,
       currentRevision: restored.currentRevision,
       compactRevision: restored.compactRevision,

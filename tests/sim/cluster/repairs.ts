@@ -1,6 +1,5 @@
 import { basename, join } from "node:path";
 import type { FileSystem, LogIndex } from "@kvorum/base";
-import { type Entry, EntryType } from "@kvorum/raft";
 import { readValidSnapshots, readWal } from "../../../packages/server/src/storage/wal/read-wal.js";
 import { FOUNDING_TERM } from "../../../packages/server/src/storage/wal/records.js";
 import { PATHS } from "../../support/simulated-member.js";
@@ -17,6 +16,8 @@ interface Record {
   repairs: number;
   /** The present repair has written a .snap file, so its store replaces the log. */
   isBeyond: boolean;
+  /** Until then a restored member's WAL doesn't know its origin, and can prove nothing. */
+  hasOpened: boolean;
 }
 
 /**
@@ -45,7 +46,10 @@ export class Repairs {
       const isSnapFile = operation !== "open" && /\.snap\b/.test(basename(path));
       if (isSnapFile) this.#of(machine).isBeyond = true;
     });
-    events.on("opened", (machine) => this.#waitingSinceMs.delete(machine));
+    events.on("opened", (machine) => {
+      this.#waitingSinceMs.delete(machine);
+      this.#of(machine).hasOpened = true;
+    });
     events.on("refused", (machine, error) => this.#refused(machine, error));
   }
 
@@ -70,7 +74,8 @@ export class Repairs {
     for (const machine of waiting) machine.crash("keep");
     for (const [machine, status] of statuses) {
       for (const donor of members) {
-        if (!(await this.#world.finish(canDonate(donor, machine)))) continue;
+        const isTrusted = this.#of(machine).hasOpened || donor.member?.consensus.node.leader;
+        if (!isTrusted || !(await this.#world.finish(canDonate(donor, machine)))) continue;
         throw new Error(`${machine.url} waits, but ${donor.url} reaches its log: ${status}`);
       }
     }
@@ -78,7 +83,12 @@ export class Repairs {
   }
 
   #of(machine: Machine): Record {
-    const record = this.#records.get(machine) ?? { damages: 0, repairs: 0, isBeyond: false };
+    const record = this.#records.get(machine) ?? {
+      damages: 0,
+      repairs: 0,
+      isBeyond: false,
+      hasOpened: false,
+    };
     this.#records.set(machine, record);
     return record;
   }
@@ -114,8 +124,8 @@ export class Repairs {
     const text = String(why);
     if (text.includes("but the WAL needs one at index"))
       this.#world.reach("store older than the log");
-    if (text.includes("its WAL has other entries")) this.#world.reach("other history refused");
-    if (text.includes("which is no peer")) this.#world.reach("former member refused");
+    if (text.includes("the store is of another history"))
+      this.#world.reach("other history refused");
   }
 
   /**
@@ -149,49 +159,26 @@ export class Repairs {
   }
 }
 
-/** The stores that a WAL can go on from. */
-interface Reach {
-  readonly oldest: LogIndex;
-  /** Whether the WAL has the record of a restore. */
-  readonly isRestored: boolean;
-  readonly entries: readonly Entry[];
-  readonly commit: LogIndex;
-}
-
-/** Tries each snapshot record in turn, to be independent of the repair's own search. */
-async function reachOf(fs: FileSystem): Promise<Reach> {
+/**
+ * The index of the oldest store that a WAL can go on from. Tries each snapshot record in turn, to be
+ * independent of the repair's own search.
+ */
+async function oldestStoreFor(fs: FileSystem): Promise<LogIndex> {
   const directory = PATHS.walDirectory;
   const records = await readValidSnapshots(fs, directory);
   const restore = records.find(({ term }) => term === FOUNDING_TERM);
   for (const snapshot of records.filter(({ index }) => index >= (restore?.index ?? 0))) {
     const log = await readWal({ fs, directory, snapshot }).catch(() => undefined);
-    if (log === undefined || log.replacedBy !== undefined) continue;
-    const { entries, hardState } = log;
-    return { oldest: snapshot.index, isRestored: restore !== undefined, entries, ...hardState };
+    if (log !== undefined && log.replacedBy === undefined) return snapshot.index;
   }
   throw new Error("no snapshot record of the WAL can be read from");
 }
 
-/**
- * The donor must also show that it is of the same history: by a proposal that both WALs have or,
- * unless the asker knows of a restore, by a store within the asker's log or by having a leader.
- */
-async function canDonate(donor: Machine, asker: Machine): Promise<boolean> {
-  const { member, store, node } = donor;
+/** Any intact member of the cluster must be able to prove its history, even without a leader. */
+async function canDonate({ member, store }: Machine, asker: Machine): Promise<boolean> {
   if (member === undefined || store!.isDamaged || member.corruption !== undefined) return false;
   const knowsAsker = member.cluster.members().some(({ peerUrls }) => peerUrls.includes(asker.url));
-  const { oldest, isRestored, entries, commit } = await reachOf(asker.node.fileSystem);
-  const { appliedIndex } = member.applyLoop;
-  if (!knowsAsker || appliedIndex < oldest) return false;
-  const raft = member.consensus.node;
-  const isWithin =
-    appliedIndex === oldest ||
-    entries.some(({ index, term }) => index === appliedIndex && term === raft.termAt(index));
-  if (!isRestored && (isWithin || raft.leader !== 0n)) return true;
-  const own = await reachOf(node.fileSystem);
-  const isShared = ({ index }: Entry) =>
-    index > own.oldest && index <= Math.min(commit, appliedIndex);
-  return entries
-    .filter(isShared)
-    .some(({ type, data }) => type === EntryType.Normal && data.length > 0);
+  return (
+    knowsAsker && member.applyLoop.appliedIndex >= (await oldestStoreFor(asker.node.fileSystem))
+  );
 }

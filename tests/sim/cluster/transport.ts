@@ -32,6 +32,8 @@ interface Remote {
   /** False if it is known only from its requests; it then gets posts, and no streams. */
   isPeer: boolean;
   isDialing: boolean;
+  /** "due": another probe is to follow the one in flight. */
+  probe?: "in flight" | "due" | undefined;
   outgoing?: Stream | undefined;
   incoming?: Stream | undefined;
   activeSinceMs?: number | undefined;
@@ -59,7 +61,7 @@ export class SimulatedTransport implements MemberTransport {
   readonly #stopped = new Promise<false>((resolve) =>
     this.#stopping.signal.addEventListener("abort", () => resolve(false)),
   );
-  readonly #timer: Timer;
+  readonly #timers: readonly Timer[];
   readonly #form: SnapshotForm;
 
   constructor(world: World, network: Network<SimulatedTransport>, options: Options) {
@@ -70,9 +72,12 @@ export class SimulatedTransport implements MemberTransport {
     this.clock = options.clock;
     this.host = options.host;
     this.#form = world.chance(0.3) ? "database" : "records";
-    this.#timer = this.clock.every(peerLimits.redialMs, () => {
-      for (const remote of this.#remotes.values()) this.#check(remote);
-    });
+    this.#timers = [
+      this.clock.every(peerLimits.redialMs, () => {
+        for (const remote of this.#remotes.values()) this.#check(remote);
+      }),
+      this.clock.every(peerLimits.probeMs, () => this.probe()),
+    ];
   }
 
   /** Opens the port. */
@@ -112,6 +117,12 @@ export class SimulatedTransport implements MemberTransport {
       else this.#post(remote, message);
       const mayRepeat = message.type !== MessageType.Prop || message.index > 0;
       if (mayRepeat && this.#world.chance(this.#network.repeatRate)) this.#repeat(remote, message);
+    }
+  }
+
+  probe(): void {
+    for (const remote of this.#remotes.values()) {
+      if (remote.isPeer) this.#probe(remote).catch(this.#world.fail);
     }
   }
 
@@ -163,7 +174,7 @@ export class SimulatedTransport implements MemberTransport {
 
   /** Closes the port and all connections, as the end of the process does. */
   kill(): void {
-    this.#timer.clear();
+    for (const timer of this.#timers) timer.clear();
     if (this.#isOpen) this.#network.listeners.delete(this.url);
     for (const id of [...this.#remotes.keys()]) this.removePeer(id);
   }
@@ -207,6 +218,32 @@ export class SimulatedTransport implements MemberTransport {
     }
   }
 
+  /** The counterpart of `Prober`. */
+  async #probe(remote: Remote): Promise<void> {
+    if (remote.probe !== undefined) {
+      remote.probe = "due";
+      return;
+    }
+    remote.probe = "in flight";
+    const greet = this.#greeting(remote);
+    const announced = await this.#network
+      .call(this, remote.url, (other) => greet(other).announcement, peerLimits.probeTimeoutMs)
+      .catch(() => undefined);
+    const isDue = (remote.probe as Remote["probe"]) === "due";
+    remote.probe = undefined;
+    if (!this.#isCurrent(remote)) return;
+    if (announced === undefined) this.host.history.missed(remote.id);
+    else this.host.history.heard(remote.id, announced);
+    if (isDue && this.#isCurrent(remote)) await this.#probe(remote);
+  }
+
+  /** Takes a request's announcement now. The function gives it to the process that gets the request. */
+  #greeting(remote: Remote) {
+    const announced = this.host.history.announce(remote.id);
+    return (other: SimulatedTransport) =>
+      other.host.history.answer(this.options.memberId, announced);
+  }
+
   async #dial(remote: Remote): Promise<void> {
     const deliver = (bytes: Buffer) => {
       if (this.#isCurrent(remote)) this.#step(decodeMessage(bytes));
@@ -216,10 +253,18 @@ export class SimulatedTransport implements MemberTransport {
     const stream = new Stream(this.#world, this.#network, ends);
     const { receipt } = remote.receipts;
     remote.isDialing = true;
-    const answer = await this.#network
-      .call(this, remote.url, (other) => other.#accept(this, stream, receipt))
-      .catch(() => "no answer" as const);
+    const greet = this.#greeting(remote);
+    const serve = (other: SimulatedTransport) => {
+      const { announcement, isRefused } = greet(other);
+      // Another cluster may have another member at that URL.
+      const isOurs = !isRefused && other.options.memberId === remote.id;
+      return { announcement, said: isOurs ? other.#accept(this, stream, receipt) : "refused" };
+    };
+    const response = await this.#network.call(this, remote.url, serve).catch(() => undefined);
     remote.isDialing = false;
+    const isHeard = response !== undefined && this.#isCurrent(remote);
+    const isBelieved = isHeard && this.host.history.heard(remote.id, response.announcement);
+    const answer = isBelieved ? response.said : isHeard ? "refused" : "no answer";
     if (answer !== "accepted" || !this.#isCurrent(remote)) breakStream(stream);
     if (!this.#isCurrent(remote)) return;
     const nowMs = this.clock.nowMs();
@@ -248,7 +293,9 @@ export class SimulatedTransport implements MemberTransport {
 
   #post(remote: Remote, message: Message): void {
     const bytes = messageToBytes(message);
+    const greet = this.#greeting(remote);
     const serve = (other: SimulatedTransport) => {
+      if (greet(other).isRefused) return false;
       if (!other.host.isRemoved(message.from)) other.#remote(message.from, this.url);
       return other.#step(decodeMessage(bytes));
     };
@@ -274,7 +321,9 @@ export class SimulatedTransport implements MemberTransport {
     const other = this.#network.listeners.get(remote.url);
     const bytes = messageToBytes(message);
     if (other === undefined || this.#network.isCut(this.url, remote.url)) return;
+    const greet = this.#greeting(remote);
     this.#world.clock.after(this.#world.prng.below(1_500), () => {
+      if (!other.#isOpen || greet(other).isRefused) return;
       if (other.#step(decodeMessage(bytes))) this.#world.reach("message repeated");
     });
   }
@@ -282,6 +331,7 @@ export class SimulatedTransport implements MemberTransport {
   /** @returns false if the message is refused */
   #step(message: Message): boolean {
     if (!this.#isOpen || this.host.isRemoved(message.from)) return false;
+    if (message.to !== this.options.memberId) return false;
     const remote = this.#remotes.get(message.from);
     if (remote?.isPeer && !remote.receipts.admits(message)) return true;
     this.#world.note(this.url, () => describe(message));
@@ -299,7 +349,9 @@ export class SimulatedTransport implements MemberTransport {
         content.recycle?.(chunk);
       }
       const head = decodeMessage(messageToBytes(message));
+      const greet = this.#greeting(remote);
       const serve = (other: SimulatedTransport) =>
+        !greet(other).isRefused &&
         other.#receiveSnapshot(this, head, content.form, Buffer.concat(chunks));
       const answer = this.#network.call(this, remote.url, serve, peerLimits.snapshotStallMs / 3);
       return Promise.race([answer, this.#stopped]);

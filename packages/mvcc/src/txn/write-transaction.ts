@@ -7,6 +7,7 @@ import {
   type WriteConsumer,
 } from "@kvorum/api";
 import { bytesToLatin1 } from "@kvorum/base";
+import { extendCrc32c } from "@kvorum/base/checksum";
 import { DeleteEvent } from "../history/delete-event.js";
 import { emptyRevision } from "../key-index/found-revision.js";
 import { limits } from "../limits.js";
@@ -140,11 +141,12 @@ export class WriteTransaction {
 
   /** Completes a deletion, once the index holds the tombstone at the next sub. */
   #deleted(key: string, lease: bigint): void {
-    const { records, reader, leases, watchSink } = this.#state;
+    const { records, reader, leases, watchSink, sum } = this.#state;
     const main = this.#main;
     const sub = this.#sub++;
     const { bytes, start, end } = records.addRecord(main, sub, sizeOfKeyAlone(key), true);
     const keyStart = writeKeyAlone(key, bytes, start);
+    sum.value = extendCrc32c(bytes, sum.value, start, end);
     // This also drops the key's `LiveEntry`, whose row may be reused for another key.
     reader.latest.remove(bytes, keyStart, end);
     if (lease !== 0n) leases.detach({ key, lease });
@@ -158,7 +160,7 @@ export class WriteTransaction {
   }
 
   #put(key: Uint8Array, value: Uint8Array, lease: bigint): void {
-    const { index, records, reader, leases, counters, slab } = this.#state;
+    const { index, records, reader, leases, counters, slab, sum } = this.#state;
     const main = this.#main;
     const sub = this.#sub++;
     // ignore_lease may carry over a lease that is gone: the record names it, nothing is attached.
@@ -172,6 +174,7 @@ export class WriteTransaction {
     const fields = { key, createRevision: created, modRevision: main, version, value, lease };
     const location = records.addRecord(main, sub, sizeOfKeyValue(fields), false);
     writeKeyValue(fields, location.bytes, location.start);
+    sum.value = extendCrc32c(location.bytes, sum.value, location.start, location.end);
     reader.latest.putSought(key, location, outcome.entry);
     counters.puts++;
     counters.putBytes += key.length + value.length;

@@ -1,4 +1,4 @@
-import { hexId } from "@kvorum/base";
+import { hexId, type MemberId } from "@kvorum/base";
 import { memberId } from "../cluster/ids.js";
 import type { MemberOptions } from "../member-options.js";
 
@@ -25,8 +25,11 @@ export async function checkNotBootstrapped(
       answer.status === "fulfilled" &&
       answer.value.members.some((member) => member.id === id && member.clientUrls.length > 0),
   );
-  if (!isKnown) return;
-  throw new Error(
+  if (isKnown) throw alreadyBootstrapped(id);
+}
+
+export function alreadyBootstrapped(id: MemberId): Error {
+  return new Error(
     `member ${hexId(id)} has already been bootstrapped, but its data directory is empty. Check ` +
       "--data-dir; if the data are lost, remove the member and add it again",
   );

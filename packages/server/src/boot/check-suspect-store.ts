@@ -5,6 +5,7 @@ import { checkStore, INDEX_ENDING } from "@kvorum/mvcc";
 import type { MemberOptions } from "../member-options.js";
 import { readCorruptionNote, removeCorruptionNote } from "../storage/corruption-note.js";
 import { checkpointPath, type DataDirPaths } from "../storage/data-dir-paths.js";
+import { StorageError } from "../storage/storage-error.js";
 import type { OpenedDisk } from "./open-disk.js";
 
 type Options = Pick<MemberOptions, "fs" | "logger" | "signal">;
@@ -16,7 +17,7 @@ const DIED_UNCHECKED = "the last process died before it had checked the records 
  * background check was through. An engine's library may end the process by a signal when it meets
  * corruption, which leaves no note. The background check would find it safely, but a client's read
  * could get there first after every start. So member/unchecked marks that time.
- * @throws BackendError "CORRUPT" | MvccError "LOST"; the note stays then
+ * @throws BackendError "CORRUPT" | MvccError "LOST" | StorageError "DIVERGED"; the note stays then
  */
 export async function checkSuspectStore(
   options: Options,
@@ -25,6 +26,10 @@ export async function checkSuspectStore(
   const { fs, logger, signal } = options;
   const exists = async (path: string) => (await fs.stat(path)) !== undefined;
   const note = await readCorruptionNote({ fs, dataDir });
+  if (note?.isDiverged && backend.capabilities.persistent && !isNew) {
+    const details = { path: dataDir.engineDirectory, isStoreLost: true };
+    throw new StorageError("DIVERGED", note.error, details);
+  }
   const reason = note?.error ?? ((await exists(markPath(dataDir))) ? DIED_UNCHECKED : undefined);
   if (reason !== undefined && !isNew) {
     logger.warn("checking the whole store before serving", { reason });

@@ -6,6 +6,7 @@ import { findUrlMismatch, type NameLookup } from "../discovery/url-mismatch.js";
 import type { MemberOptions } from "../member-options.js";
 import type { RemoteCluster } from "../peer/peer-client.js";
 import { requestTimeoutMsOf } from "../timing.js";
+import { alreadyBootstrapped } from "./check-bootstrapped.js";
 import { checkCompatible } from "./check-compatible.js";
 import { tooManyLearners } from "./too-many-learners.js";
 
@@ -19,7 +20,7 @@ export interface ExistingCluster {
 /**
  * Asks the members of --initial-cluster for the cluster they form, and finds this member in it by
  * its peer URLs. Source: etcd's GetClusterFromRemotePeers and ValidateClusterAndAssignIDs.
- * @throws Error with etcd's text when nobody answers or the lists don't agree
+ * @throws Error with etcd's text when nobody answers, the lists don't agree, or it has run before
  */
 export async function findExistingCluster(options: MemberOptions): Promise<ExistingCluster> {
   const configured = await options.initialCluster();
@@ -41,6 +42,7 @@ export async function findExistingCluster(options: MemberOptions): Promise<Exist
   if (self === undefined) {
     throw new Error(`couldn't find local name "${options.name}" in the existing cluster`);
   }
+  if (self.clientUrls.length > 0) throw alreadyBootstrapped(self.id);
   const others = members.filter((member) => member !== self);
   await checkCompatible(options, others, requestTimeoutMsOf(options));
   const fault = tooManyLearners(members, options.learnersMax);

@@ -42,6 +42,7 @@ async function logWith(hardState: HardState, entries: Entry[]): Promise<OpenedRa
     entries,
     confState: undefined,
     compacted: START,
+    history: { index: 0, origin: undefined, epochs: [] },
     writes: {} as LogWrites,
   };
 }
@@ -75,19 +76,19 @@ describe("the log of a cluster of two", () => {
   test("ends with the removal of the other, committed; what was not committed is dropped", async () => {
     const log = await logWith({ term: 3, vote: 1n, commit: 4 }, FOUNDED);
     const forced = await force(log, 0);
-    const expected = [...shown(FOUNDED.slice(0, 4)), "5@3 RemoveNode 1"];
+    const expected = [...shown(FOUNDED.slice(0, 4)), "5@4 RemoveNode 1"];
     expect(shown(forced.entries)).toEqual(expected);
-    expect(forced.hardState).toEqual({ term: 3, vote: 1n, commit: 5 });
+    expect(forced.hardState).toEqual({ term: 4, vote: SELF, commit: 5 });
     const found = await openWal(fs);
     expect(shown(found.entries), "and so it is on the disk").toEqual(expected);
-    expect(found.hardState).toEqual({ term: 3, vote: 1n, commit: 5 });
+    expect(found.hardState).toEqual({ term: 4, vote: SELF, commit: 5 });
     await found.wal.close();
   });
 
   test("what the engine has is committed, even when the log doesn't say so", async () => {
     const log = await logWith({ term: 3, vote: 1n, commit: 2 }, FOUNDED);
     const forced = await force(log, 4);
-    expect(shown(forced.entries).slice(3)).toEqual(["4 b", "5@3 RemoveNode 1"]);
+    expect(shown(forced.entries).slice(3)).toEqual(["4 b", "5@4 RemoveNode 1"]);
   });
 
   test("a warning names who is removed", async () => {
@@ -130,10 +131,10 @@ test("one that has not got as far as its own addition adds itself before the oth
   ];
   const forced = await force(await logWith({ term: 1, vote: 0n, commit: 5 }, entries), 0);
   expect(shown(forced.entries).slice(5)).toEqual([
-    '6@1 AddNode 2 {"id":2,"peerURLs":["http://localhost:2380"]}',
-    "7@1 RemoveNode 1",
-    "8@1 RemoveNode 3",
-    "9@1 RemoveNode 5",
+    '6@2 AddNode 2 {"id":2,"peerURLs":["http://localhost:2380"]}',
+    "7@2 RemoveNode 1",
+    "8@2 RemoveNode 3",
+    "9@2 RemoveNode 5",
   ]);
 });
 
@@ -175,5 +176,5 @@ test("after a snapshot its configuration counts, with the changes since", async 
   await log.wal.append(hardState, entries, { sync: true });
   const compacted = { index: 10, term: 3 };
   const forced = await force({ ...log, confState, compacted, entries, hardState }, 10);
-  expect(shown(forced.entries)).toEqual(["11@4 RemoveNode 1", "12@4 RemoveNode 7"]);
+  expect(shown(forced.entries)).toEqual(["11@4 RemoveNode 1", "12@5 RemoveNode 7"]);
 });

@@ -10,6 +10,7 @@ import {
 } from "@kvorum/raft";
 import { memberToJson } from "../cluster/cluster-member.js";
 import type { OpenedRaftLog } from "../consensus/log/open-raft-log.js";
+import { HistoryBuilder } from "../history/history.js";
 import { promotionOf } from "../membership/promotion.js";
 import type { Logger } from "../observe/logger.js";
 import { StorageError } from "../storage/storage-error.js";
@@ -31,7 +32,8 @@ interface ForceOptions {
  * --force-new-cluster: makes this member the only one in its cluster, by writing conf changes into
  * its log as committed, without asking the others. Entries never known to be committed are dropped,
  * unless this member was the only voter. With the other members gone, nobody else can decide this;
- * if they are still running, the cluster is split in two.
+ * if they are still running, the cluster is split in two. Unlike etcd's, the changes begin a new
+ * term, so that no index and term name an entry of both halves.
  *
  * ```
  *  before  | committed ... commit | never known to be committed |
@@ -61,7 +63,8 @@ export async function forceNewCluster(
     logger.warn(text, { "removed-member-ids": dropped });
   }
   const changes = changesToSelf(log, members, commit);
-  const hardState: HardState = { ...log.hardState, commit: commit + changes.length };
+  const voted = changes.length > 0 ? { term: changes[0]!.term, vote: log.memberId } : log.hardState;
+  const hardState: HardState = { ...voted, commit: commit + changes.length };
   await log.wal.append(hardState, changes, { sync: true });
   logger.info("forcing restart member", {
     "cluster-id": hexId(log.clusterId),
@@ -69,7 +72,10 @@ export async function forceNewCluster(
     "wal-commit-index": log.hardState.commit,
     "commit-index": hardState.commit,
   });
-  return { ...log, hardState, entries: [...committed, ...changes] };
+  const history = new HistoryBuilder(log.history);
+  history.cutTo(commit);
+  for (const change of changes) history.append(change);
+  return { ...log, hardState, entries: [...committed, ...changes], history: history.build() };
 }
 
 /**
@@ -145,7 +151,7 @@ function changesToSelf(
     const json = memberToJson({ ...member, name: "", clientUrls: [] });
     changes.unshift({ type: ConfChangeType.AddNode, nodeId: self, context: utf8(json) });
   }
-  const { term } = log.hardState;
+  const term = log.hardState.term + 1;
   return changes.map((change, i) => ({
     term,
     index: commit + 1 + i,

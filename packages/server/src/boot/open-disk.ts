@@ -7,6 +7,7 @@ import {
   type OpenedRaftLog,
   openRaftLog,
 } from "../consensus/log/open-raft-log.js";
+import { decodeHistory } from "../history/history.js";
 import type { MemberOptions } from "../member-options.js";
 import { installContext, removeDatabases, removeReceived } from "../state/install-snapshot.js";
 import { type DataDir, openDataDir } from "../storage/data-dir.js";
@@ -14,10 +15,11 @@ import { storedEngineOf } from "../storage/engine-file.js";
 import { type Position, readPosition } from "../storage/position.js";
 import { StorageError } from "../storage/storage-error.js";
 import { filesOfStore } from "../storage/unnamed-stores.js";
-import { readValidSnapshots } from "../storage/wal/read-wal.js";
+import { readOutline } from "../storage/wal/read-wal.js";
 import { secureLog } from "../storage/wal/secure-log.js";
 import { checkNotBootstrapped } from "./check-bootstrapped.js";
 import { checkBuckets } from "./check-buckets.js";
+import { refuseOtherHistory } from "./check-history.js";
 import { defragmentAtStart } from "./defragment-at-start.js";
 import { findExistingCluster } from "./existing-cluster.js";
 import { forceNewCluster } from "./force-new-cluster.js";
@@ -188,8 +190,10 @@ async function openParts(options: OpeningOptions, dataDir: DataDir): Promise<Ope
     await refuseOldLog(fs, dataDir, stored);
     await options.beforeLogRecovery?.(dataDir, stored);
     if (!options.unsafeNoSync) await secureLog(fs, dataDir.walDirectory);
-    const snapshots = await readValidSnapshots(fs, dataDir.walDirectory, stored.index);
+    const { snapshots, history: saved } = await readOutline(fs, dataDir.walDirectory, stored.index);
     await refuseOtherLog(dataDir, backend, { snapshots, position: stored });
+    // Once before the store may be replaced or the WAL be blamed, and once with all its entries.
+    await refuseOtherHistory(context, backend, saved && decodeHistory(saved));
     let engineDirectory = path;
     const received = await receivedToTakeUp(context, { snapshots, position: stored });
     if (received !== undefined) {
@@ -205,8 +209,10 @@ async function openParts(options: OpeningOptions, dataDir: DataDir): Promise<Ope
       walDir: dataDir.walDirectory,
       start: startFor(snapshots, position),
       applied: position.index,
+      saved,
     });
     await refuseForeignLog(dataDir, backend, found);
+    await refuseOtherHistory(context, backend, found.history);
     // The log doesn't know of the others: their leader sends them again, if they are still needed.
     await removeReceived(context, engineDirectory);
     await removeDatabases(context, { upTo: Number.MAX_SAFE_INTEGER, inUse: position.index });

@@ -1,12 +1,16 @@
 import { HeaderEncoder } from "@kvorum/api";
+import type { MemberId } from "@kvorum/base";
 import { Cluster } from "../cluster/cluster.js";
 import { checkBeforeServing } from "../corruption/check-before-serving.js";
 import { SeenCorruption } from "../corruption/seen-corruption.js";
+import type { AppliedHistory } from "../history/applied-history.js";
+import { encodeHistory } from "../history/history.js";
 import type { MemberOptions } from "../member-options.js";
 import { type OpenedStore, type OpenStoreOptions, openStore } from "../state/open-store.js";
 import { type Position, writePosition } from "../storage/position.js";
 import { checkSuspectStore, removeUncheckedMark } from "./check-suspect-store.js";
 import { closeDisk, type OpenedDisk, openDisk } from "./open-disk.js";
+import { beginHistory, historyOf, publishedIn } from "./open-history.js";
 import { tooManyLearners } from "./too-many-learners.js";
 
 /** What a member is made of that takes time to open. Its owner closes it with `closeMember`. */
@@ -22,6 +26,10 @@ export interface MemberParts {
   readonly header: HeaderEncoder;
   /** Moves with the applied entries; the committer writes it with the content it stands for. */
   readonly position: { current: Position };
+  /** Moves and is written with `position`. */
+  readonly history: AppliedHistory;
+  /** See `publishedIn`. */
+  readonly publishedInLog: ReadonlySet<MemberId>;
 }
 
 /**
@@ -46,6 +54,7 @@ export async function openMember(given: MemberOptions): Promise<MemberParts> {
   const options: MemberOptions = { ...given, onFault: (error) => corruption.fault(error) };
   const header = new HeaderEncoder({ clusterId: log.clusterId, memberId: log.memberId });
   const position = { current: disk.position };
+  const history = historyOf(options, disk);
   const opening: OpenStoreOptions = {
     options,
     backend,
@@ -54,7 +63,8 @@ export async function openMember(given: MemberOptions): Promise<MemberParts> {
     header,
     term: () => position.current.term,
     appliedIndex: () => position.current.index,
-    beforeCommit: (put) => writePosition(put, position.current),
+    beforeCommit: (put) => writePosition(put, position.current, encodeHistory(history.build())),
+    sum: history.sum,
     afterCommit: ({ durationMs }) =>
       options.metrics.histograms.backendCommit.observe(durationMs / 1000),
     onScanError: (error) => corruption.notice(error),
@@ -71,9 +81,12 @@ export async function openMember(given: MemberOptions): Promise<MemberParts> {
     await cluster.load();
     const fault = tooManyLearners(cluster.members(), options.learnersMax);
     if (fault !== undefined) options.logger.warn(fault);
+    await beginHistory({ options, disk, opened, history });
+    const publishedInLog = publishedIn(log.entries, { cluster, applied: disk.position.index });
     await checkBeforeServing(options, { disk, opened, cluster });
     void opened.store.startCheckEnded().then(() => removeUncheckedMark(options, disk.dataDir));
-    return { options, disk, opened, opening, corruption, cluster, header, position };
+    const state = { position, history, publishedInLog };
+    return { options, disk, opened, opening, corruption, cluster, header, ...state };
   } catch (error) {
     await closeMember({ options, disk, opened, corruption });
     throw error;

@@ -19,6 +19,7 @@ export interface SeenCorruptionOptions
 export class SeenCorruption {
   readonly #options: SeenCorruptionOptions;
   #seen: { readonly error: Error; readonly directory: string; isNoted: boolean } | undefined;
+  #isDiverged = false;
   /** The changes of the note that are in flight; they run in order. */
   #writing: Promise<void> | undefined;
   #listener: (() => void) | undefined;
@@ -56,6 +57,14 @@ export class SeenCorruption {
     else void this.#writing.then(() => onFault(error));
   }
 
+  /** Ends the member, with a note that makes its next start take another member's store. */
+  outvoted(error: Error): void {
+    this.#isDiverged = true;
+    this.#seen = undefined;
+    this.#note(error);
+    this.fault(error);
+  }
+
   /** The whole store has passed a check that began after the error. */
   clear(): void {
     this.#seen = undefined;
@@ -74,7 +83,11 @@ export class SeenCorruption {
     }
     const seen = this.#seen;
     if (seen.isNoted) return;
-    const note = { error: seen.error.message, timeMs: clock.wallMs() };
+    const note = {
+      error: seen.error.message,
+      timeMs: clock.wallMs(),
+      ...(this.#isDiverged && { isDiverged: true }),
+    };
     const location = this.#location();
     try {
       // Synchronous where possible: a failed store must not serve while its note is written.

@@ -20,6 +20,8 @@ export interface LeaderDutiesOptions {
   readonly cluster: Cluster;
   readonly consensus: Consensus;
   readonly transfer: LeaderTransfer;
+  /** Whether a member is of another history. Its hash would raise an alarm in a healthy cluster. */
+  readonly isRefused: (id: MemberId) => boolean;
   readonly onLeaseExpiry: (expiry: LeaseExpiry) => void;
 }
 
@@ -56,7 +58,7 @@ export function wireLeaderDuties(options: LeaderDutiesOptions): LeaderDuties {
       clusterId: cluster.id,
       peerClient,
       logger,
-      members: () => cluster.members(),
+      members: () => cluster.members().filter((each) => !options.isRefused(each.id)),
       timeoutMs: consensus.requestTimeoutMs,
     }),
   });

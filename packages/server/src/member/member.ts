@@ -39,7 +39,9 @@ import { MemberLog } from "./member-log.js";
 import { statusFacts } from "./member-status.js";
 import { NoSpaceAlarm } from "./no-space-alarm.js";
 import { StoreMaintenance } from "./store-maintenance.js";
+import { WatchTokens } from "./watch-tokens.js";
 import { wireApplier } from "./wire-applier.js";
+import { type HistoryParts, wireHistory } from "./wire-history.js";
 import { type RaftParts, wireRaftNode } from "./wire-raft-node.js";
 import { type ScrubParts, wireScrubber } from "./wire-scrubber.js";
 import { type SnapshotParts, wireSnapshots } from "./wire-snapshots.js";
@@ -78,12 +80,14 @@ export class Member {
   readonly local: LocalClient;
   /** The hook on the request path: traffic, audit log and tracing. */
   readonly requests: RequestObserver;
+  readonly watchTokens: WatchTokens;
   readonly #parts: MemberParts;
   readonly #log: MemberLog;
   readonly #raft: RaftParts;
   readonly #ids: ProposalIds;
   readonly #membership: MembershipParts;
   readonly #received: ReceivedStores;
+  readonly #history: HistoryParts;
   readonly #peers: PeerLink;
   readonly #noSpace: NoSpaceAlarm;
   readonly #duties: LeaderDuties;
@@ -141,17 +145,14 @@ export class Member {
     this.#ids = new ProposalIds({ memberId: this.id, wallMs: clock.wallMs() });
     this.maintenance = this.#wireMaintenance();
     this.#received = new ReceivedStores(installContext(options, disk.dataDir), disk.position.index);
+    const probe = () => this.#peers.probe();
+    this.#history = wireHistory(parts, { consensus: () => this.consensus, probe });
     this.#peers = this.#wirePeers();
-    this.#leadership = new Leadership({
-      opened,
-      electionTimeoutMs: options.electionTimeoutMs,
-      consensus: () => this.consensus,
-      membership: () => this.#membership,
-      leases: () => this.#leases,
-    });
+    this.#leadership = this.#wireLeadership();
     this.#raft = wireRaftNode(parts, () => this.consensus.wake());
     this.consensus = this.#wireConsensus();
     this.revisionTimes = RevisionTimes.of(parts, this.consensus);
+    this.watchTokens = new WatchTokens(parts, this.consensus.reads);
     this.#leases = new LeaseAuthority(parts, this.consensus);
     this.#noSpace = new NoSpaceAlarm(this.consensus.proposer, opened.alarms, this.id);
     this.#applyStats = new ApplyMetrics(options, this.#log);
@@ -175,6 +176,7 @@ export class Member {
       cluster,
       consensus,
       transfer: this.#transfer,
+      isRefused: (id) => this.#history.guard.refuses(id),
       onLeaseExpiry: (expiry) => this.requests.leaseExpired(expiry),
     });
     this.#snapshots = wireSnapshots({
@@ -250,6 +252,8 @@ export class Member {
       learnerPromotions: this.#membership.membership.promotions,
       snapshotsInstalling: this.#snapshots.installer.isInstalling ? 1 : 0,
       lastScrubMs: this.#scrub.scrubber.lastSuccessMs,
+      refusedPeers: this.#history.guard.refusedCount,
+      divergedPeers: this.#history.divergence.differingCount,
       walWriteBytes: this.#parts.disk.log.writes.bytes,
     };
   }
@@ -271,6 +275,8 @@ export class Member {
         appliedIndex: this.applyLoop.appliedIndex,
       }),
     );
+    // The others take a member that has published, but has no entry of a leader, for emptied.
+    await this.#history.led;
     await this.#membership.publisher.publishAttributes({
       id: this.id,
       name: options.name,
@@ -332,10 +338,12 @@ export class Member {
       opened,
       context: installContext(options, disk.dataDir),
       received: this.#received,
+      guard: this.#history.guard,
       consensus: () => this.consensus,
       membership: () => this.#membership.membership,
       storageVersion: () => this.maintenance.storageVersion(),
       position: () => this.#parts.position.current,
+      history: () => this.#parts.history.build(),
       corruption: () => this.corruption,
       onRemoved: () => this.#removed(),
       onCorruption: (error) => {
@@ -343,6 +351,17 @@ export class Member {
         const reason = "this leader can't read its store to send it";
         this.#transfer.yieldLeadership(reason, { error: error.message }).catch(options.onFault);
       },
+    });
+  }
+
+  #wireLeadership(): Leadership {
+    const { options, opened } = this.#parts;
+    return new Leadership({
+      opened,
+      electionTimeoutMs: options.electionTimeoutMs,
+      consensus: () => this.consensus,
+      membership: () => this.#membership,
+      leases: () => this.#leases,
     });
   }
 
@@ -399,7 +418,7 @@ export class Member {
   }
 
   #wireApplyLoop(): ApplyLoop {
-    const { options, disk, opened, cluster, position } = this.#parts;
+    const { options, disk, opened, cluster, position, history } = this.#parts;
     const applier = wireApplier(this.#parts, {
       quota: this.quota,
       log: this.#log,
@@ -436,9 +455,11 @@ export class Member {
       onEntry: (entry) => {
         this.#observer?.onEntry(entry);
         position.current = entry;
+        history.applying(entry, opened.store.currentRevision);
       },
       ...applyPauses(opened, this.quota.quotaBytes, () => this.consensus.node.isLeader),
       onApplied: (index) => {
+        this.#history.applied();
         this.revisionTimes.applied();
         this.consensus.applied(index);
         this.#membership.changes.retry();

@@ -1,4 +1,5 @@
 import type { ApplyLoop } from "../apply/apply-loop.js";
+import { recordHistory } from "../boot/open-history.js";
 import type { MemberParts } from "../boot/open-member.js";
 import type { Consensus } from "../consensus/consensus.js";
 import { LaggingFollowers } from "../consensus/log/lagging-followers.js";
@@ -72,9 +73,11 @@ export function wireSnapshots(wiring: SnapshotsWiring): SnapshotParts {
     compactor,
     // A new member knows no other yet, and without streams it can't keep up with a busy leader.
     onBegin: (members) => peers.connect(members),
-    onPosition: (taken) => {
+    onPosition: (taken, history) => {
       position.current = taken;
+      parts.history.replace(taken, history);
     },
+    onContent: () => recordHistory(parts),
     onMembers: () => peers.membersChanged(cluster.members()),
   });
   return { compactor, installer };

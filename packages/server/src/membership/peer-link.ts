@@ -16,19 +16,21 @@ import type { TakenForms } from "../peer/snapshot/snapshot-form.js";
 import type { InstallContext } from "../state/install-snapshot.js";
 import type { OpenedStore } from "../state/open-store.js";
 import type { ReceivedStores } from "../state/received-stores.js";
+import type { HistoryGuard } from "./history-guard.js";
 import { PeerAnswers, type PeerAnswersOptions } from "./peer-answers.js";
 import { SnapshotExchange, type SnapshotExchangeOptions } from "./snapshot-exchange.js";
 import { StoreDonor, type StoreDonorOptions } from "./store-donor.js";
 
 export interface PeerLinkOptions
   extends Omit<PeerAnswersOptions, "consensus" | "clock">,
-    Pick<StoreDonorOptions, "position" | "corruption"> {
+    Pick<StoreDonorOptions, "position" | "history" | "corruption"> {
   readonly member: MemberOptions;
   readonly id: MemberId;
   readonly cluster: Cluster;
   readonly opened: OpenedStore;
   readonly context: InstallContext;
   readonly received: ReceivedStores;
+  readonly guard: HistoryGuard;
   /** Wired after this: it sends through here. */
   readonly consensus: () => Consensus;
   /** The others say that this member was removed for good. */
@@ -53,7 +55,7 @@ export class PeerLink implements Peers {
 
   constructor(options: PeerLinkOptions) {
     this.#options = options;
-    const { member, id, cluster, consensus, onRemoved } = options;
+    const { member, id, cluster, consensus, guard, onRemoved } = options;
     setMaxListeners(0, this.#stopping.signal);
     const answers = () => {
       this.#answers ??= new PeerAnswers({
@@ -76,10 +78,8 @@ export class PeerLink implements Peers {
       ...takenForms(member.engine, options.context),
       ...(member.dialTls === undefined ? {} : { dialTls: member.dialTls }),
       host: {
-        step: (message) => {
-          consensus().step(message);
-          if (isSnapshot(message)) this.#snapshots.stepped(message);
-        },
+        history: guard,
+        step: (message) => this.#step(message),
         isRemoved: (other) => cluster.isRemoved(other),
         reportUnreachable: (other) => consensus().node.reportUnreachable(other),
         keepsProposal: ({ entries }) => consensus().proposer.keeps(entries),
@@ -105,13 +105,21 @@ export class PeerLink implements Peers {
     this.#donor = new StoreDonor(options);
   }
 
-  send(messages: readonly Message[]): void {
+  send(all: readonly Message[]): void {
+    const messages = all.some(this.#isToRefused)
+      ? all.filter((each) => !this.#isToRefused(each))
+      : all;
     if (messages.some(isSnapshot)) {
       for (const message of messages) if (isSnapshot(message)) this.#snapshots.send(message);
       this.#transport.send(messages.filter((message) => !isSnapshot(message)));
     } else {
       this.#transport.send(messages);
     }
+  }
+
+  /** Exchanges histories with all members now. */
+  probe(): void {
+    this.#transport.probe();
   }
 
   needsLog(): boolean {
@@ -123,7 +131,7 @@ export class PeerLink implements Peers {
   }
 
   connectedSinceMs(id: MemberId): number | undefined {
-    return this.#transport.connectedSinceMs(id);
+    return this.#options.guard.refuses(id) ? undefined : this.#transport.connectedSinceMs(id);
   }
 
   membersChanged(members: readonly ClusterMember[]): void {
@@ -176,11 +184,24 @@ export class PeerLink implements Peers {
     this.#snapshots.stop();
   }
 
+  #step(message: Message): void {
+    const isRefused = this.#options.guard.refuses(message.from);
+    if (!isRefused) this.#options.consensus().step(message);
+    if (!isSnapshot(message)) return;
+    if (isRefused) this.#snapshots.drop(message);
+    else this.#snapshots.stepped(message);
+  }
+
+  /** A snapshot still goes, since Raft waits for its outcome. Its receiver judges it. */
+  readonly #isToRefused = (message: Message): boolean =>
+    this.#options.guard.refuses(message.to) && !isSnapshot(message);
+
   /** Asks a member at each of its URLs; undefined when none answers. */
   async #ask<Answer>(
     id: MemberId,
     question: (target: Target) => Promise<Answer>,
   ): Promise<Answer | undefined> {
+    if (this.#options.guard.refuses(id)) return undefined;
     const timeoutMs = this.#options.consensus().requestTimeoutMs;
     for (const url of this.#options.cluster.member(id)?.peerUrls ?? []) {
       try {

@@ -6,6 +6,7 @@ import { type Message, MessageType } from "@kvorum/raft";
 import type { Cluster } from "../cluster/cluster.js";
 import type { Consensus } from "../consensus/consensus.js";
 import { completeSnapshot } from "../consensus/log/complete-snapshot.js";
+import type { History } from "../history/history.js";
 import type { MemberOptions } from "../member-options.js";
 import type { DonorRefusal, DonorResponse, RepairRequest } from "../peer/codec/repair-codec.js";
 import type { InstallContext } from "../state/install-snapshot.js";
@@ -28,6 +29,7 @@ export interface StoreDonorOptions {
   readonly consensus: () => Consensus;
   /** The last applied entry. */
   readonly position: () => Position;
+  readonly history: () => History;
   /** The corruption that this member has met in its own store, if any. */
   readonly corruption: () => Error | undefined;
   readonly onCorruption: (error: Error) => void;
@@ -66,10 +68,10 @@ export class StoreDonor {
 
   /** Responds before an ordered store is sent. */
   async respond(request: RepairRequest, coding: Coding): Promise<DonorResponse> {
-    const { id: donor, opened, context, position, consensus } = this.#options;
+    const { id: donor, opened, context, position, consensus, history: applied } = this.#options;
     const { from, fingerprints, ticket } = request;
     const refusal = this.#refusalOf(from);
-    if (refusal !== undefined) return { kind: "refusal", donor, ...refusal };
+    if (refusal !== undefined) return { kind: "refusal", donor, applied: applied(), ...refusal };
     const wal = { fs: context.fs, directory: context.dataDir.walDirectory };
     this.#requestsInFlight++;
     const history = await compareFingerprints(wal, fingerprints).finally(() => {
@@ -81,7 +83,7 @@ export class StoreDonor {
     const { index, term } = position();
     const sizeBytes = Math.ceil(opened.buffered.sizes.heldBytes);
     const { leader } = consensus().node;
-    return { kind: "offer", donor, index, term, sizeBytes, history, leader };
+    return { kind: "offer", donor, applied: applied(), index, term, sizeBytes, history, leader };
   }
 
   /** Resolves when no view is read any more. */

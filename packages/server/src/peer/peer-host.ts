@@ -5,12 +5,14 @@ import type { Entry, Message } from "@kvorum/raft";
 import type { ClusterMember } from "../cluster/cluster-member.js";
 import type { ArrivingStore } from "../storage/snapshot/send-store.js";
 import type { DonorResponse, RepairRequest } from "./codec/repair-codec.js";
+import type { HistoryGate } from "./history-gate.js";
 
 /**
  * What a member does for the others, as its transport sees it. Methods that return a promise report
  * refusals in their result; a rejected promise is answered with 500.
  */
 export interface PeerHost extends PeerQueries {
+  readonly history: HistoryGate;
   /** Takes a message of another member into raft. Addressed to this member, not of a removed one. */
   step(message: Message): void;
   isRemoved(id: MemberId): boolean;

@@ -217,6 +217,11 @@ export class PeerTransport {
     touched.length = 0;
   }
 
+  /** Probes all members now, instead of at their next turn. */
+  probe(): void {
+    for (const peer of this.#peers.values()) peer.probe();
+  }
+
   /** The fastest snapshot form that `id` accepts from this member, going by its last request. */
   snapshotForm(id: MemberId): SnapshotForm {
     return this.#peers.get(id)?.snapshotForm ?? "database";

@@ -95,7 +95,7 @@ export class Peer {
     const { receipts } = this;
     const onRemoved = () => this.#options.context.host.onRemoved();
     if (!this.#picker.has(urls)) this.#picker.update(urls);
-    this.#probe(urls);
+    this.#startProber(urls);
     this.#readers = (["msgapp", "message"] as const).map(
       (kind) => new StreamReader({ ...this.#shared(), kind, signal, receipts, onRemoved }),
     );
@@ -118,7 +118,7 @@ export class Peer {
   update(urls: readonly string[]): boolean {
     if (this.#picker.has(urls)) return false;
     this.#picker.update(urls);
-    this.#probe(urls);
+    this.#startProber(urls);
     return true;
   }
 
@@ -144,6 +144,10 @@ export class Peer {
   /** Settles when the snapshot has arrived or failed, which the host was told. */
   sendSnapshot(message: Message, content: SnapshotContent): Promise<void> {
     return sendSnapshot({ ...this.#shared(), signal: this.#abort.signal }, message, content);
+  }
+
+  probe(): void {
+    this.#prober?.askNow();
   }
 
   beat(): void {
@@ -198,13 +202,13 @@ export class Peer {
     const { context, cells } = this.#options;
     const { id: peerId, status } = this;
     const hasStreams = () => this.hasAllStreams;
-    return { ...context, peerId, picker: this.#picker, status, cells, hasStreams };
+    const { history } = context.host;
+    return { ...context, history, peerId, picker: this.#picker, status, cells, hasStreams };
   }
 
-  #probe(urls: readonly string[]): void {
+  #startProber(urls: readonly string[]): void {
     this.#prober?.stop();
-    const { cells, context } = this.#options;
     const { signal } = this.#abort;
-    this.#prober = new Prober({ ...context, peerId: this.id, urls, cells, signal });
+    this.#prober = new Prober({ ...this.#shared(), urls, signal });
   }
 }

@@ -4,8 +4,8 @@ import type { Logger } from "../observe/logger.js";
 import { messageToBytes, sizeMessage } from "./codec/message-codec.js";
 import { KeptConnections } from "./http/dialer.js";
 import { callPeer, type HttpAnswer } from "./http/http-call.js";
-import { headerOf, type LocalIdentity, requestHeaders } from "./http/peer-headers.js";
-import type { PeerRoute } from "./http/peer-route.js";
+import { headerOf, type LocalIdentity, preconditionText } from "./http/peer-headers.js";
+import { type PeerRoute, routeHeaders } from "./http/peer-route.js";
 import { peerLimits } from "./limits.js";
 import { PeerError } from "./peer-error.js";
 import type { PeerHost } from "./peer-host.js";
@@ -106,7 +106,7 @@ export class Pipeline {
           url,
           path: "/raft",
           method: "POST",
-          headers: { ...requestHeaders(local), "Content-Type": "application/protobuf" },
+          headers: { ...routeHeaders(this.#options), "Content-Type": "application/protobuf" },
           signal,
           kept: this.#kept,
           body,
@@ -138,9 +138,7 @@ export function refusalOf({ status, body }: HttpAnswer, address: string): PeerEr
     const message = `unexpected http status ${status} while posting to ${JSON.stringify(address)}`;
     return new PeerError("REFUSED", message, { status });
   }
-  const isKnown = text === "incompatible version" || text === "cluster ID mismatch";
-  const message = `unhandled error ${JSON.stringify(text)} when precondition failed`;
-  return new PeerError("REFUSED", isKnown ? text : message, { status });
+  return new PeerError("REFUSED", preconditionText(text), { status });
 }
 
 /** The lines that say why a whole cluster refuses a member. */

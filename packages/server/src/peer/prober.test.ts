@@ -6,6 +6,7 @@ import { recordingLogger } from "../observe/testing/recording-logger.js";
 import { Dialer } from "./http/dialer.js";
 import { peerLimits } from "./limits.js";
 import { Prober, type ProberOptions } from "./prober.js";
+import { RecordingHost } from "./testing/recording-host.js";
 
 test("probes share a connection, and one that the far end just closes is no failure", async () => {
   const clock = new SimulatedClock();
@@ -18,6 +19,8 @@ test("probes share a connection, and one that the far end just closes is no fail
   const lines: string[] = [];
   const prober = new Prober({
     peerId: 2n,
+    local: { memberId: 1n, clusterId: 9n, ownPeerUrls: [] },
+    history: new RecordingHost().history,
     clock,
     signal: new AbortController().signal,
     urls: [`http://127.0.0.1:${(server.address() as AddressInfo).port}`],

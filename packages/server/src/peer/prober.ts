@@ -1,12 +1,15 @@
 import { type Clock, goDuration, hexId, type MemberId, messageOf, type Timer } from "@kvorum/base";
 import type { Logger } from "../observe/logger.js";
+import { HISTORY_HEADER } from "./history-gate.js";
 import { type Dialer, KeptConnections } from "./http/dialer.js";
 import { callPeer } from "./http/http-call.js";
+import { headerOf } from "./http/peer-headers.js";
+import { type PeerRoute, routeHeaders } from "./http/peer-route.js";
 import { peerLimits } from "./limits.js";
 import { PeerError } from "./peer-error.js";
 import type { PeerCells } from "./peer-metrics.js";
 
-export interface ProberOptions {
+export interface ProberOptions extends Pick<PeerRoute, "local" | "history"> {
   readonly peerId: MemberId;
   readonly urls: readonly string[];
   readonly dialer: Dialer;
@@ -21,7 +24,7 @@ const ROUND_TRIPPERS = ["ROUND_TRIPPER_SNAPSHOT", "ROUND_TRIPPER_RAFT_MESSAGE"] 
 /** Weight of the newest round trip in the smoothed time. Source: xiang90/probing */
 const NEWEST_WEIGHT = 0.125;
 
-/** Probes a peer periodically, and logs when it doesn't answer. */
+/** Probes a peer periodically, exchanges histories with it, and logs when it doesn't answer. */
 export class Prober {
   readonly #options: ProberOptions;
   readonly #probe: Timer;
@@ -30,6 +33,8 @@ export class Prober {
   #report: Timer;
   #pinned = 0;
   #isProbing = false;
+  /** The probe in flight may be too old for whoever has asked for another. */
+  #isDue = false;
   #isHealthy = false;
   #failure: string | undefined;
   #roundTripMs = 0;
@@ -43,26 +48,33 @@ export class Prober {
     this.#report = clock.after(peerLimits.probeLogUnhealthyMs, () => this.#log());
   }
 
+  askNow(): void {
+    this.#isDue = this.#isProbing;
+    void this.#ask();
+  }
+
   stop(): void {
+    this.#isDue = false;
     this.#probe.clear();
     this.#report.clear();
     this.#kept.close();
   }
 
   async #ask(): Promise<void> {
-    const { urls, dialer, clock, signal } = this.#options;
+    const { urls, dialer, clock, signal, history, peerId } = this.#options;
     const url = urls[this.#pinned];
     if (url === undefined || this.#isProbing || signal.aborted) return;
     this.#isProbing = true;
     const startMs = clock.nowMs();
+    let announced: string | undefined;
     try {
-      const { status, body } = await callPeer(
+      const { status, headers, body } = await callPeer(
         { dialer, clock },
         {
           url,
           path: "/raft/probing",
           method: "GET",
-          headers: {},
+          headers: routeHeaders(this.#options),
           signal,
           kept: this.#kept,
           body: undefined,
@@ -71,6 +83,7 @@ export class Prober {
         },
       );
       this.#take(readProbe(status, body, url), clock.nowMs() - startMs);
+      announced = headerOf(headers, HISTORY_HEADER);
     } catch (error) {
       this.#failure = messageOf(error);
       this.#isHealthy = false;
@@ -78,6 +91,10 @@ export class Prober {
     } finally {
       this.#isProbing = false;
     }
+    if (signal.aborted) return;
+    if (announced === undefined) history.missed(peerId);
+    else history.heard(peerId, announced);
+    if (this.#isDue) this.askNow();
   }
 
   #take(remoteWallMs: number, roundTripMs: number): void {

@@ -1,13 +1,13 @@
 // Finds the members that can donate a store.
 import type { FastEngine } from "@kvorum/backends";
-import { hexId, type MemberId, messageOf, pause, rethrowInvariant } from "@kvorum/base";
+import { type MemberId, messageOf, pause, rethrowInvariant } from "@kvorum/base";
 import type { MemberOptions } from "../member-options.js";
-import type { DonorOffer, DonorResponse } from "../peer/codec/repair-codec.js";
+import type { DonorResponse } from "../peer/codec/repair-codec.js";
 import { peerLimits } from "../peer/limits.js";
 import { PeerError } from "../peer/peer-error.js";
 import { requestTimeoutMsOf } from "../timing.js";
 import type { MemberWal } from "./member-wal.js";
-import { otherHistory, type Placement, placePosition } from "./placement.js";
+import { placePosition, provesHistory } from "./placement.js";
 import { RepairError } from "./repair-error.js";
 
 /** A member that looks for a donor. */
@@ -15,6 +15,8 @@ export interface Asker {
   readonly member: MemberOptions;
   readonly wal: MemberWal;
   readonly signal: AbortSignal | undefined;
+  /** The WAL itself may be another member's, so only a donor with its history will do. */
+  readonly needsProof?: boolean;
 }
 
 /** What came of asking one URL: an offer that fits the WAL, or else `refusal`. */
@@ -24,6 +26,8 @@ export interface DonorVerdict {
   readonly refusal: RepairError | undefined;
   /** Whether anything has responded there, if only with an error. */
   readonly isReachable: boolean;
+  /** Whether the offer is proven to be of the WAL's history. */
+  readonly isProven?: boolean;
 }
 
 /** The other members by the WAL. An uncommitted entry adds one, but removes none. */
@@ -60,16 +64,16 @@ export async function askDonors(
 /** @param ticket orders the store */
 export async function askDonor(asker: Asker, url: string, ticket?: string): Promise<DonorVerdict> {
   const { member, wal, signal } = asker;
-  const { memberId, clusterId, fingerprints } = wal;
+  const { memberId, clusterId } = wal;
   const { takesCompressed }: FastEngine = member.engine;
   const forms = { takesRecords: true, takesCompressed, fileForm: undefined };
   const local = { memberId, clusterId, ownPeerUrls: [], ...forms };
   const target = { url, timeoutMs: requestTimeoutMsOf(member), signal };
   let response: DonorResponse | undefined;
   try {
-    response = await member.peerClient.askDonor(target, local, { fingerprints, ticket });
-    checkResponse(wal, response);
-    return { url, response, refusal: undefined, isReachable: true };
+    response = await member.peerClient.askDonor(target, local, { fingerprints: [], ticket });
+    const isProven = checkResponse(asker, response);
+    return { url, response, refusal: undefined, isReachable: true, isProven };
   } catch (error) {
     rethrowInvariant(error);
     const isReachable = response !== undefined || (error instanceof PeerError && error.status > 0);
@@ -77,39 +81,23 @@ export async function askDonor(asker: Asker, url: string, ticket?: string): Prom
   }
 }
 
-/**
- * Without a common entry in both WALs, a store within the log is taken on its index and term. One
- * beyond the log is taken if the donor has a leader, whose snapshot Raft would take just as well.
- * Neither holds for a WAL that records a restore, since the cluster before it may still run.
- * @throws RepairError
- */
-export function checkHistory(wal: MemberWal, offer: DonorOffer, placement: Placement): void {
-  if (offer.history === "same") return;
-  const unproven = "the two WALs have no entry in common";
-  if (wal.isRestored) {
-    const code = wal.fingerprints.length > 0 ? "UNAVAILABLE" : "UNSUITABLE";
-    throw new RepairError(code, `${unproven}, so its store may be from before the restore`);
-  }
-  if (placement === "within" || offer.leader !== 0n) return;
-  throw new RepairError("UNAVAILABLE", `${unproven}, and it has no leader`);
-}
-
-function checkResponse(wal: MemberWal, response: DonorResponse): void {
-  if (!peersOf(wal).has(response.donor)) {
-    const what = `that is member ${hexId(response.donor)}, which is no peer by this member's WAL`;
-    throw new RepairError("UNSUITABLE", what);
-  }
+/** @returns whether the donor is proven to have the WAL's history. @throws RepairError */
+function checkResponse({ wal, needsProof }: Asker, response: DonorResponse): boolean {
+  // First, since a member of another history may well have removed this one.
+  const isProven = provesHistory(wal, response.applied);
   if (response.kind === "refusal") {
-    throw new RepairError(
-      response.why === "removed" ? "UNSUITABLE" : "UNAVAILABLE",
-      response.reason,
-    );
+    const code = response.why === "removed" ? "UNSUITABLE" : "UNAVAILABLE";
+    throw new RepairError(code, response.reason);
   }
-  if (response.history === "other") throw otherHistory("its WAL has other entries than this one");
-  checkHistory(wal, response, placePosition(wal, response));
+  placePosition(wal, response);
+  // Raft would take the snapshot of that donor's leader just as well.
+  if (isProven || (response.leader !== 0n && !needsProof)) return isProven;
+  const unproven = "nothing proves that it has the history of this member's WAL";
+  if (needsProof) throw new RepairError("UNSUITABLE", unproven);
+  throw new RepairError("LEADERLESS", `${unproven}, and it has no leader`);
 }
 
-function refusalOf(error: unknown): RepairError {
+export function refusalOf(error: unknown): RepairError {
   if (error instanceof RepairError) return error;
   const status = error instanceof PeerError ? error.status : 0;
   if (status === 404) {

@@ -12,9 +12,4 @@ export const repairLimits = {
   progressMs: 5_000,
   /** From a donor's consent to the head of its store. Source: two of `handshakeTimeoutMs`. */
   arrivalMs: 20_000,
-  /** The newest entries of this size keep their data when the WAL is read, for fingerprints. */
-  loadedBytesMax: 64 * 1024 * 1024,
-  /** A snapshot file's newest records are looked for among the entries just before its index. */
-  comparedRecordsMax: 256,
-  comparedEntriesMax: 20_000,
 } as const;

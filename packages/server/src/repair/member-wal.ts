@@ -7,14 +7,13 @@ import {
   type HardState,
 } from "@kvorum/raft";
 import { memberFromJson } from "../cluster/cluster-member.js";
+import { type History, historyFrom } from "../history/history.js";
 import { type DataDirPaths, dataDirPaths } from "../storage/data-dir-paths.js";
 import { decodeMembership, type SnapMembership } from "../storage/snap-files/membership-json.js";
 import { SnapStore } from "../storage/snap-files/snap-store.js";
 import { StorageError } from "../storage/storage-error.js";
-import { type Fingerprint, sampleFingerprints } from "../storage/wal/fingerprints.js";
-import { readValidSnapshots, readWal, type WalContent } from "../storage/wal/read-wal.js";
+import { readOutline, readWal, type WalContent } from "../storage/wal/read-wal.js";
 import { FOUNDING_TERM, type WalSnapshot } from "../storage/wal/records.js";
-import { repairLimits } from "./limits.js";
 
 export interface WalMember {
   readonly isVoter: boolean;
@@ -29,6 +28,12 @@ export interface ReadMemberWalOptions {
   readonly isNewestOnly?: boolean;
 }
 
+interface Log {
+  readonly base: WalSnapshot;
+  readonly content: WalContent;
+  readonly history: History;
+}
+
 /** What a member's WAL says about the stores that it can continue from. */
 export class MemberWal {
   readonly memberId: MemberId;
@@ -36,17 +41,11 @@ export class MemberWal {
   readonly hardState: HardState;
   /** The oldest snapshot record from which the log has no gap. No older store will do. */
   readonly base: WalSnapshot;
-  /**
-   * Whether the WAL has the record of a restore, which reuses the ids of the cluster before it. A
-   * leader's snapshot may since have moved `base` past it.
-   */
-  readonly isRestored: boolean;
   /** The committed snapshot records from `base` on, ascending. */
   readonly snapshots: readonly WalSnapshot[];
   /** The log's last entry, committed or not. */
   readonly lastIndex: LogIndex;
-  /** A sample of the committed proposals, newest first. */
-  readonly fingerprints: readonly Fingerprint[];
+  readonly history: History;
   /** The members that the newest .snap file names as removed. */
   readonly removed: readonly MemberId[];
   /** Where each term begins, ascending from `base`. */
@@ -59,25 +58,24 @@ export class MemberWal {
    * @throws StorageError if the WAL is corrupt, or is not this data directory's
    */
   static async read(options: ReadMemberWalOptions): Promise<MemberWal> {
-    const records = await readRecords(options);
+    const { records, saved } = await readRecords(options);
     const membership = await readSnapMembership(options, records);
-    const { base, content } = await readLongestLog(options, records);
-    return new MemberWal(content, { records, base }, membership);
+    const { content, ...log } = await readLongestLog(options, records, saved);
+    return new MemberWal(content, { records, ...log }, membership);
   }
 
   private constructor(
     { metadata, hardState, entries }: WalContent,
-    { records, base }: { readonly records: readonly WalSnapshot[]; readonly base: WalSnapshot },
+    { records, base, history }: Omit<Log, "content"> & { readonly records: readonly WalSnapshot[] },
     membership: SnapMembership | undefined,
   ) {
     this.memberId = metadata.memberId;
     this.clusterId = metadata.clusterId;
     this.hardState = hardState;
     this.base = base;
-    this.isRestored = records[0]!.term === FOUNDING_TERM;
     this.snapshots = records.filter(({ index }) => index >= base.index);
     this.lastIndex = this.base.index + entries.length;
-    this.fingerprints = sampleFingerprints(entries, hardState.commit);
+    this.history = history;
     this.removed = membership?.removed ?? [];
     this.#snapMembers = membership?.members ?? [];
     this.#terms = [this.base];
@@ -140,13 +138,13 @@ export class MemberWal {
   }
 }
 
-/** The committed snapshot records that a start could begin from, ascending. */
-async function readRecords(options: ReadMemberWalOptions): Promise<WalSnapshot[]> {
+/** The committed snapshot records that a start could begin from, ascending, and the history. */
+async function readRecords(options: ReadMemberWalOptions) {
   const { fs, dataDir, isNewestOnly = false } = options;
-  const readNewest = () => readValidSnapshots(fs, dataDir.walDirectory, Number.MAX_SAFE_INTEGER);
-  const found = isNewestOnly
+  const readNewest = () => readOutline(fs, dataDir.walDirectory, Number.MAX_SAFE_INTEGER);
+  const { snapshots: found, history: saved } = isNewestOnly
     ? await readNewest()
-    : await readValidSnapshots(fs, dataDir.walDirectory).catch((error: unknown) => {
+    : await readOutline(fs, dataDir.walDirectory).catch((error: unknown) => {
         // Corruption in segments that only await their purge keeps no member from starting.
         if (!(error instanceof StorageError) || error.code !== "CORRUPT") throw error;
         return readNewest();
@@ -160,20 +158,30 @@ async function readRecords(options: ReadMemberWalOptions): Promise<WalSnapshot[]
   }
   // The log of a restore begins at index 1, like any other, but has none of the restored data.
   const restored = records.findLastIndex(({ term }) => term === FOUNDING_TERM);
-  return records.slice(isNewestOnly ? -1 : Math.max(0, restored));
+  return { records: records.slice(isNewestOnly ? -1 : Math.max(0, restored)), saved };
 }
 
 /** Bisects the records: if the log has no gap after one, it has none after the later ones. */
 async function readLongestLog(
   { fs, dataDir }: ReadMemberWalOptions,
   records: readonly WalSnapshot[],
-): Promise<{ readonly base: WalSnapshot; readonly content: WalContent }> {
-  const loading = { applied: Number.MAX_SAFE_INTEGER, bytesMax: repairLimits.loadedBytesMax };
-  const read = async (base: WalSnapshot) => {
-    const content = await readWal({ fs, directory: dataDir.walDirectory, snapshot: base, loading });
-    return { base, content };
+  saved: Uint8Array | undefined,
+): Promise<Log> {
+  const loading = { applied: Number.MAX_SAFE_INTEGER, bytesMax: 0 };
+  const read = async (base: WalSnapshot): Promise<Log> => {
+    const history = historyFrom(saved, base);
+    const onEntry = (entry: Entry) => history.append(entry);
+    const content = await readWal({
+      fs,
+      directory: dataDir.walDirectory,
+      snapshot: base,
+      loading,
+      onEntry,
+    });
+    history.cutTo(base.index + content.entries.length);
+    return { base, content, history: history.build(content.hardState.commit) };
   };
-  let longest: Awaited<ReturnType<typeof read>> | undefined;
+  let longest: Log | undefined;
   // Usually the oldest record will do, so it is tried first.
   for (let low = 0, high = records.length - 1, at = 0; low < high; at = (low + high) >>> 1) {
     const log = await read(records[at]!).catch((error: unknown) => {

@@ -81,7 +81,10 @@ class StartRepair {
   constructor(parts: StartRepairOptions) {
     this.#parts = parts;
     this.#reason = reasonOf(parts.damage);
-    this.#peers = new PeerSource(parts.options, parts.host.peerUrls ?? []);
+    this.#peers = new PeerSource(parts.options, {
+      configuredUrls: parts.host.peerUrls ?? [],
+      needsProof: codeOf(parts.damage) === "OTHER_HISTORY",
+    });
   }
 
   async run(): Promise<void> {
@@ -101,7 +104,7 @@ class StartRepair {
       logger.warn("repaired the store", { ...outcome, took });
     } catch (error) {
       options.signal?.throwIfAborted();
-      if (!isExpected(error)) throw error;
+      if (codeOf(error) === undefined) throw error;
       const text = `${this.#reason}. The member was not repaired: ${messageOf(error)}`;
       throw new RepairError("REFUSED", text, { cause: damage });
     } finally {
@@ -111,9 +114,12 @@ class StartRepair {
   }
 
   async #repair(): Promise<Record<string, string | number>> {
-    const { options, host } = this.#parts;
+    const { options, host, damage } = this.#parts;
     const context = await this.#prepare();
-    const sources = [ownWal, this.#peers, ...(host.archive ? [host.archive] : [])];
+    // The WAL may be the cause, and the archive may be a copy of it.
+    const needsPeer = ["OTHER_HISTORY", "DIVERGED"].includes(codeOf(damage) ?? "");
+    const all = [ownWal, this.#peers, ...(host.archive ? [host.archive] : [])];
+    const sources = needsPeer ? [this.#peers] : all;
     const store =
       (await findMarkedStore(context)) ??
       (await fetchStore(context, sources, {
@@ -128,6 +134,7 @@ class StartRepair {
     const kept = await switchStore(context, store, { ...options, reason });
     return {
       source: store.source,
+      ...(store.isUnproven && { history: "unproven; taken since that member has a leader" }),
       "store-index": store.head.index,
       "wal-last-index": context.wal.lastIndex,
       ...(kept !== undefined && { "old-store": kept, note: OLD_STORE_NOTE }),
@@ -175,6 +182,7 @@ const OLD_STORE_NOTE =
   "the old store is kept as evidence until the next repair, and may be deleted";
 
 /** Errors of the disk, the engine and the repair have a code. Others are bugs, and keep their stack. */
-function isExpected(error: unknown): boolean {
-  return typeof (error as { readonly code?: unknown } | undefined)?.code === "string";
+function codeOf(error: unknown): string | undefined {
+  const code = (error as { readonly code?: unknown } | undefined)?.code;
+  return typeof code === "string" ? code : undefined;
 }

@@ -1,8 +1,10 @@
 import { BackendError } from "@kvorum/backends";
 import { REPLACE_MEMBER } from "@kvorum/base";
+import { refuseOtherHistory } from "../boot/check-history.js";
 import type { InstallContext } from "../state/install-snapshot.js";
 import { isCorruption } from "../state/is-corruption.js";
 import { readPosition } from "../storage/position.js";
+import { StorageError } from "../storage/storage-error.js";
 import { filesOfStore } from "../storage/unnamed-stores.js";
 import { secureLog } from "../storage/wal/secure-log.js";
 import { MemberWal } from "./member-wal.js";
@@ -21,7 +23,7 @@ export async function openWalForRepair(
   await dataDir.lockLog();
   if (isDurable) await secureLog(fs, dataDir.walDirectory);
   const wal = await MemberWal.read({ fs, dataDir });
-  const needed = Math.max(wal.hardState.commit, await readAppliedIndex(context));
+  const needed = Math.max(wal.hardState.commit, await readAppliedIndex(context, wal));
   if (needed <= wal.lastIndex) return wal;
   throw new RepairError(
     "REFUSED",
@@ -30,19 +32,21 @@ export async function openWalForRepair(
   );
 }
 
-/** The old store's index, if it can still be read: a new store would hide that it is ahead. */
-async function readAppliedIndex({ fs, engine, dataDir, warn }: InstallContext): Promise<number> {
+/** The old store's index, if it is readable and the WAL's: a new store would hide that it is ahead. */
+async function readAppliedIndex(context: InstallContext, wal: MemberWal): Promise<number> {
+  const { fs, engine, dataDir, warn } = context;
   const { engineDirectory: directory } = dataDir;
   if ((await filesOfStore(fs, directory)).length === 0) return 0;
   try {
     const backend = await engine.open({ directory, warn });
     try {
+      await refuseOtherHistory(context, backend, wal.history);
       return readPosition((bucket, key) => backend.get(bucket, key)).index;
     } finally {
       await backend.close();
     }
   } catch (error) {
-    if (isCorruption(error)) return 0;
+    if (isCorruption(error) || (error instanceof StorageError && error.isStoreLost)) return 0;
     if (!(error instanceof BackendError) || error.code !== "IO") throw error;
     warn(`the old store's index can't be compared with the WAL: ${error.message}`);
     return 0;

@@ -1,13 +1,21 @@
-import { hex16, hexId, messageOf, pause, rethrowInvariant } from "@kvorum/base";
+import { hex16, hexId, pause, rethrowInvariant } from "@kvorum/base";
 import type { MemberOptions } from "../member-options.js";
-import type { DonorOffer } from "../peer/codec/repair-codec.js";
+import { BEING_REPAIRED, type DonorOffer } from "../peer/codec/repair-codec.js";
 import type { Donation, DonationInbox } from "../peer/http/pages/repair-pages.js";
 import { openerOfRecords, StoppableSource } from "../state/received-stores.js";
 import { decodeMembership } from "../storage/snap-files/membership-json.js";
 import { DiskReserve } from "../storage/snapshot/disk-reserve.js";
 import { StorageError } from "../storage/storage-error.js";
-import { askDonor, askDonors, checkHistory, type DonorVerdict, peersOf } from "./donors.js";
+import {
+  type Asker,
+  askDonor,
+  askDonors,
+  type DonorVerdict,
+  peersOf,
+  refusalOf,
+} from "./donors.js";
 import { repairLimits } from "./limits.js";
+import type { MemberWal } from "./member-wal.js";
 import { placeStore } from "./placement.js";
 import { RepairError } from "./repair-error.js";
 import { buildNewStore } from "./replace-store.js";
@@ -20,17 +28,33 @@ interface Order {
   readonly receive: DonationInbox;
 }
 
+export interface PeerSourceOptions {
+  /** Those in --initial-cluster, for peers whose URLs the WAL doesn't have. */
+  readonly configuredUrls: readonly string[];
+  /** As `Asker.needsProof`. */
+  readonly needsProof: boolean;
+}
+
+interface Donor {
+  readonly url: string;
+  readonly offer: DonorOffer;
+  readonly isProven: boolean;
+}
+
+const NO_LEADER =
+  "No leader can be elected without this member. If you trust that peer, save a snapshot of it, " +
+  "and give that to kvorumutl repair with --force";
+
 /** Gets the store from another member. */
 export class PeerSource implements RepairSource {
   readonly name = "its peers";
   readonly #member: MemberOptions;
-  readonly #configuredUrls: readonly string[];
+  readonly #options: PeerSourceOptions;
   #order: Order | undefined;
 
-  /** @param configuredUrls those in --initial-cluster, for peers whose URLs the WAL doesn't have */
-  constructor(member: MemberOptions, configuredUrls: readonly string[]) {
+  constructor(member: MemberOptions, options: PeerSourceOptions) {
     this.#member = member;
-    this.#configuredUrls = configuredUrls;
+    this.#options = options;
   }
 
   /** For the peer port. */
@@ -43,50 +67,56 @@ export class PeerSource implements RepairSource {
 
   async fetch(context: RepairContext): Promise<NewStore> {
     const member = this.#member;
+    const { configuredUrls, needsProof } = this.#options;
     const { wal, signal } = context;
     const peers = [...peersOf(wal).values()];
+    const configured = configuredUrls.filter((url) => !member.advertisePeerUrls.includes(url));
     if (peers.length === 0) throw new RepairError("UNSUITABLE", "it has none");
-    const configured = this.#configuredUrls.filter(
-      (url) => !member.advertisePeerUrls.includes(url),
-    );
     const urls = [...new Set([...peers.flat(), ...configured])];
-    const verdicts = await askDonors({ member, wal, signal }, urls, { isHurried: true });
+    const asker = { member, wal, signal, needsProof };
+    const verdicts = await askDonors(asker, urls, { isHurried: true });
     const refusals = new Map(verdicts.map(({ url, refusal }) => [url, refusal]));
-    for (const { url, offer } of bestFirst(verdicts)) {
+    for (const donor of bestFirst(verdicts)) {
       try {
-        return await this.#transfer(context, url, offer);
+        return await this.#transfer(context, asker, donor);
       } catch (error) {
         rethrowInvariant(error);
         signal?.throwIfAborted();
         // No other donor's store would fit either.
         if ((error as Partial<StorageError>).code === "NO_SPACE") throw error;
-        refusals.set(url, new RepairError("UNAVAILABLE", messageOf(error), { cause: error }));
+        refusals.set(donor.url, refusalOf(error));
       }
     }
     // An outdated --initial-cluster must not keep the member waiting.
     const awaited = peers.some((each) => each.length === 0) ? urls : peers.flat();
-    const mayPass = awaited.some((url) => refusals.get(url)?.code !== "UNSUITABLE");
+    const answered = verdicts.filter(({ response }) => response !== undefined);
+    const codes = [...awaited, ...answered.map(({ url }) => url)].map(
+      (url) => refusals.get(url)?.code,
+    );
     const reasons = [...refusals].map(([url, refusal]) => `${url}: ${refusal?.message}`);
     const text = reasons.join("; ") || "their URLs are unknown; give them in --initial-cluster";
+    if (codes.includes("LEADERLESS") && !canElectWithout(wal, refusals)) {
+      throw new RepairError("UNSUITABLE", `${text}. ${NO_LEADER}`);
+    }
+    const mayPass = codes.some((code) => code !== "UNSUITABLE");
     throw new RepairError(mayPass ? "UNAVAILABLE" : "UNSUITABLE", text);
   }
 
   /** Ends only when nothing is being built any more. */
-  async #transfer(context: RepairContext, url: string, offer: DonorOffer): Promise<NewStore> {
-    const member = this.#member;
-    const { wal, signal } = context;
+  async #transfer(context: RepairContext, asker: Asker, donor: Donor): Promise<NewStore> {
+    const { member, signal } = asker;
     const ticket = [0, 1].map(() => hex16(member.prng.below(2 ** 32))).join("");
     const arrived = new AbortController();
     let building: Promise<NewStore> | undefined;
     this.#order = {
       ticket,
       async receive(donation) {
-        building = build(context, offer, donation);
+        building = build(context, donor, donation);
         arrived.abort();
         await building;
       },
     };
-    const { refusal } = await askDonor({ member, wal, signal }, url, ticket);
+    const { refusal } = await askDonor(asker, donor.url, ticket);
     if (refusal === undefined) {
       const waiting = AbortSignal.any([arrived.signal, ...(signal ? [signal] : [])]);
       await pause(member.clock, repairLimits.arrivalMs, waiting);
@@ -98,26 +128,41 @@ export class PeerSource implements RepairSource {
   }
 }
 
-/** The leader comes first, because it keeps the entries that follow its store for the receiver. */
-function bestFirst(verdicts: readonly DonorVerdict[]): { url: string; offer: DonorOffer }[] {
-  const offers = verdicts.flatMap(({ url, response: offer, refusal }) =>
-    offer?.kind === "offer" && refusal === undefined ? [{ url, offer }] : [],
+/**
+ * Proven donors come first. Then the leader does, because it keeps the entries that follow its
+ * store for the receiver.
+ */
+function bestFirst(verdicts: readonly DonorVerdict[]): Donor[] {
+  const donors = verdicts.flatMap(({ url, response: offer, refusal, isProven = false }) =>
+    offer?.kind === "offer" && refusal === undefined ? [{ url, offer, isProven }] : [],
   );
-  const rank = ({ donor, leader, index }: DonorOffer) =>
+  const rank = ({ offer: { donor, leader, index } }: Donor) =>
     donor === leader ? Number.MAX_SAFE_INTEGER : index;
-  return offers.sort((left, right) => rank(right.offer) - rank(left.offer));
+  return donors.sort((a, b) => Number(b.isProven) - Number(a.isProven) || rank(b) - rank(a));
+}
+
+/** Whether the voters are a quorum without this member and without those that are being repaired. */
+function canElectWithout(
+  wal: MemberWal,
+  refusals: ReadonlyMap<string, RepairError | undefined>,
+): boolean {
+  const voters = [...wal.membersAt(wal.lastIndex)].filter(([, { isVoter }]) => isVoter);
+  const isRepaired = (url: string) => refusals.get(url)?.message === BEING_REPAIRED;
+  const able = voters.filter(
+    ([id, { peerUrls }]) => id !== wal.memberId && !peerUrls.some(isRepaired),
+  );
+  return able.length > voters.length / 2;
 }
 
 async function build(
   context: RepairContext,
-  offer: DonorOffer,
+  { offer, isProven }: Donor,
   { snapshot, source }: Donation,
 ): Promise<NewStore> {
   const { fs, dataDir, wal, signal, onProgress } = context;
   const { index, term } = snapshot.metadata;
   const head = { index, term, ...decodeMembership(snapshot.data) };
   const placement = placeStore(wal, head);
-  checkHistory(wal, offer, placement);
   const reserve = new DiskReserve(fs, dataDir.memberDirectory);
   const stoppable = new StoppableSource({
     read: (count) => reserve.admit(count).then(() => source.read(count)),
@@ -131,7 +176,7 @@ async function build(
   const stop = () => stoppable.stop(new StorageError("IO", "the start was given up"));
   signal?.throwIfAborted();
   signal?.addEventListener("abort", stop);
-  const store = { head, placement, source: `member ${hexId(offer.donor)}` };
+  const store = { head, placement, source: `member ${hexId(offer.donor)}`, isUnproven: !isProven };
   onProgress(0, offer.sizeBytes);
   return await buildNewStore(context, store, open).finally(() =>
     signal?.removeEventListener("abort", stop),

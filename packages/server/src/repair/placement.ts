@@ -1,5 +1,8 @@
 import { hexId, type LogIndex, type Term } from "@kvorum/base";
+import { compareHistories } from "../history/compare-histories.js";
+import type { History } from "../history/history.js";
 import type { SnapMembership } from "../storage/snap-files/membership-json.js";
+import { FOUNDING_TERM } from "../storage/wal/records.js";
 import type { MemberWal } from "./member-wal.js";
 import { RepairError } from "./repair-error.js";
 
@@ -7,6 +10,7 @@ import { RepairError } from "./repair-error.js";
 export interface StoreHead extends SnapMembership {
   readonly index: LogIndex;
   readonly term: Term;
+  readonly history?: History | undefined;
 }
 
 /**
@@ -18,17 +22,18 @@ export interface StoreHead extends SnapMembership {
 export type Placement = "within" | "beyond";
 
 /**
- * Decides whether the member can go on from a store. Passing does not prove a common history, since
- * a restore reuses ids, indexes and terms: each source has to show that in its own way.
+ * Decides whether the member can go on from a store. Passing does not prove a common history; see
+ * `provesHistory`.
  * @throws RepairError "UNSUITABLE" for a store of another history; "UNAVAILABLE" if only a later
  *   store will do
  */
 export function placeStore(wal: MemberWal, head: StoreHead): Placement {
+  provesHistory(wal, head.history);
   const placement = placePosition(wal, head);
   if (head.removed.includes(wal.memberId)) {
     throw new RepairError("UNSUITABLE", "this member was removed from the store's cluster");
   }
-  // --force-new-cluster keeps the term, so only its removals tell its entries from those it dropped.
+  // etcd's --force-new-cluster keeps the term, so only its removals tell its entries from others.
   const expected = placement === "within" ? wal.membersAt(head.index) : undefined;
   const stranger = head.members.find(({ id }) =>
     expected ? !expected.has(id) : wal.isRemoved(id),
@@ -36,8 +41,27 @@ export function placeStore(wal: MemberWal, head: StoreHead): Placement {
   if (stranger !== undefined) {
     throw otherHistory(`it has the member ${hexId(stranger.id)}, which the WAL has not`);
   }
-  if (head.members.some(({ id }) => id === wal.memberId)) return placement;
-  throw new RepairError("UNAVAILABLE", `the store does not name member ${hexId(wal.memberId)}`);
+  const self = head.members.find(({ id }) => id === wal.memberId);
+  if (self === undefined) {
+    throw new RepairError("UNAVAILABLE", `the store does not name member ${hexId(wal.memberId)}`);
+  }
+  if (self.clientUrls.length > 0 && wal.termAt(wal.lastIndex) === FOUNDING_TERM) {
+    throw otherHistory("it has seen this member run, whose WAL has no entry of any leader");
+  }
+  return placement;
+}
+
+/**
+ * Whether a store's history is known to be the WAL's.
+ * @param history undefined if the store has none
+ * @throws RepairError "UNSUITABLE" if it is known to be another
+ */
+export function provesHistory(wal: MemberWal, history: History | undefined): boolean {
+  if (history === undefined) return false;
+  const logged = { name: "the WAL", history: wal.history };
+  const found = compareHistories({ name: "the store", history }, logged);
+  if (found.kind === "other") throw otherHistory(found.difference);
+  return found.kind === "same";
 }
 
 /** The part of `placeStore` that needs only the index and the term. */
@@ -74,7 +98,7 @@ function isSoleVoter(wal: MemberWal): boolean {
 }
 
 /** @param evidence what shows it */
-export function otherHistory(evidence: string): RepairError {
+function otherHistory(evidence: string): RepairError {
   const what = "the store is of another history, as from before a restore or --force-new-cluster";
   return new RepairError("UNSUITABLE", `${what}: ${evidence}`);
 }

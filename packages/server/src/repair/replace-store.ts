@@ -9,6 +9,7 @@ import { basename, join } from "node:path";
 import type { Backend } from "@kvorum/backends";
 import type { LogIndex } from "@kvorum/base";
 import { confStateOf } from "../consensus/open-raft-node.js";
+import { readStoredHistory } from "../history/history.js";
 import { buildStore, type InstallContext, removeReceived } from "../state/install-snapshot.js";
 import { removeStore } from "../state/remove-store.js";
 import {
@@ -24,6 +25,7 @@ import { readRepairs, writeRepairs } from "../storage/repair-history.js";
 import { SnapStore } from "../storage/snap-files/snap-store.js";
 import { findLeftovers } from "../storage/unnamed-stores.js";
 import { Wal } from "../storage/wal/wal.js";
+import { provesHistory } from "./placement.js";
 import type { NewStore, RepairContext } from "./source.js";
 
 const EVIDENCE_PREFIX = "corrupt-";
@@ -55,7 +57,12 @@ export async function buildNewStore(
   await removeUnusedStores(context);
   const { index } = store.head;
   const name = newStoreName(context, index);
-  const { backend } = await buildStore(context, name, { index, open });
+  const { backend } = await buildStore(context, name, {
+    index,
+    open,
+    // A donor may have been replaced since its offer.
+    check: (built) => provesHistory(context.wal, readStoredHistory(built.get.bind(built))),
+  });
   await backend.close();
   await markReceived(context, name);
   return { ...store, name };

@@ -1,5 +1,5 @@
 // A snapshot file, of Kvorum or of etcd, as the source of a repair.
-import { type BoltFile, readBoltFile, verifySnapshotFile } from "@kvorum/backends/boltfile";
+import { readBoltFile, verifySnapshotFile } from "@kvorum/backends/boltfile";
 import type { File } from "@kvorum/base";
 import { readStoreHead } from "../consensus/log/complete-snapshot.js";
 import { refuseAsSnapshot } from "../storage/foreign-data.js";
@@ -7,8 +7,7 @@ import { DiskReserve } from "../storage/snapshot/disk-reserve.js";
 import { type Fill, fillStore, withCheckpoint } from "../storage/snapshot/fill-store.js";
 import { importBolt } from "../storage/snapshot/import-bolt.js";
 import { fromSystemError } from "../storage/storage-error.js";
-import { compareWrites } from "./compare-writes.js";
-import { type Placement, placeStore, type StoreHead } from "./placement.js";
+import { placeStore, provesHistory } from "./placement.js";
 import { RepairError } from "./repair-error.js";
 import { buildNewStore } from "./replace-store.js";
 import type { Plan, PlanContext, RepairContext } from "./source.js";
@@ -32,24 +31,27 @@ export function planFromSnapshot(
   const { path, skipHashCheck, isForced } = options;
   return withFile(context, path, async (file) => {
     await verifySnapshotFile(file, { skipHashCheck });
-    const bolt = await readBoltFile(file);
-    const head = await readStoreHead(bolt);
+    const head = await readStoreHead(await readBoltFile(file));
     if (head.term === 0) {
       const what = `${path} does not say of which term it is, as no snapshot of etcd before 3.5 does`;
       throw new RepairError("UNSUITABLE", what);
     }
     const placement = placeStore(context.wal, head);
-    const history = await checkHistory(context, { bolt, head, placement });
-    if (history.doubt !== undefined && !isForced) {
+    const isProven = provesHistory(context.wal, head.history);
+    const doubt =
+      head.history === undefined
+        ? "the snapshot records no history, as none of etcd or Kvorum 0.3.0 does"
+        : "the snapshot and the WAL have no term in common";
+    if (!isProven && !isForced) {
       const remedy =
         "If you are sure that it was taken of this cluster after its last restore, add --force";
-      throw new RepairError("UNSUITABLE", `${history.doubt}. ${remedy}`);
+      throw new RepairError("UNSUITABLE", `${doubt}. ${remedy}`);
     }
     const source = `the snapshot ${path}`;
     return {
       index: head.index,
       source,
-      checked: history.checked,
+      checked: isProven ? "It is of the WAL's history." : `Its history is not proven: ${doubt}.`,
       unchecked: "Its records were not imported.",
       build: (building) =>
         buildNewStore(building, { head, placement, source }, (directory) => {
@@ -58,29 +60,6 @@ export function planFromSnapshot(
         }),
     };
   });
-}
-
-/** A file has no cluster id and no entries, so only its records can show its history. */
-async function checkHistory(
-  context: PlanContext,
-  { bolt, head, placement }: { bolt: BoltFile; head: StoreHead; placement: Placement },
-): Promise<{ readonly checked: string; readonly doubt?: string }> {
-  const { wal } = context;
-  const doubtful = (doubt: string) => ({ doubt, checked: `Its history is not proven: ${doubt}.` });
-  if (placement === "beyond") {
-    const where = `the snapshot is at index ${head.index} of term ${head.term}, which the WAL lacks`;
-    return doubtful(`${where}, so nothing shows that it is of the same history`);
-  }
-  const verdict = await compareWrites(context, bolt, head.index);
-  if (verdict === "same") return { checked: "Its newest revisions are writes of the WAL." };
-  if (verdict === "other") {
-    return doubtful(
-      "the snapshot's newest revisions are not the writes that the WAL has up to there",
-    );
-  }
-  const unknown = "the WAL has no puts up to the snapshot's index to compare it with";
-  if (wal.isRestored) return doubtful(`${unknown}, and it may be from before the restore`);
-  return { checked: `Only its index, term and members were compared: ${unknown}.` };
 }
 
 function fillFrom(context: RepairContext, path: string, directory: string): Fill {

@@ -22,6 +22,8 @@ export interface NewStore {
   readonly placement: Placement;
   /** For the log, such as "member 8e9e05c52164694d". */
   readonly source: string;
+  /** Only a leader has vouched for its history. */
+  readonly isUnproven?: boolean;
 }
 
 /** What it takes to check a source. Nothing may be changed with it. */

@@ -71,6 +71,8 @@ export function statsOf(member: Member): NodeStats {
     snapshotApplies: counts.snapshotsInstalling,
     isCorrupt: flag(member.corruption !== undefined),
     ...(counts.lastScrubMs !== undefined && { lastScrubSeconds: counts.lastScrubMs / 1000 }),
+    refusedPeers: counts.refusedPeers,
+    divergedPeers: counts.divergedPeers,
     repairs: member.repairs.length,
     ...(lastRepair && { lastRepairSeconds: lastRepair.timeMs / 1000 }),
   };

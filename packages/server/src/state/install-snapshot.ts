@@ -163,13 +163,15 @@ export interface StoreContent {
   readonly index: LogIndex;
   /** Creates the store in a directory that doesn't exist yet. */
   readonly open: (directory: string) => Promise<Backend>;
+  /** May refuse the complete store. */
+  readonly check?: (backend: Backend) => void;
 }
 
 /** Builds a store in a new directory called `name`. Leaves nothing behind if it fails. */
 export async function buildStore(
   { fs, dataDir }: BuildContext,
   name: string,
-  { index, open }: StoreContent,
+  { index, open, check }: StoreContent,
 ): Promise<BuiltStore> {
   const directory = join(dataDir.memberDirectory, name);
   await removeStore({ fs, directory });
@@ -177,6 +179,7 @@ export async function buildStore(
   try {
     backend = await open(directory);
     checkPosition(backend, index);
+    check?.(backend);
     return { backend, directory };
   } catch (error) {
     // A store that has failed reports the same error again when it is closed.

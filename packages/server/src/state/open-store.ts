@@ -7,6 +7,7 @@ import {
   LeaseTime,
   Lessor,
   type LessorCounters,
+  type RecordSum,
   Store,
   type StoreCounters,
   WatchHub,
@@ -73,6 +74,8 @@ export interface OpenStoreOptions {
     put: (bucket: "meta", key: Uint8Array, value: Uint8Array) => void,
   ) => void;
   readonly afterCommit: (info: { readonly durationMs: number; readonly ops: number }) => void;
+  /** As `StoreOptions.sum`. */
+  readonly sum?: RecordSum;
   /** As `StoreOptions.onScanError`. */
   readonly onScanError?: (error: unknown) => void;
 }
@@ -198,7 +201,7 @@ function isFrom36(buffered: BufferedBackend): boolean {
 }
 
 async function openContent(
-  { options, beforeCommit, afterCommit, onScanError }: OpenStoreOptions,
+  { options, beforeCommit, afterCommit, onScanError, sum }: OpenStoreOptions,
   {
     backend,
     engineDirectory,
@@ -255,6 +258,7 @@ async function openContent(
         : { compactionHashBytes: Number.POSITIVE_INFINITY }),
       checkpoints: checkpointsOf(options, engineDirectory),
       onScanError,
+      sum,
       counters: counters?.store,
       signal,
       timings: storeTimings(metrics.histograms),

@@ -4,8 +4,7 @@ import type { DataDirPaths } from "./data-dir-paths.js";
 
 /**
  * member/corruption: a running member has met corruption in its store. A start skips records, so
- * without the note it might serve what is left. The note proves nothing by itself: it only makes
- * the next start check the whole store.
+ * without the note it might serve what is left. The note makes the next start check the whole store.
  */
 export interface CorruptionNote {
   readonly error: string;
@@ -13,6 +12,8 @@ export interface CorruptionNote {
   readonly timeMs: number;
   /** The name of the engine's directory within the member's directory. */
   readonly directory: string;
+  /** A quorum has outvoted the store. No check would find that, so the note itself is the proof. */
+  readonly isDiverged?: boolean;
 }
 
 export interface NoteLocation {
@@ -77,11 +78,8 @@ function pathOf({ dataDir }: NoteLocation): string {
   return join(dataDir.memberDirectory, "corruption");
 }
 
-function encode(
-  { dataDir }: NoteLocation,
-  { error, timeMs }: Omit<CorruptionNote, "directory">,
-): Buffer {
-  const note: CorruptionNote = { error, timeMs, directory: basename(dataDir.engineDirectory) };
+function encode({ dataDir }: NoteLocation, seen: Omit<CorruptionNote, "directory">): Buffer {
+  const note: CorruptionNote = { ...seen, directory: basename(dataDir.engineDirectory) };
   return Buffer.from(`${JSON.stringify(note)}\n`);
 }
 
@@ -92,7 +90,8 @@ function parse(bytes: Buffer): CorruptionNote | undefined {
   } catch {
     return undefined;
   }
-  const { error, timeMs, directory } = content ?? {};
+  const { error, timeMs, directory, isDiverged } = content ?? {};
   if (typeof error !== "string" || typeof timeMs !== "number") return undefined;
-  return typeof directory === "string" ? { error, timeMs, directory } : undefined;
+  if (typeof directory !== "string") return undefined;
+  return { error, timeMs, directory, ...(isDiverged === true && { isDiverged }) };
 }

@@ -17,6 +17,7 @@ import { keepEtcdOut, refuseForeignData } from "./foreign-data.js";
 import { fromSystemError, StorageError } from "./storage-error.js";
 import { refuseUnfinishedRestore } from "./unfinished-restore.js";
 import { filesOfStore, refuseUnnamedStore } from "./unnamed-stores.js";
+import { removeHistoryMark } from "./wal/history-mark.js";
 import { hasWal } from "./wal/read-wal.js";
 
 /** A data directory in the hands of this process. */
@@ -90,6 +91,8 @@ export async function openDataDir(options: OpenDataDirOptions): Promise<DataDir>
       formatVersion: stored.version,
       async useEngineDirectory(name, converted = stored) {
         try {
+          // The new store may come from etcd, which keeps no history.
+          await removeHistoryMark(fs, paths.walDirectory);
           await writeEngineFile(fs, paths, { ...converted, directory: name });
           await fs.syncDirectory(paths.memberDirectory);
         } catch (cause) {

@@ -44,12 +44,6 @@ export const READ_CHUNK_BYTES = 1024 * 1024;
 export const SECTOR_BYTES = 512;
 
 /**
- * Below this length the table in JavaScript is faster than the call into the native library
- * (180 ns a call, plus next to nothing a byte; the table takes 1 ns a byte).
- */
-export const NATIVE_CRC_BYTES_MIN = 160;
-
-/**
  * Which files a start pins, to free them later if it removes them. Each takes one of the reserved
  * descriptors. Source: RocksDB compresses 20 GB of a cluster's objects into some 27 files.
  */

@@ -15,8 +15,9 @@ export interface Position {
 const TERM_KEY = utf8("term");
 const CONF_STATE_KEY = utf8("confState");
 const STORAGE_VERSION_KEY = utf8("storageVersion");
+const NUMBER_BYTES = 8;
 
-type Get = (bucket: "meta", key: Uint8Array) => Uint8Array | undefined;
+export type Get = (bucket: "meta", key: Uint8Array) => Uint8Array | undefined;
 type Put = (bucket: "meta", key: Uint8Array, value: Uint8Array) => void;
 
 /** @throws MvccError "LOST" for a value that is no such number */
@@ -27,10 +28,22 @@ export function readPosition(get: Get): Position {
   };
 }
 
-/** A `BufferedBackend` and `fillStore` append the store's digest to the index. */
-export function writePosition(put: Put, position: Position): void {
+/** What follows the term. etcd and Kvorum 0.3.0 ignore it, and drop it with their next commit. */
+export function readHistoryBytes(get: Get): Uint8Array | undefined {
+  const value = get("meta", TERM_KEY);
+  return value !== undefined && value.length > NUMBER_BYTES
+    ? value.subarray(NUMBER_BYTES)
+    : undefined;
+}
+
+/**
+ * A `BufferedBackend` and `fillStore` append the store's digest to the index.
+ * @param history is appended to the term
+ */
+export function writePosition(put: Put, position: Position, history?: Uint8Array): void {
   put("meta", CONSISTENT_INDEX_KEY, numberToBytes(position.index));
-  put("meta", TERM_KEY, numberToBytes(position.term));
+  const term = numberToBytes(position.term);
+  put("meta", TERM_KEY, history === undefined ? term : Buffer.concat([term, history]));
 }
 
 /** JSON of raftpb.ConfState with ids as decimal numbers, empty fields left out. */
@@ -59,7 +72,7 @@ export function writeStorageVersion(put: Put, version: string): void {
 }
 
 function numberToBytes(value: number): Buffer {
-  const bytes = Buffer.allocUnsafe(8);
+  const bytes = Buffer.allocUnsafe(NUMBER_BYTES);
   bytes.writeBigUInt64BE(BigInt(value));
   return bytes;
 }

@@ -7,6 +7,8 @@ export type StorageErrorCode =
   | "EXISTS" // a log, or half of a restore, stands where something new should be created
   | "NOT_FOUND" // no log, no segment for the snapshot, or no usable snapshot file
   | "SNAPSHOT_MISMATCH" // the log knows the snapshot's index under another term
+  | "OTHER_HISTORY" // the store and the WAL are of different histories
+  | "DIVERGED" // the store has other records than a quorum has after the same entries
   | "INVALID" // an argument that can't be; nothing was changed
   | "CLOSED" // used after close, or after a failure
   | "WRONG_ENGINE" // the data dir belongs to another storage engine

@@ -2,7 +2,8 @@ import type { View } from "@kvorum/backends";
 import { assert, type LogIndex, type Term } from "@kvorum/base";
 import type { Message } from "@kvorum/raft";
 import { memberFromJson } from "../../cluster/cluster-member.js";
-import { type Position, readPosition } from "../../storage/position.js";
+import { type History, readStoredHistory } from "../../history/history.js";
+import { type Get, type Position, readPosition } from "../../storage/position.js";
 import { encodeMembership, type SnapMembership } from "../../storage/snap-files/membership-json.js";
 import { confStateOf } from "../open-raft-node.js";
 
@@ -19,7 +20,7 @@ export interface SnapshotMessage {
  * since the core asked. Source: etcd's createMergedSnapshotMessage.
  */
 export async function completeSnapshot(message: Message, view: View): Promise<SnapshotMessage> {
-  const { index, term, ...membership } = await readStoreHead(view);
+  const { index, term, history: _, ...membership } = await readStoreHead(view);
   const asked = message.snapshot?.metadata.index ?? 0;
   assert(index >= asked, `a view at index ${index} holds what was applied at ${asked}`);
   const metadata = { index, term, confState: confStateOf(membership.members) };
@@ -27,10 +28,12 @@ export async function completeSnapshot(message: Message, view: View): Promise<Sn
   return { message: { ...message, snapshot }, index, term };
 }
 
-/** The last entry that a store has applied, and its members after that entry. */
-export async function readStoreHead(view: Pick<View, "scan">): Promise<Position & SnapMembership> {
+/** The last entry that a store has applied, and its members and history after that entry. */
+export async function readStoreHead(
+  view: Pick<View, "scan">,
+): Promise<Position & SnapMembership & { readonly history: History | undefined }> {
   const meta = await smallBucket(view, "meta");
-  const position = readPosition((_bucket, key) => meta.get(textOf(key)));
+  const get: Get = (_bucket, key) => meta.get(textOf(key));
   const members = [...(await smallBucket(view, "members")).values()].map((value) =>
     memberFromJson(Buffer.from(value).toString("utf8")),
   );
@@ -39,7 +42,13 @@ export async function readStoreHead(view: Pick<View, "scan">): Promise<Position 
   );
   const version = (await smallBucket(view, "cluster")).get("clusterVersion");
   const clusterVersion = version === undefined ? undefined : Buffer.from(version).toString("utf8");
-  return { ...position, members, removed, clusterVersion };
+  return {
+    ...readPosition(get),
+    history: readStoredHistory(get),
+    members,
+    removed,
+    clusterVersion,
+  };
 }
 
 async function smallBucket(

@@ -16,6 +16,7 @@ import {
 import { type ClusterMember, memberToJson } from "../../cluster/cluster-member.js";
 import { clusterId, memberId } from "../../cluster/ids.js";
 import type { InitialCluster } from "../../config/initial-cluster.js";
+import { type History, HistoryBuilder, historyFrom } from "../../history/history.js";
 import { serverLimits } from "../../limits.js";
 import type { MemberOptions } from "../../member-options.js";
 import { SEGMENT_BYTES } from "../../storage/limits.js";
@@ -41,6 +42,8 @@ export interface OpenedRaftLog {
    * Normal entries up to this index were loaded without data, to save memory. All are committed.
    */
   readonly unloadedTo?: LogIndex;
+  /** Up to the last entry, without sums. */
+  readonly history: History;
   readonly writes: LogWrites;
 }
 
@@ -60,26 +63,32 @@ export async function openRaftLog(
     walDir,
     start,
     applied,
+    saved,
   }: {
     readonly walDir: string;
     readonly start: WalSnapshot | undefined;
     /** The engine has the entries up to here. */
     readonly applied: LogIndex;
+    /** The history that the WAL has last saved. */
+    readonly saved?: Uint8Array | undefined;
   },
 ): Promise<OpenedRaftLog> {
   const { logger } = options;
   const compacted = { index: start?.index ?? 0, term: start?.term ?? 0 };
   const writes = new LogWrites(options);
+  const history = historyFrom(saved, compacted);
   const opened = await Wal.open({
     ...walOptions(options, writes),
     directory: walDir,
     snapshot: compacted,
+    onEntry: (entry) => history.append(entry),
     loading: {
       applied,
       bytesMax: serverLimits.logMemoryBytesMax,
       entryOverheadBytes: serverLimits.entryOverheadBytes,
     },
   });
+  history.cutTo(compacted.index + opened.entries.length);
   if (opened.repair !== undefined) {
     logger.warn("repaired a torn tail of the write-ahead log", { ...opened.repair });
   }
@@ -92,6 +101,7 @@ export async function openRaftLog(
     confState: start?.confState,
     entries: opened.entries,
     unloadedTo: opened.unloadedTo,
+    history: history.build(Math.max(opened.hardState.commit, applied)),
     writes,
   };
 }
@@ -113,6 +123,7 @@ export async function createJoiningRaftLog(
     compacted: { index: 0, term: 0 },
     confState: undefined,
     entries: [],
+    history: new HistoryBuilder().build(),
     writes,
   };
 }
@@ -144,6 +155,8 @@ export async function createRaftLog(
       }),
     }),
   );
+  const history = new HistoryBuilder();
+  for (const entry of entries) history.append(entry);
   const hardState: HardState = { term: 1, vote: 0n, commit: entries.length };
   const writes = new LogWrites(options);
   const wal = await Wal.create({
@@ -161,6 +174,7 @@ export async function createRaftLog(
     compacted: { index: 0, term: 0 },
     confState: undefined,
     entries,
+    history: history.build(),
     writes,
   };
 }

@@ -2,6 +2,7 @@ import { type Clock, rethrowInvariant } from "@kvorum/base";
 import type { Snapshot } from "@kvorum/raft";
 import type { ApplyLoop } from "../../apply/apply-loop.js";
 import type { Cluster } from "../../cluster/cluster.js";
+import { type History, readStoredHistory } from "../../history/history.js";
 import type { Logger } from "../../observe/logger.js";
 import { adopt, buildFromReceived, type InstallContext } from "../../state/install-snapshot.js";
 import { type OpenedStore, type OpenStoreOptions, replaceContent } from "../../state/open-store.js";
@@ -24,7 +25,9 @@ export interface SnapshotInstallerOptions {
   readonly logger: Logger;
   /** Called with the snapshot's members before its content is installed. */
   readonly onBegin: (members: readonly SnapMember[]) => void;
-  readonly onPosition: (position: Position) => void;
+  readonly onPosition: (position: Position, history: History | undefined) => void;
+  /** Called when the content is in use, before any entry is applied to it. */
+  readonly onContent: () => Promise<void>;
   /** Called once the cluster's members are those of the snapshot. */
   readonly onMembers: () => void;
 }
@@ -85,10 +88,11 @@ export class SnapshotInstaller implements SnapshotSink {
     await received.used(index);
     await adopt(context, index, directory);
     received.adopted(index);
-    onPosition(position);
+    onPosition(position, readStoredHistory(backend.get.bind(backend)));
     await replaceContent(opened, opening, { backend, directory }, stop);
     await cluster.load(opened.buffered);
     this.#options.onMembers();
+    await this.#options.onContent();
     const previous = this.#directory;
     this.#directory = directory;
     this.#remove(previous);

@@ -1,10 +1,10 @@
 import { join } from "node:path";
 import { type Clock, type MainRevision, type Timer, utf8 } from "@kvorum/base";
+import { extendCrc32c } from "@kvorum/base/checksum";
 import type { RawNode } from "@kvorum/raft";
 import type { MemberParts } from "../../boot/open-member.js";
 import type { Consensus } from "../../consensus/consensus.js";
 import type { ReadIndexQueue } from "../../consensus/read-index.js";
-import { crc32c } from "../../storage/crc32c.js";
 import type { Position } from "../../storage/position.js";
 import { diagnosticsLimits } from "../limits.js";
 import { SpansFile, type SpansFileOptions } from "./spans-file.js";
@@ -72,7 +72,7 @@ export class RevisionTimes {
     const { clock, file, owner, spansMax = diagnosticsLimits.spansMax } = options;
     this.#options = options;
     // Another format needs another seed, so that each release ignores a file that it can't read.
-    this.#spans = new TimeSpans({ crcSeed: crc32c(utf8(`format 1 ${owner}`), 0), spansMax });
+    this.#spans = new TimeSpans({ crcSeed: extendCrc32c(utf8(`format 1 ${owner}`), 0), spansMax });
     this.#file = file && new SpansFile(this.#spans, file);
     this.#offsetMs = clock.wallMs() - clock.nowMs();
   }

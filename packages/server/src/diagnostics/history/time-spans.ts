@@ -1,5 +1,5 @@
 import type { MainRevision } from "@kvorum/base";
-import { crc32cOfRange } from "../../storage/crc32c.js";
+import { extendCrc32c } from "@kvorum/base/checksum";
 import type { Position } from "../../storage/position.js";
 import { diagnosticsLimits } from "../limits.js";
 
@@ -180,7 +180,7 @@ export class TimeSpans {
   }
 
   #crc(start: number): number {
-    return crc32cOfRange(this.#bytes, start, start + 28, this.#crcSeed);
+    return extendCrc32c(this.#bytes, this.#crcSeed, start, start + 28);
   }
 }
 

@@ -5,16 +5,20 @@
 //
 // The store goes to the member's registered peer URL, so a request discloses no data to its sender.
 import { hexId, type LogIndex, type MemberId, type Term } from "@kvorum/base";
+import { decodeHistory, encodeHistory, type History, requireShort } from "../../history/history.js";
 import type { Fingerprint, SharedHistory } from "../../storage/wal/fingerprints.js";
 import { parseHexId } from "../http/peer-headers.js";
 import { PeerError } from "../peer-error.js";
 
 export const REPAIR_PATH = "/members/repair";
 export const REPAIR_STORE_PATH = "/members/repair/store";
+/** The body of the 503 with which a member responds while it is being repaired itself. */
+export const BEING_REPAIRED = "it is being repaired itself";
 export const TICKET_HEADER = "X-Kvorum-Repair-Ticket";
 
 export interface RepairRequest {
   readonly from: MemberId;
+  /** Only Kvorum 0.3.0 sends any. */
   readonly fingerprints: readonly Fingerprint[];
   /** Orders the store. The donor sends it back with the store. */
   readonly ticket?: string | undefined;
@@ -22,29 +26,37 @@ export interface RepairRequest {
 
 export type DonorResponse = DonorOffer | DonorRefusal;
 
-export interface DonorOffer {
-  readonly kind: "offer";
+interface Donor {
   readonly donor: MemberId;
+  /** The history of its store. Kvorum 0.3.0 sends none. */
+  readonly applied?: History | undefined;
+}
+
+export interface DonorOffer extends Donor {
+  readonly kind: "offer";
   /** The last entry that it has applied. The store that it sends may be at a later one. */
   readonly index: LogIndex;
   readonly term: Term;
   readonly sizeBytes: number;
+  /** What its WAL says of the request's fingerprints. */
   readonly history: SharedHistory;
   /** Its leader; 0 if it knows none. */
   readonly leader: MemberId;
 }
 
-export interface DonorRefusal {
+export interface DonorRefusal extends Donor {
   readonly kind: "refusal";
-  readonly donor: MemberId;
   /** "corrupt": its own store is. "removed": the member that asks was. "other" may pass. */
   readonly why: "corrupt" | "removed" | "other";
   readonly reason: string;
 }
 
-/** Ids are written in hex. */
+/** Ids are written in hex, and a history in base64. */
 export function encodeRepairJson(value: RepairRequest | DonorResponse): Buffer {
-  const text = JSON.stringify(value, (_, each) => (typeof each === "bigint" ? hexId(each) : each));
+  const text = JSON.stringify(value, (name, each) => {
+    if (name === "applied" && each) return Buffer.from(encodeHistory(each)).toString("base64");
+    return typeof each === "bigint" ? hexId(each) : each;
+  });
   return Buffer.from(text);
 }
 
@@ -64,13 +76,15 @@ export function decodeRepairRequest(bytes: Buffer): RepairRequest {
 export function decodeDonorResponse(bytes: Buffer): DonorResponse {
   const fields = new Fields(parse(bytes));
   const donor = fields.id("donor");
+  const applied = fields.has("applied") ? fields.history("applied") : undefined;
   if (fields.oneOf("kind", ["offer", "refusal"]) === "refusal") {
     const why = fields.oneOf("why", ["corrupt", "removed", "other"]);
-    return { kind: "refusal", donor, why, reason: fields.text("reason") };
+    return { kind: "refusal", donor, applied, why, reason: fields.text("reason") };
   }
   return {
     kind: "offer",
     donor,
+    applied,
     index: fields.count("index"),
     term: fields.count("term"),
     sizeBytes: fields.count("sizeBytes"),
@@ -117,12 +131,20 @@ class Fields {
     return parseHexId(this.text(name)) ?? invalid(name);
   }
 
+  history(name: string): History {
+    try {
+      return requireShort(decodeHistory(Buffer.from(this.text(name), "base64")));
+    } catch (cause) {
+      return invalid(name, { cause });
+    }
+  }
+
   list(name: string): Fields[] {
     const value = this.#object[name];
     return Array.isArray(value) ? value.map((each) => new Fields(each)) : invalid(name);
   }
 }
 
-function invalid(name: string): never {
-  throw new PeerError("MALFORMED", `a repair message with an invalid "${name}"`);
+function invalid(name: string, options?: { readonly cause: unknown }): never {
+  throw new PeerError("MALFORMED", `a repair message with an invalid "${name}"`, options);
 }

@@ -1,6 +1,7 @@
 import type { IncomingHttpHeaders } from "node:http";
 import { type ClusterId, hexId, type MemberId } from "@kvorum/base";
 import { etcdVersion } from "../../config/version.js";
+import { HISTORY_MISMATCH } from "../history-gate.js";
 import { formHeaders, type TakenForms } from "../snapshot/snapshot-form.js";
 
 /** Oldest cluster version this member can work in. Source: etcd version.MinClusterVersion */
@@ -65,6 +66,12 @@ export function findClusterRefusal(
   if (headerOf(headers, "x-etcd-cluster-id") === hexId(local.clusterId)) return undefined;
   const message = "request cluster ID mismatch";
   return { answer: "cluster ID mismatch", message, reason: undefined };
+}
+
+/** The error for the body of a 412. Source: etcd's checkPostResponse. */
+export function preconditionText(body: string): string {
+  const isKnown = ["incompatible version", "cluster ID mismatch", HISTORY_MISMATCH].includes(body);
+  return isKnown ? body : `unhandled error ${JSON.stringify(body)} when precondition failed`;
 }
 
 function findIncompatibility(headers: IncomingHttpHeaders): string | undefined {

@@ -1,7 +1,7 @@
 import type { IncomingMessage, RequestListener, ServerResponse } from "node:http";
 import { respondError } from "../../http/respond.js";
 import { serverLimits } from "../../limits.js";
-import { REPAIR_PATH, REPAIR_STORE_PATH } from "../codec/repair-codec.js";
+import { BEING_REPAIRED, REPAIR_PATH, REPAIR_STORE_PATH } from "../codec/repair-codec.js";
 import { type DonationInbox, serveDonation } from "./pages/repair-pages.js";
 
 /**
@@ -25,7 +25,7 @@ export class StartingHandler {
     if (this.#started !== undefined) this.#started(request, response);
     else if (request.url === "/members/hashkv") respondError(response, 503, "member is starting");
     else if (request.url === REPAIR_PATH)
-      respondError(response, 503, "it has no store to give yet");
+      respondError(response, 503, this.#inbox() ? BEING_REPAIRED : "it has no store to give yet");
     else if (request.url === REPAIR_STORE_PATH) this.#receive(request, response);
     else if (this.#waiting.size >= serverLimits.earlyConnectionsMax) response.destroy();
     else {

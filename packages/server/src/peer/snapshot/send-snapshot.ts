@@ -1,7 +1,6 @@
 import { hexId } from "@kvorum/base";
 import type { Message } from "@kvorum/raft";
-import { requestHeaders } from "../http/peer-headers.js";
-import type { PeerRoute } from "../http/peer-route.js";
+import { type PeerRoute, routeHeaders } from "../http/peer-route.js";
 import { PeerError } from "../peer-error.js";
 import type { PeerHost } from "../peer-host.js";
 import { logRefusal, refusalOf } from "../pipeline.js";
@@ -89,7 +88,7 @@ async function attempt(
   const { local, peerId, logger, signal } = options;
   if (url === undefined) return new PeerError("UNREACHABLE", "the peer has no URL");
   const path = SNAPSHOT_PATHS[content.form];
-  const post = { url, path, headers: requestHeaders(local), signal, message, content };
+  const post = { url, path, headers: routeHeaders(options), signal, message, content };
   const answer = await postStore(options, { ...post, probes: true });
   if (answer instanceof PeerError) return answer;
   const refusal = refusalOf(answer, `${url}${path}`);

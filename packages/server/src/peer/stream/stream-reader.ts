@@ -3,14 +3,15 @@ import { hexId, type MemberId, messageOf, type Timer } from "@kvorum/base";
 import type { Message } from "@kvorum/raft";
 import { createStreamDecoder } from "../codec/create-stream-codec.js";
 import { STREAM_NAMES, type StreamKind } from "../codec/stream-codec.js";
+import { HISTORY_HEADER, HISTORY_MISMATCH } from "../history-gate.js";
 import { readBody } from "../http/http-call.js";
 import {
   hasKnownStreams,
   headerOf,
   type LocalIdentity,
-  requestHeaders,
+  preconditionText,
 } from "../http/peer-headers.js";
-import type { PeerRoute } from "../http/peer-route.js";
+import { type PeerRoute, routeHeaders } from "../http/peer-route.js";
 import { peerLimits } from "../limits.js";
 import { PeerError } from "../peer-error.js";
 import { type ProposalReceipts, RECEIPT_HEADER } from "./numbered-proposals.js";
@@ -91,7 +92,7 @@ export class StreamReader {
       return;
     }
     const path = `/raft/stream/${kind}/${hexId(local.memberId)}`;
-    const headers = requestHeaders(local, peerId);
+    const headers = routeHeaders(this.#options, peerId);
     if (kind === "message") headers[RECEIPT_HEADER] = this.#options.receipts.receipt;
     let request: ClientRequest;
     try {
@@ -129,7 +130,10 @@ export class StreamReader {
     attempt.isAnswered = true;
     attempt.lastByteMs = this.#options.clock.nowMs();
     this.#options.status.answersSinceMs ??= attempt.lastByteMs;
-    if (response.statusCode === 200) this.#read(attempt, response);
+    const { history, peerId } = this.#options;
+    if (!history.heard(peerId, headerOf(response.headers, HISTORY_HEADER))) {
+      this.#finish(attempt, HISTORY_MISMATCH);
+    } else if (response.statusCode === 200) this.#read(attempt, response);
     else void this.#takeRefusal(attempt, response);
   }
 
@@ -249,9 +253,7 @@ function refusalText(
     case 404:
       return `peer ${hexId(ids.peerId)} failed to find local node ${hexId(ids.local.memberId)}`;
     case 412:
-      return body === "incompatible version" || body === "cluster ID mismatch"
-        ? body
-        : `unhandled error ${JSON.stringify(body)} when precondition failed`;
+      return preconditionText(body);
     default:
       return `unhandled http status ${status}`;
   }

@@ -12,6 +12,12 @@ export class RecordingHost implements PeerHost {
   readonly unreachable: MemberId[] = [];
   readonly snapshots: { readonly id: MemberId; readonly arrived: boolean }[] = [];
   removals = 0;
+  history: PeerHost["history"] = {
+    announce: () => "",
+    answer: () => ({ announcement: "", isRefused: false }),
+    heard: () => true,
+    missed: () => {},
+  };
   onStep: (message: Message) => void = () => {};
   onDb: (message: Message, db: AsyncIterable<Buffer>) => Promise<void> = async (_, db) => {
     for await (const chunk of db) this.dbBytes += chunk.length;

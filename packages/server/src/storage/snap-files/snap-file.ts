@@ -1,7 +1,7 @@
 import { WireError, WireReader } from "@kvorum/api";
+import { extendCrc32c } from "@kvorum/base/checksum";
 import type { Snapshot, SnapshotMetadata } from "@kvorum/raft";
 import { decodeConfState, encodeConfState } from "../conf-state.js";
-import { crc32c } from "../crc32c.js";
 import { MessageWriter } from "../message-writer.js";
 import { StorageError } from "../storage-error.js";
 
@@ -13,7 +13,7 @@ const NO_BYTES = Buffer.alloc(0);
  */
 export function encodeSnapFile(snapshot: Snapshot): Buffer {
   const bytes = encodeSnapshot(snapshot);
-  return new MessageWriter().number(1, crc32c(bytes, 0)).bytes(2, bytes).finish();
+  return new MessageWriter().number(1, extendCrc32c(bytes, 0)).bytes(2, bytes).finish();
 }
 
 /** @throws StorageError "CORRUPT" */
@@ -21,7 +21,7 @@ export function decodeSnapFile(file: Uint8Array): Snapshot {
   try {
     const { crc, data } = decodeEnvelope(file);
     if (data.length === 0 || crc === 0) throw new WireError("snap: empty snapshot");
-    const actual = crc32c(data, 0);
+    const actual = extendCrc32c(data, 0);
     if (actual !== crc) {
       throw new WireError(
         `snap: crc mismatch: 0x${crc.toString(16)} is written, 0x${actual.toString(16)} computed`,

@@ -1,8 +1,8 @@
 import { join } from "node:path";
 import { WireError, WireReader } from "@kvorum/api";
 import type { FileSystem, LogIndex, Term } from "@kvorum/base";
+import { extendCrc32c } from "@kvorum/base/checksum";
 import type { Entry } from "@kvorum/raft";
-import { crc32c } from "../crc32c.js";
 import { decodeEntry } from "../decode-entry.js";
 import { fromSystemError, StorageError } from "../storage-error.js";
 import { FrameReader } from "./frame-reader.js";
@@ -131,7 +131,7 @@ async function readEntries(
     }
     if (status !== "frame") break;
     const record = decodeRecord(reader.bytes, reader.recordStart, reader.recordEnd);
-    if (record.type !== RecordType.Crc && crc32c(record.data, known) !== record.crc) {
+    if (record.type !== RecordType.Crc && extendCrc32c(record.data, known) !== record.crc) {
       const message = `${reader.path} at offset ${reader.position}: a record with a wrong checksum`;
       throw new StorageError("CORRUPT", message);
     }

@@ -1,8 +1,9 @@
+import { createHash } from "node:crypto";
 import { MemoryFileSystem, utf8 } from "@kvorum/base";
 import { type Entry, EntryType } from "@kvorum/raft";
 import { expect, test } from "vitest";
 import { confStateOf } from "../../consensus/open-raft-node.js";
-import { compareFingerprints, type SharedHistory, sampleFingerprints } from "./fingerprints.js";
+import { compareFingerprints, type SharedHistory } from "./fingerprints.js";
 import { Wal } from "./wal.js";
 
 function entry(term: number, text: string): Entry {
@@ -19,7 +20,8 @@ async function compare(write: (wal: Wal) => Promise<void>): Promise<SharedHistor
   const wal = await Wal.create({ ...place, metadata: { memberId: 1n, clusterId: 9n } });
   await write(wal);
   await wal.close();
-  return compareFingerprints(place, sampleFingerprints([entry(3, "ours")], 1));
+  const hash = createHash("sha256").update("ours").digest("hex").slice(0, 32);
+  return compareFingerprints(place, [{ index: 1, term: 3, hash }]);
 }
 
 test.each([

@@ -1,10 +1,10 @@
-// Tells whether two WALs share a history. Ids, indexes and terms can't: ids derive from URLs, and
-// a restore begins again at term 1. But a proposal has an id of its member, that member's start time
-// and a counter, so two logs with the same proposal at one index are equal up to there.
+// Tells whether a WAL has certain entries, for those that keep no history: the backup archive and
+// Kvorum 0.3.0. A proposal has an id of its member, that member's start time and a counter, so two
+// logs with the same proposal at one index are equal up to there.
 import { createHash } from "node:crypto";
 import { WireReader } from "@kvorum/api";
 import type { FileSystem, LogIndex, Term } from "@kvorum/base";
-import { type Entry, EntryType } from "@kvorum/raft";
+import { EntryType } from "@kvorum/raft";
 import { decodeEntry } from "../decode-entry.js";
 import { listSegments } from "./read-wal.js";
 import { decodeHardState, RecordType } from "./records.js";
@@ -26,20 +26,6 @@ export interface ComparedWal {
 
 /** "unknown": the WAL has none of the entries. */
 export type SharedHistory = "same" | "other" | "unknown";
-
-/**
- * Fingerprints of the proposals up to `commit`, newest first. Their distances double, so that a few
- * dozen reach a member that lags far behind. Entries without data are passed over.
- */
-export function sampleFingerprints(entries: readonly Entry[], commit: LogIndex): Fingerprint[] {
-  const proposals = entries.filter(
-    ({ index, type, data }) => index <= commit && type === EntryType.Normal && data.length > 0,
-  );
-  const sample = new Set<Entry>();
-  for (let back = 1; back < proposals.length; back *= 2) sample.add(proposals.at(-back)!);
-  if (proposals.length > 0) sample.add(proposals[0]!);
-  return [...sample].map(({ index, term, data }) => ({ index, term, hash: hashOf(data) }));
-}
 
 /**
  * Compares another member's fingerprints with this WAL, which may be in use. The newest entry that

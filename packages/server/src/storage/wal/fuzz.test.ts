@@ -1,8 +1,8 @@
 import { join } from "node:path";
 import { createPrng } from "@kvorum/base";
+import { extendCrc32c } from "@kvorum/base/checksum";
 import { FUZZ_TIMEOUT_MS, fuzz, type Mutator } from "@kvorum/base/testing";
 import { beforeAll, expect, test } from "vitest";
-import { crc32c } from "../crc32c.js";
 import { MessageWriter } from "../message-writer.js";
 import { StorageError } from "../storage-error.js";
 import { EntryReader } from "./entry-reader.js";
@@ -114,7 +114,7 @@ function filesOf(mutator: Mutator): Map<string, Buffer> {
   for (const { name, records } of segments) {
     const head = { type: RecordType.Crc, data: Buffer.alloc(0) };
     const frames = [head, ...records].map(({ type, data }) => {
-      crc = crc32c(data, crc);
+      crc = extendCrc32c(data, crc);
       const record = new MessageWriter().number(1, type).number(2, crc).bytes(3, data).finish();
       const frame = frameOf(mutator.oneIn(rarity) ? mutator.protobuf(record) : record);
       if (mutator.oneIn(2 * rarity)) mutator.overwrite(frame, { at: 0, bytes: 8 });

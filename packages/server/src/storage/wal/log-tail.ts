@@ -45,10 +45,15 @@ export class LogTail {
 
   /** Resolves when the records in `parts` are durable; they are borrowed until then. */
   append(parts: readonly Uint8Array[]): Promise<void> {
+    const written = this.#write(parts);
+    if (this.#end >= this.#options.segmentBytes * PREPARE_NEXT_AT_FILL) this.#pipeline.prepare();
+    return written;
+  }
+
+  #write(parts: readonly Uint8Array[]): Promise<void> {
     const position = this.#end;
     for (const { length } of parts) this.#end += length;
     this.#usualBytes += (this.#end - position - this.#usualBytes) / ZEROS_AHEAD.averagedWrites;
-    if (this.#end >= this.#options.segmentBytes * PREPARE_NEXT_AT_FILL) this.#pipeline.prepare();
     if (parts.length === 1) return this.#file.write(parts[0]!, position);
     return this.#file.writeParts(parts, position);
   }
@@ -84,7 +89,7 @@ export class LogTail {
     this.#end = 0;
     this.#zeroedEnd = 0;
     await old.close();
-    await this.append(head);
+    await this.#write(head);
     await fs.rename(path, join(directory, opens.name));
     if (isDurable) await fs.syncDirectory(directory);
   }

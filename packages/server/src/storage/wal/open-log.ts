@@ -3,6 +3,7 @@ import { type Clock, type File, type FileSystem, type LogIndex, syncNames } from
 import type { Entry, HardState } from "@kvorum/raft";
 import { SEGMENT_BYTES, ZERO_AT_START_BYTES } from "../limits.js";
 import { fromSystemError, StorageError } from "../storage-error.js";
+import { removeHistoryMark } from "./history-mark.js";
 import type { LoadingBound } from "./loaded-entries.js";
 import { mayPreallocate } from "./may-preallocate.js";
 import {
@@ -25,6 +26,7 @@ import { type Repair, repairTornTail } from "./repair.js";
 import { corruptLog } from "./scan.js";
 import { createSegmentFile, fillWithZeros } from "./segment-file.js";
 import { type SegmentName, segmentName } from "./segment-name.js";
+import { PREPARED_NAME, removePrepared } from "./segment-pipeline.js";
 
 export interface WalOptions {
   readonly fs: FileSystem;
@@ -54,6 +56,8 @@ export interface OpenWalOptions extends WalOptions {
   readonly snapshot: WalStart;
   /** When absent, the data of all entries is loaded. */
   readonly loading?: LoadingBound;
+  /** As for `readWal`. If the tail is torn, it sees all entries a second time. */
+  readonly onEntry?: (entry: Entry) => void;
 }
 
 /** The end of the WAL, where appending continues. */
@@ -104,9 +108,10 @@ async function requireNoLog(fs: FileSystem, directory: string): Promise<void> {
 async function createInPlace(options: CreateWalOptions): Promise<LogEnd> {
   const { fs, directory, segmentBytes = SEGMENT_BYTES, isDurable = true } = options;
   await fs.makeDirectory(directory);
-  await removeLeftovers(fs, directory);
+  await removeHistoryMark(fs, directory);
+  await removePrepared(fs, directory);
   const first = segmentName(0, 0);
-  const path = join(directory, "0.tmp");
+  const path = join(directory, PREPARED_NAME);
   const zeroedEnd = await zeroedEndFrom(0, options);
   const allocate = (file: File) => fillWithZeros(file, 0, zeroedEnd);
   const metadataBytes = encodeMetadata(options.metadata);
@@ -158,7 +163,7 @@ export async function openLog(options: OpenWalOptions): Promise<OpenedLog> {
   }
   const { content, end, segments, lastIndex } = collected;
   try {
-    await removeLeftovers(fs, directory);
+    await removePrepared(fs, directory);
     const zeroedEnd = await zeroedEndFrom(end.offsetBytes, options);
     const tail = await openTail(options, segments.at(-1)!, {
       endOffset: end.offsetBytes,
@@ -196,13 +201,6 @@ function requireApplied(
   const what = `it ends with entry ${lastIndex}, though the engine has those up to ${loading.applied}`;
   const path = join(directory, segments.at(-1)!.name);
   throw corruptLog(what, { path, offsetBytes: end.offsetBytes });
-}
-
-/** Removes segments that were being prepared when the process ended. */
-async function removeLeftovers(fs: FileSystem, directory: string): Promise<void> {
-  for (const name of await fs.list(directory)) {
-    if (/^[01]\.tmp$/.test(name)) await fs.remove(join(directory, name));
-  }
 }
 
 /**

@@ -9,6 +9,7 @@ import {
   decodeMetadata,
   decodeWalSnapshot,
   EMPTY_HARD_STATE,
+  historyInHardState,
   RecordType,
   type WalMetadata,
   type WalRecord,
@@ -65,24 +66,43 @@ export async function readWal(options: ReadWalOptions): Promise<WalContent> {
   return content;
 }
 
-/**
- * The snapshot records whose index is committed, oldest first: those that a start may begin from.
- * Segments are read from the newest back, as far as a start from a record at or below `index`
- * reads them, so that segments that only await their purge cost a start nothing. Without `index`
- * the whole WAL is read. A torn tail is left out.
- */
+/** What a start needs to know before it reads the entries. */
+export interface WalOutline {
+  /** The snapshot records whose index is committed, oldest first: those that a start may begin from. */
+  readonly snapshots: readonly WalSnapshot[];
+  /** What `Wal.saveHistory` was last given, if the segments read have it. */
+  readonly history: Uint8Array | undefined;
+}
+
+/** The `snapshots` of `readOutline`. */
 export async function readValidSnapshots(
   fs: FileSystem,
   directory: string,
   index: LogIndex = 0,
 ): Promise<readonly WalSnapshot[]> {
+  return (await readOutline(fs, directory, index)).snapshots;
+}
+
+/**
+ * Segments are read from the newest back, as far as a start from a record at or below `index`
+ * reads them, so that segments that only await their purge cost a start nothing. Without `index`
+ * the whole WAL is read. A torn tail is left out.
+ */
+export async function readOutline(
+  fs: FileSystem,
+  directory: string,
+  index: LogIndex = 0,
+): Promise<WalOutline> {
   const segments = await listSegments(fs, directory);
   let found: readonly WalSnapshot[] = [];
   let commit: LogIndex | undefined;
   const valid = () => found.filter((snapshot) => snapshot.index <= (commit ?? 0));
   let newer: ScanEnd | undefined;
+  let history: Uint8Array | undefined;
   for (let i = segments.length - 1; i >= 0; i--) {
-    const { snapshots, hardState, end } = await summarize(fs, directory, segments.slice(i, i + 1));
+    const summary = await summarize(fs, directory, segments.slice(i, i + 1));
+    const { snapshots, hardState, end } = summary;
+    history ??= summary.history;
     const fits = newer === undefined || (end.torn === undefined && end.crc === newer.headCrc);
     // Read alone, any segment may seem to have a torn tail. Reading it with the later ones reports
     // the corruption.
@@ -95,11 +115,10 @@ export async function readValidSnapshots(
     const first = segments[i]!.index;
     if (index > 0 && valid().some((each) => first <= each.index && each.index <= index)) break;
   }
-  return valid();
+  return { snapshots: valid(), history };
 }
 
-interface Summary {
-  readonly snapshots: readonly WalSnapshot[];
+interface Summary extends WalOutline {
   /** The last one. */
   readonly hardState: HardState | undefined;
   readonly end: ScanEnd;
@@ -111,6 +130,7 @@ async function summarize(
   segments: readonly SegmentName[],
 ): Promise<Summary> {
   let hardState: HardState | undefined;
+  let history: Uint8Array | undefined;
   const snapshots: WalSnapshot[] = [];
   const end = await scanSegments({
     fs,
@@ -118,11 +138,13 @@ async function summarize(
     segments,
     reusesMemory: true,
     onRecord: ({ type, data }) => {
-      if (type === RecordType.State) hardState = decodeHardState(data);
-      else if (type === RecordType.Snapshot) snapshots.push(decodeWalSnapshot(data));
+      if (type === RecordType.Snapshot) snapshots.push(decodeWalSnapshot(data));
+      if (type !== RecordType.State) return;
+      hardState = decodeHardState(data);
+      history = historyInHardState(data) ?? history;
     },
   });
-  return { snapshots, hardState, end };
+  return { snapshots, history, hardState, end };
 }
 
 /**

@@ -1,8 +1,8 @@
 import { WireReader } from "@kvorum/api";
 import { createPrng } from "@kvorum/base";
+import { extendCrc32c } from "@kvorum/base/checksum";
 import type { Entry } from "@kvorum/raft";
 import { describe, expect, test } from "vitest";
-import { crc32c } from "../crc32c.js";
 import { decodeEntry } from "../decode-entry.js";
 import { BORROWED_BYTES_MIN } from "../limits.js";
 import { RecordEncoder } from "./record-encoder.js";
@@ -26,10 +26,10 @@ function encoded(crc: number, fill: (encoder: RecordEncoder) => void): string {
 
 describe("the bytes of a log written by etcd 3.5.30", () => {
   test("checksum of the standard check string", () => {
-    expect(crc32c(Buffer.from("123456789"), 0)).toBe(0xe3069283);
+    expect(extendCrc32c(Buffer.from("123456789"), 0)).toBe(0xe3069283);
     const long = Buffer.from("123456789".repeat(50));
-    const split = crc32c(long.subarray(7), crc32c(long.subarray(0, 7), 0));
-    expect(crc32c(long, 0)).toBe(split);
+    const split = extendCrc32c(long.subarray(7), extendCrc32c(long.subarray(0, 7), 0));
+    expect(extendCrc32c(long, 0)).toBe(split);
   });
 
   test("a crc record of 0 opens the first segment", () => {
@@ -89,7 +89,7 @@ describe("encoding and decoding", () => {
       const length = buffer.readUInt32LE(at);
       const padding = buffer[at + 7]! & 7;
       const record = decodeRecord(buffer, at + 8, at + 8 + length);
-      crc = crc32c(record.data, crc);
+      crc = extendCrc32c(record.data, crc);
       if (crc < 2 ** 28) shortChecksums++;
       expect(record.crc).toBe(crc);
       expect(texts([decodeEntry(new WireReader(record.data))])).toEqual(texts([entry]));

@@ -1,6 +1,6 @@
 import { varintSize, writeVarint } from "@kvorum/base";
+import { extendCrc32c } from "@kvorum/base/checksum";
 import type { Entry, HardState } from "@kvorum/raft";
-import { crc32c, crc32cOfRange } from "../crc32c.js";
 import { BORROWED_BYTES_MIN } from "../limits.js";
 import { encodeHardState, RecordType } from "./records.js";
 
@@ -96,8 +96,8 @@ export class RecordEncoder {
       into[at++] = 0x22;
       at = writeVarint(into, at, dataLength);
     }
-    let crc = crc32cOfRange(into, start, at, this.#crc);
-    if (dataLength > 0) crc = crc32c(data, crc);
+    let crc = extendCrc32c(into, this.#crc, start, at);
+    if (dataLength > 0) crc = extendCrc32c(data, crc);
     const crcLength = varintSize(crc);
     const shift = CRC_BYTES_MAX - crcLength;
     if (shift > 0) into.copyWithin(start - shift, start, at);
@@ -107,14 +107,14 @@ export class RecordEncoder {
     this.#frame(RecordType.Entry, crc, length, isBorrowed ? dataLength : 0);
   }
 
-  state(state: HardState): void {
-    this.record(RecordType.State, encodeHardState(state));
+  state(state: HardState, history?: Uint8Array): void {
+    this.record(RecordType.State, encodeHardState(state, history));
   }
 
   /** Any record with data, on a cold path. */
   record(type: RecordType, data: Uint8Array): void {
     this.#reserveBytes(data.length + OVERHEAD_BYTES_MAX);
-    const crc = crc32c(data, this.#crc);
+    const crc = extendCrc32c(data, this.#crc);
     const crcLength = varintSize(crc);
     const start = this.#length + LENGTH_BYTES + 4 + crcLength + varintSize(data.length);
     this.#buffer.set(data, start);

@@ -68,12 +68,26 @@ export function decodeRecord(bytes: Uint8Array, start: number, end: number): Wal
   return { type, crc, data };
 }
 
-export function encodeHardState(state: HardState): Buffer {
-  return new MessageWriter()
+/** Kvorum's own field of a hard state, which etcd skips. */
+const HISTORY_FIELD = 100;
+
+export function encodeHardState(state: HardState, history?: Uint8Array): Buffer {
+  const writer = new MessageWriter()
     .number(1, state.term)
     .uint64(2, state.vote)
-    .number(3, state.commit)
-    .finish();
+    .number(3, state.commit);
+  if (history !== undefined) writer.bytes(HISTORY_FIELD, history);
+  return writer.finish();
+}
+
+/** A copy of the history in a hard state's record, which few have. @throws WireError */
+export function historyInHardState(bytes: Uint8Array): Uint8Array | undefined {
+  const reader = new WireReader(bytes);
+  for (let tag = reader.tag(); tag !== 0; tag = reader.tag()) {
+    if (tag === ((HISTORY_FIELD << 3) | 2)) return Uint8Array.from(reader.bytes());
+    reader.skipField(tag);
+  }
+  return undefined;
 }
 
 /** @throws WireError */

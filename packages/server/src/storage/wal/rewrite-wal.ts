@@ -16,6 +16,7 @@ import { assert, cleanUpAfter, type FileSystem } from "@kvorum/base";
 import type { Entry, HardState } from "@kvorum/raft";
 import { BATCH_BUFFER_KEPT_BYTES, BATCH_BUFFER_START_BYTES, SEGMENT_BYTES } from "../limits.js";
 import { fromSystemError, StorageError } from "../storage-error.js";
+import { removeHistoryMark } from "./history-mark.js";
 import { collectWal, listSegments, type WalStart } from "./read-wal.js";
 import { RecordEncoder } from "./record-encoder.js";
 import {
@@ -29,6 +30,7 @@ import {
 import { scanSegments } from "./scan.js";
 import { createSegmentFile } from "./segment-file.js";
 import { type SegmentName, segmentName } from "./segment-name.js";
+import { PREPARED_NAME } from "./segment-pipeline.js";
 
 export interface RewriteOptions {
   readonly fs: FileSystem;
@@ -51,9 +53,6 @@ interface Remainder {
   readonly crc: number;
 }
 
-/** A start removes a file with this name, and etcd overwrites it. */
-const TEMPORARY = "0.tmp";
-
 /**
  * If it throws, or the process ends, a start finds the same log after the snapshot as before.
  * @throws StorageError "NO_SPACE" | "IO"; as `collectWal`
@@ -63,10 +62,11 @@ export async function rewriteWal(options: RewriteOptions): Promise<void> {
   const old = await listSegments(fs, directory);
   const segment = segmentName(old.at(-1)!.sequence + 1, snapshot.index);
   const remainder = await readRemainder(options);
-  const temporary = join(directory, TEMPORARY);
+  const temporary = join(directory, PREPARED_NAME);
   try {
+    await removeHistoryMark(fs, directory);
     const crc = await writeSegment(options, remainder);
-    await verifySegment(options, { ...segment, name: TEMPORARY }, crc);
+    await verifySegment(options, { ...segment, name: PREPARED_NAME }, crc);
     await fs.rename(temporary, join(directory, segment.name));
     // Each step is durable before the next, so that a power loss leaves no gap in the sequence.
     await fs.syncDirectory(directory);
@@ -102,7 +102,7 @@ async function readRemainder(options: RewriteOptions): Promise<Remainder> {
 /** @returns the checksum at the end of the file, which is durable */
 async function writeSegment(options: RewriteOptions, remainder: Remainder): Promise<number> {
   const { fs, directory, snapshot, segmentBytes = SEGMENT_BYTES } = options;
-  const path = join(directory, TEMPORARY);
+  const path = join(directory, PREPARED_NAME);
   // The file stays sparse: whoever appends to it allocates the rest.
   const allocate = async () => {};
   const file = await createSegmentFile({ fs, path, segmentBytes, isDurable: false, allocate });

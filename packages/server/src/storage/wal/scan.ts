@@ -2,7 +2,7 @@ import { join } from "node:path";
 import { WireError } from "@kvorum/api";
 import { REPLACE_MEMBER } from "@kvorum/backends";
 import { type FileSystem, messageOf } from "@kvorum/base";
-import { crc32c } from "../crc32c.js";
+import { extendCrc32c } from "@kvorum/base/checksum";
 import { SECTOR_BYTES } from "../limits.js";
 import { fromSystemError, StorageError } from "../storage-error.js";
 import { FrameReader } from "./frame-reader.js";
@@ -129,7 +129,7 @@ class SegmentScan {
       this.#headCrc ??= record.crc;
       return undefined;
     }
-    const crc = crc32c(record.data, this.#crc);
+    const crc = extendCrc32c(record.data, this.#crc);
     if (crc !== record.crc) {
       return this.#tornOrCorrupt(`checksum ${hex(record.crc)} where ${hex(crc)} was expected`);
     }

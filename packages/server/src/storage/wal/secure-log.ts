@@ -3,6 +3,7 @@ import { cleanUpAfter, type File, type FileSystem, syncNames } from "@kvorum/bas
 import { fromSystemError } from "../storage-error.js";
 import { copySegment } from "./copy-segment.js";
 import { listSegments } from "./read-wal.js";
+import { PREPARED_NAME, removePrepared } from "./segment-pipeline.js";
 
 /**
  * Makes the WAL durable before a start reads it. A process that ended during a write, or because a
@@ -45,11 +46,9 @@ export async function secureLog(fs: FileSystem, directory: string): Promise<void
  */
 async function copyAnew(fs: FileSystem, directory: string, name: string): Promise<void> {
   const path = join(directory, name);
-  const temporary = join(directory, "0.tmp");
+  const temporary = join(directory, PREPARED_NAME);
   // The disk may be full, and a preallocated segment may hold the space that the copy needs.
-  for (const each of [temporary, join(directory, "1.tmp")]) {
-    if ((await fs.stat(each)) !== undefined) await fs.remove(each);
-  }
+  await removePrepared(fs, directory);
   try {
     await withFile(await fs.open(path, "read"), (file) => copySegment(fs, file, temporary));
   } catch (error) {

@@ -1,5 +1,6 @@
 import { join } from "node:path";
 import type { File, FileSystem } from "@kvorum/base";
+import { HISTORY_MARK_NAME, hasHistoryMark } from "./history-mark.js";
 import { mayPreallocate } from "./may-preallocate.js";
 import { createSegmentFile } from "./segment-file.js";
 
@@ -11,21 +12,22 @@ export interface SegmentPipelineOptions {
   readonly isEngineVolatile?: boolean;
 }
 
+/** The name of a segment until it is complete. A start removes it, and etcd overwrites it. */
+export const PREPARED_NAME = "0.tmp";
+
 export interface PreparedSegment {
   readonly file: File;
-  /** Such as "<directory>/0.tmp"; to be renamed before the next one is taken. */
+  /** It must be renamed before the next one is prepared. */
   readonly path: string;
 }
 
 /**
  * Prepares the next segment while the current one is written. Its space is reserved where the
  * system can do that and the disk has ample space, so that the WAL survives a disk that is full for
- * a moment. The two names "0.tmp" and "1.tmp" alternate, so that a file just taken and the next one
- * never collide.
+ * a moment.
  */
 export class SegmentPipeline {
   readonly #options: SegmentPipelineOptions;
-  #count = 0;
   #next: Promise<PreparedSegment> | undefined;
   #isClosed = false;
 
@@ -52,7 +54,6 @@ export class SegmentPipeline {
     }
     taken ??= await this.#create();
     this.#next = undefined;
-    this.#count++;
     return taken;
   }
 
@@ -68,7 +69,7 @@ export class SegmentPipeline {
 
   async #create(): Promise<PreparedSegment> {
     const { fs, directory, segmentBytes, isDurable } = this.#options;
-    const path = join(directory, `${this.#count % 2}.tmp`);
+    const path = join(directory, PREPARED_NAME);
     if ((await fs.stat(path)) !== undefined) await fs.remove(path);
     const allocate = async (file: File): Promise<void> => {
       if (!(await mayPreallocate(this.#options, segmentBytes))) return;
@@ -77,5 +78,14 @@ export class SegmentPipeline {
     };
     const file = await createSegmentFile({ fs, path, segmentBytes, isDurable, allocate });
     return { file, path };
+  }
+}
+
+/** Removes the segments that were being prepared when a process ended. etcd uses two names. */
+export async function removePrepared(fs: FileSystem, directory: string): Promise<void> {
+  const second = (await hasHistoryMark(fs, directory)) ? [] : [HISTORY_MARK_NAME];
+  for (const name of [PREPARED_NAME, ...second]) {
+    const path = join(directory, name);
+    if ((await fs.stat(path)) !== undefined) await fs.remove(path);
   }
 }

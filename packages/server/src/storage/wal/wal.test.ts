@@ -62,7 +62,7 @@ describe("a new log", () => {
   test("may begin with entries, which are there whenever the log is", async () => {
     const entries = makeEntries(1, 3);
     let found = 0;
-    for (let turns = 0; turns < 60; turns++) {
+    for (let turns = 0; turns < 80; turns++) {
       const fs = await newFileSystem(turns + 1);
       const initial = { entries, hardState: hardState(3) };
       const options = { directory: WAL_DIRECTORY, metadata: METADATA, segmentBytes: 8192 };
@@ -80,7 +80,7 @@ describe("a new log", () => {
     }
     // Crashes before and after the log was there.
     expect(found).toBeGreaterThan(5);
-    expect(found).toBeLessThan(60);
+    expect(found).toBeLessThan(80);
     const fs = await newFileSystem();
     const wal = await Wal.create({
       fs,

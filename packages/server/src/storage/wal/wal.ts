@@ -76,6 +76,8 @@ export class Wal {
   #hardState: HardState;
   /** True while `#hardState` is newer than what was encoded. */
   #isStateDeferred = false;
+  /** What `saveHistory` was last given. */
+  #history: Uint8Array | undefined;
   /** Encoded and not yet written, oldest first. */
   readonly #queue: Batch[] = [];
   /** The last batch of the queue, while it accepts more records. */
@@ -168,6 +170,21 @@ export class Wal {
     this.#encodeDeferredState();
     this.#encoder.record(RecordType.Snapshot, encodeWalSnapshot(snapshot));
     this.#lastIndex = Math.max(this.#lastIndex, snapshot.index);
+    this.#close(batch);
+    return batch.settled;
+  }
+
+  /**
+   * Repeats the hard state with the member's history in it, durable when the promise resolves. Each
+   * later segment begins with it too, so that it outlives the purge.
+   */
+  saveHistory(history: Uint8Array): Promise<void> {
+    if (this.#failure !== undefined) return Promise.reject(this.#failure);
+    if (isEmptyHardState(this.#hardState)) return DONE;
+    this.#history = history;
+    const batch = this.#openBatch();
+    this.#encoder.state(this.#hardState, history);
+    this.#isStateDeferred = false;
     this.#close(batch);
     return batch.settled;
   }
@@ -324,7 +341,7 @@ export class Wal {
     const batch = this.#openBatch(name);
     this.#encoder.crcRecord();
     this.#encoder.record(RecordType.Metadata, this.#metadataBytes);
-    if (!isEmptyHardState(this.#hardState)) this.#encoder.state(this.#hardState);
+    if (!isEmptyHardState(this.#hardState)) this.#encoder.state(this.#hardState, this.#history);
     this.#isStateDeferred = false;
     this.#position = this.#encoder.length;
     // Nobody may be waiting for this one; a failure shows at the next append.

@@ -11,7 +11,7 @@ import type { HashKvAnswer, LeaseRefusal } from "../../peer-host.js";
 import { readBody } from "../http-call.js";
 import { headerOf, TIMEOUT_HEADER } from "../peer-headers.js";
 import type { Exchange, PeerPages } from "./exchange.js";
-import { refuseMethod, respondJsonError } from "./raft-checks.js";
+import { answerHistory, refuseMethod, respondJsonError } from "./raft-checks.js";
 import { serveRepairRequest } from "./repair-pages.js";
 
 type Page = (pages: PeerPages, exchange: Exchange) => void | Promise<void>;
@@ -55,10 +55,11 @@ function fail({ logger }: PeerPages, { request, response }: Exchange, error: unk
   else respondError(response, 500, messageOf(error));
 }
 
-function serveProbe({ clock }: PeerPages, { response }: Exchange): void {
-  const now = new Date(clock.wallMs()).toISOString();
+function serveProbe(pages: PeerPages, exchange: Exchange): void {
+  answerHistory(pages, exchange);
+  const now = new Date(pages.clock.wallMs()).toISOString();
   const body = `{"OK":true,"Now":"${now}"}\n`;
-  respond(response, "text/plain; charset=utf-8", body);
+  respond(exchange.response, "text/plain; charset=utf-8", body);
 }
 
 function serveMembers({ local, host }: PeerPages, exchange: Exchange): void {

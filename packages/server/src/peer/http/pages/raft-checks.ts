@@ -1,6 +1,7 @@
 import { hexId } from "@kvorum/base";
 import type { Message } from "@kvorum/raft";
 import { respondError } from "../../../http/respond.js";
+import { HISTORY_HEADER, HISTORY_MISMATCH } from "../../history-gate.js";
 import { codingFor, formFor } from "../../snapshot/snapshot-form.js";
 import { findClusterRefusal, headerOf, parseHexId } from "../peer-headers.js";
 import type { Exchange, PeerPages } from "./exchange.js";
@@ -13,11 +14,16 @@ export function refuseMethod({ request, response }: Exchange, allowed: "GET" | "
   return true;
 }
 
-/** Refuses members of other clusters and of versions that don't get on; true when it did. */
-export function refuseStranger({ local, logger }: PeerPages, exchange: Exchange): boolean {
+/** Refuses members of other clusters, histories and incompatible versions; true when it did. */
+export function refuseStranger(pages: PeerPages, exchange: Exchange): boolean {
+  const { local, logger } = pages;
   const { headers } = exchange.request;
   const refusal = findClusterRefusal(headers, local);
-  if (refusal === undefined) return false;
+  if (refusal === undefined) {
+    const isRefused = answerHistory(pages, exchange);
+    if (isRefused) respondError(exchange.response, 412, HISTORY_MISMATCH);
+    return isRefused;
+  }
   logger.warn(refusal.message, {
     "local-member-id": hexId(local.memberId),
     "local-member-cluster-id": hexId(local.clusterId),
@@ -29,6 +35,23 @@ export function refuseStranger({ local, logger }: PeerPages, exchange: Exchange)
   });
   respondError(exchange.response, 412, refusal.answer);
   return true;
+}
+
+/**
+ * Responds to the history that a member of this cluster announces.
+ * @returns whether its request must be refused
+ */
+export function answerHistory(
+  { local, host }: PeerPages,
+  { request, response }: Exchange,
+): boolean {
+  const announced = headerOf(request.headers, HISTORY_HEADER);
+  const from = parseHexId(headerOf(request.headers, "x-server-from"));
+  const isOurs = headerOf(request.headers, "x-etcd-cluster-id") === hexId(local.clusterId);
+  if (announced === "" || from === undefined || !isOurs) return false;
+  const { announcement, isRefused } = host.history.answer(from, announced);
+  response.setHeader(HISTORY_HEADER, announcement);
+  return isRefused;
 }
 
 /** Records the snapshot form a member accepts, which may change when it runs another release. */

@@ -1,0 +1,64 @@
+import type { historypb } from "@kvorum/api";
+import { hexId, type MemberId, REPAIR_MEMBER } from "@kvorum/base";
+import type { Cluster } from "../cluster/cluster.js";
+import type { AppliedHistory } from "../history/applied-history.js";
+import { findOutvote, firstDifference } from "../history/compare-sums.js";
+import type { Logger } from "../observe/logger.js";
+import { StorageError } from "../storage/storage-error.js";
+
+export interface DivergenceWatchOptions {
+  readonly logger: Logger;
+  readonly cluster: Cluster;
+  readonly applied: Pick<AppliedHistory, "samples">;
+  /** Asks all members for their sums now. */
+  readonly probe: () => void;
+  /** A quorum of voters has the same sum against this member's. Called once. */
+  readonly onOutvoted: (error: StorageError) => void;
+}
+
+/** Finds members that have written other records than this one for the same entries. */
+export class DivergenceWatch {
+  readonly #options: DivergenceWatchOptions;
+  readonly #samples = new Map<MemberId, readonly historypb.Sample[]>();
+  readonly #differing = new Set<MemberId>();
+  #isOutvoted = false;
+
+  constructor(options: DivergenceWatchOptions) {
+    this.#options = options;
+  }
+
+  /** How many members that respond have other sums than this one. */
+  get differingCount(): number {
+    return this.#options.cluster.members().filter(({ id }) => this.#differing.has(id)).length;
+  }
+
+  /** @param theirs undefined if the member is silent, or has no sums that can be compared */
+  heard(id: MemberId, theirs: readonly historypb.Sample[] = []): void {
+    const { logger, applied, probe } = this.#options;
+    const ours = applied.samples();
+    const index = firstDifference(ours, theirs);
+    this.#samples.set(id, theirs);
+    if (index === undefined) this.#differing.delete(id);
+    else if (!this.#differing.has(id)) {
+      this.#differing.add(id);
+      logger.error("a member has written other data for the same entries", {
+        "remote-peer-id": hexId(id),
+        "up-to-index": index,
+        remedy: "an outvoted member repairs itself; in a tie, see docs/operations/repair.md",
+      });
+      probe();
+    }
+    if (index !== undefined && !this.#isOutvoted) this.#countVotes(ours);
+  }
+
+  #countVotes(ours: readonly historypb.Sample[]): void {
+    const voters = this.#options.cluster.voters();
+    const others = new Map(voters.map(({ id }) => [id, this.#samples.get(id) ?? []]));
+    const outvote = findOutvote(ours, others, (voters.length >> 1) + 1);
+    if (outvote === undefined) return;
+    this.#isOutvoted = true;
+    const members = outvote.members.map(hexId).join(", ");
+    const what = `the store has diverged: up to entry ${outvote.index} it has written other data than members ${members}, which agree and are a quorum`;
+    this.#options.onOutvoted(new StorageError("DIVERGED", `${what}; ${REPAIR_MEMBER}`));
+  }
+}
