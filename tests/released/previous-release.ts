@@ -5,7 +5,7 @@ import { fileURLToPath } from "node:url";
 import { promisify } from "node:util";
 
 /** The release that users upgrade from. After a release, this becomes its commit and version. */
-export const PREVIOUS = { commit: "d7d3420081fcb99fc4e216f69db7421e4c800bf0", version: "0.2.0" };
+export const PREVIOUS = { commit: "4279cb671b363a751aa8b3069e5d241fd44c3e93", version: "0.3.0" };
 
 const root = fileURLToPath(new URL("../..", import.meta.url));
 const folder = join(root, ".kvorum", `release-${PREVIOUS.commit.slice(0, 7)}`);
