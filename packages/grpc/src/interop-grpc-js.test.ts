@@ -1,6 +1,7 @@
+import { once } from "node:events";
 import { Client, credentials, Metadata, type ServiceError, status } from "@grpc/grpc-js";
-import { afterAll, beforeAll, describe, expect, it } from "vitest";
-import { type Harness, startHarness } from "./testing/harness.js";
+import { afterAll, beforeAll, describe, expect, it, onTestFinished } from "vitest";
+import { echoMethods, type Harness, startHarness } from "./testing/harness.js";
 
 /** The reference client for Node, against this server. */
 
@@ -152,6 +153,33 @@ describe("grpc-js", () => {
     call.end();
     await done;
     expect(received).toEqual(Array.from({ length: count }, (_, i) => i));
+  });
+
+  it("response metadata, on a connection's first call and on later ones", async () => {
+    const methods = echoMethods().set("/test.Echo/Named", {
+      kind: "stream",
+      open(call) {
+        call.sendMetadata("name", "dmFsdWU=");
+        call.write(Buffer.from("x"));
+        call.end();
+      },
+    });
+    const own = await startHarness({ methods });
+    const fresh = new Client(`127.0.0.1:${own.port}`, credentials.createInsecure());
+    onTestFinished(() => {
+      fresh.close();
+      return own.close();
+    });
+    // The usual head and trailers change the header table, so each order is a case of its own.
+    for (const name of ["Named", "Bidi", "Named", "Bidi", "Named"]) {
+      const call = fresh.makeBidiStreamRequest(`/test.Echo/${name}`, identity, identity);
+      call.resume().end(Buffer.from("x"));
+      const [[head], [end]] = await Promise.all([once(call, "metadata"), once(call, "status")]);
+      expect([head.get("name"), end.code]).toEqual([
+        name === "Named" ? ["dmFsdWU="] : [],
+        status.OK,
+      ]);
+    }
   });
 
   it("cancel", async () => {

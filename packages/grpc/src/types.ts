@@ -168,6 +168,11 @@ export interface StreamCall extends Call {
    */
   isFeed?: boolean;
   /**
+   * Sends response metadata. Call it at most once, before the first message. `name` is lower case,
+   * and `value` is short and printable ASCII. After the call's end it sends nothing.
+   */
+  sendMetadata(name: string, value: string): void;
+  /**
    * Sends one message. False asks the sender to wait for `onDrain`: the flow-control window or the
    * socket is full. The message is queued all the same; a sender that ignores this and goes on past
    * `streamQueueBytesMax` has its call failed with RESOURCE_EXHAUSTED, and `onCancel` called. The

@@ -99,6 +99,11 @@ export function statusFields({ code, message, httpStatus }: StatusFields): Field
   return fields;
 }
 
+/** The head of a response that carries metadata. */
+export function headFields(metadata: Field): Field[] {
+  return [STATUS_200, CONTENT_TYPE, metadata];
+}
+
 const STATUS_200: Field = [":status", "200"];
 const CONTENT_TYPE: Field = ["content-type", "application/grpc"];
 const STATUS_OK: Field = ["grpc-status", "0"];

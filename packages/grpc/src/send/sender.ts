@@ -182,7 +182,7 @@ export class Sender implements StreamSender {
     this.#host.wake();
   }
 
-  /** The head of a plain HTTP/2 reply. */
+  /** The head of a plain HTTP/2 reply, or of a gRPC response with metadata. */
   begin(stream: Stream, fields: readonly Field[]): void {
     if (stream.closed || stream.headSent) return;
     stream.headSent = true;

@@ -2,6 +2,8 @@ import type { Fifo, GatheredBytes } from "@kvorum/base";
 import { ReceiveWindow } from "../flow-control/receive-window.js";
 import type { Upload } from "../flow-control/uploads/upload-budget.js";
 import type { RequestHead } from "../headers/request-head.js";
+import { headFields } from "../headers/response-headers.js";
+import type { Field } from "../http2/hpack/encoder.js";
 import { portions, REPLY_BYTES_MAX } from "../limits.js";
 import type { SendBudget } from "../send/send-budget.js";
 import type { SendQueue } from "../send/send-queue.js";
@@ -30,6 +32,8 @@ export interface StreamSender {
   readonly initialWindow: number;
   /** Bytes queued for all streams together. */
   readonly queuedBytes: number;
+  /** Sends these fields in place of the usual head. */
+  begin(stream: Stream, fields: readonly Field[]): void;
   /** Queues one message; a small one goes out with this turn's output. The bytes are taken over. */
   send(stream: Stream, message: Uint8Array): void;
   sendParts(stream: Stream, parts: readonly MessagePart[]): void;
@@ -245,6 +249,11 @@ export class Stream implements UnaryCall, StreamCall, ReplyPieces, DeadlineEntry
     this.statusCode = code;
     this.statusMessage = message;
     this.#finish();
+  }
+
+  sendMetadata(name: string, value: string): void {
+    if (this.ended || this.cancelled) return;
+    this.#host.sender.begin(this, headFields([name, value]));
   }
 
   write(message: Uint8Array): boolean {

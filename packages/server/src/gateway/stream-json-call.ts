@@ -101,6 +101,10 @@ export class StreamJsonCall implements StreamCall {
     this.#deliver();
   }
 
+  sendMetadata(name: string, value: string): void {
+    if (!this.callEnd.isOver) this.#context.response.setHeader(`Grpc-Metadata-${name}`, value);
+  }
+
   write(message: Uint8Array): boolean {
     return this.writeParts([message]);
   }
