@@ -124,6 +124,8 @@ const TABLE = {
   electionNoLeader: [UNKNOWN, "election: no leader"],
   electionLeaderMissing: [UNKNOWN, '"leader" field must be provided'],
   proposalDropped: [UNKNOWN, "raft proposal dropped"],
+  // etcd has no such refusal. A colon and what differs follow the text.
+  historyChanged: [FAILED_PRECONDITION, "etcdserver: the cluster's history has changed"],
 } as const satisfies Record<string, readonly [number, string]>;
 
 export type ApiErrorName = keyof typeof TABLE;
@@ -140,7 +142,7 @@ export function apiError(name: ApiErrorName, options?: { readonly cause: unknown
 
 /** The name of the error with this text, if it is one of the table. */
 export function apiErrorName(text: string): ApiErrorName | undefined {
-  return NAMES.get(text);
+  return text.startsWith(apiErrorText("historyChanged")) ? "historyChanged" : NAMES.get(text);
 }
 
 /** The text of an error of the table, for a watch's cancel_reason and for comparisons. */

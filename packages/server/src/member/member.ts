@@ -486,6 +486,7 @@ export class Member {
       consensus: this.consensus,
       leases: this.#leases,
       term: () => position.current.term,
+      history: this.watchTokens,
       status: () => this.status(),
       defragment: () => this.maintenance.defragment(),
       moveLeader: (target) => this.#transfer.moveTo(target),

@@ -15,6 +15,7 @@ import { Identities } from "./call/identities.js";
 import { KvService, type KvServiceOptions } from "./kv/kv.js";
 import { LeaseService, type LeaseServiceOptions } from "./lease/lease.js";
 import { WatchService } from "./watch/watch.js";
+import type { WatchHistory } from "./watch/watch-history.js";
 
 /** What a user who may read some keys, and write none, gets from the services. */
 
@@ -151,6 +152,7 @@ describe("a watch", () => {
   function watch(rangeEnd: string, token?: string): void {
     const service = new WatchService({
       hub: opened.watchHub,
+      history: {} as WatchHistory,
       auth: opened.auth,
       identities,
       clock,

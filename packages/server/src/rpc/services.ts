@@ -31,6 +31,7 @@ import { MaintenanceService, type StatusFacts } from "./maintenance.js";
 import { Replier } from "./response/reply.js";
 import type { SnapshotSource } from "./snapshot.js";
 import { WatchService } from "./watch/watch.js";
+import type { WatchHistory } from "./watch/watch-history.js";
 
 export interface ServicesOptions {
   readonly member: MemberOptions;
@@ -45,6 +46,7 @@ export interface ServicesOptions {
   readonly header: HeaderEncoder;
   /** Term of the last applied entry. */
   readonly term: () => Term;
+  readonly history: WatchHistory;
   readonly status: () => StatusFacts;
   readonly defragment: () => Promise<void>;
   readonly moveLeader: (target: MemberId) => Promise<void>;
@@ -93,6 +95,7 @@ export function wireServices(options: ServicesOptions): WiredServices {
       identities,
       reads,
       hub: opened.watchHub,
+      history: options.history,
       fragmentBytes: member.requestBytesMax + limits.grpcOverheadBytes,
       progressIntervalMs: member.watchProgressIntervalMs,
       prng: member.prng,

@@ -9,6 +9,7 @@ import type { OpenedStore } from "../../state/open-store.js";
 import { openContent } from "../../testing/open-content.js";
 import type { Identities } from "../call/identities.js";
 import { WatchService } from "./watch.js";
+import type { WatchHistory } from "./watch-history.js";
 
 /** One revision deletes 20 MB of values, for watchers that want them. */
 
@@ -51,6 +52,7 @@ function open(replyBytesMax = Number.POSITIVE_INFINITY) {
     messages.push([]);
   };
   const call = {
+    metadata: new Map(),
     peer: {},
     beginPieces,
     writePieces,
@@ -70,6 +72,7 @@ function open(replyBytesMax = Number.POSITIVE_INFINITY) {
   } as unknown as StreamCall;
   const service = new WatchService({
     hub: opened.watchHub,
+    history: {} as WatchHistory,
     auth: opened.auth,
     identities: { areNeeded: false } as Identities,
     reads: { wait() {} },

@@ -5,6 +5,7 @@ import { expect, it } from "vitest";
 import { openContent } from "../../testing/open-content.js";
 import type { Identities } from "../call/identities.js";
 import { WatchService } from "./watch.js";
+import type { WatchHistory } from "./watch-history.js";
 
 const { WatchRequest } = etcdserverpb;
 
@@ -15,6 +16,7 @@ it("a stream is a feed as long as it has few watchers", async () => {
   const limits = { fragmentBytes: 1_000, progressIntervalMs: 1_000 };
   const service = new WatchService({
     hub,
+    history: {} as WatchHistory,
     auth,
     identities,
     reads: { wait() {} },
@@ -23,7 +25,7 @@ it("a stream is a feed as long as it has few watchers", async () => {
     ...limits,
   });
   const [, method] = service.methods()[0]!;
-  const call = { peer: {}, writeParts: () => true } as unknown as StreamCall;
+  const call = { metadata: new Map(), peer: {}, writeParts: () => true } as unknown as StreamCall;
   if (method.kind === "stream") method.open(call);
   const isFeedAfter = (request: Parameters<typeof WatchRequest.fromPartial>[0]) => {
     call.onMessage!(Buffer.from(WatchRequest.encode(WatchRequest.fromPartial(request)).finish()));

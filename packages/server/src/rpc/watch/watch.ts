@@ -8,10 +8,12 @@ import type { ReadIndexQueue } from "../../consensus/read-index.js";
 import { recordOf } from "../call/call-hook.js";
 import { failWith } from "../call/guard.js";
 import type { Identities } from "../call/identities.js";
+import { HISTORY, requireHistory, type WatchHistory } from "./watch-history.js";
 import { CallWatchOutput } from "./watch-output.js";
 
 export interface WatchServiceOptions {
   readonly hub: WatchHub;
+  readonly history: WatchHistory;
   readonly auth: AuthStore;
   readonly identities: Identities;
   readonly reads: Pick<ReadIndexQueue, "wait">;
@@ -77,6 +79,20 @@ export class WatchService {
         end(error);
       }
     };
+    this.#checkHistory(call, end);
+  }
+
+  /** Holds back the requests of a stream until its client's history is known to fit. */
+  #checkHistory(call: StreamCall, end: (error: unknown) => void): void {
+    const seen = call.metadata.get(HISTORY);
+    if (seen === undefined) return;
+    const { history } = this.#options;
+    call.pause();
+    requireHistory(history, seen).then(() => {
+      // The check may have waited for the member to catch up, so the token is taken only now.
+      call.sendMetadata(HISTORY, history.token());
+      call.resume();
+    }, end);
   }
 
   /**
