@@ -1,4 +1,4 @@
-import type { ClientDuplexStream } from "@grpc/grpc-js";
+import type { ClientDuplexStream, Metadata } from "@grpc/grpc-js";
 import type { Timer } from "@kvorum/base";
 import { asClientError, ClientError } from "../client-error.js";
 import { limits } from "../limits.js";
@@ -10,6 +10,10 @@ import { isTransientRefusal } from "./retries.js";
 export interface ReconnectingStreamUser<Response> {
   /** The longest wait before the next stream. */
   readonly reopenWaitMsMax: number;
+  /** The request metadata to add to the stream that is about to open. */
+  metadata?(): Readonly<Record<string, string>>;
+  /** Takes a stream's response metadata, which comes before its first response. */
+  receivedMetadata?(metadata: Metadata): void;
   /** A new stream is open: the user must send all its requests again. */
   opened(): void;
   received(response: Response): void;
@@ -58,7 +62,8 @@ export class ReconnectingStream<Request, Response> {
     if (isStarted || this.#transport.isClosed) return;
     this.#isOpening = true;
     try {
-      this.#adopt(await this.#transport.bidiStream(this.#method, {}, this.#failed));
+      const options = { addedMetadata: this.#user.metadata?.() };
+      this.#adopt(await this.#transport.bidiStream(this.#method, options, this.#failed));
     } catch (error) {
       this.#broken(asClientError(error));
     } finally {
@@ -98,6 +103,9 @@ export class ReconnectingStream<Request, Response> {
   #adopt(stream: ClientDuplexStream<Request, Response>): void {
     this.#failed = undefined;
     this.#stream = stream;
+    stream.once("metadata", (metadata: Metadata) => {
+      if (stream === this.#stream) this.#user.receivedMetadata?.(metadata);
+    });
     stream.on("data", (response: Response) => {
       if (stream !== this.#stream) return;
       this.#failures = 0;

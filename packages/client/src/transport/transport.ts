@@ -42,6 +42,11 @@ export interface RelayedOptions extends EndpointCallOptions {
   readonly metadata?: Readonly<Record<string, string>> | undefined;
 }
 
+export interface StreamOptions extends RelayedOptions {
+  /** Is sent in addition to the other metadata. */
+  readonly addedMetadata?: Readonly<Record<string, string>> | undefined;
+}
+
 const OWN_METADATA = { "client-api-version": "3.7" } as const;
 const WITH_LEADER = { ...OWN_METADATA, hasleader: "true" } as const;
 
@@ -217,11 +222,14 @@ export class Transport {
    */
   async bidiStream<Request, Response>(
     method: Method<Request, Response>,
-    options: RelayedOptions = {},
+    options: StreamOptions = {},
     broken?: object,
   ): Promise<ClientDuplexStream<Request, Response>> {
     const call = this.#begin(options);
     const metadata = await this.#metadata(call);
+    for (const [name, value] of Object.entries(options.addedMetadata ?? {})) {
+      metadata.set(name, value);
+    }
     let channel = broken && this.#channelOf.get(broken);
     // A stream gets only one attempt, so skip endpoints that have refused.
     let left = this.#hasChoice(call) ? this.#connections.count : 1;

@@ -7,6 +7,7 @@ import { received, type WatchResponse } from "../responses.js";
 import { ReconnectingStream } from "../retry/reconnecting-stream.js";
 import { method, whyUnsendable } from "../transport/method.js";
 import type { Transport } from "../transport/transport.js";
+import { SeenHistory } from "./seen-history.js";
 import { Watcher, type WatcherHost, type WatcherOptions } from "./watcher.js";
 
 const { WatchDefinition } = etcdserverpb;
@@ -35,6 +36,9 @@ export interface HubOwner {
  * after the last revision that it saw. A watcher that reads too slowly is taken off and comes back
  * the same way, so that it neither fills the memory nor holds up the others.
  *
+ * A server with another history, as after a restore, refuses the new stream. Every watcher that has
+ * a revision to resume from then fails.
+ *
  * Servers answer creates in order, under the ids that were asked for, so many may be in flight.
  * etcd's grpc-proxy does neither: at the first such answer all watchers restart, one at a time.
  */
@@ -42,6 +46,7 @@ export class WatchHub implements WatcherHost {
   readonly #transport: Transport;
   readonly #owner: HubOwner;
   readonly #stream: ReconnectingStream<etcdserverpb.WatchRequest, etcdserverpb.WatchResponse>;
+  readonly #history = new SeenHistory();
   #nextId = FIRST_ID;
   /**
    * How the server answers creates. "in doubt": it refused one of several without naming its id.
@@ -63,6 +68,8 @@ export class WatchHub implements WatcherHost {
     this.#owner = owner;
     this.#stream = new ReconnectingStream(transport, WATCH, {
       reopenWaitMsMax: limits.reopenWaitMsMax,
+      metadata: () => this.#history.metadata,
+      receivedMetadata: (metadata) => this.#history.noteStream(metadata),
       opened: () => this.#startIdle(),
       received: (message) => this.#receive(received(message)),
       broken: (error, isFinal) => this.#broken(error, isFinal),
@@ -85,7 +92,8 @@ export class WatchHub implements WatcherHost {
   }
 
   /** Takes a watcher that another hub's stream has refused. */
-  adopt(watcher: Watcher): void {
+  adopt(watcher: Watcher, from: WatchHub): void {
+    this.#history.inherit(from.#history);
     watcher.host = this;
     this.#start(watcher);
   }
@@ -140,8 +148,17 @@ export class WatchHub implements WatcherHost {
 
   #broken(error: ClientError, isFinal: boolean): boolean {
     this.#forgetStream();
-    if (isFinal) this.#failAll(error);
+    if (error.refusal === "historyChanged") this.#failResumed(error);
+    else if (isFinal) this.#failAll(error);
     return this.#idle.size > 0;
+  }
+
+  /** A watcher "from now on" that no server has created yet can begin in the new history. */
+  #failResumed(error: ClientError): void {
+    const fresh = [...this.#idle].filter(({ request }) => request.startRevision === 0);
+    for (const watcher of fresh) this.#idle.delete(watcher);
+    this.#failAll(error);
+    for (const watcher of fresh) this.#idle.add(watcher);
   }
 
   #forgetStream(): void {
@@ -154,6 +171,7 @@ export class WatchHub implements WatcherHost {
   }
 
   #receive(response: WatchResponse): void {
+    this.#history.noteHeader(response.header);
     if (response.created) this.#created(response);
     if (response.canceled) {
       this.#canceled(response);
@@ -265,7 +283,9 @@ export class WatchHub implements WatcherHost {
 
   /** Without a watcher there is no stream, so that it does not keep the process alive. */
   #endIfUnused(): void {
-    if (this.isUnused) this.#stream.end();
+    if (!this.isUnused) return;
+    this.#stream.end();
+    this.#history.forget();
   }
 
   #failAll(error: ClientError): void {
@@ -275,6 +295,7 @@ export class WatchHub implements WatcherHost {
     this.#idle.clear();
     this.#live.clear();
     this.#behind.clear();
+    this.#history.forget();
   }
 }
 

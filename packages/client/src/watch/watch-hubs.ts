@@ -47,6 +47,6 @@ export class WatchHubs implements HubOwner {
       this.#older = [...this.#older, hub].filter(({ isUnused }) => !isUnused);
       this.#newest = new WatchHub(this.#transport, this);
     }
-    this.#newest.adopt(watcher);
+    this.#newest.adopt(watcher, hub);
   }
 }

@@ -29,7 +29,8 @@ export interface WatcherOptions {
  * revisions. Events arrive in order and are never repeated or skipped, even across reconnections.
  *
  * Iterating throws the ClientError that ended the watch. If the start revision was compacted, the
- * error has `compactRevision`.
+ * error has `compactRevision`. If the cluster's history has changed, as by a restore, its `refusal`
+ * is "historyChanged": read the keys again, and start a new watch.
  *
  * To end the watch, leave the loop, call `cancel` or abort its signal.
  *

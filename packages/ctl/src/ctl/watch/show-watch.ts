@@ -1,13 +1,13 @@
 import { mvccpb } from "@kvorum/api";
 import { goQuote } from "@kvorum/base";
 import { ClientError, type WatchEvent, type Watcher, type WatchResponse } from "@kvorum/client";
-import { CtlError, errorText } from "../../cli/ctl-error.js";
+import { CtlError, errorText, failure } from "../../cli/ctl-error.js";
 import type { CtlContext } from "../context.js";
 import { runCommand } from "../run-command.js";
 
 /**
  * Shows a watch until it ends, and runs `command` at each event.
- * @throws CtlError when the command fails
+ * @throws CtlError when the command fails, or the cluster's history has changed
  */
 export async function showWatch(
   context: CtlContext,
@@ -27,6 +27,8 @@ export async function showWatch(
     if (!(error instanceof ClientError)) throw error;
     // The command is over; what else was watched ends with it without a word.
     if (error.code === "CLOSED") return;
+    // This concerns all watches, so it also ends an interactive command.
+    if (error.refusal === "historyChanged") throw failure("interrupted", error);
     context.io.stderr.write(`watch was canceled (${errorText(error)})\n`);
     if (error.watchResponse !== undefined) context.display.show("watch", error.watchResponse);
   }
