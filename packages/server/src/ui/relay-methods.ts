@@ -8,6 +8,7 @@ import type {
   StreamCall,
   UnaryCall,
 } from "@kvorum/grpc";
+import { HISTORY } from "../rpc/watch/watch-history.js";
 
 const SERVICES = [
   etcdserverpb.KVDefinition,
@@ -75,6 +76,10 @@ function relayStream(options: RelayMethodsOptions, call: StreamCall): void {
   options.relay.stream({ path: call.path, metadata: options.metadata(call.metadata) }).then(
     (opened) => {
       far = opened;
+      opened.once("metadata", (metadata) => {
+        const [token] = metadata.get(HISTORY);
+        if (token !== undefined) call.sendMetadata(HISTORY, token.toString());
+      });
       opened.on("data", (message: Buffer) => {
         if (!call.write(message)) opened.pause();
       });

@@ -6,6 +6,7 @@ import type { Metadata } from "@kvorum/grpc";
 import { IDLE } from "../auth/tokens/tokens.js";
 import { JsonGateway } from "../gateway/json-gateway.js";
 import type { Pages } from "../http/page.js";
+import { HISTORY } from "../rpc/watch/watch-history.js";
 import type { Asker, MemberAccess } from "./cluster-access.js";
 import { uiLimits } from "./limits.js";
 import { POLLING } from "./polling.js";
@@ -69,8 +70,10 @@ export class RemoteApi implements MemberAccess {
 
   #metadata(given: Metadata): Readonly<Record<string, string>> {
     const token = given.get("authorization");
+    const seen = given.get(HISTORY);
     return {
       ...(token === undefined ? {} : { token }),
+      ...(seen === undefined ? {} : { [HISTORY]: seen }),
       ...(given.get(POLLING) === "1" ? { [POLLING]: "1" } : {}),
       ...(given.get(IDLE) === "1" ? { [IDLE]: "1" } : {}),
       ...(this.#options.isGateway ? { "grpcgateway-accept": "application/json" } : {}),

@@ -32,6 +32,13 @@ const BY_TEXT: readonly (readonly [RegExp, Advice])[] = [
     },
   ],
   [
+    /history has changed/,
+    {
+      what: "The cluster was restored or replaced, so the watch has stopped.",
+      remedy: "The cluster may no longer have the changes shown here. Start a new watch.",
+    },
+  ],
+  [
     /future revision/,
     { what: "The cluster has not reached this revision.", remedy: "Choose an earlier revision." },
   ],

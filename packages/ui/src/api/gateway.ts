@@ -1,6 +1,7 @@
 import { CallError, Code } from "./call-error.js";
 import { readJsonLines } from "./json-lines.js";
-import type { WatchCreateRequest, WatchResponse } from "./messages.js";
+import type { RangeResponse, WatchCreateRequest, WatchResponse } from "./messages.js";
+import { HISTORY_CHANGED, HISTORY_HEADER, type SeenHistory } from "./seen-history.js";
 import type { Session } from "./session.js";
 import type { UserActivity } from "./user-activity.js";
 
@@ -12,6 +13,8 @@ export interface CallOptions {
   readonly isPolling?: boolean;
   /** Fail instead of asking for a sign-in, unless the host has refused the session's token. */
   readonly neverPrompts?: boolean;
+  /** Is shared by the streams of a watch that resumes, which then fails in another history. */
+  readonly history?: SeenHistory;
 }
 
 /**
@@ -52,6 +55,7 @@ export class Gateway {
     options: CallOptions = {},
   ): AsyncGenerator<T, void, undefined> {
     const response = await this.#fetch(addressOf(path, options), { ...options, request });
+    options.history?.noteStream(response.headers);
     for await (const line of linesOf(response, options.signal)) {
       const { result, error } = line as { result?: T; error?: Refusal };
       if (error !== undefined) throw errorOf(error);
@@ -78,6 +82,7 @@ export class Gateway {
       })) {
         refusal = refusalOfWatch(response);
         if (refusal !== undefined) break;
+        await this.#noteHistory(request, response, options);
         yield response;
       }
       if (refusal === undefined) return;
@@ -89,6 +94,27 @@ export class Gateway {
   /** What the host says by itself: `members`. */
   async host<T>(path: string, options: CallOptions = {}): Promise<T> {
     return readAnswer<T>(await this.#fetch(`api/${path}`, options));
+  }
+
+  /**
+   * etcd checks no history, but its revision may be below one that was seen. A linearizable read
+   * then tells a member that lags from a cluster that went back.
+   */
+  async #noteHistory(
+    { key }: WatchCreateRequest,
+    { created, header }: WatchResponse,
+    { history, ...options }: CallOptions,
+  ): Promise<void> {
+    if (history === undefined) return;
+    if (created === true && Number(header?.revision) < history.revision) {
+      const read = await this.call<RangeResponse>("kv/range", { key, count_only: true }, options);
+      const revision = Number(read.header?.revision);
+      if (revision < history.revision) {
+        const text = `its revision is ${revision}, but the watch has seen ${history.revision}`;
+        throw new CallError(Code.failedPrecondition, `${HISTORY_CHANGED}: ${text}`);
+      }
+    }
+    history.noteHeader(header);
   }
 
   async #fetch(path: string, options: CallOptions & { request?: object }): Promise<Response> {
@@ -144,11 +170,12 @@ interface FetchOptions extends CallOptions {
 }
 
 async function fetchOnce(path: string, options: FetchOptions): Promise<Response> {
-  const { signal, request, token, isIdle, ended } = options;
+  const { signal, request, token, isIdle, ended, history } = options;
   // Members keep reads with this mark out of the traffic's totals. They count writes all the same.
   const headers: Record<string, string> = { "Grpc-Metadata-Kvorum-Console": "1" };
   if (token !== undefined) headers.Authorization = token;
   if (isIdle === true) headers["Grpc-Metadata-Kvorum-Idle"] = "1";
+  if (history !== undefined) headers[HISTORY_HEADER] = history.text;
   if (request !== undefined) headers["Content-Type"] = "application/json";
   try {
     return await fetch(path, {

@@ -6,6 +6,7 @@ export interface Header {
   readonly cluster_id?: string;
   readonly member_id?: string;
   readonly revision?: string;
+  readonly raft_term?: string;
 }
 
 export interface WireKeyValue {

@@ -26,16 +26,26 @@ export function LivePage() {
     else if (!live.isRunning.peek() && live.lines.peek().length === 0) live.start();
   }, [live, wanted]);
   const lines = live.shown.value;
-  const times = useMemo(() => new RevisionTimes(diagnostics), [diagnostics]);
+  const historyChanges = live.historyChanges.value;
+  const times = useMemo(() => new RevisionTimes(diagnostics), [diagnostics, historyChanges]);
   useEffect(() => {
+    if (live.isOutdated.peek()) return;
     const drawn = lines.slice(0, DRAWN_LINES_MAX);
     const revisions = drawn.flatMap((line) => ("key" in line ? line.revision : []));
     if (revisions.length > 0) void times.show(revisions);
-  }, [times, lines]);
+  }, [live, times, lines]);
   return (
     <div class="live">
       <LiveBar live={live} />
-      {live.error.value === undefined ? null : <Failure error={live.error.value} />}
+      {live.error.value === undefined ? null : (
+        <Failure error={live.error.value}>
+          {live.isOutdated.value ? (
+            <button type="button" onClick={() => live.startAnew()}>
+              Start anew
+            </button>
+          ) : null}
+        </Failure>
+      )}
       {times.error.value === undefined ? null : (
         <p class="quiet">The recorded times can't be read: {times.error.value.message}</p>
       )}

@@ -3,6 +3,7 @@ import { computed, signal } from "@preact/signals";
 import { type Bytes, firstKeyFrom, prefixEnd } from "../api/bytes.js";
 import type { CallError } from "../api/call-error.js";
 import { bytesOfKeyText, keyText } from "../api/key-text.js";
+import { isHistoryChanged } from "../api/seen-history.js";
 import { parseInteger } from "../parts/number-text.js";
 import { Rate } from "./rate.js";
 import { type FeedLine, WatchFeed, type WatchFeedOptions } from "./watch-feed.js";
@@ -24,6 +25,10 @@ export class LiveState {
   readonly filter = signal("");
   readonly isPaused = signal(false);
   readonly error = signal<CallError | undefined>(undefined);
+  /** The lines are of a history that the cluster no longer has. */
+  readonly isOutdated = computed(() => isHistoryChanged(this.error.value));
+  /** How often the watch has started in a new history, where revisions mean other changes. */
+  readonly historyChanges = signal(0);
   readonly isRunning = signal(false);
   /** Changes in each of the last seconds. */
   readonly counts = signal<readonly number[]>([]);
@@ -55,6 +60,10 @@ export class LiveState {
 
   start(): void {
     this.stop();
+    if (this.isOutdated.peek()) {
+      this.clear();
+      this.historyChanges.value++;
+    }
     const prefix = bytesOfKeyText(this.prefix.peek());
     const feed = new WatchFeed({
       clock: this.#clock,
@@ -73,6 +82,12 @@ export class LiveState {
     this.isRunning.value = true;
     this.#timers = [this.#clock.every(1_000, () => this.#measure())];
     void feed.run();
+  }
+
+  /** Starts from now on, since a revision of the old history means nothing in the new one. */
+  startAnew(): void {
+    this.fromRevision.value = "";
+    this.start();
   }
 
   stop(): void {

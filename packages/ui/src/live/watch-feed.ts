@@ -2,6 +2,7 @@ import type { Clock } from "@kvorum/base";
 import { type Bytes, bytesToBase64 } from "../api/bytes.js";
 import { type CallError, Code, callErrorOf } from "../api/call-error.js";
 import type { WatchCreateRequest, WatchResponse } from "../api/messages.js";
+import { SeenHistory } from "../api/seen-history.js";
 import { type KeyRange, type KeyValue, keyValueOf } from "../api/store.js";
 
 export interface ChangeLine {
@@ -28,7 +29,7 @@ export interface WatchFeedOptions extends KeyRange {
   readonly clock: Clock;
   readonly watch: (
     request: WatchCreateRequest,
-    options: { readonly signal: AbortSignal },
+    options: { readonly signal: AbortSignal; readonly history: SeenHistory },
   ) => AsyncIterable<WatchResponse>;
   /** 0: from now on. */
   readonly fromRevision: number;
@@ -45,10 +46,12 @@ const LEARNERS_MAX = 8;
 /**
  * Follows the changes of a range without gaps: after a disconnect it resumes after the last
  * revision seen. If the next revisions have been compacted, it reports which ones are missing.
+ * It ends if the cluster's history has changed meanwhile.
  */
 export class WatchFeed {
   readonly #options: WatchFeedOptions;
   readonly #aborter = new AbortController();
+  readonly #history = new SeenHistory();
   /** The first revision that was not seen; 0: whatever the cluster is at. */
   #next: number;
   /** The cluster's revision when the current watch began. Changes up to it are replayed. */
@@ -113,7 +116,8 @@ export class WatchFeed {
       progress_notify: true,
       start_revision: String(this.#next),
     };
-    for await (const response of watch(request, { signal: this.#aborter.signal })) {
+    const options = { signal: this.#aborter.signal, history: this.#history };
+    for await (const response of watch(request, options)) {
       if (this.#aborter.signal.aborted) break;
       if (response.compact_revision !== undefined) {
         this.#skipCompacted(Number(response.compact_revision));
