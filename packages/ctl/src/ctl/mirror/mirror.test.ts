@@ -1,3 +1,4 @@
+import { apiErrorText } from "@kvorum/api";
 import { Client, ClientError } from "@kvorum/client";
 import { afterAll, beforeAll, expect, test, vi } from "vitest";
 import { startTestNode, type TestNode } from "../../test-node.js";
@@ -132,4 +133,24 @@ test("the first copy waits for it, too, once a page is there", async () => {
   txn.mockResolvedValueOnce(done).mockRejectedValueOnce(away).mockResolvedValueOnce(done);
   await mirror.copyAll(signal);
   expect(mirror.copiedCount).toBe(1_001);
+});
+
+test("the watch begins with the first copy, so that it notices a restore during it", async () => {
+  const { header } = await from.kv.put("early/k", "v");
+  const watch = vi.spyOn(from, "watch");
+  const mirror = new Mirror({
+    source: from,
+    destination: to,
+    prefix: "early/",
+    destinationPrefix: "early/",
+    txnOpsMax: 128,
+    onWait: vi.fn(),
+  });
+  const revision = await mirror.copyAll(new AbortController().signal);
+  expect(watch.mock.calls).toEqual([
+    ["early/", { prefix: true, startRevision: header.revision + 1 }],
+  ]);
+  const changed = new ClientError("FAILED_PRECONDITION", apiErrorText("historyChanged"));
+  watch.mock.results[0]!.value.fail(changed);
+  await expect(mirror.follow(revision, new AbortController().signal)).rejects.toBe(changed);
 });

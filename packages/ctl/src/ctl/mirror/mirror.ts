@@ -8,6 +8,7 @@ import {
   op,
   type RefusalName,
   type WatchEvent,
+  type Watcher,
 } from "@kvorum/client";
 
 /** Keys that one request of the first copy reads; as etcd's client/v3/mirror. */
@@ -54,6 +55,8 @@ export class Mirror {
   readonly #prefix: Buffer;
   readonly #destinationPrefix: Buffer;
   #copiedCount = 0;
+  /** The changes after `copyAll`'s revision. It starts early to notice a restore during the copy. */
+  #changes: Watcher | undefined;
 
   constructor(options: MirrorOptions) {
     this.#options = options;
@@ -84,7 +87,10 @@ export class Mirror {
       const page = { rangeEnd, limit: PAGE_KEYS, revision, ...patience };
       const { header, kvs, more } = await kv.get(start, page);
       // The first page tells the revision that all others are read at.
-      if (isFirst) revision = header.revision;
+      if (isFirst) {
+        revision = header.revision;
+        this.#changes = this.#watch(revision + 1);
+      }
       await this.#apply(kvs, isFirst ? undefined : signal);
       const last = kvs.at(-1);
       if (!more || last === undefined) return revision + 1;
@@ -96,11 +102,11 @@ export class Mirror {
    * Copies every change from `revision` on, until `signal` ends it. A change that was definitely
    * not applied waits for the destination, because a new mirror would miss what was deleted
    * meanwhile.
+   * @param revision after `copyAll`, the one that it returned
    * @throws ClientError of either cluster, for example if `revision` has been compacted
    */
   async follow(revision: number, signal: AbortSignal): Promise<void> {
-    const { source, prefix } = this.#options;
-    const watcher = source.watch(prefix, { prefix: true, startRevision: revision });
+    const watcher = this.#changes ?? this.#watch(revision);
     const end = () => watcher.cancel();
     signal.addEventListener("abort", end, { once: true });
     if (signal.aborted) end();
@@ -111,6 +117,11 @@ export class Mirror {
     } finally {
       signal.removeEventListener("abort", end);
     }
+  }
+
+  #watch(startRevision: number): Watcher {
+    const { source, prefix } = this.#options;
+    return source.watch(prefix, { prefix: true, startRevision });
   }
 
   async #apply(changes: readonly Change[], waitsUntil?: AbortSignal): Promise<void> {
