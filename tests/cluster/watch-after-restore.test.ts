@@ -1,0 +1,255 @@
+import { execFile, spawn } from "node:child_process";
+import { once } from "node:events";
+import { cpSync } from "node:fs";
+import { join } from "node:path";
+import { text } from "node:stream/consumers";
+import { fileURLToPath } from "node:url";
+import { promisify } from "node:util";
+import { Client } from "@kvorum/client";
+import { describe, expect, onTestFinished, test } from "vitest";
+import { owned } from "../support/children.js";
+import { kvorumOn, TestCluster } from "../support/cluster.js";
+import type { ClusterMember, Program } from "../support/cluster-member.js";
+import { findEtcd, scratchDirectory } from "../support/processes.js";
+import { kv, put } from "../support/rpc.js";
+import { testUnless } from "../support/skip.js";
+import { Relay } from "../ui/relay.js";
+
+/** A watch resumes in its own history, whatever member it finds, and in no other. */
+
+const tool = (name: string) =>
+  fileURLToPath(new URL(`../../packages/ctl/bin/${name}.js`, import.meta.url));
+const run = (name: string, ...args: string[]) =>
+  promisify(execFile)(process.execPath, [tool(name), ...args]);
+
+const KVORUM = kvorumOn("lmdb");
+const CHANGED = { refusal: "historyChanged", code: "FAILED_PRECONDITION" };
+const etcd = findEtcd();
+
+async function start(programs: readonly Program[], args: string[] = []): Promise<TestCluster> {
+  const cluster = await TestCluster.start({ programs, args });
+  onTestFinished(() => cluster.stop("SIGKILL"));
+  return cluster;
+}
+
+function clientOf(...endpoints: string[]): Client {
+  const client = new Client({ endpoints });
+  onTestFinished(() => client.close());
+  return client;
+}
+
+async function relayTo({ endpoint }: ClusterMember): Promise<Relay> {
+  const relay = await Relay.before(endpoint);
+  onTestFinished(() => relay.stop());
+  return relay;
+}
+
+async function write({ rpc }: ClusterMember, ...values: string[]): Promise<void> {
+  for (const value of values) {
+    await rpc.call(kv.put, put({ key: Buffer.from("k"), value: Buffer.from(value) }));
+  }
+}
+
+/** Watches the key from its first revision. @returns a function that reads the next values */
+function follow(client: Client): (count: number) => Promise<string[]> {
+  const changes = client.watch("k", { startRevision: 1 }).changes();
+  return async (count) => {
+    const values: string[] = [];
+    while (values.length < count) {
+      const { value: change } = await changes.next();
+      values.push(change?.kind === "put" ? change.value.toString() : "");
+    }
+    return values;
+  };
+}
+
+async function untilWatchers({ clientUrl }: ClusterMember, count: number): Promise<void> {
+  const metrics = async () => (await fetch(`${clientUrl}/metrics`)).text();
+  await expect.poll(metrics).toContain(`etcd_debugging_mvcc_watcher_total ${count}\n`);
+}
+
+async function save({ endpoint }: ClusterMember): Promise<string> {
+  const file = join(scratchDirectory("snapshot"), "saved.db");
+  await run("kvorumctl", `--endpoints=${endpoint}`, "--dial-timeout=60s", "snapshot", "save", file);
+  return file;
+}
+
+/** Stops a member, lets `change` work on its directory, and starts it again. */
+async function restart(member: ClusterMember, change = (): unknown => undefined): Promise<void> {
+  await member.stop();
+  await change();
+  member.launch();
+  await member.serving();
+}
+
+function restore(member: ClusterMember, file: string): Promise<void> {
+  const { name, peerUrl, spec } = member;
+  return restart(member, () => {
+    member.wipe();
+    const peers = [
+      `--initial-cluster=${name}=${peerUrl}`,
+      `--initial-advertise-peer-urls=${peerUrl}`,
+    ];
+    const place = [`--name=${name}`, `--data-dir=${spec.dataDir}`];
+    return run("kvorumutl", "snapshot", "restore", file, ...place, ...peers);
+  });
+}
+
+/** Each prepares a member, and returns what gives it another history later. */
+const REPLACEMENTS: Record<string, (member: ClusterMember) => Promise<() => Promise<void>>> = {
+  async "an older snapshot"(member) {
+    const file = await save(member);
+    return () => restore(member, file);
+  },
+  async "the same snapshot for the second time"(member) {
+    const file = await save(member);
+    await restore(member, file);
+    return () => restore(member, file);
+  },
+  async "an empty cluster"(member) {
+    return () => restart(member, () => member.wipe());
+  },
+  async "a copy of the data directory"(member) {
+    const copy = join(scratchDirectory("copy"), "data");
+    await restart(member, () => cpSync(member.spec.dataDir, copy, { recursive: true }));
+    return () =>
+      restart(member, () => {
+        member.wipe();
+        cpSync(copy, member.spec.dataDir, { recursive: true });
+      });
+  },
+};
+
+describe.each([
+  { revision: "lower", later: [] },
+  { revision: "higher", later: ["v", "w", "x", "y", "z"] },
+])("a watch fails in another history with a $revision revision", ({ later }) => {
+  test.each(Object.keys(REPLACEMENTS))("%s", async (name) => {
+    const member = (await start([KVORUM])).at(0);
+    await write(member, "a");
+    const replace = await REPLACEMENTS[name]!(member);
+    const relay = await relayTo(member);
+    const client = clientOf(relay.endpoint);
+    const next = follow(client);
+    await write(member, "b", "c");
+    expect(await next(3)).toEqual(["a", "b", "c"]);
+    relay.cut();
+    await replace();
+    await write(member, ...later);
+    relay.mend();
+    await expect(next(1)).rejects.toMatchObject(CHANGED);
+
+    const { header } = await client.kv.put("k", "new");
+    const anew = client.watch("k", { startRevision: header.revision }).changes();
+    expect((await anew.next()).value).toMatchObject({ value: Buffer.from("new") });
+  });
+
+  test("--force-new-cluster on a member that lagged", async () => {
+    const args: string[] = [];
+    const cluster = await start([KVORUM, KVORUM, KVORUM], args);
+    const [leader, lagging] = [await cluster.leader(), await cluster.follower()];
+    await lagging.stop();
+    const relay = await relayTo(lagging);
+    relay.cut();
+    const next = follow(clientOf(leader.endpoint, relay.endpoint));
+    await write(leader, "a", "b");
+    expect(await next(2)).toEqual(["a", "b"]);
+    await cluster.stopProcesses("SIGKILL");
+    args.push("--force-new-cluster");
+    await restart(lagging);
+    await write(lagging, ...later);
+    relay.mend();
+    await expect(next(1)).rejects.toMatchObject(CHANGED);
+  });
+});
+
+test("what waits for a lock or an election fails, in the client and in kvorumctl", async () => {
+  const [member, mirror] = [(await start([KVORUM])).at(0), (await start([KVORUM])).at(0)];
+  const client = clientOf(member.endpoint);
+  const lasting = { ttlSeconds: 600 };
+  await client.lock("l", lasting);
+  const election = client.election("e");
+  await election.campaign("leader", lasting);
+  const observer = election.observe();
+  await observer.next();
+  const waits = [client.lock("l", lasting), election.campaign("next", lasting), observer.next()];
+  const failures = Promise.allSettled(waits);
+  const commands = [
+    ["watch", "k"],
+    ["watch", "--interactive"],
+    ["lock", "--ttl=600", "l"],
+    ["elect", "e", "other"],
+    ["elect", "--listen", "e"],
+    ["make-mirror", "--prefix=k", mirror.endpoint],
+  ].map(async (args) => {
+    const flags = [`--endpoints=${member.endpoint}`, "--dial-timeout=60s", "--command-timeout=60s"];
+    const child = owned(spawn(process.execPath, [tool("kvorumctl"), ...flags, ...args]));
+    if (args.includes("--interactive")) child.stdin.write("watch k\n");
+    const [error, [code]] = await Promise.all([text(child.stderr), once(child, "close")]);
+    return { args, code, error };
+  });
+  await untilWatchers(member, waits.length + commands.length);
+  // The snapshot has all leases, so nothing fails for the loss of one.
+  await restore(member, await save(member));
+  expect(await failures).toMatchObject(waits.map(() => ({ reason: CHANGED })));
+  for (const { args, code, error } of await Promise.all(commands)) {
+    expect(error, args.join(" ")).toContain(
+      "Error: etcdserver: the cluster's history has changed: ",
+    );
+    expect(code).toBe(args[0] === "watch" ? 5 : 1);
+  }
+});
+
+test("a waiting lock fails as well if the snapshot lacks its lease", async () => {
+  const member = (await start([KVORUM])).at(0);
+  const client = clientOf(member.endpoint);
+  await client.lock("l", { ttlSeconds: 600 });
+  const file = await save(member);
+  const failure = Promise.allSettled([client.lock("l", { ttlSeconds: 600 })]);
+  await untilWatchers(member, 1);
+  await restore(member, file);
+  // The stream of renewals and that of watches reconnect independently.
+  const refusal = expect.stringMatching(/^(historyChanged|leaseNotFound)$/);
+  expect(await failure).toMatchObject([{ reason: { refusal } }]);
+});
+
+describe("a watch raises no alarm", () => {
+  test("after restarts, even with thousands of watchers", async () => {
+    const member = (await start([KVORUM])).at(0);
+    const client = clientOf(member.endpoint);
+    const readers = Array.from({ length: 3_000 }, () => follow(client));
+    for (const value of ["a", "b", "c"]) {
+      await write(member, value);
+      const values = await Promise.all(readers.map((next) => next(1)));
+      expect(new Set(values.flat())).toEqual(new Set([value]));
+      if (value !== "c") await restart(member);
+    }
+  });
+
+  /** The watch is made to visit each member twice, each time just after that member's start. */
+  async function visitAll(programs: readonly Program[]): Promise<void> {
+    const cluster = await start(programs);
+    const relays = await Promise.all(cluster.members.map(relayTo));
+    const next = follow(clientOf(...relays.map(({ endpoint }) => endpoint)));
+    for (let round = 0; round < 6; round++) {
+      const [from, to] = [round % 3, (round + 1) % 3];
+      await cluster.at(to).stop();
+      await cluster.leader();
+      await cluster.at(from).serving();
+      await write(cluster.at(from), `missed ${round}`);
+      expect(await next(1)).toEqual([`missed ${round}`]);
+      for (const relay of relays) relay.cut();
+      relays[to]!.mend();
+      cluster.at(to).launch();
+      await cluster.at(to).serving();
+      await write(cluster.at(to), `later ${round}`);
+      expect(await next(1)).toEqual([`later ${round}`]);
+    }
+  }
+
+  test("at members that lag, and over elections", () => visitAll([KVORUM, KVORUM, KVORUM]));
+
+  testUnless(etcd === undefined ? "no etcd" : undefined)("between Kvorum and etcd", () =>
+    visitAll([KVORUM, { kind: "etcd", path: etcd! }, { kind: "etcd", path: etcd! }]),
+  );
+});
