@@ -98,7 +98,7 @@ test("a reader says that it waits after broken connections, and asks again", asy
   let resets = 2;
   server.on("request", ({ socket }, next) => {
     if (resets-- > 0) socket.destroy();
-    else next.end("<ListBucketResult></ListBucketResult>");
+    else next.end("<ListBucketResult><IsTruncated>false</IsTruncated></ListBucketResult>");
   });
   response.socket.destroy();
   await Promise.all([exited, once(child.stderr, "end")]);

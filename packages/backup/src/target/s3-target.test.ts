@@ -5,13 +5,15 @@ import type { AddressInfo } from "node:net";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
-import { afterEach, beforeEach, expect, onTestFinished, test, vi } from "vitest";
+import { afterEach, beforeEach, describe, expect, onTestFinished, test, vi } from "vitest";
 import { openTarget } from "./open-target.js";
 import { namesIn } from "./test-contract.js";
 
 // Answers that a real server gives only rarely. tests/e2e/s3-target.test.ts has the usual ones.
 
 const BYTES = Buffer.from("bytes");
+const COMPLETE = "<IsTruncated>false</IsTruncated>";
+const OBJECT = "<Contents><Key>prefix/a</Key><Size>3</Size></Contents>";
 
 beforeEach(() => {
   vi.stubEnv("AWS_ACCESS_KEY_ID", "the-access-key");
@@ -81,7 +83,7 @@ test("a listing asks for one level, and names its folders", async () => {
     );
     const object = "<Contents><Key>prefix/a/c</Key><Size>3</Size></Contents>";
     const content = request.url!.includes("delimiter=%2F") ? folders.join("") + object : "";
-    response.end(`<ListBucketResult>${content}</ListBucketResult>`);
+    response.end(`<ListBucketResult>${COMPLETE}${content}</ListBucketResult>`);
   });
   const listed = [];
   for await (const each of target.list({ prefix: "a/" })) listed.push(each);
@@ -91,11 +93,32 @@ test("a listing asks for one level, and names its folders", async () => {
   ]);
 });
 
-test("a listing that breaks off is a failure", async () => {
-  const target = await targetOn((_, response) =>
-    response.end("<ListBucketResult><IsTruncated>true</IsTruncated></ListBucketResult>"),
-  );
-  await expect(namesIn(target, { prefix: "" })).rejects.toThrow("incomplete");
+describe.each(["first", "second"])("a listing fails if its %s page", (page) => {
+  test.each([
+    ["is empty", ""],
+    ["is blank", " \n"],
+    ["is only a declaration", '<?xml version="1.0" encoding="UTF-8"?>'],
+    ["is plain text", "OK"],
+    ["is a proxy's page", "<html><body>Please wait</body></html>"],
+    ["is an error", "<Error><Code>InternalError</Code></Error>"],
+    ["doesn't say that it is the last", `<ListBucketResult>${OBJECT}</ListBucketResult>`],
+    ["names no next one", "<ListBucketResult><IsTruncated>true</IsTruncated></ListBucketResult>"],
+    ["ends after the flag", `<ListBucketResult>${COMPLETE}`],
+    ["ends after an object", `<ListBucketResult>${COMPLETE}${OBJECT}`],
+    ["ends within a name", `<ListBucketResult>${COMPLETE}<Contents><Key>prefix/`],
+    ["ends within a tag", `<ListBucketResult>${COMPLETE}${OBJECT}<Cont`],
+  ])("%s", async (_, body) => {
+    vi.stubEnv("AWS_MAX_ATTEMPTS", "1");
+    const more = "<IsTruncated>true</IsTruncated><NextContinuationToken>t</NextContinuationToken>";
+    const target = await targetOn((request, response) => {
+      const isFaulty = page === "first" || request.url!.includes("continuation-token");
+      response.end(isFaulty ? body : `<ListBucketResult>${more}${OBJECT}</ListBucketResult>`);
+    });
+    // A server that has never answered well may be the wrong one, so a retry need not help.
+    const retry = page === "second" && { isTransient: true };
+    const failure = { code: "UNAVAILABLE", ...retry };
+    await expect(namesIn(target, { prefix: "" })).rejects.toMatchObject(failure);
+  });
 });
 
 test("a body that stalls can be given up", async () => {

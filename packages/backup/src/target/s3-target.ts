@@ -108,7 +108,8 @@ class S3Target implements Target {
         if (Prefix.length <= query.Prefix.length) continue;
         yield { name: Prefix.slice(this.#prefix.length), sizeBytes: 0 };
       }
-      if (!page.IsTruncated) return;
+      // S3 may send status 200 with any body, and the SDK reads an empty one as an empty page.
+      if (page.IsTruncated === false) return;
       if (!page.NextContinuationToken || page.NextContinuationToken === token) {
         const message = `${this.url}: the listing is incomplete`;
         throw new TargetError("UNAVAILABLE", message, { isTransient: true });
