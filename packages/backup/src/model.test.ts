@@ -94,6 +94,13 @@ const ROLLBACKS: Step[] = [
   },
 ];
 
+/** No object is lost, so each second's check of retention applies in full. */
+const LISTINGS: Step[] = [
+  (world) => withFaultyListings(world, () => true),
+  (world) => withFaultyListings(world, () => world.chance(2)),
+  (world) => withFaultyListings(world, () => world.chance(8)),
+];
+
 const LOSSES: Step[] = [
   (world) => lose(world, someOf(world, world.pick([/./, /log/, /bases/, /^windows/]))),
   (world) => lose(world, world.site.names(/parts/).slice(-1)),
@@ -139,7 +146,9 @@ const drawnSeeds = Array.from({ length: seeds }, (_, i) => firstSeed + i);
 
 test.each(drawnSeeds)("seed %i", async (seed) => {
   const world = new World(seed);
-  const faults = [[], ROLLBACKS, LOSSES, [...ROLLBACKS, ...LOSSES]][seed % 4]!;
+  const faults = [[], ROLLBACKS, LOSSES, LISTINGS, [...ROLLBACKS, ...LOSSES, ...LISTINGS]][
+    seed % 5
+  ]!;
   const hasClockFaults = seed % 3 !== 0;
   try {
     await world.run(1 + world.prng.below(30));
@@ -173,6 +182,22 @@ function lose(world: World, names: readonly string[]): void {
   disturb(world, `lost ${names}`, () => {
     for (const name of names) world.target.objects.delete(name);
   });
+}
+
+/** @param isHit draws whether one listing lacks one name */
+async function withFaultyListings(world: World, isHit: () => boolean): Promise<void> {
+  const { target } = world;
+  const pattern = world.pick([/./, /bases/, /parts/, /log/, /^windows/, /^windows|bases/]);
+  const breaksOff = world.chance(4);
+  world.tell(`listings lack ${pattern}${breaksOff ? ", and some break off" : ""}`);
+  target.isUnlisted = (name) => pattern.test(name) && isHit();
+  target.breaksOff = () => breaksOff && world.chance(4);
+  await world.run(world.prng.below(10));
+  // A new leader takes every earlier base without a manifest for abandoned.
+  if (world.chance(2)) await world.restart();
+  await world.run(1 + world.prng.below(15));
+  target.isUnlisted = target.breaksOff = () => false;
+  await world.run(NOTICE_SECONDS);
 }
 
 function isHealthy(world: World): boolean {

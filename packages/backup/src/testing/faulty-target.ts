@@ -10,6 +10,10 @@ export class FaultyTarget extends MemoryTarget {
   isUnordered = false;
   /** Lists every depth, like a server that ignores the delimiter. */
   isFlat = false;
+  /** Names that a listing lacks although it ends well, as from a stale index or an empty body. */
+  isUnlisted = (_name: string) => false;
+  /** Whether a listing fails before its end, as one that doesn't say that it is complete. */
+  breaksOff = () => false;
   isLocked = (_name: string) => false;
   isCold = (_name: string) => false;
   /** Runs before each change, and may inject a fault in the middle of a job. */
@@ -51,7 +55,12 @@ export class FaultyTarget extends MemoryTarget {
     const ranked = (this.isFlat ? all : listed).map((object) => {
       return { object, rank: this.isUnordered ? hashOf(object.name) : object.name };
     });
-    for (const { object } of ranked.sort((a, b) => (a.rank < b.rank ? -1 : 1))) yield object;
+    for (const { object } of ranked.sort((a, b) => (a.rank < b.rank ? -1 : 1))) {
+      if (!this.isUnlisted(object.name)) yield object;
+    }
+    if (!this.breaksOff()) return;
+    const message = `${this.url}: the listing is incomplete`;
+    throw new TargetError("UNAVAILABLE", message, { isTransient: true });
   }
 
   override async remove(name: string): Promise<void> {

@@ -1,8 +1,10 @@
 import { describe, expect, test, vi } from "vitest";
 import { importKey } from "../format/key.js";
+import { type BaseId, parseName } from "../format/names.js";
 import { readCatalog } from "../read/catalog.js";
 import { MemoryTarget } from "../target/memory-target.js";
 import { startedSite, TestCluster, TestSite } from "../testing/cluster.js";
+import { FaultyTarget } from "../testing/faulty-target.js";
 import { timeRuns } from "./marks.js";
 
 const GAP = expect.stringContaining("has a gap");
@@ -366,6 +368,49 @@ describe("retention", () => {
     await site.run(20);
     expect(site.names(/bases/)).toHaveLength(1);
     await expectWhole(site, cluster);
+  });
+});
+
+describe("a listing that lacks", () => {
+  /** The oldest bases have expired and are gone, and three are left. */
+  async function retained() {
+    const target = new FaultyTarget();
+    const site = Object.assign(new TestSite(target), { retentionMs: 40_000 });
+    const { cluster } = await startedSite(site);
+    await cluster.load(75);
+    return { target, site, cluster };
+  }
+
+  test.each(["all bases", "the marker and the oldest base"])(
+    "%s makes retention remove nothing",
+    async (what) => {
+      const { target, site, cluster } = await retained();
+      site.retentionMs *= 3;
+      await cluster.leader!.kill();
+      cluster.leader!.revive();
+      await site.run(1);
+      const names = site.names(/./);
+      const [bases, markers] = [site.names(/bases/), site.names(/^windows/)];
+      const unlisted = what === "all bases" ? bases : [...markers, bases[0]];
+      target.isUnlisted = (name) => unlisted.includes(name);
+      await site.run(31);
+      target.isUnlisted = () => false;
+      await site.run(31);
+      expect(site.names(/./)).toEqual(expect.arrayContaining(names));
+    },
+  );
+
+  test("the older bases doesn't let a corrupt one take over from them", async () => {
+    const { target, site } = await retained();
+    const [oldest] = site.names(/bases/);
+    const part = site.names(/parts/)[1]!;
+    target.objects.set(part, Buffer.alloc(target.objects.get(part)!.length));
+    target.isUnlisted = (name) => name === oldest;
+    await site.run(20);
+    target.isUnlisted = () => false;
+    const { base } = parseName(oldest!) as { base: BaseId };
+    const revision = base.revision + 1;
+    expect((await site.restore({ kind: "revision", revision })).replica.revision).toBe(revision);
   });
 });
 

@@ -32,7 +32,8 @@ export interface RetentionResult {
 /**
  * Removes what no restore within the retention needs: all before the last intact base that has
  * expired. Touches only one timeline, and only names that an archiver writes. An interrupted run leaves
- * the archive valid, and the next one finishes it.
+ * the archive valid, and the next one finishes it. A listing may lack any name, so only what it has
+ * is a reason to remove something.
  */
 export function applyRetention(
   archive: Archive,
@@ -73,8 +74,8 @@ class RetentionRun {
       }
       const bases = basesOf.get(window)!;
       const candidates = bases.filter((base) => expired.has(base));
-      const oldestBase = window === oldest ? bases[0] : undefined;
-      const first = await this.#firstToKeep(window, candidates, oldestBase);
+      const isMarked = window === oldest && bases[0]?.index === marked;
+      const first = await this.#firstToKeep(window, candidates, isMarked ? bases[0] : undefined);
       isCovered = first !== undefined;
       if (first !== undefined) keptBases -= all.indexOf(first);
       const from = first?.index ?? marked ?? 0;
@@ -114,18 +115,23 @@ class RetentionRun {
     const archive = this.#archive;
     const { from, first, bases } = kept;
     const nameOf = (base: BaseId) => manifestName(window, base);
+    const complete = new Set(bases.map(nameOf));
     // By name, since a base that replaces a corrupt one may have its index.
-    const isExpired = (base: BaseId) => base.index < from || nameOf(base) < nameOf(first ?? base);
+    const replaced = new Set([...complete].filter((name) => first && name < nameOf(first)));
+    const isExpired = (base: BaseId) => base.index < from || replaced.has(nameOf(base));
     for (const base of await archive.bases(window, 0)) if (isExpired(base)) yield nameOf(base);
     // Parts without a manifest are from a failed upload, or from the one in flight.
-    const complete = new Set(bases.map(nameOf));
     const isOver = (base: BaseId) =>
       base.timeMs < this.#options.abandonedBeforeMs || nameOf(base) < nameOf(bases.at(-1) ?? base);
     for await (const { name } of archive.list(`${window}/parts/`)) {
       const parsed = parseName(name);
       if (parsed?.kind !== "part") continue;
       const { base } = parsed;
-      if (isExpired(base) || (!complete.has(nameOf(base)) && isOver(base))) yield name;
+      if (isExpired(base)) yield name;
+      else if (!complete.has(nameOf(base)) && isOver(base)) {
+        if ((await archive.sizeOf(nameOf(base))) === undefined) yield name;
+        else complete.add(nameOf(base));
+      }
     }
     // Only the next segment's name says where one ends, so the last one always stays.
     let previous: string | undefined;

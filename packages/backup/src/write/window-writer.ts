@@ -3,7 +3,7 @@ import { type Clock, freeMemory, type LogIndex } from "@kvorum/base";
 import type { Archive } from "../archive.js";
 import { compressEntries, fingerprintOf, packEntries } from "../format/entries.js";
 import type { SegmentHeader } from "../format/headers.js";
-import { manifestName, segmentName, timelineOf } from "../format/names.js";
+import { firstIndexOf, manifestName, segmentName, timelineOf } from "../format/names.js";
 import { type Reading, readingsOf, runsBackwards } from "../format/readings.js";
 import { backupLimits } from "../limits.js";
 import { readWindow } from "../read/catalog.js";
@@ -157,7 +157,10 @@ export class WindowWriter {
     }
     const from = windows.get(window);
     if (from !== undefined) return from > base.mark.index ? { kind: "conflict" } : undefined;
-    const [first = base.mark] = await archive.bases(window, 0);
+    const [first] = await archive.bases(window, 0);
+    // A marker expires all before it, and the listing may lack older bases. So retention, which
+    // knows what has expired, replaces the marker of any base but the window's first.
+    if (first?.index !== firstIndexOf(window)) return undefined;
     await archive.writeMarker(window, first.index);
     logger.warn("replaced a lost marker of the backup", { window });
     return undefined;
