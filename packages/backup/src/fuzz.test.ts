@@ -102,12 +102,15 @@ function checkHeaders(mutator: Mutator): void {
   }
 }
 
+/** Earlier releases wrote none of these. */
+const OPTIONAL = ["steadyFrom", "ages"];
+
 /** Lists may have any length, and the time of a run of revisions may be unknown. */
 function hasShapeOf(model: unknown, value: unknown): boolean {
   if (typeof model === "number") return Number.isSafeInteger(value) && (value as number) >= 0;
   if (typeof model !== "object" || model === null) return typeof value === typeof model;
   if (!Array.isArray(model)) {
-    const isOmitted = (name: string) => name === "steadyFrom" && !(name in Object(value));
+    const isOmitted = (name: string) => OPTIONAL.includes(name) && !(name in Object(value));
     const fields = Object.entries(model).filter(([name]) => !isOmitted(name));
     return fields.every(([name, field]) => hasShapeOf(field, Reflect.get(Object(value), name)));
   }

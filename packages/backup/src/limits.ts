@@ -28,8 +28,8 @@ export const backupLimits = {
   baseRetryMs: 10_000,
   retentionIntervalMsMax: 10 * MINUTE_MS,
 
-  /** A member that has not seen a base's age itself keeps this many more intervals of bases. */
-  clockJumpsTolerated: 2,
+  /** How many ages of bases a segment passes on. Any other base counts as old as the next one. */
+  segmentAgesMax: 16,
   /** How often retention repeats that it keeps what has expired by the wall clock. */
   holdLogIntervalMs: 24 * 60 * MINUTE_MS,
   /** The most that one tick adds to a member's uptime. */

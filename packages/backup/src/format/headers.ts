@@ -16,6 +16,9 @@ export interface Mark extends AppliedState {
 /** The time of the revisions after the previous run's, up to this one; null if it is unknown. */
 export type TimeRun = readonly [lastRevision: MainRevision, timeMs: number | null];
 
+/** Members had run for at least so long since they saw the base at this index. */
+export type BaseAge = readonly [index: LogIndex, ageMs: number];
+
 /** What decides an entry's effect, beside the entry and the state. */
 export interface ApplyRules {
   /** The build of Kvorum: "1.2.3 (commit 1a2b3c4)". Builds of 0.1.0 wrote the version alone. */
@@ -54,6 +57,8 @@ export interface SegmentHeader {
    * steps there. Releases up to 0.2.0 neither write nor read it.
    */
   readonly steadyFrom?: LogIndex;
+  /** The bases' ages, for members that have not seen them pass. Absent up to 0.3.0. */
+  readonly ages?: readonly BaseAge[];
 }
 
 type Check = (value: unknown) => boolean;
@@ -64,6 +69,7 @@ export const isTime: Check = (value) => isCount(value) && (value as number) <= 8
 const isText: Check = (value) => typeof value === "string";
 const isRun: Check = (run) =>
   Array.isArray(run) && isCount(run[0]) && (run[1] === null || isTime(run[1]));
+const isAge: Check = (age) => Array.isArray(age) && isCount(age[0]) && isCount(age[1]);
 const isMark: Check = (value) =>
   has<Mark>(value, { index: isCount, revision: isCount, authRevision: isCount, timeMs: isTime });
 
@@ -93,6 +99,7 @@ export function isSegmentHeader(value: unknown): value is SegmentHeader {
     base: isCount,
     replayBytes: isCount,
     steadyFrom: (index) => index === undefined || isCount(index),
+    ages: (ages) => ages === undefined || (Array.isArray(ages) && ages.every(isAge)),
   });
 }
 

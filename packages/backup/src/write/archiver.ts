@@ -298,8 +298,8 @@ export class Archiver {
   #contextOf({ controller: { signal } }: Session): WindowWriterOptions {
     const archive = this.#options.archive.withSignal(signal);
     const observedAgeMs = (base: number) => this.#state.observedAgeMs(base);
-    const { status } = this;
-    return { ...this.#options, archive, signal, marks: this.#marks, status, observedAgeMs };
+    const ages = { observedAgeMs, observedAges: () => this.#state.ages };
+    return { ...this.#options, ...ages, archive, signal, marks: this.#marks, status: this.status };
   }
 }
 

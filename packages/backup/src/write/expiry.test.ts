@@ -59,15 +59,35 @@ test("a base from a clock that was behind doesn't pass for old", async () => {
   expect(site.names(/bases/)).toHaveLength(names.length + 2);
 });
 
-test("a cluster that seldom runs keeps two more days, also after a pause of weeks", async () => {
-  const { site, cluster } = await afterDays(12);
-  expect(site.names(/bases/)).toHaveLength(10);
-  const before = site.names(/bases/);
-  site.clock.jumpWall(30 * DAY_MS);
-  await runDays(cluster, 1);
-  expect(site.names(/bases/)).toEqual(expect.arrayContaining(before.slice(1)));
-  await runDays(cluster, 9);
-  expect(site.names(/bases/).filter((name) => before.includes(name))).toEqual([]);
+test.each(["runs on", "restarts", "is replaced"])(
+  "any number of jumps ahead removes nothing, if the leader %s after each",
+  async (what) => {
+    const { site, cluster } = await startedSite();
+    for (let jump = 0; jump < 20; jump++) {
+      site.clock.jumpWall(2 * DAY_MS);
+      const leader = cluster.leader!;
+      if (what !== "runs on") await leader.kill();
+      if (what === "restarts") leader.revive();
+      if (what === "is replaced") cluster.elect(cluster.start());
+      await cluster.load(3);
+    }
+    expect(site.names(/bases/)).toHaveLength(21);
+    expect((await site.restore({ kind: "revision", revision: 2 })).replica.revision).toBe(2);
+  },
+);
+
+test.each([7, 20, 25])("bases expire although no member lives beyond %i s", async (seconds) => {
+  const site = Object.assign(new TestSite(), { retentionMs: 40_000 });
+  const { cluster } = await startedSite(site);
+  for (let lived = 0; lived < 200; lived += seconds) {
+    await cluster.load(seconds);
+    await cluster.leader!.kill();
+    cluster.elect(cluster.start());
+  }
+  expect(site.names(/bases/).length).toBeLessThan(5);
+  const timeMs = site.clock.wallMs() - site.retentionMs;
+  const { replica } = await site.restore({ kind: "time", timeMs });
+  expect(replica.revision).toBe(cluster.times.findLastIndex((time) => time! <= timeMs));
 });
 
 test("a clock step changes no lag", async () => {

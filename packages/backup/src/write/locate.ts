@@ -2,7 +2,7 @@ import type { LogIndex } from "@kvorum/base";
 import type { Archive } from "../archive.js";
 import { BackupError, isAccessProblem } from "../backup-error.js";
 import { fingerprintOf } from "../format/entries.js";
-import type { Manifest, Mark } from "../format/headers.js";
+import type { BaseAge, Manifest, Mark } from "../format/headers.js";
 import { manifestName, RETIRED, timelineOf } from "../format/names.js";
 import { type Reading, readingsOf } from "../format/readings.js";
 import { lostFirstBase, readWindow, type Window } from "../read/catalog.js";
@@ -21,6 +21,8 @@ export interface Head {
   /** The newest base, and the cost of replay from there. */
   readonly base: Manifest;
   readonly replayBytes: number;
+  /** What the segment that was found here says of the bases. */
+  readonly ages?: readonly BaseAge[] | undefined;
   /** The object that ends at `index`: a segment or a manifest, with its size if this member wrote it. */
   readonly object: { readonly name: string; readonly sizeBytes?: number };
 }
@@ -123,11 +125,11 @@ async function readHead(archive: Archive, found: Window, applied: LogIndex): Pro
   // The segment may predate the newest base, or name one that was lost and must be replaced.
   let replayBytes = header.base === newest.index ? header.replayBytes : 0;
   if (header.base > newest.index) replayBytes = 2 ** 50;
-  const { last: index, fingerprint, steadyFrom = index } = header;
+  const { last: index, fingerprint, steadyFrom = index, ages } = header;
   const mark = header.marks.at(-1)!;
   const clock = { reading: readingsOf(segment).at(-1) ?? mark, steadyFrom };
   const object = { name: listed.name };
-  return { window, index, fingerprint, mark, ...clock, base, replayBytes, object };
+  return { window, index, fingerprint, mark, ...clock, base, replayBytes, ages, object };
 }
 
 export function headOfBase(window: string, base: Manifest): Head {

@@ -7,6 +7,7 @@ import {
   rethrowInvariant,
   utf8,
 } from "@kvorum/base";
+import type { BaseAge } from "../format/headers.js";
 import { timelineOf } from "../format/names.js";
 import { backupLimits } from "../limits.js";
 import type { Head, ProvenEnd } from "./locate.js";
@@ -31,7 +32,7 @@ interface State {
   end: ProvenEnd | undefined;
   /** How long the member has run, over all its starts, by the monotonic clock. */
   uptimeMs: number;
-  /** The uptime at which the member first saw each base. Ascending. */
+  /** The uptime at which each base was first seen; negative if before the first start. Ascending. */
   bases: (readonly [index: LogIndex, uptimeMs: number])[];
 }
 
@@ -62,19 +63,28 @@ export class StateFile {
     return this.#state.end;
   }
 
+  /** For a segment's header: evenly spread, and always with the oldest. */
+  get ages(): BaseAge[] {
+    const { bases, uptimeMs } = this.#state;
+    const stride = Math.ceil(bases.length / backupLimits.segmentAgesMax);
+    return bases
+      .filter((_, i) => i % stride === 0)
+      .map(([index, seenMs]) => [index, Math.floor(uptimeMs - seenMs)]);
+  }
+
   /** The cluster has been at or beyond this base's index for at least so long. */
   observedAgeMs(index: LogIndex): number {
     const { bases, uptimeMs } = this.#state;
     return uptimeMs - (bases.find(([seen]) => seen >= index)?.[1] ?? uptimeMs);
   }
 
-  reached({ window, index, fingerprint, base }: Head): void {
+  reached({ window, index, fingerprint, base, ages = [] }: Head): void {
     const state = this.#state;
     const timeline = timelineOf(window);
     if (timeline !== state.end?.timeline) state.bases = [];
     const isNewBase = base.mark.index > (state.bases.at(-1)?.[0] ?? 0);
-    if (isNewBase) state.bases.push([base.mark.index, state.uptimeMs]);
-    else if (fingerprint === state.end?.fingerprint) return;
+    if (!isNewBase && fingerprint === state.end?.fingerprint) return;
+    this.#learn([...ages, [base.mark.index, 0]]);
     state.end = { timeline, index, fingerprint };
     this.#saveDueMs = 0;
     void this.#saveIfDue();
@@ -97,6 +107,17 @@ export class StateFile {
     await this.#saving;
     this.#saveDueMs = 0;
     await this.#saveIfDue();
+  }
+
+  /** Each age is a lower bound, also for the bases before its own, so the highest one counts. */
+  #learn(ages: readonly BaseAge[]): void {
+    const state = this.#state;
+    const told = ages.map(([index, ageMs]) => [index, state.uptimeMs - ageMs] as const);
+    const earliestFirst = [...state.bases, ...told].sort((a, b) => a[1] - b[1]);
+    state.bases = [];
+    for (const seen of earliestFirst) {
+      if (seen[0] > (state.bases.at(-1)?.[0] ?? 0)) state.bases.push(seen);
+    }
   }
 
   async #load(): Promise<void> {

@@ -2,7 +2,7 @@ import { isDeepStrictEqual } from "node:util";
 import { type Clock, freeMemory, type LogIndex } from "@kvorum/base";
 import type { Archive } from "../archive.js";
 import { compressEntries, fingerprintOf, packEntries } from "../format/entries.js";
-import type { SegmentHeader } from "../format/headers.js";
+import type { BaseAge, SegmentHeader } from "../format/headers.js";
 import { firstIndexOf, manifestName, segmentName, timelineOf } from "../format/names.js";
 import { type Reading, readingsOf, runsBackwards } from "../format/readings.js";
 import { backupLimits } from "../limits.js";
@@ -26,6 +26,7 @@ export interface WindowWriterOptions {
   readonly logger: BackupLogger;
   readonly retentionMs: number;
   observedAgeMs(base: LogIndex): number;
+  observedAges(): readonly BaseAge[];
 }
 
 /** Why a writer can't go on. */
@@ -221,6 +222,7 @@ export class WindowWriter {
       base: head.base.mark.index,
       replayBytes: head.replayBytes + costBytes,
       steadyFrom,
+      ages: this.#options.observedAges(),
     };
     const name = segmentName(head.window, head.index + 1);
     const packed = pieces.length === 1 ? pieces[0]! : Buffer.concat(pieces);
