@@ -1,5 +1,13 @@
 import { spawnSync } from "node:child_process";
-import { readdirSync, readFileSync, rmSync, statSync, writeFileSync } from "node:fs";
+import {
+  cpSync,
+  readdirSync,
+  readFileSync,
+  rmSync,
+  statSync,
+  utimesSync,
+  writeFileSync,
+} from "node:fs";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { etcdserverpb } from "@kvorum/api";
@@ -75,6 +83,15 @@ describe("a member's archive", () => {
     );
     expect(stderr).toContain("replaying the log");
     expect(readdirSync(scratch).sort()).toEqual(["archive", "snapshot.db"]);
+  });
+
+  test("is restored to a time from a copy, whose files have other times", async () => {
+    const copy = scratchDirectory("backup");
+    cpSync(directory, copy, { recursive: true });
+    const later = new Date(Date.parse(timeOfSecond) + 3_600_000);
+    for (const name of files()) utimesSync(join(copy, name), later, later);
+    const args = ["--output", join(scratchDirectory("backup"), "db"), "--to-time", timeOfSecond];
+    expect(await backupJson("restore", `file://${copy}`, ...args)).toMatchObject({ revision: 2 });
   });
 
   test("is private, and holds no token", async () => {

@@ -3,7 +3,7 @@ import { type Clock, equalBytes, goDuration, type LogIndex, pause } from "@kvoru
 import { BackupError, objectError } from "./backup-error.js";
 import type { Segment } from "./format/entries.js";
 import { type Content, seal, unseal } from "./format/envelope.js";
-import { isManifest, isSegmentHeader, type Manifest } from "./format/headers.js";
+import { isManifest, isSegmentHeader, isTime, type Manifest } from "./format/headers.js";
 import type { BackupKey } from "./format/key.js";
 import {
   type BaseId,
@@ -105,6 +105,12 @@ export class Archive {
   /** Undefined if there is no such object. */
   sizeOf(name: string): Promise<number | undefined> {
     return this.#retry(() => this.#call((signal) => this.#options.target.sizeOf(name, signal)));
+  }
+
+  /** The time by the target's clock; undefined if it tells none that could be recorded. */
+  async readClock(): Promise<number | undefined> {
+    const timeMs = await this.#call((signal) => this.#options.target.readClock(signal));
+    return isTime(timeMs) ? timeMs : undefined;
   }
 
   /** The objects whose names begin with `prefix` and sort after `after`, in order. */

@@ -25,6 +25,7 @@ let startMs: number;
 beforeAll(async () => {
   const { site, cluster, leader } = await startedSite();
   startMs = site.clock.wallMs();
+  site.target.wallMs = () => site.clock.wallMs() + 3_000;
   for (const release of ["2", "2"]) {
     await cluster.load(2);
     cluster.propose("user");
@@ -103,7 +104,7 @@ function checkHeaders(mutator: Mutator): void {
 }
 
 /** Earlier releases wrote none of these. */
-const OPTIONAL = ["steadyFrom", "ages"];
+const OPTIONAL = ["steadyFrom", "ages", "targetClock"];
 
 /** Lists may have any length, and the time of a run of revisions may be unknown. */
 function hasShapeOf(model: unknown, value: unknown): boolean {
@@ -111,7 +112,9 @@ function hasShapeOf(model: unknown, value: unknown): boolean {
   if (typeof model !== "object" || model === null) return typeof value === typeof model;
   if (!Array.isArray(model)) {
     const isOmitted = (name: string) => OPTIONAL.includes(name) && !(name in Object(value));
-    const fields = Object.entries(model).filter(([name]) => !isOmitted(name));
+    // A skew is the only number that may be negative.
+    const isSkew = (name: string) => name === "skewMs" && Number.isSafeInteger(Object(value)[name]);
+    const fields = Object.entries(model).filter(([name]) => !isOmitted(name) && !isSkew(name));
     return fields.every(([name, field]) => hasShapeOf(field, Reflect.get(Object(value), name)));
   }
   if (!Array.isArray(value)) return false;

@@ -72,6 +72,18 @@ const CLOCKS: Step[] = [
   function leadForAMoment(world) {
     return withWrongClock(world, world.follower, () => world.elect());
   },
+  function jumpAgainAndAgain(world) {
+    const { machine } = world.leader;
+    return withWrongClock(world, world.leader, async () => {
+      // Only a clock that is ahead goes on jumping, so that its times run backwards just once.
+      // Without the target's clock, all jumps but the last would pass for idle time.
+      for (let jumps = machine.skewMs > 0 && world.hasTargetClock ? 6 : 0; jumps > 0; jumps--) {
+        await world.run(2);
+        machine.setSkew(machine.skewMs + 1000 * RETENTION_SECONDS);
+        if (world.chance(3)) await world.restart();
+      }
+    });
+  },
   async function pauseForWeeks(world) {
     await world.pause((2 + world.prng.below(5)) * 7 * 86_400_000);
     await checkGoesOn(world);
@@ -145,16 +157,16 @@ const LOSSES: Step[] = [
 const drawnSeeds = Array.from({ length: seeds }, (_, i) => firstSeed + i);
 
 test.each(drawnSeeds)("seed %i", async (seed) => {
-  const world = new World(seed);
+  const hasClockSteps = seed % 3 !== 0;
+  const world = new World(seed, { hasClockSteps });
   const faults = [[], ROLLBACKS, LOSSES, LISTINGS, [...ROLLBACKS, ...LOSSES, ...LISTINGS]][
     seed % 5
   ]!;
-  const hasClockFaults = seed % 3 !== 0;
   try {
     await world.run(1 + world.prng.below(30));
     for (let step = 0; step < 12; step++) {
       await world.pick(faults.length > 0 && world.chance(2) ? faults : HARMLESS)(world);
-      if (hasClockFaults && world.chance(4)) await world.pick(CLOCKS)(world);
+      if (hasClockSteps && world.chance(4)) await world.pick(CLOCKS)(world);
       if (world.chance(2)) await checkReaders(world);
       await world.run(world.prng.below(world.chance(4) ? 30 : 4));
     }
@@ -215,15 +227,15 @@ async function withWrongClock(
   change: () => Promise<void> | void,
 ): Promise<void> {
   const { site, cluster } = world;
-  const skewMs = world.pick(world.skews);
   // A wrong clock that begins or ends in an idle time may leave no trace.
   world.isBusy = true;
   const first = cluster.log.length;
   await world.run(2);
   const fromMs = site.clock.wallMs();
-  world.tell(`a clock is off by ${skewMs} ms`);
-  machine.setSkew(skewMs);
+  machine.setSkew(world.pick(world.skews));
   await change();
+  const { skewMs } = machine;
+  world.tell(`a clock is off by ${skewMs} ms`);
   await world.run(2 + world.prng.below(world.chance(3) ? 40 : 8));
   world.tell("the clock is right");
   machine.setSkew(0);
@@ -295,6 +307,7 @@ async function readDuringRetention(world: World): Promise<void> {
     url: target.url,
     create: expect.unreachable,
     remove: expect.unreachable,
+    readClock: () => expect.unreachable(),
     close() {},
     read: (name) => wait().then(() => target.read(name)),
     sizeOf: (name) => wait().then(() => target.sizeOf(name)),
@@ -337,7 +350,7 @@ async function checkRestore(
   wanted: { archive: Archive; point: RestorePoint; timeline?: string },
 ) {
   const { point } = wanted;
-  const { log, proposedMs } = world.cluster;
+  const { log } = world.cluster;
   const { ends } = world.holdings;
   const warnings: string[] = [];
   const onWarning = (message: string) => warnings.push(message);
@@ -363,9 +376,13 @@ async function checkRestore(
     if (later.some(isAuth) && !hasWarned(/as of/)) expect(later.filter(isAuth), what).toEqual([]);
   } else if (isBeyondProof(world, restored.timeline, point.timeMs)) return { revision, warnings };
   else {
-    expected = proposedMs.findLastIndex((timeMs) => timeMs <= point.timeMs) + 1;
-    expect(revision, what).toBe(world.revisionAt(expected));
-    expect(entries.length, what).toBeLessThanOrEqual(expected);
+    expected = world.indexAt(point.timeMs);
+    // The target's clock shows a fast one only to within a second.
+    const isFast = world.constantSkewMs > 0 || world.episodes.some(({ skewMs }) => skewMs > 0);
+    const earliest = world.indexAt(point.timeMs - (isFast && world.hasTargetClock ? 1_000 : 0));
+    expect(revision, what).toBeGreaterThanOrEqual(world.revisionAt(earliest));
+    if (revision < world.revisionAt(expected)) expected = earliest;
+    expect(entries.length, what).toBeLessThanOrEqual(world.indexAt(point.timeMs));
   }
   if (log.slice(entries.length, expected).some(isAuth)) {
     expect(hasWarned(/lacks|may have changed|may have gone on/), `users: ${what}`).toBe(true);
@@ -380,8 +397,9 @@ function traceOf(world: World, timeline: string, { indexes }: Episode) {
   return length === 0 ? "none" : length === indexes.length ? "whole" : "part";
 }
 
-/** Once the step has expired or is lost, the rest of a wrong clock's times look right. */
+/** Once the step has expired or is lost, only the target's clock shows that times are wrong. */
 function isBeyondProof(world: World, timeline: string, timeMs: number): boolean {
+  if (world.hasTargetClock) return false;
   return world.episodes.some(
     (episode) =>
       traceOf(world, timeline, episode) === "part" &&
@@ -396,10 +414,9 @@ function checkChoices(
   { timeline, timeMs }: { timeline?: string; timeMs: number },
   { message }: BackupError,
 ): void {
-  const named = /is ambiguous: (?:.* revision ([\d or]+), and)?.* of (\d+) to (\d+)/.exec(message);
-  if (named === null) return;
-  expect(world.episodes, message).not.toEqual([]);
-  const index = world.cluster.proposedMs.findLastIndex((each) => each <= timeMs) + 1;
+  if (!message.includes("is ambiguous")) return;
+  expect(world.episodes.length > 0 || world.constantSkewMs !== 0, message).toBe(true);
+  const index = world.indexAt(timeMs);
   if (timeline === undefined || !isHealthy(world) || isBeyondProof(world, timeline, timeMs)) return;
   const restorable = world.holdings.restorable.get(timeline);
   if (!restorable?.has(index)) return;
@@ -409,6 +426,13 @@ function checkChoices(
     world.site.names(new RegExp(`^windows/${timeline}.*-0+${index}$`)).length > 0;
   const isFirst = index === Math.min(...restorable);
   if (isFirst ? message.includes("before the backup") : beginsWindow) return;
+  const about = Number(/by the target's about revision (\d+);/.exec(message)?.[1]);
+  if (about > 0) {
+    expect(about, message).toBeGreaterThanOrEqual(world.revisionAt(world.indexAt(timeMs - 2_000)));
+    expect(about, message).toBeLessThanOrEqual(world.revisionAt(world.indexAt(timeMs + 2_000)));
+  }
+  const named = /is ambiguous: (?:.* revision ([\d or]+), and)?.* of (\d+) to (\d+)/.exec(message);
+  if (named === null) return;
   const isListed = named[1]?.split(" or ").includes(String(revision));
   const isInRange = Number(named[2]) <= revision && revision <= Number(named[3]);
   expect(isListed || isInRange, `${revision} is not named: ${message}`).toBe(true);

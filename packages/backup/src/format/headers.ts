@@ -19,6 +19,13 @@ export type TimeRun = readonly [lastRevision: MainRevision, timeMs: number | nul
 /** Members had run for at least so long since they saw the base at this index. */
 export type BaseAge = readonly [index: LogIndex, ageMs: number];
 
+/** The target's clock, read after the times of an object and before its upload. */
+export interface TargetClock {
+  readonly timeMs: number;
+  /** How far it was ahead of the writer's at least; negative if it was behind. */
+  readonly skewMs: number;
+}
+
 /** What decides an entry's effect, beside the entry and the state. */
 export interface ApplyRules {
   /** The build of Kvorum: "1.2.3 (commit 1a2b3c4)". Builds of 0.1.0 wrote the version alone. */
@@ -35,6 +42,8 @@ export interface Manifest {
   readonly parts: number;
   /** The sum of the parts' bodies. */
   readonly sizeBytes: number;
+  /** Absent up to 0.3.0, and if the target doesn't tell the time. */
+  readonly targetClock?: TargetClock | undefined;
 }
 
 export interface SegmentHeader {
@@ -59,6 +68,8 @@ export interface SegmentHeader {
   readonly steadyFrom?: LogIndex;
   /** The bases' ages, for members that have not seen them pass. Absent up to 0.3.0. */
   readonly ages?: readonly BaseAge[];
+  /** As in a manifest. Its skew is the one from before these entries, if that was larger. */
+  readonly targetClock?: TargetClock | undefined;
 }
 
 type Check = (value: unknown) => boolean;
@@ -70,6 +81,8 @@ const isText: Check = (value) => typeof value === "string";
 const isRun: Check = (run) =>
   Array.isArray(run) && isCount(run[0]) && (run[1] === null || isTime(run[1]));
 const isAge: Check = (age) => Array.isArray(age) && isCount(age[0]) && isCount(age[1]);
+const isTargetClock: Check = (value) =>
+  value === undefined || has<TargetClock>(value, { timeMs: isTime, skewMs: Number.isSafeInteger });
 const isMark: Check = (value) =>
   has<Mark>(value, { index: isCount, revision: isCount, authRevision: isCount, timeMs: isTime });
 
@@ -85,6 +98,7 @@ export function isManifest(value: unknown): value is Manifest {
       }),
     parts: isCount,
     sizeBytes: isCount,
+    targetClock: isTargetClock,
   });
 }
 
@@ -100,6 +114,7 @@ export function isSegmentHeader(value: unknown): value is SegmentHeader {
     replayBytes: isCount,
     steadyFrom: (index) => index === undefined || isCount(index),
     ages: (ages) => ages === undefined || (Array.isArray(ages) && ages.every(isAge)),
+    targetClock: isTargetClock,
   });
 }
 

@@ -1,5 +1,6 @@
 import type { Archive } from "../archive.js";
 import { asBackupError, BackupError } from "../backup-error.js";
+import type { TargetClock } from "../format/headers.js";
 import type { BaseId } from "../format/names.js";
 import type { Window } from "./catalog.js";
 import { missingSegment, readLog } from "./read-objects.js";
@@ -13,9 +14,10 @@ import type { Goal } from "./replay.js";
 export async function resolveTime(
   archive: Archive,
   { window, base }: { readonly window: Window; readonly base: BaseId },
-  timeMs: number,
+  { timeMs, dating }: { readonly timeMs: number; readonly dating: Dating },
 ): Promise<Goal> {
-  let { revision, index, timeMs: knownMs } = base;
+  let { revision, index } = base;
+  let knownMs = dating.ofBase(base);
   let undatedTo = 0;
   let isCovered = false;
   let end = base.index;
@@ -23,8 +25,9 @@ export async function resolveTime(
     for await (const { header } of readLog(archive, window.name, base.index)) {
       end = header.last;
       let laterFrom = Number.POSITIVE_INFINITY;
-      for (const [last, runMs] of header.times) {
+      for (const [last, recordedMs] of header.times) {
         if (last <= revision) continue;
+        const runMs = recordedMs === null ? null : dating.of(recordedMs, header.targetClock);
         if (runMs !== null && runMs > timeMs) {
           laterFrom = Math.max(revision, undatedTo) + 1;
           break;
@@ -33,9 +36,10 @@ export async function resolveTime(
         else [revision, knownMs] = [last, runMs];
       }
       for (const mark of header.marks) {
-        isCovered ||= mark.timeMs >= timeMs;
-        if (mark.timeMs > timeMs || mark.revision >= laterFrom || mark.index <= index) continue;
-        [revision, index, knownMs] = [Math.max(revision, mark.revision), mark.index, mark.timeMs];
+        const markMs = dating.of(mark.timeMs, header.targetClock);
+        isCovered ||= markMs >= timeMs;
+        if (markMs > timeMs || mark.revision >= laterFrom || mark.index <= index) continue;
+        [revision, index, knownMs] = [Math.max(revision, mark.revision), mark.index, markMs];
       }
       if (laterFrom === Number.POSITIVE_INFINITY) continue;
       isCovered = true;
@@ -45,7 +49,9 @@ export async function resolveTime(
     throw withRestorable(asBackupError(error), revision);
   }
   // A later base shows that nothing else was written, but only if the log leads up to it.
-  const later = window.bases.find((other) => other.index >= base.index && other.timeMs >= timeMs);
+  const later = window.bases.find(
+    (other) => other.index >= base.index && dating.ofBase(other) >= timeMs,
+  );
   if (!isCovered && later !== undefined) {
     if (end < later.index) throw withRestorable(missingSegment(window.name, end), revision);
     isCovered = true;
@@ -61,6 +67,12 @@ export async function resolveTime(
     `the backup has nothing between ${timeText(knownMs)} and ${timeText(timeMs)}: the cluster was ` +
     "idle then, or its writes were not archived";
   throw withRestorable(new BackupError("UNRESTORABLE", message), revision);
+}
+
+/** Turns recorded times into those of one clock. */
+export interface Dating {
+  of(timeMs: number, targetClock: TargetClock | undefined): number;
+  ofBase(base: BaseId): number;
 }
 
 /** @param revision the last one before the problem that can be restored */

@@ -2,6 +2,7 @@ import type { MainRevision } from "@kvorum/base";
 import type { Archive } from "../archive.js";
 import { asBackupError, BackupError, isAccessProblem } from "../backup-error.js";
 import type { BaseId } from "../format/names.js";
+import { byBothClocks } from "./by-both-clocks.js";
 import { lostFirstBase, readCatalog, readEnd, summarize, type Window } from "./catalog.js";
 import { checkClock } from "./check-clock.js";
 import { despiteRetention } from "./despite-retention.js";
@@ -160,14 +161,19 @@ async function planTime(
   timeMs: number,
 ): Promise<Plan> {
   const { archive, onWarning } = options;
+  const plan = await byBothClocks({ archive, windows, timeMs }, async (dating): Promise<Plan> => {
+    const isEarlyEnough = (base: BaseId) => dating.ofBase(base) <= timeMs;
+    const window = windowWith(windows, isEarlyEnough);
+    if (window === undefined) throw tooEarly(windows, timeText(timeMs));
+    const bases = window.bases.slice(0, window.bases.findLastIndex(isEarlyEnough) + 1).reverse();
+    const goal = await resolveTime(archive, { window, base: bases[0]! }, { timeMs, dating });
+    return { starts: startsIn(window, bases), goal, lastRevision: goal.revision };
+  });
+  // A clock step explains a refusal better, so it comes first.
   const warning = await checkClock(options, windows, timeMs);
   if (warning !== undefined) onWarning(warning);
-  const isEarlyEnough = (base: BaseId) => base.timeMs <= timeMs;
-  const window = windowWith(windows, isEarlyEnough);
-  if (window === undefined) throw tooEarly(windows, timeText(timeMs));
-  const bases = window.bases.slice(0, window.bases.findLastIndex(isEarlyEnough) + 1).reverse();
-  const goal = await resolveTime(archive, { window, base: bases[0]! }, timeMs);
-  return { starts: startsIn(window, bases), goal, lastRevision: goal.revision };
+  if (plan instanceof BackupError) throw plan;
+  return plan;
 }
 
 function startsIn(window: Window, bases: readonly BaseId[]): Start[] {

@@ -28,6 +28,17 @@ test("reading creates nothing, and what is written is private", async () => {
   expect(modes).toEqual([0o700, 0o700, 0o600]);
 });
 
+test("the clock is the one that dates files, and reading it leaves none", async () => {
+  const { root, target } = await opened();
+  const writtenMs = async (name: string) => {
+    await target.create(name, BYTES);
+    return Math.floor(fs.statSync(join(root, name)).mtimeMs);
+  };
+  const times = [await writtenMs("a"), (await target.readClock())!, await writtenMs("b")];
+  expect(times).toEqual(times.toSorted((a, b) => a - b));
+  expect(fs.readdirSync(join(root, ".partial"))).toEqual([]);
+});
+
 test("a directory that disappears is a failure, not an empty archive", async () => {
   const { root, target } = await opened();
   await target.create("a/1", BYTES);

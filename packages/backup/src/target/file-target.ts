@@ -1,5 +1,15 @@
 import { randomUUID } from "node:crypto";
-import { link, lstat, readdir, readFile, rename, rmdir, stat, unlink } from "node:fs/promises";
+import {
+  link,
+  lstat,
+  readdir,
+  readFile,
+  rename,
+  rmdir,
+  stat,
+  unlink,
+  writeFile,
+} from "node:fs/promises";
 import { dirname, join } from "node:path";
 import { assert, messageOf, Semaphore, syncNames, systemCode } from "@kvorum/base";
 import { nodeClock, nodeFileSystem } from "@kvorum/base/node";
@@ -47,12 +57,9 @@ export class FileTarget implements Target {
   create(name: string, bytes: Uint8Array, signal?: AbortSignal): Promise<"created" | "exists"> {
     const path = this.#pathOf(name);
     return this.#call(`write ${name}`, signal, async () => {
-      await this.#findRoot();
-      await nodeFileSystem.makeDirectory(join(this.#root, PARTIAL));
-      this.#hasSeenRoot = true;
-      if (!this.#hasSwept) await this.#sweep();
+      const partial = await this.#newPartial();
       try {
-        return await this.#write(bytes, { partial: join(this.#root, PARTIAL, randomUUID()), path });
+        return await this.#write(bytes, { partial, path });
       } catch (error) {
         if (systemCode(error) !== "EXDEV") throw error;
         // The object's folder has been moved to another disk.
@@ -110,7 +117,29 @@ export class FileTarget implements Target {
     });
   }
 
+  /** A file server dates a new file by its own clock. */
+  readClock(signal?: AbortSignal): Promise<number> {
+    return this.#call("write a temporary file", signal, async () => {
+      const partial = await this.#newPartial();
+      try {
+        await writeFile(partial, "", { mode: 0o600 });
+        return Math.floor((await stat(partial)).mtimeMs);
+      } finally {
+        await unlessMissing(unlink(partial));
+      }
+    });
+  }
+
   close(): void {}
+
+  /** @returns an unused path for a temporary file */
+  async #newPartial(): Promise<string> {
+    await this.#findRoot();
+    await nodeFileSystem.makeDirectory(join(this.#root, PARTIAL));
+    this.#hasSeenRoot = true;
+    if (!this.#hasSwept) await this.#sweep();
+    return join(this.#root, PARTIAL, randomUUID());
+  }
 
   async #write(
     bytes: Uint8Array,

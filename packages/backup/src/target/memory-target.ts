@@ -8,6 +8,8 @@ export class MemoryTarget implements Target {
   readonly objects = new Map<string, Uint8Array>();
   /** While true, every call fails. */
   isDown = false;
+  /** Tests may give the target a clock. */
+  wallMs = (): number | undefined => undefined;
 
   async create(name: string, bytes: Uint8Array): Promise<"created" | "exists"> {
     this.#check();
@@ -41,6 +43,11 @@ export class MemoryTarget implements Target {
   async remove(name: string): Promise<void> {
     this.#check();
     this.objects.delete(name);
+  }
+
+  async readClock(): Promise<number | undefined> {
+    this.#check();
+    return this.wallMs();
   }
 
   close(): void {}

@@ -138,6 +138,16 @@ test.each<[string, RequestListener, number | undefined]>([
   expect(await (await targetOn(listener)).sizeOf("a")).toBe(sizeBytes);
 });
 
+test.each([
+  [200, "Wed, 01 Mar 2006 12:00:00 GMT", 1_141_214_400_000],
+  [404, "Wed, 01 Mar 2006 12:00:00 GMT", 1_141_214_400_000],
+  [403, "Wed, 01 Mar 2006 12:00:00 GMT", 1_141_214_400_000],
+  [404, "soon", undefined],
+])("reads the clock from a response %i of %s", async (status, date, timeMs) => {
+  const target = await targetOn((_, response) => response.writeHead(status, { date }).end());
+  expect(await target.readClock()).toBe(timeMs);
+});
+
 test("an upload has the checksum that Object Lock requires", async () => {
   const sums: unknown[] = [];
   const target = await targetOn((request, response) => {

@@ -27,6 +27,8 @@ class S3Target implements Target {
   readonly #session: S3Session;
   /** False once the server has said that it has no conditional writes. */
   #hasConditions = true;
+  /** `readClock` asks for this object, so that it doesn't add to the bucket's count of errors. */
+  #lastName = "clock";
 
   constructor({ url, bucket, prefix }: S3Url, session: S3Session) {
     this.url = url;
@@ -40,6 +42,7 @@ class S3Target implements Target {
     bytes: Uint8Array,
     signal?: AbortSignal,
   ): Promise<"created" | "exists"> {
+    this.#lastName = name;
     if (!this.#hasConditions && (await this.read(name, signal)) !== undefined) return "exists";
     const condition = this.#hasConditions ? { IfNoneMatch: "*" } : {};
     const object = { ...this.#objectOf(name), Body: bytes, ...checksumOf(bytes) };
@@ -123,6 +126,27 @@ class S3Target implements Target {
     await this.#session.call(`remove ${name}`, signal, (client, abortSignal) =>
       client.send(command, { abortSignal }),
     );
+  }
+
+  /** Every response has a Date header, also a refusal, so the object need not exist. */
+  async readClock(signal?: AbortSignal): Promise<number | undefined> {
+    const command = new HeadObjectCommand(this.#objectOf(this.#lastName));
+    let date: string | undefined;
+    command.middlewareStack.add(
+      (next) => async (request) => {
+        const result = await next(request);
+        date = (result.response as S3ServiceException["$response"])?.headers.date;
+        return result;
+      },
+      // Innermost, so that it sees the response before a refusal is thrown.
+      { step: "deserialize", priority: "low" },
+    );
+    await this.#session.call("find the time", signal, (client, abortSignal) =>
+      client.send(command, { abortSignal }).catch((error: unknown) => {
+        if (statusOf(error) === undefined) throw error;
+      }),
+    );
+    return Date.parse(date ?? "") || undefined;
   }
 
   close(): void {

@@ -23,6 +23,12 @@ export interface Target {
   list(options: ListOptions): AsyncIterable<ListedObject>;
   /** Succeeds if there is no such object, too. */
   remove(name: string, signal?: AbortSignal): Promise<void>;
+  /**
+   * The target's own time at some moment of this call, in Unix milliseconds. It may be rounded down
+   * to a second. Only writers may ask.
+   * @returns undefined if the target doesn't tell it
+   */
+  readClock(signal?: AbortSignal): Promise<number | undefined>;
   close(): void;
 }
 

@@ -154,12 +154,16 @@ export class TestMachine {
   constructor(trueClock: Clock) {
     this.#trueClock = trueClock;
     this.clock = {
-      wallMs: () => trueClock.wallMs() + (this.#skews.at(-1)?.skewMs ?? 0),
+      wallMs: () => trueClock.wallMs() + this.skewMs,
       nowMs: () => trueClock.nowMs(),
       after: (delayMs, callback) => trueClock.after(delayMs, callback),
       every: (periodMs, callback) => trueClock.every(periodMs, callback),
       soon: (callback) => trueClock.soon(callback),
     };
+  }
+
+  get skewMs(): number {
+    return this.#skews.at(-1)?.skewMs ?? 0;
   }
 
   setSkew(skewMs: number): void {

@@ -38,25 +38,33 @@ export class World {
   isIdle = false;
   /** At least one put a second, whatever `isIdle` says. */
   isBusy = false;
-  /** How far a wrong clock is ahead or behind. Retention is proof against two jumps ahead. */
+  /** How far a wrong clock is ahead or behind. */
   readonly skews: readonly number[];
+  /** Whether the target tells the time. An archive without it is like one of 0.3.0. */
+  readonly hasTargetClock: boolean;
+  /** How far every member's clock is off from the start, so that it never steps. */
+  readonly constantSkewMs: number;
   readonly episodes: Episode[] = [];
   readonly #members: TestMember[];
   /** The second in which each manifest appeared. Pauses don't count. */
   readonly #baseSeconds = new Map<string, number>();
 
-  constructor(seed: number) {
+  constructor(seed: number, { hasClockSteps }: { readonly hasClockSteps: boolean }) {
     this.prng = createPrng(seed);
     const key = this.chance(4) ? importKey(Buffer.alloc(32, 1)) : undefined;
     this.site = new TestSite(this.target, key);
     this.site.retentionMs = RETENTION_SECONDS * 1000;
     this.target.isUnordered = this.chance(2);
     this.target.isFlat = this.chance(4);
+    this.hasTargetClock = !this.chance(3);
+    if (this.hasTargetClock) this.target.wallMs = () => this.site.clock.wallMs();
+    const isOff = this.hasTargetClock && !hasClockSteps;
+    this.constantSkewMs = isOff ? this.pick([0, -4_000, -20_000, 8_000]) : 0;
     // Some logs cross a boundary of the archive's folders.
     this.cluster = new TestCluster(this.site, Array(this.chance(2) ? 70 : 0).fill(""));
     // Authentication can't be enabled without a user.
     this.cluster.propose("user");
-    this.#members = [this.cluster.start(), this.cluster.start()];
+    this.#members = [this.#newMember(), this.#newMember()];
     this.cluster.elect(this.#members[0]);
     const sizes = [5_000, 20_000, 40_000, 3_600_000, 365 * 86_400_000];
     this.skews = [this.pick(sizes), -this.pick(sizes)];
@@ -90,6 +98,11 @@ export class World {
     return new ToyStore(this.cluster.log.slice(0, index)).revision;
   }
 
+  /** By the true time. */
+  indexAt(timeMs: number): number {
+    return this.cluster.proposedMs.findLastIndex((each) => each <= timeMs) + 1;
+  }
+
   elect(): void {
     this.tell("election");
     this.cluster.elect(this.follower);
@@ -110,7 +123,7 @@ export class World {
     this.tell("leader replaced");
     const lost = this.leader;
     await lost.kill();
-    this.#members[this.#members.indexOf(lost)] = this.cluster.elect(this.cluster.start());
+    this.#members[this.#members.indexOf(lost)] = this.cluster.elect(this.#newMember());
     this.disturbedAt = this.second;
   }
 
@@ -130,6 +143,12 @@ export class World {
 
   async run(seconds: number): Promise<void> {
     for (let i = 0; i < seconds; i++) await this.#tick();
+  }
+
+  #newMember(): TestMember {
+    const member = this.cluster.start();
+    member.machine.setSkew(this.constantSkewMs);
+    return member;
   }
 
   async #tick(): Promise<void> {
@@ -169,7 +188,7 @@ export class World {
   /** Retention takes no state that the cluster had within the window, nor the last one there is. */
   #checkRetained(before: Holdings, after: Holdings): void {
     const cutoffMs = this.site.clock.wallMs() - this.site.retentionMs;
-    const atCutoff = this.cluster.proposedMs.findLastIndex((timeMs) => timeMs <= cutoffMs) + 1;
+    const atCutoff = this.indexAt(cutoffMs);
     for (const [timeline, indexes] of before.restorable) {
       const kept = after.restorable.get(timeline) ?? new Set();
       const lost = [...indexes].filter((index) => index >= atCutoff && !kept.has(index));

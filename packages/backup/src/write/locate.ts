@@ -18,6 +18,8 @@ export interface Head {
   /** The last time up to `index`, and the index since which times have not run backwards. */
   readonly reading: Reading;
   readonly steadyFrom: LogIndex;
+  /** The skew of the target's clock before the entries after `index` were written. */
+  readonly skewMs: number;
   /** The newest base, and the cost of replay from there. */
   readonly base: Manifest;
   readonly replayBytes: number;
@@ -127,7 +129,8 @@ async function readHead(archive: Archive, found: Window, applied: LogIndex): Pro
   if (header.base > newest.index) replayBytes = 2 ** 50;
   const { last: index, fingerprint, steadyFrom = index, ages } = header;
   const mark = header.marks.at(-1)!;
-  const clock = { reading: readingsOf(segment).at(-1) ?? mark, steadyFrom };
+  const skewMs = header.targetClock?.skewMs ?? 0;
+  const clock = { reading: readingsOf(segment).at(-1) ?? mark, steadyFrom, skewMs };
   const object = { name: listed.name };
   return { window, index, fingerprint, mark, ...clock, base, replayBytes, ages, object };
 }
@@ -135,6 +138,6 @@ async function readHead(archive: Archive, found: Window, applied: LogIndex): Pro
 export function headOfBase(window: string, base: Manifest): Head {
   const { mark, fingerprint } = base;
   const object = { name: manifestName(window, mark) };
-  const clock = { reading: mark, steadyFrom: mark.index };
+  const clock = { reading: mark, steadyFrom: mark.index, skewMs: base.targetClock?.skewMs ?? 0 };
   return { window, index: mark.index, fingerprint, mark, ...clock, base, replayBytes: 0, object };
 }

@@ -6,6 +6,7 @@ import type { Manifest, Mark } from "../format/headers.js";
 import { type BaseId, manifestName, partName } from "../format/names.js";
 import { backupLimits } from "../limits.js";
 import { checkParts } from "../read/read-objects.js";
+import { readTargetClock } from "./read-target-clock.js";
 import type { BackupLogger, BackupSource, BaseStream } from "./source.js";
 import type { BackupStatus } from "./status.js";
 
@@ -47,6 +48,7 @@ export async function uploadBase(
     const [entry] = (await source.read(mark.index, mark.index)) ?? [];
     if (entry === undefined) throw new Error(`entry ${mark.index} of the base is not in the WAL`);
     window = await upload.windowFor(mark.index);
+    const targetClock = await readTargetClock(archive, clock);
     let sizeBytes = 0;
     for await (const chunks of partsOf(stream)) {
       const name = partName(window, mark, names.length);
@@ -55,7 +57,8 @@ export async function uploadBase(
       for (const { length } of chunks) sizeBytes += length;
     }
     const { rules } = source;
-    manifest = { mark, fingerprint: fingerprintOf(entry), rules, parts: names.length, sizeBytes };
+    const fingerprint = fingerprintOf(entry);
+    manifest = { mark, fingerprint, rules, parts: names.length, sizeBytes, targetClock };
   } catch (error) {
     // Repeated failures, as on a nearly full target, must not pile up parts.
     throw await cleanUpAfter(error, async () => {

@@ -4,13 +4,14 @@ import type { Archive } from "../archive.js";
 import { compressEntries, fingerprintOf, packEntries } from "../format/entries.js";
 import type { BaseAge, SegmentHeader } from "../format/headers.js";
 import { firstIndexOf, manifestName, segmentName, timelineOf } from "../format/names.js";
-import { type Reading, readingsOf, runsBackwards } from "../format/readings.js";
+import { readingsOf, runsBackwards } from "../format/readings.js";
 import { backupLimits } from "../limits.js";
 import { readWindow } from "../read/catalog.js";
 import { Audit } from "./audit.js";
 import { baseIntervalMs, retentionIntervalMs } from "./expiry.js";
 import type { Head } from "./locate.js";
 import { type Marks, timeRuns } from "./marks.js";
+import { readTargetClock } from "./read-target-clock.js";
 import type { BackupLogger, BackupSource } from "./source.js";
 import type { BackupStatus } from "./status.js";
 import { uploadBase } from "./upload-base.js";
@@ -43,7 +44,7 @@ interface SealedSegment {
   readonly header: SegmentHeader;
   readonly bytes: Buffer;
   readonly costBytes: number;
-  readonly clock: { readonly reading: Reading; readonly steadyFrom: LogIndex };
+  readonly clock: Pick<Head, "reading" | "steadyFrom" | "skewMs">;
 }
 
 /**
@@ -212,6 +213,7 @@ export class WindowWriter {
       if (runsBackwards(reading, next)) steadyFrom = index;
       reading = next;
     }
+    const { targetClock, skewMs } = await this.#compareClocks({ isCaughtUp: index >= last });
     const header: SegmentHeader = {
       previous: head.fingerprint,
       last: index,
@@ -223,6 +225,7 @@ export class WindowWriter {
       replayBytes: head.replayBytes + costBytes,
       steadyFrom,
       ages: this.#options.observedAges(),
+      targetClock,
     };
     const name = segmentName(head.window, head.index + 1);
     const packed = pieces.length === 1 ? pieces[0]! : Buffer.concat(pieces);
@@ -231,7 +234,16 @@ export class WindowWriter {
     freeMemory(packed);
     const bytes = archive.seal(name, header, [body]);
     freeMemory(body);
-    return { name, header, costBytes, bytes, clock: { reading, steadyFrom } };
+    return { name, header, costBytes, bytes, clock: { reading, steadyFrom, skewMs } };
+  }
+
+  /** A clock may be set right while entries wait, so its old skew counts until they are shipped. */
+  async #compareClocks({ isCaughtUp }: { readonly isCaughtUp: boolean }) {
+    const oldMs = this.#head.skewMs;
+    const now = await readTargetClock(this.#options.archive, this.#options.clock);
+    const targetClock =
+      now && Math.abs(oldMs) > Math.abs(now.skewMs) ? { ...now, skewMs: oldMs } : now;
+    return { targetClock, skewMs: (isCaughtUp ? now : targetClock)?.skewMs ?? oldMs };
   }
 
   #isBaseDue(): boolean {

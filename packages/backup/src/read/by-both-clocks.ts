@@ -1,0 +1,83 @@
+import { goDuration } from "@kvorum/base";
+import type { Archive } from "../archive.js";
+import { asBackupError, BackupError } from "../backup-error.js";
+import type { TargetClock } from "../format/headers.js";
+import type { BaseId } from "../format/names.js";
+import { backupLimits } from "../limits.js";
+import type { Window } from "./catalog.js";
+import { prefetch } from "./read-objects.js";
+import type { Goal } from "./replay.js";
+import { type Dating, timeText } from "./resolve-time.js";
+
+/**
+ * Resolves a time by the leader's clock and, if the writers saw it differ, by the target's too.
+ * Nothing says which of them was right, so both must lead to the same revision.
+ * @returns what both clocks lead to: a plan, or the reason why there is none
+ * @throws BackupError "UNRESTORABLE" that names each clock's revision
+ */
+export async function byBothClocks<Plan extends { readonly goal: Goal }>(
+  wanted: {
+    readonly archive: Archive;
+    readonly windows: readonly Window[];
+    readonly timeMs: number;
+  },
+  planBy: (dating: Dating) => Promise<Plan>,
+): Promise<Plan | BackupError> {
+  const bases = await clocksOfBases(wanted.archive, wanted.windows);
+  let largestMs = 0;
+  // A small skew refuses nothing. It only leaves out what either clock puts after the time.
+  const byLeader: Dating["of"] = (timeMs, { skewMs } = { timeMs, skewMs: 0 }) => {
+    if (Math.abs(skewMs) > Math.abs(largestMs)) largestMs = skewMs;
+    return isSmall(skewMs) ? timeMs + Math.max(0, skewMs) : timeMs;
+  };
+  const byTarget: Dating["of"] = (timeMs, clock) =>
+    clock === undefined || isSmall(clock.skewMs)
+      ? byLeader(timeMs, clock)
+      : Math.max(0, Math.min(timeMs + clock.skewMs, clock.timeMs));
+  const first = await planBy({
+    of: byLeader,
+    ofBase: (base) => byLeader(base.timeMs, bases.get(base)),
+  }).catch(asBackupError);
+  if (isSmall(largestMs)) return first;
+  const second = await planBy({
+    of: byTarget,
+    // Without its manifest, a base may be of any later time.
+    ofBase: (base) =>
+      bases.has(base) ? byTarget(base.timeMs, bases.get(base)) : Number.POSITIVE_INFINITY,
+  }).catch(asBackupError);
+  if (first instanceof BackupError) {
+    if (second instanceof BackupError) return first;
+  } else if (!(second instanceof BackupError) && first.goal.revision === second.goal.revision) {
+    return first.goal.index <= second.goal.index ? first : second;
+  }
+  const skew = goDuration(1000 * Math.round(Math.abs(largestMs) / 1000));
+  const text = (plan: Plan | BackupError, hedge = "") =>
+    plan instanceof BackupError
+      ? `not restorable (${plan.message})`
+      : `${hedge}revision ${plan.goal.revision}`;
+  const message =
+    `the leader's clock was up to ${skew} ${largestMs > 0 ? "behind" : "ahead of"} the target's, ` +
+    `so ${timeText(wanted.timeMs)} is ambiguous: by the leader's clock it was ${text(first)}, and ` +
+    `by the target's ${text(second, "about ")}; choose one with --to-revision`;
+  throw new BackupError("UNRESTORABLE", message);
+}
+
+function isSmall(skewMs: number): boolean {
+  return Math.abs(skewMs) <= backupLimits.clockStepMsMin;
+}
+
+/** Lacks the bases whose manifests can't be read. A restore that needs one of them names it. */
+async function clocksOfBases(archive: Archive, windows: readonly Window[]) {
+  async function* listed() {
+    for (const { name, bases } of windows) {
+      for (const base of bases) yield { name, base, sizeBytes: 0 };
+    }
+  }
+  const clocks = new Map<BaseId, TargetClock | undefined>();
+  const manifests = prefetch(listed(), ({ name, base }) => archive.readManifest(name, base));
+  for await (const [{ base }, reading] of manifests) {
+    const manifest = await reading.catch(asBackupError);
+    if (!(manifest instanceof BackupError)) clocks.set(base, manifest.targetClock);
+  }
+  return clocks;
+}
