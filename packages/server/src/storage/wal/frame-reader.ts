@@ -26,7 +26,7 @@ const LENGTH_BYTES = 8;
  */
 export class FrameReader {
   readonly path: string;
-  readonly #file: File;
+  readonly file: File;
   readonly #reusesMemory: boolean;
   #sizeBytes: number;
   #position: number;
@@ -38,7 +38,7 @@ export class FrameReader {
   private constructor(file: File, sizeBytes: number, options: FrameReaderOptions) {
     const { position = 0, reusesMemory = false } = options;
     this.path = file.path;
-    this.#file = file;
+    this.file = file;
     this.#reusesMemory = reusesMemory;
     this.#sizeBytes = sizeBytes;
     this.#position = position;
@@ -97,7 +97,7 @@ export class FrameReader {
     const chunk = isReused ? Buffer.from(buffer, 0, length) : Buffer.allocUnsafeSlow(length);
     let done = 0;
     while (done < length) {
-      const count = await this.#file.read(chunk.subarray(done), this.#position + done);
+      const count = await this.file.read(chunk.subarray(done), this.#position + done);
       if (count === 0) break;
       done += count;
     }
@@ -131,7 +131,7 @@ export class FrameReader {
   }
 
   close(): Promise<void> {
-    return this.#file.close();
+    return this.file.close();
   }
 
   #frameLength(): number {

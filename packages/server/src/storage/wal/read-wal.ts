@@ -199,6 +199,7 @@ export async function collectWal(options: ReadWalOptions): Promise<CollectedWal>
     fs,
     directory,
     segments,
+    refusesHoles: true,
     onRecord: (record) => collector.add(record),
   });
   return {

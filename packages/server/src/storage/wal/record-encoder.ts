@@ -2,7 +2,7 @@ import { varintSize, writeVarint } from "@kvorum/base";
 import { extendCrc32c } from "@kvorum/base/checksum";
 import type { Entry, HardState } from "@kvorum/raft";
 import { BORROWED_BYTES_MIN } from "../limits.js";
-import { encodeHardState, RecordType } from "./records.js";
+import { encodeHardState, RecordType, type Stamp } from "./records.js";
 
 const LENGTH_BYTES = 8;
 /** The longest varint of a checksum; 15 of 16 checksums have this length. */
@@ -107,8 +107,8 @@ export class RecordEncoder {
     this.#frame(RecordType.Entry, crc, length, isBorrowed ? dataLength : 0);
   }
 
-  state(state: HardState, history?: Uint8Array): void {
-    this.record(RecordType.State, encodeHardState(state, history));
+  state(state: HardState, history?: Uint8Array, stamp?: Stamp): void {
+    this.record(RecordType.State, encodeHardState(state, history, stamp));
   }
 
   /** Any record with data, on a cold path. */

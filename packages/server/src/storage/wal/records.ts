@@ -68,16 +68,39 @@ export function decodeRecord(bytes: Uint8Array, start: number, end: number): Wal
   return { type, crc, data };
 }
 
-/** Kvorum's own field of a hard state, which etcd skips. */
+/** Kvorum's own fields of a hard state, which etcd skips. */
 const HISTORY_FIELD = 100;
+const DURABLE_FIELD = 101;
+const OFFSET_FIELD = 102;
 
-export function encodeHardState(state: HardState, history?: Uint8Array): Buffer {
+/** Says of a hard state's record how much of its segment was durable before it was written. */
+export interface Stamp {
+  readonly durableBytes: number;
+  /** Where the record's own frame begins. */
+  readonly offsetBytes: number;
+}
+
+export function encodeHardState(state: HardState, history?: Uint8Array, stamp?: Stamp): Buffer {
   const writer = new MessageWriter()
     .number(1, state.term)
     .uint64(2, state.vote)
     .number(3, state.commit);
   if (history !== undefined) writer.bytes(HISTORY_FIELD, history);
+  if (stamp !== undefined)
+    writer.number(DURABLE_FIELD, stamp.durableBytes).number(OFFSET_FIELD, stamp.offsetBytes);
   return writer.finish();
+}
+
+/** Undefined in a record of etcd or Kvorum 0.3.0. @throws WireError */
+export function stampInHardState(bytes: Uint8Array): Stamp | undefined {
+  let durableBytes = 0;
+  const reader = new WireReader(bytes);
+  for (let tag = reader.tag(); tag !== 0; tag = reader.tag()) {
+    if (tag === OFFSET_FIELD << 3) return { durableBytes, offsetBytes: reader.exact() };
+    if (tag === DURABLE_FIELD << 3) durableBytes = reader.exact();
+    else reader.skipField(tag);
+  }
+  return undefined;
 }
 
 /** A copy of the history in a hard state's record, which few have. @throws WireError */

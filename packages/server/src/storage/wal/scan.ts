@@ -6,7 +6,8 @@ import { extendCrc32c } from "@kvorum/base/checksum";
 import { SECTOR_BYTES } from "../limits.js";
 import { fromSystemError, StorageError } from "../storage-error.js";
 import { FrameReader } from "./frame-reader.js";
-import { decodeRecord, RecordType, type WalRecord } from "./records.js";
+import { findLaterWrite } from "./later-write.js";
+import { decodeRecord, RecordType, stampInHardState, type WalRecord } from "./records.js";
 import type { SegmentName } from "./segment-name.js";
 
 /** The end of the last segment, where a power loss cut a write short. */
@@ -36,6 +37,8 @@ export interface ScanOptions {
   readonly onRecord: (record: WalRecord) => void;
   /** True if `onRecord` keeps no such view. Allocating fresh memory takes longer than the read. */
   readonly reusesMemory?: boolean;
+  /** Reads the rest of the last segment too, and refuses an end that later writes have followed. */
+  readonly refusesHoles?: boolean;
 }
 
 /**
@@ -49,9 +52,11 @@ export async function scanSegments(options: ScanOptions): Promise<ScanEnd> {
     const path = join(directory, segment.name);
     try {
       const reader = await FrameReader.open(fs, path, { reusesMemory });
-      const scan = new SegmentScan(reader, end.crc, i === segments.length - 1, onRecord);
+      const isLast = i === segments.length - 1;
+      const scan = new SegmentScan(reader, end.crc, isLast, onRecord);
       try {
         end = await scan.run();
+        if (isLast && options.refusesHoles) end = await scan.refuseHole(end);
       } finally {
         await reader.close();
       }
@@ -78,6 +83,7 @@ class SegmentScan {
   readonly #onRecord: (record: WalRecord) => void;
   #crc: number;
   #headCrc: number | undefined;
+  #isStamped = false;
 
   constructor(
     reader: FrameReader,
@@ -108,6 +114,20 @@ class SegmentScan {
     }
   }
 
+  /** @returns `end`, or a later one if the WAL has grown since */
+  async refuseHole(end: ScanEnd): Promise<ScanEnd> {
+    const { offsetBytes } = end;
+    const gap = { offsetBytes, isStamped: this.#isStamped };
+    const later = await findLaterWrite(this.#reader.file, gap);
+    if (later === undefined) return end;
+    // A running member may have written both places since the first one was read.
+    await this.#reader.refill();
+    const again = await this.run();
+    if (again.offsetBytes > offsetBytes) return again;
+    const what = again.torn?.reason ?? "zeros in place of a record";
+    throw this.#corrupt(`${what}, though the record at offset ${later} was written after its sync`);
+  }
+
   /** @returns why the frame is torn, or undefined when it is good */
   #take(): string | undefined {
     const reader = this.#reader;
@@ -135,6 +155,8 @@ class SegmentScan {
     }
     this.#crc = crc;
     try {
+      if (record.type === RecordType.State)
+        this.#isStamped = stampInHardState(record.data) !== undefined;
       this.#onRecord(record);
     } catch (cause) {
       if (cause instanceof StorageError) throw this.#withLocation(cause);

@@ -183,8 +183,7 @@ export class Wal {
     if (isEmptyHardState(this.#hardState)) return DONE;
     this.#history = history;
     const batch = this.#openBatch();
-    this.#encoder.state(this.#hardState, history);
-    this.#isStateDeferred = false;
+    this.#encodeState(history);
     this.#close(batch);
     return batch.settled;
   }
@@ -287,8 +286,15 @@ export class Wal {
   }
 
   #encodeDeferredState(): void {
-    if (!this.#isStateDeferred) return;
-    this.#encoder.state(this.#hardState);
+    if (this.#isStateDeferred) this.#encodeState();
+  }
+
+  /** The open batch is written only when all before it are durable, and its stamp says so. */
+  #encodeState(history?: Uint8Array): void {
+    const { position } = this.#open!;
+    const durableBytes = this.#options.isDurable === false ? 0 : position;
+    const offsetBytes = position + this.#encoder.length;
+    this.#encoder.state(this.#hardState, history, { durableBytes, offsetBytes });
     this.#isStateDeferred = false;
   }
 
@@ -341,8 +347,7 @@ export class Wal {
     const batch = this.#openBatch(name);
     this.#encoder.crcRecord();
     this.#encoder.record(RecordType.Metadata, this.#metadataBytes);
-    if (!isEmptyHardState(this.#hardState)) this.#encoder.state(this.#hardState, this.#history);
-    this.#isStateDeferred = false;
+    if (!isEmptyHardState(this.#hardState)) this.#encodeState(this.#history);
     this.#position = this.#encoder.length;
     // Nobody may be waiting for this one; a failure shows at the next append.
     batch.settled.catch(ignore);
