@@ -106,7 +106,9 @@ async function examine(
   if (entry === undefined && !isProven) {
     return { kind: "gap", timeline, reason: `entry ${head.index} is no longer in the WAL` };
   }
-  if ((entry === undefined ? proven?.fingerprint : fingerprintOf(entry)) !== head.fingerprint) {
+  const fingerprint = entry === undefined ? proven?.fingerprint : fingerprintOf(entry);
+  // The members that were left behind may have gone on differently, and the timeline stays theirs.
+  if (fingerprint !== head.fingerprint || source.isForcedAfter?.(head.index)) {
     foreign.add(timeline);
     return { kind: "none" };
   }

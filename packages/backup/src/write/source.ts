@@ -19,6 +19,8 @@ export interface BackupSource {
    * @returns undefined if the member doesn't have entry `first` any more
    */
   read(first: LogIndex, last: LogIndex): Promise<readonly Uint8Array[] | undefined>;
+  /** Whether --force-new-cluster has left the cluster of the entry at `index`, which was just read. */
+  isForcedAfter?(index: LogIndex): boolean;
   /** Asks the member to keep its entries from `index` on, as far as its bound allows. */
   retain(index: LogIndex): Promise<void>;
   timeOf(revision: MainRevision): number | undefined;

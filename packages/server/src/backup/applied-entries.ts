@@ -2,6 +2,7 @@ import { join } from "node:path";
 import { WireReader } from "@kvorum/api";
 import type { FileSystem, LogIndex, Term } from "@kvorum/base";
 import { type Entry, EntryType } from "@kvorum/raft";
+import { isForcedChange } from "../boot/force-new-cluster.js";
 import { decodeEntry } from "../storage/decode-entry.js";
 import type { Position } from "../storage/position.js";
 import { StorageError } from "../storage/storage-error.js";
@@ -17,7 +18,7 @@ import { memberBackupLimits } from "./limits.js";
  * The WAL also holds entries that a leader has replaced, and only the terms tell them apart. The
  * Raft core forgets terms when it compacts, so this class notes them as entries are applied, and
  * scans the WAL once for those from before the member's start. It notes conf changes too, since
- * --force-new-cluster gives them the term of the entries that they replace.
+ * etcd's --force-new-cluster gives them the term of the entries that they replace.
  */
 export class AppliedEntries {
   readonly #fs: FileSystem;
@@ -70,6 +71,13 @@ export class AppliedEntries {
       if (isCorrupt || oldest!.index > first) return undefined;
       throw error;
     }
+  }
+
+  /** Whether --force-new-cluster has written an entry after `index`, which must have been read. */
+  isForcedAfter(index: LogIndex): boolean {
+    return [...this.#confChanges.values()].some(
+      (each) => each.index > index && isForcedChange(each),
+    );
   }
 
   async #scanFrom(first: LogIndex): Promise<void> {

@@ -90,6 +90,10 @@ export class MemberSource implements BackupSource {
     return entries?.map((entry) => (isProposal(entry) ? withoutSecrets(entry.data) : NO_DATA));
   }
 
+  isForcedAfter(index: LogIndex): boolean {
+    return this.#entries.isForcedAfter(index);
+  }
+
   async retain(index: LogIndex): Promise<void> {
     const { options, disk } = this.#parts;
     const { fs, walSegmentBytes = SEGMENT_BYTES } = options;

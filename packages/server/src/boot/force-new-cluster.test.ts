@@ -1,3 +1,4 @@
+import { raftinternalpb } from "@kvorum/api";
 import type { MemoryFileSystem } from "@kvorum/base";
 import {
   ConfChangeType,
@@ -15,6 +16,7 @@ import { newFileSystem, openWal, START, WAL_DIRECTORY } from "../storage/wal/tes
 import { Wal } from "../storage/wal/wal.js";
 import { forceNewCluster } from "./force-new-cluster.js";
 
+const { InternalRaftRequest } = raftinternalpb;
 const SELF = 2n;
 const METADATA = { memberId: SELF, clusterId: 9n };
 const PLACE = { directory: WAL_DIRECTORY, metadata: METADATA, segmentBytes: 64 * 1024 };
@@ -30,7 +32,9 @@ function change(index: number, type: ConfChangeType, nodeId: bigint, term = 1): 
 }
 
 function normal(index: number, text: string, term = 2): Entry {
-  return { term, index, type: EntryType.Normal, data: Buffer.from(text) };
+  const put = { key: Buffer.from(text) };
+  const data = InternalRaftRequest.encode(InternalRaftRequest.fromPartial({ put })).finish();
+  return { term, index, type: EntryType.Normal, data };
 }
 
 async function logWith(hardState: HardState, entries: Entry[]): Promise<OpenedRaftLog> {
@@ -55,7 +59,8 @@ async function force(log: OpenedRaftLog, consistentIndex: number): Promise<Opene
 
 function shown(entries: readonly Entry[]): string[] {
   return entries.map((entry) => {
-    if (entry.type === EntryType.Normal) return `${entry.index} ${Buffer.from(entry.data)}`;
+    if (entry.type === EntryType.Normal)
+      return `${entry.index} ${InternalRaftRequest.decode(Buffer.from(entry.data)).put?.key ?? ""}`;
     const change = decodeConfChange(entry.type, entry.data);
     if (change === undefined || !("type" in change)) throw new Error("no conf change");
     const name = Object.entries(ConfChangeType).find(([, type]) => type === change.type)?.[0];
@@ -69,34 +74,37 @@ const FOUNDED = [
   change(2, ConfChangeType.AddNode, SELF),
   normal(3, "a"),
   normal(4, "b"),
-  normal(5, "never committed"),
+  normal(5, "tail"),
 ];
 
 describe("the log of a cluster of two", () => {
-  test("ends with the removal of the other, committed; what was not committed is dropped", async () => {
+  test("ends with the removal of the other, committed, after the tail", async () => {
     const log = await logWith({ term: 3, vote: 1n, commit: 4 }, FOUNDED);
     const forced = await force(log, 0);
-    const expected = [...shown(FOUNDED.slice(0, 4)), "5@4 RemoveNode 1"];
+    const expected = [...shown(FOUNDED), "6@4 RemoveNode 1"];
     expect(shown(forced.entries)).toEqual(expected);
-    expect(forced.hardState).toEqual({ term: 4, vote: SELF, commit: 5 });
+    expect(forced.hardState).toEqual({ term: 4, vote: SELF, commit: 6 });
     const found = await openWal(fs);
     expect(shown(found.entries), "and so it is on the disk").toEqual(expected);
-    expect(found.hardState).toEqual({ term: 4, vote: SELF, commit: 5 });
+    expect(found.hardState).toEqual({ term: 4, vote: SELF, commit: 6 });
     await found.wal.close();
   });
 
   test("what the engine has is committed, even when the log doesn't say so", async () => {
-    const log = await logWith({ term: 3, vote: 1n, commit: 2 }, FOUNDED);
-    const forced = await force(log, 4);
-    expect(shown(forced.entries).slice(3)).toEqual(["4 b", "5@4 RemoveNode 1"]);
+    const entries = [...FOUNDED.slice(0, 2), change(3, ConfChangeType.RemoveNode, 1n, 2)];
+    const forced = await force(await logWith({ term: 3, vote: 1n, commit: 2 }, entries), 3);
+    expect(shown(forced.entries)).toEqual(shown(entries));
   });
 
-  test("a warning names who is removed", async () => {
+  test("warnings name what is kept and who is removed", async () => {
     const log = await logWith({ term: 3, vote: 1n, commit: 4 }, FOUNDED);
     const warned: unknown[] = [];
     const logger = recordingLogger((level, _, fields) => level === "warn" && warned.push(fields));
     await (await forceNewCluster(log, { consistentIndex: 0, logger })).wal.close();
-    expect(warned).toEqual([{ "removed-member-ids": ["1"] }]);
+    expect(warned).toMatchObject([
+      { "entry-index": 5, "number-of-kept-entries": 1 },
+      { "removed-member-ids": ["1"] },
+    ]);
   });
 
   test("forcing it again changes nothing more", async () => {
@@ -138,27 +146,40 @@ test("one that has not got as far as its own addition adds itself before the oth
   ]);
 });
 
-test("the only voter keeps all its entries, up to a change of the members", async () => {
+describe("a tail with a membership change", () => {
   const entries = [
-    change(1, ConfChangeType.AddNode, SELF),
-    normal(2, "a"),
-    normal(3, "acknowledged"),
-    change(4, ConfChangeType.AddNode, 5n, 2),
-    normal(5, "needs the other"),
+    ...FOUNDED,
+    change(6, ConfChangeType.AddNode, 5n, 2),
+    ...[7, 8, 9].map((index) => normal(index, "later".repeat(200))),
   ];
-  const forced = await force(await logWith({ term: 2, vote: SELF, commit: 2 }, entries), 0);
-  expect(shown(forced.entries).slice(1)).toEqual(["2 a", "3 acknowledged"]);
-  expect(forced.hardState.commit).toBe(3);
-});
+  const state = { term: 2, vote: SELF, commit: 4 };
+  const expected = ["5 tail", "6 ", ...shown(entries.slice(6)), "10@3 RemoveNode 1"];
 
-test("an addition that was refused leaves it the only voter", async () => {
-  const refused = change(2, ConfChangeType.AddNode, 5n);
-  const entries = [change(1, ConfChangeType.AddNode, SELF), refused, normal(3, "acknowledged")];
-  const log = await logWith({ term: 2, vote: SELF, commit: 2 }, entries);
-  const options = { consistentIndex: 2, isMember: (id: bigint) => id === SELF };
-  const forced = await forceNewCluster(log, { ...options, logger: recordingLogger() });
-  await forced.wal.close();
-  expect(shown(forced.entries)).toContain("3 acknowledged");
+  test("keeps its data, in a new term from the emptied change on", async () => {
+    const forced = await force(await logWith(state, entries), 0);
+    expect(shown(forced.entries).slice(4)).toEqual(expected);
+    expect(forced.entries.slice(4).map(({ term }) => term)).toEqual([2, 3, 3, 3, 3, 3]);
+    expect(forced.history).toMatchObject({
+      index: 10,
+      epochs: [{ term: 2 }, { term: 3, first: 6, last: 10 }],
+    });
+    const found = await openWal(fs);
+    expect([shown(found.entries).slice(4), found.hardState.commit]).toEqual([expected, 10]);
+    await found.wal.close();
+  });
+
+  test("loses none of it to a power loss meanwhile", async () => {
+    for (let turns = 0; turns < 100; turns++) {
+      fs = await newFileSystem(turns);
+      const log = await logWith(state, entries);
+      const forcing = Promise.allSettled([force(log, 0)]);
+      for (let i = 0; i < turns >> 1; i++) await Promise.resolve();
+      fs = fs.crash("tear");
+      await forcing;
+      const again = await force({ ...log, ...(await openWal(fs)) }, 0);
+      expect(shown(again.entries).slice(4), `${turns}`).toEqual(expected);
+    }
+  });
 });
 
 test("after a snapshot its configuration counts, with the changes since", async () => {

@@ -13,7 +13,10 @@ import type { OpenedRaftLog } from "../consensus/log/open-raft-log.js";
 import { HistoryBuilder } from "../history/history.js";
 import { promotionOf } from "../membership/promotion.js";
 import type { Logger } from "../observe/logger.js";
+import type { Position } from "../storage/position.js";
 import { StorageError } from "../storage/storage-error.js";
+import { FOUNDING_TERM } from "../storage/wal/records.js";
+import { keepTail } from "./keep-tail.js";
 
 /** Peer URL of a member that adds itself to its own log. Source: etcd CreateConfigChangeEnts. */
 const OWN_PEER_URL = "http://localhost:2380";
@@ -23,21 +26,20 @@ interface ForceOptions {
   readonly consistentIndex: LogIndex;
   /** The engine has this member among the removed ones. */
   readonly isRemoved?: boolean;
-  /** Whether the engine has this one among the members. */
-  readonly isMember?: (id: MemberId) => boolean;
   readonly logger: Logger;
 }
 
 /**
  * --force-new-cluster: makes this member the only one in its cluster, by writing conf changes into
- * its log as committed, without asking the others. Entries never known to be committed are dropped,
- * unless this member was the only voter. With the other members gone, nobody else can decide this;
- * if they are still running, the cluster is split in two. Unlike etcd's, the changes begin a new
- * term, so that no index and term name an entry of both halves.
+ * its log as committed, without asking the others. The uncommitted tail is committed too, as
+ * `keepTail` has it. With the other members gone, nobody else can decide this; if they are still
+ * running, the cluster is split in two. Unlike etcd's, the changes begin a new term, so that no
+ * index and term name an entry of both halves.
  *
  * ```
- *  before  | committed ... commit | never known to be committed |
- *  after   | committed ... commit | remove 2 | remove 3 |          commit moves to the end
+ *  before  | committed ... commit | put | add 4 | put |
+ *  after   | committed ... commit | put | empty | put | remove 2 | remove 3 |
+ *                                       ^ the new term           commit moves to the end
  * ```
  * @throws StorageError "INVALID" for a member that was removed, and when the WAL can't be written
  */
@@ -46,15 +48,19 @@ export async function forceNewCluster(
   options: ForceOptions,
 ): Promise<OpenedRaftLog> {
   const { isRemoved = false, logger } = options;
-  const commit = lastCommitted(log, options);
+  const commit = Math.max(log.hardState.commit, options.consistentIndex);
   const committed = log.entries.filter(({ index }) => index <= commit);
   const { members, removed } = membersOf(log, committed);
   if (isRemoved || removed.has(log.memberId)) throw removedMember(log.memberId);
-  if (committed.length < log.entries.length) {
-    logger.info("discarding uncommitted WAL entries", {
+  const { entries: tail, newTerm } = keepTail(log, commit);
+  if (tail.length > 0) {
+    logger.warn("keeping uncommitted WAL entries, which may never have been acknowledged", {
       "entry-index": commit + 1,
       "commit-index-from-wal": log.hardState.commit,
-      "number-of-discarded-entries": log.entries.length - committed.length,
+      "number-of-kept-entries": tail.length,
+      "number-of-emptied-membership-changes": log.entries
+        .slice(committed.length)
+        .filter(({ type }) => type !== EntryType.Normal).length,
     });
   }
   const dropped = [...members.keys()].filter((id) => id !== log.memberId).map(hexId);
@@ -62,10 +68,14 @@ export async function forceNewCluster(
     const text = "--force-new-cluster removes all other members; take it out before you add any";
     logger.warn(text, { "removed-member-ids": dropped });
   }
-  const changes = changesToSelf(log, members, commit);
-  const voted = changes.length > 0 ? { term: changes[0]!.term, vote: log.memberId } : log.hardState;
-  const hardState: HardState = { ...voted, commit: commit + changes.length };
-  await log.wal.append(hardState, changes, { sync: true });
+  const after = { index: commit + tail.length, term: newTerm };
+  const added = [...tail, ...changesToSelf(log, members, after)];
+  const term = Math.max(log.hardState.term, added.at(-1)?.term ?? 0);
+  const vote = term > log.hardState.term ? log.memberId : log.hardState.vote;
+  const hardState: HardState = { term, vote, commit: commit + added.length };
+  // The first entry replaces the whole tail, so a torn write would lose the rest of it.
+  if (tail.length > 0) log.wal.beginSegment();
+  await log.wal.append(hardState, added, { sync: true });
   logger.info("forcing restart member", {
     "cluster-id": hexId(log.clusterId),
     "local-member-id": hexId(log.memberId),
@@ -74,31 +84,14 @@ export async function forceNewCluster(
   });
   const history = new HistoryBuilder(log.history);
   history.cutTo(commit);
-  for (const change of changes) history.append(change);
-  return { ...log, hardState, entries: [...committed, ...changes], history: history.build() };
+  for (const entry of added) history.append(entry);
+  return { ...log, hardState, entries: [...committed, ...added], history: history.build() };
 }
 
-/**
- * A sole voter needs no other member to commit, so any entry in its log may have been acknowledged.
- * Its entries therefore count as committed, up to the next membership change.
- */
-function lastCommitted(log: OpenedRaftLog, { consistentIndex, isMember }: ForceOptions): LogIndex {
-  const commit = Math.max(log.hardState.commit, consistentIndex);
-  const known = log.entries.filter(({ index }) => index <= commit);
-  const applied = membersOf(
-    log,
-    known.filter(({ index }) => index <= consistentIndex),
-  ).members;
-  // An addition that was refused as it was applied stands in the log all the same.
-  const wasRefused = (id: MemberId) =>
-    consistentIndex > 0 && applied.has(id) && isMember?.(id) === false;
-  const voters = [...membersOf(log, known).members].filter(
-    ([id, isVoter]) => isVoter && !wasRefused(id),
-  );
-  if (voters.length !== 1 || voters[0]![0] !== log.memberId) return commit;
-  const later = log.entries.slice(known.length);
-  const change = later.find(({ type }) => type !== EntryType.Normal);
-  return change === undefined ? commit + later.length : change.index - 1;
+/** Whether --force-new-cluster wrote this entry. Only its changes and the founders' have no id. */
+export function isForcedChange({ type, term, data }: Entry): boolean {
+  const change = decodeConfChange(type, data);
+  return term > FOUNDING_TERM && change !== undefined && "id" in change && change.id === 0n;
 }
 
 /** Its id can't be added again, so the changes would leave a cluster without a voter. */
@@ -137,7 +130,7 @@ function membersOf(
 function changesToSelf(
   log: OpenedRaftLog,
   members: ReadonlyMap<MemberId, boolean>,
-  commit: LogIndex,
+  { index, term }: Position,
 ): Entry[] {
   const self = log.memberId;
   const context = new Uint8Array(0);
@@ -151,10 +144,9 @@ function changesToSelf(
     const json = memberToJson({ ...member, name: "", clientUrls: [] });
     changes.unshift({ type: ConfChangeType.AddNode, nodeId: self, context: utf8(json) });
   }
-  const term = log.hardState.term + 1;
   return changes.map((change, i) => ({
     term,
-    index: commit + 1 + i,
+    index: index + 1 + i,
     ...encodeConfChange({ id: 0n, ...change }),
   }));
 }

@@ -86,7 +86,7 @@ export async function refuseForeignLog(
   );
 }
 
-export function isMemberIn(backend: Backend, id: MemberId): boolean {
+function isMemberIn(backend: Backend, id: MemberId): boolean {
   return backend.get("members", utf8(hexId(id))) !== undefined;
 }
 

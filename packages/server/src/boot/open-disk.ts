@@ -26,7 +26,6 @@ import { forceNewCluster } from "./force-new-cluster.js";
 import { LeftoverSpace } from "./leftover-space.js";
 import {
   doubtingLog,
-  isMemberIn,
   isRemovedIn,
   refuseForeignLog,
   refuseLostLog,
@@ -236,7 +235,6 @@ function forceOn(
   return forceNewCluster(log, {
     consistentIndex: positionOf(backend).index,
     isRemoved: isRemovedIn(backend, log.memberId),
-    isMember: (id) => isMemberIn(backend, id),
     logger,
   });
 }

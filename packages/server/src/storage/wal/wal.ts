@@ -188,6 +188,15 @@ export class Wal {
     return batch.settled;
   }
 
+  /**
+   * Makes the next append, which must follow in the same turn, atomic: it goes into a new segment,
+   * which gets its name only once that write is durable.
+   */
+  beginSegment(): void {
+    if (this.#open !== undefined) this.#seal(this.#open);
+    this.#startSegment();
+  }
+
   /** The commit index of the last hard state passed in. */
   get commitIndex(): LogIndex {
     return this.#hardState.commit;
