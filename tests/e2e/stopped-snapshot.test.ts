@@ -2,14 +2,16 @@ import {
   cpSync,
   existsSync,
   mkdirSync,
+  readdirSync,
   readFileSync,
   renameSync,
   rmSync,
+  statSync,
   symlinkSync,
   writeFileSync,
 } from "node:fs";
 import { join } from "node:path";
-import { beforeAll, expect, test } from "vitest";
+import { beforeAll, describe, expect, test } from "vitest";
 import { type RunOptions, run } from "../../packages/ctl/src/test-support.js";
 import { kvorumutl } from "../../packages/ctl/src/utl/kvorumutl-tool.js";
 import { scratchDirectory, startKvorum } from "../support/processes.js";
@@ -21,6 +23,7 @@ const directory = scratchDirectory("stopped-snapshot");
 const at = (...names: string[]) => join(directory, ...names);
 const ALL = range({ key: Buffer.from([0]), rangeEnd: Buffer.from([0]) });
 const LEASE = 7n;
+const RESCUE = "--accept-wal-loss";
 
 async function served<Value>(engine: string, name: string, ask: (rpc: Rpc) => Promise<Value>) {
   const node = await startKvorum(engine, { dataDir: at(name) });
@@ -42,7 +45,7 @@ const save = (name: string, more: string[] = [], options: RunOptions = {}) =>
 
 function copy(from: string, to: string): void {
   rmSync(at(to), { recursive: true, force: true });
-  cpSync(at(from), at(to), { recursive: true });
+  cpSync(at(from), at(to), { recursive: true, verbatimSymlinks: true });
 }
 
 let stored: unknown;
@@ -63,7 +66,9 @@ test("a member that has lost its log is restored with all that its engine had", 
   copy("member", "lost");
   rmSync(at("lost/member/wal"), { recursive: true });
   await expect(startKvorum("leveldb", { dataDir: at("lost") })).rejects.toThrow("snapshot save");
-  const saved = await save("lost");
+  expect(await save("lost")).toMatchObject({ code: 1, err: expect.stringContaining(RESCUE) });
+  expect(existsSync(at("lost.snap"))).toBe(false);
+  const saved = await save("lost", [RESCUE]);
   expect(saved).toMatchObject({ code: 0, out: `Snapshot saved at ${at("lost.snap")}\n` });
   expect(saved.err).toMatch(/\twarn\t.* lacks later writes, if there were any: .*no segment in/);
   expect(readFileSync(at("lost.snap")).equals(readFileSync(at("member.snap")))).toBe(true);
@@ -77,24 +82,75 @@ test("a member that has lost its log is restored with all that its engine had", 
   });
 });
 
-test("a log that goes on behind the engine is told", async () => {
-  copy("member", "behind");
-  await served("leveldb", "behind", (rpc) => rpc.call(kv.put, put({ key: Buffer.from("late") })));
-  copy("member/member/db", "behind/member/db");
-  const { code, err } = await save("behind");
-  const [, index, logEnd] = /ends with entry (\d+) of the log, which continues to (\d+)\./.exec(
-    err,
-  )!;
-  expect([code, Number(logEnd) > Number(index)]).toEqual([0, true]);
-});
+/** The keys that begin with "late" in a member that is restored from the snapshot. */
+async function lateKeysIn(name: string): Promise<string[]> {
+  rmSync(at("late"), { recursive: true, force: true });
+  await run(kvorumutl, ["snapshot", "restore", at(`${name}.snap`), "--data-dir", at("late")]);
+  const { kvs } = await served("lmdb", "late", (rpc) => rpc.call(kv.range, ALL));
+  return kvs.map(({ key }) => String(key)).filter((key) => key.startsWith("late"));
+}
 
-test("an engine without data gives no snapshot, and a store beside it stays", async () => {
-  copy("member", "empty");
-  const beside = at("empty/member/db-0000000000000100");
-  renameSync(at("empty/member/db"), beside);
-  mkdirSync(at("empty/member/db"));
-  expect(await save("empty")).toMatchObject({ code: 1, err: expect.stringContaining("no data") });
-  expect([existsSync(at("empty.snap")), existsSync(beside)]).toEqual([false, true]);
+describe("a killed member whose store is behind its WAL", () => {
+  const LATE = ["late1", "late2", "late3", "late4"];
+  const segmentOf = (name: string) => at(name, "member/wal/0000000000000000-0000000000000000.wal");
+  const repair = (name: string, file: string) =>
+    run(kvorumutl, ["repair", "--data-dir", at(name), "--snapshot", at(file)]);
+
+  beforeAll(async () => {
+    copy("member", "killed");
+    const node = await startKvorum("leveldb", { dataDir: at("killed") });
+    const rpc = new Rpc(node.endpoint);
+    for (const key of LATE)
+      await rpc.call(kv.put, put({ key: Buffer.from(key), value: Buffer.alloc(2000, 1) }));
+    rpc.close();
+    await node.stop("SIGKILL");
+    copy("member/member/db", "killed/member/db");
+  });
+
+  test("is saved with all acknowledged writes, and stays as it was", async () => {
+    const found = () => [
+      readdirSync(at("killed/member/snap")),
+      statSync(segmentOf("killed")).mtimeMs,
+    ];
+    const before = found();
+    const saved = await save("killed");
+    expect(saved).toMatchObject({ code: 0, err: expect.stringContaining("never have been ack") });
+    expect(await lateKeysIn("killed")).toEqual(LATE);
+    expect(found()).toEqual(before);
+  });
+
+  test("is repaired from that snapshot without --force", async () => {
+    copy("killed", "repaired");
+    await save("repaired");
+    expect(await repair("repaired", "repaired.snap")).toMatchObject({ code: 0 });
+    const { kvs } = await served("leveldb", "repaired", (rpc) => rpc.call(kv.range, ALL));
+    expect(kvs).toHaveLength(24);
+  });
+
+  test("is saved up to a hole in its WAL, but only on request", async () => {
+    copy("killed", "hole");
+    const bytes = readFileSync(segmentOf("hole"));
+    const sector = (bytes.indexOf("late3") + 1024) & ~511;
+    writeFileSync(segmentOf("hole"), bytes.fill(0, sector, sector + 512));
+    expect(await save("hole")).toMatchObject({ code: 1, err: expect.stringContaining(RESCUE) });
+    expect((await save("hole", [RESCUE])).err).toMatch(/ends with entry \d+ .* lacks later writes/);
+    expect(await lateKeysIn("hole")).toEqual(LATE.slice(0, 2));
+  });
+
+  test("is refused with the WAL of another history, even on request", async () => {
+    await served("leveldb", "other", (rpc) => rpc.call(kv.put, put({ key: Buffer.from("other") })));
+    const { code, err } = await save("other", [RESCUE, "--wal-dir", at("killed/member/wal")]);
+    expect([code, err]).toEqual([1, expect.stringContaining("another history")]);
+  });
+
+  test("is saved from its WAL alone if the store is empty, and a store beside it stays", async () => {
+    copy("killed", "empty");
+    const beside = at("empty/member/db-0000000000000100");
+    renameSync(at("empty/member/db"), beside);
+    mkdirSync(at("empty/member/db"));
+    expect((await save("empty")).code).toBe(0);
+    expect([await lateKeysIn("empty"), existsSync(beside)]).toEqual([LATE, true]);
+  });
 });
 
 test("no file of the member is taken for the snapshot's", async () => {

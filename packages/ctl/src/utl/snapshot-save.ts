@@ -1,8 +1,9 @@
 import { realpath } from "node:fs/promises";
 import { dirname, join, resolve, sep } from "node:path";
 import type { BoltStream } from "@kvorum/backends/boltfile";
+import { nodeClock } from "@kvorum/base/node";
 import { ProgressBar } from "@kvorum/base/progress";
-import { type ExportOptions, type ExportReport, exportStore } from "@kvorum/server/storage";
+import type { ExportOptions, ExportReport } from "@kvorum/server/backup";
 import { badArguments, CtlError, failure } from "../cli/ctl-error.js";
 import { flag } from "../cli/flags.js";
 import type { Io } from "../cli/io.js";
@@ -22,6 +23,10 @@ export const snapshotSave = utlVerb({
     "data-dir": flag.string("Required. Path to the member's data directory"),
     "wal-dir": flag.string("Path to the WAL directory (use --data-dir if none given)"),
     backend: backendFlag,
+    "work-dir": flag.string(
+      "Where to apply the WAL to a copy of the store (default: in --data-dir)",
+    ),
+    "accept-wal-loss": flag.bool("Save what is readable even if the WAL is lost or corrupt"),
   },
   async run(context, { args, flags }) {
     const { io } = context;
@@ -38,10 +43,20 @@ export const snapshotSave = utlVerb({
       const member = { dataDir: place.dataDir, walDir, backends: [flags.backend] };
       const lock = (directory: string) =>
         lockWithin(directory, context.flags.timeout, io.interrupted);
+      const workDir = flags["work-dir"] || undefined;
+      if (workDir !== undefined) refuseLinksTo(workDir);
+      let loss: Error | undefined;
+      const onLoss = (reason: Error): void => {
+        if (!flags["accept-wal-loss"]) throw lostWal(reason);
+        loss ??= reason;
+      };
+      const replay = { lock, walDir, workDir, onLoss, clock: nodeClock, signal: io.interrupted };
+      // It brings much of the server along, which the other verbs don't need.
+      const { exportStore } = await import("@kvorum/server/backup");
       const report = await saveStore(io, path, (take) =>
-        asOwner(io, member, () => exportStore({ ...place, lock, walDir, take })),
+        asOwner(io, member, () => exportStore({ ...place, ...replay, take })),
       );
-      warnOfLog(io, report);
+      warnOfLog(io, report, loss);
     } catch (cause) {
       throw failure("error", cause);
     }
@@ -126,13 +141,21 @@ function canceled(): CtlError {
   return new CtlError("interrupted", "context canceled");
 }
 
-/** The engine follows the log, so after a crash it lacks the last writes. */
-function warnOfLog(io: Io, { index, logEnd }: ExportReport): void {
-  const ends = `the snapshot ends with entry ${index} of the log`;
-  if (typeof logEnd !== "number") {
-    consoleWarning(io, `${ends}, and lacks later writes, if there were any: ${logEnd.message}`);
-  } else if (logEnd > index) {
-    const advice = "If the member can start, save it with kvorumctl to get those, too";
-    consoleWarning(io, `${ends}, which continues to ${logEnd}. ${advice}`);
+function lostWal(cause: Error): CtlError {
+  const remedy =
+    "If the WAL is kept elsewhere, give --wal-dir. To save what is readable, without the writes " +
+    "after it, add --accept-wal-loss";
+  return new CtlError("error", `the WAL is lost or corrupt: ${cause.message}. ${remedy}`, {
+    cause,
+  });
+}
+
+function warnOfLog(io: Io, { index, commit }: ExportReport, loss: Error | undefined): void {
+  if (commit < index) {
+    const kept = `the snapshot includes the entries ${commit + 1} to ${index} of the WAL's tail`;
+    consoleWarning(io, `${kept}, which may never have been acknowledged`);
   }
+  if (loss === undefined) return;
+  const ends = `the snapshot ends with entry ${index} of the log`;
+  consoleWarning(io, `${ends}, and lacks later writes, if there were any: ${loss.message}`);
 }

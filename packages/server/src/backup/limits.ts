@@ -16,4 +16,6 @@ export const memberBackupLimits = {
   replayBufferBytes: 16 * MIB,
   /** Replay yields to the event loop this often, so that commits and compactions go on. */
   replayEntriesPerTurn: 2_000,
+  /** A stopped member's flags are unknown. Source: the defaults of the flags. */
+  defaultRules: { minLeaseTtlSeconds: 2, persistsLeaseCheckpoints: false },
 } as const;

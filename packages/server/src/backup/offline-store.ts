@@ -1,16 +1,20 @@
 import { createHash } from "node:crypto";
 import { isDeepStrictEqual } from "node:util";
 import { decodeProposal, HeaderEncoder } from "@kvorum/api";
-import { BackendError, type Bucket, type Engine } from "@kvorum/backends";
+import { type Backend, BackendError, type Bucket, type Engine } from "@kvorum/backends";
 import type { BoltStream } from "@kvorum/backends/boltfile";
 import type { ByteSource } from "@kvorum/backends/recordstream";
 import type { EntryEffect, Manifest, Replica } from "@kvorum/backup";
-import { type Clock, type FileSystem, type LogIndex, type Term, turn } from "@kvorum/base";
+import { assert, type Clock, type FileSystem, type LogIndex, type Term, turn } from "@kvorum/base";
 import { verifiedView } from "@kvorum/mvcc";
+import { decodeConfChange, type Entry, EntryType } from "@kvorum/raft";
 import { Applier, isRefusal } from "../apply/applier.js";
 import { Cluster } from "../cluster/cluster.js";
 import { configLimits } from "../config/limits.js";
 import { confStateOf } from "../consensus/open-raft-node.js";
+import type { AppliedHistory } from "../history/applied-history.js";
+import { encodeHistory } from "../history/history.js";
+import { changeMembers } from "../membership/change-members.js";
 import { isStorageVersion } from "../membership/version-monitor.js";
 import type { Logger } from "../observe/logger.js";
 import { createServerHistograms } from "../observe/server-histograms.js";
@@ -35,6 +39,14 @@ export interface OfflineStoreOptions {
   readonly clock: Clock;
   /** Created for the engine's files, and removed when the store is closed. */
   readonly directory: string;
+  /** For `applyLogged`: the base's history, and the last entry that is known to be committed. */
+  readonly logged?: { readonly history: AppliedHistory; readonly commit: LogIndex };
+}
+
+/** What replay needs of a base's manifest. */
+interface Base {
+  readonly mark: { readonly index: LogIndex };
+  readonly rules: Omit<Manifest["rules"], "release">;
 }
 
 const ignore = (): void => {};
@@ -79,10 +91,10 @@ export class OfflineStore implements Replica {
   /** Loads a base. @throws errors of the content and of the engine */
   static async open(
     options: OfflineStoreOptions,
-    manifest: Manifest,
+    manifest: Base,
     content: AsyncIterable<Buffer>,
   ): Promise<OfflineStore> {
-    const { engine, fs, directory } = options;
+    const { engine, fs, directory, logged } = options;
     await fs.makeDirectory(directory);
     const parts = content[Symbol.asyncIterator]();
     try {
@@ -100,7 +112,13 @@ export class OfflineStore implements Replica {
         header: new HeaderEncoder({ clusterId: 0n, memberId: 0n }),
         term: () => term,
         appliedIndex: () => position.index,
-        beforeCommit: (put) => writePosition(put, position),
+        beforeCommit: (put) =>
+          writePosition(
+            put,
+            position,
+            logged && encodeHistory(logged.history.build(logged.commit)),
+          ),
+        ...(logged && { sum: logged.history.sum }),
       });
       const cluster = new Cluster({ id: 0n, store: opened.buffered });
       await cluster.load();
@@ -163,6 +181,28 @@ export class OfflineStore implements Replica {
     if (buffered.pressure) return buffered.flush();
     const endsTurn = buffered.isCommitFull || index % memberBackupLimits.replayEntriesPerTurn === 0;
     return endsTurn ? turn(this.#options.clock) : undefined;
+  }
+
+  /** Applies an entry of a WAL, which unlike the archive has terms and membership changes. */
+  applyLogged(entry: Entry): Promise<void> | undefined {
+    const { type, term, index, data } = entry;
+    this.#options.logged?.history.applying(entry, this.revision);
+    this.#position.term = term;
+    if (type === EntryType.Normal) return this.apply(data, index);
+    this.#position.index = index;
+    const change = decodeConfChange(type, data);
+    assert(change !== undefined && "type" in change, `entry ${index} holds a conf change`);
+    changeMembers(this.#cluster, change, Number.POSITIVE_INFINITY);
+    const { buffered } = this.#opened;
+    writeConfState(buffered.put.bind(buffered), confStateOf(this.#cluster.members()));
+    return undefined;
+  }
+
+  /** Commits all that was applied. @returns the engine, which is open until `close` */
+  async committed(): Promise<Backend> {
+    await this.#compactionsDone();
+    await this.#opened.buffered.flush();
+    return this.#opened.backend;
   }
 
   effectOf(entry: Uint8Array): EntryEffect {
@@ -239,7 +279,7 @@ export class OfflineStore implements Replica {
   }
 }
 
-function settingsOf({ fs, clock }: OfflineStoreOptions, { rules }: Manifest): StoreSettings {
+function settingsOf({ fs, clock }: OfflineStoreOptions, { rules }: Base): StoreSettings {
   // An election timeout of a single tick gives a minimum lease TTL of that tick.
   const tickMs = rules.minLeaseTtlSeconds * 1000;
   return {

@@ -17,7 +17,8 @@ export function refuseLostLog({ path, walDirectory }: DataDirPaths, position: Po
     "NOT_FOUND",
     `${path} holds data up to index ${position.index}, but there is no log in ${walDirectory}. If ` +
       "the WAL is kept elsewhere, name its directory with --wal-dir; if it was lost, " +
-      `${REPLACE_MEMBER}. kvorumutl snapshot save makes a snapshot of these data. Nothing was changed.`,
+      `${REPLACE_MEMBER}. kvorumutl snapshot save --accept-wal-loss makes a snapshot of these ` +
+      "data. Nothing was changed.",
     { path: walDirectory },
   );
 }
@@ -72,7 +73,7 @@ export async function refuseOtherLog(
 export async function refuseForeignLog(
   { path, walDirectory }: DataDirPaths,
   backend: Backend,
-  log: OpenedRaftLog,
+  log: Pick<OpenedRaftLog, "memberId" | "clusterId" | "confState" | "entries">,
 ): Promise<void> {
   const named = firstMembersOf(log);
   const knows = (id: MemberId): boolean => isMemberIn(backend, id) || isRemovedIn(backend, id);
@@ -106,7 +107,10 @@ export function doubtingLog({ walDir }: Pick<MemberOptions, "walDir">, error: un
 }
 
 /** The members at the log's start: its snapshot's voters, or the one its first entry adds. */
-function firstMembersOf({ confState, entries: [first] }: OpenedRaftLog): readonly MemberId[] {
+function firstMembersOf({
+  confState,
+  entries: [first],
+}: Pick<OpenedRaftLog, "confState" | "entries">): readonly MemberId[] {
   if (confState !== undefined && confState.voters.length > 0) return confState.voters;
   if (first?.index !== 1 || first.type !== EntryType.ConfChange) return [];
   const change = decodeConfChange(first.type, first.data);

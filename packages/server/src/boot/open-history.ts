@@ -27,7 +27,12 @@ interface Parts {
 }
 
 /** The store's own history. A store without one takes the WAL's, up to its own index. */
-export function historyOf({ clock }: MemberOptions, disk: OpenedDisk): AppliedHistory {
+export function historyOf(
+  { clock }: Pick<MemberOptions, "clock">,
+  disk: Pick<OpenedDisk, "backend" | "position"> & {
+    readonly log: Pick<OpenedDisk["log"], "history">;
+  },
+): AppliedHistory {
   const { backend, log, position } = disk;
   const stored = readStoredHistory(backend.get.bind(backend));
   const builder = new HistoryBuilder(stored ?? log.history);

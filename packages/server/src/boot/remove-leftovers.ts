@@ -8,12 +8,16 @@ import { readReceivedMarks, removeMark } from "../storage/received-marks.js";
 import { findLeftovers } from "../storage/unnamed-stores.js";
 import { readValidSnapshots } from "../storage/wal/read-wal.js";
 
+/** Begins the name of a copy of the store, to which a tool applies the WAL. */
+export const REPLAY_PREFIX = "tmp-kvorum-replay-";
+
 /** Files of snapshots that were being made when the process ended. */
 export async function removeTemporary(fs: FileSystem, snapDirectory: string): Promise<void> {
   for (const name of await fs.list(snapDirectory)) {
     const path = join(snapDirectory, name);
-    // A directory is somebody else's.
-    if (name.startsWith("tmp") && !(await fs.stat(path))?.isDirectory) await fs.remove(path);
+    if (name.startsWith(REPLAY_PREFIX)) await fs.remove(path, { recursive: true });
+    // Any other directory is somebody else's.
+    else if (name.startsWith("tmp") && !(await fs.stat(path))?.isDirectory) await fs.remove(path);
   }
 }
 

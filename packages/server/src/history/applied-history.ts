@@ -39,10 +39,10 @@ export class AppliedHistory {
     return this.#builder.open?.term ?? 0;
   }
 
-  /** Call it between entries only. */
-  build(): History {
+  /** Call it between entries only. @param committed as for `HistoryBuilder.build` */
+  build(committed?: LogIndex): History {
     this.#closeEntry();
-    return this.#builder.build();
+    return this.#builder.build(committed);
   }
 
   /** The sums at the ends of the epochs, and after some recent entries. */

@@ -142,7 +142,10 @@ export function readStoredHistory(get: Get): History | undefined {
   const bytes = readHistoryBytes(get);
   const history = bytes && decodeHistory(bytes);
   // etcd 3.4 moves the index, but leaves the term as it is.
-  return history?.index === readPosition(get).index ? history : undefined;
+  // The index of an export's history is lower, if it has entries that may be uncommitted.
+  return (history?.epochs.at(-1)?.last ?? history?.index) === readPosition(get).index
+    ? history
+    : undefined;
 }
 
 function idOf({ type, data }: Entry): bigint {

@@ -30,6 +30,15 @@ export type Placement = "within" | "beyond";
 export function placeStore(wal: MemberWal, head: StoreHead): Placement {
   provesHistory(wal, head.history);
   const placement = placePosition(wal, head);
+  const isConfirmed =
+    placement === "within" && (head.index <= wal.hardState.commit || isSoleVoter(wal));
+  if (head.history !== undefined && head.history.index < head.index && !isConfirmed) {
+    const what = `the store has the entries ${head.history.index + 1} to ${head.index} of a stopped member`;
+    throw new RepairError(
+      "UNSUITABLE",
+      `${what}, which neither it nor the WAL knew to be committed`,
+    );
+  }
   if (head.removed.includes(wal.memberId)) {
     throw new RepairError("UNSUITABLE", "this member was removed from the store's cluster");
   }

@@ -24,11 +24,11 @@ import {
   scrubStore,
 } from "@kvorum/mvcc";
 import { describe, expect, onTestFinished, test } from "vitest";
+import { exportStore } from "../backup/export-store.js";
 import { checkBuckets } from "../boot/check-buckets.js";
 import { Cluster } from "../cluster/cluster.js";
 import { openDataDir } from "../storage/data-dir.js";
 import { readPosition, writePosition } from "../storage/position.js";
-import { exportStore } from "../storage/snapshot/export-store.js";
 import { fillStore } from "../storage/snapshot/fill-store.js";
 import { importRecords } from "../storage/snapshot/import-records.js";
 import { collect } from "../storage/snapshot/test-support.js";
@@ -191,7 +191,15 @@ describe("a stopped store", () => {
     const engine = { ...createMemoryEngine(), open };
     await (await openDataDir({ ...place, lock, engine: engine.name })).release();
     const take = async (snapshot: BoltStream) => void (await collect(snapshot));
-    const save = () => exportStore({ ...place, lock, loadEngine: async () => engine, take });
+    const save = () =>
+      exportStore({
+        ...place,
+        lock,
+        loadEngine: async () => engine,
+        take,
+        clock: nodeClock,
+        onLoss: () => {},
+      });
     await expect(save()).rejects.toThrow(/bucket "key".* kvorumutl accept --data-dir \/data$/);
     const backend = await open();
     await acceptStore(backend).finally(() => backend.close());

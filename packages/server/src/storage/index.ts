@@ -6,7 +6,6 @@ export {
   type OpenedToDefragment,
 } from "./defragment-data-dir.js";
 export { refuseAsSnapshot } from "./foreign-data.js";
-export { type ExportOptions, type ExportReport, exportStore } from "./snapshot/export-store.js";
 export {
   checkRestoreOptions,
   type NewCluster,

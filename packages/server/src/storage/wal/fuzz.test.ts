@@ -6,7 +6,7 @@ import { beforeAll, expect, test } from "vitest";
 import { MessageWriter } from "../message-writer.js";
 import { StorageError } from "../storage-error.js";
 import { EntryReader } from "./entry-reader.js";
-import { listSegments, readLastIndex, readValidSnapshots, readWal } from "./read-wal.js";
+import { listSegments, readValidSnapshots, readWal } from "./read-wal.js";
 import { RecordType } from "./records.js";
 import { scanSegments } from "./scan.js";
 import { type SegmentName, segmentName } from "./segment-name.js";
@@ -85,7 +85,7 @@ async function run(mutator: Mutator, count: (outcome: string) => void): Promise<
   const snapshot = mutator.pick([START, SNAPSHOT]);
   await attempt("tool", () => readWal({ fs, directory, snapshot }));
   await attempt("snapshots", () => readValidSnapshots(fs, directory, snapshot.index));
-  await attempt("last index", () => readLastIndex(fs, directory));
+  await attempt("rescue", () => readWal({ fs, directory, snapshot, onCorruption: () => {} }));
   const termAt = (index: number) => (index < 17 ? 1 : 2);
   const wanted = { first: 1 + mutator.below(34), last: 34, termAt, bytesMax: 2_000 };
   await attempt("entries", () => new EntryReader({ fs, directory }).read(wanted));

@@ -151,7 +151,7 @@ export async function openLog(options: OpenWalOptions): Promise<OpenedLog> {
   const { fs, directory } = options;
   let repair: Repair | undefined;
   let collected = await collectWal(options);
-  requireApplied(collected, options);
+  requireApplied(collected, { directory, applied: options.loading?.applied ?? 0 });
   if (collected.end.torn !== undefined) {
     repair = await repairTornTail(fs, collected.end.torn);
     collected = await collectWal(options);
@@ -193,12 +193,12 @@ export async function openLog(options: OpenWalOptions): Promise<OpenedLog> {
  * durable in the WAL. A zeroed sector looks like the WAL's end or a torn tail, and everything after
  * it would be wiped.
  */
-function requireApplied(
+export function requireApplied(
   { lastIndex, segments, end }: CollectedWal,
-  { directory, loading }: OpenWalOptions,
+  { directory, applied }: { readonly directory: string; readonly applied: LogIndex },
 ): void {
-  if (loading === undefined || lastIndex >= loading.applied) return;
-  const what = `it ends with entry ${lastIndex}, though the engine has those up to ${loading.applied}`;
+  if (lastIndex >= applied) return;
+  const what = `it ends with entry ${lastIndex}, though the engine has those up to ${applied}`;
   const path = join(directory, segments.at(-1)!.name);
   throw corruptLog(what, { path, offsetBytes: end.offsetBytes });
 }

@@ -15,7 +15,7 @@ import {
   type WalRecord,
   type WalSnapshot,
 } from "./records.js";
-import { type ScanEnd, scanSegments } from "./scan.js";
+import { type ScanEnd, type ScanOptions, scanSegments } from "./scan.js";
 import { type SegmentName, segmentsAmong } from "./segment-name.js";
 
 /** Where reading starts: a snapshot that was saved, or index 0 and term 0 for the whole WAL. */
@@ -48,6 +48,8 @@ export interface ReadWalOptions {
   readonly loading?: LoadingBound;
   /** Sees each entry after the start with its data, also one that a later leader replaces. */
   readonly onEntry?: (entry: Entry) => void;
+  /** If given, it takes the error of a corrupt WAL, and what precedes the corruption is read. */
+  readonly onCorruption?: ScanOptions["onCorruption"];
 }
 
 /**
@@ -92,7 +94,9 @@ export async function readOutline(
   fs: FileSystem,
   directory: string,
   index: LogIndex = 0,
+  onCorruption?: ScanOptions["onCorruption"],
 ): Promise<WalOutline> {
+  const reading = { fs, directory, onCorruption };
   const segments = await listSegments(fs, directory);
   let found: readonly WalSnapshot[] = [];
   let commit: LogIndex | undefined;
@@ -100,13 +104,13 @@ export async function readOutline(
   let newer: ScanEnd | undefined;
   let history: Uint8Array | undefined;
   for (let i = segments.length - 1; i >= 0; i--) {
-    const summary = await summarize(fs, directory, segments.slice(i, i + 1));
+    const summary = await summarize(reading, segments.slice(i, i + 1));
     const { snapshots, hardState, end } = summary;
     history ??= summary.history;
     const fits = newer === undefined || (end.torn === undefined && end.crc === newer.headCrc);
     // Read alone, any segment may seem to have a torn tail. Reading it with the later ones reports
     // the corruption.
-    if (!fits) await summarize(fs, directory, segments.slice(i));
+    if (!fits) await summarize(reading, segments.slice(i));
     newer = end;
     // Every segment repeats the commit index at its head, so the newest one knows it.
     commit ??= hardState?.commit;
@@ -125,16 +129,14 @@ interface Summary extends WalOutline {
 }
 
 async function summarize(
-  fs: FileSystem,
-  directory: string,
+  reading: Pick<ScanOptions, "fs" | "directory" | "onCorruption">,
   segments: readonly SegmentName[],
 ): Promise<Summary> {
   let hardState: HardState | undefined;
   let history: Uint8Array | undefined;
   const snapshots: WalSnapshot[] = [];
   const end = await scanSegments({
-    fs,
-    directory,
+    ...reading,
     segments,
     reusesMemory: true,
     onRecord: ({ type, data }) => {
@@ -145,25 +147,6 @@ async function summarize(
     },
   });
   return { snapshots, history, hardState, end };
-}
-
-/**
- * The index at which the WAL ends, committed or not; only its last segment is read.
- * @throws StorageError "CORRUPT" | "NOT_FOUND" | "IO"
- */
-export async function readLastIndex(fs: FileSystem, directory: string): Promise<LogIndex> {
-  const segments = (await listSegments(fs, directory)).slice(-1);
-  let last = Math.max(0, segments[0]!.index - 1);
-  await scanSegments({
-    fs,
-    directory,
-    segments,
-    onRecord: ({ type, data }) => {
-      if (type === RecordType.Entry) last = decodeEntry(new WireReader(data)).index;
-      else if (type === RecordType.Snapshot) last = Math.max(last, decodeWalSnapshot(data).index);
-    },
-  });
-  return last;
 }
 
 /** True when `directory` holds a WAL. */
@@ -192,14 +175,16 @@ export interface CollectedWal {
 
 /** @throws StorageError "CORRUPT" | "NOT_FOUND" | "SNAPSHOT_MISMATCH" | "IO" */
 export async function collectWal(options: ReadWalOptions): Promise<CollectedWal> {
-  const { fs, directory, snapshot } = options;
-  const segments = segmentsFrom(await listSegments(fs, directory), snapshot.index, directory);
+  const { fs, directory, snapshot, onCorruption } = options;
+  const listed = await listSegments(fs, directory);
+  const segments = withoutGap(segmentsFrom(listed, snapshot.index, directory), options);
   const collector = new Collector(options);
   const end = await scanSegments({
     fs,
     directory,
     segments,
     refusesHoles: true,
+    onCorruption,
     onRecord: (record) => collector.add(record),
   });
   return {
@@ -227,20 +212,26 @@ function segmentsFrom(
   directory: string,
 ): SegmentName[] {
   const first = segments.findLastIndex((segment) => segment.index <= index);
-  if (first >= 0) return withoutGap(segments.slice(first), directory);
+  if (first >= 0) return segments.slice(first);
   const message = `wal: file not found which matches the snapshot index '${index}'`;
   const advice = `the first segment of ${directory} is ${segments[0]!.name}`;
   throw new StorageError("NOT_FOUND", `${message}: ${advice}`, { path: directory });
 }
 
-function withoutGap(segments: SegmentName[], directory: string): SegmentName[] {
+function withoutGap(
+  segments: SegmentName[],
+  { directory, onCorruption }: ReadWalOptions,
+): SegmentName[] {
   for (const [i, segment] of segments.entries()) {
     const previous = segments[i - 1];
     if (previous === undefined || previous.sequence + 1 === segment.sequence) continue;
     const message =
       `wal: file sequence numbers do not increase continuously in ${directory}: ` +
       `${segment.name} follows ${previous.name}; put the missing segments back`;
-    throw new StorageError("CORRUPT", message, { path: directory });
+    const error = new StorageError("CORRUPT", message, { path: directory });
+    if (onCorruption === undefined) throw error;
+    onCorruption(error);
+    return segments.slice(0, i);
   }
   return segments;
 }

@@ -39,6 +39,8 @@ export interface ScanOptions {
   readonly reusesMemory?: boolean;
   /** Reads the rest of the last segment too, and refuses an end that later writes have followed. */
   readonly refusesHoles?: boolean;
+  /** If given, it takes the error of a corrupt or unreadable record, and the scan ends there. */
+  readonly onCorruption?: ((error: StorageError) => void) | undefined;
 }
 
 /**
@@ -61,7 +63,10 @@ export async function scanSegments(options: ScanOptions): Promise<ScanEnd> {
         await reader.close();
       }
     } catch (cause) {
-      throw fromSystemError(cause, "read", path);
+      const error = fromSystemError(cause, "read", path);
+      if (options.onCorruption === undefined) throw error;
+      options.onCorruption(error);
+      break;
     }
   }
   return end;

@@ -1,0 +1,40 @@
+import type { BoltStream } from "@kvorum/backends/boltfile";
+import { shellWord } from "@kvorum/base";
+import { isLoss, MvccError, verifiedView } from "@kvorum/mvcc";
+import { saveSnapshot } from "../storage/snapshot/save-snapshot.js";
+import { StorageError } from "../storage/storage-error.js";
+import { type ReplayedStore, type ReplayOptions, withReplayedStore } from "./replayed-store.js";
+
+export interface ExportOptions extends ReplayOptions {
+  /** Takes the snapshot file; what it has not read when it settles is dropped. */
+  readonly take: (snapshot: BoltStream) => Promise<void>;
+}
+
+export type ExportReport = Omit<ReplayedStore, "backend">;
+
+/**
+ * Creates a snapshot file from a stopped member's store and WAL.
+ * @throws StorageError "NOT_FOUND" when neither has data; as `withReplayedStore` and `take`
+ */
+export function exportStore(options: ExportOptions): Promise<ExportReport> {
+  const { dataDir: path } = options;
+  return withReplayedStore(options, async ({ backend, ...report }) => {
+    if (report.index === 0) throw new StorageError("NOT_FOUND", `${path} holds no data`, { path });
+    const snapshot = await saveSnapshot(verifiedView(await backend.view()));
+    try {
+      await options.take(snapshot);
+    } finally {
+      await snapshot.chunks.return();
+    }
+    return report;
+  }).catch((error: unknown) => {
+    throw isLoss(error) ? withSalvageAdvice(error, options) : error;
+  });
+}
+
+/** This command is how an operator saves what is left of a sole member. */
+function withSalvageAdvice(loss: MvccError, { dataDir }: ExportOptions): MvccError {
+  const accept = `kvorumutl accept --data-dir ${shellWord(dataDir)}`;
+  const message = `${loss.message}. To save what is left, first run ${accept}`;
+  return new MvccError(loss.code, message, { cause: loss });
+}

@@ -1,0 +1,143 @@
+// A stopped member's store with its WAL applied, on a copy.
+import { randomUUID } from "node:crypto";
+import { join } from "node:path";
+import type { Backend } from "@kvorum/backends";
+import { recordStream } from "@kvorum/backends/recordstream";
+import type { Clock, LogIndex } from "@kvorum/base";
+import { verifiedView } from "@kvorum/mvcc";
+import { refuseOtherHistory } from "../boot/check-history.js";
+import { refuseOldLog, refuseOtherLog } from "../boot/lost-parts.js";
+import { historyOf } from "../boot/open-history.js";
+import { REPLAY_PREFIX, removeTemporary } from "../boot/remove-leftovers.js";
+import { receivedToTakeUp } from "../boot/take-up-received.js";
+import { decodeHistory } from "../history/history.js";
+import { buildFromReceived, type InstallContext } from "../state/install-snapshot.js";
+import { removeStore } from "../state/remove-store.js";
+import { readPosition } from "../storage/position.js";
+import { readReceivedMarks } from "../storage/received-marks.js";
+import { type StoppedStoreLocation, withStoppedStore } from "../storage/stopped-store.js";
+import { StorageError } from "../storage/storage-error.js";
+import { readOutline } from "../storage/wal/read-wal.js";
+import { memberBackupLimits } from "./limits.js";
+import { OfflineStore } from "./offline-store.js";
+import { readStoppedLog, type StoppedLog } from "./stopped-log.js";
+
+export interface ReplayOptions extends StoppedStoreLocation {
+  readonly clock: Clock;
+  /** Where the copy is made; the member's snap/ when absent. */
+  readonly workDir?: string | undefined;
+  readonly signal?: AbortSignal | undefined;
+  /**
+   * Called for each reason why entries are or may be lost, such as a missing or corrupt WAL. It
+   * throws to refuse; otherwise the entries before the loss are applied.
+   */
+  readonly onLoss: (reason: StorageError) => void;
+}
+
+export interface ReplayedStore {
+  /** For reading only: it is the member's own store if the WAL adds nothing. */
+  readonly backend: Backend;
+  /** The last entry whose effect it has. */
+  readonly index: LogIndex;
+  /** The entries after this one may never have been acknowledged. */
+  readonly commit: LogIndex;
+}
+
+/**
+ * Keeps members out for the time of `work`, and removes the copy afterwards. The WAL is only read.
+ * @throws StorageError "OTHER_HISTORY" | "EXISTS" for another store's WAL; MvccError "LOST" if the
+ *   store differs from its digest; as `withStoppedStore`, `onLoss` and `signal`
+ */
+export function withReplayedStore<Result>(
+  options: ReplayOptions,
+  work: (store: ReplayedStore) => Promise<Result>,
+): Promise<Result> {
+  const { fs, warn = () => {}, onLoss } = options;
+  // What `onLoss` throws must not be taken for another loss, so it is called outside the reads.
+  const losses: StorageError[] = [];
+  const note = (error: unknown): undefined => {
+    if (!(error instanceof StorageError) || !LOSSES.includes(error.code)) throw error;
+    losses.push(error);
+  };
+  return withStoppedStore(options, async (own, _, { engine, dataDir }) => {
+    const context = { fs, engine, dataDir, warn };
+    const position = readPosition(own.get.bind(own));
+    if (dataDir.hasWal) await dataDir.lockLog();
+    await refuseOldLog(fs, dataDir, position);
+    const outline = await readOutline(fs, dataDir.walDirectory, position.index, note).catch(note);
+    const replay = async (backend: Backend): Promise<Result> => {
+      const log =
+        outline && (await readStoppedLog(context, { backend, outline }, note).catch(note));
+      for (const loss of losses) onLoss(loss);
+      const { index } = readPosition(backend.get.bind(backend));
+      if (log === undefined || log.lastIndex === index)
+        return work({ backend, index, commit: index });
+      return withCopy({ ...options, ...context }, { backend, log }, work);
+    };
+    if (outline === undefined) return replay(own);
+    const found = { snapshots: outline.snapshots, position };
+    await refuseOtherLog(dataDir, own, found);
+    await refuseOtherHistory(context, own, outline.history && decodeHistory(outline.history));
+    const received = await receivedToTakeUp(context, found).catch((error: unknown) => {
+      // The entries of a restored member make no sense without the restored data.
+      if (position.index === 0) throw error;
+      return note(error);
+    });
+    return received === undefined ? replay(own) : withReceived(context, received, replay);
+  });
+}
+
+const LOSSES: readonly StorageError["code"][] = ["NOT_FOUND", "CORRUPT", "SNAPSHOT_MISMATCH", "IO"];
+
+/** Opens a leader's snapshot that the member has logged, and not installed. */
+async function withReceived<Result>(
+  context: InstallContext,
+  index: LogIndex,
+  work: (backend: Backend) => Promise<Result>,
+): Promise<Result> {
+  const isStore = (await readReceivedMarks(context)).some((mark) => mark.index === index);
+  const { backend, directory } = await buildFromReceived(context, index);
+  try {
+    return await work(backend);
+  } finally {
+    await backend.close();
+    if (!isStore) await removeStore({ fs: context.fs, directory, skipsPauses: () => true });
+  }
+}
+
+async function withCopy<Result>(
+  options: InstallContext & Pick<ReplayOptions, "clock" | "workDir" | "signal">,
+  { backend, log }: { readonly backend: Backend; readonly log: StoppedLog },
+  work: (store: ReplayedStore) => Promise<Result>,
+): Promise<Result> {
+  const { fs, engine, clock, dataDir, signal } = options;
+  await removeTemporary(fs, dataDir.snapDirectory);
+  const directory = join(options.workDir ?? dataDir.snapDirectory, REPLAY_PREFIX + randomUUID());
+  const position = readPosition(backend.get.bind(backend));
+  const history = historyOf({ clock }, { backend, log, position });
+  const { commit, lastIndex: index } = log;
+  const base = { mark: position, rules: memberBackupLimits.defaultRules };
+  const place = { engine, fs, clock, directory, logged: { history, commit } };
+  const copy = await OfflineStore.open(place, base, recordsOf(backend, signal));
+  try {
+    for await (const entry of log.entries()) {
+      signal?.throwIfAborted();
+      await copy.applyLogged(entry);
+    }
+    return await work({ backend: await copy.committed(), index, commit });
+  } finally {
+    await copy.close();
+  }
+}
+
+async function* recordsOf(backend: Backend, signal?: AbortSignal): AsyncIterable<Buffer> {
+  const view = verifiedView(await backend.view());
+  try {
+    for await (const chunk of recordStream(view, "none").chunks) {
+      signal?.throwIfAborted();
+      yield chunk;
+    }
+  } finally {
+    await view.close();
+  }
+}

@@ -1,0 +1,75 @@
+// Reads a stopped member's WAL with the checks of a start, and changes nothing in it.
+import type { Backend } from "@kvorum/backends";
+import type { LogIndex } from "@kvorum/base";
+import { type Entry, EntryType } from "@kvorum/raft";
+import { refuseOtherHistory } from "../boot/check-history.js";
+import { keepTail } from "../boot/keep-tail.js";
+import { refuseForeignLog } from "../boot/lost-parts.js";
+import { startFor } from "../boot/take-up-received.js";
+import { type History, historyFrom } from "../history/history.js";
+import type { InstallContext } from "../state/install-snapshot.js";
+import { readPosition } from "../storage/position.js";
+import type { StorageError } from "../storage/storage-error.js";
+import { EntryReader } from "../storage/wal/entry-reader.js";
+import { requireApplied } from "../storage/wal/open-log.js";
+import { collectWal, type WalOutline } from "../storage/wal/read-wal.js";
+import type { WalSnapshot } from "../storage/wal/records.js";
+import { memberBackupLimits } from "./limits.js";
+
+/** What a WAL has beyond a store. */
+export interface StoppedLog {
+  /** The last entry that the WAL or the store knows to be committed. */
+  readonly commit: LogIndex;
+  readonly lastIndex: LogIndex;
+  readonly history: History;
+  /** The committed entries after the store's, and then the tail as `keepTail` has it. */
+  entries(): AsyncIterable<Entry>;
+}
+
+/**
+ * @param onCorruption as for `readWal`
+ * @throws StorageError "OTHER_HISTORY" | "EXISTS" for another store's WAL; as `collectWal`
+ */
+export async function readStoppedLog(
+  context: InstallContext,
+  { backend, outline }: { readonly backend: Backend; readonly outline: WalOutline },
+  onCorruption: (error: StorageError) => void,
+): Promise<StoppedLog> {
+  const { fs, dataDir } = context;
+  const position = readPosition(backend.get.bind(backend));
+  const snapshot: WalSnapshot = startFor(outline.snapshots, position) ?? { index: 0, term: 0 };
+  const builder = historyFrom(outline.history, snapshot);
+  const place = { fs, directory: dataDir.walDirectory };
+  const collected = await collectWal({
+    ...place,
+    snapshot,
+    // The data may exceed the memory, so they are read again as they are applied.
+    loading: { applied: Number.MAX_SAFE_INTEGER, bytesMax: 0 },
+    onEntry: (entry) => builder.append(entry),
+    onCorruption,
+  });
+  const { metadata, hardState, entries, replacedBy } = collected.content;
+  if (replacedBy !== undefined) entries.length = 0;
+  const logEnd = snapshot.index + entries.length;
+  const commit = Math.max(Math.min(hardState.commit, logEnd), position.index);
+  builder.cutTo(logEnd);
+  const history = builder.build(commit);
+  await refuseForeignLog(dataDir, backend, { ...metadata, confState: snapshot.confState, entries });
+  await refuseOtherHistory(context, backend, history);
+  requireApplied(collected, { ...place, applied: position.index });
+  const { entries: tail } = keepTail({ entries, hardState }, commit);
+  const logged = (index: LogIndex): Entry => entries[index - snapshot.index - 1]!;
+  async function* read(): AsyncIterable<Entry> {
+    const reader = new EntryReader(place);
+    const termAt = (index: LogIndex) => logged(index).term;
+    const wanted = { last: logEnd, termAt, bytesMax: memberBackupLimits.readBytesMax };
+    for (let first = position.index + 1; first <= logEnd; ) {
+      for (const { index, data } of await reader.read({ ...wanted, first })) {
+        const entry = tail[index - commit - 1] ?? logged(index);
+        yield logged(index).type === EntryType.Normal ? { ...entry, data } : entry;
+        first++;
+      }
+    }
+  }
+  return { commit, lastIndex: Math.max(logEnd, commit), history, entries: read };
+}
