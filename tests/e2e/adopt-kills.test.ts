@@ -42,7 +42,7 @@ etcd.test(
       client.close();
       await server.stop("SIGKILL");
     };
-    const isEtcds = () => statSync(join(member, "snap", "db")).size > 4096;
+    const isEtcds = () => statSync(join(member, "snap", "db")).isFile();
     const hasStore = () => readdirSync(member).some((name) => name.startsWith("db"));
 
     /** Kills a process within `withinMs` of its first write, or at the switch if that comes first. */

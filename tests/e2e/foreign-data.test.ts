@@ -1,6 +1,7 @@
-import { readdirSync, readFileSync } from "node:fs";
+import { spawnSync } from "node:child_process";
+import { lstatSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { describe, expect } from "vitest";
+import { describe, expect, test } from "vitest";
 import {
   findEtcd,
   launchKvorum,
@@ -57,10 +58,10 @@ describe("a data directory", () => {
       await writeAndStop(await startKvorum(engine, { dataDir }));
       const before = contentOf(dataDir);
       const refused = startEtcd(etcd!, { dataDir });
-      await expect(refused).rejects.toThrow("invalid database");
+      await expect(refused).rejects.toThrow("is a directory");
       await expect(refused).rejects.toThrow(join(dataDir, "member", "snap", "db"));
       expect(contentOf(dataDir)).toEqual(before);
-      expect(readFileSync(join(dataDir, "member", "snap", "db"), "utf8")).toContain(
+      expect(readFileSync(join(dataDir, "member", "snap", "db", "README"), "utf8")).toContain(
         "kvorumctl snapshot save FILE",
       );
       await expectValue(await startKvorum(engine, { dataDir }));
@@ -78,4 +79,21 @@ describe("a data directory", () => {
     expect(contentOf(dataDir)).toEqual(before);
     await expectValue(await startEtcd(etcd!, { dataDir }));
   });
+});
+
+test("a copy of snap/db fails, also after an upgrade and in a copy of the whole", async () => {
+  const at = (name: string) => join(directory, name);
+  const directory = scratchDirectory("foreign");
+  const cp = (...args: string[]) => spawnSync("cp", args, { cwd: directory }).status;
+  await writeAndStop(await startKvorum("lmdb", { dataDir: at("data") }));
+  expect(cp("data/member/snap/db", "nightly")).toBe(1);
+  expect([cp("-r", "data", "linked"), cp("-rL", "data", "followed")]).toEqual([0, 0]);
+  rmSync(at("data/member/snap/db"));
+  rmSync(at("data/member/snap/no-database"), { recursive: true });
+  writeFileSync(at("data/member/snap/db"), "This is the data directory of a Kvorum member");
+  for (const name of ["data", "linked", "followed"]) {
+    await expectValue(await startKvorum("lmdb", { dataDir: at(name) }));
+    expect(cp(`${name}/member/snap/db`, "nightly"), name).toBe(1);
+    expect(lstatSync(at(`${name}/member/snap/db`)).isSymbolicLink(), name).toBe(true);
+  }
 });

@@ -8,12 +8,9 @@
 import { basename, join, relative } from "node:path";
 import { type FileSystem, systemCode } from "@kvorum/base";
 import { type DataDirPaths, pathWithin } from "../storage/data-dir-paths.js";
-import { etcdDatabasePath } from "../storage/foreign-data.js";
+import { etcdDatabasePath, NO_LINK_CODES } from "../storage/foreign-data.js";
 import { StorageError } from "../storage/storage-error.js";
 import { findLeftovers } from "../storage/unnamed-stores.js";
-
-/** How file systems without links refuse one. Source: link(2), symlink(2). */
-const NO_LINK_CODES = ["EPERM", "ENOTSUP", "ENOSYS", "EXDEV", "EMLINK"];
 
 /** Where adoption keeps etcd's database. */
 function keptDatabasePath({ memberDirectory }: DataDirPaths): string {

@@ -11,6 +11,7 @@ import { type EngineFile, writeEngineFile } from "../storage/engine-file.js";
 import {
   etcdDatabasePath,
   keepEtcdOut,
+  noteDirectoryPath,
   switchMarkPath,
   writeKeepOut,
 } from "../storage/foreign-data.js";
@@ -70,6 +71,8 @@ export async function removeKvorumFiles(locked: LockedDirectory): Promise<void> 
   for (const path of await findLeftovers(locked, [])) {
     if (!(await fs.isElsewhere?.(path))) await fs.remove(path, { recursive: true });
   }
+  const note = noteDirectoryPath(dataDir);
+  if ((await fs.stat(note)) !== undefined) await fs.remove(note, { recursive: true });
   await removeIfPresent(fs, switchMarkPath(dataDir));
   await fs.syncDirectory(dataDir.memberDirectory);
 }

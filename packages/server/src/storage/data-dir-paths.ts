@@ -45,7 +45,7 @@ export function pathWithin({
  *                       repairs.json   the last repairs of the store; optional
  *                       corrupt-TIME/  the store before the last repair; optional
  *                       wal/           the WAL and its lock, unless --wal-dir is given
- *                       snap/          .snap files, databases on their way in, and db, a text
+ *                       snap/          .snap files, databases on their way in, and db, a link
  *                                      that keeps etcd out
  */
 export function dataDirPaths(path: string, walDir?: string | undefined): DataDirPaths {

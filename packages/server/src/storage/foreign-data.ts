@@ -1,4 +1,4 @@
-// Whose data directory this is. The file member/snap/db decides: etcd's database, or Kvorum's note.
+// Whose data directory this is. member/snap/db decides: etcd's database, or Kvorum's note.
 //
 //   snap/db    engine.json   switching
 //   database   no            any         etcd's
@@ -6,14 +6,17 @@
 //   database   yes           no          refused: somebody copied etcd's files back
 //   note       yes           any         Kvorum's
 import { join } from "node:path";
-import type { FileSystem } from "@kvorum/base";
+import { type FileSystem, systemCode } from "@kvorum/base";
 import type { DataDirPaths } from "./data-dir-paths.js";
 import { fromSystemError, StorageError } from "./storage-error.js";
 
 /**
- * A Kvorum member keeps this text where etcd keeps its bbolt file. etcd takes it for a damaged
- * database and exits, naming the file, before it touches anything. Without the file, etcd would
- * create a database of its own and replay the log into it.
+ * Where etcd keeps its bbolt file, a Kvorum member has a link to a directory with this text. etcd
+ * can't open that, and exits before it touches anything. Without it, etcd would create a database
+ * of its own and replay the log into it. A job that copies the file fails, too. Unlike a directory,
+ * a link and a database can replace each other in one rename.
+ *
+ * Kvorum 0.3.0 has the text itself at snap/db, as does a file system without links.
  */
 const KEEP_OUT = `This is the data directory of a Kvorum member: there is no etcd database in it.
 To give etcd the same member, stop it, and run
@@ -22,12 +25,23 @@ To found a new cluster instead, save a snapshot from the running member
 (kvorumctl snapshot save FILE) or from the stopped one (kvorumutl snapshot
 save FILE --data-dir DIR), restore it into a new directory
 (etcdutl snapshot restore FILE --data-dir DIR), and start etcd there.
-Leave this file here: it keeps etcd from starting on this directory.
+Leave member/snap/db as it is: it keeps etcd from starting on this directory.
 `;
 /** Identifies the file, even if a later release words the rest differently. */
 const FIRST_WORDS = "This is the data directory of a Kvorum member";
 /** A bbolt file has four pages at least, so a larger file need not be read. */
 const TEXT_BYTES_MAX = 4096;
+
+const NOTE_DIRECTORY = "no-database";
+const NOTE_NAME = "README";
+
+/** How file systems without links refuse one. Source: link(2), symlink(2). */
+export const NO_LINK_CODES = ["EPERM", "ENOTSUP", "ENOSYS", "EXDEV", "EMLINK"];
+
+/** The target of Kvorum's link at snap/db. */
+export function noteDirectoryPath({ snapDirectory }: DataDirPaths): string {
+  return join(snapDirectory, NOTE_DIRECTORY);
+}
 
 /** Where etcd keeps its bbolt file. */
 export function etcdDatabasePath({ snapDirectory }: DataDirPaths): string {
@@ -108,7 +122,13 @@ export async function refuseAsSnapshot(fs: FileSystem, file: string): Promise<vo
 
 async function isKeepOut(fs: FileSystem, path: string): Promise<boolean> {
   const found = await fs.stat(path);
-  if (found === undefined || found.isSpecial || found.sizeBytes > TEXT_BYTES_MAX) return false;
+  if (
+    found === undefined ||
+    found.isSpecial ||
+    found.isDirectory ||
+    found.sizeBytes > TEXT_BYTES_MAX
+  )
+    return false;
   return (await fs.readFile(path)).toString("utf8").startsWith(FIRST_WORDS);
 }
 
@@ -117,7 +137,10 @@ async function isKeepOut(fs: FileSystem, path: string): Promise<boolean> {
  * the member's directory before it writes any data.
  */
 export async function keepEtcdOut(fs: FileSystem, paths: DataDirPaths): Promise<void> {
-  if ((await fs.stat(etcdDatabasePath(paths))) === undefined) await writeKeepOut(fs, paths);
+  const database = etcdDatabasePath(paths);
+  if (await isCopiedNote(fs, database)) await fs.remove(database, { recursive: true });
+  if ((await fs.stat(database)) === undefined) await writeKeepOut(fs, paths);
+  else if (await isKeepOut(fs, database)) await linkToNote(fs, paths);
   await fs.syncDirectory(paths.snapDirectory);
   const mark = switchMarkPath(paths);
   if ((await fs.stat(mark)) !== undefined) await fs.remove(mark);
@@ -125,8 +148,36 @@ export async function keepEtcdOut(fs: FileSystem, paths: DataDirPaths): Promise<
 
 /** Replaces snap/db in one step: half a text would be taken for etcd's. The caller syncs. */
 export async function writeKeepOut(fs: FileSystem, paths: DataDirPaths): Promise<void> {
+  if (await linkToNote(fs, paths)) return;
   // Its name is that of the files which a start removes.
   const temporary = join(paths.snapDirectory, "tmp-db");
   await fs.writeFile(temporary, Buffer.from(KEEP_OUT));
   await fs.rename(temporary, etcdDatabasePath(paths));
+}
+
+/** @returns false if the file system has no links, or no space; the next start tries again */
+async function linkToNote(fs: FileSystem, paths: DataDirPaths): Promise<boolean> {
+  if (fs.symlink === undefined) return false;
+  const directory = noteDirectoryPath(paths);
+  const temporary = join(paths.snapDirectory, "tmp-link");
+  try {
+    await fs.makeDirectory(directory);
+    // Some tools copy no empty directory, and etcd would create its database at a dangling link.
+    await fs.writeFile(join(directory, NOTE_NAME), Buffer.from(KEEP_OUT));
+    await fs.syncDirectory(directory);
+    if (await fs.isElsewhere?.(temporary)) await fs.remove(temporary);
+    await fs.symlink(NOTE_DIRECTORY, temporary);
+  } catch (error) {
+    if ([...NO_LINK_CODES, "ENOSPC", "EDQUOT"].includes(systemCode(error) ?? "")) return false;
+    throw error;
+  }
+  await fs.syncDirectory(paths.snapDirectory);
+  await fs.rename(temporary, etcdDatabasePath(paths));
+  return true;
+}
+
+/** A copy that follows links has a real directory, onto which the way back could not rename. */
+async function isCopiedNote(fs: FileSystem, path: string): Promise<boolean> {
+  if (!(await fs.stat(path))?.isDirectory || (await fs.isElsewhere?.(path))) return false;
+  return (await fs.list(path)).every((name) => name === NOTE_NAME);
 }
