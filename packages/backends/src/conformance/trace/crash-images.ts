@@ -14,8 +14,13 @@ import type { DiskModel, Inode } from "./disk-model.js";
  */
 export type Loss = "nothing" | "data" | "names" | "new names" | "dropped";
 
+/** How much of a file's preallocated space is searched for data that no traced call wrote. */
+const PROBE_BYTES = 4_096;
+
 /** Copies of a stopped process's store, as a crash at that moment could leave it. */
 export class CrashImages {
+  /** The files that, at some stop, were not as the trace has them. They may or may not be durable. */
+  readonly unexplained = new Set<string>();
   readonly #model: DiskModel;
   /** The files are kept open, because a power cut may bring back a removed one. */
   readonly #held = new Map<Inode, number>();
@@ -26,12 +31,17 @@ export class CrashImages {
 
   /** Call this at each stop of the process. */
   holdFiles(): void {
-    for (const [name, inode] of this.#list("nothing")) {
-      if (inode.entries || this.#held.has(inode)) continue;
+    const now = this.#list("nothing");
+    for (const [name, inode] of now) {
+      if (inode.entries) continue;
       const path = join(this.#model.directory, name);
       const stat = fs.lstatSync(path, { throwIfNoEntry: false });
-      if (stat?.isFile()) this.#held.set(inode, fs.openSync(path, "r"));
+      if (stat?.isFile() && !this.#held.has(inode)) this.#held.set(inode, fs.openSync(path, "r"));
+      const isSame =
+        this.#isExplained(inode) && fs.fstatSync(this.#held.get(inode)!).ino === stat?.ino;
+      if (!isSame) this.unexplained.add(name);
     }
+    for (const name of this.#namesOnDisk()) if (!now.has(name)) this.unexplained.add(name);
   }
 
   /** How such an image differs from the store, in words; empty if it does not. */
@@ -55,9 +65,7 @@ export class CrashImages {
       return true;
     }
     const now = this.#list("nothing");
-    const found = fs.readdirSync(directory, { recursive: true, encoding: "utf8" });
-    const files = found.filter((name) => !fs.lstatSync(join(directory, name)).isSocket());
-    if (files.some((name) => !now.has(name))) return false;
+    if (this.#namesOnDisk().some((name) => !now.has(name))) return false;
     fs.mkdirSync(target);
     for (const [name, inode] of this.#list(loss)) {
       const path = join(target, name);
@@ -87,17 +95,29 @@ export class CrashImages {
   }
 
   #lostRanges(inode: Inode, loss: Loss): Inode["dropped"] {
-    if (loss === "nothing" || inode.isMapped || !this.#isExplained(inode)) return [];
+    if (loss === "nothing" || !this.#isExplained(inode)) return [];
+    // What a failed sync has dropped may have been written again through the map.
+    if (loss === "dropped" && inode.isMapped) return [];
     const { dropped, syncedEnd, writtenEnd } = inode;
     return (loss === "dropped" ? dropped : [{ start: syncedEnd, end: writtenEnd }])
       .map(({ start, end }) => ({ start, end: Math.min(end, writtenEnd) }))
       .filter(({ start, end }) => start < end);
   }
 
-  /** False if something has changed the file's size unseen, such as `copy_file_range`. */
+  /** False if the file has another size than the trace gives it, or data after its last write. */
   #isExplained(inode: Inode): boolean {
     const fd = this.#held.get(inode);
-    return fd !== undefined && fs.fstatSync(fd).size === inode.sizeBytes;
+    if (fd === undefined || fs.fstatSync(fd).size !== inode.sizeBytes) return false;
+    const unwritten = Buffer.alloc(Math.min(inode.sizeBytes - inode.writtenEnd, PROBE_BYTES));
+    fs.readSync(fd, unwritten, 0, unwritten.length, inode.writtenEnd);
+    return unwritten.every((byte) => byte === 0);
+  }
+
+  #namesOnDisk(): string[] {
+    const { directory } = this.#model;
+    if (!fs.existsSync(directory)) return [];
+    const found = fs.readdirSync(directory, { recursive: true, encoding: "utf8" });
+    return found.filter((name) => !fs.lstatSync(join(directory, name)).isSocket());
   }
 
   /** The image's files and directories by their relative paths, each after its parent. */

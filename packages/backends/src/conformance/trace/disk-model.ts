@@ -16,7 +16,7 @@ export class Inode {
   /** What a sync failed to write. Linux marks such pages clean, so no later sync writes them. */
   dropped: { readonly start: number; readonly end: number }[] = [];
   writtenAt = 0;
-  /** Writes through a memory map can't be seen. */
+  /** Writes through a memory map can't be seen, so all of such a file counts as written. */
   isMapped = false;
   readonly descriptors = new Map<number, { readonly flags: string; offset: number }>();
 
@@ -77,6 +77,7 @@ export class DiskModel {
       if (result.value < 0) return;
       finishSync?.();
       const changed = finishSync ? path : this.#apply(call, result, inode);
+      if (inode?.isMapped) inode.writtenEnd = inode.sizeBytes;
       if (changed === undefined || !this.isInside(changed)) return;
       const verb = IS_WRITE.test(name) ? "write" : name.replace(/(at2?|64)$/, "");
       this.changes.add(`${finishSync ? "sync" : verb} of ${this.nameOf(changed)}`);
@@ -108,7 +109,8 @@ export class DiskModel {
       if (/^(rename|unlink|rmdir)/.test(name)) this.#unlink(from);
       if (name.startsWith("mkdir")) this.#link(from, new Inode({ isDirectory: true }));
       if (name.startsWith("truncate") && named) truncate(named, Number(args[1]));
-      if (to !== undefined && named !== undefined) this.#link(to, named);
+      // A file that comes from outside the store has no writes here, so it shows as unexplained.
+      if (to !== undefined) this.#link(to, named ?? new Inode({ isDirectory: false }));
       return from;
     }
     if (inode === undefined) return undefined;

@@ -27,12 +27,13 @@ interface Target {
 export function testFailedSync(context: ConformanceContext): void {
   testTraced(context, "a trace with a failed sync: no commit is lost", async (engine, path) => {
     const { targets, ofEachCommit } = await rehearse(context, engine, path);
-    let failures = 0;
+    const failed: TracedWriter[] = [];
     for (const [i, target] of targets.entries()) {
       const writer = new TracedWriter(context, engine, `${path}-${i}`);
-      if (await failSync(writer, target, ofEachCommit)) failures++;
+      if (await failSync(writer, target, ofEachCommit)) failed.push(writer);
     }
-    if (failures === 0) context.cannotCheck("the engine makes no fsync, fdatasync or msync");
+    if (failed.length === 0) context.cannotCheck("the engine makes no fsync, fdatasync or msync");
+    for (const writer of failed) writer.requireExplained();
   });
 }
 

@@ -37,7 +37,8 @@ export interface Tampering {
 }
 
 export const SYNC_CALLS = "f(data)?sync|msync";
-export const WRITE_CALLS = "p?writev?(64|2)?";
+/** A listener gets the calls that copy from another descriptor as plain writes. */
+export const WRITE_CALLS = "p?writev?(64|2)?|copy_file_range|splice|sendfile(64)?";
 /** The calls that can create, truncate, rename or remove a file. */
 export const NAME_CALLS = "(open|rename|link|unlink|mkdir)(at2?)?|creat|rmdir|f?truncate(64)?";
 const OTHER_CALLS = "lseek|fallocate|mmap2?|sync(fs)?";
@@ -89,7 +90,7 @@ export async function followTrace(
       if (text.startsWith("+++") && thread === pid) return;
       tracees.note(thread, text);
       const [, name, args] = /^(\w+)\((.*?)(?: <unfinished \.\.\.>$|\) += )/.exec(text) ?? [];
-      if (name) unfinished.set(thread, listener.onCall({ thread, name, args: args!.split(", ") }));
+      if (name) unfinished.set(thread, listener.onCall(callOf(thread, name, args!.split(", "))));
       const [, value, rest] = /\) += (-?\d+|0x\w+)(.*)$/.exec(text) ?? [];
       if (value !== undefined) {
         const isInjected = rest!.endsWith("(INJECTED)") && Number(value) < 0;
@@ -103,6 +104,15 @@ export async function followTrace(
   } finally {
     tracees.kill();
   }
+}
+
+/** `fs.copyFile` and `cp` write by these calls. Source: copy_file_range(2), splice(2), sendfile(2). */
+function callOf(thread: number, name: string, args: readonly string[]): Call {
+  if (name.startsWith("sendfile")) return { thread, name: "write", args: args.slice(0, 1) };
+  if (name !== "copy_file_range" && name !== "splice") return { thread, name, args };
+  const offset = /^\[(\d+)\]/.exec(args[3]!)?.[1];
+  if (offset === undefined) return { thread, name: "write", args: [args[2]!] };
+  return { thread, name: "pwrite64", args: [args[2]!, offset] };
 }
 
 /** The text of a string argument. */

@@ -3,7 +3,7 @@ import type { Step } from "../crash/round.js";
 import type { Loss } from "./crash-images.js";
 import { HISTORY, KEPT, repeated, replacing } from "./history.js";
 import { NAME_CALLS, SYNC_CALLS } from "./strace.js";
-import { type TracedRun, TracedWriter, testTraced } from "./traced-writer.js";
+import { type TracedRun, TracedWriter, testTraced, UNSEEN } from "./traced-writer.js";
 
 const ONE_PUT: Step = { puts: 0, valueBytes: 0, setsIndex: true };
 
@@ -79,7 +79,7 @@ async function cutPower(context: ConformanceContext, writer: TracedWriter, cuts:
   };
   await writer.run({ ...cuts, steps: HISTORY, stopsAfter: `${NAME_CALLS}|${SYNC_CALLS}`, onStop });
   if (model.writtenAt === 0 && model.syncedWriteAt === 0) context.cannotCheck(UNSEEN);
-  if (!writer.isExplained) context.cannotCheck(UNSEEN);
+  writer.requireExplained();
 }
 
 /** Defined where the store may have begun to rely on something that is not durable yet. */
@@ -90,8 +90,6 @@ function occasionOf({ step, change }: TracedWriter): string | undefined {
   if (/^(rename|unlink|f?truncate)/.test(change)) return change;
   return change.startsWith("sync") ? "sync" : undefined;
 }
-
-const UNSEEN = "the engine changes its files in a way that strace does not show";
 
 /** No commit can be durable unless something is written and then synced while it is in flight. */
 function syncWatcher(

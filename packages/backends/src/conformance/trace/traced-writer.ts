@@ -33,6 +33,8 @@ export interface TracedRun extends Tampering {
 /** Images of one run. Each costs a copy, an open and a scan of the store. */
 const IMAGES_MAX = 60;
 
+export const UNSEEN = "the engine changes its files in a way that strace does not show";
+
 /** Registers a check that traces the engine. It gets a store's directory, which doesn't exist. */
 export function testTraced(
   context: ConformanceContext,
@@ -177,9 +179,11 @@ export class TracedWriter {
     return undefined;
   }
 
-  /** Whether most images could be made. */
-  get isExplained(): boolean {
-    return 2 * this.#imagesMissed <= this.#imagesMade;
+  /** Ends the running check if the images may have kept data that a power cut would lose. */
+  requireExplained(): void {
+    const names = [...this.images.unexplained].slice(0, 4).join(", ");
+    if (names) this.#context.cannotCheck(`${UNSEEN}, so the trace does not explain ${names}`);
+    if (2 * this.#imagesMissed > this.#imagesMade) this.#context.cannotCheck(UNSEEN);
   }
 
   async #verify(directory: string, { isUsed }: { readonly isUsed: boolean }): Promise<void> {

@@ -3,11 +3,19 @@ import { mkdtempSync, readdirSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { PORT_RULES } from "@kvorum/backends/conformance";
-import { expect, onTestFinished, test } from "vitest";
+import { expect, onTestFinished, type TestContext, test } from "vitest";
 import { superviseChecks } from "./supervisor.js";
-import { FILE_MUTANTS, LEVEL, LMDB, NOTED, SEGMENTS } from "./test-file-mutants.js";
+import {
+  FILE_MUTANTS,
+  LEVEL,
+  LMDB,
+  NOTED,
+  SEGMENTS,
+  SYNCED_COPY,
+  UNEXPLAINED,
+} from "./test-file-mutants.js";
 import { MUTANTS, type Mutant, writeMutant } from "./test-mutants.js";
-import { verdictText } from "./verdict.js";
+import { type RuleResult, verdictText } from "./verdict.js";
 
 /** The kit as the subject of a mutation test. That the example itself passes is tested beside it. */
 
@@ -25,14 +33,11 @@ const cases = [...MUTANTS, ...drawn].map(
   (mutant) => [`${mutant.rule} catches: ${mutant.bug}`, mutant] as const,
 );
 
-test.for(cases)("%s", { timeout: 400_000 }, async ([, mutant], { skip }) => {
+test.for(cases)("%s", { timeout: 400_000 }, async ([, mutant], context) => {
   const { rule, says } = mutant;
   const { rules, seed } = await check(mutant, [rule]);
   const [result] = rules;
-  if (result?.status === "not checked" && MACHINE_LACKS.test(result.reason)) {
-    console.log(`skipped: a mutant for the rule ${rule}: ${result.reason}`);
-    skip();
-  }
+  skipIfMachineLacks(result, context);
   expect(result, `KVORUM_SEED=${seed}`).toMatchObject({
     status: "failed",
     reason: expect.stringMatching(says ?? /./),
@@ -45,6 +50,23 @@ test.for(NOTED)("$rule only notes: $bug", { timeout: 400_000 }, async (mutant) =
   const { rules } = await check(mutant, [mutant.rule]);
   const notes = expect.arrayContaining([expect.stringMatching(mutant.says!)]);
   expect(rules).toMatchObject([{ status: "passed", notes }]);
+});
+
+test.for(UNEXPLAINED)(
+  "$rule is not checked: $bug",
+  { timeout: 400_000 },
+  async (mutant, context) => {
+    const { rules } = await check(mutant, [mutant.rule]);
+    skipIfMachineLacks(rules[0], context);
+    const reason = expect.stringMatching(mutant.says!);
+    expect(rules).toMatchObject([{ status: "not checked", isGap: true, reason }]);
+  },
+);
+
+test("syncs passes a copy that is synced", { timeout: 400_000 }, async (context) => {
+  const { rules } = await check({ engine: SEGMENTS, edits: SYNCED_COPY }, ["syncs"]);
+  skipIfMachineLacks(rules[0], context);
+  expect(rules).toMatchObject([{ status: "passed" }]);
 });
 
 test.for([LMDB, LEVEL, SEGMENTS])("%s breaks no rule", { timeout: 900_000 }, async (engine) => {
@@ -65,6 +87,12 @@ async function check({ edits, engine }: Pick<Mutant, "edits" | "engine">, only: 
   const verdict = await superviseChecks(options);
   expect(readdirSync(scratchDir).filter((name) => name.startsWith("kvorum-"))).toEqual([]);
   return verdict;
+}
+
+function skipIfMachineLacks(result: RuleResult | undefined, { skip }: TestContext): void {
+  if (result?.status !== "not checked" || !MACHINE_LACKS.test(result.reason)) return;
+  console.log(`skipped: a mutant for the rule ${result.id}: ${result.reason}`);
+  skip();
 }
 
 /** A number below `count`, by the sample. */

@@ -39,6 +39,23 @@ const LIST_OUTPUT = "await this.list((names) => names.toSpliced(";
 const REMOVE_INPUTS = "for (const input of inputs) await rm(this.path(input));";
 const HALF_MADE =
   'if ((await stat(this.path(name))).size > 0) throw corrupt("the manifest is missing");';
+/** A merge writes and syncs `from`, and leaves it to this code to make its output, `to`, of that. */
+const outputBy = (code: string): Edit[] => [
+  WITH_FS,
+  [
+    OUTPUT,
+    `const [from, to] = [this.path("merged"), this.path(output)];
+    await writeFile(from, encode(kept), { flush: true });
+    ${code}; await rm(from, { force: true });`,
+  ],
+];
+const WITH_LIBC: Edit = [
+  'from "node:path";',
+  'from "node:path"; import koffi from "koffi"; const libc = koffi.load(null);',
+];
+const OPEN_BOTH = `const { size } = await stat(from);
+  const [source, target] = [fs.openSync(from), fs.openSync(to, "w+")];`;
+const CLOSE_BOTH = "fs.closeSync(source); fs.closeSync(target)";
 
 const UNSYNCED = /commit \d+ was acknowledged, though no write of it was synced/;
 const ACKNOWLEDGED = /failed with EIO during a commit, and it was acknowledged/;
@@ -82,6 +99,31 @@ export const FILE_MUTANTS: readonly Mutant[] = [
     OUTPUT,
     "await writeFile(this.path(output), encode(kept));",
   ]),
+  segments(
+    "syncs",
+    "a merge's output is an unsynced copy",
+    /\.seg lacks \d+ bytes/,
+    ...outputBy("await fs.promises.copyFile(from, to)"),
+  ),
+  segments(
+    "syncs",
+    "a merge's output is filled by sendfile, and not synced",
+    /\.seg lacks \d+ bytes/,
+    WITH_LIBC,
+    ...outputBy(`${OPEN_BOTH} fs.ftruncateSync(target, size);
+      libc.func("long sendfile(int, int, void *, size_t)")(target, source, null, size);
+      ${CLOSE_BOTH}`),
+  ),
+  segments(
+    "syncs",
+    "a merge's output is filled through a memory map, and not synced",
+    /\.seg lacks \d+ bytes/,
+    WITH_LIBC,
+    ...outputBy(`${OPEN_BOTH} fs.ftruncateSync(target, size);
+      const map = libc.func("void *mmap(void *, size_t, int, int, int, long)");
+      libc.func("long read(int, void *, size_t)")(source, map(null, size, 3, 1, target, 0), size);
+      ${CLOSE_BOTH}`),
+  ),
   segments(
     "syncs",
     "the manifest is synced only after its rename",
@@ -313,6 +355,37 @@ export const FILE_MUTANTS: readonly Mutant[] = [
     ],
   ),
 ];
+
+/** Files that the trace does not explain: the rule is not checked. */
+export const UNEXPLAINED: readonly Mutant[] = [
+  ...["syncs", "failed-sync", "directory-sync"].map((rule) =>
+    segments(
+      rule,
+      "an unsynced manifest is moved in from another directory",
+      /not explain .*manifest/,
+      [MANIFEST, 'const from = this.path("../manifest"); await writeFile(from, manifest);'],
+      [RENAME, 'await rename(from, this.path("manifest"));'],
+    ),
+  ),
+  segments(
+    "syncs",
+    "a merge's output is written under another name, outside the store",
+    /not explain .*\.seg/,
+    ...outputBy(`await writeFile(to, ""); const link = this.path("../link");
+      fs.linkSync(to, link); await writeFile(link, await readFile(from)); await rm(link)`),
+  ),
+  segments(
+    "syncs",
+    "a merge's output is preallocated, and then written unseen",
+    /not explain .*\.seg/,
+    ...outputBy(`await writeFile(to, ""); fs.truncateSync(to, (await stat(from)).size);
+      const link = this.path("../link"); fs.linkSync(to, link);
+      await writeFile(link, await readFile(from), { flag: "r+" }); await rm(link)`),
+  ),
+];
+
+export const SYNCED_COPY = outputBy(`await fs.promises.copyFile(from, to);
+  const copy = await open(to); await copy.sync().finally(() => copy.close())`);
 
 /** Weaknesses with which a member's data is safe: the rule passes, with a note. */
 export const NOTED: readonly Mutant[] = [
