@@ -3,6 +3,7 @@ import { createPrng, equalBytes, type Prng } from "@kvorum/base";
 import type { Backend, Bucket, Op, View } from "../port.js";
 import { assertBytes } from "./assertions.js";
 import type { ConformanceContext } from "./context.js";
+import { FileNumbers } from "./file-numbers.js";
 import { noise, revisionKey } from "./model.js";
 
 /**
@@ -19,37 +20,112 @@ const LIVES: readonly (readonly [commits: number, kilobytes: number])[] = [
 ];
 /** Beyond this, a commit deletes about as many records as it puts. */
 const LIVE_RECORDS = 3_000;
+/** Like the applied index, this record is always overwritten, so any two files disagree on it. */
+const IN_EACH_COMMIT = 3;
 const BUCKETS_USED: readonly Bucket[] = ["key", "lease"];
+
+/** `LIVES` is repeated at most so often, which takes files of up to 90 MB past ten. */
+const REPEATS_MAX = 9;
+const DEFRAGMENTATIONS_MAX = 12;
+/** The most opens that are added because the store has files like 9.log and 10.log. */
+const ADDED_OPENS_MAX = 8;
 
 export function testMerges(context: ConformanceContext): void {
   const name = "100 MB of puts and deletions, and 12 opens, lose and revive nothing";
   context.testSlow(name, async (engine, directory) => {
     context.skipUnlessPersistent(engine);
-    const churn = new Churn(createPrng(context.seed));
-    let store = await engine.open({ directory });
+    const open = () => engine.open({ directory });
+    const store = new ChurnedStore(context, { open, store: await open(), directory });
     for (const [commits, kilobytes] of LIVES) {
       // Only at first: an open view may keep an engine from merging or from reusing space.
-      let early: { view: View; records: Records } | undefined = {
-        view: await store.view(),
-        records: new Map(churn.records),
-      };
+      await store.keepView();
       for (let i = 1; i <= commits; i++) {
-        await store.commit(churn.nextCommit(kilobytes));
-        churn.checkSomeGets(store);
-        context.noteProgress();
-        if (early === undefined || i < commits / 3) continue;
-        await assertView(early.view, early.records, `a view of ${i} commits ago`);
-        early = undefined;
+        await store.commit(kilobytes);
+        if (i >= commits / 3) await store.checkKeptView();
       }
-      const when = `after ${churn.commits} commits`;
-      await assertView(await store.view(), churn.records, `the store ${when}`);
-      await store.close();
-      store = await engine.open({ directory });
-      await assertView(await store.view(), churn.records, `the store, reopened ${when},`);
+      await store.reopen();
     }
-    await store.defragment(() => {});
-    await assertView(await store.view(), churn.records, "the store, defragmented at last,");
+    // An engine with large files needs more commits to rotate past ten of them.
+    for (let round = 0; round < REPEATS_MAX && store.numbers.takeIsRisingToTen(); round++) {
+      for (const [commits, kilobytes] of LIVES) {
+        for (let i = 0; i < commits; i++) await store.commit(kilobytes);
+      }
+    }
+    // Another engine begins a new file only when it is defragmented.
+    for (let round = 0; round < DEFRAGMENTATIONS_MAX; round++) {
+      await store.defragment();
+      await store.commit(2);
+      if (!store.numbers.takeIsRisingToTen()) break;
+    }
   });
+}
+
+interface OpenedStore {
+  open(): Promise<Backend>;
+  readonly store: Backend;
+  readonly directory: string;
+}
+
+/** A store under churn, which is compared with what it must hold after each step. */
+class ChurnedStore {
+  readonly numbers: FileNumbers;
+  readonly #context: ConformanceContext;
+  readonly #open: OpenedStore["open"];
+  readonly #churn: Churn;
+  #store: Backend;
+  #kept: { readonly view: View; readonly records: Records; readonly commits: number } | undefined;
+  #hadNewFile = false;
+  #addedOpens = 0;
+
+  constructor(context: ConformanceContext, { open, store, directory }: OpenedStore) {
+    this.numbers = new FileNumbers(directory);
+    this.#context = context;
+    this.#open = open;
+    this.#churn = new Churn(createPrng(context.seed));
+    this.#store = store;
+  }
+
+  async commit(kilobytes: number): Promise<void> {
+    await this.#store.commit(this.#churn.nextCommit(kilobytes));
+    this.#churn.checkSomeGets(this.#store);
+    this.#context.noteProgress();
+    // A new file may be empty until the next commit, and a merge may soon remove the one before it.
+    const hasNewFile = this.numbers.look();
+    const isDue = (hasNewFile || this.#hadNewFile) && this.numbers.hasMixedLengths;
+    this.#hadNewFile = hasNewFile;
+    if (isDue && this.#addedOpens++ < ADDED_OPENS_MAX) await this.reopen();
+  }
+
+  async keepView(): Promise<void> {
+    const { records, commits } = this.#churn;
+    this.#kept = { view: await this.#store.view(), records: new Map(records), commits };
+  }
+
+  /** Closes the kept view, if there is one. */
+  async checkKeptView(): Promise<void> {
+    if (this.#kept === undefined) return;
+    const { view, records, commits } = this.#kept;
+    this.#kept = undefined;
+    await assertView(view, records, `a view of ${this.#churn.commits - commits} commits ago`);
+  }
+
+  async reopen(): Promise<void> {
+    const when = `after ${this.#churn.commits} commits`;
+    await this.checkKeptView();
+    await this.#check(`the store ${when}`);
+    await this.#store.close();
+    this.#store = await this.#open();
+    await this.#check(`the store, reopened ${when},`);
+  }
+
+  async defragment(): Promise<void> {
+    await this.#store.defragment(() => {});
+    await this.#check("the store, defragmented at last,");
+  }
+
+  async #check(what: string): Promise<void> {
+    await assertView(await this.#store.view(), this.#churn.records, what);
+  }
 }
 
 /** The version and size of each value, by its record's number. */
@@ -61,7 +137,7 @@ class Churn {
   commits = 0;
   readonly #prng: Prng;
   readonly #live: number[] = [];
-  #next = 0;
+  #next = IN_EACH_COMMIT + 1;
 
   constructor(prng: Prng) {
     this.#prng = prng;
@@ -93,6 +169,7 @@ class Churn {
       live.push(this.#next);
       put(this.#next++);
     }
+    put(IN_EACH_COMMIT);
     this.commits++;
     return ops;
   }

@@ -39,6 +39,13 @@ const LIST_OUTPUT = "await this.list((names) => names.toSpliced(";
 const REMOVE_INPUTS = "for (const input of inputs) await rm(this.path(input));";
 const HALF_MADE =
   'if ((await stat(this.path(name))).size > 0) throw corrupt("the manifest is missing");';
+const SEGMENT_BYTES = "const SEGMENT_BYTES = 2 << 20;";
+const NO_MERGES: Edit = ["const MERGED_SEGMENTS = 4;", "const MERGED_SEGMENTS = Infinity;"];
+/** As a sort by name does, this puts 10.seg before 9.seg. It keeps the order of the others. */
+const TEN_BEFORE_NINE: Edit = [
+  "for (const name of this.names) {",
+  "for (const name of this.names.toSorted((left, right) => right.length - left.length)) {",
+];
 /** A merge writes and syncs `from`, and leaves it to this code to make its output, `to`, of that. */
 const outputBy = (code: string): Edit[] => [
   WITH_FS,
@@ -265,6 +272,31 @@ export const FILE_MUTANTS: readonly Mutant[] = [
     "for (const name of this.names) {",
     "for (const name of this.names.toSorted()) {",
   ]),
+  segments(
+    "merges",
+    "10.seg is replayed before 9.seg, and a segment has 24 MiB",
+    /reopened/,
+    TEN_BEFORE_NINE,
+    NO_MERGES,
+    [SEGMENT_BYTES, "const SEGMENT_BYTES = 24 << 20;"],
+  ),
+  segments(
+    "merges",
+    "10.seg is replayed before 9.seg, which is merged soon",
+    /reopened/,
+    TEN_BEFORE_NINE,
+    ["this.names.slice(1, -1)", "this.names.slice(0, -1)"],
+  ),
+  segments(
+    "merges",
+    "10.seg is replayed before 9.seg, and only a defragmentation rotates",
+    /reopened/,
+    TEN_BEFORE_NINE,
+    [SEGMENT_BYTES, "const SEGMENT_BYTES = Infinity;"],
+    ["this.nextNumber = 1 + Math.max(0,", "this.nextNumber = 1 + Math.max(1,"],
+    ["await this.merging;\n    await this.rotate();", "this.nextNumber++; await this.rotate();"],
+    ["this.nextNumber++}.seg`;\n    await writeFile", "this.nextNumber - 2}.seg`; await writeFile"],
+  ),
   segments("merges", "the commit that rotates the log is not written", /reopened/, [
     "if (this.fileBytes >= SEGMENT_BYTES) await this.rotate();",
     "if (this.fileBytes >= SEGMENT_BYTES) return this.rotate().then(() => this.apply(records));",
