@@ -4,6 +4,7 @@ export { COMPRESSED_FORMAT_VERSION } from "./compression/value-encoding.js";
 export { type DefinedEngine, defineEngine } from "./define/define-engine.js";
 export type { EngineDefinition, Store } from "./define/definition.js";
 export { ENGINE_NAMES, isEngineName, OPTIONAL_ENGINE_NAMES } from "./engine-names.js";
+export { namesEio } from "./errors/backend-errors.js";
 export type {
   CommitInParts,
   CompressedOp,

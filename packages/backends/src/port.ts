@@ -4,6 +4,7 @@
  * and run on a frozen view. Adding an engine touches no other package.
  */
 
+import { type RemedyOptions, withRemedy } from "@kvorum/base";
 import type { PackedRecords, PagesLayout, PagesRequest } from "./packed-formats.js";
 
 /** The buckets of etcd's backend, in byte order of their names. An engine creates all at open. */
@@ -202,11 +203,14 @@ export type BackendErrorCode =
 export class BackendError extends Error {
   override readonly name = "BackendError";
   readonly code: BackendErrorCode;
+  /** What to do about it, if that was given apart. `message` ends with it. */
+  readonly remedy?: string | undefined;
 
-  /** @param message what was wrong, with which file or value, and what to do about it */
-  constructor(code: BackendErrorCode, message: string, options?: { readonly cause: unknown }) {
-    super(message, options);
+  /** @param message what was wrong, and with which file or value */
+  constructor(code: BackendErrorCode, message: string, options?: RemedyOptions) {
+    super(withRemedy(message, options?.remedy), options);
     this.code = code;
+    this.remedy = options?.remedy;
   }
 
   /** Matches by name, because a third-party engine may bring its own copy of this class. */

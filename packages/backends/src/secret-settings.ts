@@ -40,15 +40,16 @@ export function redactorOf(backend: string, engine?: Engine): Redactor | undefin
 
 export type Redactor = (text: string) => string;
 
-/** Redacts the message and the stack of an error and of its causes, in place. */
+/** Redacts the message, the remedy and the stack of an error and of its causes, in place. */
 export function redactError(error: unknown, redact: Redactor, seen = new Set<Error>()): unknown {
   if (typeof error === "string") return redact(error);
   if (!isError(error) || seen.has(error)) return error;
   seen.add(error);
   // The stack first: V8 may format it on first access.
-  for (const key of ["stack", "message", "cause"] as const) {
-    const value = redactError(error[key], redact, seen);
-    if (value !== error[key]) Reflect.defineProperty(error, key, { value, configurable: true });
+  for (const key of ["stack", "message", "remedy", "cause"]) {
+    const old: unknown = Reflect.get(error, key);
+    const value = redactError(old, redact, seen);
+    if (value !== old) Reflect.defineProperty(error, key, { value, configurable: true });
   }
   const { errors } = error as AggregateError;
   for (const inner of Array.isArray(errors) ? errors : []) redactError(inner, redact, seen);

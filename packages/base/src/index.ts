@@ -48,7 +48,13 @@ export { isError, messageOf, stackOf } from "./message-of.js";
 export { type DecodedPem, decodePem, type PemContent } from "./pem/decode-pem.js";
 export { type DerElement, DerTag, derChildren, readDer } from "./pem/der.js";
 export { createPrng, type Prng } from "./prng.js";
-export { REPAIR_MEMBER, REPLACE_MEMBER } from "./remedies.js";
+export {
+  REPAIR_MEMBER,
+  REPLACE_MEMBER,
+  type RemedyOptions,
+  withoutRemedy,
+  withRemedy,
+} from "./remedies.js";
 export { startLivenessTimer } from "./scheduling/liveness-timer.js";
 export { QueueMeter, type QueueName, queueTotals, throttledMs } from "./scheduling/meters.js";
 export { Pacer } from "./scheduling/pacer.js";

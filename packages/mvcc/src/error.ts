@@ -1,4 +1,4 @@
-import { REPAIR_MEMBER } from "@kvorum/base";
+import { REPAIR_MEMBER, type RemedyOptions, withRemedy } from "@kvorum/base";
 
 export type MvccErrorCode =
   | "CORRUPT" // a stored record can't be decoded, or one that the index names is missing
@@ -10,11 +10,14 @@ export type MvccErrorCode =
 export class MvccError extends Error {
   override readonly name = "MvccError";
   readonly code: MvccErrorCode;
+  /** What to do about it. `message` ends with it. */
+  readonly remedy: string | undefined;
 
   /** @param message what was wrong, with the revision or bytes that show it */
-  constructor(code: MvccErrorCode, message: string, options?: { readonly cause: unknown }) {
-    super(message, options);
+  constructor(code: MvccErrorCode, message: string, options?: RemedyOptions) {
+    super(withRemedy(message, options?.remedy), options);
     this.code = code;
+    this.remedy = options?.remedy;
   }
 }
 
@@ -25,5 +28,5 @@ export function isLoss(error: unknown): error is MvccError {
 
 /** @param what says which record or bucket shows the loss */
 export function lossError(what: string, options?: { readonly cause: unknown }): MvccError {
-  return new MvccError("LOST", `${what}; ${REPAIR_MEMBER}`, options);
+  return new MvccError("LOST", what, { ...options, remedy: REPAIR_MEMBER });
 }

@@ -68,10 +68,10 @@ export async function openDatabase(
     const writer = versionOfOptions(directory);
     if (writer !== undefined && writer !== versions.rocksdb) {
       const remedy = `RocksDB ${writer} wrote it, and this is ${versions.rocksdb}: use that one`;
-      throw new BackendError("ENGINE", `${directory}: ${message}; ${remedy}`, { cause: error });
+      throw new BackendError("ENGINE", `${directory}: ${message}`, { cause: error, remedy });
     }
-    const text = `${directory}: ${message}; ${REPAIR_MEMBER}`;
-    throw new BackendError("CORRUPT", text, { cause: error });
+    const text = `${directory}: ${message}`;
+    throw new BackendError("CORRUPT", text, { cause: error, remedy: REPAIR_MEMBER });
   }
 }
 

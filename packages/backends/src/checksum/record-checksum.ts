@@ -129,8 +129,8 @@ export function corruptRecord(file: string, bucket: Bucket, key: Uint8Array): Ba
   const shown = asBuffer(key.subarray(0, 64)).toString("hex");
   return new BackendError(
     "CORRUPT",
-    `${file}: the record ${shown} of bucket "${bucket}" is corrupt (wrong checksum); ` +
-      REPAIR_MEMBER,
+    `${file}: the record ${shown} of bucket "${bucket}" is corrupt (wrong checksum)`,
+    { remedy: REPAIR_MEMBER },
   );
 }
 

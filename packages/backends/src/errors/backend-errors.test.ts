@@ -1,6 +1,12 @@
-import { expect, test } from "vitest";
+import { mkdirSync, mkdtempSync, rmSync, symlinkSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { REPAIR_MEMBER, withoutRemedy } from "@kvorum/base";
+import { expect, onTestFinished, test } from "vitest";
+import { loadEngine } from "../load-engine.js";
 import { BackendError } from "../port.js";
 import { toBackendError, toEngineError } from "./backend-errors.js";
+import { receivedError, sentError } from "./sent-error.js";
 
 test.each([
   ["No such device: Attempting to setup locks", 19, true],
@@ -41,10 +47,41 @@ test.each([
   ["Corruption: Corrupt or unsupported format_version: 9", undefined, "IO"],
   ["Corruption: IO error: While open a file: 12.sst: Too many open files", undefined, "IO"],
   ["Corruption: IO error: No such file or directory: 12.sst", undefined, "CORRUPT"],
+  ["Corruption: 12.sst: Input/output error", "LEVEL_CORRUPTION", "IO"],
+  ["Corruption: 12.sst: I/O error", "LEVEL_CORRUPTION", "IO"],
+  ["IO error: 12.log: Quota exceeded", "LEVEL_IO_ERROR", "NO_SPACE"],
   ["Corruption: block checksum mismatch", "LEVEL_CORRUPTION", "CORRUPT"],
   ["database disk image is malformed", "SQLITE_CORRUPT", "CORRUPT"],
 ])("a module's error is corruption only if that is proven: %s", (text, code, expected) => {
   const error = toEngineError(Object.assign(new Error(text), { code }), "db");
   expect(error.code).toBe(expected);
   expect(error.message.includes("replace this member")).toBe(expected === "CORRUPT");
+});
+
+test("the remedy follows the library's message, and stays apart across threads", () => {
+  const error = toBackendError(new Error("Corruption: 2 missing files; e.g.: 5.ldb"), "db");
+  const passedOn = toEngineError(receivedError(sentError(error, "db")), "/data");
+  const reason = "/data: db: the stored data is corrupt: Corruption: 2 missing files; e.g.: 5.ldb";
+  expect(passedOn).toMatchObject({ message: `${reason}; ${REPAIR_MEMBER}`, remedy: REPAIR_MEMBER });
+  expect(withoutRemedy(passedOn)).toBe(reason);
+});
+
+test("a module that writes the remedy into its message has the same reason", () => {
+  const error = new BackendError("CORRUPT", `a frame is corrupt; ${REPAIR_MEMBER}`);
+  expect(withoutRemedy(error)).toBe("a frame is corrupt");
+});
+
+test("sqlite names a path that is too long for it, also behind a link", async () => {
+  const parent = mkdtempSync(join(tmpdir(), "kvorum-long-path-"));
+  onTestFinished(() => rmSync(parent, { recursive: true }));
+  const deep = join(parent, ...Array.from({ length: 3 }, () => "é".repeat(90)));
+  mkdirSync(deep, { recursive: true });
+  symlinkSync(deep, join(parent, "link"));
+  const engine = await loadEngine("sqlite");
+  for (const directory of [deep, join(parent, "link")]) {
+    await expect(engine.open({ directory })).rejects.toThrow(/\d+ bytes is too long for SQLite/);
+  }
+  const refused = Object.assign(new Error("unable to open"), { code: "SQLITE_CANTOPEN" });
+  expect(toEngineError(refused, deep).message).toContain("too long");
+  expect(toEngineError(refused, parent).message).not.toContain("too long");
 });

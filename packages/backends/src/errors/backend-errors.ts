@@ -1,3 +1,5 @@
+import { existsSync, realpathSync } from "node:fs";
+import { basename, dirname, join, resolve } from "node:path";
 import { messageOf, REPAIR_MEMBER, systemCode } from "@kvorum/base";
 import { BackendError, type BackendErrorCode } from "../port.js";
 import { whereThrown } from "./where-thrown.js";
@@ -30,7 +32,8 @@ export function toEngineError(error: unknown, directory: string): BackendError {
   const found = translate(error, directory, MODULE_CODES);
   // "ENGINE" is about the module or its library, not about a store.
   if (found.code === "ENGINE" || found.message.includes(directory)) return found;
-  return new BackendError(found.code, `${directory}: ${found.message}`, { cause: error });
+  const { code, message, remedy } = found;
+  return new BackendError(code, `${directory}: ${message}`, { cause: error, remedy });
 }
 
 /**
@@ -41,15 +44,53 @@ export function isSqliteCorrupt(error: unknown): boolean {
   return (nodeSqliteCode(error) ?? codeOf(error)) === "SQLITE_CORRUPT";
 }
 
+/**
+ * Whether a message quotes EIO, in the words of Node, glibc or musl. Errors from threads and
+ * libraries carry only their text. SQLite says "disk I/O error" of any call that fails.
+ */
+export function namesEio(message: string): boolean {
+  return /\bEIO\b|Input\/output error|(?<!disk )I\/O error/.test(message);
+}
+
 function describe(
   code: BackendErrorCode,
   reason: unknown,
   { file, error }: { readonly file: string; readonly error: unknown },
 ): BackendError {
-  const text = `${file}: ${ADVICE[code]}: ${messageOf(reason)}${whereThrown(reason)}`;
-  return new BackendError(code, isUnmapped(reason) ? `${text}; ${UNMAPPED}` : text, {
-    cause: error,
-  });
+  const [what, remedy] = explainLongPath(reason, file) ?? [MEANINGS[code], remedyOf(code, reason)];
+  const text = `${file}: ${what}: ${messageOf(reason)}${whereThrown(reason)}`;
+  return new BackendError(code, text, { cause: error, remedy });
+}
+
+function remedyOf(code: BackendErrorCode, reason: unknown): string | undefined {
+  if (code === "CORRUPT") return REPAIR_MEMBER;
+  return isUnmapped(reason) ? UNMAPPED : undefined;
+}
+
+/** With links resolved. Source: MAX_PATHNAME in os_unix.c, less 8 for "-journal" in pager.c. */
+const SQLITE_PATH_BYTES_MAX = 504;
+
+/** Of a module only the directory is known, so this much is assumed for the name of its file. */
+const FILE_NAME_BYTES = 32;
+
+/** SQLite says only "unable to open database file" of a path that is too long for it. */
+function explainLongPath(
+  reason: unknown,
+  path: string,
+): [what: string, remedy: string] | undefined {
+  if (!String(nodeSqliteCode(reason) ?? codeOf(reason)).startsWith("SQLITE_CANTOPEN"))
+    return undefined;
+  const bytes = Buffer.byteLength(realPathOf(resolve(path)));
+  if (bytes + FILE_NAME_BYTES <= SQLITE_PATH_BYTES_MAX) return undefined;
+  const verb = bytes > SQLITE_PATH_BYTES_MAX ? "is" : "may be";
+  return [
+    `this path of ${bytes} bytes ${verb} too long for SQLite, which takes ${SQLITE_PATH_BYTES_MAX} with the file's name`,
+    "use a directory with a shorter real path, or another engine",
+  ];
+}
+
+function realPathOf(path: string): string {
+  return existsSync(path) ? realpathSync(path) : join(realPathOf(dirname(path)), basename(path));
 }
 
 const UNMAPPED =
@@ -60,10 +101,10 @@ function isUnmapped(reason: unknown): boolean {
   return codeOf(reason) === "SQLITE_IOERR_SHMMAP" || /No such device(:|$)/.test(messageOf(reason));
 }
 
-const ADVICE: Readonly<Record<BackendErrorCode, string>> = {
+const MEANINGS: Readonly<Record<BackendErrorCode, string>> = {
   IO: "the disk or the engine failed",
   NO_SPACE: "no space is left; free some and start again",
-  CORRUPT: `the stored data is corrupt; ${REPAIR_MEMBER}`,
+  CORRUPT: "the stored data is corrupt",
   CLOSED: "the store is closed",
   LOCKED: "in use by another process",
   ENGINE: "the engine can't be used",
@@ -113,6 +154,7 @@ const SQLITE_NAMES: Readonly<Record<number, string>> = {
   5: "SQLITE_BUSY",
   11: "SQLITE_CORRUPT",
   13: "SQLITE_FULL",
+  14: "SQLITE_CANTOPEN",
   26: "SQLITE_NOTADB",
 };
 
@@ -125,7 +167,9 @@ function nodeSqliteCode(error: unknown): string | undefined {
 function classify(error: unknown, codes: Codes): BackendErrorCode | undefined {
   const raw = nodeSqliteCode(error) ?? systemCode(error) ?? codeOf(error);
   // Space comes first: LevelDB says "IO error: ...: No space left on device" under one code.
-  if (/no space left|disk quota exceeded/i.test(messageOf(error))) return "NO_SPACE";
+  // EDQUOT is "Disk quota exceeded" in glibc, and "Quota exceeded" in musl.
+  if (/no space left|quota exceeded/i.test(messageOf(error))) return "NO_SPACE";
+  if (namesEio(messageOf(error))) return "IO";
   // LevelDB and RocksDB start the message with this; a binding may prefix its operation.
   if (/(^|: )corruption:/i.test(messageOf(error))) {
     return NOT_CORRUPTION.test(messageOf(error)) ? "IO" : "CORRUPT";

@@ -8,7 +8,7 @@ import { BackendError } from "../port.js";
 export function missingFile(path: string): BackendError {
   return new BackendError(
     "CORRUPT",
-    `${path} is missing or corrupt, though other files of the store are there. If they were copied, ` +
-      `copy this one too; otherwise ${REPAIR_MEMBER}`,
+    `${path} is missing or corrupt, though other files of the store are there`,
+    { remedy: `if they were copied, copy this one too; otherwise ${REPAIR_MEMBER}` },
   );
 }

@@ -6,6 +6,7 @@ import { toBackendError } from "./backend-errors.js";
 export interface SentError {
   readonly code: BackendErrorCode;
   readonly message: string;
+  readonly remedy?: string | undefined;
   /** The stack in the thread that threw it, with those of its causes. */
   readonly stack?: string | undefined;
 }
@@ -13,12 +14,12 @@ export interface SentError {
 /** @param file what to name in the message, unless `error` is a `BackendError` already */
 export function sentError(error: unknown, file: string): SentError {
   const found = toBackendError(error, file);
-  return { code: found.code, message: found.message, stack: stackOf(found) };
+  return { code: found.code, message: found.message, remedy: found.remedy, stack: stackOf(found) };
 }
 
 /** The receiving thread's own stack would only show the delivery of the message. */
-export function receivedError({ code, message, stack }: SentError): BackendError {
-  const error = new BackendError(code, message);
+export function receivedError({ code, message, remedy, stack }: SentError): BackendError {
+  const error = new BackendError(code, message, { remedy });
   if (stack !== undefined) error.stack = stack;
   return error;
 }

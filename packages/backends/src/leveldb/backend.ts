@@ -5,6 +5,7 @@ import { commitInParts } from "../commit/commit-in-parts.js";
 import { type AnyOps, totalsOf } from "../commit/packed-ops.js";
 import type { ValueEncoding } from "../compression/value-encoding.js";
 import { toBackendError } from "../errors/backend-errors.js";
+import { receivedError } from "../errors/sent-error.js";
 import { warnOfUnusedSpace } from "../errors/unused-space.js";
 import type { CommitInParts, DeletedRecords, FastBackend } from "../fast-paths.js";
 import { Defragmentation } from "../lifecycle/defragmentation.js";
@@ -17,15 +18,14 @@ import {
   LEVELDB_RECLAIM_PARTS,
   LEVELDB_VIEWS_WAIT_MS,
 } from "../limits.js";
-import {
-  BackendError,
-  type BackendStat,
-  type Bucket,
-  type Capabilities,
-  type DefragmentProgress,
-  type Op,
-  type OpenOptions,
-  type View,
+import type {
+  BackendStat,
+  Bucket,
+  Capabilities,
+  DefragmentProgress,
+  Op,
+  OpenOptions,
+  View,
 } from "../port.js";
 import { ColdReads } from "../prefetch/cold-reads.js";
 import { ReadAhead } from "../prefetch/read-ahead.js";
@@ -317,7 +317,7 @@ export class LeveldbBackend implements FastBackend {
 
   #receive(message: VerifyMessage): void {
     if (message.kind === "corrupt") {
-      this.#health.fail(new BackendError(message.error.code, message.error.message));
+      this.#health.fail(receivedError(message.error));
       return;
     }
     this.#unverified?.close();

@@ -191,7 +191,7 @@ function partsOf(
       return countedScan(batchesOf(from, bucket, new BatchMemory(sealed)), request.expected ?? []);
     },
   };
-  const errorOf = (what: string) => new BackendError("CORRUPT", `${what}; ${REPAIR_MEMBER}`);
+  const errorOf = (what: string) => new BackendError("CORRUPT", what, { remedy: REPAIR_MEMBER });
   const source = { scan: verifiedScan(counted, errorOf) };
   if (request.kind === "pages") {
     return buildPages(source, { pageSize: request.pageSize, memory }, request.rootPage);
@@ -240,7 +240,9 @@ async function* countedScan(
   }
   const lost = parts.reduce((sum, { lacking }) => sum + Math.max(0, lacking), 0);
   if (lost === 0) return;
-  throw new BackendError("CORRUPT", `the engine has lost ${lost} of its records; ${REPAIR_MEMBER}`);
+  throw new BackendError("CORRUPT", `the engine has lost ${lost} of its records`, {
+    remedy: REPAIR_MEMBER,
+  });
 }
 
 function countBelow({ count, bytes, bounds }: PackedRecords, end: Uint8Array): number {

@@ -1,3 +1,4 @@
+import { receivedError } from "../errors/sent-error.js";
 import { BackendError, type Bucket } from "../port.js";
 import type { VerifyMessage } from "./serve-verification.js";
 
@@ -43,7 +44,7 @@ export class Verification {
   /** Takes a message of the thread. */
   receive(message: VerifyMessage): void {
     if (message.kind === "corrupt") {
-      this.fail(new BackendError(message.error.code, message.error.message));
+      this.fail(receivedError(message.error));
       return;
     }
     this.#markVerified(message.bucket);

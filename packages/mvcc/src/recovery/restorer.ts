@@ -204,5 +204,5 @@ function tombstoneAt({ main, sub }: Revision): WholeRecord {
 
 function misplaced({ main, sub }: Revision, lastMain: number): MvccError {
   const what = `a record of revision ${main}.${sub} can't follow revision ${lastMain}`;
-  return new MvccError("CORRUPT", `${what}; ${REPAIR_MEMBER}`);
+  return new MvccError("CORRUPT", what, { remedy: REPAIR_MEMBER });
 }

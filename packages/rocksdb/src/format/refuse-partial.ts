@@ -14,8 +14,8 @@ export function refusePartial(directory: string): void {
   if (!hasData(directory)) return;
   throw new BackendError(
     "CORRUPT",
-    `${current} is missing, though other files of the store are there. If they were copied, copy ` +
-      `this one too; otherwise ${REPAIR_MEMBER}`,
+    `${current} is missing, though other files of the store are there`,
+    { remedy: `if they were copied, copy this one too; otherwise ${REPAIR_MEMBER}` },
   );
 }
 

@@ -34,8 +34,8 @@ export function checkMark(directory: string): void {
   if (name === undefined || numberOf(name) < numberOf(current) || numberOf(current) === 0) return;
   const path = join(directory, name);
   if (name === current && hashOf(path) !== hash) {
-    const text = `${path} has changed since the store was closed: ${REPAIR_MEMBER}`;
-    throw new BackendError("CORRUPT", text);
+    const text = `${path} has changed since the store was closed`;
+    throw new BackendError("CORRUPT", text, { remedy: REPAIR_MEMBER });
   }
   // This happens when a backup is copied over the store. RocksDB would remove the later tables and
   // replay the newest log, which makes the result look intact.
@@ -43,8 +43,8 @@ export function checkMark(directory: string): void {
   if (later === undefined) return;
   throw new BackendError(
     "CORRUPT",
-    `${directory} was closed, but has ${later} beside ${current}: two copies are mixed. Copy one of ` +
-      `them into an empty directory; otherwise ${REPAIR_MEMBER}`,
+    `${directory} was closed, but has ${later} beside ${current}: two copies are mixed`,
+    { remedy: `copy one of them into an empty directory; otherwise ${REPAIR_MEMBER}` },
   );
 }
 

@@ -56,7 +56,9 @@ export function checkLogTail(file: string, log: Buffer, recordsEnd: number): voi
 }
 
 export function corruptLog(file: string, at: number): BackendError {
-  return new BackendError("CORRUPT", `${file}: the log is corrupt at byte ${at}; ${REPAIR_MEMBER}`);
+  return new BackendError("CORRUPT", `${file}: the log is corrupt at byte ${at}`, {
+    remedy: REPAIR_MEMBER,
+  });
 }
 
 function isStart(log: Buffer, at: number, next: number): boolean {

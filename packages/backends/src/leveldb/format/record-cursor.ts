@@ -161,7 +161,8 @@ export class RecordMerge {
   #outOfOrder(): Error {
     return new BackendError(
       "CORRUPT",
-      `${this.#directory}: records are out of the order of their keys; ${REPAIR_MEMBER}`,
+      `${this.#directory}: records are out of the order of their keys`,
+      { remedy: REPAIR_MEMBER },
     );
   }
 

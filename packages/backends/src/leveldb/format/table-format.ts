@@ -197,8 +197,7 @@ export function readAt(descriptor: number, position: number, length: number): Bu
 
 /** The error for a corrupt part of a table. */
 export function corrupt(file: string, part: string): BackendError {
-  return new BackendError(
-    "CORRUPT",
-    `${file}: the ${part} is corrupt (wrong checksum); ${REPAIR_MEMBER}`,
-  );
+  return new BackendError("CORRUPT", `${file}: the ${part} is corrupt (wrong checksum)`, {
+    remedy: REPAIR_MEMBER,
+  });
 }

@@ -72,7 +72,8 @@ function refuseGap(logs: readonly ReadLog[], inTables: number): void {
       throw new BackendError(
         "CORRUPT",
         `${file} does not continue where the store's other files end: a log is lost, or two copies ` +
-          `are mixed. Copy one of them into an empty directory; otherwise ${REPAIR_MEMBER}`,
+          "are mixed",
+        { remedy: `copy one of them into an empty directory; otherwise ${REPAIR_MEMBER}` },
       );
     }
     known = Math.max(known, lastSequence);

@@ -2,6 +2,7 @@ import { type FileHandle, open, rename } from "node:fs/promises";
 import { cleanUpAfter, Pacer } from "@kvorum/base";
 import { nodeClock } from "@kvorum/base/node";
 import { toBackendError } from "../../errors/backend-errors.js";
+import { receivedError } from "../../errors/sent-error.js";
 import { explainWrite } from "../../errors/write-error.js";
 import {
   LMDB_COPY_SYNC_BYTES,
@@ -11,7 +12,7 @@ import {
 } from "../../limits.js";
 import { checkFreeSpace } from "../../os/check-free-space.js";
 import { syncDirectory } from "../../os/directory.js";
-import { BackendError, type DefragmentProgress } from "../../port.js";
+import type { BackendError, DefragmentProgress } from "../../port.js";
 import type { Commits, Result, Work } from "../commit/messages.js";
 import { copyFile, dataFile, numberOf, removeData } from "../data-file.js";
 import { type Environment, openEnvironment, statOf } from "../environment.js";
@@ -140,6 +141,6 @@ async function copyInSteps(
 async function ask({ commits }: DefragmentHost, work: Work): Promise<Result> {
   const result = await commits.ask(work);
   const { error } = result;
-  if (error !== undefined) throw new BackendError(error.code, error.message);
+  if (error !== undefined) throw receivedError(error);
   return result;
 }

@@ -111,10 +111,9 @@ function readMeta(path: string, bytes: Buffer, position: number): Meta {
     pageBytes <= 65_536 &&
     (pageBytes & (pageBytes - 1)) === 0;
   if (!isMeta) {
-    throw new BackendError(
-      "CORRUPT",
-      `${path}: the meta page at byte ${position} is corrupt; ${REPAIR_MEMBER}`,
-    );
+    throw new BackendError("CORRUPT", `${path}: the meta page at byte ${position} is corrupt`, {
+      remedy: REPAIR_MEMBER,
+    });
   }
   return {
     position,

@@ -76,9 +76,8 @@ export class WalFrames {
   }
 
   #corrupt(at: number): BackendError {
-    return new BackendError(
-      "CORRUPT",
-      `${this.#path}: the WAL is corrupt at byte ${at}; ${REPAIR_MEMBER}`,
-    );
+    return new BackendError("CORRUPT", `${this.#path}: the WAL is corrupt at byte ${at}`, {
+      remedy: REPAIR_MEMBER,
+    });
   }
 }

@@ -165,7 +165,8 @@ class Journal {
   #corrupt(at: number): BackendError {
     return new BackendError(
       "CORRUPT",
-      `${this.#path}: the WAL is corrupt at byte ${at}, before intact commits; ${REPAIR_MEMBER}`,
+      `${this.#path}: the WAL is corrupt at byte ${at}, before intact commits`,
+      { remedy: REPAIR_MEMBER },
     );
   }
 }

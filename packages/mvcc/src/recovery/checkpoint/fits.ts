@@ -1,6 +1,5 @@
-import { REPAIR_MEMBER } from "@kvorum/base";
 import type { RecordStore } from "../../buffer/record-store.js";
-import { MvccError } from "../../error.js";
+import { lossError } from "../../error.js";
 import { emptyRevision } from "../../key-index/found-revision.js";
 import type { TreeIndex } from "../../key-index/tree-index.js";
 import { KeyValueReader } from "../../record/key-value.js";
@@ -32,6 +31,5 @@ export function fits(
   }
   if (missing.length === 0) return true;
   if (present <= missing.length) return false;
-  const what = `the engine has lost a record of revision ${missing[0]}`;
-  throw new MvccError("LOST", `${what}; ${REPAIR_MEMBER}`);
+  throw lossError(`the engine has lost a record of revision ${missing[0]}`);
 }
