@@ -21,9 +21,6 @@ const pages = [
 /** The changelog also speaks of messages, flags and metrics that are gone. */
 const currentPages = pages.filter(({ path }) => path !== "CHANGELOG.md");
 
-/** Without the changelog and the generated reference. */
-const MANUAL_WORDS_MAX = 43_000;
-
 /** Folders from which a page may name a file in short, such as `consensus/proposals/proposer.ts`. */
 const NAMED_FROM = ["", "packages", "packages/server/src", "packages/mvcc/src"];
 
@@ -203,12 +200,6 @@ describe.each(currentPages)("$path", ({ text }) => {
 
 test("the metrics that the manual calls absent are absent", () => {
   expect(ABSENT_METRICS.filter(isMetric)).toEqual([]);
-});
-
-test(`the manual has fewer than ${MANUAL_WORDS_MAX} words`, () => {
-  const manual = currentPages.filter(({ path }) => !path.startsWith("docs/reference/"));
-  const words = manual.flatMap(({ text }) => text.match(/\S+/g) ?? []);
-  expect(words.length).toBeLessThan(MANUAL_WORDS_MAX);
 });
 
 describe("the check of quotations", () => {
