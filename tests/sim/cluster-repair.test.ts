@@ -20,6 +20,7 @@ describeSeeds({
     "rollback repaired",
     "rollback replayed from the WAL",
     "deleted snapshot",
+    "store lost after a vote",
     "exit on corruption",
     "exit for a repair",
     "rebuilt from its own WAL",

@@ -40,7 +40,7 @@ export class SimulatedEngine {
     });
     const open: Engine["open"] = async (options) => {
       const { directory } = options;
-      const store = (await this.storeIn(fs, directory)) ?? (await this.#create(fs, directory));
+      const store = (await this.storeIn(fs, directory)) ?? (await this.create(fs, directory));
       this.#opened.set(directory, store);
       return store.wrap(await engine.open({ ...options, directory: store.name }));
     };
@@ -65,7 +65,7 @@ export class SimulatedEngine {
     this.#disk.crash();
   }
 
-  async #create(fs: FileSystem, directory: string): Promise<SimulatedStore> {
+  async create(fs: FileSystem, directory: string): Promise<SimulatedStore> {
     const name = `volume-${this.#stores.size + 1}`;
     const store = new SimulatedStore(name, this.#disk.volume(name), this.#prng);
     this.#stores.set(name, store);

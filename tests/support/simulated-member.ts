@@ -4,6 +4,7 @@ import {
   MemoryFileSystem,
   type Prng,
   SimulatedClock,
+  syncNames,
   type Timer,
 } from "@kvorum/base";
 import { gates } from "../../packages/server/src/config/feature-gates.js";
@@ -148,6 +149,20 @@ export class SimulatedMember {
       markCompacted: false,
       lock: async () => ({ release: async () => {} }),
     });
+  }
+
+  /** Copies the data directory of another machine, which is stopped. */
+  async copyDiskOf(other: SimulatedMember, path = DATA_DIR): Promise<void> {
+    const [from, to] = [other.#fs, this.#fs];
+    const store = await other.stores.storeIn(from, path);
+    if (store !== undefined) return (await this.stores.create(to, path)).rollBack(store.copy());
+    await to.makeDirectory(path);
+    for (const name of await from.list(path)) {
+      const each = `${path}/${name}`;
+      if ((await from.stat(each))!.isDirectory) await this.copyDiskOf(other, each);
+      else await to.writeFile(each, await from.readFile(each));
+    }
+    await syncNames(to, path);
   }
 
   /** The log's next write fails. The member reports a fault then, which is not noted. */

@@ -1,6 +1,7 @@
 import { join } from "node:path";
 import { etcdserverpb } from "@kvorum/api";
 import { type FileSystem, pause } from "@kvorum/base";
+import { MessageType } from "@kvorum/raft";
 import { readEngineFile } from "../../../packages/server/src/storage/engine-file.js";
 import { readReceivedMarks } from "../../../packages/server/src/storage/received-marks.js";
 import { hasWal } from "../../../packages/server/src/storage/wal/read-wal.js";
@@ -48,6 +49,8 @@ export class Damage {
   readonly #stepsLeft = new Map<Machine, number>();
   /** These lose the next snapshot that they receive. */
   readonly #losesSnapshot = new Set<Machine>();
+  /** These lose their store right after their next vote. */
+  readonly #losesAtVote = new Set<Machine>();
   /** These have not opened a store since theirs was rolled back. */
   readonly #rolledBack = new Set<Machine>();
   #floods = 0;
@@ -70,6 +73,11 @@ export class Damage {
     cluster.events.on("opened", (machine) => {
       if (this.#rolledBack.delete(machine)) world.reach("rollback replayed from the WAL");
     });
+    cluster.events.on("send", (machine, { type, reject }) => {
+      if (type !== MessageType.VoteResp || reject || !this.#losesAtVote.delete(machine)) return;
+      world.reach("store lost after a vote");
+      world.clock.soon(() => this.#hitStopped(machine, "emptied store"));
+    });
     cluster.events.on("repairStep", (machine, operation, path) =>
       this.#step(machine, operation, path),
     );
@@ -86,7 +94,8 @@ export class Damage {
     const victim = world.pick(others);
     if (spared === undefined || victim === undefined) return;
     if (draw < 25) this.#depose().catch(world.fail);
-    else if (draw < 45) this.#hit(victim);
+    else if (draw < 35) this.#hitVoter(victim).catch(world.fail);
+    else if (draw < 48) this.#hit(victim);
     else if (draw < 68) for (const machine of others) this.#hit(machine);
     else if (draw < 80) this.#damageDonors(victim, others);
     else if (draw < 90) this.#leaveBehind(victim, () => this.#hitStopped(victim)).catch(world.fail);
@@ -145,6 +154,20 @@ export class Damage {
     if (world.chance(0.5)) return this.#hitStopped(leader, "emptied store");
     this.#losesSnapshot.add(leader);
     leader.start();
+  }
+
+  /** A member that lags votes in a term that no store has reached, and then needs one. */
+  async #hitVoter(victim: Machine): Promise<void> {
+    const { world, cluster, faults } = this.#parts;
+    faults.crash(victim);
+    await victim.service(() => this.#advance());
+    const { leader } = cluster;
+    if (leader === undefined || faults.isOver) return;
+    leader.crash("keep");
+    this.#losesAtVote.add(victim);
+    victim.start();
+    await leader.service(() => pause(world.clock, 8_000));
+    this.#losesAtVote.delete(victim);
   }
 
   /** Keeps a machine down while the others go on. */

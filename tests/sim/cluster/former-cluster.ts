@@ -13,18 +13,19 @@ const STEP_MS_MAX = 60_000;
 
 /**
  * A cluster that went on after another one had been made from it, with the same URLs, cluster id
- * and, after a restore, member ids. Its members later answer the repairs of the new cluster.
- *
- * They exchange no Raft messages with the new members, since nothing could defend against those.
+ * and, but for --force-new-cluster, member ids. Its members later answer the repairs of the new
+ * cluster, or come among its members as `Strangers`.
  */
 export class FormerCluster {
+  /** Whether the new cluster was restored from a snapshot of this one. */
+  isRestoredFrom = false;
+  sharesMemberIds = true;
   readonly #world: World;
-  readonly #cluster: SimulatedCluster;
-  /**
-   * Whether it comes back with a leader. The new members then keep their whole WALs: one that has
-   * lost the record of the restore trusts a donor with a leader, as Raft trusts a leader's snapshot.
-   */
+  #cluster: SimulatedCluster;
+  /** Whether it comes back with a leader. */
   readonly #hasQuorum: boolean;
+  /** Of its last state, which no other cluster has had. */
+  #lastSnapshot: Buffer | undefined;
   #writes = 0;
 
   constructor(world: World) {
@@ -33,17 +34,53 @@ export class FormerCluster {
     this.#cluster = new SimulatedCluster(world, { size: SIZE, hasDamage: true });
   }
 
-  /** Restores all members from a snapshot of this cluster. They are not started. */
-  async restore(): Promise<SimulatedCluster> {
+  /** Its stopped member at that URL, unless that one went over to the new cluster. */
+  machineAt(url: string): Machine | undefined {
+    return this.#cluster.machines.find((each) => each.url === url && !each.isRemoved);
+  }
+
+  /**
+   * Restores all members from a snapshot of this cluster. They are not started.
+   * @param isSecond this cluster was itself restored from that snapshot, so the origins are equal
+   */
+  async restore({ isSecond = false } = {}): Promise<SimulatedCluster> {
     const world = this.#world;
     await this.#write(5);
     const snapshot = await world.finish(snapshotOf(this.#cluster.serving[0]!));
-    await this.#goOn();
-    const next = this.#successor({ size: SIZE });
-    const initialCluster = next.machines.map(({ url }) => `${url}=${url}`).join(",");
-    for (const { node, url } of next.machines) {
-      await world.finish(node.restore(snapshot, { url, initialCluster }));
+    const restored = async (cluster: SimulatedCluster) => {
+      for (const machine of cluster.machines) await world.finish(restore(machine, snapshot));
+      return cluster;
+    };
+    if (isSecond) {
+      this.goAway();
+      this.#cluster = await restored(new SimulatedCluster(world, { size: SIZE, hasDamage: true }));
     }
+    await this.#goOn();
+    this.isRestoredFrom = true;
+    return restored(this.#successor({ size: SIZE }));
+  }
+
+  /** Restores one machine from a later snapshot than the new cluster's. */
+  restoreLater(machine: Machine): Promise<void> {
+    return restore(machine, this.#lastSnapshot!);
+  }
+
+  /** Founds an empty cluster with the same flags. Its members are not started. */
+  async foundAnew(): Promise<SimulatedCluster> {
+    await this.#goOn();
+    return this.#successor({ size: SIZE });
+  }
+
+  /** Starts a cluster on copies of this one's disks, as from a backup of the machines. */
+  async copy(): Promise<SimulatedCluster> {
+    await this.#write(5);
+    this.goAway();
+    const next = this.#successor({ size: SIZE });
+    for (const [i, { node }] of next.machines.entries()) {
+      await this.#world.finish(node.copyDiskOf(this.#cluster.machines[i]!.node));
+    }
+    await this.#goOn();
+    await this.#until(() => next.serving.length === SIZE, next);
     return next;
   }
 
@@ -53,6 +90,7 @@ export class FormerCluster {
     const survivor = this.#cluster.machines[0]!;
     survivor.crash("keep");
     survivor.isRemoved = true;
+    this.sharesMemberIds = false;
     await this.#goOn();
     const next = this.#successor({ size: 1, diskOf: survivor });
     const first = next.machines[0]!;
@@ -81,8 +119,7 @@ export class FormerCluster {
   }
 
   #successor(options: { readonly size: number; readonly diskOf?: Machine }): SimulatedCluster {
-    const settings = this.#hasQuorum && options.diskOf === undefined ? { walsMax: 1_000 } : {};
-    const next = new SimulatedCluster(this.#world, { ...options, hasDamage: true, settings });
+    const next = new SimulatedCluster(this.#world, { ...options, hasDamage: true });
     next.network.shareUrlsWith(this.#cluster.network);
     return next;
   }
@@ -92,6 +129,7 @@ export class FormerCluster {
     if (this.#world.chance(0.5)) this.goAway();
     await this.#write(this.#world.pick([20, 60, 200])!);
     await this.#world.run(1_200);
+    this.#lastSnapshot = await this.#world.finish(snapshotOf(this.#cluster.serving[0]!));
     this.goAway();
   }
 
@@ -117,6 +155,12 @@ export class FormerCluster {
       await this.#world.run(250);
     } while (!isDone());
   }
+}
+
+function restore({ node, url }: Machine, snapshot: Buffer): Promise<void> {
+  const urls = Array.from({ length: SIZE }, (_, i) => `http://127.0.0.1:${i + 1}`);
+  const initialCluster = urls.map((each) => `${each}=${each}`).join(",");
+  return node.restore(snapshot, { url, initialCluster });
 }
 
 async function snapshotOf({ member }: Machine): Promise<Buffer> {

@@ -32,7 +32,7 @@ const JOIN_REFUSALS =
 /** The store is gone, and a leftover beside it might be the member's data. It captures its name. */
 export const UNNAMED_STORE = /has no data, but (\S+) exists beside it/;
 
-const DIRECTORY_REMOVED = /was removed or moved while this member ran/;
+const DAMAGE_FOUND = /was removed or moved while this member ran|the store has diverged/;
 
 const FILE_CHANGES = new Set([
   "open",
@@ -66,6 +66,8 @@ export interface MachineOptions {
   readonly events: EventEmitter<MachineEvents>;
   /** A stopped machine whose disk this one takes over. */
   readonly diskOf?: Machine | undefined;
+  /** Errors with which its process may end, and is not started again. */
+  readonly mayEndWith?: RegExp;
 }
 
 /** One run of the server, from its start to its end. */
@@ -89,6 +91,8 @@ export class Machine {
   isRemoved = false;
   /** Its store was damaged, and no start has opened an intact one since. */
   isSuspect = false;
+  /** The peer URLs of the members that it has seen publish. */
+  readonly hasSeenPublished = new Set<string>();
   readonly #world: World;
   readonly #network: Network<SimulatedTransport>;
   readonly #options: MachineOptions;
@@ -211,7 +215,7 @@ export class Machine {
 
   /** Whether damage that was done to the store accounts for an error. */
   explains(error: unknown): boolean {
-    return this.isSuspect && (isCorruption(error) || DIRECTORY_REMOVED.test(messageOf(error)));
+    return this.isSuspect && (isCorruption(error) || DAMAGE_FOUND.test(messageOf(error)));
   }
 
   #opened(process: Process, member: Member): void {
@@ -225,7 +229,13 @@ export class Machine {
     member.observe((parts) => {
       process.parts = parts;
       return {
-        onEntry: (entry) => process === this.#process && events.emit("entry", this, entry),
+        onEntry: (entry) => {
+          if (process !== this.#process) return;
+          for (const { peerUrls, clientUrls } of member.cluster.members()) {
+            if (clientUrls.length > 0) this.hasSeenPublished.add(peerUrls[0]!);
+          }
+          events.emit("entry", this, entry);
+        },
         stop: async () => {},
       };
     });
@@ -240,7 +250,8 @@ export class Machine {
     else if (isRefusal && this.isSuspect)
       this.#options.events.emit("refused", this, error as Error);
     else {
-      const mayFail = process.member === undefined && JOIN_REFUSALS.test(messageOf(error));
+      const allowed = this.#options.mayEndWith ?? JOIN_REFUSALS;
+      const mayFail = process.member === undefined && allowed.test(messageOf(error));
       if (!mayFail && !this.isRemoved) this.#fail("could not start", error);
     }
     this.crash("keep");
@@ -249,6 +260,11 @@ export class Machine {
   /** The process ends by itself, and its supervisor starts another. */
   #exit(process: Process, what: string, error: unknown): void {
     if (process !== this.#process) return;
+    if (this.#options.mayEndWith?.test(messageOf(error))) {
+      this.#world.note(this.url, () => `exits: ${messageOf(error)}`);
+      this.crash("keep");
+      return;
+    }
     if (!this.explains(error)) {
       this.#fail(what, error);
       return;

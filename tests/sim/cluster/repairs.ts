@@ -1,5 +1,6 @@
 import { basename, join } from "node:path";
 import type { FileSystem, LogIndex } from "@kvorum/base";
+import { repairLimits } from "../../../packages/server/src/repair/limits.js";
 import { readValidSnapshots, readWal } from "../../../packages/server/src/storage/wal/read-wal.js";
 import { FOUNDING_TERM } from "../../../packages/server/src/storage/wal/records.js";
 import { PATHS } from "../../support/simulated-member.js";
@@ -56,6 +57,11 @@ export class Repairs {
   damaged(machine: Machine): void {
     machine.isSuspect = true;
     this.#of(machine).damages++;
+  }
+
+  /** Whether another repair is within the limit of a day. */
+  mayRepair(machine: Machine): boolean {
+    return this.#of(machine).repairs < repairLimits.repairsMax;
   }
 
   /**

@@ -7,6 +7,7 @@ import type { Machine } from "./machine.js";
 import { Promises } from "./promises.js";
 import { Repairs } from "./repairs.js";
 import { SimulatedCluster } from "./simulated-cluster.js";
+import { Strangers } from "./strangers.js";
 import { Watches } from "./watches.js";
 import { World } from "./world.js";
 
@@ -22,6 +23,8 @@ const CONVERGE_MS = 120_000;
 export interface SeedOptions {
   /** Most of the faults damage stores. */
   readonly hasDamage: boolean;
+  /** Most of the faults bring data of another history. */
+  readonly hasStrangers?: boolean;
   /** Is filled with all that happens. */
   readonly trace?: string[] | undefined;
 }
@@ -40,6 +43,10 @@ export async function runSeed(seed: number, options: SeedOptions): Promise<Map<s
   const clients = new Clients(world, cluster, watches);
   const faults = new Faults(world, cluster);
   const damage = hasDamage ? new Damage({ world, cluster, faults, repairs }) : undefined;
+  const strangers = options.hasStrangers
+    ? new Strangers({ world, cluster, former: former!, faults, repairs })
+    : undefined;
+  strangers?.spoilRestore();
   for (const machine of cluster.machines) machine.start();
   const load = async (forMs: number) => {
     for (const endMs = world.clock.nowMs() + forMs; world.clock.nowMs() < endMs; ) {
@@ -51,37 +58,64 @@ export async function runSeed(seed: number, options: SeedOptions): Promise<Map<s
   };
   if (damage !== undefined && (former !== undefined || world.chance(0.6))) await damage.age();
   await load(world.pick([100, 3_000, 3_000])!);
+  // Until it has served, a cluster has no history of its own.
+  for (let ms = 0; strangers !== undefined && cluster.serving.length < 2; ms += 500) {
+    if (ms > CONVERGE_MS) throw stuck(cluster, "has never served");
+    await load(500);
+  }
   for (let i = 0; i < FAULTS; i++) {
     // A fault matters most while requests are in flight.
     for (let burst = 0; burst < 6; burst++) clients.request();
     await world.run(world.prng.float() * world.pick([1, 10, 50])!);
-    if (i === 0) former?.comeBack();
-    if (i === 1 && former !== undefined) damage!.empty(cluster.machines[0]!);
+    if (i === 0 && damage !== undefined) former?.comeBack();
+    if (strangers !== undefined && world.chance(0.6)) strangers.inject();
+    else if (i === 1 && former !== undefined && damage !== undefined)
+      damage.empty(cluster.machines[0]!);
     else if (damage !== undefined && world.chance(0.6)) damage.inject();
     else faults.inject();
     await load(world.pick(PHASES_MS)!);
     faults.recoverSome();
     await load(world.pick([0, 500, 1_500])!);
   }
-  former?.goAway();
-  const outcome = await converge({ world, cluster, watches, clients, faults, repairs });
+  if (damage !== undefined) former?.goAway();
+  const run = { world, cluster, watches, clients, faults, repairs };
+  let outcome = await converge(run);
+  if (strangers !== undefined && outcome === "converged") {
+    await strangers.checkDetection();
+    outcome = await converge(run);
+  }
   if (outcome === "stranded") world.reach("no donor reaches the log");
   else clients.check();
   return world.reached;
 }
 
 /** The number of members that a run begins with. */
-export function sizeOf(seed: number, { hasDamage }: SeedOptions): number {
+export function sizeOf(seed: number, { hasDamage, hasStrangers }: SeedOptions): number {
+  if (hasStrangers) return 3;
   return seed % (hasDamage ? 6 : 2) === 1 ? 5 : 3;
 }
 
-/** With damage, a third of the clusters are made from another one that goes on. */
+const MAKERS: Readonly<Record<string, (former: FormerCluster) => Promise<SimulatedCluster>>> = {
+  "by a restore": (former) => former.restore(),
+  "by a second restore": (former) => former.restore({ isSecond: true }),
+  "by --force-new-cluster": (former) => former.forceNewCluster(),
+  "by a copy": (former) => former.copy(),
+  anew: (former) => former.foundAnew(),
+};
+
+/** With strangers all clusters, and with damage a third, are made from another one that goes on. */
 async function found(
   world: World,
   seed: number,
   options: SeedOptions,
 ): Promise<{ readonly cluster: SimulatedCluster; readonly former?: FormerCluster }> {
-  const { hasDamage } = options;
+  const { hasDamage, hasStrangers } = options;
+  if (hasStrangers) {
+    const former = new FormerCluster(world);
+    const [how, make] = Object.entries(MAKERS)[seed % Object.keys(MAKERS).length]!;
+    world.reach(`made ${how}`);
+    return { former, cluster: await make(former) };
+  }
   if (!hasDamage || seed % 3 !== 0) {
     return { cluster: new SimulatedCluster(world, { size: sizeOf(seed, options), hasDamage }) };
   }
@@ -135,10 +169,11 @@ async function converge(run: Run): Promise<"converged" | "stranded"> {
     if (new Set(states).size > 1) throw new Error(`the members differ:\n${states.join("\n")}`);
     return "converged";
   }
-  const lines = cluster.machines.map(describe).join("\n");
-  throw new Error(
-    `the cluster has not converged ${CONVERGE_MS} ms after its last fault:\n${lines}`,
-  );
+  throw stuck(cluster, `has not converged ${CONVERGE_MS} ms after its last fault`);
+}
+
+function stuck({ machines }: SimulatedCluster, what: string): Error {
+  return new Error(`the cluster ${what}:\n${machines.map(describe).join("\n")}`);
 }
 
 /** What must be equal on all members. */

@@ -2,14 +2,13 @@ import { writeFileSync } from "node:fs";
 import { brotliDecompressSync } from "node:zlib";
 import { afterAll, beforeAll, describe, expect, test, vi } from "vitest";
 import { codecOf } from "../../../packages/backends/src/recordstream/codings.js";
-import { runSeed, sizeOf } from "./run-seed.js";
+import { runSeed, type SeedOptions, sizeOf } from "./run-seed.js";
 
 /** A change of the product changes what a seed does, so a rare path may take more seeds. */
 const SEARCHED_SEEDS_MAX = 100;
 
-export interface Suite {
+export interface Suite extends Omit<SeedOptions, "trace"> {
   readonly name: string;
-  readonly hasDamage: boolean;
   /** The number of seeds of the default run. */
   readonly seeds: number;
   /** What the default run must reach; otherwise it would pass without testing these. */

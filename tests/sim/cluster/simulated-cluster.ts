@@ -24,8 +24,6 @@ export interface ClusterOptions {
   readonly size: number;
   /** Makes most WALs short, so that most repairs need a donor, and the scrubs frequent. */
   readonly hasDamage: boolean;
-  /** Overrides what the seed has chosen. */
-  readonly settings?: Partial<MemberOptions>;
   /** A stopped machine of another cluster, whose disk the first machine takes over. */
   readonly diskOf?: Machine;
 }
@@ -39,15 +37,15 @@ export class SimulatedCluster {
   readonly network: Network<SimulatedTransport>;
   readonly events = new EventEmitter<MachineEvents>();
   readonly #world: World;
-  readonly #settings: Partial<MemberOptions>;
+  readonly settings: Partial<MemberOptions>;
   /** The peer URLs of the members, as of the highest index that any member has applied. */
   #members: { readonly urls: readonly string[]; readonly index: number };
   #urls = 0;
 
-  constructor(world: World, { size, hasDamage, settings, diskOf }: ClusterOptions) {
+  constructor(world: World, { size, hasDamage, diskOf }: ClusterOptions) {
     this.#world = world;
     this.network = new Network(world, world.pick([0.5, 2, 20])!);
-    this.#settings = {
+    this.settings = {
       heartbeatIntervalMs: world.pick([100, 200, 200])!,
       preVote: world.chance(0.8),
       strictReconfigCheck: world.chance(0.3),
@@ -61,7 +59,6 @@ export class SimulatedCluster {
       exitsForRepair: true,
       scrubIntervalMs: 10_000,
       ...(hasDamage && { walSegmentBytes: 1_024, walsMax: world.pick([1, 1, 1, 3, 1_000])! }),
-      ...settings,
     };
     this.#members = { urls: Array.from({ length: size }, () => this.newUrl()), index: size };
     for (const url of this.#members.urls) this.#addMachine(url, "new", diskOf);
@@ -135,7 +132,7 @@ export class SimulatedCluster {
     const initialCluster = () => new Map(peerUrls().map((each) => [each, [each]]));
     const machine = new Machine(this.#world, this.network, {
       url,
-      member: { ...this.#settings, initialClusterState, initialCluster },
+      member: { ...this.settings, initialClusterState, initialCluster },
       peerUrls,
       events: this.events,
       diskOf,

@@ -19,6 +19,8 @@ interface Watcher {
 
 /** The first revision that a write can have. */
 const FIRST_REVISION = 2;
+/** One member writes a wrong value to it. Until that is outvoted, its watchers get that value. */
+export const MISAPPLIED_KEY = "misapplied";
 const EVERYTHING = { key: Buffer.from([0]), rangeEnd: Buffer.from([0]) };
 
 /**
@@ -122,7 +124,8 @@ function byRevision(events: readonly mvccpb.Event[]): [number, Change[]][] {
   for (const { kv } of events) {
     const { key, value, modRevision, version } = kv!;
     if (groups.at(-1)?.[0] !== modRevision) groups.push([modRevision, []]);
-    groups.at(-1)![1].push({ key: textOf(key), value: version === 0 ? undefined : textOf(value) });
+    const hasValue = version > 0 && textOf(key) !== MISAPPLIED_KEY;
+    groups.at(-1)![1].push({ key: textOf(key), value: hasValue ? textOf(value) : undefined });
   }
   return groups;
 }
