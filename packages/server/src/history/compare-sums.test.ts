@@ -1,0 +1,37 @@
+import { SimulatedClock } from "@kvorum/base";
+import { expect, test } from "vitest";
+import { AppliedHistory } from "./applied-history.js";
+import { findOutvote, firstDifference } from "./compare-sums.js";
+import { entryOf } from "./test-support.js";
+
+const TERM_ENTRIES = 5_000;
+
+/** The samples of a member that has applied `entries`, and the one at `wrongAt` differently. */
+function samplesOf(entries: number, wrongAt = 0) {
+  const empty = { index: 0, origin: undefined, epochs: [] };
+  const history = new AppliedHistory(new SimulatedClock(), empty);
+  for (let index = 1; index <= entries; index++) {
+    history.applying(entryOf({ index, term: 2 + Math.floor(index / TERM_ENTRIES) }), index);
+    history.sum.value += index === wrongAt ? 0 : index;
+  }
+  return history.samples();
+}
+
+test.each([0, 1, 7, 100, 999])("members that are %i entries apart find a difference", (apart) => {
+  for (const wrongAt of [1, 64, 333, TERM_ENTRIES - 1]) {
+    const entries = wrongAt + 4 * apart;
+    const right = samplesOf(entries + apart);
+    expect(firstDifference(samplesOf(entries), right)).toBeUndefined();
+    expect(firstDifference(samplesOf(entries, wrongAt), right)).toBeGreaterThanOrEqual(wrongAt);
+  }
+});
+
+test("only a quorum that agrees outvotes a member", () => {
+  const [right, wrong, alsoWrong] = [samplesOf(8), samplesOf(8, 8), samplesOf(8, 7)];
+  const among = (...others: (typeof right)[]) =>
+    new Map(others.map((samples, i) => [BigInt(i + 1), samples]));
+  expect(findOutvote(wrong, among(right, right), 2)).toEqual({ index: 8, members: [1n, 2n] });
+  expect(findOutvote(right, among(right, wrong), 2)).toBeUndefined();
+  expect(findOutvote(right, among(wrong, alsoWrong), 2)).toBeUndefined();
+  expect(findOutvote(wrong, among(right, []), 2)).toBeUndefined();
+});
