@@ -26,7 +26,7 @@ test("a follower that comes back empty or from an old copy ends, and names the r
       follower.launch({ initialCluster: cluster.initialCluster, state: "existing", token: "t" });
       expect(await follower.exited, state).toBe(1);
       const log = () => follower.log;
-      await expect.poll(log).toMatch(/"level":"fatal".*Remove the member and add it again/);
+      await expect.poll(log).toMatch(/"level":"fatal".*remove the member and add it again/i);
       expect(log()).toContain(`kvorumctl member remove ${id}`);
       expect(log(), "no stack trace").not.toMatch(/\\n +at /);
     }

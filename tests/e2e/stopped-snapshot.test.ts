@@ -100,8 +100,8 @@ describe("a killed member whose store is behind its WAL", () => {
     copy("member", "killed");
     const node = await startKvorum("leveldb", { dataDir: at("killed") });
     const rpc = new Rpc(node.endpoint);
-    for (const key of LATE)
-      await rpc.call(kv.put, put({ key: Buffer.from(key), value: Buffer.alloc(2000, 1) }));
+    const value = Buffer.alloc(2000, 1);
+    for (const key of LATE) await rpc.call(kv.put, put({ key: Buffer.from(key), value }));
     rpc.close();
     await node.stop("SIGKILL");
     copy("member/member/db", "killed/member/db");

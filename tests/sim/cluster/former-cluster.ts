@@ -24,7 +24,7 @@ export class FormerCluster {
   #cluster: SimulatedCluster;
   /** Whether it comes back with a leader. */
   readonly #hasQuorum: boolean;
-  /** Of its last state, which no other cluster has had. */
+  /** A snapshot of its last state, which no other cluster has had. */
   #lastSnapshot: Buffer | undefined;
   #writes = 0;
 

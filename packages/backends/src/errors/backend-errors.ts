@@ -70,7 +70,7 @@ function remedyOf(code: BackendErrorCode, reason: unknown): string | undefined {
 /** With links resolved. Source: MAX_PATHNAME in os_unix.c, less 8 for "-journal" in pager.c. */
 const SQLITE_PATH_BYTES_MAX = 504;
 
-/** Of a module only the directory is known, so this much is assumed for the name of its file. */
+/** A module's error names only its directory, so this much is assumed for its file's name. */
 const FILE_NAME_BYTES = 32;
 
 /** SQLite says only "unable to open database file" of a path that is too long for it. */

@@ -31,6 +31,7 @@ export async function checkNotBootstrapped(
 export function alreadyBootstrapped(id: MemberId): Error {
   return new Error(
     `member ${hexId(id)} has already been bootstrapped, but its data directory is empty. Check ` +
-      "--data-dir; if the data are lost, remove the member and add it again",
+      "--data-dir; if the data are lost, remove the member and add it again, with " +
+      `"kvorumctl member remove ${hexId(id)}" and "kvorumctl member add"`,
   );
 }
