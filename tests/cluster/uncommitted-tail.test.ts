@@ -48,5 +48,6 @@ test("the backup begins a new timeline after --force-new-cluster", async () => {
   const forced = await startKvorum("lmdb", { dataDir: leader.spec.dataDir, args });
   onTestFinished(() => forced.stop().then(() => {}));
   await expect.poll(() => forced.log()).toMatch(/began a backup timeline|continuing the backup/);
-  expect((await backupJson("list", url)).timelines).toHaveLength(2);
+  const { windows } = await backupJson("list", url);
+  expect(new Set(windows.map(({ timeline }: { timeline: string }) => timeline)).size).toBe(2);
 }, 120_000);
