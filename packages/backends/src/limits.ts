@@ -162,13 +162,6 @@ export const LMDB_SLEEP_RATIO = 2;
 export const MEASURE_BYTES = 2 << 20;
 
 /**
- * The size of LevelDB's memtable. At times two exist, each larger by a commit of 3 MB, and malloc
- * retains some memory for every thread that ever filled one. LevelDB's default of 4 MiB takes some
- * 10 MB more for the same CPU time. Source: measured.
- */
-export const LEVELDB_WRITE_BUFFER_BYTES = 2 << 20;
-
-/**
  * The memtable size while loading a snapshot. Records arrive sorted, so LevelDB keeps each table as
  * it was flushed. Source: 20 GB of a cluster's objects made 5,000 tables with the usual size.
  */

@@ -6,7 +6,6 @@ import { afterAll, beforeEach, expect, test, vi } from "vitest";
 import { noise, revisionKey } from "../conformance/model.js";
 import type { FastBackend } from "../fast-paths.js";
 import { Defragmentation } from "../lifecycle/defragmentation.js";
-import { LEVELDB_WRITE_BUFFER_BYTES } from "../limits.js";
 import type { DefragmentProgress, Op } from "../port.js";
 import { boundsOfParts, type DefragmentHost, defragment, reclaim } from "./defragment.js";
 import { engine } from "./engine.js";
@@ -18,6 +17,7 @@ import { unusedShare } from "./format/unused-share.js";
 import type { LiveFiles } from "./format/version-edit.js";
 import { FIRST_KEY, LAST_KEY, storedKey } from "./key-codec.js";
 import type { LeveldbStore } from "./open-store.js";
+import { settingsOf } from "./settings.js";
 
 const parent = mkdtempSync(join(tmpdir(), "kvorum-leveldb-defragment-"));
 const directory = join(parent, "store");
@@ -26,7 +26,7 @@ const totalBytes = 9_000_000;
 const store: LeveldbStore = new ClassicLevel(directory, {
   keyEncoding: "buffer",
   valueEncoding: "buffer",
-  writeBufferSize: LEVELDB_WRITE_BUFFER_BYTES,
+  writeBufferSize: settingsOf({}).writeBuffer,
 });
 await store.open();
 /** The bounds of what was compacted, and whether commits spanned all keys. */

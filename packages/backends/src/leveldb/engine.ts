@@ -10,7 +10,7 @@ import { ownEngine } from "../port-only.js";
 import { CAPABILITIES, LeveldbBackend } from "./backend.js";
 import { readLiveFiles } from "./format/read-live-files.js";
 import { type ReadLog, verifyLogs } from "./format/verify-logs.js";
-import { type LeveldbStore, openStore, type StoreSettings } from "./open-store.js";
+import { type LeveldbStore, openStore } from "./open-store.js";
 import { joinVersions } from "./repair/join-versions.js";
 import { redoLogs } from "./repair/redo-logs.js";
 import { findMissing, refuseUnlisted } from "./repair/refuse-unlisted.js";
@@ -23,7 +23,7 @@ import {
   removeLinks,
 } from "./repair/table-links.js";
 import { verifyBeforeOpen, verifyReplaced } from "./repair/verify-at-open.js";
-import { settingsOf } from "./settings.js";
+import { type LeveldbSettings, settingsOf } from "./settings.js";
 
 /**
  * LevelDB: a log-structured merge tree with Snappy. The smallest files. This file opens a store;
@@ -47,15 +47,14 @@ function engineWith(given: Readonly<Record<string, string>>): FastEngine {
     takesCompressed: settings.values === "zstd",
     configure: engineWith,
     open: (options) => openWithFallback(options, format),
-    openToFill: (options) =>
-      open(options, { ...settings, writeBufferBytes: LEVELDB_FILL_BUFFER_BYTES }),
+    openToFill: (options) => open(options, { ...settings, writeBuffer: LEVELDB_FILL_BUFFER_BYTES }),
   });
 }
 
 /** @throws BackendError "ENGINE" if the files are not in the known format */
 async function open(
   { directory, warn }: OpenOptions,
-  { values, ...settings }: StoreSettings & { readonly values: ValueEncoding },
+  { values, ...settings }: LeveldbSettings & { readonly values: ValueEncoding },
 ): Promise<Backend> {
   let unverified: LinkedTables | undefined;
   let replaced: string | undefined;
@@ -93,7 +92,7 @@ async function open(
 }
 
 /** Repairs only a store that LevelDB has refused, so that no other process has it open. */
-async function openOrRepair(directory: string, settings: StoreSettings): Promise<LeveldbStore> {
+async function openOrRepair(directory: string, settings: LeveldbSettings): Promise<LeveldbStore> {
   try {
     return await openStore(directory, settings);
   } catch (refusal) {

@@ -9,7 +9,7 @@ import { settingsOf } from "./settings.js";
 
 test("the directory is synced once for each log, before its first write is acknowledged", async () => {
   const directory = mkdtempSync(join(tmpdir(), "kvorum-log-names-"));
-  const store = await openStore(directory, { ...settingsOf({}), writeBufferBytes: 100_000 });
+  const store = await openStore(directory, { ...settingsOf({}), writeBuffer: 100_000 });
   const names = await LogNames.open(directory);
   const handle = await open(directory);
   const newestLog = () =>

@@ -1,12 +1,10 @@
 import { statSync } from "node:fs";
 import { join } from "node:path";
 import { ClassicLevel } from "classic-level";
-import { LEVELDB_TABLE_BYTES, LEVELDB_WRITE_BUFFER_BYTES } from "../limits.js";
+import { LEVELDB_TABLE_BYTES } from "../limits.js";
 import { type LeveldbSettings, settingsOf } from "./settings.js";
 
 export type LeveldbStore = ClassicLevel<Buffer, Buffer>;
-
-export type StoreSettings = LeveldbSettings & { readonly writeBufferBytes?: number };
 
 /**
  * Opens the store. Further calls from any thread of this process share the first call's instance
@@ -18,18 +16,19 @@ export type StoreSettings = LeveldbSettings & { readonly writeBufferBytes?: numb
  */
 export async function openStore(
   directory: string,
-  { block, writeBufferBytes = LEVELDB_WRITE_BUFFER_BYTES }: StoreSettings = settingsOf({}),
+  { block, cache, writeBuffer, compression }: LeveldbSettings = settingsOf({}),
 ): Promise<LeveldbStore> {
   const store: LeveldbStore = new ClassicLevel<Buffer, Buffer>(directory, {
     keyEncoding: "buffer",
     valueEncoding: "buffer",
     // LevelDB takes any error in its look for that file for a new store, and removes all tables.
     createIfMissing: statSync(join(directory, "CURRENT"), { throwIfNoEntry: false }) === undefined,
-    compression: true,
+    compression: compression === "snappy",
+    cacheSize: cache,
     blockSize: block,
     maxFileSize: LEVELDB_TABLE_BYTES,
     multithreading: true,
-    writeBufferSize: writeBufferBytes,
+    writeBufferSize: writeBuffer,
   });
   await store.open();
   return store;

@@ -39,6 +39,22 @@ test("blocks take in several objects, and a store of any block size is read", as
   expect(await storedBytes("leveldb?block=4MiB")).toBeLessThan(small / 2);
 });
 
+test("a store without compression is larger, and is read with the default settings", async () => {
+  expect(await storedBytes("leveldb?compression=none&cache=0B")).toBeGreaterThan(5_000_000);
+});
+
+test.each([
+  { writeBuffer: "64KiB", hasTables: true },
+  { writeBuffer: "64MiB", hasTables: false },
+])("a write buffer of $writeBuffer decides when tables are written", async (wanted) => {
+  const directory = mkdtempSync(join(parent, "buffer-"));
+  const configured = await loadEngine(`leveldb?writeBuffer=${wanted.writeBuffer}`);
+  const store = await configured.open({ directory });
+  for (let i = 0; i < 100; i += 20) await store.commit(ops.slice(i, i + 20));
+  await store.close();
+  expect(readdirSync(directory).some((name) => name.endsWith(".ldb"))).toBe(wanted.hasTables);
+});
+
 test("a store that is filled from a snapshot gets few tables", async () => {
   const directory = mkdtempSync(join(parent, "filled-"));
   const store = await engine.openToFill!({ directory });
@@ -50,6 +66,13 @@ test("a store that is filled from a snapshot gets few tables", async () => {
   expect(readdirSync(directory).filter((name) => name.endsWith(".ldb")).length).toBeLessThan(2);
 });
 
-test.each(["100B", "1GB", "large"])("a block of %s is refused", async (block) => {
-  await expect(loadEngine(`leveldb?block=${block}`)).rejects.toThrow(`not "${block}"`);
+test.each([
+  ["block", "100B"],
+  ["block", "1GB"],
+  ["block", "large"],
+  ["cache", "4GiB"],
+  ["writeBuffer", "1KiB"],
+  ["compression", "zstd"],
+])("%s=%s is refused", async (name, value) => {
+  await expect(loadEngine(`leveldb?${name}=${value}`)).rejects.toThrow(`not "${value}"`);
 });

@@ -3,27 +3,46 @@ import { readSettings, type SettingValues } from "../define/settings.js";
 import { READER_SETTINGS } from "../lifecycle/open-with-fallback.js";
 import { BackendError } from "../port.js";
 
-/**
- * `block` is the unit that LevelDB compresses, and must decompress to read one record. Source: a
- * cluster's objects shrank to 43 % of their size with LevelDB's default of 4 KiB, to 33 % with
- * 32 KiB, and to 31 % with 64 KiB, where a read took nearly twice as long.
- */
-export const SETTINGS = { block: "32KiB" } as const;
+export const SETTINGS = {
+  /**
+   * The unit that LevelDB compresses, and must decompress to read one record. Source: a cluster's
+   * objects shrank to 43 % of their size with LevelDB's default of 4 KiB, to 33 % with 32 KiB, and
+   * to 31 % with 64 KiB, where a read took nearly twice as long.
+   */
+  block: "32KiB",
+  /** Memory for decompressed blocks. Source: LevelDB's default. */
+  cache: "8MiB",
+  /**
+   * The size of the memtable. At times two exist, each larger by a commit of 3 MB, and malloc
+   * retains some memory for every thread that ever filled one. LevelDB's default of 4 MiB takes
+   * some 10 MB more for the same CPU time. Source: measured.
+   */
+  writeBuffer: "2MiB",
+  compression: ["snappy", "none"],
+} as const;
 
 export type LeveldbSettings = SettingValues<typeof SETTINGS>;
 
-/** LevelDB would silently take the nearest of these. Source: SanitizeOptions in its db_impl.cc. */
-const BLOCK_BYTES = { least: 1 << 10, most: 4 << 20 };
+/**
+ * LevelDB would silently take the nearest bound, and its binding reads 32 bits. Source:
+ * SanitizeOptions in db_impl.cc.
+ */
+const BOUNDS = {
+  block: { least: "1KiB", most: "4MiB" },
+  cache: { least: "0B", most: "3GiB" },
+  writeBuffer: { least: "64KiB", most: "1GiB" },
+} as const;
 
 /** @throws BackendError "ENGINE" that names the invalid setting */
 export function settingsOf(
   given: Readonly<Record<string, string>>,
 ): LeveldbSettings & SettingValues<typeof VALUE_SETTINGS> {
-  const { block, values } = readSettings(
-    { ...SETTINGS, ...VALUE_SETTINGS, ...READER_SETTINGS },
-    given,
-  );
-  if (block >= BLOCK_BYTES.least && block <= BLOCK_BYTES.most) return { block, values };
-  const text = `its setting "block" is a size from 1KiB to 4MiB, not "${given.block}"`;
-  throw new BackendError("ENGINE", text);
+  const settings = readSettings({ ...SETTINGS, ...VALUE_SETTINGS, ...READER_SETTINGS }, given);
+  for (const name of ["block", "cache", "writeBuffer"] as const) {
+    const { least, most } = readSettings(BOUNDS[name], {});
+    if (settings[name] >= least && settings[name] <= most) continue;
+    const range = `a size from ${BOUNDS[name].least} to ${BOUNDS[name].most}`;
+    throw new BackendError("ENGINE", `its setting "${name}" is ${range}, not "${given[name]}"`);
+  }
+  return settings;
 }
