@@ -97,6 +97,7 @@ export const RUNTIME = [
   "tests/e2e/kill.test.ts",
   "tests/e2e/power-loss.test.ts",
   "tests/e2e/root-commands.test.ts",
+  "tests/e2e/typescript-engine.test.ts",
   "tests/integration/differential.test.ts",
   "tests/package/start.test.ts",
 ];

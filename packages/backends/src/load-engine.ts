@@ -25,6 +25,11 @@ const BY_NAME: Readonly<Record<EngineName, () => Promise<unknown>>> = {
   rocksdb: () => import(new URL("../../rocksdb/dist/engine.js", import.meta.url).href),
 };
 
+/** Source: "Modules: TypeScript" in Node's manual. */
+const TYPESCRIPT_HINT =
+  "Node runs TypeScript from 22.18 on, outside node_modules, if its types can simply be erased " +
+  'and its imports end in ".ts"; otherwise compile it, and name the JavaScript file';
+
 /**
  * The engine behind the value of `--backend`; only the one that is asked for is loaded.
  * @param backend a built-in engine's name ("lmdb"), a path ("./my-engine.js", relative to the working
@@ -101,7 +106,9 @@ async function load(nameOrModule: string): Promise<Engine> {
     }
     // Node adds lines about which module asked for it.
     const [reason] = messageOf(error).split("\n", 1);
-    throw unusable(nameOrModule, `it can't be loaded: ${reason}${whereThrown(error)}`, error);
+    const hint = /\.[cm]?ts$/.test(nameOrModule) ? `. ${TYPESCRIPT_HINT}` : "";
+    const fault = `it can't be loaded: ${reason}${whereThrown(error)}${hint}`;
+    throw unusable(nameOrModule, fault, error);
   }
   const engine = exportedEngine(module);
   const fault = faultOf(engine);

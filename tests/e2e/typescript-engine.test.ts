@@ -1,0 +1,36 @@
+import { execFile } from "node:child_process";
+import { readFileSync } from "node:fs";
+import { join } from "node:path";
+import { fileURLToPath } from "node:url";
+import { promisify } from "node:util";
+import { expect, test } from "vitest";
+import { kvorumctl } from "../../packages/ctl/src/ctl/kvorumctl-tool.js";
+import { run } from "../../packages/ctl/src/test-support.js";
+import { scratchDirectory, startKvorum } from "../support/processes.js";
+
+const root = fileURLToPath(new URL("../..", import.meta.url));
+const EXAMPLE = join(root, "examples/map-engine.ts");
+const STRICT = ["--strict", "--module", "nodenext", "--target", "es2023", "--types", "node"];
+
+test("the guide shows the example in TypeScript, and its types are right", async () => {
+  const page = readFileSync(join(root, "docs/writing-an-engine.md"), "utf8");
+  expect(page).toContain(readFileSync(EXAMPLE, "utf8"));
+  const flags = ["--ignoreConfig", "--noEmit", "--erasableSyntaxOnly", ...STRICT, EXAMPLE];
+  await promisify(execFile)(join(root, "node_modules/.bin/tsc"), flags, { cwd: root });
+});
+
+// The runtime tier runs this in a Node that erases types.
+test("a member serves with it where Node runs TypeScript, and says what to do elsewhere", async () => {
+  const starting = startKvorum(EXAMPLE, { dataDir: scratchDirectory("typescript") });
+  if (!Reflect.get(process.features, "typescript")) {
+    await expect(starting).rejects.toThrow("Node runs TypeScript from 22.18 on");
+    return;
+  }
+  const node = await starting;
+  const ctl = async (...args: string[]) =>
+    (await run(kvorumctl, [`--endpoints=${node.endpoint}`, "--dial-timeout=60s", ...args])).out;
+  await ctl("put", "k", "v");
+  expect(await ctl("get", "k")).toBe("k\nv\n");
+  expect(await ctl("endpoint", "status", "--engine")).toMatch(/, map\n$/);
+  await node.stop();
+});
