@@ -1,5 +1,9 @@
 export { BufferedBackend } from "./buffer/buffered-backend.js";
-export type { BufferedBackendOptions, CommitPut } from "./buffer/buffered-backend-options.js";
+export type {
+  BufferedBackendOptions,
+  CommitPut,
+  EngineMeter,
+} from "./buffer/buffered-backend-options.js";
 export type { BufferedStore } from "./buffer/buffered-store.js";
 export type { RecordStore } from "./buffer/record-store.js";
 export type { Compaction } from "./compaction/compactor.js";

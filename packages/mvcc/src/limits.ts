@@ -1,5 +1,7 @@
 /** Bounds of the store, each with its unit and its source. */
 export const limits = {
+  /** One in so many gets from the engine is timed. Source: two readings of the clock take 60 ns. */
+  timedGetsOneIn: 64,
   /** Default of the committer: --backend-batch-interval of etcd. */
   commitIntervalMs: 100,
   /** Default of the committer: --backend-batch-limit of etcd. */

@@ -4,6 +4,20 @@ import type { Clock } from "@kvorum/base";
 /** Adds a record to the commit that is being sealed; takes ownership of both byte arrays. */
 export type CommitPut = (bucket: Bucket, key: Uint8Array, value: Uint8Array) => void;
 
+/** Is told where the engine's time goes. */
+export interface EngineMeter {
+  /** `bytes` as the write buffer holds them, before any compression. */
+  committed(info: {
+    readonly durationMs: number;
+    readonly ops: number;
+    readonly bytes: number;
+  }): void;
+  /** Called for one get in `limits.timedGetsOneIn`. */
+  got?(durationMs: number): void;
+  /** Called for each batch of a scan, with the wait for the event loop. */
+  scanned?(durationMs: number): void;
+}
+
 export interface BufferedBackendOptions {
   /** Owned: `close` closes it. */
   readonly backend: Backend;
@@ -23,7 +37,7 @@ export interface BufferedBackendOptions {
    * puts (consistentIndex, term, confState) goes into that commit.
    */
   readonly beforeCommit?: (put: CommitPut) => void;
-  readonly afterCommit?: (info: { readonly durationMs: number; readonly ops: number }) => void;
+  readonly meter?: EngineMeter | undefined;
   /** A commit failed, or `fail` was called; called once. Nothing can be written any more. */
   readonly onFault: (error: unknown) => void;
 }

@@ -144,7 +144,7 @@ describe("commits", () => {
     const infos: unknown[] = [];
     const store = open({
       beforeCommit: (add) => add("meta", utf8("consistent_index"), utf8(`${index}`)),
-      afterCommit: (info) => infos.push(info),
+      meter: { committed: (info) => infos.push(info) },
     });
     put(store, "a", "1");
     const first = store.flush();
@@ -164,10 +164,31 @@ describe("commits", () => {
     await manual.settle();
     await third;
     expect(infos).toEqual([
-      { durationMs: 0, ops: 2 },
-      { durationMs: 0, ops: 2 },
-      { durationMs: 0, ops: 1 },
+      { durationMs: 0, ops: 2, bytes: expect.any(Number) },
+      { durationMs: 0, ops: 2, bytes: expect.any(Number) },
+      { durationMs: 0, ops: 1, bytes: expect.any(Number) },
     ]);
+  });
+
+  test("are metered with their bytes, as are some gets and each batch of a scan", async () => {
+    const seen = { bytes: 0, gets: 0, batches: 0 };
+    const store = open({
+      meter: {
+        committed({ bytes }) {
+          seen.bytes += bytes;
+        },
+        got: () => void seen.gets++,
+        scanned: () => void seen.batches++,
+      },
+    });
+    store.putRecord(5, 0, Buffer.alloc(10_000), false);
+    const flushed = store.flush();
+    await turns();
+    await manual.settle();
+    await flushed;
+    for (let i = 0; i < 3 * limits.timedGetsOneIn; i++) store.engineRecord(5, 0);
+    expect(await store.entries("key")).toHaveLength(1);
+    expect(seen).toEqual({ bytes: 10_000 + limits.recordOverheadBytes, gets: 3, batches: 1 });
   });
 
   test("write records in revision order under their full keys", async () => {

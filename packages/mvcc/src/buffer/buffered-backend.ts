@@ -20,6 +20,7 @@ import { CommitBounds } from "./commit-bounds.js";
 import { CommitFeeder } from "./commit-feeder.js";
 import { CommitScaler } from "./commit-scaler.js";
 import type { RecordStore } from "./record-store.js";
+import { timedView } from "./timed-view.js";
 import { WriteGeneration } from "./write-generation.js";
 import { WriteThrottle } from "./write-throttle.js";
 
@@ -78,6 +79,7 @@ export class BufferedBackend implements RecordStore {
   #fault: { readonly error: unknown } | undefined;
   #stat: BackendStat = { sizeBytes: 0, sizeInUseBytes: 0 };
   #isClosed = false;
+  #getsUntilTimed = 1;
 
   /** @throws BackendError if the stored digest can't be read; the engine then stays open */
   constructor(options: BufferedBackendOptions) {
@@ -214,8 +216,10 @@ export class BufferedBackend implements RecordStore {
     }
   }
 
-  engineView(): Promise<View> {
-    return this.#isNew ? Promise.resolve(emptyView) : this.#backend.view();
+  async engineView(): Promise<View> {
+    if (this.#isNew) return emptyView;
+    const view = await this.#backend.view();
+    return timedView(view, this.#clock, (ms) => this.#options.meter?.scanned?.(ms));
   }
 
   unsettled(): WriteGeneration[] {
@@ -333,7 +337,11 @@ export class BufferedBackend implements RecordStore {
   }
 
   #engineGet(bucket: Bucket, key: Uint8Array): Uint8Array | undefined {
+    const isTimed = --this.#getsUntilTimed === 0;
+    const startMs = isTimed ? this.#clock.nowMs() : 0;
+    if (isTimed) this.#getsUntilTimed = limits.timedGetsOneIn;
     const value = this.#backend.get(bucket, key);
+    if (isTimed) this.#options.meter?.got?.(this.#clock.nowMs() - startMs);
     return value !== undefined && this.#copiesReads ? Buffer.from(value) : value;
   }
 
@@ -396,7 +404,7 @@ export class BufferedBackend implements RecordStore {
   }
 
   #commit(sealed: Sealed): void {
-    const { ops } = sealed.generation;
+    const { ops, bytes } = sealed.generation;
     this.#feeder.feed(sealed.generation, (committed, startMs) => {
       this.#isNew = false;
       this.scaler.commitBegins();
@@ -405,7 +413,7 @@ export class BufferedBackend implements RecordStore {
           this.#feeder.clear();
           const durationMs = this.#clock.nowMs() - startMs;
           this.#settled(sealed);
-          this.#options.afterCommit?.({ durationMs, ops });
+          this.#options.meter?.committed({ durationMs, ops, bytes });
         },
         (error: unknown) => this.fail(error),
       );

@@ -1,5 +1,6 @@
 import type { FastView } from "@kvorum/backends";
 import { verifiedScan } from "@kvorum/backends/digest";
+import { withScan } from "../buffer/timed-view.js";
 import { lossError } from "../error.js";
 
 /**
@@ -9,12 +10,5 @@ import { lossError } from "../error.js";
  * @throws (while iterating) MvccError "LOST"; BackendError "CORRUPT" from a scan thread
  */
 export function verifiedView(view: FastView): FastView {
-  const { pages, blocks, files } = view;
-  return {
-    scan: verifiedScan(view, lossError),
-    close: () => view.close(),
-    ...(pages && { pages: pages.bind(view) }),
-    ...(blocks && { blocks: blocks.bind(view) }),
-    ...(files && { files: files.bind(view) }),
-  };
+  return withScan(view, verifiedScan(view, lossError));
 }

@@ -14,8 +14,8 @@ test("a backlog of large entries reaches the engine in commits of the usual size
   const backend = await (await loadEngine("memory")).open({ directory: "" });
   const commits: number[] = [];
   const common = { clock: nodeClock, onFault: vi.fn() };
-  const afterCommit = ({ ops }: { ops: number }) => void commits.push(ops);
-  const buffered = new BufferedBackend({ ...common, backend, afterCommit });
+  const committed = ({ ops }: { ops: number }) => void commits.push(ops);
+  const buffered = new BufferedBackend({ ...common, backend, meter: { committed } });
   const value = Buffer.alloc(mvccLimits.commitBytesMax / 4);
   const loop = new ApplyLoop({
     ...common,

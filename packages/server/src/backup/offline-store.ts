@@ -108,7 +108,6 @@ export class OfflineStore implements Replica {
       const opened = await openStore({
         options: settingsOf(options, manifest),
         backend,
-        afterCommit: ignore,
         header: new HeaderEncoder({ clusterId: 0n, memberId: 0n }),
         term: () => term,
         appliedIndex: () => position.index,

@@ -65,8 +65,6 @@ export async function openMember(given: MemberOptions): Promise<MemberParts> {
     appliedIndex: () => position.current.index,
     beforeCommit: (put) => writePosition(put, position.current, encodeHistory(history.build())),
     sum: history.sum,
-    afterCommit: ({ durationMs }) =>
-      options.metrics.histograms.backendCommit.observe(durationMs / 1000),
     onScanError: (error) => corruption.notice(error),
   };
   const opened = await openStore(opening).catch(async (error: unknown) => {

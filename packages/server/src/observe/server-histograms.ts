@@ -22,6 +22,10 @@ const table = [
   ["compactionTotalMs", "etcd_debugging_mvcc_db_compaction_total_duration_milliseconds", exponentialBounds(100, { factor: 2, count: 14 }), "Milliseconds of a whole compaction."],
   ["indexCompactionPauseMs", "etcd_debugging_mvcc_index_compaction_pause_duration_milliseconds", exponentialBounds(0.5, { factor: 2, count: 14 }), "Milliseconds the index's compaction held up requests."],
   ["leaseTtl", "etcd_debugging_lease_ttl_total", exponentialBounds(1, { factor: 2, count: 24 }), "TTLs of granted leases in seconds."],
+  ["engineGet", "kvorum_engine_get_duration_seconds", exponentialBounds(0.000001, { factor: 4, count: 10 }), "Duration of a get from the storage engine. One get in 64 is timed."],
+  ["engineScan", "kvorum_engine_scan_batch_duration_seconds", exponentialBounds(0.0001, { factor: 4, count: 8 }), "Wait for one batch of records in a scan of the storage engine."],
+  ["engineCommitOps", "kvorum_engine_commit_operations", exponentialBounds(4, { factor: 4, count: 8 }), "Puts and deletions in one commit of the storage engine."],
+  ["engineCommitBytes", "kvorum_engine_commit_bytes", exponentialBounds(1024, { factor: 4, count: 9 }), "Bytes of one commit of the storage engine, before compression."],
   ["eventLoopDelay", "kvorum_event_loop_delay_seconds", disk, "Event loop delay: how late each Raft tick ran."],
 ] as const;
 

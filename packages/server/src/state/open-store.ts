@@ -21,6 +21,7 @@ import { storeTimings } from "../observe/store-timings.js";
 import { checkpointPath } from "../storage/data-dir-paths.js";
 import { minLeaseTtlSecondsOf, type RaftTiming } from "../timing.js";
 import { Alarms } from "./alarms.js";
+import { engineMeter } from "./engine-meter.js";
 import { isCorruption } from "./is-corruption.js";
 
 const LOST_REVISIONS = `the store lacks revisions that were never compacted, and may have lost keys; ${REPAIR_MEMBER}`;
@@ -73,7 +74,6 @@ export interface OpenStoreOptions {
   readonly beforeCommit: (
     put: (bucket: "meta", key: Uint8Array, value: Uint8Array) => void,
   ) => void;
-  readonly afterCommit: (info: { readonly durationMs: number; readonly ops: number }) => void;
   /** As `StoreOptions.sum`. */
   readonly sum?: RecordSum;
   /** As `StoreOptions.onScanError`. */
@@ -201,7 +201,7 @@ function isFrom36(buffered: BufferedBackend): boolean {
 }
 
 async function openContent(
-  { options, beforeCommit, afterCommit, onScanError, sum }: OpenStoreOptions,
+  { options, beforeCommit, onScanError, sum }: OpenStoreOptions,
   {
     backend,
     engineDirectory,
@@ -227,7 +227,7 @@ async function openContent(
     isNew,
     clock,
     beforeCommit,
-    afterCommit,
+    meter: engineMeter(metrics.histograms),
     commitIntervalMs: options.commitIntervalMs,
     commitDelayMsMax: options.commitDelayMsMax,
     commitOpsMax: options.commitOpsMax,

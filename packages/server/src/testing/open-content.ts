@@ -37,6 +37,5 @@ export async function openingOf(clock: Clock, disk: MemoryDisk): Promise<OpenSto
     term: () => 1,
     appliedIndex: () => 0,
     beforeCommit: quiet,
-    afterCommit: quiet,
   };
 }
