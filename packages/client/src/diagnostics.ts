@@ -11,6 +11,7 @@ const TRAFFIC = method(DiagnosticsDefinition, methods.traffic);
 const KEY_HISTORY = method(DiagnosticsDefinition, methods.keyHistory);
 const REVISION_TIMES = method(DiagnosticsDefinition, methods.revisionTimes);
 const REVISION_AT = method(DiagnosticsDefinition, methods.revisionAt);
+const ENGINE = method(DiagnosticsDefinition, methods.engine);
 const { ClusterDefinition } = etcdserverpb;
 const MEMBER_LIST = method(ClusterDefinition, ClusterDefinition.methods.memberList);
 const NOT_LOAD = { "client-api-version": "3.7", "kvorum-console": "1" };
@@ -19,6 +20,7 @@ export type UsageResponse = Response<kvorumpb.UsageResponse>;
 export type TrafficResponse = Response<kvorumpb.TrafficResponse>;
 export type KeyHistoryResponse = Response<kvorumpb.KeyHistoryResponse>;
 export type RevisionTimesResponse = Response<kvorumpb.RevisionTimesResponse>;
+export type EngineResponse = Response<kvorumpb.EngineResponse>;
 export type RevisionAtResponse = Response<kvorumpb.RevisionAtResponse>;
 
 /**
@@ -47,6 +49,11 @@ export class Diagnostics {
     options: EndpointCallOptions = {},
   ): Promise<TrafficResponse> {
     return received(await this.#transport.unary(TRAFFIC, { limit }, "read", options));
+  }
+
+  /** The member's storage engine. */
+  async engine(options: EndpointCallOptions = {}): Promise<EngineResponse> {
+    return received(await this.#transport.unary(ENGINE, {}, "read", options));
   }
 
   /** The member list, for polling: it needs no quorum, and `traffic` doesn't count it as load. */

@@ -176,6 +176,17 @@ export interface RevisionAtResponse {
   clockStepMs: number;
 }
 
+export interface EngineRequest {
+}
+
+export interface EngineResponse {
+  header:
+    | ResponseHeader
+    | undefined;
+  /** The engine's name, without its settings. */
+  name: string;
+}
+
 function createBaseUsageRequest(): UsageRequest {
   return { prefix: new Uint8Array(0), depth: 0, limit: 0 };
 }
@@ -1702,6 +1713,118 @@ export const RevisionAtResponse: MessageFns<RevisionAtResponse> = {
   },
 };
 
+function createBaseEngineRequest(): EngineRequest {
+  return {};
+}
+
+export const EngineRequest: MessageFns<EngineRequest> = {
+  encode(_: EngineRequest, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): EngineRequest {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseEngineRequest();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+
+  create(base?: DeepPartial<EngineRequest>): EngineRequest {
+    return EngineRequest.fromPartial(base ?? {});
+  },
+  fromPartial(_: DeepPartial<EngineRequest>): EngineRequest {
+    const message = createBaseEngineRequest();
+    return message;
+  },
+};
+
+function createBaseEngineResponse(): EngineResponse {
+  return { header: undefined, name: "" };
+}
+
+export const EngineResponse: MessageFns<EngineResponse> = {
+  encode(message: EngineResponse, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.header !== undefined) {
+      ResponseHeader.encode(message.header, writer.uint32(10).fork()).join();
+    }
+    if (message.name !== "") {
+      writer.uint32(18).string(message.name);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): EngineResponse {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseEngineResponse();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 10) {
+              break;
+            }
+
+            message.header = ResponseHeader.decode(reader, reader.uint32());
+            continue;
+          }
+          case 2: {
+            if (tag !== 18) {
+              break;
+            }
+
+            message.name = reader.string();
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+
+  create(base?: DeepPartial<EngineResponse>): EngineResponse {
+    return EngineResponse.fromPartial(base ?? {});
+  },
+  fromPartial(object: DeepPartial<EngineResponse>): EngineResponse {
+    const message = createBaseEngineResponse();
+    message.header = (object.header !== undefined && object.header !== null)
+      ? ResponseHeader.fromPartial(object.header)
+      : undefined;
+    message.name = object.name ?? "";
+    return message;
+  },
+};
+
 /**
  * Kvorum's own service; etcd answers Unimplemented. Each call is answered by the member that gets
  * it, from its own state, and none enters the Raft log.
@@ -1753,6 +1876,15 @@ export const DiagnosticsDefinition = {
       requestType: RevisionAtRequest as typeof RevisionAtRequest,
       requestStream: false,
       responseType: RevisionAtResponse as typeof RevisionAtResponse,
+      responseStream: false,
+      options: {},
+    },
+    /** This member's storage engine. */
+    engine: {
+      name: "Engine",
+      requestType: EngineRequest as typeof EngineRequest,
+      requestStream: false,
+      responseType: EngineResponse as typeof EngineResponse,
       responseStream: false,
       options: {},
     },

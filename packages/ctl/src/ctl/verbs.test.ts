@@ -149,6 +149,9 @@ test("members and endpoints are described", async () => {
   expect(await out("endpoint", "status", "--cluster", "-w", "json")).toMatch(
     /^\[\{"Endpoint":"http:\/\/127/,
   );
+  const plain = (await out("endpoint", "status")).trim();
+  expect(await out("endpoint", "status", "--engine")).toBe(`${plain}, memory\n`);
+  expect(await out("endpoint", "status", "--engine", "-w", "json")).toContain('"Engine":"memory"');
   expect(await out("endpoint", "hashkv")).toMatch(/^\S+, \d+, \d+\n$/);
   expect(await out("alarm", "list")).toBe("");
   expect(await out("version")).toMatch(/^etcdctl version: 3\.7\.1\nAPI version: 3\.7\n/);

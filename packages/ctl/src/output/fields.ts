@@ -170,7 +170,7 @@ function showMembers({ header, members }: Results["memberList"], printer: Printe
 
 function showStatus(list: Results["endpointStatus"], printer: Printer): void {
   const { line } = printer;
-  for (const { endpoint, response } of list) {
+  for (const { endpoint, response, engine } of list) {
     showHeader(response.header, printer);
     line(`"Version" : ${goQuote(response.version)}`);
     line(`"StorageVersion" : ${goQuote(response.storageVersion)}`);
@@ -186,6 +186,7 @@ function showStatus(list: Results["endpointStatus"], printer: Printer): void {
     line(`"Endpoint" : ${goQuote(endpoint)}`);
     line(`"DowngradeTargetVersion" : ${goQuote(response.downgradeInfo?.targetVersion ?? "")}`);
     line(`"DowngradeEnabled" : ${response.downgradeInfo?.enabled ?? false}`);
+    if (engine !== undefined) line(`"Engine" : ${goQuote(engine)}`);
     line("");
   }
 }

@@ -39,8 +39,12 @@ export const json: Formatter = {
     print(nullIfEmpty(items), printer);
   },
   endpointStatus: (list, printer) => {
-    const items = list.map(({ endpoint, response }) => {
-      return { Endpoint: endpoint, Status: statusJson(response) };
+    const items = list.map(({ endpoint, response, engine }) => {
+      return {
+        Endpoint: endpoint,
+        Status: statusJson(response),
+        ...(engine && { Engine: engine }),
+      };
     });
     print(nullIfEmpty(items), printer);
   },

@@ -40,6 +40,8 @@ export interface EndpointHealth {
 export interface EndpointStatus {
   readonly endpoint: string;
   readonly response: StatusResponse;
+  /** Undefined unless it was asked for: scripts expect etcdctl's output. */
+  readonly engine?: string | undefined;
 }
 
 export interface EndpointHash {

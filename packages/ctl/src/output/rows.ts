@@ -48,12 +48,13 @@ export function statusRows(list: readonly EndpointStatus[]): Rows {
       "errors",
       "downgrade target version",
       "downgrade enabled",
+      ...(list[0]?.engine === undefined ? [] : ["engine"]),
     ],
     rows: list.map(statusRow),
   };
 }
 
-function statusRow({ endpoint, response }: EndpointStatus): string[] {
+function statusRow({ endpoint, response, engine }: EndpointStatus): string[] {
   const { dbSize, dbSizeInUse } = response;
   const usedPercent = dbSize === 0 ? 100 : Math.trunc((dbSizeInUse * 100) / dbSize);
   return [
@@ -74,6 +75,7 @@ function statusRow({ endpoint, response }: EndpointStatus): string[] {
     response.errors.join(", "),
     response.downgradeInfo?.targetVersion ?? "",
     String(response.downgradeInfo?.enabled ?? false),
+    ...(engine === undefined ? [] : [engine]),
   ];
 }
 

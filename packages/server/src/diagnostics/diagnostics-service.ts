@@ -23,6 +23,7 @@ export interface DiagnosticsServiceOptions {
   readonly reads: ReadIndexQueue;
   readonly times: RevisionTimes;
   readonly traffic: Traffic;
+  readonly engineName: string;
 }
 
 const NO_BYTES = new Uint8Array(0);
@@ -60,7 +61,14 @@ export class DiagnosticsService {
       method("KeyHistory", (call, message) => this.#keyHistory(call, message)),
       method("RevisionTimes", (call, message) => this.#revisionTimes(call, message)),
       method("RevisionAt", (call, message) => this.#revisionAt(call, message)),
+      method("Engine", (call) => this.#engine(call)),
     ];
+  }
+
+  async #engine(call: UnaryCall): Promise<void> {
+    const { replier, engineName: name } = this.#options;
+    const body = kvorumpb.EngineResponse.encode({ header: undefined, name });
+    call.respond(replier.withHeader(body.finish()));
   }
 
   /** Needs no quorum: a cluster that is in trouble can still be asked. */

@@ -78,6 +78,7 @@ const PATHS: Readonly<Record<string, Readonly<Record<string, string>>>> = {
     "diagnostics/keyhistory": "KeyHistory",
     "diagnostics/revisiontimes": "RevisionTimes",
     "diagnostics/revisionat": "RevisionAt",
+    "diagnostics/engine": "Engine",
   },
 };
 

@@ -503,6 +503,7 @@ export class Member {
           reads: this.consensus.reads,
           times: this.revisionTimes,
           traffic: this.requests.traffic,
+          engineName: options.engine.name,
         }).methods(),
     });
   }

@@ -67,16 +67,17 @@ const status = ctlVerb({
   summary: "Prints out the status of endpoints specified in `--endpoints` flag",
   description: `When --write-out is set to simple, this command prints out comma-separated status lists for each endpoint.
 The items in the lists are endpoint, ID, version, storage version, db size, in use, percentage not in use, quota, is leader, is learner, raft term, raft index, raft applied index, errors, downgrade target version, downgrade enabled.`,
-  flags: clusterFlag,
+  flags: { ...clusterFlag, engine: flag.bool("add each member's storage engine as the last item") },
   argsUsed: 0,
   async run(context, { flags }) {
     const list: EndpointStatus[] = [];
     let failed: unknown;
     for (const endpoint of await askedEndpoints(context, flags)) {
-      const { maintenance } = await context.client([endpoint]);
+      const client = await context.client([endpoint]);
       try {
-        const response = await maintenance.status({ timeoutMs: context.timeoutMs });
-        list.push({ endpoint, response });
+        const response = await client.maintenance.status({ timeoutMs: context.timeoutMs });
+        const engine = flags.engine ? await engineOf(client, context) : undefined;
+        list.push({ endpoint, response, engine });
       } catch (error) {
         failed = error;
         const text = errorText(error);
@@ -89,6 +90,16 @@ The items in the lists are endpoint, ID, version, storage version, db size, in u
     if (failed !== undefined) throw new CtlError("error", "", { cause: failed });
   },
 });
+
+/** etcd and Kvorum up to 0.3.0 don't name their engine. */
+async function engineOf({ diagnostics }: Client, { timeoutMs }: CtlContext): Promise<string> {
+  try {
+    return (await diagnostics.engine({ timeoutMs })).name;
+  } catch (error) {
+    if (error instanceof ClientError && error.code === "UNIMPLEMENTED") return "unknown";
+    throw error;
+  }
+}
 
 const hashKv = ctlVerb({
   name: "hashkv",

@@ -29,6 +29,7 @@ const RULES: Readonly<Record<string, Rule>> = {
   [`${CLUSTER}/MemberRemove`]: "admin",
   [`${CLUSTER}/MemberUpdate`]: "admin",
   [`${DIAGNOSTICS}/RevisionAt`]: "user",
+  [`${DIAGNOSTICS}/Engine`]: "user",
   [`${DIAGNOSTICS}/RevisionTimes`]: "user",
   [`${DIAGNOSTICS}/Traffic`]: "admin",
 };

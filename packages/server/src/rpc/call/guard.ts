@@ -24,6 +24,7 @@ const LEARNER_METHODS: ReadonlySet<string> = new Set([
   "/etcdserverpb.Maintenance/Status",
   "/etcdserverpb.Maintenance/Snapshot",
   "/etcdserverpb.Maintenance/Defragment",
+  "/kvorumpb.Diagnostics/Engine",
   "/kvorumpb.Diagnostics/Traffic",
   "/kvorumpb.Diagnostics/Usage",
   RANGE,
