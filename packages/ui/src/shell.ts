@@ -46,7 +46,7 @@ export class Shell {
     this.place = options.place;
     this.session = options.session;
     this.activity = new UserActivity(this.clock);
-    this.gateway = new Gateway(this.session, this.activity);
+    this.gateway = new Gateway(this.session, this.activity, this.clock);
     this.store = new Store(this.gateway);
     this.diagnostics = new Diagnostics(this.gateway, async () => (await this.#knownHost()).kind);
     this.writes = new GuardedWrites(this.gateway);

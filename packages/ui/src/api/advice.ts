@@ -93,6 +93,14 @@ const BY_TEXT: readonly (readonly [RegExp, Advice])[] = [
     },
   ],
   [
+    /^no answer within/,
+    {
+      what: "No answer came in time.",
+      remedy:
+        "See whether the member, or kvorumctl ui, still runs. If this was a write, it may still be applied.",
+    },
+  ],
+  [
     /root user does not/,
     {
       what: "Authentication needs a user root that has the role root.",

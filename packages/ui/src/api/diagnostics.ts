@@ -1,7 +1,7 @@
 import type { DiagnosticsAnswer, HostAnswer } from "../host-api.js";
 import { type Bytes, bytesFromBase64, bytesToBase64 } from "./bytes.js";
 import { CallError, Code, callErrorOf } from "./call-error.js";
-import type { CallOptions, Gateway } from "./gateway.js";
+import { type CallOptions, type Gateway, LONG_TIMEOUT_MS } from "./gateway.js";
 import type { Header } from "./messages.js";
 
 /** The keys under a prefix, or one key. */
@@ -62,7 +62,10 @@ export class Diagnostics {
   /** The sizes one level below `prefix`. @param limit the most rows of each list */
   async usage(prefix: Bytes, limit: number, options: CallOptions = {}): Promise<Usage> {
     const request = { prefix: bytesToBase64(prefix), limit: String(limit) };
-    const answer = await this.call<UsageResponse>("usage", request, options);
+    const answer = await this.call<UsageResponse>("usage", request, {
+      ...options,
+      timeoutMs: LONG_TIMEOUT_MS,
+    });
     return {
       revision: Number(answer.header?.revision ?? 0),
       total: prefixUsageOf(answer.total),
@@ -128,7 +131,12 @@ export class Diagnostics {
   }
 }
 
-const MEMBER_IS_GONE: readonly number[] = [Code.unavailable, Code.notFound, Code.unimplemented];
+const MEMBER_IS_GONE: readonly number[] = [
+  Code.unavailable,
+  Code.deadlineExceeded,
+  Code.notFound,
+  Code.unimplemented,
+];
 
 type WirePrefixUsage = Partial<
   Record<"prefix" | "keys" | "live_bytes" | "history_bytes" | "revisions", string>

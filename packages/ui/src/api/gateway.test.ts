@@ -1,6 +1,7 @@
 import { SimulatedClock } from "@kvorum/base";
 import { afterEach, expect, test, vi } from "vitest";
-import { Gateway } from "./gateway.js";
+import { Gateway, TIMEOUT_MS } from "./gateway.js";
+import { SeenHistory } from "./seen-history.js";
 import { Session } from "./session.js";
 import { UserActivity } from "./user-activity.js";
 
@@ -27,7 +28,7 @@ function pageWith(...answers: readonly Answer[]) {
   });
   const clock = new SimulatedClock();
   const activity = new UserActivity(clock);
-  return { session, gateway: new Gateway(session, activity), sent, clock, activity };
+  return { session, gateway: new Gateway(session, activity, clock), sent, clock, activity };
 }
 
 afterEach(() => {
@@ -89,4 +90,49 @@ test("a refusal says its code, that of a stream as well", async () => {
   for (let i = 0; i < 3; i++) {
     await expect(gateway.stream("watch", {}).next()).rejects.toMatchObject(refusal);
   }
+});
+
+/** A host that freezes before its response, or in its body. @returns the requests' signals */
+function freeze(at: "head" | "body"): readonly AbortSignal[] {
+  const signals: AbortSignal[] = [];
+  vi.stubGlobal("fetch", async (_path: string, { signal }: { signal: AbortSignal }) => {
+    signals.push(signal);
+    const aborted = new Promise<never>((_, reject) => signal.addEventListener("abort", reject));
+    return at === "head" ? aborted : new Response(new ReadableStream({ pull: () => aborted }));
+  });
+  return signals;
+}
+
+test.each([
+  { what: "call", at: "head", send: (to: Gateway) => to.call("kv/range", {}) },
+  { what: "call", at: "body", send: (to: Gateway) => to.host("members") },
+  { what: "sign-in", at: "head", send: (to: Gateway) => to.authenticate("ana", "secret") },
+  { what: "stream", at: "head", send: (to: Gateway) => to.stream("watch", {}).next() },
+] as const)("a $what fails if the host freezes in the response's $at", async ({ at, send }) => {
+  const { gateway, clock } = pageWith();
+  const signals = freeze(at);
+  const answer = send(gateway);
+  await expect.poll(() => signals.length).toBe(1);
+  clock.advance(TIMEOUT_MS);
+  await expect(answer).rejects.toMatchObject({ code: 4, message: "no answer within 20 s" });
+});
+
+test("a stream that has begun may stay silent", async () => {
+  const { gateway, clock } = pageWith();
+  const signals = freeze("body");
+  const history = new SeenHistory();
+  const begun = vi.spyOn(history, "noteStream");
+  void gateway.stream("watch", {}, { history }).next();
+  await expect.poll(() => begun.mock.calls.length).toBe(1);
+  clock.advance(TIMEOUT_MS);
+  expect(signals[0]?.aborted).toBe(false);
+});
+
+test("the wait for a sign-in is outside a call's timeout", async () => {
+  const { session, gateway, clock } = pageWith(expired, { body: { n: 1 } });
+  const answer = gateway.call("kv/range", {});
+  await expect.poll(() => session.isAsking.value).toBe(true);
+  clock.advance(TIMEOUT_MS);
+  session.signedIn("ana", "new");
+  expect(await answer).toEqual({ n: 1 });
 });

@@ -1,3 +1,4 @@
+import type { Clock } from "@kvorum/base";
 import { CallError, Code } from "./call-error.js";
 import { readJsonLines } from "./json-lines.js";
 import type { RangeResponse, WatchCreateRequest, WatchResponse } from "./messages.js";
@@ -15,7 +16,14 @@ export interface CallOptions {
   readonly neverPrompts?: boolean;
   /** Is shared by the streams of a watch that resumes, which then fails in another history. */
   readonly history?: SeenHistory;
+  /** How long the answer, or the beginning of a stream, may take; by default `TIMEOUT_MS`. */
+  readonly timeoutMs?: number;
 }
+
+/** The host may have to wait for three timeouts of 5 s at other members before it can answer. */
+export const TIMEOUT_MS = 20_000;
+/** For a call whose work grows with the size of the store. */
+export const LONG_TIMEOUT_MS = 3_600_000;
 
 /**
  * Calls etcd's JSON API and the host's own endpoints, at the web console's origin. A call that
@@ -25,27 +33,26 @@ export interface CallOptions {
 export class Gateway {
   readonly #session: Session;
   readonly #activity: UserActivity;
+  readonly #clock: Clock;
 
-  constructor(session: Session, activity: UserActivity) {
+  constructor(session: Session, activity: UserActivity, clock: Clock) {
     this.#session = session;
     this.#activity = activity;
+    this.#clock = clock;
   }
 
   /** A method of etcd's API: `kv/range`. */
-  async call<T>(path: string, request: object, options: CallOptions = {}): Promise<T> {
-    const response = await this.#fetch(addressOf(path, options), { ...options, request });
-    return readAnswer<T>(response);
+  call<T>(path: string, request: object, options: CallOptions = {}): Promise<T> {
+    return this.#fetch(addressOf(path, options), { ...options, request }, readAnswer<T>);
   }
 
   /** @returns a token for this user. An old one is not sent along: etcd 3.4 would refuse it. */
   async authenticate(name: string, password: string): Promise<string> {
-    const request = { name, password };
-    const response = await fetchOnce("../v3/auth/authenticate", {
-      request,
-      ended: this.#session.ended,
-    });
-    if (!response.ok) throw errorOf(await refusalOf(response));
-    return (await readAnswer<{ token: string }>(response)).token;
+    const options = { request: { name, password } };
+    const read = readAnswer<{ token: string }>;
+    const answer = await this.#attempt("../v3/auth/authenticate", options, read);
+    if (answer instanceof CallError) throw answer;
+    return answer.token;
   }
 
   /** A method that answers with a stream of messages. It ends with the signal without an error. */
@@ -54,7 +61,8 @@ export class Gateway {
     request: object,
     options: CallOptions = {},
   ): AsyncGenerator<T, void, undefined> {
-    const response = await this.#fetch(addressOf(path, options), { ...options, request });
+    const address = addressOf(path, options);
+    const response = await this.#fetch(address, { ...options, request }, async (begun) => begun);
     options.history?.noteStream(response.headers);
     for await (const line of linesOf(response, options.signal)) {
       const { result, error } = line as { result?: T; error?: Refusal };
@@ -64,7 +72,7 @@ export class Gateway {
   }
 
   /**
-   * Watches a range. The cluster checks the user only once, after the response has begun. So the
+   * Watches a range. The cluster checks the token only once, after the response has begun. So the
    * watch is ended here when the session is locked.
    */
   async *watch(
@@ -92,8 +100,8 @@ export class Gateway {
   }
 
   /** What the host says by itself: `members`. */
-  async host<T>(path: string, options: CallOptions = {}): Promise<T> {
-    return readAnswer<T>(await this.#fetch(`api/${path}`, options));
+  host<T>(path: string, options: CallOptions = {}): Promise<T> {
+    return this.#fetch(`api/${path}`, options, readAnswer<T>);
   }
 
   /**
@@ -117,18 +125,36 @@ export class Gateway {
     history.noteHeader(header);
   }
 
-  async #fetch(path: string, options: CallOptions & { request?: object }): Promise<Response> {
+  async #fetch<T>(path: string, options: FetchOptions, read: Reader<T>): Promise<T> {
     for (;;) {
       const token = await this.#token(options);
       const isIdle = options.isPolling === true && this.#activity.isIdle;
-      const { ended } = this.#session;
-      const response = await fetchOnce(path, { ...options, token, isIdle, ended });
-      if (response.ok) return response;
-      const refusal = errorOf(await refusalOf(response));
+      const answer = await this.#attempt(path, { ...options, token, isIdle }, read);
+      if (!(answer instanceof CallError)) return answer;
       // Each member expires a simple token by itself, so only the host's refusal ends a session.
       const isExpired = token !== undefined && options.member === undefined;
-      if (!needsUser(refusal) || (options.neverPrompts === true && !isExpired)) throw refusal;
+      if (!needsUser(answer) || (options.neverPrompts === true && !isExpired)) throw answer;
       await this.#session.renew(token);
+    }
+  }
+
+  /**
+   * Sends one request, so the timeout includes no wait for a sign-in.
+   * @returns the answer, or the host's refusal
+   */
+  async #attempt<T>(path: string, options: FetchOptions, read: Reader<T>): Promise<T | CallError> {
+    const { timeoutMs = TIMEOUT_MS } = options;
+    const timeout = new AbortController();
+    const timer = this.#clock.after(timeoutMs, () => timeout.abort());
+    try {
+      const response = await fetchOnce(path, options, anyOf(this.#session.ended, timeout.signal));
+      return response.ok ? await read(response) : errorOf(await refusalOf(response));
+    } catch (cause) {
+      if (!timeout.signal.aborted) throw cause;
+      const text = `no answer within ${timeoutMs / 1_000} s`;
+      throw new CallError(Code.deadlineExceeded, text, { cause });
+    } finally {
+      timer.clear();
     }
   }
 
@@ -166,11 +192,16 @@ interface FetchOptions extends CallOptions {
   readonly request?: object;
   readonly token?: string | undefined;
   readonly isIdle?: boolean;
-  readonly ended: AbortSignal;
 }
 
-async function fetchOnce(path: string, options: FetchOptions): Promise<Response> {
-  const { signal, request, token, isIdle, ended, history } = options;
+type Reader<T> = (response: Response) => Promise<T>;
+
+async function fetchOnce(
+  path: string,
+  options: FetchOptions,
+  ended: AbortSignal,
+): Promise<Response> {
+  const { signal, request, token, isIdle, history } = options;
   // Members keep reads with this mark out of the traffic's totals. They count writes all the same.
   const headers: Record<string, string> = { "Grpc-Metadata-Kvorum-Console": "1" };
   if (token !== undefined) headers.Authorization = token;

@@ -20,7 +20,8 @@ interface Served {
 /** Opens one stream after another for one watch. @returns the requests, in order */
 async function resume(...streams: readonly Served[]): Promise<string[]> {
   const session = new Session({ getItem: () => null, setItem() {}, removeItem() {} });
-  const gateway = new Gateway(session, new UserActivity(new SimulatedClock()));
+  const clock = new SimulatedClock();
+  const gateway = new Gateway(session, new UserActivity(clock), clock);
   const history = new SeenHistory();
   const requests: string[] = [];
   for (const { revision, token, committed } of streams) {

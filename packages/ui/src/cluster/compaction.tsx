@@ -1,6 +1,7 @@
 import { useSignal } from "@preact/signals";
 import { bytesToBase64 } from "../api/bytes.js";
 import { type CallError, callErrorOf } from "../api/call-error.js";
+import { LONG_TIMEOUT_MS } from "../api/gateway.js";
 import type { RangeResponse } from "../api/messages.js";
 import { ConfirmButton } from "../parts/confirm-button.js";
 import { Failure } from "../parts/failure.js";
@@ -19,7 +20,8 @@ export function Compaction() {
     outcome.value = "Compacting …";
     try {
       const at = typed ? String(typed) : await newest();
-      await gateway.call("kv/compaction", { revision: at, physical: true });
+      const request = { revision: at, physical: true };
+      await gateway.call("kv/compaction", request, { timeoutMs: LONG_TIMEOUT_MS });
       outcome.value = `Versions before revision ${integerText(Number(at))} are compacted.`;
     } catch (error) {
       outcome.value = callErrorOf(error);

@@ -1,7 +1,7 @@
 import type { Clock } from "@kvorum/base";
 import { signal } from "@preact/signals";
 import { type CallError, callErrorOf } from "../api/call-error.js";
-import type { Gateway } from "../api/gateway.js";
+import { type Gateway, LONG_TIMEOUT_MS } from "../api/gateway.js";
 import { saveFile } from "../browser/save-file.js";
 import type { AlarmAnswer } from "../host-api.js";
 import { bytesText, secondsText } from "../parts/number-text.js";
@@ -29,7 +29,11 @@ export class MemberTasks {
   defragment(member: string, sizeOf: () => Promise<number>): Promise<void> {
     return this.#run(member, "Defragmenting", async () => {
       const before = await sizeOf();
-      await this.#gateway.call("maintenance/defragment", {}, { member });
+      await this.#gateway.call(
+        "maintenance/defragment",
+        {},
+        { member, timeoutMs: LONG_TIMEOUT_MS },
+      );
       return `Defragmented: ${bytesText(before)} became ${bytesText(await sizeOf())}`;
     });
   }
@@ -52,7 +56,8 @@ export class MemberTasks {
 
   snapshot(member: string, name: string): Promise<void> {
     return this.#run(member, "Snapshot", async (say) => {
-      const chunks = this.#gateway.stream<SnapshotChunk>("maintenance/snapshot", {}, { member });
+      const options = { member, timeoutMs: LONG_TIMEOUT_MS };
+      const chunks = this.#gateway.stream<SnapshotChunk>("maintenance/snapshot", {}, options);
       const pieces = await readSnapshot(chunks, (part) => say(`${Math.floor(100 * part)} %`));
       const bytes = pieces.reduce((sum, { length }) => sum + length, 0);
       saveFile(`${name}.db`, pieces);

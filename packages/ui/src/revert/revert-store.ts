@@ -1,7 +1,7 @@
 import type { RevertStore, RevertWrite, StoredKey } from "@kvorum/base/keyspace";
 import { arrayOfBytes, binaryOf, bytesToBase64 } from "../api/bytes.js";
 import { callErrorOf } from "../api/call-error.js";
-import type { CallOptions, Gateway } from "../api/gateway.js";
+import { type CallOptions, type Gateway, LONG_TIMEOUT_MS } from "../api/gateway.js";
 import type {
   Compare,
   LeaseTimeToLiveResponse,
@@ -21,8 +21,10 @@ export function revertStore(gateway: Pick<Gateway, "call">, options: CallOptions
     async read({ start, end, revision, limit }) {
       const range = { key: bytesToBase64(start), range_end: bytesToBase64(end) };
       const request = { ...range, revision: String(revision), limit: String(limit) };
+      // A page may hold many large values, and the user can stop the revert.
+      const patient = { ...options, timeoutMs: LONG_TIMEOUT_MS };
       try {
-        const { kvs = [], more } = await gateway.call<RangeResponse>("kv/range", request, options);
+        const { kvs = [], more } = await gateway.call<RangeResponse>("kv/range", request, patient);
         return { keys: kvs.map(storedKeyOf), more: more === true };
       } catch (error) {
         if (limit > 1 && isTooLarge(error)) return "too-large";

@@ -1,4 +1,3 @@
-import { SimulatedClock } from "@kvorum/base";
 import { expect, test } from "vitest";
 import { CallError, Code } from "../api/call-error.js";
 import type { CallOptions } from "../api/gateway.js";
@@ -6,7 +5,7 @@ import { ROWS_MAX, TrafficReader } from "./cluster-traffic.js";
 
 function readerOf(replies: Record<string, object>) {
   const asked: (string | undefined)[] = [];
-  const reader = new TrafficReader(new SimulatedClock(), {
+  const reader = new TrafficReader({
     async call<T>(_path: string, _request: object, { member, isPolling }: CallOptions = {}) {
       expect(isPolling).toBe(true);
       asked.push(member);

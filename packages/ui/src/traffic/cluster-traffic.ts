@@ -1,4 +1,3 @@
-import type { Clock } from "@kvorum/base";
 import { parentOfPrefix, rankTraffic, trafficWeight } from "@kvorum/base/keyspace";
 import { type Bytes, bytesFromBase64 } from "../api/bytes.js";
 import { CallError, Code, callErrorOf } from "../api/call-error.js";
@@ -48,13 +47,11 @@ const MEMBER_TIMEOUT_MS = 5_000;
 
 /** Asks every member who has loaded it in the last minute, and adds up their answers. */
 export class TrafficReader {
-  readonly #clock: Clock;
   readonly #gateway: Pick<Gateway, "call">;
   /** Members without the service, which are not asked again. */
   readonly #unsupported = new Set<string>();
 
-  constructor(clock: Clock, gateway: Pick<Gateway, "call">) {
-    this.#clock = clock;
+  constructor(gateway: Pick<Gateway, "call">) {
     this.#gateway = gateway;
   }
 
@@ -95,23 +92,18 @@ export class TrafficReader {
     };
   }
 
-  async #ask(member: string, stop: AbortSignal): Promise<Reply> {
+  async #ask(member: string, signal: AbortSignal): Promise<Reply> {
     if (this.#unsupported.has(member)) return "unsupported";
-    const timeout = new AbortController();
-    const timer = this.#clock.after(MEMBER_TIMEOUT_MS, () => timeout.abort());
-    const options = { member, signal: AbortSignal.any([stop, timeout.signal]), isPolling: true };
+    const options = { member, signal, isPolling: true, timeoutMs: MEMBER_TIMEOUT_MS };
     try {
       const request = { limit: String(MEMBER_ROWS_MAX) };
       return await this.#gateway.call<TrafficResponse>("diagnostics/traffic", request, options);
     } catch (cause) {
       const error = callErrorOf(cause);
       if (error.code === Code.permissionDenied || error.code === Code.unauthenticated) throw error;
-      if (timeout.signal.aborted) return new CallError(Code.deadlineExceeded, "it does not answer");
       if (error.code !== Code.unimplemented) return error;
       this.#unsupported.add(member);
       return "unsupported";
-    } finally {
-      timer.clear();
     }
   }
 }

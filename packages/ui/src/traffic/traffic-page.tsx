@@ -17,7 +17,7 @@ const EVERY_MS = 2_000;
 /** Who has loaded the cluster in the last minute: the view of `kvorumctl top`. */
 export function TrafficPage() {
   const { gateway, diagnostics, clock } = useShell();
-  const reader = useMemo(() => new TrafficReader(clock, gateway), [clock, gateway]);
+  const reader = useMemo(() => new TrafficReader(gateway), [gateway]);
   const ask = useCallback(
     async (signal: AbortSignal) => ((await diagnostics.isAvailable()) ? reader.read(signal) : null),
     [diagnostics, reader],
