@@ -8,6 +8,7 @@ import { KeysPage } from "./keys/keys-page.js";
 import { LeasesPage } from "./leases/leases-page.js";
 import { LivePage } from "./live/live-page.js";
 import { integerText } from "./parts/number-text.js";
+import { Time } from "./parts/time.js";
 import { fragmentOfPlace, type PageName } from "./place.js";
 import { RevertPage } from "./revert/revert-page.js";
 import { useShell } from "./shell.js";
@@ -27,7 +28,7 @@ const TITLES: Readonly<Record<PageName, string>> = {
 
 /** The frame around all views. */
 export function Page() {
-  const { place, keys, revert, session } = useShell();
+  const { place, keys, revert, session, clock } = useShell();
   const { page } = place.value;
   const summary = useSummary();
   useEffect(() => {
@@ -58,10 +59,18 @@ export function Page() {
             </a>
           ))}
         </nav>
-        <Connection revision={summary?.revision} />
+        <Connection revision={summary.isOld ? undefined : summary.value?.revision} />
       </header>
-      {/* The Cluster view shows the alarms itself, with a button to disarm them. */}
-      <AlarmBanner alarms={page === "cluster" ? [] : (summary?.alarms ?? [])} />
+      <div>
+        {summary.isOld ? (
+          <p class="warning" role="status">
+            <strong>Not current.</strong> The console last heard from the cluster at{" "}
+            <Time timeMs={summary.readAtMs} nowMs={clock.wallMs()} />.
+          </p>
+        ) : null}
+        {/* The Cluster view shows the alarms itself, with a button to disarm them. */}
+        <AlarmBanner alarms={page === "cluster" ? [] : (summary.value?.alarms ?? [])} />
+      </div>
       <main class={session.isLocked ? "locked" : undefined}>
         <PageBody page={page} />
       </main>

@@ -9,7 +9,6 @@ import { GuardedWrites } from "./api/guarded-writes.js";
 import type { Session } from "./api/session.js";
 import { Store } from "./api/store.js";
 import { UserActivity } from "./api/user-activity.js";
-import { ClusterState } from "./cluster/cluster-state.js";
 import { MemberTasks } from "./cluster/member-tasks.js";
 import type { HostAnswer } from "./host-api.js";
 import { KeysState } from "./keys/keys-state.js";
@@ -30,7 +29,6 @@ export class Shell {
   readonly keys: KeysState;
   readonly live: LiveState;
   readonly revert: RevertState;
-  readonly cluster: ClusterState;
   readonly tasks: MemberTasks;
   readonly access: Access;
   readonly host = signal<HostAnswer | undefined>(undefined);
@@ -73,7 +71,6 @@ export class Shell {
       diagnostics: this.diagnostics,
       onWritten: () => this.keys.refresh(),
     });
-    this.cluster = new ClusterState(this.clock, this.gateway);
     this.tasks = new MemberTasks(this.clock, this.gateway);
   }
 

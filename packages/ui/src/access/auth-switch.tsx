@@ -6,9 +6,6 @@ import type { Change } from "./change.js";
 export function AuthSwitch({ change }: { readonly change: Change }) {
   const shell = useShell();
   const isEnabled = shell.host.value?.isAuthEnabled;
-  const turn = async (path: "enable" | "disable") => {
-    if (await change(path, {})) await shell.meetHost();
-  };
   if (isEnabled === undefined || isEnabled === null) return null;
   return (
     <p class="auth">
@@ -28,10 +25,10 @@ export function AuthSwitch({ change }: { readonly change: Change }) {
         <ConfirmButton
           label="Turn it off"
           question="Really turn authentication off"
-          onConfirm={() => turn("disable")}
+          onConfirm={() => change("disable", {})}
         />
       ) : (
-        <button type="button" onClick={() => void turn("enable")}>
+        <button type="button" onClick={() => void change("enable", {})}>
           Turn it on
         </button>
       )}

@@ -2,6 +2,7 @@ import { useSignal } from "@preact/signals";
 import { useCallback } from "preact/hooks";
 import { type CallError, callErrorOf } from "../api/call-error.js";
 import { Failure } from "../parts/failure.js";
+import { ReadAt } from "../parts/read-at.js";
 import { useAnswer } from "../parts/use-answer.js";
 import { useShell } from "../shell.js";
 import { AuthSwitch } from "./auth-switch.js";
@@ -14,7 +15,12 @@ export function UsersPage() {
   const shell = useShell();
   const { access } = shell;
   const me = shell.userName.value;
-  const ask = useCallback((signal: AbortSignal) => access.read(me, signal), [access, me]);
+  const ask = useCallback(
+    // The host's answer says whether authentication is on, which anybody may have changed.
+    async (signal: AbortSignal) =>
+      (await Promise.all([access.read(me, signal), shell.meetHost()]))[0],
+    [shell, access, me],
+  );
   const [answer, askAgain] = useAnswer(ask);
   const refusal = useSignal<CallError | undefined>(undefined);
   const change: Change = async (path, request) => {
@@ -32,9 +38,15 @@ export function UsersPage() {
   const { value: directory, error, isLoading } = answer.value;
   return (
     <div class="users">
-      <AuthSwitch change={change} />
+      <header>
+        <AuthSwitch change={change} />
+        <button type="button" onClick={() => void askAgain()}>
+          Refresh
+        </button>
+      </header>
       {refusal.value === undefined ? null : <Failure error={refusal.value} />}
       {error === undefined ? null : <Failure error={error} />}
+      <ReadAt {...answer.value} />
       {directory === undefined ? (
         isLoading && <p class="empty">Reading …</p>
       ) : (

@@ -1,6 +1,8 @@
-import { useEffect } from "preact/hooks";
+import { useCallback } from "preact/hooks";
 import type { AlarmAnswer, MemberAnswer, MembersAnswer } from "../host-api.js";
 import { Failure } from "../parts/failure.js";
+import { OldMark } from "../parts/read-at.js";
+import { usePolledAnswer } from "../parts/use-answer.js";
 import { useShell } from "../shell.js";
 import { memberText } from "./alarms.js";
 import { BackupStatus } from "./backup-status.js";
@@ -8,31 +10,35 @@ import { Compaction } from "./compaction.js";
 import { MemberCard } from "./member-card.js";
 import { Plots } from "./plots.js";
 
+const EVERY_MS = 2_000;
+
 /** The members side by side: their status, maintenance actions and recent metrics. */
 export function ClusterPage() {
-  const { cluster } = useShell();
-  useEffect(() => {
-    cluster.start();
-    return () => cluster.stop();
-  }, [cluster]);
-  const answer = cluster.answer.value;
-  const error = cluster.error.value;
+  const { gateway } = useShell();
+  const ask = useCallback(
+    (signal: AbortSignal) => gateway.host<MembersAnswer>("members", { signal, isPolling: true }),
+    [gateway],
+  );
+  const [answer, askAgain] = usePolledAnswer(ask, { everyMs: EVERY_MS });
+  const { value, error, isOld } = answer.value;
+  const refresh = () => void askAgain();
   return (
     <div class="cluster">
       {error === undefined ? null : (
         <Failure error={error}>
-          <button type="button" onClick={() => cluster.start()}>
+          <button type="button" onClick={refresh}>
             Try again
           </button>
         </Failure>
       )}
-      {answer === undefined ? (
+      <OldMark {...answer.value} />
+      {value === undefined ? (
         error === undefined && <p class="empty">Reading …</p>
       ) : (
-        <Members answer={answer} />
+        <Members answer={value} isOld={isOld} refresh={refresh} />
       )}
       <h2>The last minutes</h2>
-      <Plots curves={cluster.curves.value} intervalMs={cluster.intervalMs.value} />
+      {value === undefined ? null : <Plots />}
       <h2>History</h2>
       <Compaction />
       <HostBuild />
@@ -51,12 +57,17 @@ function HostBuild() {
   );
 }
 
-function Members({ answer }: { readonly answer: MembersAnswer }) {
-  const { cluster, tasks, gateway } = useShell();
+interface MembersProps {
+  readonly answer: MembersAnswer;
+  readonly isOld: boolean;
+  readonly refresh: () => void;
+}
+
+function Members({ answer, isOld, refresh }: MembersProps) {
+  const { tasks, gateway } = useShell();
   const { members, alarms } = answer;
   const leader = members.find(({ isLeader }) => isLeader);
   const committed = members.map(({ status }) => status?.committedIndex ?? 0);
-  const refresh = () => void cluster.refresh().catch(() => undefined);
   const sizeOf = async ({ id }: MemberAnswer) => {
     const options = { member: id };
     const status = await gateway.call<{ dbSize?: string }>("maintenance/status", {}, options);
@@ -77,6 +88,7 @@ function Members({ answer }: { readonly answer: MembersAnswer }) {
           <MemberCard
             key={member.id}
             member={member}
+            isOld={isOld}
             alarms={alarms}
             committedIndex={Math.max(...committed)}
             task={tasks.byMember.value.get(member.id)}
@@ -92,7 +104,7 @@ function Members({ answer }: { readonly answer: MembersAnswer }) {
           />
         ))}
       </div>
-      <BackupStatus members={members} />
+      {isOld ? null : <BackupStatus members={members} />}
     </>
   );
 }

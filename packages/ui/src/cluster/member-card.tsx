@@ -4,10 +4,13 @@ import { ConfirmButton } from "../parts/confirm-button.js";
 import { Failure } from "../parts/failure.js";
 import { bytesText, idText, integerText } from "../parts/number-text.js";
 import { Time } from "../parts/time.js";
-import type { MemberTask } from "./member-tasks.js";
+import { useShell } from "../shell.js";
+import { LEADS_NOW, type MemberTask } from "./member-tasks.js";
 
 export interface MemberCardProps {
   readonly member: MemberAnswer;
+  /** The answer is old, so the member's present role and health are unknown. */
+  readonly isOld: boolean;
   /** Those of all members. */
   readonly alarms: readonly AlarmAnswer[];
   /** The newest entry that any member has committed. */
@@ -20,21 +23,22 @@ export interface MemberCardProps {
 }
 
 export function MemberCard(props: MemberCardProps) {
-  const { member, task } = props;
+  const { member, task, isOld } = props;
   const name = member.name === "" ? "(not started)" : member.name;
-  const health = healthOf(member, props.alarms);
+  const health = isOld ? UNKNOWN_HEALTH : healthOf(member, props.alarms);
+  const role = isOld ? "Role unknown" : roleOf(member);
   const { repairing, corruption, lastRepair = null } = member.integrity ?? {};
   const problem = repairing ?? member.problem ?? corruption ?? null;
   const isBusy = task?.state === "running";
   return (
-    <article class="member" aria-label={name}>
+    <article class={isOld ? "member old" : "member"} aria-label={name}>
       <header>
         <h3>{name}</h3>
-        <span class={member.isLeader ? "badge leads" : "badge"}>{roleOf(member)}</span>
+        <span class={role === "Leader" ? "badge leads" : "badge"}>{role}</span>
       </header>
       <p class={`health ${health.level}`}>
         {health.text}
-        {problem === null ? null : <span class="quiet"> {problem}</span>}
+        {problem === null || isOld ? null : <span class="quiet"> {problem}</span>}
       </p>
       <dl>
         <Fact name="ID" text={idText(member.id)} />
@@ -53,7 +57,7 @@ export function MemberCard(props: MemberCardProps) {
         )}
         <Fact name="Address" text={member.clientUrls.join(" ")} />
       </dl>
-      {member.status === null ? null : (
+      {member.status === null || isOld ? null : (
         <p class="actions">
           {props.onMakeLeader === undefined ? null : (
             <button type="button" disabled={isBusy} onClick={props.onMakeLeader}>
@@ -72,10 +76,21 @@ export function MemberCard(props: MemberCardProps) {
         </p>
       )}
       <div role="status">
-        {task === undefined || task.error !== undefined ? null : <p class="task">{task.text}</p>}
+        {task === undefined ? null : <TaskText task={task} isLeader={role === "Leader"} />}
       </div>
       {task?.error === undefined ? null : <Failure error={task.error} />}
     </article>
+  );
+}
+
+function TaskText({ task, isLeader }: { readonly task: MemberTask; readonly isLeader: boolean }) {
+  const { clock } = useShell();
+  const { text, endedAtMs } = task;
+  if (text === LEADS_NOW) return isLeader ? <p class="task">{text}</p> : null;
+  return (
+    <p class="task">
+      {endedAtMs === undefined ? null : <Time timeMs={endedAtMs} nowMs={clock.wallMs()} />} {text}
+    </p>
   );
 }
 
@@ -137,10 +152,12 @@ function Fact({ name, text }: { readonly name: string; readonly text: string }) 
   );
 }
 
+const UNKNOWN_HEALTH = { level: "limited", text: "Health unknown" };
+
 function healthOf(member: MemberAnswer, alarms: readonly AlarmAnswer[]) {
   const { id, isHealthy, status, integrity } = member;
   if (integrity?.repairing) return { level: "limited", text: "Repairing its store:" };
-  if (isUntrusted(member)) return { level: "limited", text: "Health unknown" };
+  if (isUntrusted(member)) return UNKNOWN_HEALTH;
   if (status === null) return { level: "bad", text: "Does not answer: see whether it runs." };
   if (!isHealthy) return { level: "bad", text: "Not healthy" };
   if (integrity?.corruption) return { level: "bad", text: "Corrupt, but still serving:" };
@@ -159,7 +176,7 @@ function isUntrusted({ status, problem }: MemberAnswer): boolean {
 
 function roleOf(member: MemberAnswer): string {
   const { isLeader, isLearner, status } = member;
-  if (isLeader) return "Leader";
-  if (isLearner) return "Learner";
-  return status === null && !isUntrusted(member) ? "Away" : "Follower";
+  // The others go on naming a stopped leader until they have elected another.
+  if (status === null && !isUntrusted(member) && !isLearner) return "Away";
+  return isLeader ? "Leader" : isLearner ? "Learner" : "Follower";
 }

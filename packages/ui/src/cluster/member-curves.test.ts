@@ -19,6 +19,7 @@ const member = (id: string, ...samples: Sample[]) => ({
   name: id,
   engine: "lmdb",
   problem: null,
+  current: undefined,
   samples,
 });
 
@@ -43,4 +44,14 @@ test("samples that come twice count once, and old ones go", () => {
     members: [member("a", sample(hour), sample(hour + 5_000))],
   });
   expect(merged[0]?.samples.map(({ timeMs }) => timeMs)).toEqual([hour, hour + 5_000]);
+});
+
+test("a member that has stopped answering has no current sample", () => {
+  const members = [
+    member("running", sample(55_000)),
+    member("silent", sample(5_000)),
+    { ...member("stopped", sample(55_000)), problem: "connection refused" },
+  ];
+  const curves = mergeSamples([], { intervalMs: 5_000, timeMs: 60_000, members });
+  expect(curves.map(({ current }) => current?.timeMs)).toEqual([55_000, undefined, undefined]);
 });

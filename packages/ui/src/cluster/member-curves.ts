@@ -6,6 +6,8 @@ export interface MemberCurve {
   readonly engine: string | null;
   /** Oldest first. */
   readonly samples: readonly Sample[];
+  /** The newest sample; undefined if the member has missed the latest readings. */
+  readonly current: Sample | undefined;
 }
 
 const SHOWN_MS = 15 * 60_000;
@@ -15,12 +17,14 @@ export function mergeSamples(
   known: readonly MemberCurve[],
   answer: SamplesAnswer,
 ): readonly MemberCurve[] {
-  return answer.members.map(({ id, name, engine, samples }) => {
+  return answer.members.map(({ id, name, engine, problem, samples }) => {
     const before = known.find((curve) => curve.id === id)?.samples ?? [];
     const lastMs = before.at(-1)?.timeMs ?? 0;
     const all = [...before, ...samples.filter(({ timeMs }) => timeMs > lastMs)];
     const recent = all.filter(({ timeMs }) => timeMs > answer.timeMs - SHOWN_MS);
-    return { id, name, engine, samples: recent };
+    const sinceMs = answer.timeMs - 2 * answer.intervalMs;
+    const current = recent.findLast(({ timeMs }) => problem === null && timeMs >= sinceMs);
+    return { id, name, engine, samples: recent, current };
   });
 }
 

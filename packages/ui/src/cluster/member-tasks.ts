@@ -12,7 +12,12 @@ export interface MemberTask {
   readonly state: "running" | "done" | "failed";
   readonly text: string;
   readonly error?: CallError;
+  /** Since 1970; undefined while it runs. */
+  readonly endedAtMs?: number;
 }
+
+/** The one outcome that is about the present. A card shows it only while it is true. */
+export const LEADS_NOW = "Leads the cluster now";
 
 /** Runs maintenance tasks on members. Tasks and their outcomes survive a change of page. */
 export class MemberTasks {
@@ -42,7 +47,7 @@ export class MemberTasks {
     return this.#run(member, "Taking over", async () => {
       const request = { targetID: member };
       await this.#gateway.call("maintenance/transfer-leadership", request, { member: leader });
-      return "Leads the cluster now";
+      return LEADS_NOW;
     });
   }
 
@@ -50,7 +55,7 @@ export class MemberTasks {
     return this.#run(memberId, "Disarming the alarm", async () => {
       const request = { action: "DEACTIVATE", memberID: memberId, alarm };
       await this.#gateway.call("maintenance/alarm", request);
-      return "The alarm is off";
+      return "Disarmed the alarm";
     });
   }
 
@@ -83,10 +88,11 @@ export class MemberTasks {
         progress = said;
       });
       timer.clear();
-      this.#set(member, { state: "done", text });
+      this.#set(member, { state: "done", text, endedAtMs: this.#clock.wallMs() });
     } catch (error) {
       timer.clear();
-      this.#set(member, { state: "failed", text: title, error: callErrorOf(error) });
+      const [text, endedAtMs] = [`${title} failed`, this.#clock.wallMs()];
+      this.#set(member, { state: "failed", text, error: callErrorOf(error), endedAtMs });
     }
   }
 

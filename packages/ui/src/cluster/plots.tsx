@@ -1,7 +1,10 @@
 import { useMemo } from "preact/hooks";
-import type { Durations, Sample } from "../host-api.js";
+import type { Durations, Sample, SamplesAnswer } from "../host-api.js";
 import { bytesText, durationText, rateText } from "../parts/number-text.js";
-import { type MemberCurve, plotRows } from "./member-curves.js";
+import { OldMark } from "../parts/read-at.js";
+import { usePolledAnswer } from "../parts/use-answer.js";
+import { useShell } from "../shell.js";
+import { type MemberCurve, mergeSamples, plotRows } from "./member-curves.js";
 import { Plot } from "./plot.js";
 
 interface Metric {
@@ -31,21 +34,39 @@ const METRICS: readonly Metric[] = [
 
 const COLOURS = ["curve-1", "curve-2", "curve-3", "curve-4", "curve-5"];
 
+/** The host's interval between two samples. */
+const EVERY_MS = 5_000;
+
 /** The last minutes' metrics: one plot per metric, with all members in it. */
-export function Plots(props: {
-  readonly curves: readonly MemberCurve[];
-  readonly intervalMs: number;
-}) {
-  const { curves, intervalMs } = props;
-  if (curves.every(({ samples }) => samples.length < 2)) {
+export function Plots() {
+  const { gateway } = useShell();
+  const ask = useMemo(() => {
+    let curves: readonly MemberCurve[] = [];
+    return async (signal: AbortSignal) => {
+      const known = curves.map(({ samples }) => samples.at(-1)?.timeMs ?? 0);
+      // A member that was away may have fewer than the others.
+      const path = `samples?after=${known.length === 0 ? 0 : Math.min(...known)}`;
+      const answer = await gateway.host<SamplesAnswer>(path, { signal, isPolling: true });
+      curves = mergeSamples(curves, answer);
+      return { curves, intervalMs: answer.intervalMs };
+    };
+  }, [gateway]);
+  // The host takes samples only while somebody asks for them.
+  const [answer] = usePolledAnswer(ask, { everyMs: EVERY_MS, whileHidden: true });
+  const { value, error, isOld } = answer.value;
+  if (value === undefined || value.curves.every(({ samples }) => samples.length < 2)) {
+    if (error !== undefined) return <p class="note">The metrics can't be read: {error.message}</p>;
     return <p class="empty">The first metrics come in a few seconds.</p>;
   }
   return (
-    <div class="plots">
-      {METRICS.map((metric) => (
-        <MetricPlot key={metric.title} metric={metric} curves={curves} intervalMs={intervalMs} />
-      ))}
-    </div>
+    <>
+      <OldMark {...answer.value} />
+      <div class="plots">
+        {METRICS.map((metric) => (
+          <MetricPlot key={metric.title} metric={metric} isOld={isOld} {...value} />
+        ))}
+      </div>
+    </>
   );
 }
 
@@ -53,8 +74,9 @@ function MetricPlot(props: {
   readonly metric: Metric;
   readonly curves: readonly MemberCurve[];
   readonly intervalMs: number;
+  readonly isOld: boolean;
 }) {
-  const { metric, curves, intervalMs } = props;
+  const { metric, curves, intervalMs, isOld } = props;
   const rows = useMemo(
     () => plotRows(curves, intervalMs, metric.valueIn),
     [curves, intervalMs, metric],
@@ -67,9 +89,8 @@ function MetricPlot(props: {
     <figure>
       <figcaption>{metric.title}</figcaption>
       <ul class="legend">
-        {curves.map(({ id, name, engine, samples }, i) => {
-          const newest = samples.at(-1);
-          const value = newest === undefined ? null : metric.valueIn(newest);
+        {curves.map(({ id, name, engine, current }, i) => {
+          const value = isOld || current === undefined ? null : metric.valueIn(current);
           return (
             <li key={id}>
               <span class="dot" style={{ background: `var(--${colours[i]})` }} />

@@ -1,23 +1,22 @@
-import { useCallback, useRef } from "preact/hooks";
+import { useCallback, useEffect } from "preact/hooks";
 import type { SummaryAnswer } from "../host-api.js";
+import type { Answer } from "../parts/question.js";
 import { usePolledAnswer } from "../parts/use-answer.js";
 import { useShell } from "../shell.js";
 
 const EVERY_MS = 3_000;
 
-/**
- * The cluster's revision and alarms. A failed poll keeps the last answer and shows no error: the
- * view's own calls fail for the same reason, and report it.
- */
-export function useSummary(): SummaryAnswer | undefined {
-  const { gateway, clock, place } = useShell();
+/** The cluster's revision and alarms. The answer's age tells every view if the cluster answers. */
+export function useSummary(): Answer<SummaryAnswer> {
+  const { gateway, place } = useShell();
   const ask = useCallback(
     (signal: AbortSignal) =>
       gateway.host<SummaryAnswer>("summary", { signal, isPolling: true, neverPrompts: true }),
-    // Ask again on leaving the Cluster view, where alarms are disarmed.
-    [gateway, place.value.page === "cluster"],
+    [gateway],
   );
-  const last = useRef<SummaryAnswer | undefined>(undefined);
-  last.current = usePolledAnswer(ask, { clock, everyMs: EVERY_MS }).value.value ?? last.current;
-  return last.current;
+  const [answer, askAgain] = usePolledAnswer(ask, { everyMs: EVERY_MS });
+  const isAtCluster = place.value.page === "cluster";
+  // Ask again on leaving the Cluster view, where alarms are disarmed.
+  useEffect(() => (isAtCluster ? () => void askAgain() : undefined), [isAtCluster, askAgain]);
+  return answer.value;
 }

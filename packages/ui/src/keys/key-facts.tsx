@@ -4,7 +4,7 @@ import type { LeaseTimeToLiveResponse } from "../api/messages.js";
 import type { KeyValue } from "../api/store.js";
 import { KeyLink } from "../parts/key-link.js";
 import { bytesText, idText, integerText, secondsText } from "../parts/number-text.js";
-import { useAnswer } from "../parts/use-answer.js";
+import { usePolledAnswer } from "../parts/use-answer.js";
 import { useShell } from "../shell.js";
 
 /** A key's metadata. */
@@ -39,36 +39,31 @@ function LeaseFact({ id }: { readonly id: string }) {
         signal,
         isPolling: true,
       });
-      return { endMs: clock.nowMs() + 1_000 * Number(TTL ?? 0) };
+      const seconds = Number(TTL ?? 0);
+      return { hasEnded: seconds < 0, endMs: clock.nowMs() + 1_000 * seconds };
     },
     [gateway, clock, id],
   );
-  const [answer, askAgain] = useAnswer(ask);
+  const [answer] = usePolledAnswer(ask, { everyMs: ASK_AGAIN_MS });
   const nowMs = useSignal(clock.nowMs());
   useEffect(() => {
     const tick = clock.every(1_000, () => {
       nowMs.value = clock.nowMs();
     });
-    const renewed = clock.every(ASK_AGAIN_MS, () => {
-      if (answer.peek().error === undefined) void askAgain();
-    });
-    return () => {
-      tick.clear();
-      renewed.clear();
-    };
-  }, [clock, nowMs, answer, askAgain]);
-  const hex = idText(id);
-  const endMs = answer.value.value?.endMs;
-  const leftSeconds = endMs === undefined ? 0 : (endMs - nowMs.value) / 1_000;
-  const left = leftSeconds > 0 ? `ends in ${secondsText(leftSeconds)}` : "has ended";
+    return () => tick.clear();
+  }, [clock, nowMs]);
+  const { value: lease, isOld } = answer.value;
+  const leftSeconds = ((lease?.endMs ?? 0) - nowMs.value) / 1_000;
+  // Only the cluster knows whether a lease whose time has run out here was renewed.
+  const left = leftSeconds > 0 && !isOld ? `ends in ${secondsText(leftSeconds)}` : null;
   return (
     <div>
       <dt>Lease</dt>
       <dd>
-        <KeyLink page="leases" name={hex} /> {endMs === undefined ? null : left}
+        <KeyLink page="leases" name={idText(id)} /> {lease?.hasEnded ? "has ended" : left}
       </dd>
     </div>
   );
 }
 
-const ASK_AGAIN_MS = 10_000;
+const ASK_AGAIN_MS = 3_000;

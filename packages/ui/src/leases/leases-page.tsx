@@ -5,6 +5,7 @@ import { Code } from "../api/call-error.js";
 import { Failure } from "../parts/failure.js";
 import { KeyLink } from "../parts/key-link.js";
 import { countText, idText, integerText, secondsText } from "../parts/number-text.js";
+import { ReadAt } from "../parts/read-at.js";
 import { Table } from "../parts/table.js";
 import { TextField } from "../parts/text-field.js";
 import { useAnswer } from "../parts/use-answer.js";
@@ -46,6 +47,7 @@ export function LeasesPage() {
       ) : (
         error && <Failure error={error} />
       )}
+      <ReadAt {...answer.value} />
       {value === undefined ? null : (
         <Table
           title={chosen === undefined ? countText(value.count, "lease") : "One lease"}

@@ -1,8 +1,13 @@
-import type { Clock } from "@kvorum/base";
 import type { ReadonlySignal } from "@preact/signals";
 import { useEffect, useMemo } from "preact/hooks";
 import { Code } from "../api/call-error.js";
+import { useShell } from "../shell.js";
 import { type Answer, Question } from "./question.js";
+
+/** How long a poll may be overdue. One that has to wait for a frozen member takes up to 6 s. */
+const OVERDUE_MS = 8_000;
+
+type Asked<T> = [answer: ReadonlySignal<Answer<T>>, askAgain: () => Promise<void>];
 
 /**
  * Calls `ask`, and again whenever its identity changes, so it must come from `useCallback`. Returns
@@ -10,8 +15,10 @@ import { type Answer, Question } from "./question.js";
  */
 export function useAnswer<T>(
   ask: (signal: AbortSignal) => Promise<T>,
-): [ReadonlySignal<Answer<T>>, () => Promise<void>] {
-  const question = useMemo(() => new Question(ask), [ask]);
+  oldAfterMs?: number,
+): Asked<T> {
+  const { clock } = useShell();
+  const question = useMemo(() => new Question(ask, clock, oldAfterMs), [ask, clock, oldAfterMs]);
   useEffect(() => {
     void question.ask();
     return () => question.stop();
@@ -19,21 +26,27 @@ export function useAnswer<T>(
   return [question.answer, question.ask];
 }
 
-/** Like `useAnswer`, and repeats the call, one at a time, while the tab is visible. */
+/** Like `useAnswer`, and repeats the call, one at a time; by default while the tab is visible. */
 export function usePolledAnswer<T>(
   ask: (signal: AbortSignal) => Promise<T>,
-  { clock, everyMs }: { readonly clock: Clock; readonly everyMs: number },
-): ReadonlySignal<Answer<T>> {
-  const [answer, askAgain] = useAnswer(ask);
+  { everyMs, whileHidden = false }: { readonly everyMs: number; readonly whileHidden?: boolean },
+): Asked<T> {
+  const { clock } = useShell();
+  const [answer, askAgain] = useAnswer(ask, everyMs + OVERDUE_MS);
   useEffect(() => {
-    const timer = clock.every(everyMs, () => {
+    const poll = () => {
       const { isLoading, error } = answer.peek();
-      // These last until somebody else signs in, which starts a new session.
+      // Whoever did not want to sign in, or may not ask, is not refused again every few seconds.
       const isRefused =
         error?.code === Code.unauthenticated || error?.code === Code.permissionDenied;
-      if (!isLoading && !isRefused && !document.hidden) void askAgain();
-    });
-    return () => timer.clear();
-  }, [clock, everyMs, answer, askAgain]);
-  return answer;
+      if (!isLoading && !isRefused && (whileHidden || !document.hidden)) void askAgain();
+    };
+    const timer = clock.every(everyMs, poll);
+    document.addEventListener("visibilitychange", poll);
+    return () => {
+      timer.clear();
+      document.removeEventListener("visibilitychange", poll);
+    };
+  }, [clock, everyMs, whileHidden, answer, askAgain]);
+  return [answer, askAgain];
 }

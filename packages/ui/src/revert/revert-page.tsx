@@ -86,14 +86,20 @@ function PlanSummary(step: PlannedStep) {
       {timeMs === undefined ? null : ` (${zonedTimeText(timeMs)})`}
     </>
   );
-  if (writesOf(step) === 0) return <p>There is nothing to write to get back to {revision}.</p>;
+  const asOf = `As of revision ${integerText(step.plannedAt)}`;
+  if (writesOf(step) === 0)
+    return (
+      <p>
+        {asOf}, there is nothing to write to get back to {revision}.
+      </p>
+    );
   return (
     <p>
-      Going back to {revision} changes {countText(writesOf(step), "key")}
+      {asOf}, going back to {revision} changes {countText(writesOf(step), "key")}
       {plan.transactions === 1
         ? ", in one transaction."
         : `, in at least ${integerText(plan.transactions)} transactions: clients can see a partly reverted folder.`}{" "}
-      A key that somebody changes from now on is left as it is.
+      A key that somebody has changed since then is left as it is.
       {clockStepMs === 0 ? null : (
         <strong>
           {" "}

@@ -29,6 +29,8 @@ export interface PlannedStep {
   readonly timeMs: number | undefined;
   /** By how much the member's clock was stepped since the time that was asked for. */
   readonly clockStepMs: number;
+  /** The revision that the plan was made at. */
+  readonly plannedAt: number;
   readonly plan: RevertPlan;
   readonly keys: KeyLists<RevertAction>;
 }
@@ -133,11 +135,12 @@ export class RevertState {
     const { revision: toRevision, clockStepMs } = await this.#resolveTarget(target, signal);
     const probe = { key: bytesToBase64(span.start), count_only: true };
     const { header } = await gateway.call<RangeResponse>("kv/range", probe, { signal });
-    const options = { ...span, toRevision, plannedAt: Number(header?.revision) };
+    const plannedAt = Number(header?.revision);
+    const options = { ...span, toRevision, plannedAt };
     const revert = new Revert(revertStore(gateway, { signal }), options);
     const keys: KeyLists<RevertAction> = {};
     const plan = await revert.plan((key, action) => list(keys, action, key));
-    return { kind: "planned", revert, toRevision, timeMs, clockStepMs, plan, keys };
+    return { kind: "planned", revert, toRevision, timeMs, clockStepMs, plannedAt, plan, keys };
   }
 
   async #resolveTarget(target: RevertTarget, signal: AbortSignal) {

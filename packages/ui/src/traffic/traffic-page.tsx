@@ -7,6 +7,7 @@ import { memberText } from "../cluster/alarms.js";
 import { Failure } from "../parts/failure.js";
 import { KeyLink } from "../parts/key-link.js";
 import { bytesText, countText, integerText, rateText } from "../parts/number-text.js";
+import { OldMark } from "../parts/read-at.js";
 import { type Column, Share, Table } from "../parts/table.js";
 import { usePolledAnswer } from "../parts/use-answer.js";
 import { useShell } from "../shell.js";
@@ -16,13 +17,14 @@ const EVERY_MS = 2_000;
 
 /** Who has loaded the cluster in the last minute: the view of `kvorumctl top`. */
 export function TrafficPage() {
-  const { gateway, diagnostics, clock } = useShell();
+  const { gateway, diagnostics } = useShell();
   const reader = useMemo(() => new TrafficReader(gateway), [gateway]);
   const ask = useCallback(
     async (signal: AbortSignal) => ((await diagnostics.isAvailable()) ? reader.read(signal) : null),
     [diagnostics, reader],
   );
-  const { value: traffic, error } = usePolledAnswer(ask, { clock, everyMs: EVERY_MS }).value;
+  const [answer] = usePolledAnswer(ask, { everyMs: EVERY_MS });
+  const { value: traffic, error } = answer.value;
   return (
     <div class="report">
       <h1>Traffic of the last minute</h1>
@@ -31,6 +33,7 @@ export function TrafficPage() {
       ) : (
         error && <Failure error={error} />
       )}
+      <OldMark {...answer.value} />
       {traffic === null ? (
         <p class="note">No member of this cluster counts traffic by client; etcd doesn't.</p>
       ) : traffic === undefined ? (

@@ -56,7 +56,9 @@ export class TreeSizes {
       const entries = new Map(live.map((usage) => [usage.prefix, usage]));
       this.#folders.value = new Map(this.#folders.peek()).set(folder, entries);
     } catch (error) {
-      if (!signal.aborted) this.error.value = callErrorOf(error);
+      if (signal.aborted) return;
+      this.error.value = callErrorOf(error);
+      this.#folders.value = new Map(this.#folders.peek()).set(folder, new Map());
     }
   }
 }

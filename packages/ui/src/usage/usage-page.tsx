@@ -5,6 +5,7 @@ import { keyText } from "../api/key-text.js";
 import { Failure } from "../parts/failure.js";
 import { KeyLink } from "../parts/key-link.js";
 import { bytesText, countText, integerText } from "../parts/number-text.js";
+import { ReadAt } from "../parts/read-at.js";
 import { type Column, Share, Table } from "../parts/table.js";
 import { useAnswer } from "../parts/use-answer.js";
 import { fragmentOfPlace } from "../place.js";
@@ -39,6 +40,7 @@ export function UsagePage() {
         </button>
       </header>
       {error === undefined ? null : <Failure error={error} />}
+      <ReadAt {...answer.value} />
       {usage === null ? (
         <p class="note">
           No member of this cluster reports sizes; etcd doesn't. <code>kvorumctl du</code> adds up
