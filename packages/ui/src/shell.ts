@@ -12,6 +12,7 @@ import { UserActivity } from "./api/user-activity.js";
 import { MemberTasks } from "./cluster/member-tasks.js";
 import type { HostAnswer } from "./host-api.js";
 import { KeysState } from "./keys/keys-state.js";
+import { hasLease } from "./leases/leases.js";
 import { LiveState } from "./live/live-state.js";
 import { fragmentOfPlace, type Place } from "./place.js";
 import { RevertState } from "./revert/revert-state.js";
@@ -54,10 +55,13 @@ export class Shell {
       store: this.store,
       writes: this.writes,
       diagnostics: this.diagnostics,
+      hasLease: (id) => hasLease(this.gateway, id),
       readable: async () => {
-        await this.#knownHost();
+        const { isAuthEnabled } = await this.meetHost();
         const name = this.userName.value;
-        return name === undefined ? undefined : this.access.readable(name);
+        return name === undefined || isAuthEnabled === false
+          ? undefined
+          : this.access.readable(name);
       },
     });
     this.place.subscribe(() => {
@@ -69,7 +73,7 @@ export class Shell {
     this.revert = new RevertState({
       gateway: this.gateway,
       diagnostics: this.diagnostics,
-      onWritten: () => this.keys.refresh(),
+      onWritten: () => void this.keys.refresh(),
     });
     this.tasks = new MemberTasks(this.clock, this.gateway);
   }

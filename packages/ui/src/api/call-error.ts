@@ -29,6 +29,10 @@ export class CallError extends Error {
   }
 }
 
+export function isLeaseNotFound(error: unknown): boolean {
+  return /lease not found/.test(callErrorOf(error).message);
+}
+
 export function callErrorOf(error: unknown): CallError {
   if (error instanceof CallError) return error;
   const message = error instanceof Error ? error.message : String(error);

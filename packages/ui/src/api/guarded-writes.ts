@@ -15,6 +15,8 @@ export interface PutRequest {
   readonly seen: KeyValue | undefined;
   /** The key's TTL in seconds. With 0, a new key never expires and an old one keeps its lease. */
   readonly ttlSeconds?: number;
+  /** The id of an existing lease for the key, unless `ttlSeconds` asks for a new one; "0": none. */
+  readonly lease?: string;
 }
 
 /** Writes that never overwrite an unseen change: each compares the key with what its writer saw. */
@@ -25,14 +27,21 @@ export class GuardedWrites {
     this.#gateway = gateway;
   }
 
-  async put({ key, value, seen, ttlSeconds = 0 }: PutRequest): Promise<WriteResult> {
-    const lease = ttlSeconds > 0 ? await this.#grant(ttlSeconds) : undefined;
+  async put({
+    key,
+    value,
+    seen,
+    ttlSeconds = 0,
+    lease: given = "0",
+  }: PutRequest): Promise<WriteResult> {
+    const granted = ttlSeconds > 0 ? await this.#grant(ttlSeconds) : undefined;
+    const lease = granted ?? given;
     const put = { key: bytesToBase64(key), value: bytesToBase64(value) };
     const withLease =
-      lease !== undefined ? { ...put, lease } : { ...put, ...(seen && { ignore_lease: true }) };
+      lease !== "0" ? { ...put, lease } : { ...put, ...(seen && { ignore_lease: true }) };
     const result = await this.#write(key, seen, { request_put: withLease });
-    if (!result.isDone && lease !== undefined)
-      await this.#gateway.call("lease/revoke", { ID: lease });
+    if (!result.isDone && granted !== undefined)
+      await this.#gateway.call("lease/revoke", { ID: granted });
     return result;
   }
 

@@ -15,6 +15,8 @@ import { VersionWalk } from "./version-walk.js";
 
 export interface VersionListProps {
   readonly name: Bytes;
+  /** The newest revision to include; 0: all. */
+  readonly revision: number;
   /** Undefined: the key does not exist. */
   readonly newest: KeyValue | undefined;
   /** Begins a change that makes a version the newest. */
@@ -22,9 +24,8 @@ export interface VersionListProps {
 }
 
 /** What each version of a key changed, newest first, and when the key was deleted. */
-export function VersionList({ name: key, newest, onBringBack }: VersionListProps) {
+export function VersionList({ name: key, revision, newest, onBringBack }: VersionListProps) {
   const { store, gateway, diagnostics, clock, keys } = useShell();
-  const revision = newest?.modRevision ?? keys.atRevision.value;
   const open = useCallback(
     async (signal: AbortSignal): Promise<History> => {
       const watch: Watch = (request, options) => gateway.watch(request, options);
@@ -37,7 +38,8 @@ export function VersionList({ name: key, newest, onBringBack }: VersionListProps
       void history.start();
       return history;
     },
-    [store, gateway, diagnostics, clock, key, newest, revision],
+    // `revision` stands for `newest`, of which each read makes another copy.
+    [store, gateway, diagnostics, clock, key, revision, keys.refreshes.value],
   );
   const history = useAnswer(open)[0].value.value;
   if (history === undefined) return <p class="quiet">Reading …</p>;

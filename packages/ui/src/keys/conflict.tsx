@@ -27,7 +27,7 @@ export function Conflict({ draft, current, onDiscard, onKeep }: ConflictProps) {
         <strong>{what}</strong> Nothing was saved, and your text is still here.
       </p>
       {current === "deleted" && draft.seen.value?.lease !== "0" && draft.ttlSeconds.value === "" ? (
-        <p class="warning">It had a lease, which may have ended. Saved again, it has none.</p>
+        <p class="warning">It had a lease. Saved again, it gets that lease back if it can.</p>
       ) : null}
       <h2>From what the key is now to your text</h2>
       <Difference before={current === "deleted" ? "" : current.value} after={draft.value ?? ""} />

@@ -1,5 +1,6 @@
 import { useComputed, useSignal } from "@preact/signals";
 import { Failure } from "../parts/failure.js";
+import { idText } from "../parts/number-text.js";
 import { IntegerField, TextField } from "../parts/text-field.js";
 import { Editor } from "../values/editor.js";
 import { jsonPieces } from "../values/json-pieces.js";
@@ -64,6 +65,7 @@ export function DraftForm({ draft, onSaved, onDiscard }: DraftFormProps) {
           text.value = changed;
         }}
       />
+      <LeaseNote draft={draft} />
       {problem.value === undefined ? null : <p class="warning">{problem}</p>}
       {error.value === undefined ? null : <Failure error={error.value} />}
       <p class="actions">
@@ -81,6 +83,15 @@ export function DraftForm({ draft, onSaved, onDiscard }: DraftFormProps) {
   );
 }
 
+function LeaseNote({ draft }: { readonly draft: Draft }) {
+  const lease = draft.leaseToRestore;
+  if (lease === undefined) return null;
+  const id = idText(lease.id);
+  if (!lease.hasEnded)
+    return <p class="note">The key gets its lease {id} back, and ends with it.</p>;
+  return <p class="warning">Its lease {id} has ended. Saved like this, the key never expires.</p>;
+}
+
 function SaveButton({ isSaving }: { readonly isSaving: boolean }) {
   return (
     <button type="submit" class="main" aria-disabled={isSaving} aria-keyshortcuts="Control+Enter">
@@ -89,7 +100,8 @@ function SaveButton({ isSaving }: { readonly isSaving: boolean }) {
   );
 }
 
-function NewKeyFields({ draft: { name, ttlSeconds, isSaving } }: { readonly draft: Draft }) {
+function NewKeyFields({ draft }: { readonly draft: Draft }) {
+  const { name, ttlSeconds, isSaving, formerLease } = draft;
   return (
     <div class="fields">
       <TextField label="Key" value={name} readOnly={isSaving.value} isWide required class="mono" />
@@ -97,7 +109,7 @@ function NewKeyFields({ draft: { name, ttlSeconds, isSaving } }: { readonly draf
         label="Expires after (seconds)"
         value={ttlSeconds}
         readOnly={isSaving.value}
-        placeholder="never"
+        placeholder={formerLease.value?.hasEnded === false ? "with its lease" : "never"}
       />
     </div>
   );

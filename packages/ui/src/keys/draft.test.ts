@@ -1,6 +1,7 @@
 import { expect, test } from "vitest";
 import { CallError, Code } from "../api/call-error.js";
 import { GuardedWrites } from "../api/guarded-writes.js";
+import type { TxnRequest } from "../api/messages.js";
 import type { KeyValue } from "../api/store.js";
 import { Draft } from "./draft.js";
 
@@ -134,4 +135,30 @@ test("a key without the lease that was asked for is not that of a lost call", as
   await draft.save();
   expect(await draft.save()).toBe(false);
   expect(draft.conflict.value).toMatchObject({ value: "mine" });
+});
+
+const putOf = (request: unknown) => (request as TxnRequest).success[0]?.request_put;
+const noLease = new CallError(Code.notFound, "etcdserver: requested lease not found");
+
+test("a key that was deleted meanwhile gets its lease back, or nothing is saved at first", async () => {
+  const { writes, requests } = writesOf({}, noLease, { succeeded: true });
+  const draft = new Draft(writes, { ...seen, lease: "7" }, "mine");
+  await draft.save();
+  draft.accept();
+  expect(await draft.save()).toBe(false);
+  expect(draft.leaseToRestore).toEqual({ id: "7", hasEnded: true });
+  expect(await draft.save()).toBe(true);
+  expect(requests.map((request) => putOf(request)?.lease)).toEqual([undefined, "7", undefined]);
+});
+
+test("an old version's lease replaces no lease, and a conflict does not revoke it", async () => {
+  const leased = { key: "aw==", mod_revision: "8", lease: "9" };
+  const conflict = { responses: [{ response_range: { kvs: [leased] } }] };
+  const { writes, requests } = writesOf(conflict, { succeeded: true });
+  const draft = new Draft(writes, seen, "older");
+  draft.formerLease.value = { id: "7", hasEnded: false };
+  await draft.save();
+  draft.accept();
+  await draft.save();
+  expect(requests.map(putOf)).toMatchObject([{ lease: "7" }, { ignore_lease: true }]);
 });

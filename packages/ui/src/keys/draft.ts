@@ -1,12 +1,18 @@
 import { computed, signal } from "@preact/signals";
 import { type Bytes, bytesOfText } from "../api/bytes.js";
-import { CallError, Code, callErrorOf } from "../api/call-error.js";
+import { CallError, Code, callErrorOf, isLeaseNotFound } from "../api/call-error.js";
 import type { GuardedWrites, PutRequest, WriteResult } from "../api/guarded-writes.js";
 import { bytesOfKeyText, keyText } from "../api/key-text.js";
 import type { KeyValue } from "../api/store.js";
 import { parseInteger } from "../parts/number-text.js";
 import { bytesOfHex, textOfValue } from "../values/hex-text.js";
 import { plainTextOf } from "../values/plain-text.js";
+
+export interface FormerLease {
+  /** Decimal digits. */
+  readonly id: string;
+  readonly hasEnded: boolean;
+}
 
 /**
  * An edit that has not been saved yet. It survives a failed call, a conflict, and navigating to
@@ -23,6 +29,8 @@ export class Draft {
   readonly error = signal<CallError | undefined>(undefined);
   /** What the key is now, as somebody else has left it; "deleted". Undefined: no conflict. */
   readonly conflict = signal<KeyValue | "deleted" | undefined>(undefined);
+  /** The lease of the version that is brought back, or of the key before it was deleted. */
+  readonly formerLease = signal<FormerLease | undefined>(undefined);
   readonly #seen = signal<KeyValue | undefined>(undefined);
   readonly #writes: GuardedWrites;
   readonly #firstName: string;
@@ -64,12 +72,20 @@ export class Draft {
     return this.isHex ? bytesOfHex(this.text.value) : bytesOfText(this.text.value);
   }
 
+  /** The former lease, unless the key has a lease now or is to get a new one. */
+  get leaseToRestore(): FormerLease | undefined {
+    const hasLease = (this.#seen.value?.lease ?? "0") !== "0";
+    return hasLease || parseInteger(this.ttlSeconds.value) ? undefined : this.formerLease.value;
+  }
+
   /** @returns whether the cluster now has the text as it stands */
   async save(): Promise<boolean> {
     const { key, value } = this;
     if (value === undefined || this.isSaving.peek()) return false;
     this.isSaving.value = true;
     this.error.value = undefined;
+    const former = this.leaseToRestore;
+    const lease = former?.hasEnded === false ? former.id : "0";
     try {
       const seen = this.#seen.peek();
       const typed = this.ttlSeconds.peek();
@@ -77,7 +93,7 @@ export class Draft {
       if (ttlSeconds === undefined) {
         throw new CallError(Code.invalidArgument, `"${typed}" is not a whole number of seconds`);
       }
-      const result = await this.#put({ key, value, seen, ttlSeconds });
+      const result = await this.#put({ key, value, seen, ttlSeconds, lease });
       if (!result.isDone) {
         this.conflict.value = result.current ?? "deleted";
         return false;
@@ -89,6 +105,9 @@ export class Draft {
       return false;
     } catch (error) {
       this.error.value = callErrorOf(error);
+      if (lease !== "0" && isLeaseNotFound(error)) {
+        this.formerLease.value = { id: lease, hasEnded: true };
+      }
       return false;
     } finally {
       this.isSaving.value = false;
@@ -106,6 +125,8 @@ export class Draft {
     const current = this.conflict.peek();
     if (current === undefined) return;
     this.name.value = keyText(this.key);
+    const id = this.#seen.peek()?.lease ?? "0";
+    if (current === "deleted" && id !== "0") this.formerLease.value = { id, hasEnded: false };
     this.#seen.value = current === "deleted" ? undefined : current;
     this.conflict.value = undefined;
   }
@@ -131,5 +152,6 @@ export class Draft {
 
 function isResultOf(kv: KeyValue | undefined, sent: Required<PutRequest>): boolean {
   if (kv?.key !== sent.key || kv.value !== sent.value) return false;
+  if (sent.lease !== "0") return kv.lease === sent.lease;
   return sent.ttlSeconds === 0 || kv.lease !== "0";
 }

@@ -2,7 +2,7 @@ import { computed, signal } from "@preact/signals";
 import type { Bytes } from "../api/bytes.js";
 import type { GuardedWrites } from "../api/guarded-writes.js";
 import type { KeyValue } from "../api/store.js";
-import { Draft } from "./draft.js";
+import { Draft, type FormerLease } from "./draft.js";
 
 /** All unsaved edits, by key, and at most one draft of a new key. */
 export class Drafts {
@@ -24,16 +24,18 @@ export class Drafts {
     return this.#byKey.value.get(key);
   }
 
-  /** @param begin the value to begin with, where it is another than the key's */
-  change(kv: KeyValue, begin = kv.value): void {
-    const draft = new Draft(this.#writes, kv, begin);
-    this.#byKey.value = new Map(this.#byKey.value).set(kv.key, draft);
+  change(kv: KeyValue): void {
+    this.#add(new Draft(this.#writes, kv, kv.value));
   }
 
-  /** Starts a draft that recreates a deleted key. */
-  revive(old: KeyValue): void {
-    const draft = new Draft(this.#writes, old.key, old.value);
-    this.#byKey.value = new Map(this.#byKey.value).set(old.key, draft);
+  /** Starts a draft of an old version. @param seen what it is to replace; undefined: no key */
+  bringBack(
+    old: KeyValue,
+    { seen, lease }: { seen: KeyValue | undefined; lease: FormerLease | undefined },
+  ): void {
+    const draft = new Draft(this.#writes, seen ?? old.key, old.value);
+    draft.formerLease.value = lease;
+    this.#add(draft);
   }
 
   /** Goes on with the new key that was begun, if there is one. */
@@ -48,5 +50,9 @@ export class Drafts {
     const left = new Map(this.#byKey.value);
     left.delete(key);
     this.#byKey.value = left;
+  }
+
+  #add(draft: Draft): void {
+    this.#byKey.value = new Map(this.#byKey.value).set(draft.key, draft);
   }
 }

@@ -9,6 +9,8 @@ import { VersionList } from "../history/version-list.js";
 import { Choice } from "../parts/choice.js";
 import { Failure } from "../parts/failure.js";
 import { integerText } from "../parts/number-text.js";
+import type { Answer } from "../parts/question.js";
+import { ReadAt } from "../parts/read-at.js";
 import { useAnswer } from "../parts/use-answer.js";
 import { fragmentOfPlace } from "../place.js";
 import { useShell } from "../shell.js";
@@ -21,35 +23,36 @@ import { ReplaceDraft } from "./replace-draft.js";
 
 /** One key: its value, metadata and history. */
 export function KeyPane({ name, onClose }: { readonly name: Bytes; readonly onClose: () => void }) {
-  const { store, keys } = useShell();
+  const { keys } = useShell();
   const { drafts } = keys;
   const revision = keys.atRevision.value;
-  const changes = keys.changesOf(name);
-  const ask = useCallback(
-    (signal: AbortSignal) => store.get(name, revision, { signal }),
-    [store, name, revision, changes],
-  );
-  const [answer, askAgain] = useAnswer(ask);
-  const said = useSignal("");
-  const { value: kv, error, isLoading } = answer.value;
+  const [answer, askAgain] = useKey(name, revision);
+  const { value: kv, error, readAtMs } = answer;
   const draft = revision === 0 ? drafts.of(name) : undefined;
-  const finish = (what: string) => {
-    drafts.drop(name, draft);
+  const seen = useSeen(kv, {
+    isShownAsNewest: revision === 0 && draft === undefined && readAtMs !== undefined,
+  });
+  /** The outcome of the last write. It goes with whatever the user does next. */
+  const said = useSignal("");
+  const unsay = () => {
+    said.value = "";
+  };
+  useEffect(unsay, [revision, keys.refreshes.value]);
+  const finish = (what: string, dropped?: Draft) => {
+    drafts.drop(name, dropped);
     said.value = what;
     keys.noteChange(name);
   };
   return (
-    <article class="key-pane">
+    <article class="key-pane" onClickCapture={unsay} onKeyDownCapture={unsay}>
       <PaneHeader name={name} onClose={onClose} />
       <p class="said" role="status">
         {said.value}
       </p>
-      {revision === 0 ? null : (
-        <p class="note">As it was at revision {integerText(revision)}; you can bring it back.</p>
-      )}
+      {revision ? <p class="note">As it was at revision {integerText(revision)}.</p> : null}
       {error === undefined ? null : (
         <Failure error={error}>
-          <button type="button" onClick={() => void askAgain()}>
+          <button type="button" onClick={askAgain}>
             Try again
           </button>
         </Failure>
@@ -59,16 +62,58 @@ export function KeyPane({ name, onClose }: { readonly name: Bytes; readonly onCl
         <DraftForm
           key={draft}
           draft={draft}
-          onSaved={() => finish("Saved.")}
-          onDiscard={() => finish("")}
+          onSaved={() =>
+            finish(draft.key === name ? "Saved." : `Saved as ${keyText(draft.key)}.`, draft)
+          }
+          onDiscard={() => finish("", draft)}
         />
-      ) : kv !== undefined ? (
-        <KeyBody kv={kv} isNewest={revision === 0} onDeleted={() => finish("Deleted.")} />
+      ) : revision === undefined ? null : readAtMs === undefined ? (
+        error === undefined && <p class="empty">Reading …</p>
       ) : (
-        <Missing name={name} isLoading={isLoading} hasFailed={error !== undefined} />
+        <>
+          <ReadAt {...answer} />
+          {kv === undefined ? (
+            <Missing name={name} revision={revision} seen={seen} />
+          ) : (
+            <KeyBody
+              kv={kv}
+              isNewest={revision === 0}
+              seen={seen}
+              onView={askAgain}
+              onDeleted={() => finish("Deleted.")}
+            />
+          )}
+        </>
       )}
     </article>
   );
+}
+
+/** Reads the key. A write discards the answer; a refresh leaves it until the next one arrives. */
+function useKey(
+  name: Bytes,
+  revision: number | undefined,
+): [Answer<KeyValue | undefined>, () => void] {
+  const { store, keys } = useShell();
+  const ask = useCallback(
+    async (signal: AbortSignal) =>
+      revision === undefined ? undefined : store.get(name, revision, { signal }),
+    [store, name, revision, keys.changesOf(name)],
+  );
+  const [answer, askAgain] = useAnswer(ask);
+  const refreshes = keys.refreshes.value;
+  const first = useRef(refreshes);
+  useEffect(() => {
+    if (refreshes !== first.current) void askAgain();
+  }, [refreshes]);
+  return [answer.value, () => void askAgain()];
+}
+
+/** The version that was last on show as the newest; if none was, the one that is on show. */
+function useSeen(kv: KeyValue | undefined, { isShownAsNewest }: { isShownAsNewest: boolean }) {
+  const newest = useRef<{ readonly kv: KeyValue | undefined } | undefined>(undefined);
+  if (isShownAsNewest) newest.current = { kv };
+  return newest.current === undefined ? kv : newest.current.kv;
 }
 
 function PaneHeader({ name, onClose }: { readonly name: Bytes; readonly onClose: () => void }) {
@@ -88,34 +133,38 @@ function PaneHeader({ name, onClose }: { readonly name: Bytes; readonly onClose:
 }
 
 /** A key that does not exist, with its history if it was deleted. */
-function Missing(props: { name: Bytes; isLoading: boolean; hasFailed: boolean }) {
+function Missing(props: { name: Bytes; revision: number; seen: KeyValue | undefined }) {
   const { drafts } = useShell().keys;
-  const [bringBack, outcome] = useBringBack();
-  if (props.isLoading) return <p class="empty">Reading …</p>;
-  if (props.hasFailed) return null;
+  const [bringBack, outcome] = useBringBack(props.seen);
   return (
     <>
       <div class="tools missing">
-        <p>There is no such key.</p>
+        <p>{props.revision === 0 ? "There is no such key." : "There was no such key then."}</p>
         <button type="button" onClick={() => drafts.create(props.name)}>
           {drafts.created.value?.isBegun ? "Resume editing your new key" : "Create it"}
         </button>
       </div>
       {outcome}
-      <VersionList name={props.name} newest={undefined} onBringBack={bringBack} />
+      <VersionList
+        name={props.name}
+        revision={props.revision}
+        newest={undefined}
+        onBringBack={bringBack}
+      />
     </>
   );
 }
 
 /** Begins to restore a version. Also returns the error or question that this may lead to. */
-function useBringBack(): [(old: KeyValue) => void, ComponentChild] {
+function useBringBack(seen: KeyValue | undefined): [(old: KeyValue) => void, ComponentChild] {
   const { keys } = useShell();
   const failure = useSignal<CallError | undefined>(undefined);
   const question = useSignal<{ old: KeyValue; draft: Draft } | undefined>(undefined);
   const bringBack = async (old: KeyValue, givenUp?: Draft) => {
     question.value = undefined;
+    failure.value = undefined;
     try {
-      const draft = await keys.bringBack(old, givenUp);
+      const draft = await keys.bringBack(old, { seen, givenUp });
       question.value = draft && { old, draft };
     } catch (error) {
       failure.value = callErrorOf(error);
@@ -140,13 +189,17 @@ function useBringBack(): [(old: KeyValue) => void, ComponentChild] {
 interface KeyBodyProps {
   readonly kv: KeyValue;
   readonly isNewest: boolean;
+  readonly seen: KeyValue | undefined;
+  /** The user has switched between the value and the history. */
+  readonly onView: () => void;
   readonly onDeleted: () => void;
 }
 
-function KeyBody({ kv, isNewest, onDeleted }: KeyBodyProps) {
+function KeyBody({ kv, isNewest, seen, onView, onDeleted }: KeyBodyProps) {
   const view = useSignal<"value" | "history">("value");
-  const isDeleting = useSignal(false);
-  const [bringBack, outcome] = useBringBack();
+  /** The version that the question is about, whatever is read while it is open. */
+  const deleting = useSignal<KeyValue | undefined>(undefined);
+  const [bringBack, outcome] = useBringBack(seen);
   return (
     <>
       <KeyFacts kv={kv} />
@@ -160,10 +213,11 @@ function KeyBody({ kv, isNewest, onDeleted }: KeyBodyProps) {
           chosen={view.value}
           onChoose={(chosen) => {
             view.value = chosen;
+            onView();
           }}
         />
         {isNewest ? (
-          <KeyTools kv={kv} onDelete={() => (isDeleting.value = true)} />
+          <KeyTools kv={kv} onDelete={() => (deleting.value ??= kv)} />
         ) : (
           <button type="button" onClick={() => bringBack(kv)}>
             Bring back …
@@ -171,13 +225,17 @@ function KeyBody({ kv, isNewest, onDeleted }: KeyBodyProps) {
         )}
       </div>
       {outcome}
-      {isDeleting.value ? (
-        <DeleteKey kv={kv} onDone={onDeleted} onCancel={() => (isDeleting.value = false)} />
-      ) : null}
+      {deleting.value === undefined ? null : (
+        <DeleteKey
+          kv={deleting.value}
+          onDone={onDeleted}
+          onCancel={() => (deleting.value = undefined)}
+        />
+      )}
       {view.value === "value" ? (
         <ValueView value={kv.value} />
       ) : (
-        <VersionList name={kv.key} newest={kv} onBringBack={bringBack} />
+        <VersionList name={kv.key} revision={kv.modRevision} newest={kv} onBringBack={bringBack} />
       )}
     </>
   );

@@ -1,6 +1,7 @@
 import { useEffect, useRef } from "preact/hooks";
 import type { Bytes } from "../api/bytes.js";
 import { bytesOfKeyText } from "../api/key-text.js";
+import { ReadAt } from "../parts/read-at.js";
 import { fragmentOfPlace } from "../place.js";
 import { SearchResults } from "../search/search-results.js";
 import { useShell } from "../shell.js";
@@ -15,7 +16,7 @@ export function KeysPage() {
   const search = useRef<HTMLInputElement>(null);
   const chosen = place.value.key;
   useEffect(() => {
-    if (keys.tree.peek().isEmpty) keys.reload();
+    void keys.refreshList();
     const onKeyDown = (event: KeyboardEvent) => {
       const isTyping =
         (event.target as Element).closest("input, textarea, select, .editor") !== null;
@@ -33,6 +34,7 @@ export function KeysPage() {
   const choose = (key: Bytes | undefined) => {
     // The place does not change if this key was chosen already.
     keys.drafts.isCreating.value = false;
+    if (key === place.peek().key) keys.refreshes.value++;
     shell.go({ page: "keys", key });
   };
   const hasPane = chosen !== undefined || keys.drafts.isCreating.value;
@@ -66,6 +68,14 @@ function KeyList({ chosen, onChoose }: PaneProps) {
     const entries = rows.filter(({ kind }) => kind === "folder" || kind === "key");
     void sizes?.load(entries.map(({ folder }) => folder));
   }, [sizes, rows]);
+  if (keys.atRevision.value === undefined) {
+    return (
+      <p class="empty" role="alert">
+        "{keys.revision.value}" is not a revision. Type a whole number, or clear the field for the
+        newest.
+      </p>
+    );
+  }
   const search = keys.partSearch.value;
   if (search !== undefined) return <SearchResults search={search} chosen={chosen} />;
   if (rows.length === 0) return <NoKeys typed={bytesOfKeyText(keys.search.value)} />;
@@ -79,9 +89,12 @@ function KeyList({ chosen, onChoose }: PaneProps) {
         isBusy={keys.isReading.value}
         onFolder={(prefix) => (keys.folder.value = prefix)}
       />
-      {rows.some((row) => usageOf(row, sizes) !== undefined) ? (
-        <p class="quiet legend">Sizes include each key's name and metadata.</p>
-      ) : null}
+      <div class="quiet legend">
+        <ReadAt readAtMs={keys.readAtMs.value} isOld={false} />
+        {rows.some((row) => usageOf(row, sizes) !== undefined) ? (
+          <p>Sizes include each key's name and metadata.</p>
+        ) : null}
+      </div>
       {sizes?.error.value === undefined ? null : (
         <p class="note">The sizes can't be read: {sizes.error.value.message}</p>
       )}
@@ -114,7 +127,11 @@ function Pane({ chosen, onChoose }: PaneProps) {
   };
   const finish = () => {
     // Whoever has gone elsewhere during the save stays there.
-    if (drafts.isCreating.peek()) onChoose(created.key);
+    if (drafts.isCreating.peek()) {
+      // The new key is in no earlier revision.
+      keys.revision.value = "";
+      onChoose(created.key);
+    }
     close();
     keys.noteChange(created.key);
   };

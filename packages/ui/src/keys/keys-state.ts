@@ -2,6 +2,7 @@ import type { Clock, Timer } from "@kvorum/base";
 import { computed, type Signal, signal } from "@preact/signals";
 import { prefixOfRange } from "../access/permission-range.js";
 import { type Bytes, bytesOfText, NO_END, prefixEnd } from "../api/bytes.js";
+import { CallError, Code } from "../api/call-error.js";
 import type { Diagnostics } from "../api/diagnostics.js";
 import type { GuardedWrites } from "../api/guarded-writes.js";
 import { bytesOfKeyText } from "../api/key-text.js";
@@ -21,8 +22,16 @@ export interface KeysStateOptions {
   readonly store: Store;
   readonly writes: GuardedWrites;
   readonly diagnostics: Diagnostics;
+  readonly hasLease: (id: string) => Promise<boolean>;
   /** What the user may read; undefined: everything, or nobody knows. */
   readonly readable: () => Promise<readonly KeyRange[] | undefined>;
+}
+
+export interface BringBackOptions {
+  /** The version that the user has last seen as the newest, and saving replaces no other. */
+  readonly seen: KeyValue | undefined;
+  /** A draft that the user has agreed to lose. */
+  readonly givenUp?: Draft | undefined;
 }
 
 /** The state of the Keys page, kept while another page is open. */
@@ -40,11 +49,16 @@ export class KeysState {
   readonly partSearch = signal<KeySearch | undefined>(undefined);
   /** The folder of the tree's current row. */
   readonly folder = signal<Bytes>("");
-  /** 0 is the newest, also for what is no number. */
-  readonly atRevision = computed(() => parseInteger(this.revision.value) ?? 0);
+  /** 0 is the newest. Undefined: what was typed is no revision, and nothing is read. */
+  readonly atRevision = computed(() => parseInteger(this.revision.value));
+  /** When the reading of the tree began, since 1970. */
+  readonly readAtMs = signal<number | undefined>(undefined);
+  /** Counts the user's requests to read the open key and its history again. */
+  readonly refreshes = signal(0);
   readonly #clock: Clock;
   readonly #store: Store;
   readonly #readable: KeysStateOptions["readable"];
+  readonly #hasLease: KeysStateOptions["hasLease"];
   readonly #changes = signal<ReadonlyMap<Bytes, number>>(new Map());
   #typing: Timer | undefined;
   /** The tree that is read at the moment, or was last. */
@@ -56,9 +70,10 @@ export class KeysState {
     this.#clock = options.clock;
     this.#store = options.store;
     this.#readable = options.readable;
+    this.#hasLease = options.hasLease;
     this.sizes = new TreeSizes(options.diagnostics);
     this.drafts = new Drafts(options.writes);
-    this.tree = signal(new KeyTree(this.#store, this.#options()));
+    this.tree = signal(new KeyTree(this.#store, this.#options(0)));
   }
 
   /** Begins a new key in the folder of another one, or with what is searched for. */
@@ -75,18 +90,17 @@ export class KeysState {
 
   /**
    * Begins a change that makes an old version of a key the newest.
-   * @param givenUp a draft that the user has agreed to lose
    * @returns the changed draft that is in the way, if there is one; then nothing is begun
    */
-  async bringBack(old: KeyValue, givenUp?: Draft): Promise<Draft | undefined> {
-    const current = await this.#store.get(old.key);
+  async bringBack(old: KeyValue, { seen, givenUp }: BringBackOptions): Promise<Draft | undefined> {
+    const id = old.lease;
+    const lease = id === "0" ? undefined : { id, hasEnded: !(await this.#hasLease(id)) };
     const draft = this.drafts.of(old.key);
     if (draft !== givenUp && draft?.isChanged.peek()) return draft;
-    if (current === undefined) this.drafts.revive(old);
-    else this.drafts.change(current, old.value);
+    this.drafts.bringBack(old, { seen, lease });
     if (this.atRevision.peek() !== 0) {
       this.revision.value = "";
-      this.reload();
+      void this.refreshList();
     }
     return undefined;
   }
@@ -94,26 +108,44 @@ export class KeysState {
   /** Says that a key may have changed, so that the tree and its pane are read anew. */
   noteChange(key: Bytes): void {
     this.#changes.value = new Map(this.#changes.peek()).set(key, this.changesOf(key) + 1);
-    this.refresh();
+    void this.refreshList();
   }
 
-  /** Reads the tree and its sizes anew. */
-  refresh(): void {
+  /** Reads anew all that the page shows. */
+  refresh(): Promise<void> {
+    this.refreshes.value++;
+    return this.refreshList();
+  }
+
+  /** Reads the user's permissions anew, and then the tree, its sizes and the search results. */
+  async refreshList(): Promise<void> {
+    if (this.#allowed !== undefined) {
+      this.isReading.value = true;
+      this.#allowed = await this.#readAllowed();
+    }
     this.sizes.expire();
     this.reload();
+    if (this.partSearch.peek() !== undefined) await this.searchAnywhere();
   }
 
   /** Searches for the typed text anywhere in a key. */
-  searchAnywhere(): void {
+  async searchAnywhere(): Promise<void> {
     this.#endSearch();
+    const revision = this.atRevision.peek();
+    if (revision === undefined) return;
+    const allowed = this.#allowed;
     const search = new KeySearch({
       store: this.#store,
       part: bytesOfKeyText(this.search.peek()),
-      ranges: this.#allowed ?? [ALL_KEYS],
-      revision: this.atRevision.peek(),
+      ranges: allowed ?? [ALL_KEYS],
+      revision,
     });
     this.partSearch.value = search;
-    void search.run();
+    await search.run();
+    const state = search.state.peek();
+    const isDenied = state instanceof CallError && state.code === Code.permissionDenied;
+    if (!isDenied || allowed !== undefined || !(await this.#limit())) return;
+    if (this.partSearch.peek() === search) await this.searchAnywhere();
   }
 
   /** How often `noteChange` was called for a key. What was read at a lower count is stale. */
@@ -133,20 +165,25 @@ export class KeysState {
    * new one can take its place.
    */
   readonly reload = (): void => {
+    const revision = this.atRevision.peek();
+    if (revision === undefined) return;
     const shown = this.tree.peek();
+    const startMs = this.#clock.wallMs();
     this.#coming?.stop();
-    const tree = new KeyTree(this.#store, this.#options());
+    const tree = new KeyTree(this.#store, this.#options(revision));
     this.#coming = tree;
     const isSameTree = shown.options.separator === tree.options.separator;
     const opened = isSameTree ? shown.openPrefixes() : [];
     const ready = Promise.all([tree.start(), ...opened.map((prefix) => tree.open(prefix))]);
     if (shown.isEmpty) this.#show(tree);
     this.isReading.value = true;
-    void ready.then(() => {
+    void ready.then(async () => {
       if (this.#coming !== tree) return;
       this.isReading.value = false;
+      this.readAtMs.value = startMs;
       this.#show(tree);
-      void this.#limitIfDenied(tree);
+      if (!tree.isDenied || this.#allowed !== undefined) return;
+      if ((await this.#limit()) && this.#coming === tree) this.reload();
     });
   };
 
@@ -162,22 +199,25 @@ export class KeysState {
     this.tree.value = tree;
   }
 
-  /** If the user may not read everything, limits the tree to the ranges that they may read. */
-  async #limitIfDenied(tree: KeyTree): Promise<void> {
-    if (this.#allowed !== undefined || !tree.isDenied) return;
-    const allowed = await this.#readable().catch(() => undefined);
-    if (allowed === undefined || allowed.length === 0 || this.tree.peek() !== tree) return;
-    this.#allowed = allowed;
-    this.reload();
+  /** After a denied read. @returns whether further reads are limited to what the user may read */
+  async #limit(): Promise<boolean> {
+    this.#allowed = await this.#readAllowed();
+    return this.#allowed !== undefined;
   }
 
-  #options(): TreeOptions {
+  /** If no range is known, all keys are asked for, and the tree shows the cluster's refusal. */
+  async #readAllowed(): Promise<readonly KeyRange[] | undefined> {
+    const allowed = await this.#readable().catch(() => undefined);
+    return allowed?.length === 0 ? undefined : allowed;
+  }
+
+  #options(revision: number): TreeOptions {
     const separator = bytesOfText(this.separator.peek());
     const typed = bytesOfKeyText(this.search.peek());
     const ranges = this.#allowed ?? [ALL_KEYS];
     return {
       separator,
-      revision: this.atRevision.peek(),
+      revision,
       roots: ranges.flatMap((range) => rootOf(range, typed, separator)),
     };
   }

@@ -19,7 +19,7 @@ export function TreeBar(props: {
         class="tree-bar"
         onSubmit={(event) => {
           event.preventDefault();
-          keys.refresh();
+          void keys.refresh();
         }}
       >
         <input
@@ -38,7 +38,7 @@ export function TreeBar(props: {
           onKeyDown={(event) => {
             if (event.key !== "Enter" || keys.search.peek() === "") return;
             event.preventDefault();
-            keys.searchAnywhere();
+            void keys.searchAnywhere();
           }}
         />
         <button type="button" onClick={props.onCreate}>
@@ -51,7 +51,7 @@ export function TreeBar(props: {
           placeholder="newest"
           onText={keys.reloadSoon}
         />
-        <button type="submit" title="Read the tree again">
+        <button type="submit" title="Read the keys and the open key again">
           Refresh
         </button>
         <FolderActions keys={keys} />
@@ -65,13 +65,13 @@ function FolderActions({ keys }: { readonly keys: KeysState }) {
   const folder = keys.folder.value;
   const canSearch = keys.search.value !== "" && keys.partSearch.value === undefined;
   const revert = () => {
-    shell.revert.prepare(folder, keys.atRevision.peek());
+    shell.revert.prepare(folder, keys.atRevision.peek() ?? 0);
     shell.go({ page: "revert", key: undefined });
   };
   return (
     <p class="tree-actions">
       {canSearch ? (
-        <button type="button" class="link" onClick={() => keys.searchAnywhere()}>
+        <button type="button" class="link" onClick={() => void keys.searchAnywhere()}>
           Find it anywhere in a key (Enter)
         </button>
       ) : null}

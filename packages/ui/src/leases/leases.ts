@@ -45,6 +45,20 @@ export async function readLease(
   });
 }
 
+/** Whether a lease still exists. @throws CallError */
+export async function hasLease(
+  gateway: Pick<Gateway, "call">,
+  id: string,
+  options: CallOptions = {},
+): Promise<boolean> {
+  const lease = await gateway.call<LeaseTimeToLiveResponse>(
+    "lease/timetolive",
+    { ID: id },
+    options,
+  );
+  return Number(lease.TTL ?? 0) >= 0;
+}
+
 /** The API's decimal id for one in hex, as kvorumctl prints it. @throws CallError */
 export function parseLeaseId(hex: string): string {
   if (/^[0-9a-f]{1,16}$/i.test(hex)) return String(BigInt.asIntN(64, BigInt(`0x${hex}`)));

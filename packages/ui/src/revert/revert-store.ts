@@ -1,16 +1,16 @@
 import type { RevertStore, RevertWrite, StoredKey } from "@kvorum/base/keyspace";
 import { arrayOfBytes, binaryOf, bytesToBase64 } from "../api/bytes.js";
-import { callErrorOf } from "../api/call-error.js";
+import { callErrorOf, isLeaseNotFound } from "../api/call-error.js";
 import { type CallOptions, type Gateway, LONG_TIMEOUT_MS } from "../api/gateway.js";
 import type {
   Compare,
-  LeaseTimeToLiveResponse,
   RangeResponse,
   RequestOp,
   TxnResponse,
   WireKeyValue,
 } from "../api/messages.js";
 import { keyValueOf } from "../api/store.js";
+import { hasLease } from "../leases/leases.js";
 
 /**
  * The requests of a revert, over the JSON API. They are all etcd's.
@@ -47,7 +47,7 @@ export function revertStore(gateway: Pick<Gateway, "call">, options: CallOptions
         return { kind: "changed", present: found.map((kv) => kv && storedKeyOf(kv)) };
       } catch (error) {
         if (isTooLarge(error)) return { kind: "too-large" };
-        if (/lease not found/.test(callErrorOf(error).message)) return { kind: "lease-not-found" };
+        if (isLeaseNotFound(error)) return { kind: "lease-not-found" };
         throw error;
       }
     },
@@ -61,15 +61,7 @@ export function revertStore(gateway: Pick<Gateway, "call">, options: CallOptions
         throw error;
       }
     },
-    async hasLease(id) {
-      const request = { ID: String(id) };
-      const lease = await gateway.call<LeaseTimeToLiveResponse>(
-        "lease/timetolive",
-        request,
-        options,
-      );
-      return Number(lease.TTL ?? 0) >= 0;
-    },
+    hasLease: (id) => hasLease(gateway, String(id), options),
   };
 }
 
