@@ -28,7 +28,7 @@ const TITLES: Readonly<Record<PageName, string>> = {
 
 /** The frame around all views. */
 export function Page() {
-  const { place, keys, revert, session, clock } = useShell();
+  const { place, keys, live, revert, session, clock } = useShell();
   const { page } = place.value;
   const summary = useSummary();
   useEffect(() => {
@@ -52,7 +52,10 @@ export function Page() {
           {(Object.keys(TITLES) as PageName[]).map((name) => (
             <a
               key={name}
-              href={fragmentOfPlace({ page: name, key: undefined })}
+              href={fragmentOfPlace({
+                page: name,
+                key: (name === "live" && live.watched.value) || undefined,
+              })}
               aria-current={name === page ? "page" : undefined}
             >
               {TITLES[name]}

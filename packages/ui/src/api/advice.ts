@@ -39,6 +39,13 @@ const BY_TEXT: readonly (readonly [RegExp, Advice])[] = [
     },
   ],
   [
+    /^watch canceled: .*permission denied/,
+    {
+      what: "This user may not read these keys, so the watch has stopped.",
+      remedy: "Watch other keys, sign in as another user, or ask root for the permission.",
+    },
+  ],
+  [
     /future revision/,
     { what: "The cluster has not reached this revision.", remedy: "Choose an earlier revision." },
   ],

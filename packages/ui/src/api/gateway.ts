@@ -263,8 +263,8 @@ function errorOf({ code = 2, message = "no reason was given" }: Refusal): CallEr
 function refusalOfWatch({ canceled, cancel_reason = "" }: WatchResponse): CallError | undefined {
   if (canceled !== true || cancel_reason === "" || /compacted/.test(cancel_reason))
     return undefined;
-  const isDenied = /permission denied/.test(cancel_reason);
-  return new CallError(isDenied ? Code.permissionDenied : Code.cancelled, cancel_reason);
+  if (!/permission denied/.test(cancel_reason)) return new CallError(Code.cancelled, cancel_reason);
+  return new CallError(Code.permissionDenied, `watch canceled: ${cancel_reason}`);
 }
 
 /**

@@ -242,13 +242,17 @@ function KeyBody({ kv, isNewest, seen, onView, onDeleted }: KeyBodyProps) {
 }
 
 function KeyTools({ kv, onDelete }: { readonly kv: KeyValue; readonly onDelete: () => void }) {
-  const { drafts } = useShell().keys;
+  const { keys, live } = useShell();
   return (
     <>
-      <a class="button" href={fragmentOfPlace({ page: "live", key: kv.key })}>
+      <a
+        class="button"
+        href={fragmentOfPlace({ page: "live", key: kv.key })}
+        onClick={() => live.watchPrefix(kv.key)}
+      >
         Watch
       </a>
-      <button type="button" onClick={() => drafts.change(kv)}>
+      <button type="button" onClick={() => keys.drafts.change(kv)}>
         Edit
       </button>
       <button type="button" onClick={onDelete}>

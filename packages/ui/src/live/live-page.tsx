@@ -1,8 +1,8 @@
 import { useSignal } from "@preact/signals";
-import { useEffect, useMemo } from "preact/hooks";
+import { useEffect, useLayoutEffect, useMemo } from "preact/hooks";
 import { keyText } from "../api/key-text.js";
 import { Failure } from "../parts/failure.js";
-import { integerText } from "../parts/number-text.js";
+import { countText, integerText } from "../parts/number-text.js";
 import { IntegerField, TextField } from "../parts/text-field.js";
 import { Time } from "../parts/time.js";
 import { fragmentOfPlace } from "../place.js";
@@ -20,14 +20,10 @@ const DRAWN_LINES_MAX = 300;
 /** Every change below a prefix as it happens. */
 export function LivePage() {
   const { live, place, diagnostics } = useShell();
-  const wanted = place.value.key;
-  useEffect(() => {
-    if (wanted !== undefined) live.watchPrefix(wanted);
-    else if (!live.isRunning.peek() && live.lines.peek().length === 0) live.start();
-  }, [live, wanted]);
+  const wanted = place.value.key ?? "";
+  useLayoutEffect(() => live.showPrefix(wanted), [live, wanted]);
   const lines = live.shown.value;
-  const historyChanges = live.historyChanges.value;
-  const times = useMemo(() => new RevisionTimes(diagnostics), [diagnostics, historyChanges]);
+  const times = useMemo(() => new RevisionTimes(diagnostics), [diagnostics, live.starts.value]);
   useEffect(() => {
     if (live.isOutdated.peek()) return;
     const drawn = lines.slice(0, DRAWN_LINES_MAX);
@@ -37,6 +33,7 @@ export function LivePage() {
   return (
     <div class="live">
       <LiveBar live={live} />
+      <WatchStatus live={live} />
       {live.error.value === undefined ? null : (
         <Failure error={live.error.value}>
           {live.isOutdated.value ? (
@@ -51,12 +48,12 @@ export function LivePage() {
       )}
       {live.waiting.value === 0 ? null : (
         <button type="button" class="waiting" onClick={() => live.pause(false)}>
-          Paused. Show {integerText(live.waiting.value)} new lines
+          Paused. Show {countText(live.waiting.value, "new line")}
         </button>
       )}
       {lines.some((line) => "key" in line) ? (
         <FeedHeadings />
-      ) : (
+      ) : !live.isRunning.value || live.isPaused.value ? null : (
         <p class="empty">
           {live.filter.value === ""
             ? "Changes appear here as soon as somebody makes one."
@@ -77,7 +74,32 @@ export function LivePage() {
   );
 }
 
+/** Names the prefix of the lines, since the field may hold one that is not watched yet. */
+function WatchStatus({ live }: { readonly live: LiveState }) {
+  const prefix = live.watched.value ?? "";
+  const keys =
+    prefix === "" ? (
+      "all keys"
+    ) : (
+      <>
+        keys that begin with <span class="key-name">{keyText(prefix)}</span>
+      </>
+    );
+  return (
+    <p class={live.isRunning.value ? "quiet" : "warning"} role="status">
+      {live.isRunning.value ? (
+        <>Changes of {keys}</>
+      ) : (
+        <>
+          <strong>Not watching.</strong> New changes of {keys} are not shown.
+        </>
+      )}
+    </p>
+  );
+}
+
 function LiveBar({ live }: { readonly live: LiveState }) {
+  const shell = useShell();
   const { isRunning, isPaused } = live;
   return (
     <form
@@ -85,6 +107,7 @@ function LiveBar({ live }: { readonly live: LiveState }) {
       onSubmit={(event) => {
         event.preventDefault();
         live.start();
+        shell.go({ page: "live", key: live.watched.peek() || undefined });
       }}
     >
       <TextField
@@ -114,7 +137,7 @@ function LiveBar({ live }: { readonly live: LiveState }) {
       <button type="button" onClick={() => live.clear()}>
         Clear
       </button>
-      <RateView counts={live.counts.value} />
+      {isRunning.value ? <RateView counts={live.counts.value} /> : null}
     </form>
   );
 }

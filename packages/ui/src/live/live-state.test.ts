@@ -20,3 +20,84 @@ test("of large changes fewer lines are kept, the newest", async () => {
   expect(state.lines.value.length).toBeGreaterThan(100);
   expect(state.lines.value.length).toBeLessThan(160);
 });
+
+/** A page whose watches stay open, and a function that sends the newest one a change. */
+function livePage() {
+  const clock = new SimulatedClock();
+  const watches: { prefix: string; from: string | undefined }[] = [];
+  let send: (key: string) => Promise<void>;
+  const state = new LiveState(clock, async function* ({ key, start_revision }) {
+    watches.push({ prefix: atob(key), from: start_revision });
+    for (let taken = () => {}; ; taken()) {
+      const changed = await new Promise<string>((give) => {
+        send = (name) => {
+          give(name);
+          return new Promise((resolve) => {
+            taken = resolve;
+          });
+        };
+      });
+      yield { events: [{ kv: { key: btoa(changed), mod_revision: "5" } }] };
+    }
+  });
+  const change = async (...names: readonly string[]) => {
+    for (const name of names) await send(name);
+    clock.advance(1_000);
+  };
+  const keys = () => state.shown.value.map((line) => ("key" in line ? line.key : line.text));
+  return { state, watches, change, keys };
+}
+
+test("a link starts a watch of its prefix from now on, whatever the fields hold", async () => {
+  const { state, watches, change, keys } = livePage();
+  state.watchPrefix("a");
+  await change("a1");
+  state.prefix.value = "b";
+  state.fromRevision.value = "3";
+  state.filter.value = "a";
+  state.pause(true);
+  state.watchPrefix("b");
+  await change("b1");
+  expect([watches.at(-1), keys()]).toEqual([{ prefix: "b", from: "0" }, ["b1"]]);
+});
+
+test("a restart shows a replayed change once", async () => {
+  const { state, change, keys } = livePage();
+  state.fromRevision.value = "3";
+  for (let i = 0; i < 2; i++) {
+    state.start();
+    await change("a");
+  }
+  expect(keys()).toEqual(["a"]);
+});
+
+test("no watch starts from what is no revision", () => {
+  const { state, watches } = livePage();
+  state.fromRevision.value = "99999999999999999999";
+  state.start();
+  expect([watches, state.error.value?.code]).toEqual([[], 3]);
+});
+
+test("a pause counts the lines that its end adds, also after a clear and with a filter", async () => {
+  const { state, change, keys } = livePage();
+  state.start();
+  await change("a1", "a2");
+  state.pause(true);
+  await change("a3");
+  state.clear();
+  await change("a4", "b1");
+  expect(state.waiting.value).toBe(2);
+  state.filter.value = "a";
+  expect(state.waiting.value).toBe(1);
+  state.pause(false);
+  expect(keys()).toEqual(["a4"]);
+});
+
+test("a return to a stopped watch keeps its lines, and shows no rate", async () => {
+  const { state, change, keys } = livePage();
+  state.showPrefix("a");
+  await change("a1");
+  state.stop();
+  state.showPrefix("a");
+  expect([state.isRunning.value, keys(), state.counts.value]).toEqual([false, ["a1"], []]);
+});

@@ -1,7 +1,7 @@
 import type { Clock, Timer } from "@kvorum/base";
 import { computed, signal } from "@preact/signals";
 import { type Bytes, firstKeyFrom, prefixEnd } from "../api/bytes.js";
-import type { CallError } from "../api/call-error.js";
+import { CallError, Code } from "../api/call-error.js";
 import { bytesOfKeyText, keyText } from "../api/key-text.js";
 import { isHistoryChanged } from "../api/seen-history.js";
 import { parseInteger } from "../parts/number-text.js";
@@ -20,26 +20,31 @@ const SHOW_EVERY_MS = 100;
 
 /** The watch of the Live page. It keeps running while another page is open. */
 export class LiveState {
+  /** What is typed into the field, which counts from the next start on. */
   readonly prefix = signal("");
+  /** The prefix that the lines are of; undefined: no watch has started. */
+  readonly watched = signal<Bytes | undefined>(undefined);
   readonly fromRevision = signal("");
   readonly filter = signal("");
   readonly isPaused = signal(false);
   readonly error = signal<CallError | undefined>(undefined);
   /** The lines are of a history that the cluster no longer has. */
   readonly isOutdated = computed(() => isHistoryChanged(this.error.value));
-  /** How often the watch has started in a new history, where revisions mean other changes. */
-  readonly historyChanges = signal(0);
+  /** Counts the watches. Each may be of another history, where revisions mean other changes. */
+  readonly starts = signal(0);
   readonly isRunning = signal(false);
   /** Changes in each of the last seconds. */
   readonly counts = signal<readonly number[]>([]);
   /** Newest first; those of the moment of the pause while there is one. */
   readonly lines = signal<readonly NumberedLine[]>([]);
-  /** Lines that came since the pause. */
-  readonly waiting = signal(0);
+  /** How many lines the end of the pause would add to those that are shown. */
+  readonly waiting = computed(() => filtered(this.#held.value, this.filter.value).length);
   readonly shown = computed(() => filtered(this.lines.value, this.filter.value));
   readonly #clock: Clock;
   readonly #watch: WatchFeedOptions["watch"];
-  readonly #rate = new Rate();
+  /** The lines that came since the pause or a later `clear`. */
+  readonly #held = signal<readonly NumberedLine[]>([]);
+  #rate = new Rate();
   #all: NumberedLine[] = [];
   #bytes = 0;
   #count = 0;
@@ -52,25 +57,40 @@ export class LiveState {
     this.#watch = watch;
   }
 
+  /** Watches a prefix from now on and without a filter, unless the running watch is of it. */
   watchPrefix(prefix: Bytes): void {
-    if (this.isRunning.peek() && this.prefix.peek() === keyText(prefix)) return;
     this.prefix.value = keyText(prefix);
-    this.start();
+    if (this.isRunning.peek() && this.watched.peek() === prefix) return;
+    this.filter.value = "";
+    this.startAnew();
   }
 
+  /** Follows the page's address. A stopped watch of that prefix stays stopped and keeps its lines. */
+  showPrefix(prefix: Bytes): void {
+    if (this.watched.peek() === prefix) this.prefix.value = keyText(prefix);
+    else this.watchPrefix(prefix);
+  }
+
+  /** Starts with an empty list: earlier lines may be of another prefix, or about to be replayed. */
   start(): void {
     this.stop();
-    if (this.isOutdated.peek()) {
-      this.clear();
-      this.historyChanges.value++;
-    }
+    this.clear();
+    this.isPaused.value = false;
+    this.starts.value++;
     const prefix = bytesOfKeyText(this.prefix.peek());
+    this.watched.value = prefix;
+    const typed = this.fromRevision.peek();
+    const fromRevision = parseInteger(typed);
+    if (fromRevision === undefined) {
+      this.error.value = new CallError(Code.invalidArgument, `"${typed}" is not a revision`);
+      return;
+    }
     const feed = new WatchFeed({
       clock: this.#clock,
       watch: this.#watch,
       start: firstKeyFrom(prefix),
       end: prefixEnd(prefix),
-      fromRevision: parseInteger(this.fromRevision.peek()) ?? 0,
+      fromRevision,
       onLines: (lines) => this.#add(lines),
       onEnd: (error) => {
         this.error.value = error;
@@ -95,6 +115,8 @@ export class LiveState {
     this.#feed = undefined;
     for (const timer of this.#timers) timer.clear();
     this.isRunning.value = false;
+    this.#rate = new Rate();
+    this.counts.value = [];
   }
 
   pause(isPaused: boolean): void {
@@ -106,7 +128,7 @@ export class LiveState {
     this.#all = [];
     this.#bytes = 0;
     this.lines.value = [];
-    this.waiting.value = 0;
+    this.#held.value = [];
   }
 
   #add(lines: readonly FeedLine[]): void {
@@ -139,10 +161,10 @@ export class LiveState {
   #show(): void {
     if (this.isPaused.peek()) {
       const newest = this.lines.peek()[0]?.id ?? 0;
-      this.waiting.value = this.#count - newest;
+      this.#held.value = this.#all.filter(({ id }) => id > newest);
       return;
     }
-    this.waiting.value = 0;
+    this.#held.value = [];
     this.lines.value = this.#all.toReversed();
   }
 
