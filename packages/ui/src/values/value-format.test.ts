@@ -57,3 +57,20 @@ describe("a value", () => {
     );
   });
 });
+
+test("JSON as YAML keeps duplicate names", async () => {
+  expect(await yamlOf('{"a":1,"a":2}')).toBe("a: 1\na: 2\n");
+});
+
+test.each([
+  "0.12345678901234567890123",
+  "12345678901234567890.5",
+  "1e999",
+  "1.0E+2",
+  "-0",
+  "1e-400",
+])("JSON as YAML keeps the number %s", async (number) => {
+  expect(await yamlOf(`{"n":[${number}],"s":"${number}"}`)).toBe(
+    `n:\n  - ${number}\ns: "${number}"\n`,
+  );
+});

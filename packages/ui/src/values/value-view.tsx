@@ -1,7 +1,8 @@
 import { useSignal } from "@preact/signals";
-import { useEffect, useMemo } from "preact/hooks";
+import { useCallback, useMemo } from "preact/hooks";
 import type { Bytes } from "../api/bytes.js";
 import { Choice } from "../parts/choice.js";
+import { useAnswer } from "../parts/use-answer.js";
 import { hexDump } from "./hex-dump.js";
 import { hexOfBytes } from "./hex-text.js";
 import type { KubernetesObject } from "./kubernetes-object.js";
@@ -57,7 +58,7 @@ function ValueBody(props: { value: Bytes; forms: ValueFormats; name: ValueFormat
     return <ObjectView object={forms.object} forms={forms} />;
   }
   if (name === "json" && forms.json !== undefined) return <JsonText forms={forms} />;
-  if (name === "yaml") return <YamlText forms={forms} />;
+  if (name === "yaml" && forms.json !== undefined) return <YamlText json={forms.text ?? ""} />;
   return <LongText text={name === "hex" ? hexDump(value) : (forms.text ?? "")} />;
 }
 
@@ -116,15 +117,11 @@ function JsonText({ forms }: { forms: ValueFormats }) {
 }
 
 /** The library that writes YAML is loaded when somebody asks for it. */
-function YamlText({ forms }: { forms: ValueFormats }) {
-  const text = useSignal(forms.json === undefined ? (forms.text ?? "") : "");
-  useEffect(() => {
-    if (forms.json === undefined || forms.text === undefined) return;
-    void yamlOf(forms.text).then((yaml) => {
-      text.value = yaml;
-    });
-  }, [forms, text]);
-  return <LongText text={text.value} />;
+function YamlText({ json }: { json: string }) {
+  const [answer] = useAnswer(useCallback(() => yamlOf(json), [json]));
+  const { value = "", error } = answer.value;
+  if (error === undefined) return <LongText text={value} />;
+  return <p class="warning">This value can't be shown as YAML: {error.message}</p>;
 }
 
 function LongText({ text }: { text: string }) {
