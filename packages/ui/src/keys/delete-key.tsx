@@ -5,6 +5,7 @@ import { Failure } from "../parts/failure.js";
 import { useShell } from "../shell.js";
 import { Difference } from "../values/difference.js";
 import { keepFocusInPane } from "./keep-focus-in-pane.js";
+import { useDismissal } from "./use-dismissal.js";
 
 export interface DeleteKeyProps {
   readonly kv: KeyValue;
@@ -18,6 +19,7 @@ export function DeleteKey({ kv, onDone, onCancel }: DeleteKeyProps) {
   const seen = useSignal(kv);
   const error = useSignal<CallError | undefined>(undefined);
   const isDeleting = useSignal(false);
+  const [keep, cancel] = useDismissal(onCancel);
   const isChanged = seen.value !== kv;
   const remove = async () => {
     if (isDeleting.peek()) return;
@@ -55,7 +57,7 @@ export function DeleteKey({ kv, onDone, onCancel }: DeleteKeyProps) {
         >
           {isDeleting.value ? "Deleting …" : isChanged ? "Delete anyway" : "Delete"}
         </button>
-        <button type="button" disabled={isDeleting.value} onClick={onCancel}>
+        <button type="button" ref={keep} disabled={isDeleting.value} onClick={cancel}>
           Keep it
         </button>
       </p>

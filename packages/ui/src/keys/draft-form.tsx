@@ -1,4 +1,5 @@
 import { useComputed, useSignal } from "@preact/signals";
+import { useLayoutEffect, useRef } from "preact/hooks";
 import { Failure } from "../parts/failure.js";
 import { idText } from "../parts/number-text.js";
 import { IntegerField, TextField } from "../parts/text-field.js";
@@ -11,12 +12,14 @@ import { keepFocusInPane } from "./keep-focus-in-pane.js";
 
 export interface DraftFormProps {
   readonly draft: Draft;
+  /** The key has no name yet, so its field gets the focus rather than the value. */
+  readonly isUnnamed?: boolean;
   readonly onSaved: () => void;
   readonly onDiscard: () => void;
 }
 
 /** The form for editing a value, or for creating a key. */
-export function DraftForm({ draft, onSaved, onDiscard }: DraftFormProps) {
+export function DraftForm({ draft, isUnnamed = false, onSaved, onDiscard }: DraftFormProps) {
   const { text, conflict, error, isSaving, isHex } = draft;
   const seen = draft.seen.value;
   const problem = useComputed(() => problemOf(draft));
@@ -51,7 +54,7 @@ export function DraftForm({ draft, onSaved, onDiscard }: DraftFormProps) {
         event.currentTarget.requestSubmit();
       }}
     >
-      {seen === undefined ? <NewKeyFields draft={draft} /> : null}
+      {seen === undefined ? <NewKeyFields draft={draft} takesFocus={isUnnamed} /> : null}
       {isHex ? (
         <p class="quiet">This value is not text: each byte is shown as two hex digits.</p>
       ) : null}
@@ -60,6 +63,7 @@ export function DraftForm({ draft, onSaved, onDiscard }: DraftFormProps) {
         text={text.peek()}
         language={language}
         label="Value"
+        takesFocus={!isUnnamed || seen !== undefined}
         isReadOnly={isReadOnly}
         onChange={(changed) => {
           text.value = changed;
@@ -100,11 +104,23 @@ function SaveButton({ isSaving }: { readonly isSaving: boolean }) {
   );
 }
 
-function NewKeyFields({ draft }: { readonly draft: Draft }) {
+function NewKeyFields({ draft, takesFocus }: { draft: Draft; takesFocus: boolean }) {
   const { name, ttlSeconds, isSaving, formerLease } = draft;
+  const field = useRef<HTMLInputElement>(null);
+  useLayoutEffect(() => {
+    if (takesFocus) field.current?.focus();
+  }, [takesFocus]);
   return (
     <div class="fields">
-      <TextField label="Key" value={name} readOnly={isSaving.value} isWide required class="mono" />
+      <TextField
+        label="Key"
+        value={name}
+        inputRef={field}
+        readOnly={isSaving.value}
+        isWide
+        required
+        class="mono"
+      />
       <IntegerField
         label="Expires after (seconds)"
         value={ttlSeconds}

@@ -106,7 +106,7 @@ function NoKeys({ typed }: { readonly typed: Bytes }) {
   if (typed === "") return <p class="empty">There is no key yet.</p>;
   return (
     <p class="empty">
-      No key begins like this. If it was deleted, see{" "}
+      No key begins like this; the search is case-sensitive. If it was deleted, see{" "}
       <a href={fragmentOfPlace({ page: "keys", key: typed })}>the history of this key</a> or{" "}
       <a href={fragmentOfPlace({ page: "revert", key: typed })}>revert this prefix</a>.
     </p>
@@ -138,7 +138,7 @@ function Pane({ chosen, onChoose }: PaneProps) {
   return (
     <article class="key-pane">
       <h1>New key</h1>
-      <DraftForm key={created} draft={created} onSaved={finish} onDiscard={close} />
+      <DraftForm key={created} draft={created} isUnnamed onSaved={finish} onDiscard={close} />
     </article>
   );
 }

@@ -1,8 +1,8 @@
-import { useEffect, useRef } from "preact/hooks";
 import type { KeyValue } from "../api/store.js";
 import { Difference } from "../values/difference.js";
 import type { Draft } from "./draft.js";
 import { keepFocusInPane } from "./keep-focus-in-pane.js";
+import { useDismissal } from "./use-dismissal.js";
 
 export interface ReplaceDraftProps {
   readonly draft: Draft;
@@ -14,9 +14,7 @@ export interface ReplaceDraftProps {
 
 /** Asks for confirmation before an old version replaces an unsaved edit. */
 export function ReplaceDraft({ draft, old, onReplace, onCancel }: ReplaceDraftProps) {
-  const keep = useRef<HTMLButtonElement>(null);
-  // The button that led here may be far down in the history.
-  useEffect(() => keep.current?.focus(), []);
+  const [keep, cancel] = useDismissal(onCancel);
   return (
     <div class="conflict" ref={keepFocusInPane} role="alertdialog" aria-label="Replace your text">
       <p>
@@ -28,7 +26,7 @@ export function ReplaceDraft({ draft, old, onReplace, onCancel }: ReplaceDraftPr
         <button type="button" class="danger" onClick={onReplace}>
           Replace mine
         </button>
-        <button type="button" ref={keep} onClick={onCancel}>
+        <button type="button" ref={keep} onClick={cancel}>
           Keep mine
         </button>
       </p>

@@ -25,7 +25,7 @@ export function TreeBar(props: {
         <input
           ref={props.search}
           type="search"
-          placeholder="Keys that begin with …"
+          placeholder="Keys that begin with … (case-sensitive)"
           aria-label="Keys that begin with"
           aria-keyshortcuts="/"
           autocomplete="off"

@@ -1,3 +1,4 @@
+import { lineAfterKey } from "../parts/list-keyboard.js";
 import type { Row } from "./key-tree.js";
 
 /**
@@ -12,14 +13,6 @@ export function rowAfterKey(
   const row = rows[at]!;
   const isOpen = row.kind === "folder" && row.isOpen;
   switch (key) {
-    case "ArrowDown":
-      return Math.min(at + 1, rows.length - 1);
-    case "ArrowUp":
-      return Math.max(at - 1, 0);
-    case "Home":
-      return 0;
-    case "End":
-      return rows.length - 1;
     case "ArrowRight":
       if (row.kind !== "folder") return undefined;
       return isOpen ? Math.min(at + 1, rows.length - 1) : "toggle";
@@ -29,7 +22,7 @@ export function rowAfterKey(
     case " ":
       return "act";
     default:
-      return undefined;
+      return lineAfterKey(key, { at, count: rows.length });
   }
 }
 

@@ -126,7 +126,12 @@ function LiveBar({ live }: { readonly live: LiveState }) {
           Stop
         </button>
       ) : null}
-      <TextField label="Show only keys with" value={live.filter} class="mono" />
+      <TextField
+        label="Show only keys with"
+        value={live.filter}
+        class="mono"
+        placeholder="case-sensitive"
+      />
       <button
         type="button"
         aria-pressed={isPaused.value}

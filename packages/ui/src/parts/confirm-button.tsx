@@ -10,7 +10,7 @@ export interface ConfirmButtonProps {
   readonly onConfirm: () => unknown;
 }
 
-/** A button that must be pressed twice. Moving the focus away in between cancels it. */
+/** A button that must be pressed twice. Escape, or moving the focus away, cancels it. */
 export function ConfirmButton(props: ConfirmButtonProps) {
   const isAsking = useSignal(false);
   const isWorking = useSignal(false);
@@ -30,6 +30,9 @@ export function ConfirmButton(props: ConfirmButtonProps) {
       aria-disabled={isWorking.value || undefined}
       onBlur={() => {
         isAsking.value = false;
+      }}
+      onKeyDown={({ key }) => {
+        if (key === "Escape") isAsking.value = false;
       }}
       onClick={(event) => {
         // The second half of a double click has not seen the question.

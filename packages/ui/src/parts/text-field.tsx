@@ -1,4 +1,5 @@
 import type { Signal } from "@preact/signals";
+import type { Ref } from "preact";
 import { INTEGER_PATTERN } from "./number-text.js";
 
 export interface TextFieldProps {
@@ -12,12 +13,13 @@ export interface TextFieldProps {
   readonly inputMode?: "numeric";
   /** The field takes the room that is left. */
   readonly isWide?: boolean;
+  readonly inputRef?: Ref<HTMLInputElement>;
   /** Another text stands in the field. */
   readonly onText?: () => void;
 }
 
 /** A named field whose text lives in a signal. */
-export function TextField({ label, value, isWide, onText, ...input }: TextFieldProps) {
+export function TextField({ label, value, isWide, onText, inputRef, ...input }: TextFieldProps) {
   return (
     <label class={isWide === true ? "field wide" : "field"}>
       <span>{label}</span>
@@ -25,6 +27,7 @@ export function TextField({ label, value, isWide, onText, ...input }: TextFieldP
         autocomplete="off"
         spellcheck={false}
         {...input}
+        ref={inputRef ?? null}
         value={value.value}
         onInput={(event) => {
           value.value = event.currentTarget.value;

@@ -1,11 +1,13 @@
+import { useSignal } from "@preact/signals";
 import type { Bytes } from "../api/bytes.js";
 import { keyText } from "../api/key-text.js";
 import { Failure } from "../parts/failure.js";
+import { lineAfterKey } from "../parts/list-keyboard.js";
 import { countText, integerText } from "../parts/number-text.js";
 import { fragmentOfPlace } from "../place.js";
 import type { KeySearch } from "./key-search.js";
 
-/** The keys that a search has found, in place of the tree. */
+/** The keys that a search has found, in place of the tree, and like it one tab stop. */
 export function SearchResults(props: {
   readonly search: KeySearch;
   readonly chosen: Bytes | undefined;
@@ -14,13 +16,21 @@ export function SearchResults(props: {
   const state = search.state.value;
   const matches = search.matches.value;
   const isRunning = state === "running";
+  const focused = useSignal(chosen);
+  const tabStop = Math.max(0, matches.indexOf(focused.value ?? ""));
+  const onKeyDown = (event: KeyboardEvent, at: number) => {
+    const next = lineAfterKey(event.key, { at, count: matches.length });
+    if (next === undefined || event.altKey || event.ctrlKey || event.metaKey) return;
+    event.preventDefault();
+    (event.target as Element).closest("ul")?.children[next]?.querySelector("a")?.focus();
+  };
   return (
     <div class="results">
       <header>
         <p role="status" class="quiet">
           {integerText(matches.length)} found in {state === "done" ? "all " : "the first "}
           {countText(search.searchedKeys.value, "key")}
-          {isRunning ? " …" : "."}
+          {isRunning ? " …" : "."} The search is case-sensitive.
         </p>
         {state === "done" ? null : (
           <button type="button" onClick={() => (isRunning ? search.stop() : void search.run())}>
@@ -30,12 +40,15 @@ export function SearchResults(props: {
       </header>
       {typeof state === "string" ? null : <Failure error={state} />}
       <ul aria-label={`Keys that contain ${keyText(search.part)}`}>
-        {matches.map((key) => (
+        {matches.map((key, i) => (
           <li key={key}>
             <a
               class="key-name"
               href={fragmentOfPlace({ page: "keys", key })}
               aria-current={key === chosen || undefined}
+              tabIndex={i === tabStop ? 0 : -1}
+              onFocus={() => (focused.value = key)}
+              onKeyDown={(event) => onKeyDown(event, i)}
             >
               {keyText(key)}
             </a>

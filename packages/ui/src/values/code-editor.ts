@@ -17,6 +17,7 @@ export interface CodeEditorOptions {
   readonly language: "json" | "yaml" | "text";
   /** Said to whoever does not see it. */
   readonly label: string;
+  readonly takesFocus: boolean;
   readonly onChange: (text: string) => void;
 }
 
@@ -78,7 +79,7 @@ export function mountCodeEditor(parent: HTMLElement, options: CodeEditorOptions)
       ],
     }),
   });
-  view.focus();
+  if (options.takesFocus) view.focus();
   return {
     setReadOnly(isReadOnly) {
       view.dispatch({ effects: readOnly.reconfigure(EditorState.readOnly.of(isReadOnly)) });
