@@ -1,4 +1,5 @@
 import { describe, expect, test } from "vitest";
+import { parse } from "yaml";
 import { bytesOfText } from "../api/bytes.js";
 import { comparableText, formsOf } from "./value-format.js";
 import { yamlOf } from "./yaml-text.js";
@@ -73,4 +74,8 @@ test.each([
   expect(await yamlOf(`{"n":[${number}],"s":"${number}"}`)).toBe(
     `n:\n  - ${number}\ns: "${number}"\n`,
   );
+});
+
+test("JSON as YAML keeps a string of blanks, and ignores those between tokens", async () => {
+  expect(parse(await yamlOf('[\r" \\n"]'))).toEqual([" \n"]);
 });
