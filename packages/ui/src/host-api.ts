@@ -36,6 +36,8 @@ export interface HostAnswer {
 
 /** What every view shows of the cluster. */
 export interface SummaryAnswer {
+  /** Whether the member that answers knows a leader. If not, it may be cut off and behind. */
+  readonly hasLeader: boolean;
   readonly revision: number;
   /** `memberName` is empty if it is unknown. */
   readonly alarms: readonly (AlarmAnswer & { readonly memberName: string })[];

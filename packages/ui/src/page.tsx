@@ -4,10 +4,12 @@ import { UsersPage } from "./access/users-page.js";
 import { AlarmBanner } from "./cluster/alarms.js";
 import { ClusterPage } from "./cluster/cluster-page.js";
 import { useSummary } from "./cluster/use-summary.js";
+import type { SummaryAnswer } from "./host-api.js";
 import { KeysPage } from "./keys/keys-page.js";
 import { LeasesPage } from "./leases/leases-page.js";
 import { LivePage } from "./live/live-page.js";
 import { integerText } from "./parts/number-text.js";
+import type { Answer } from "./parts/question.js";
 import { Time } from "./parts/time.js";
 import { fragmentOfPlace, type PageName } from "./place.js";
 import { RevertPage } from "./revert/revert-page.js";
@@ -28,7 +30,7 @@ const TITLES: Readonly<Record<PageName, string>> = {
 
 /** The frame around all views. */
 export function Page() {
-  const { place, keys, live, revert, session, clock } = useShell();
+  const { place, keys, live, revert, session } = useShell();
   const { page } = place.value;
   const summary = useSummary();
   useEffect(() => {
@@ -65,12 +67,7 @@ export function Page() {
         <Connection revision={summary.isOld ? undefined : summary.value?.revision} />
       </header>
       <div>
-        {summary.isOld ? (
-          <p class="warning" role="status">
-            <strong>Not current.</strong> The console last heard from the cluster at{" "}
-            <Time timeMs={summary.readAtMs} nowMs={clock.wallMs()} />.
-          </p>
-        ) : null}
+        <ContactWarning summary={summary} />
         {/* The Cluster view shows the alarms itself, with a button to disarm them. */}
         <AlarmBanner alarms={page === "cluster" ? [] : (summary.value?.alarms ?? [])} />
       </div>
@@ -101,6 +98,25 @@ function PageBody({ page }: { readonly page: PageName }) {
     case "users":
       return <UsersPage />;
   }
+}
+
+/** A silent or cut-off member looks like a quiet cluster, above all in Live. */
+function ContactWarning({ summary }: { readonly summary: Answer<SummaryAnswer> }) {
+  const { clock } = useShell();
+  if (!summary.isOld && summary.value?.hasLeader !== false) return null;
+  return (
+    <p class="warning" role="status">
+      <strong>Not current.</strong>{" "}
+      {summary.isOld ? (
+        <>
+          The console last heard from the cluster at{" "}
+          <Time timeMs={summary.readAtMs} nowMs={clock.wallMs()} />.
+        </>
+      ) : (
+        "The member that answers has no leader, so it may not know the latest changes."
+      )}
+    </p>
+  );
 }
 
 /** What the page is connected to, and who is signed in. */

@@ -77,21 +77,25 @@ function KeyList({ chosen, onChoose }: PaneProps) {
     );
   }
   const search = keys.partSearch.value;
-  if (search !== undefined) return <SearchResults search={search} chosen={chosen} />;
-  if (rows.length === 0) return <NoKeys typed={bytesOfKeyText(keys.search.value)} />;
   return (
     <>
-      <TreeView
-        tree={tree}
-        sizes={sizes}
-        chosen={chosen}
-        onChoose={onChoose}
-        isBusy={keys.isReading.value}
-        onFolder={(prefix) => (keys.folder.value = prefix)}
-      />
+      {search !== undefined ? (
+        <SearchResults search={search} chosen={chosen} />
+      ) : rows.length === 0 ? (
+        <NoKeys typed={bytesOfKeyText(keys.search.value)} />
+      ) : (
+        <TreeView
+          tree={tree}
+          sizes={sizes}
+          chosen={chosen}
+          onChoose={onChoose}
+          isBusy={keys.isReading.value}
+          onFolder={(prefix) => (keys.folder.value = prefix)}
+        />
+      )}
       <div class="quiet legend">
         <ReadAt readAtMs={keys.readAtMs.value} isOld={false} />
-        {rows.some((row) => usageOf(row, sizes) !== undefined) ? (
+        {search === undefined && rows.some((row) => usageOf(row, sizes) !== undefined) ? (
           <p>Sizes include each key's name and metadata.</p>
         ) : null}
       </div>
