@@ -1,4 +1,4 @@
-import type { Browser, Page, Route } from "playwright-core";
+import type { Browser, Locator, Page, Route } from "playwright-core";
 import { afterAll, afterEach, beforeAll, expect } from "vitest";
 import { testUnless } from "../support/skip.js";
 import { type PageCluster, put, startEngines, textAt } from "./page-clusters.js";
@@ -277,3 +277,47 @@ inBrowser(
     expect(await isFocusInPane()).toBe(true);
   },
 );
+
+const hasFocus = async (target: Locator) => (await target.and(page.locator(":focus")).count()) > 0;
+
+inBrowser("search results are one tab stop, which the arrow keys move", async () => {
+  for (const name of ["hit-1", "hit-2"]) await put(cluster, name, "");
+  await openAt("hit-3");
+  await page.getByRole("searchbox").fill("it-");
+  await page.keyboard.press("Enter");
+  await page.getByText("3 found").waitFor();
+  const hit = (name: string) => page.getByRole("link", { name });
+  await hit("hit-1").focus();
+  await page.keyboard.press("Tab");
+  expect(await isFocusInPane()).toBe(true);
+  await hit("hit-1").focus();
+  for (const key of ["ArrowDown", "Enter"]) await page.keyboard.press(key);
+  await page.getByRole("heading", { name: "hit-2" }).waitFor();
+  expect(await page.locator(".results").innerText()).toContain("case-sensitive");
+});
+
+inBrowser("a new key begins with its name", async () => {
+  await openAt("named");
+  await button("New key").click();
+  await editor().waitFor();
+  await page.keyboard.type("typed");
+  expect(await keyField().inputValue()).toBe("typed");
+});
+
+inBrowser("Escape closes the question before the delete of a key", async () => {
+  await openAt("kept");
+  await button("Delete …").press("Enter");
+  await page.getByRole("alertdialog").waitFor();
+  await page.keyboard.press("Escape");
+  await expect.poll(paneText).not.toContain("Delete this key?");
+  expect(await hasFocus(button("Delete …"))).toBe(true);
+});
+
+inBrowser("Escape closes the question before the delete of a role", async () => {
+  await cluster.call("auth/role/add", { name: "kept" });
+  await newTab();
+  await cluster.open(page, "/users");
+  await button("Delete …").last().press("Enter");
+  await button("Really delete kept").press("Escape");
+  await expect.poll(() => button("Really delete kept").count()).toBe(0);
+});
