@@ -11,7 +11,7 @@ import {
   writeFileSync,
 } from "node:fs";
 import { join } from "node:path";
-import { BackendError, loadEngine } from "@kvorum/backends";
+import { BackendError, type Engine, loadEngine } from "@kvorum/backends";
 import { Client, compare, op } from "@kvorum/client";
 import { beforeAll, beforeEach, describe, expect, test } from "vitest";
 import { run } from "../../packages/ctl/src/test-support.js";
@@ -165,6 +165,80 @@ describe("a member whose WAL is complete", () => {
     await expect(withMember(stateOf, { backend })).rejects.toThrow(message);
     expect(log).not.toContain("repairing");
     expect(await withMember(stateOf)).toEqual(expected);
+  });
+
+  test.each([
+    [1, true],
+    [4, true],
+    [2, false],
+  ])("serves after %i opens report corruption, auto-repair: %s", async (count, autoRepair) => {
+    const engine = await loadEngine("lmdb");
+    let opens = 0;
+    const open: Engine["open"] = (options) =>
+      opens++ < count
+        ? Promise.reject(new BackendError("CORRUPT", "no page"))
+        : engine.open(options);
+    const options = { backend: { ...engine, open }, flags: { "auto-repair": autoRepair } };
+    expect(await withMember(stateOf, options)).toEqual(expected);
+    expect(log).toMatch(/opening it again.*no page/);
+    expect(evidence()).toEqual([]);
+  });
+
+  test("confirms a wrong checksum by one more open, and a deleted store by none", async () => {
+    flipValue(dataDir, MARK);
+    await withMember(stateOf);
+    expect(log.match(/opening it again/g)).toHaveLength(1);
+    deleteStore(dataDir);
+    await withMember(stateOf);
+    expect(log).toContain("repaired the store");
+    expect(log).not.toContain("opening it again");
+  });
+
+  test("is not repaired for a note of corruption, though the check's first read fails too", async () => {
+    const note = { error: "malformed", timeMs: Date.now(), directory: "db" };
+    writeFileSync(inMember("corruption"), JSON.stringify(note));
+    const engine = await loadEngine("lmdb");
+    let hasFailed = false;
+    const open: Engine["open"] = async (options) => {
+      const backend = await engine.open(options);
+      const view = backend.view.bind(backend);
+      backend.view = () => {
+        if (hasFailed || !log.includes("checking the whole store")) return view();
+        hasFailed = true;
+        return Promise.reject(new BackendError("CORRUPT", "malformed"));
+      };
+      return backend;
+    };
+    expect(await withMember(stateOf, { backend: { ...engine, open } })).toEqual(expected);
+    expect(log).toMatch(/opening it again.*has passed the check/s);
+    expect(evidence()).toEqual([]);
+    expect(existsSync(inMember("corruption"))).toBe(false);
+  });
+
+  test("is not repaired if an IO error follows the report of corruption", async () => {
+    let opens = 0;
+    const open = () =>
+      Promise.reject(new BackendError(opens++ === 0 ? "CORRUPT" : "IO", "no page"));
+    const start = withMember(stateOf, { backend: { ...(await loadEngine("lmdb")), open } });
+    await expect(start).rejects.toMatchObject({ code: "IO" });
+    expect(log).not.toContain("repairing");
+  });
+
+  test("tells of a repair with the library's message, and without the remedy", async () => {
+    const engine = await loadEngine("lmdb");
+    const corrupt = storeOf(dataDir);
+    const reason = "2 missing files; e.g.: 5.ldb";
+    const error = new BackendError("CORRUPT", reason, { remedy: "ask the vendor" });
+    const open: Engine["open"] = (options) =>
+      options.directory === corrupt ? Promise.reject(error) : engine.open(options);
+    const metrics = await withMember(
+      async (_, at) => (await fetch(`http://${at}/metrics`)).text(),
+      {
+        backend: { ...engine, open },
+      },
+    );
+    expect(log).toContain(`repairing it","path":"${corrupt}","error":"${reason}"`);
+    expect(metrics).toContain(`kvorum_last_repair_info{reason="${reason}"`);
   });
 
   test("is not repaired if its WAL has lost entries that the store has", async () => {

@@ -12,7 +12,6 @@ import { prepareDirectory, syncDirectory } from "../os/directory.js";
 import type { Backend, OpenOptions } from "../port.js";
 import { ScanThread } from "../scan/scan-thread.js";
 import { CAPABILITIES, SqliteBackend } from "./backend.js";
-import { confirmingCorruption } from "./confirm-corruption.js";
 import { type Connection, openReadingConnection } from "./connection.js";
 import { checkVersion } from "./format/check-version.js";
 import type { Committer, WriterData } from "./messages.js";
@@ -62,10 +61,8 @@ async function open({ directory, warn }: OpenOptions, values: ValueEncoding): Pr
     await syncDirectory(directory);
     descriptor = openSync(file, "r");
     const parts = { file, descriptor, committer, scans, startScans, stat, warn };
-    return confirmingCorruption(file, () => {
-      connection = openReadingConnection(file);
-      return new SqliteBackend({ ...parts, connection });
-    });
+    connection = openReadingConnection(file);
+    return new SqliteBackend({ ...parts, connection });
   } catch (error) {
     await scans?.close();
     connection?.close();

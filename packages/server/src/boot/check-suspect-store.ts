@@ -1,6 +1,6 @@
 // The full check of a store that may be corrupt in records that a start would skip.
 import { join } from "node:path";
-import { messageOf } from "@kvorum/base";
+import { messageOf, REPAIR_MEMBER } from "@kvorum/base";
 import { checkStore, INDEX_ENDING } from "@kvorum/mvcc";
 import type { MemberOptions } from "../member-options.js";
 import { readCorruptionNote, removeCorruptionNote } from "../storage/corruption-note.js";
@@ -27,7 +27,7 @@ export async function checkSuspectStore(
   const exists = async (path: string) => (await fs.stat(path)) !== undefined;
   const note = await readCorruptionNote({ fs, dataDir });
   if (note?.isDiverged && backend.capabilities.persistent && !isNew) {
-    const details = { path: dataDir.engineDirectory, isStoreLost: true };
+    const details = { path: dataDir.engineDirectory, isStoreLost: true, remedy: REPAIR_MEMBER };
     throw new StorageError("DIVERGED", note.error, details);
   }
   const reason = note?.error ?? ((await exists(markPath(dataDir))) ? DIED_UNCHECKED : undefined);

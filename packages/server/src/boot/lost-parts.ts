@@ -143,10 +143,13 @@ export function refuseLostRestore(
 export function lostEngine({ engineDirectory }: DataDirPaths, cause?: unknown): StorageError {
   return new StorageError(
     "NOT_FOUND",
-    `${engineDirectory} has lost its data, and the log does not have them all. If its files were moved, ` +
-      "or their disk is not mounted, put them back. Otherwise " +
-      `${REPAIR_MEMBER}.`,
-    { path: engineDirectory, cause, isStoreLost: true },
+    `${engineDirectory} has lost its data, and the log does not have them all`,
+    {
+      path: engineDirectory,
+      cause,
+      isStoreLost: true,
+      remedy: `if its files were moved, or their disk is not mounted, put them back; otherwise ${REPAIR_MEMBER}`,
+    },
   );
 }
 
@@ -161,8 +164,8 @@ export function outdatedEngine(
     // The text in parentheses is etcd's, which operators search for.
     `${engineDirectory} is at index ${indexes.stored}, but the WAL needs the store of index ` +
       `${indexes.snapshot}: it was rolled back, or a snapshot of the leader was deleted (failed to ` +
-      `find database snapshot file (snap: snapshot file doesn't exist)); ${REPAIR_MEMBER}`,
-    { path: engineDirectory, cause, isStoreLost: true },
+      "find database snapshot file (snap: snapshot file doesn't exist))",
+    { path: engineDirectory, cause, isStoreLost: true, remedy: REPAIR_MEMBER },
   );
 }
 

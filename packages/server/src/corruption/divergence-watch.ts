@@ -59,6 +59,6 @@ export class DivergenceWatch {
     this.#isOutvoted = true;
     const members = outvote.members.map(hexId).join(", ");
     const what = `the store has diverged: up to entry ${outvote.index} it has written other data than members ${members}, which agree and are a quorum`;
-    this.#options.onOutvoted(new StorageError("DIVERGED", `${what}; ${REPAIR_MEMBER}`));
+    this.#options.onOutvoted(new StorageError("DIVERGED", what, { remedy: REPAIR_MEMBER }));
   }
 }

@@ -1,5 +1,5 @@
 import { dirname } from "node:path";
-import { messageOf, rethrowInvariant } from "@kvorum/base";
+import { messageOf, rethrowInvariant, withoutRemedy } from "@kvorum/base";
 import type { MemberOptions } from "../member-options.js";
 import { isCorruption } from "../state/is-corruption.js";
 import {
@@ -84,7 +84,7 @@ export class SeenCorruption {
     const seen = this.#seen;
     if (seen.isNoted) return;
     const note = {
-      error: seen.error.message,
+      error: withoutRemedy(seen.error),
       timeMs: clock.wallMs(),
       ...(this.#isDiverged && { isDiverged: true }),
     };

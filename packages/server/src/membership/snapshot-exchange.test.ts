@@ -248,6 +248,8 @@ test.each([
   for (const [code, text, isTold] of [
     ["CORRUPT", "wrong checksum", true],
     ["IO", "EIO: i/o error, read", true],
+    ["IO", "IO error: 5.ldb: I/O error", true],
+    ["IO", "disk I/O error", false],
     ["IO", "EMFILE: too many open files", false],
   ] as const) {
     const { exchange, sent, backend, damages } = await leader();

@@ -44,10 +44,10 @@ export function repairFamilies(facts: () => RepairFacts): MetricFamily[] {
 
 /**
  * A corruption error for pages that need no authentication. It drops the bytes that an error quotes,
- * which may be a key or a user's name, and the advice after the semicolon, which is for the log.
+ * which may be a key or a user's name.
  */
 export function publicReason(error: string): string {
-  return error.split("; ")[0]!.replace(/(record|KeyValue):? [0-9a-f]+\b/g, "$1");
+  return error.replace(/(record|KeyValue):? [0-9a-f]+\b/g, "$1");
 }
 
 function labelled(name: string, reason: string | undefined): Labels | undefined {

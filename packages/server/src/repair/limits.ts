@@ -1,5 +1,10 @@
 /** Limits and intervals of the repair of a member's store. */
 export const repairLimits = {
+  /** Opens that confirm a library's report. Each may meet only one of several failing reads. */
+  reopensMax: 4,
+  reopenPauseMs: 250,
+  /** The open of a large store may fail only after minutes, so only the first one begins later. */
+  reopeningMsMax: 10_000,
   /** A start refuses another repair after this many within `windowMs`: that disk is failing. */
   repairsMax: 2,
   windowMs: 24 * 3_600_000,

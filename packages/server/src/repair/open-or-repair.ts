@@ -1,6 +1,6 @@
 // Repair as a step of the start: open, and if the store is corrupt or lost, replace it and open
 // again. Until it has a store the member runs no Raft and serves nobody, so to its cluster it is down.
-import { goDuration, humanBytes, messageOf, shellWord } from "@kvorum/base";
+import { goDuration, humanBytes, messageOf, shellWord, withoutRemedy } from "@kvorum/base";
 import { openMemberDataDir } from "../boot/open-disk.js";
 import { type MemberParts, openMember } from "../boot/open-member.js";
 import type { MemberOptions } from "../member-options.js";
@@ -13,7 +13,7 @@ import { repairLimits } from "./limits.js";
 import { findMarkedStore, ownWal } from "./local-sources.js";
 import { openWalForRepair } from "./open-wal.js";
 import { PeerSource } from "./peer-source.js";
-import { blamesStore, mayBeUnmounted, reasonOf } from "./proven-damage.js";
+import { blamesStore, confirmingDamage, mayBeUnmounted, needsPeer } from "./proven-damage.js";
 import { RepairError } from "./repair-error.js";
 import { findRepairLoop } from "./repair-limit.js";
 import { beginRepair, isSameRepair, switchStore } from "./replace-store.js";
@@ -47,7 +47,7 @@ export async function openOrRepair(options: MemberOptions, host: RepairHost): Pr
   // The limit on repairs ends this loop if each new store is corrupt again.
   for (;;) {
     try {
-      return await openMember(options);
+      return await confirmingDamage(options, () => openMember(options));
     } catch (error) {
       const isRepairable = options.autoRepair && options.engine.capabilities.persistent;
       if (!isRepairable || !blamesStore(error)) throw error;
@@ -80,7 +80,7 @@ class StartRepair {
 
   constructor(parts: StartRepairOptions) {
     this.#parts = parts;
-    this.#reason = reasonOf(parts.damage);
+    this.#reason = withoutRemedy(parts.damage);
     this.#peers = new PeerSource(parts.options, {
       configuredUrls: parts.host.peerUrls ?? [],
       needsProof: codeOf(parts.damage) === "OTHER_HISTORY",
@@ -116,10 +116,8 @@ class StartRepair {
   async #repair(): Promise<Record<string, string | number>> {
     const { options, host, damage } = this.#parts;
     const context = await this.#prepare();
-    // The WAL may be the cause, and the archive may be a copy of it.
-    const needsPeer = ["OTHER_HISTORY", "DIVERGED"].includes(codeOf(damage) ?? "");
     const all = [ownWal, this.#peers, ...(host.archive ? [host.archive] : [])];
-    const sources = needsPeer ? [this.#peers] : all;
+    const sources = needsPeer(damage) ? [this.#peers] : all;
     const store =
       (await findMarkedStore(context)) ??
       (await fetchStore(context, sources, {

@@ -1,4 +1,5 @@
 import { type ApiError, apiError, etcdserverpb } from "@kvorum/api";
+import { withoutRemedy } from "@kvorum/base";
 import { nodeClock } from "@kvorum/base/node";
 import { etcdVersion } from "../config/version.js";
 import { processDebugVars } from "../http/debug-vars.js";
@@ -77,7 +78,8 @@ function storeRemarksOf({ corruption, repairs }: Member) {
   // An edited history may hold a time that no date has, for which `toJSON` doesn't throw.
   const when = last && new Date(last.timeMs).toJSON();
   return {
-    corruption: corruption && `store corrupt, serving on: ${publicReason(corruption.message)}`,
+    corruption:
+      corruption && `store corrupt, serving on: ${publicReason(withoutRemedy(corruption))}`,
     repair: last && `store repaired at ${when} from ${last.source}: ${publicReason(last.reason)}`,
   };
 }

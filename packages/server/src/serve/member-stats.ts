@@ -1,3 +1,4 @@
+import { withoutRemedy } from "@kvorum/base";
 import { etcdVersion } from "../config/version.js";
 import type { Member } from "../member/member.js";
 import { alarmName } from "../member/member-status.js";
@@ -106,7 +107,7 @@ export function factsOf(
     engine,
     memberId: member?.id.toString(16),
     clusterVersion: version === "" ? undefined : version.replace(/\.0$/, ""),
-    corruption: member?.corruption?.message,
+    corruption: member?.corruption && withoutRemedy(member.corruption),
     repairing,
     lastRepair: member?.repairs.at(-1),
     alarms: member?.store.alarms

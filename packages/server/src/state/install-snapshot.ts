@@ -199,9 +199,13 @@ function checkPosition(backend: Backend, index: LogIndex): void {
 export function missingDatabase(path: string, cause?: unknown): StorageError {
   return new StorageError(
     "NOT_FOUND",
-    `failed to find database snapshot file (snap: snapshot file doesn't exist): ${path}. ` +
-      "Remove this member, delete its data directory, and add it again.",
-    { path, cause, isStoreLost: true },
+    `failed to find database snapshot file (snap: snapshot file doesn't exist): ${path}`,
+    {
+      path,
+      cause,
+      isStoreLost: true,
+      remedy: "remove this member, delete its data directory, and add it again",
+    },
   );
 }
 

@@ -1,4 +1,4 @@
-import { messageOf, systemCode } from "@kvorum/base";
+import { messageOf, type RemedyOptions, systemCode, withRemedy } from "@kvorum/base";
 
 export type StorageErrorCode =
   | "IO" // the medium failed; what was acknowledged before is still good
@@ -14,11 +14,10 @@ export type StorageErrorCode =
   | "WRONG_ENGINE" // the data dir belongs to another storage engine
   | "FOREIGN_DATA"; // the data dir belongs to a real etcd
 
-export interface StorageErrorDetails {
+export interface StorageErrorDetails extends RemedyOptions {
   readonly path?: string | undefined;
   /** Where in the file, in bytes from its start. */
   readonly offsetBytes?: number | undefined;
-  readonly cause?: unknown;
   /** The store lacks entries that it had, and the WAL can't supply them. */
   readonly isStoreLost?: boolean;
 }
@@ -30,13 +29,18 @@ export class StorageError extends Error {
   readonly path: string | undefined;
   readonly offsetBytes: number | undefined;
   readonly isStoreLost: boolean;
+  readonly remedy: string | undefined;
 
   constructor(code: StorageErrorCode, message: string, details: StorageErrorDetails = {}) {
-    super(message, details.cause === undefined ? undefined : { cause: details.cause });
+    super(
+      withRemedy(message, details.remedy),
+      details.cause === undefined ? undefined : { cause: details.cause },
+    );
     this.code = code;
     this.path = details.path;
     this.offsetBytes = details.offsetBytes;
     this.isStoreLost = details.isStoreLost ?? false;
+    this.remedy = details.remedy;
   }
 }
 

@@ -8,7 +8,6 @@ import { serveCommits, warnThrough } from "../../commit/serve-commits.js";
 import { loadZstd } from "../../compression/load-zstd.js";
 import type { BackendStat } from "../../port.js";
 import { openForHints, ReadAhead } from "../../prefetch/read-ahead.js";
-import { confirmingCorruption } from "../confirm-corruption.js";
 import { type Connection, openConnection, type Statement } from "../connection.js";
 import { PagedTables } from "../format/paged-tables.js";
 import { prefetchVacuum } from "../format/prefetch-vacuum.js";
@@ -48,21 +47,19 @@ let hintsDescriptor: number | undefined;
 let pagedTables: PagedTables | undefined;
 
 serveCommits<Work, BackendStat>(port, file, {
-  commit: (packed) =>
-    confirmingCorruption(file, () => {
-      writer ??= openWriter();
-      writer.checkpoints.around(() => applyPacked(writer!, packed), packed.length);
-      const stat = statOf(writer);
-      fitCache(writer.connection, stat);
-      return stat;
-    }),
-  work: (work) =>
-    confirmingCorruption(file, () => {
-      writer ??= openWriter();
-      writer.checkpoints.refuseAfterFailure();
-      maintain(writer, work);
-      return statOf(writer);
-    }),
+  commit(packed) {
+    writer ??= openWriter();
+    writer.checkpoints.around(() => applyPacked(writer!, packed), packed.length);
+    const stat = statOf(writer);
+    fitCache(writer.connection, stat);
+    return stat;
+  },
+  work(work) {
+    writer ??= openWriter();
+    writer.checkpoints.refuseAfterFailure();
+    maintain(writer, work);
+    return statOf(writer);
+  },
   close() {
     if (writer === undefined) return;
     writer.checkpoints.cancel();

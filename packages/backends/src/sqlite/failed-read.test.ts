@@ -1,29 +1,18 @@
-import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterAll, expect, onTestFinished, test, vi } from "vitest";
 import { engine as byLibrary } from "./by-library.js";
-import { confirmingCorruption } from "./confirm-corruption.js";
 import { openConnection } from "./connection.js";
 import { engine } from "./engine.js";
 
-const parent = mkdtempSync(join(tmpdir(), "kvorum-confirm-"));
+const parent = mkdtempSync(join(tmpdir(), "kvorum-failed-read-"));
 afterAll(() => rmSync(parent, { recursive: true }));
 
 /** What SQLite makes of a read that failed with EIO. */
 function failRead(): never {
   throw Object.assign(new Error("database disk image is malformed"), { code: "SQLITE_CORRUPT" });
 }
-
-test("SQLite's report of corruption stands only if the file is corrupt", () => {
-  const file = join(parent, "data.sqlite");
-  openConnection(file).exec("CREATE TABLE t (v); INSERT INTO t VALUES (1)").close();
-  const failing = () => confirmingCorruption(file, failRead);
-  expect(failing).toThrow(expect.objectContaining({ code: "IO" }));
-  const bytes = readFileSync(file);
-  writeFileSync(file, bytes.fill(0xff, bytes.length - 4_096));
-  expect(failing).toThrow(expect.objectContaining({ code: "SQLITE_CORRUPT" }));
-});
 
 test.each([
   ["direct", engine],
