@@ -13,6 +13,7 @@ import {
   readCatalog,
 } from "@kvorum/backup";
 import type { LogIndex } from "@kvorum/base";
+import { OfflineStore } from "../repair/offline-store.js";
 import { placeStore } from "../repair/placement.js";
 import { RepairError } from "../repair/repair-error.js";
 import { buildNewStore } from "../repair/replace-store.js";
@@ -21,7 +22,6 @@ import { decodeMembership, type SnapMembership } from "../storage/snap-files/mem
 import { SnapStore } from "../storage/snap-files/snap-store.js";
 import { DiskReserve } from "../storage/snapshot/disk-reserve.js";
 import { compareFingerprints } from "../storage/wal/fingerprints.js";
-import { OfflineStore } from "./offline-store.js";
 import { withoutSecrets } from "./without-secrets.js";
 
 /** A base, and how far it is replayed. */

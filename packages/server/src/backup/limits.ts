@@ -10,12 +10,4 @@ export const memberBackupLimits = {
   freeBytesMin: 512 * MIB,
   /** The backlog of a member whose WAL is in memory. */
   ephemeralBacklogBytesMax: 64 * MIB,
-  /** Replay reads a value only to compare it, so a large cache would be wasted. */
-  replayCacheBytes: 8 * MIB,
-  /** Nobody waits for a response, so replay needs no buffer for bursts. */
-  replayBufferBytes: 16 * MIB,
-  /** Replay yields to the event loop this often, so that commits and compactions go on. */
-  replayEntriesPerTurn: 2_000,
-  /** A stopped member's flags are unknown. Source: the defaults of the flags. */
-  defaultRules: { minLeaseTtlSeconds: 2, persistsLeaseCheckpoints: false },
 } as const;

@@ -11,6 +11,8 @@ import { historyOf } from "../boot/open-history.js";
 import { REPLAY_PREFIX, removeTemporary } from "../boot/remove-leftovers.js";
 import { receivedToTakeUp } from "../boot/take-up-received.js";
 import { decodeHistory } from "../history/history.js";
+import { replayLimits } from "../repair/limits.js";
+import { OfflineStore } from "../repair/offline-store.js";
 import { buildFromReceived, type InstallContext } from "../state/install-snapshot.js";
 import { removeStore } from "../state/remove-store.js";
 import { readPosition } from "../storage/position.js";
@@ -18,8 +20,6 @@ import { readReceivedMarks } from "../storage/received-marks.js";
 import { type StoppedStoreLocation, withStoppedStore } from "../storage/stopped-store.js";
 import { StorageError } from "../storage/storage-error.js";
 import { readOutline } from "../storage/wal/read-wal.js";
-import { memberBackupLimits } from "./limits.js";
-import { OfflineStore } from "./offline-store.js";
 import { readStoppedLog, type StoppedLog } from "./stopped-log.js";
 
 export interface ReplayOptions extends StoppedStoreLocation {
@@ -116,7 +116,7 @@ async function withCopy<Result>(
   const position = readPosition(backend.get.bind(backend));
   const history = historyOf({ clock }, { backend, log, position });
   const { commit, lastIndex: index } = log;
-  const base = { mark: position, rules: memberBackupLimits.defaultRules };
+  const base = { mark: position, rules: replayLimits.defaultRules };
   const place = { engine, fs, clock, directory, logged: { history, commit } };
   const copy = await OfflineStore.open(place, base, recordsOf(backend, signal));
   try {

@@ -18,3 +18,15 @@ export const repairLimits = {
   /** From a donor's consent to the head of its store. Source: two of `handshakeTimeoutMs`. */
   arrivalMs: 20_000,
 } as const;
+
+/** Of the replay of entries into a store without a member. */
+export const replayLimits = {
+  /** Replay reads a value only to compare it, so a large cache would be wasted. */
+  cacheBytes: 8 * 1024 * 1024,
+  /** Nobody waits for a response, so replay needs no buffer for bursts. */
+  bufferBytes: 16 * 1024 * 1024,
+  /** Replay yields to the event loop this often, so that commits and compactions go on. */
+  entriesPerTurn: 2_000,
+  /** A stopped member's flags are unknown. Source: the defaults of the flags. */
+  defaultRules: { minLeaseTtlSeconds: 2, persistsLeaseCheckpoints: false },
+} as const;

@@ -31,7 +31,7 @@ import type { SnapMembership } from "../storage/snap-files/membership-json.js";
 import { fillStore } from "../storage/snapshot/fill-store.js";
 import { importRecords } from "../storage/snapshot/import-records.js";
 import { saveSnapshot } from "../storage/snapshot/save-snapshot.js";
-import { memberBackupLimits } from "./limits.js";
+import { replayLimits } from "./limits.js";
 
 export interface OfflineStoreOptions {
   readonly engine: Engine;
@@ -178,7 +178,7 @@ export class OfflineStore implements Replica {
     }
     const { buffered } = this.#opened;
     if (buffered.pressure) return buffered.flush();
-    const endsTurn = buffered.isCommitFull || index % memberBackupLimits.replayEntriesPerTurn === 0;
+    const endsTurn = buffered.isCommitFull || index % replayLimits.entriesPerTurn === 0;
     return endsTurn ? turn(this.#options.clock) : undefined;
   }
 
@@ -292,8 +292,8 @@ function settingsOf({ fs, clock }: OfflineStoreOptions, { rules }: Base): StoreS
     auth: { tokens: { kind: "none" }, bcryptCost: 0, takesCommonNames: false },
     commitIntervalMs: configLimits.batchIntervalMsDefault,
     commitOpsMax: configLimits.batchOpsDefault,
-    bufferedBytesPressure: memberBackupLimits.replayBufferBytes,
-    valueCacheBytes: memberBackupLimits.replayCacheBytes,
+    bufferedBytesPressure: replayLimits.bufferBytes,
+    valueCacheBytes: replayLimits.cacheBytes,
     compactionBatchKeys: configLimits.batchOpsDefault,
     compactionSleepMs: 0,
     // The next flush rejects with the fault.
