@@ -1,3 +1,4 @@
+import { BackendError } from "@kvorum/backends";
 import { createPrng, type MemberId, pause, SimulatedClock } from "@kvorum/base";
 import { expect, test } from "vitest";
 import { recordingLogger } from "../observe/testing/recording-logger.js";
@@ -113,4 +114,13 @@ test("a member that nobody would restart, that stops or that is intact again doe
   members.corrupt.delete(3n);
   await members.clock.run(10 * MINUTE_MS);
   expect(members.events).toEqual([]);
+});
+
+test("a member stays for a bad sector, for which its start would repair nothing", async () => {
+  const members = new Members(3);
+  const corruption = { error: new BackendError("IO", "EIO: i/o error, read") };
+  const exit = members.damage(1n, { corruption });
+  await members.clock.run(5 * MINUTE_MS);
+  exit.stop();
+  expect(members.events).toEqual([expect.stringContaining("run kvorumutl repair")]);
 });

@@ -1,3 +1,4 @@
+import { BackendError } from "@kvorum/backends";
 import { type MemberId, messageOf, pause, rethrowInvariant } from "@kvorum/base";
 import type { MemberOptions } from "../member-options.js";
 import type { SeenCorruption } from "./seen-corruption.js";
@@ -86,7 +87,9 @@ export class RepairExit {
 
   /** @returns why this member must stay; undefined if it may exit */
   async #prepare(): Promise<string | undefined> {
-    const { id, voters, isConnected, handOver } = this.#options;
+    const { id, corruption, voters, isConnected, handOver } = this.#options;
+    if (corruption.error instanceof BackendError && corruption.error.code === "IO")
+      return "a start would fail on this IO error; stop the member and run kvorumutl repair";
     const others = () => voters().filter((voter) => voter !== id && isConnected(voter));
     const isQuorum = (count: number) => count > voters().length / 2;
     const noQuorum = "the other members would have no quorum";
