@@ -213,6 +213,21 @@ describe("a leader's snapshot whose store is gone", () => {
   });
 });
 
+test("a corrupt store is kept if the start takes up the store of an interrupted repair", async () => {
+  const received = receivedName(POSITION.index, 0xe0);
+  files.renameSync(at("db"), at(received));
+  files.writeFileSync(at(`snap/${received}.received`), "");
+  await (await engine.open({ directory: at("db") })).close();
+  const old = files.readdirSync(at("db"));
+  files.writeFileSync(
+    at("corruption"),
+    JSON.stringify({ error: "bad", timeMs: 0, directory: "db" }),
+  );
+  expect(await start()).toBe(POSITION.index);
+  const kept = files.readdirSync(at("corrupt-19700101T000000.000Z"));
+  expect(kept).toEqual([...old, "error.txt"].sort());
+});
+
 test("a start that finds no store makes none, so that the real one can be put back", async () => {
   files.renameSync(at("db"), at("../away"));
   await expect(start()).rejects.toThrow("has lost its data");

@@ -10,6 +10,8 @@ import {
   receivedDatabasePath,
 } from "../state/install-snapshot.js";
 import { removeStore } from "../state/remove-store.js";
+import { readCorruptionNote } from "../storage/corruption-note.js";
+import { keepOldStore, oldStorePath } from "../storage/old-stores.js";
 import type { Position } from "../storage/position.js";
 import { StorageError } from "../storage/storage-error.js";
 import { readWal } from "../storage/wal/read-wal.js";
@@ -82,7 +84,8 @@ async function newestReceived(
 }
 
 /**
- * Makes the received store the member's, and removes the one before it, which must be closed.
+ * Makes the received store the member's, and removes the one before it, which must be closed. One
+ * that was noted as corrupt is kept.
  * @returns it, open; the caller closes it
  * @throws what `buildFromReceived` and `adopt` throw; nothing stays open then
  */
@@ -93,6 +96,7 @@ export async function takeUpReceived(
 ): Promise<BuiltStore> {
   const built = await buildFromReceived(context, index, signal);
   try {
+    await keepIfCorrupt(context);
     await adopt(context, index, built.directory);
     const { engineDirectory } = context.dataDir;
     if (context.engine.capabilities.persistent) {
@@ -104,4 +108,13 @@ export async function takeUpReceived(
     throw error;
   }
   return built;
+}
+
+/** The received store may be that of a repair which was cut off just before its switch. */
+async function keepIfCorrupt(context: InstallContext): Promise<void> {
+  const note = await readCorruptionNote(context);
+  if (note === undefined || !context.engine.capabilities.persistent) return;
+  const path = oldStorePath(context.dataDir, note);
+  const kept = await keepOldStore(context, { path, reason: note.error });
+  if (kept !== undefined) context.warn(`the old store is kept in ${kept}, and may be deleted`);
 }

@@ -42,7 +42,7 @@ export async function fetchStore(
         failures.set(source, error);
       }
     }
-    const tried = [...failures].map(([{ name }, error]) => `${name} (${describe(error)})`);
+    const tried = [...failures].map(([{ name }, error]) => `${name} (${describe(context, error)})`);
     const why = `it has tried ${tried.join(", and ")}. ${remedy}`;
     if (!sources.some(mayWork)) throw new RepairError("REFUSED", why);
     const isNews = why !== told.why || clock.nowMs() - told.atMs >= repairLimits.reminderMs;
@@ -59,8 +59,8 @@ function isFinal(error: unknown): boolean {
   return error instanceof RepairError && error.code === "UNSUITABLE";
 }
 
-function describe(error: unknown): string {
+function describe({ dataDir }: RepairContext, error: unknown): string {
   const { code } = error as { readonly code?: unknown };
   if (code !== "NO_SPACE" && code !== "ENOSPC") return messageOf(error);
-  return "the disk has no space for the new store beside the old one; free some, or delete the old store's directory";
+  return `the disk has no space for the new store beside the old one; free some, or move away or delete the old store, ${dataDir.engineDirectory}`;
 }

@@ -21,6 +21,10 @@ export const repairLimits = {
 
 /** Of the replay of entries into a store without a member. */
 export const replayLimits = {
+  /** WAL bytes that are read at a time. */
+  readBytesMax: 4 * 1024 * 1024,
+  /** A new store with a larger share of unused space is defragmented. */
+  unusedShareMax: 1 / 16,
   /** Replay reads a value only to compare it, so a large cache would be wasted. */
   cacheBytes: 8 * 1024 * 1024,
   /** Nobody waits for a response, so replay needs no buffer for bursts. */

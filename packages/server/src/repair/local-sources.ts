@@ -10,7 +10,7 @@ import { RepairError } from "./repair-error.js";
 import { buildNewStore } from "./replace-store.js";
 import type { NewStore, RepairContext, RepairSource } from "./source.js";
 
-/** An empty store, which the start fills by replaying the whole log. */
+/** An empty store, to which the whole log is applied. */
 export const ownWal: RepairSource = {
   name: "its own WAL",
   async fetch(context) {

@@ -12,6 +12,7 @@ import { type DataDirPaths, dataDirPaths } from "../storage/data-dir-paths.js";
 import { decodeMembership, type SnapMembership } from "../storage/snap-files/membership-json.js";
 import { SnapStore } from "../storage/snap-files/snap-store.js";
 import { StorageError } from "../storage/storage-error.js";
+import type { EntryReader, WantedEntries } from "../storage/wal/entry-reader.js";
 import { readOutline, readWal, type WalContent } from "../storage/wal/read-wal.js";
 import { FOUNDING_TERM, type WalSnapshot } from "../storage/wal/records.js";
 
@@ -126,6 +127,29 @@ export class MemberWal {
   /** The last entry up to `index` that may have changed the members; undefined if none has. */
   lastMembershipChange(index: LogIndex): LogIndex | undefined {
     return this.#confChanges.findLast((entry) => entry.index <= index)?.index;
+  }
+
+  /** The first entry after `index` that adds a learner; undefined if none does. */
+  nextLearnerAddition(index: LogIndex): LogIndex | undefined {
+    return this.#confChanges.find((entry) => {
+      const change = entry.index > index ? decodeConfChange(entry.type, entry.data) : undefined;
+      return change && "type" in change && change.type === ConfChangeType.AddLearnerNode;
+    })?.index;
+  }
+
+  /** Reads the committed entries from `first` to `last` again, with their data. */
+  async *entries(
+    reader: EntryReader,
+    { first, last, bytesMax }: Omit<WantedEntries, "termAt">,
+  ): AsyncIterable<Entry> {
+    const termAt = (index: LogIndex) => this.termAt(index);
+    const confChanges = new Map(this.#confChanges.map((entry) => [entry.index, entry]));
+    for (let next = first; next <= last; ) {
+      for (const entry of await reader.read({ first: next, last, termAt, bytesMax })) {
+        // The reader may return an entry that a conf change of --force-new-cluster has replaced.
+        yield confChanges.get(next++) ?? entry;
+      }
+    }
   }
 
   /** Whether the committed entries or the newest .snap file have removed this member. */

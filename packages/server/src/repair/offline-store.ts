@@ -41,6 +41,10 @@ export interface OfflineStoreOptions {
   readonly directory: string;
   /** For `applyLogged`: the base's history, and the last entry that is known to be committed. */
   readonly logged?: { readonly history: AppliedHistory; readonly commit: LogIndex };
+  /** For `applyLogged`: the members' --max-learners. Absent: no learner is refused. */
+  readonly learnersMax?: number | undefined;
+  /** Uses and maintains the index checkpoint beside `directory`, as a member does. */
+  readonly hasCheckpoint?: boolean;
 }
 
 /** What replay needs of a base's manifest. */
@@ -94,7 +98,7 @@ export class OfflineStore implements Replica {
     manifest: Base,
     content: AsyncIterable<Buffer>,
   ): Promise<OfflineStore> {
-    const { engine, fs, directory, logged } = options;
+    const { engine, fs, directory } = options;
     await fs.makeDirectory(directory);
     const parts = content[Symbol.asyncIterator]();
     try {
@@ -103,30 +107,37 @@ export class OfflineStore implements Replica {
         directory,
         fill: (store) => importRecords(byteSourceOf(parts), store, importing),
       });
-      const { term } = readPosition((bucket, key) => backend.get(bucket, key));
-      const position = { index: manifest.mark.index, term };
-      const opened = await openStore({
-        options: settingsOf(options, manifest),
-        backend,
-        header: new HeaderEncoder({ clusterId: 0n, memberId: 0n }),
-        term: () => term,
-        appliedIndex: () => position.index,
-        beforeCommit: (put) =>
-          writePosition(
-            put,
-            position,
-            logged && encodeHistory(logged.history.build(logged.commit)),
-          ),
-        ...(logged && { sum: logged.history.sum }),
-      });
-      const cluster = new Cluster({ id: 0n, store: opened.buffered });
-      await cluster.load();
-      return new OfflineStore(options, { opened, cluster, position });
+      return await OfflineStore.over(options, manifest, backend);
     } catch (error) {
       await parts.return?.();
       await fs.remove(directory, { recursive: true });
       throw error;
     }
+  }
+
+  /** Takes over an engine that has the base already, and is open in `options.directory`. */
+  static async over(
+    options: OfflineStoreOptions,
+    manifest: Base,
+    backend: Backend,
+  ): Promise<OfflineStore> {
+    const { logged } = options;
+    const { term } = readPosition((bucket, key) => backend.get(bucket, key));
+    const position = { index: manifest.mark.index, term };
+    const opened = await openStore({
+      options: settingsOf(options, manifest),
+      backend,
+      engineDirectory: options.hasCheckpoint ? options.directory : undefined,
+      header: new HeaderEncoder({ clusterId: 0n, memberId: 0n }),
+      term: () => term,
+      appliedIndex: () => position.index,
+      beforeCommit: (put) =>
+        writePosition(put, position, logged && encodeHistory(logged.history.build(logged.commit))),
+      ...(logged && { sum: logged.history.sum }),
+    });
+    const cluster = new Cluster({ id: 0n, store: opened.buffered });
+    await cluster.load();
+    return new OfflineStore(options, { opened, cluster, position });
   }
 
   private constructor(
@@ -161,6 +172,10 @@ export class OfflineStore implements Replica {
     return this.#opened.store.currentRevision;
   }
 
+  get compactRevision(): number {
+    return this.#opened.store.compactRevision;
+  }
+
   get authRevision(): number {
     return this.#opened.auth.revision;
   }
@@ -191,7 +206,7 @@ export class OfflineStore implements Replica {
     this.#position.index = index;
     const change = decodeConfChange(type, data);
     assert(change !== undefined && "type" in change, `entry ${index} holds a conf change`);
-    changeMembers(this.#cluster, change, Number.POSITIVE_INFINITY);
+    changeMembers(this.#cluster, change, this.#options.learnersMax ?? Number.POSITIVE_INFINITY);
     const { buffered } = this.#opened;
     writeConfState(buffered.put.bind(buffered), confStateOf(this.#cluster.members()));
     return undefined;

@@ -7,7 +7,10 @@ import type { MemberOptions } from "../member-options.js";
 import type { DonationInbox } from "../peer/http/pages/repair-pages.js";
 import { installContext } from "../state/install-snapshot.js";
 import type { DataDir } from "../storage/data-dir.js";
+import { dataDirPaths } from "../storage/data-dir-paths.js";
+import { listOldStores } from "../storage/old-stores.js";
 import { readRepairs } from "../storage/repair-history.js";
+import { StorageError } from "../storage/storage-error.js";
 import { fetchStore } from "./fetch-store.js";
 import { repairLimits } from "./limits.js";
 import { findMarkedStore, ownWal } from "./local-sources.js";
@@ -43,11 +46,43 @@ export interface RunningRepair {
  * While a source may yet turn up, it waits for one, as a member waits for a quorum.
  * @throws as `openMember`; RepairError "REFUSED", whose cause is the store's error
  */
-export async function openOrRepair(options: MemberOptions, host: RepairHost): Promise<MemberParts> {
+export function openOrRepair(options: MemberOptions, host: RepairHost): Promise<MemberParts> {
+  return withRepair(options, host, () => openMember(options));
+}
+
+/**
+ * As `openOrRepair`, for any step of a start that reads the store.
+ * @param step locks the data directory itself, and is called again after a failure
+ */
+export async function withRepair<Result>(
+  options: MemberOptions,
+  host: RepairHost,
+  step: () => Promise<Result>,
+): Promise<Result> {
+  try {
+    return await repairUntilDone(options, host, step);
+  } catch (error) {
+    throw codeOf(error) === "NO_SPACE" ? await namingOldStores(options, error) : error;
+  }
+}
+
+/** The operator may not know what takes the space. */
+async function namingOldStores({ fs, dataDir }: MemberOptions, cause: unknown): Promise<unknown> {
+  const paths = await listOldStores({ fs, dataDir: dataDirPaths(dataDir) });
+  if (paths.length === 0) return cause;
+  const remedy = `the old store of a repair takes space, and may be deleted: ${paths.join(", ")}`;
+  return new StorageError("NO_SPACE", messageOf(cause), { cause, remedy });
+}
+
+async function repairUntilDone<Result>(
+  options: MemberOptions,
+  host: RepairHost,
+  step: () => Promise<Result>,
+): Promise<Result> {
   // The limit on repairs ends this loop if each new store is corrupt again.
   for (;;) {
     try {
-      return await confirmingDamage(options, () => openMember(options));
+      return await confirmingDamage(options, step);
     } catch (error) {
       const isRepairable = options.autoRepair && options.engine.capabilities.persistent;
       if (!isRepairable || !blamesStore(error)) throw error;
@@ -158,7 +193,7 @@ class StartRepair {
       this.#status = `building a new store, ${humanBytes(doneBytes)} of about ${total}`;
       this.#isTransferring = true;
     };
-    return { ...member, wal, clock, evidence, signal, onProgress };
+    return { ...member, settings: options, wal, clock, evidence, signal, onProgress };
   }
 
   #remedy(): string {

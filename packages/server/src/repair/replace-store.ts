@@ -1,13 +1,14 @@
 // Puts a new store under a member's own WAL.
 //
-//   note -> build, mark -> [.snap file, WAL record, hard state] -> list the repair
+//   note -> build, apply the WAL, mark -> list the repair -> [.snap file, WAL record, hard state]
 //        -> move the old store aside -> switch engine.json -> remove the mark and the note
 //
 // After a crash before the switch, the next start repairs again, and takes the marked store if
-// there is one. The WAL changes only for a store beyond it, and only as for a leader's snapshot.
-import { basename, join } from "node:path";
+// there is one. The WAL changes only for a store beyond it, and only as for a leader's snapshot; the
+// next start then takes the store up like one.
+import { basename } from "node:path";
 import type { Backend } from "@kvorum/backends";
-import type { LogIndex } from "@kvorum/base";
+import { cleanUpAfter, type LogIndex } from "@kvorum/base";
 import { confStateOf } from "../consensus/open-raft-node.js";
 import { readStoredHistory } from "../history/history.js";
 import { buildStore, type InstallContext, removeReceived } from "../state/install-snapshot.js";
@@ -19,16 +20,15 @@ import {
   removeCorruptionNote,
   writeCorruptionNote,
 } from "../storage/corruption-note.js";
-import { pathWithin } from "../storage/data-dir-paths.js";
+import { keepOldStore, listOldStores, oldStorePath } from "../storage/old-stores.js";
 import { markReceived, receivedName, removeMark } from "../storage/received-marks.js";
 import { readRepairs, writeRepairs } from "../storage/repair-history.js";
 import { SnapStore } from "../storage/snap-files/snap-store.js";
 import { findLeftovers } from "../storage/unnamed-stores.js";
 import { Wal } from "../storage/wal/wal.js";
+import { catchUp, catchUpTarget } from "./catch-up.js";
 import { provesHistory } from "./placement.js";
 import type { NewStore, RepairContext } from "./source.js";
-
-const EVIDENCE_PREFIX = "corrupt-";
 
 /**
  * Makes sure that there is a corruption note. Its time identifies the repair across restarts.
@@ -40,13 +40,13 @@ export async function beginRepair(
 ): Promise<string> {
   const note = await readCorruptionNote(location);
   if (note === undefined) await writeCorruptionNote(location, seen);
-  const time = new Date((note ?? seen).timeMs).toISOString().replace(/[-:]/g, "");
-  return join(location.dataDir.memberDirectory, EVIDENCE_PREFIX + time);
+  return oldStorePath(location.dataDir, note ?? seen);
 }
 
 /**
- * Builds and marks a store that `placeStore` has accepted. First it frees the space of other
- * unused stores, and of the previous repair's evidence. Nothing of the new store stays if it fails.
+ * Builds a store that `placeStore` has accepted, applies the WAL to it, and marks it. First it frees
+ * the space of other unused stores, and of the previous repair's evidence. Nothing of the new store
+ * stays if it fails.
  * @param open creates the store in a directory that doesn't exist yet
  */
 export async function buildNewStore(
@@ -55,17 +55,26 @@ export async function buildNewStore(
   open: (directory: string) => Promise<Backend>,
 ): Promise<NewStore> {
   await removeUnusedStores(context);
-  const { index } = store.head;
+  const { head } = store;
+  const { index, term } = catchUpTarget(context, store);
   const name = newStoreName(context, index);
-  const { backend } = await buildStore(context, name, {
-    index,
+  const built = await buildStore(context, name, {
+    index: head.index,
     open,
     // A donor may have been replaced since its offer.
-    check: (built) => provesHistory(context.wal, readStoredHistory(built.get.bind(built))),
+    check: (backend) => provesHistory(context.wal, readStoredHistory(backend.get.bind(backend))),
   });
-  await backend.close();
+  try {
+    if (index === head.index) await built.backend.close();
+    else await catchUp(context, built, { position: head, last: index });
+  } catch (error) {
+    // A store that has failed reports the same error again when it is closed.
+    await built.backend.close().catch(() => {});
+    const removal = { fs: context.fs, directory: built.directory, skipsPauses: () => true };
+    throw await cleanUpAfter(error, () => removeStore(removal));
+  }
   await markReceived(context, name);
-  return { ...store, name };
+  return { ...store, head: { ...head, index, term }, name };
 }
 
 export interface SwitchOptions {
@@ -85,11 +94,11 @@ export async function switchStore(
 ): Promise<string | undefined> {
   const { clock, dataDir, evidence } = context;
   const { reason } = options;
-  if (store.placement === "beyond") await recordSnapshot(context, store, options);
   const earlier = (await readRepairs(context)).filter((each) => !isSameRepair(each, context));
   const repair = { timeMs: clock.wallMs(), reason, source: store.source, evidence };
   await writeRepairs(context, [...earlier, repair]);
-  const kept = await keepOldStore(context, reason);
+  if (store.placement === "beyond") await recordSnapshot(context, store, options);
+  const kept = await keepOldStore(context, { path: evidence, reason });
   await dataDir.useEngineDirectory(store.name);
   await removeMark(context, store.name);
   await removeCorruptionNote(context);
@@ -126,30 +135,11 @@ async function recordSnapshot(
   }
 }
 
-/** A link, a mount, or a directory that holds the WAL stays where it is. */
-async function keepOldStore(
-  { fs, dataDir, evidence }: RepairContext,
-  reason: string,
-): Promise<string | undefined> {
-  const { engineDirectory: directory, walDirectory, memberDirectory } = dataDir;
-  if ((await fs.stat(evidence)) === undefined) {
-    if ((await fs.stat(directory)) === undefined) return undefined;
-    const holdsWal = pathWithin({ directory, path: walDirectory }) !== undefined;
-    if (holdsWal || (await fs.isElsewhere?.(directory))) return directory;
-    await fs.rename(directory, evidence);
-    await fs.syncDirectory(memberDirectory);
-  }
-  await fs.writeFile(join(evidence, "error.txt"), Buffer.from(`${reason}\n`));
-  return evidence;
-}
-
 async function removeUnusedStores(context: RepairContext): Promise<void> {
   const { fs, dataDir, evidence } = context;
-  const { memberDirectory, engineDirectory } = dataDir;
+  const { engineDirectory } = dataDir;
   await removeReceived(context, engineDirectory);
-  const older = (await fs.list(memberDirectory))
-    .filter((name) => name.startsWith(EVIDENCE_PREFIX) && name !== basename(evidence))
-    .map((name) => join(memberDirectory, name));
+  const older = (await listOldStores(context)).filter((path) => path !== evidence);
   for (const path of [...older, ...(await findLeftovers(context, [engineDirectory]))]) {
     if ((await fs.stat(path))?.isDirectory) {
       await removeStore({ fs, directory: path, skipsPauses: () => true });

@@ -1,4 +1,5 @@
 import type { Clock, LogIndex } from "@kvorum/base";
+import type { MemberOptions } from "../member-options.js";
 import type { InstallContext } from "../state/install-snapshot.js";
 import type { MemberWal } from "./member-wal.js";
 import type { Placement, StoreHead } from "./placement.js";
@@ -7,6 +8,8 @@ import type { Placement, StoreHead } from "./placement.js";
 export interface RepairContext extends InstallContext {
   readonly wal: MemberWal;
   readonly clock: Clock;
+  /** The member's settings; absent for a tool, which doesn't know them. */
+  readonly settings?: MemberOptions;
   /** Where the old store is moved to. */
   readonly evidence: string;
   readonly signal: AbortSignal | undefined;
@@ -18,6 +21,7 @@ export interface RepairContext extends InstallContext {
 export interface NewStore {
   /** The name of its directory within the member's directory. */
   readonly name: string;
+  /** If the WAL was applied to the store, only the index and the term have moved. */
   readonly head: StoreHead;
   readonly placement: Placement;
   /** For the log, such as "member 8e9e05c52164694d". */
