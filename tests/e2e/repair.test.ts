@@ -241,6 +241,94 @@ describe("a member whose WAL is complete", () => {
     expect(metrics).toContain(`kvorum_last_repair_info{reason="${reason}"`);
   });
 
+  describe.each([
+    ["its start", async () => {}],
+    ["kvorumutl", async () => expect(await repair()).toMatchObject({ code: 0 })],
+  ])("and is repaired by %s", (_, repairFirst) => {
+    test("stays within the quota that its compactions and defragmentations have kept", async () => {
+      const sizeBytes = await withMember(async ({ kv, maintenance }) => {
+        for (let i = 0; i < 20; i++) await kv.put("large", randomBytes(200_000));
+        const { header } = await kv.put("large", "");
+        await kv.compact(header!.revision, { physical: true });
+        await maintenance.defragment();
+        return Number((await maintenance.status()).dbSize);
+      });
+      flipValue(dataDir, MARK);
+      await repairFirst();
+      const flags = { "quota-backend-bytes": 2_000_000 };
+      const afterBytes = await withMember(
+        async ({ kv, maintenance }) => {
+          await kv.put("after", "");
+          return Number((await maintenance.status()).dbSize);
+        },
+        { flags },
+      );
+      expect(afterBytes).toBeLessThan(2 * sizeBytes);
+    });
+
+    test("refuses the learner that it has refused before", async () => {
+      const before = await withMember(async (client) => {
+        const add = (url: string) => client.cluster.memberAdd([url], { isLearner: true });
+        await add("http://127.0.0.1:1");
+        await expect(add("http://127.0.0.1:2")).rejects.toThrow("too many learner");
+        await putMany(client, "later", 2);
+        return stateOf(client);
+      });
+      flipValue(dataDir, MARK);
+      await repairFirst();
+      expect(await withMember(stateOf)).toEqual(before);
+    });
+  });
+
+  test("keeps its store, and waits, while the disk has no space for a new one", async () => {
+    const engine = await loadEngine("lmdb");
+    const corrupt = storeOf(dataDir);
+    let isFull = true;
+    const open: Engine["open"] = async (options) => {
+      const backend = await engine.open(options);
+      if (!isFull || options.directory === corrupt) return backend;
+      const commit = () => Promise.reject(new BackendError("NO_SPACE", "no space is left"));
+      return Object.assign(backend, { commit, commitInParts: undefined });
+    };
+    flipValue(dataDir, MARK);
+    const start = withMember(stateOf, { backend: { ...engine, open } });
+    await expect.poll(() => log).toContain(`delete the old store, ${corrupt}`);
+    expect([storeOf(dataDir), evidence()]).toEqual([corrupt, []]);
+    isFull = false;
+    expect(await start).toEqual(expected);
+  });
+
+  test("names the old store if a start finds the disk full", async () => {
+    flipValue(dataDir, MARK);
+    await withMember(stateOf);
+    const open = () => Promise.reject(new BackendError("NO_SPACE", "no space is left"));
+    const start = withMember(stateOf, { backend: { ...(await loadEngine("lmdb")), open } });
+    await expect(start).rejects.toThrow(`may be deleted: ${inMember(evidence()[0]!)}`);
+  });
+
+  test.each([
+    ["corrupt", () => flipValue(dataDir, MARK)],
+    ["deleted", () => deleteStore(dataDir)],
+  ])("repairs a store that is %s before it converts it", async (_, damage) => {
+    damage();
+    expect(await withMember(stateOf, { backend: "sqlite" })).toEqual(expected);
+    expect(log).toMatch(/repaired the store.*converted the store/s);
+  });
+
+  test("is not repaired for a fault of the engine that it converts to", async () => {
+    const open = () => Promise.reject(new BackendError("CORRUPT", "no page"));
+    const backend = { name: "faulty", capabilities: { persistent: true }, open };
+    await expect(withMember(stateOf, { backend })).rejects.toThrow(/not converted.*no page/);
+    expect(log).not.toContain("repairing");
+  });
+
+  test("does not convert a store that a quorum has outvoted", async () => {
+    const note = { error: "it has diverged", timeMs: 1, directory: "db", isDiverged: true };
+    writeFileSync(inMember("corruption"), JSON.stringify(note));
+    const start = withMember(stateOf, { backend: "sqlite" });
+    await expect(start).rejects.toThrow(/not converted.*has diverged.*its peers/);
+  });
+
   test("is not repaired if its WAL has lost entries that the store has", async () => {
     cpSync(inMember("wal"), inRoot("old-wal"), { recursive: true });
     await withMember((client) => putMany(client, "later", 3));
@@ -344,7 +432,7 @@ describe("a member whose first WAL segment is purged", () => {
     expect(dryRun).toMatchObject({ code: 0, out: expect.stringMatching(/^Would repair/) });
     expect(readdirSync(inMember(""))).toEqual(before);
     const { code, out } = await repair("--snapshot", inRoot("good.db"));
-    expect([code, out]).toEqual([0, expect.stringContaining("are writes of the WAL")]);
+    expect([code, out]).toEqual([0, expect.stringContaining("is of the WAL's history")]);
     expect(await withMember(stateOf, { flags: { "auto-repair": false } })).toEqual(expected);
   });
 

@@ -3,7 +3,11 @@ import { join } from "node:path";
 import { messageOf, REPAIR_MEMBER } from "@kvorum/base";
 import { checkStore, INDEX_ENDING } from "@kvorum/mvcc";
 import type { MemberOptions } from "../member-options.js";
-import { readCorruptionNote, removeCorruptionNote } from "../storage/corruption-note.js";
+import {
+  type CorruptionNote,
+  readCorruptionNote,
+  removeCorruptionNote,
+} from "../storage/corruption-note.js";
 import { checkpointPath, type DataDirPaths } from "../storage/data-dir-paths.js";
 import { StorageError } from "../storage/storage-error.js";
 import type { OpenedDisk } from "./open-disk.js";
@@ -26,10 +30,7 @@ export async function checkSuspectStore(
   const { fs, logger, signal } = options;
   const exists = async (path: string) => (await fs.stat(path)) !== undefined;
   const note = await readCorruptionNote({ fs, dataDir });
-  if (note?.isDiverged && backend.capabilities.persistent && !isNew) {
-    const details = { path: dataDir.engineDirectory, isStoreLost: true, remedy: REPAIR_MEMBER };
-    throw new StorageError("DIVERGED", note.error, details);
-  }
+  if (backend.capabilities.persistent && !isNew) refuseDiverged(dataDir, note);
   const reason = note?.error ?? ((await exists(markPath(dataDir))) ? DIED_UNCHECKED : undefined);
   if (reason !== undefined && !isNew) {
     logger.warn("checking the whole store before serving", { reason });
@@ -45,6 +46,13 @@ export async function checkSuspectStore(
     await fs.writeFile(markPath(dataDir), new Uint8Array(0)).catch(warnOf(options));
   }
   await removeCorruptionNote({ fs, dataDir });
+}
+
+/** @throws StorageError "DIVERGED" if the note says that a quorum has outvoted the store */
+export function refuseDiverged(dataDir: DataDirPaths, note: CorruptionNote | undefined): void {
+  if (!note?.isDiverged) return;
+  const details = { path: dataDir.engineDirectory, isStoreLost: true, remedy: REPAIR_MEMBER };
+  throw new StorageError("DIVERGED", note.error, details);
 }
 
 /** Call it when the background check has ended, and at an orderly stop. */

@@ -7,10 +7,13 @@
 // and entries stay as they are.
 import { basename } from "node:path";
 import type { Engine } from "@kvorum/backends";
-import { messageOf } from "@kvorum/base";
+import { messageOf, withoutRemedy } from "@kvorum/base";
 import { INDEX_ENDING, verifiedView } from "@kvorum/mvcc";
+import { refuseDiverged } from "../boot/check-suspect-store.js";
+import { blamesStore } from "../repair/proven-damage.js";
 import { installContext } from "../state/install-snapshot.js";
 import { removeStore } from "../state/remove-store.js";
+import { readCorruptionNote } from "../storage/corruption-note.js";
 import { checkpointPath } from "../storage/data-dir-paths.js";
 import { storedEngineOf } from "../storage/engine-file.js";
 import { receivedName } from "../storage/received-marks.js";
@@ -62,6 +65,8 @@ export async function withSource<Result>(
   try {
     const source = await openSource({ ...options, engine: options.from });
     try {
+      // The copy would have the same data, and no note.
+      refuseDiverged(source.dataDir, await readCorruptionNote({ ...options, ...source }));
       const { memberDirectory } = source.dataDir;
       const { backend } = source;
       const view = async () => verifiedView(await backend.view());
@@ -91,15 +96,22 @@ async function convert(
   const planned = await planCopy(conversion, {
     ...(await viewToRead(source, options)),
     checkpointBytes: checkpoint?.sizeBytes ?? 0,
-    measure: (sample) => measureSample(target, { sample, name }),
+    measure: (sample) => measureSample(target, { sample, name }).catch(blameNewStore),
     directory: dataDir.memberDirectory,
     demands,
   });
   if (options.isDryRun) return { ...planned.plan, afterBytes: undefined };
-  const afterBytes = await copyToEngine(conversion, target, planned);
+  const afterBytes = await copyToEngine(conversion, target, planned).catch(blameNewStore);
   await dataDir.useEngineDirectory(name, storedEngineOf(options.to));
   await removeOldStore(options, source);
   return { ...planned.plan, afterBytes };
+}
+
+/** The old store has just been read in full, so these errors must not start its repair. */
+function blameNewStore(cause: unknown): never {
+  if (!blamesStore(cause)) throw cause;
+  const message = `the copy is corrupt: ${withoutRemedy(cause)}`;
+  throw new StorageError("CORRUPT", message, { cause });
 }
 
 /** The conversion is complete by now, so a failure here is only logged. */

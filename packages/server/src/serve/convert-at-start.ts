@@ -12,6 +12,7 @@ import {
   type ProgressOptions,
 } from "../convert/progress.js";
 import type { MemberOptions } from "../member-options.js";
+import { type RepairHost, withRepair } from "../repair/open-or-repair.js";
 import type { StoredEngine } from "../storage/engine-file.js";
 import { loadStoredEngine } from "../storage/stored-engine.js";
 import { type EngineObjects, holdsDataOf, settingThatKeeps } from "./choose-engine.js";
@@ -29,6 +30,8 @@ export interface StartConversion {
   readonly stored: StoredEngine;
   readonly engines: EngineObjects | undefined;
   readonly display: ConversionDisplay | undefined;
+  /** A corrupt store is repaired with its own engine first. */
+  readonly repair: RepairHost;
 }
 
 /** @throws Error that says why the store was not converted, and how to start without converting */
@@ -64,9 +67,9 @@ export async function convertAtStart(
 
 async function convert(
   member: MemberOptions,
-  { config, stored, engines, display }: StartConversion,
+  { config, stored, engines, display, repair }: StartConversion,
 ): Promise<ConversionReport> {
-  const { fs, dataDir, walDir, lockDirectory, signal } = member;
+  const { fs, dataDir, walDir, lockDirectory, signal, autoRepair = false } = member;
   const { previousEngine, engineSource, quotaBytes } = config.backend;
   const named =
     engines?.previous ??
@@ -75,7 +78,16 @@ async function convert(
   const from = await loadStoredEngine(stored, { named, howToName });
   const disk = { fs, dataDir, walDir, ...(lockDirectory && { lockDirectory }) };
   const reporting = reportingOf(member, display);
-  return convertDataDir({ ...disk, ...reporting, from, to: member.engine, quotaBytes, signal });
+  const options = {
+    ...disk,
+    ...reporting,
+    from,
+    to: member.engine,
+    quotaBytes,
+    signal,
+    autoRepair,
+  };
+  return withRepair({ ...member, engine: from }, repair, () => convertDataDir(options));
 }
 
 /** Sends a conversion's progress to the display, and to the log unless a terminal has a bar. */

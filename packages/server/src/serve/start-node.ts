@@ -122,7 +122,7 @@ export async function startNode(given: NodeOptions): Promise<StartedNode> {
       ports.serveOpened({ member, metrics }, peerHandler);
     };
     const memberOptions = memberOptionsOf(config, { ...parts, hasSpareDescriptors });
-    await convertIfNeeded(options, { chosen, memberOptions, ports });
+    await convertIfNeeded(options, { chosen, memberOptions, ports, repair });
     member = await startMember(memberOptions, onOpened, repair);
   } catch (error) {
     ports.close();
@@ -149,10 +149,11 @@ async function convertIfNeeded(
     readonly chosen: ChosenEngine;
     readonly memberOptions: MemberOptions;
     readonly ports: NodePorts;
+    readonly repair: NodeRepair;
   },
 ): Promise<void> {
   const { config, engines, conversionDisplay: display } = options;
-  const { chosen, memberOptions } = start;
+  const { chosen, memberOptions, repair } = start;
   if (chosen.convertFrom === undefined && !chosen.adopts) return;
   const { metrics } = memberOptions;
   start.ports.serveMetrics(
@@ -164,7 +165,13 @@ async function convertIfNeeded(
     return adoptAtStart(memberOptions, { config, display });
   }
   const { convertAtStart } = await import("./convert-at-start.js");
-  await convertAtStart(memberOptions, { config, stored: chosen.convertFrom, engines, display });
+  await convertAtStart(memberOptions, {
+    config,
+    stored: chosen.convertFrom,
+    engines,
+    display,
+    repair,
+  });
 }
 
 /** Plug'n'Play replaces Node's file handles by its own, which can't sync. */
