@@ -220,7 +220,7 @@ describe("a member whose WAL is complete", () => {
     const open = () =>
       Promise.reject(new BackendError(opens++ === 0 ? "CORRUPT" : "IO", "no page"));
     const start = withMember(stateOf, { backend: { ...(await loadEngine("lmdb")), open } });
-    await expect(start).rejects.toMatchObject({ code: "IO" });
+    await expect(start).rejects.toMatchObject({ cause: { code: "IO" } });
     expect(log).not.toContain("repairing");
   });
 
@@ -438,7 +438,8 @@ describe("a member whose first WAL segment is purged", () => {
 
   test("kvorumutl repair takes the archive", async () => {
     deleteStore(dataDir);
-    expect(await repair("--backup-url", backupUrl)).toMatchObject({ code: 0 });
+    const { code, err } = await repair("--backup-url", backupUrl);
+    expect(code, err).toBe(0);
     expect(await withMember(stateOf, { flags: { "auto-repair": false } })).toEqual(expected);
   });
 

@@ -19,7 +19,7 @@ export const repairLimits = {
   arrivalMs: 20_000,
 } as const;
 
-/** Of the replay of entries into a store without a member. */
+/** Limits of the replay of entries into a store without a member. */
 export const replayLimits = {
   /** WAL bytes that are read at a time. */
   readBytesMax: 4 * 1024 * 1024,

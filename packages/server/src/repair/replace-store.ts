@@ -9,6 +9,7 @@
 import { basename } from "node:path";
 import type { Backend } from "@kvorum/backends";
 import { cleanUpAfter, type LogIndex } from "@kvorum/base";
+import { MvccError } from "@kvorum/mvcc";
 import { confStateOf } from "../consensus/open-raft-node.js";
 import { readStoredHistory } from "../history/history.js";
 import { buildStore, type InstallContext, removeReceived } from "../state/install-snapshot.js";
@@ -60,13 +61,13 @@ export async function buildNewStore(
   const name = newStoreName(context, index);
   const built = await buildStore(context, name, {
     index: head.index,
-    open,
+    open: (directory) => open(directory).catch(throwFault),
     // A donor may have been replaced since its offer.
     check: (backend) => provesHistory(context.wal, readStoredHistory(backend.get.bind(backend))),
   });
   try {
     if (index === head.index) await built.backend.close();
-    else await catchUp(context, built, { position: head, last: index });
+    else await catchUp(context, built, { position: head, last: index }).catch(throwFault);
   } catch (error) {
     // A store that has failed reports the same error again when it is closed.
     await built.backend.close().catch(() => {});
@@ -75,6 +76,11 @@ export async function buildNewStore(
   }
   await markReceived(context, name);
   return { ...store, head: { ...head, index, term }, name };
+}
+
+/** A replay says only that its store has failed. The cause tells why, such as a full disk. */
+function throwFault(error: unknown): never {
+  throw error instanceof MvccError && error.code === "CLOSED" ? (error.cause ?? error) : error;
 }
 
 export interface SwitchOptions {
