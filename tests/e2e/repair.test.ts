@@ -494,8 +494,8 @@ describe("a member that was restored, with the ids, indexes and terms of the clu
 
   test("takes no store from before the restore", async () => {
     for (const [flags, reason] of [
-      [["--snapshot", inRoot("old-within.db")], /are not the writes that the WAL has/],
-      [["--snapshot", inRoot("old-beyond.db"), "--force"], /this sole voter never wrote/],
+      [["--snapshot", inRoot("old-within.db")], /another history.*differ since entry/],
+      [["--snapshot", inRoot("old-beyond.db"), "--force"], /another history/],
       [["--backup-url", oldUrl], /another history/],
     ] as const) {
       expect(await repair(...flags)).toMatchObject({ code: 1, err: expect.stringMatching(reason) });
