@@ -1,7 +1,12 @@
-import { reportCrashesWithSourceLines, withManualPaths } from "@kvorum/base/node";
+import {
+  ignoreDebugSignal,
+  reportCrashesWithSourceLines,
+  withManualPaths,
+} from "@kvorum/base/node";
 import { BenchError } from "./bench-error.js";
 import { runCommand } from "./commands/run-command.js";
 
+ignoreDebugSignal();
 reportCrashesWithSourceLines();
 // An exit ends the servers that were started; a death by the signal would leave them.
 for (const signal of ["SIGINT", "SIGTERM", "SIGHUP"] as const) {

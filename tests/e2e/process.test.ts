@@ -1,8 +1,9 @@
-import { spawn } from "node:child_process";
+import { execFile, spawn } from "node:child_process";
 import { createRequire } from "node:module";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
-import { afterEach, describe, expect, test } from "vitest";
+import { promisify } from "node:util";
+import { afterEach, describe, expect, onTestFinished, test } from "vitest";
 import {
   findOnPath,
   launchKvorum,
@@ -113,3 +114,43 @@ testUnless(busybox === undefined ? "there is no busybox on PATH" : undefined)(
     await write(await start(busybox!, "sh"), "v");
   },
 );
+
+describe("SIGUSR1", () => {
+  /** Node's options that give its debugger a free port, and that load a script first. */
+  const withScript = (script: string) =>
+    `--inspect-port=127.0.0.1:0 --import=data:text/javascript,${encodeURIComponent(script)}`;
+
+  test("opens no debugger in a member or a tool, and ends neither", async () => {
+    const node = await start("env", "NODE_OPTIONS=--inspect-port=127.0.0.1:0");
+    const env = { ...process.env, NODE_OPTIONS: "--inspect-port=127.0.0.1:0" };
+    const args = ["--endpoints", node.endpoint, "watch", "k", "--rev", "1"];
+    const watch = spawn(KVORUMCTL, args, { env });
+    onTestFinished(() => void watch.kill("SIGKILL"));
+    let output = "";
+    for (const stream of [watch.stdout, watch.stderr]) {
+      stream.on("data", (bytes) => {
+        output += bytes;
+      });
+    }
+    for (const value of ["first", "second", "third"]) {
+      await write(node, value);
+      await expect.poll(() => output).toContain(value);
+      for (const target of [node.process, watch]) target.kill("SIGUSR1");
+    }
+    expect(output + node.log()).not.toContain("Debugger");
+  });
+
+  test.each([
+    ["closes one that opened during the start", "", "undefined"],
+    ["leaves one that --inspect asks for", "--inspect=127.0.0.1:0", "string"],
+  ])("%s", async (_name, flag, type) => {
+    const script = `
+      import { url } from "node:inspector";
+      process.kill(process.pid, "SIGUSR1");
+      while (url() === undefined) await new Promise(setImmediate);
+      process.on("exit", () => console.log(typeof url()));`;
+    const env = { ...process.env, NODE_OPTIONS: `${withScript(script)} ${flag}` };
+    const { stdout } = await promisify(execFile)(KVORUMCTL, ["version"], { env });
+    expect(stdout.trim().split("\n").at(-1)).toBe(type);
+  });
+});

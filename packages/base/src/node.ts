@@ -2,6 +2,7 @@
 
 export { checkOptions, type OptionKinds, warnOfMisuse } from "./node/check-options.js";
 export { nodeClock, TIMER_MS_MAX } from "./node/clock.js";
+export { ignoreDebugSignal } from "./node/debug-signal.js";
 export { nodeFileSystem } from "./node/file-system.js";
 export { freeBytesAt } from "./node/free-bytes.js";
 export { limitDial } from "./node/limit-dial.js";

@@ -4,6 +4,7 @@ import { redactorOf } from "@kvorum/backends";
 import { messageOf, stackOf } from "@kvorum/base";
 import {
   findReplacedText,
+  ignoreDebugSignal,
   memoryLimitBytes,
   nodeClock,
   reportCrashesWithSourceLines,
@@ -46,6 +47,7 @@ const BUFFERS_FREED_MS = 500;
 async function main(): Promise<void> {
   // Node's deprecations are notices to developers, and no lines of the log.
   process.noDeprecation = true;
+  ignoreDebugSignal();
   reportCrashesWithSourceLines();
   const parsed = parseConfig({
     argv: process.argv.slice(2),

@@ -1,4 +1,9 @@
-import { findReplacedText, nodeClock, reportCrashesWithSourceLines } from "@kvorum/base/node";
+import {
+  findReplacedText,
+  ignoreDebugSignal,
+  nodeClock,
+  reportCrashesWithSourceLines,
+} from "@kvorum/base/node";
 import { ExitCode } from "./ctl-error.js";
 import { type ProcessOptions, processIo } from "./process-io.js";
 import { runTool, type Tool } from "./program.js";
@@ -11,6 +16,7 @@ interface RunOptions extends ProcessOptions {
 /** Runs the tool as this process, with its arguments. */
 export async function runProcess<Context>(tool: Tool<Context>, options: RunOptions): Promise<void> {
   const { otherBytes = "" } = options;
+  ignoreDebugSignal();
   reportCrashesWithSourceLines();
   const io = processIo(options);
   const words = process.argv.slice(2);

@@ -43,6 +43,7 @@ function startGuard(): boolean {
   const { pid } = process;
   if (pid === 1) return false;
   const script = `
+    process.on("SIGUSR1", () => {});
     const look = () => process.ppid === ${pid} || process.exit();
     setInterval(look, ${LOOK_EVERY_MS});
     setTimeout(() => look() && process.kill(${pid}, "SIGKILL"), ${THREADS_END_WITHIN_MS});`;

@@ -7,6 +7,7 @@ import { createInterface, type Interface } from "node:readline";
 import type { Readable } from "node:stream";
 import { fileURLToPath } from "node:url";
 import { systemCode } from "@kvorum/base";
+import { ignoreDebugSignal } from "@kvorum/base/node";
 
 export const REPORTS = 3;
 /** The descriptor on which a tracer writes. */
@@ -64,7 +65,9 @@ export function startChild<Report>(script: URL, options: ChildOptions<Report>): 
   return { pid: child.pid!, kill: () => void child.kill("SIGKILL"), ended, trace };
 }
 
+/** A child's first call. The input may hold an engine's password, so no signal opens a debugger. */
 export function childInput<Input>(): Input {
+  ignoreDebugSignal();
   return JSON.parse(readFileSync(0, "utf8"));
 }
 

@@ -5,6 +5,7 @@ import { mkdtempSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import { createInterface } from "node:readline";
 import { messageOf } from "@kvorum/base";
+import { ignoreDebugSignal } from "@kvorum/base/node";
 import { readMounts } from "../disk/mounts.js";
 import { killGroup } from "./child.js";
 
@@ -12,6 +13,7 @@ import { killGroup } from "./child.js";
 const ATTEMPTS = 300;
 const RETRY_MS = 100;
 
+ignoreDebugSignal();
 // A service manager signals every process at once. This one ends when its owner has.
 for (const signal of ["SIGINT", "SIGTERM", "SIGHUP"]) process.on(signal, () => {});
 // The owner may be gone before it has read the path; the directory must still be removed.
