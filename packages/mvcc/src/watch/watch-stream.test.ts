@@ -397,3 +397,24 @@ it("takes nothing from a history that was being read when the store was replaced
   await new Promise(setImmediate);
   expect(await sent()).toEqual(["0@2: a=1"]);
 });
+
+describe("a watch that is denied", () => {
+  it("is listed with the keys that it asked for", () => {
+    create("a");
+    create("b", { rangeEnd: "c" });
+    create("d", { rangeEnd: "\0" });
+    const listed = stream.watchesWhere(() => true);
+    expect(listed.map(({ key, rangeEnd }) => `${key}-${rangeEnd}`)).toEqual(["a-", "b-c", "d-\0"]);
+  });
+
+  it("claims no revision that it has not sent, and leaves no gap in another watch", async () => {
+    store.put("a", "1");
+    store.put("b", "1");
+    create("a", { startRevision: 1 });
+    create("b", { startRevision: 1 });
+    stream.cancel(0n, { denied: "why" });
+    const canceled = { watchId: 0n, canceled: true, cancelReason: "why", header: { revision: 0 } };
+    expect(output.take()).toMatchObject([canceled]);
+    expect(await sent()).toEqual(["1@3: b=1"]);
+  });
+});

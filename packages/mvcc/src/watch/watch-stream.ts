@@ -1,5 +1,5 @@
 import { etcdserverpb } from "@kvorum/api";
-import type { MainRevision, Timer } from "@kvorum/base";
+import { latin1ToBytes, type MainRevision, type Timer } from "@kvorum/base";
 import { CohortSet } from "./cohort-set.js";
 import { readCreateRequest, type WatchedRange } from "./create-request.js";
 import type { Batch } from "./delivery/batch.js";
@@ -15,6 +15,8 @@ import type { Cohort, HubStream, Watcher } from "./watcher.js";
 /** The id of responses that belong to no watcher: refusals and progress of the whole stream. */
 const INVALID_ID_FIELD = encodeIdField(-1n);
 const { NOPUT, NODELETE } = etcdserverpb.WatchCreateRequest_FilterType;
+
+type RunningWatch = Pick<etcdserverpb.WatchCreateRequest, "watchId" | "key" | "rangeEnd">;
 
 export interface WatchStreamOptions {
   readonly output: WatchOutput;
@@ -86,8 +88,11 @@ export class WatchStream implements HubStream {
     if (!this.#isClosed) this.place(watcher);
   }
 
-  /** Answers with a canceled response; a no-op for an unknown id. */
-  cancel(id: bigint): void {
+  /**
+   * Answers with a canceled response; a no-op for an unknown id.
+   * @param options.denied why the client may no longer watch these keys: the cancel_reason
+   */
+  cancel(id: bigint, options?: { readonly denied: string }): void {
     // The output may close the stream at any write, and with it forget its watchers.
     if (this.#watchers.has(id)) this.flush();
     const watcher = this.#watchers.get(id);
@@ -96,7 +101,23 @@ export class WatchStream implements HubStream {
     if (!this.#queue.isEmpty) this.#fallBehind();
     this.#watchers.delete(id);
     this.#forget(watcher);
-    this.#respond({ idField: watcher.idField, canceled: true });
+    const response = { idField: watcher.idField, canceled: true };
+    if (options === undefined) this.#respond(response);
+    // The header has no revision: a client that resumed from it would skip the events not yet sent.
+    else this.#write({ header: this.#core.header(0), ...response, cancelReason: options.denied });
+  }
+
+  /** The running watches that `isChosen` picks, with their keys as a create request has them. */
+  watchesWhere(isChosen: (watch: RunningWatch) => boolean): RunningWatch[] {
+    const chosen: RunningWatch[] = [];
+    for (const { id, kind, state } of this.#watchers.values()) {
+      if (state === "compacted") continue;
+      const { key, end } = kind.selector;
+      const rangeEnd = latin1ToBytes(end === "" ? "\0" : (end ?? ""));
+      const watch = { watchId: id, key: latin1ToBytes(key), rangeEnd };
+      if (isChosen(watch)) chosen.push(watch);
+    }
+    return chosen;
   }
 
   /**
