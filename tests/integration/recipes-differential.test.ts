@@ -132,12 +132,7 @@ async function elections(side: RecipeTranscript): Promise<void> {
   await side.leader("e");
   await side.resign(leaderKey(0x10n, 2));
 
-  // Who loses the key while waiting is told that it leads, in etcd, too.
-  const third = side.campaignLater("e", 0x30n, "third");
-  await side.until("e/30", true);
-  await side.revoke(0x30n);
   await side.revoke(0x20n);
-  await third.settled();
   await side.keys();
   await side.leader("e");
 }

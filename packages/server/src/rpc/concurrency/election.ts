@@ -7,7 +7,6 @@ import {
   foundBy,
   KeyQueue,
   leaseOf,
-  mayHaveRetried,
   putOf,
   type QueueServiceOptions,
   rangeOf,
@@ -80,30 +79,26 @@ export class ElectionService {
     const lease = await leaseOf(client, caller, asked);
     const queue = new KeyQueue(name, this.#options);
     const key = queue.keyOf(lease);
-    return this.#keyClaims.use(key, caller, async (claim) => {
+    const claim = { queue, key, caller, isRetryPossible: asked !== 0n };
+    return this.#keyClaims.use(claim, async (leave) => {
       const joined = await client.txn(caller, {
         compare: [wasCreatedAt(key, 0)],
         success: [putOf({ key, value, lease })],
-        failure: [rangeOf({ key }), rangeOf(queue.first)],
+        failure: [rangeOf({ key })],
       });
       const before = foundBy(joined, 0);
       const createRevision = before?.createRevision ?? joined.header!.revision;
-      // A leader that campaigns again must not be deposed by that call's time-out.
-      if (foundBy(joined, 1)?.createRevision === createRevision) claim.keep(createRevision);
-      // If the caller may have retried, the key stays, as in etcd: it would not notice a deletion.
-      const mayLeave = !mayHaveRetried(caller, asked);
       let isWaiting = false;
       try {
         const isNews = before !== undefined && Buffer.compare(before.value, value) !== 0;
         if (isNews) await this.#announce(caller, { key, createRevision, lease }, value);
         isWaiting = true;
-        await queue.waitUntilFirst(caller, createRevision);
+        await queue.waitUntilFirst(caller, { key, createRevision });
       } catch (error) {
         // If only the wait failed, the key stays: its owner may campaign again.
-        if (mayLeave && (!isWaiting || caller.signal.aborted)) claim.leave(createRevision);
+        if (!isWaiting || caller.signal.aborted) leave(createRevision);
         throw error;
       }
-      claim.keep(createRevision);
       const leader = { name, key, rev: createRevision, lease };
       return v3electionpb.CampaignResponse.encode({ header: joined.header, leader }).finish();
     });

@@ -65,6 +65,52 @@ describe.each([
     await client.revoke(holder);
   });
 
+  test("does not win when its lease has ended during the wait", async () => {
+    const [holder, ended, next] = [
+      await client.grant(),
+      await client.grant(),
+      await client.grant(),
+    ];
+    await ask(holder);
+    const refused = expect(ask(ended)).rejects.toThrow("session is expired");
+    await client.until(`e/${ended.toString(16)}`, true);
+    const won = ask(next);
+    await client.until(`e/${next.toString(16)}`, true);
+    await client.revoke(ended);
+    await client.revoke(holder);
+    await won;
+    await client.revoke(next);
+    await refused;
+  });
+
+  test("keeps a key that became the first before its deletion was applied", async () => {
+    const [holder, lease] = [await client.grant(), await client.grant()];
+    const key = `e/${lease.toString(16)}`;
+    await ask(holder);
+    const abort = new AbortController();
+    const refused = expect(ask(lease, abort.signal)).rejects.toThrow("CANCELLED");
+    await client.until(key, true);
+    await settled();
+    let isApplied = false;
+    const { txn } = LocalClient.prototype;
+    vi.spyOn(LocalClient.prototype, "txn").mockImplementationOnce(async function (
+      this: LocalClient,
+      ...request
+    ) {
+      // From here on, a retry at another member would win.
+      await client.revoke(holder);
+      const response = await txn.apply(this, request);
+      isApplied = true;
+      return response;
+    });
+    abort.abort();
+    await refused;
+    await expect.poll(() => isApplied).toBe(true);
+    const found = await client.get(key);
+    await client.revoke(lease);
+    expect(found).toBeDefined();
+  });
+
   test.each([
     ["keeps a key that was written as its caller gave up, and has become the first", false],
     ["loses that key when a retry gives up, too", true],

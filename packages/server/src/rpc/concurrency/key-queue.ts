@@ -1,4 +1,4 @@
-import { etcdserverpb, type mvccpb } from "@kvorum/api";
+import { apiError, etcdserverpb, type mvccpb } from "@kvorum/api";
 import { type LeaseId, lastingCopy, type MainRevision } from "@kvorum/base";
 import type { WatchHub } from "@kvorum/mvcc";
 import type { OpenStreams } from "../call/open-streams.js";
@@ -65,8 +65,29 @@ export class KeyQueue {
     return { ...this.range, limit: 1, sortOrder: SortOrder.ASCEND, sortTarget: SortTarget.CREATE };
   }
 
-  /** Resolves when every key that came before this revision is gone. */
-  async waitUntilFirst(caller: LongLivedCaller, createRevision: MainRevision): Promise<void> {
+  /** A condition that holds if no key came before this revision. */
+  hasNoneBefore(createRevision: MainRevision): etcdserverpb.Compare {
+    const { key, rangeEnd } = this.range;
+    return { ...wasCreatedAt(key, createRevision - 1), rangeEnd, result: CompareResult.GREATER };
+  }
+
+  /**
+   * Resolves when this key is the first, to the header of the read that showed it.
+   * @throws ApiError "sessionExpired" if the key is gone by then
+   */
+  async waitUntilFirst(
+    caller: LongLivedCaller,
+    { key, createRevision }: { readonly key: Uint8Array; readonly createRevision: MainRevision },
+  ): Promise<etcdserverpb.ResponseHeader | undefined> {
+    await this.#waitForEarlierKeys(caller, createRevision);
+    const { header, kvs } = await this.#client.range(caller, { key, keysOnly: true });
+    caller.signal.throwIfAborted();
+    // The lease has ended, or the key was deleted. A recreated key has a new position in the queue.
+    if (kvs[0]?.createRevision !== createRevision) throw apiError("sessionExpired");
+    return header;
+  }
+
+  async #waitForEarlierKeys(caller: LongLivedCaller, createRevision: MainRevision): Promise<void> {
     const before = { sortOrder: SortOrder.DESCEND, maxCreateRevision: createRevision - 1 };
     const last = { ...this.first, ...before };
     for (;;) {
@@ -94,15 +115,6 @@ export async function leaseOf(
   const { ID } = await client.leaseGrant(caller, SESSION_TTL_SECONDS);
   caller.signal.throwIfAborted();
   return ID;
-}
-
-/**
- * Whether a caller gave up while its key was being written. A retry at another member may have
- * taken the key over by now.
- * @param asked the lease in the request; with 0 nobody knows the key
- */
-export function mayHaveRetried(caller: LongLivedCaller, asked: LeaseId): boolean {
-  return caller.signal.aborted && asked !== 0n;
 }
 
 /** @param revision 0: the key does not exist */

@@ -1,11 +1,10 @@
-import { apiError, type etcdserverpb, v3lockpb } from "@kvorum/api";
+import { v3lockpb } from "@kvorum/api";
 import type { Method } from "@kvorum/grpc";
 import { KeyClaims } from "./key-claims.js";
 import {
   foundBy,
   KeyQueue,
   leaseOf,
-  mayHaveRetried,
   putOf,
   type QueueServiceOptions,
   rangeOf,
@@ -49,7 +48,8 @@ export class LockService {
     const lease = await leaseOf(client, caller, request.lease);
     const queue = new KeyQueue(request.name, this.#options);
     const key = queue.keyOf(lease);
-    return this.#keyClaims.use(key, caller, async (claim) => {
+    const claim = { queue, key, caller, isRetryPossible: request.lease !== 0n };
+    return this.#keyClaims.use(claim, async (leave) => {
       const joined = await client.txn(caller, {
         compare: [wasCreatedAt(key, 0)],
         success: [putOf({ key, value: NO_BYTES, lease }), rangeOf(queue.first)],
@@ -58,35 +58,18 @@ export class LockService {
       const createRevision = joined.succeeded
         ? joined.header!.revision
         : foundBy(joined, 0)!.createRevision;
-      const mayBeTaken = mayHaveRetried(caller, request.lease);
       const holder = foundBy(joined, 1);
       const isFirst = holder === undefined || holder.createRevision === createRevision;
       try {
-        const { header } = isFirst
-          ? joined
-          : await this.#wait(queue, caller, { key, createRevision });
-        claim.keep(createRevision);
-        return encodeLock({ header, key });
+        const header = isFirst
+          ? joined.header
+          : await queue.waitUntilFirst(caller, { key, createRevision });
+        return v3lockpb.LockResponse.encode({ header, key }).finish();
       } catch (error) {
-        // While the holder is the same, no retry can have won.
-        const conditions = mayBeTaken ? [wasCreatedAt(holder!.key, holder!.createRevision)] : [];
-        claim.leave(createRevision, conditions);
+        leave(createRevision);
         throw error;
       }
     });
-  }
-
-  async #wait(
-    queue: KeyQueue,
-    caller: LongLivedCaller,
-    { key, createRevision }: { readonly key: Buffer; readonly createRevision: number },
-  ): Promise<etcdserverpb.RangeResponse> {
-    await queue.waitUntilFirst(caller, createRevision);
-    const found = await this.#options.client.range(caller, { key });
-    caller.signal.throwIfAborted();
-    // The lease has ended, or the key was deleted. A recreated key has a new position in the queue.
-    if (found.kvs[0]?.createRevision !== createRevision) throw apiError("sessionExpired");
-    return found;
   }
 
   async #unlock({ key }: v3lockpb.UnlockRequest, caller: LongLivedCaller): Promise<Uint8Array> {
@@ -96,7 +79,3 @@ export class LockService {
 }
 
 const NO_BYTES = new Uint8Array(0);
-
-function encodeLock(response: v3lockpb.LockResponse): Uint8Array {
-  return v3lockpb.LockResponse.encode(response).finish();
-}
