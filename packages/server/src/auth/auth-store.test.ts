@@ -311,3 +311,29 @@ test("a leader's snapshot ends the tokens of users who were deleted or got anoth
   );
   expect(holders).toMatchObject([{ username: "root" }, undefined, undefined]);
 });
+
+test("a login ends with its password, also in a store that was opened or installed", async () => {
+  enable();
+  const [early, rootEarly] = [ann(), root()];
+  const installEarlier = await auth.prepare(buffered);
+  apply({ authRoleAdd: { name: "unrelated" } }, root());
+  expect(auth.loginRefusal(early)).toBeUndefined();
+  const hashedPassword = Buffer.from(`${HASH}new`).toString("base64");
+  apply({ authUserChangePassword: { name: "ann", password: "", hashedPassword } }, root());
+  expect(auth.loginRefusal(early)).toBe("authOldRevision");
+  expect(auth.loginRefusal(ann())).toBeUndefined();
+  expect(auth.loginRefusal({ username: "not yet added", revision: 99 })).toBeUndefined();
+
+  const installLater = await auth.prepare(buffered);
+  installEarlier();
+  const onChange = vi.fn(() => auth.loginRefusal(early));
+  auth.onChange(onChange);
+  expect(auth.loginRefusal(early)).toBeUndefined();
+  installLater();
+  expect(onChange).toHaveLastReturnedWith("authOldRevision");
+  expect(auth.loginRefusal(rootEarly)).toBeUndefined();
+
+  const opened = await AuthStore.open(buffered, { tokens: auth.tokens, logger: recordingLogger() });
+  expect(opened.loginRefusal(early)).toBe("authOldRevision");
+  expect(opened.loginRefusal(ann())).toBeUndefined();
+});

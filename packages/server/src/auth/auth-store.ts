@@ -20,6 +20,12 @@ import type { Tokens, Waiter } from "./tokens/tokens.js";
 export class AuthStore {
   readonly tokens: Tokens;
   readonly #logger: Logger;
+  /**
+   * The revision at which each user got their password. The records don't hold it, so for a
+   * password that was read from a store, it is the revision of that store.
+   */
+  readonly #passwordRevisions = new Map<string, number>();
+  readonly #listeners: (() => void)[] = [];
   #permissions: PermissionCache;
   #records: AuthRecords;
   #isEnabled: boolean;
@@ -30,6 +36,9 @@ export class AuthStore {
     this.#isEnabled = records.isEnabled;
     this.#logger = options.logger;
     this.tokens = options.tokens;
+    for (const { name } of records.users()) {
+      this.#passwordRevisions.set(utf8Text(name), records.revision);
+    }
   }
 
   /** Reads what `store` holds, and writes changes to it from now on. */
@@ -64,6 +73,22 @@ export class AuthStore {
   /** Something was changed in the records: the revision moves on. */
   changed(): void {
     this.#records.bumpRevision();
+    this.#notify();
+  }
+
+  /** Replaces `changed` when a user was added, deleted or given a password. Ends their logins. */
+  passwordChanged(username: string): void {
+    this.#records.bumpRevision();
+    this.#endLogins(username, this.#records);
+    this.#notify();
+  }
+
+  /**
+   * Calls `listener` when authentication is turned on, and after each change while it is on. The
+   * call comes before the next entry is applied, and before watchers see a leader's snapshot.
+   */
+  onChange(listener: () => void): void {
+    this.#listeners.push(listener);
   }
 
   enable(): ApiErrorName | undefined {
@@ -83,8 +108,8 @@ export class AuthStore {
   disable(): void {
     if (!this.#isEnabled) return;
     this.#records.setEnabled(false);
-    this.changed();
     this.#isEnabled = false;
+    this.changed();
     this.tokens.forgetAll();
     this.#logger.info("disabled authentication");
   }
@@ -103,6 +128,16 @@ export class AuthStore {
   /** Whether a token that a client sent names a login that this member has yet to apply. */
   isAhead(given: string): boolean {
     return this.tokens.isAhead?.(bareToken(given)) === true;
+  }
+
+  /**
+   * Refuses a login from before its user was deleted or got a new password. A login at a revision
+   * that this member has yet to apply passes.
+   */
+  loginRefusal({ username, revision }: AuthInfo): ApiErrorName | undefined {
+    if (revision >= this.revision) return undefined;
+    const isCurrent = revision >= (this.#passwordRevisions.get(username) ?? this.revision);
+    return isCurrent ? undefined : "authOldRevision";
   }
 
   /** Why `who` may not do what is left to users with the role "root". */
@@ -164,22 +199,33 @@ export class AuthStore {
     return this.#isEnabled ? { username: ROOT, revision: this.revision } : undefined;
   }
 
-  /** Ends the tokens of users whom `records` lacks or gives another password; with it off, all. */
+  /** Ends the logins of users whose password differs in `records`; with it off, all tokens. */
   #forgetOutdated(records: AuthRecords): void {
     if (!records.isEnabled) this.tokens.forgetAll();
-    for (const before of this.#records.users()) {
-      const name = utf8Text(before.name);
-      const after = records.user(name);
+    for (const user of [...this.#records.users(), ...records.users()]) {
+      const name = utf8Text(user.name);
+      const [before, after] = [this.#records.user(name), records.user(name)];
       // Hashes are salted, so a user who was deleted and added again has another one.
-      const isSame = after !== undefined && Buffer.compare(after.password, before.password) === 0;
-      if (!isSame) this.tokens.forget(name);
+      const isSame = before && after && Buffer.compare(after.password, before.password) === 0;
+      if (!isSame) this.#endLogins(name, records);
     }
+  }
+
+  #endLogins(username: string, records: AuthRecords): void {
+    this.tokens.forget(username);
+    if (records.user(username) === undefined) this.#passwordRevisions.delete(username);
+    else this.#passwordRevisions.set(username, records.revision);
   }
 
   #take(records: AuthRecords): void {
     this.#records = records;
     this.#permissions = new PermissionCache(records);
     this.#isEnabled = records.isEnabled;
+    this.#notify();
+  }
+
+  #notify(): void {
+    if (this.#isEnabled) for (const listener of this.#listeners) listener();
   }
 }
 

@@ -26,33 +26,31 @@ export class UserChanges {
     const password = options.noPassword ? new Uint8Array(0) : passwordOf(request);
     if (password === undefined) return "noPasswordUser";
     records.putUser({ name: utf8(request.name), password, roles: [], options });
-    this.#auth.changed();
+    this.#auth.passwordChanged(request.name);
     this.#logger.info("added a user", { "user-name": request.name });
     return undefined;
   }
 
   delete({ name }: etcdserverpb.AuthUserDeleteRequest): ApiErrorName | undefined {
-    const { records, tokens } = this.#auth;
+    const { records } = this.#auth;
     if (this.#auth.isEnabled && name === ROOT) return "invalidAuthManagement";
     const user = records.user(name);
     if (user === undefined) return "userNotFound";
     records.deleteUser(user);
-    this.#auth.changed();
-    tokens.forget(name);
+    this.#auth.passwordChanged(name);
     this.#logger.info("deleted a user", { "user-name": name, "user-roles": user.roles });
     return undefined;
   }
 
   changePassword(request: etcdserverpb.AuthUserChangePasswordRequest): ApiErrorName | undefined {
-    const { records, tokens } = this.#auth;
+    const { records } = this.#auth;
     const { name } = request;
     const user = records.user(name);
     if (user === undefined) return "userNotFound";
     const password = user.options?.noPassword ? new Uint8Array(0) : passwordOf(request);
     if (password === undefined) return "noPasswordUser";
     records.putUser({ ...user, password });
-    this.#auth.changed();
-    tokens.forget(name);
+    this.#auth.passwordChanged(name);
     const message = "changed a password of a user";
     this.#logger.info(message, { "user-name": name, "user-roles": user.roles });
     return undefined;

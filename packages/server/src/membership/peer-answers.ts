@@ -60,7 +60,7 @@ export class PeerAnswers implements PeerQueries {
       };
       const { auth } = this.#options.opened;
       const who = token === undefined ? undefined : await auth.holderOf(token, caller);
-      refuse(auth.adminRefusal(who));
+      refuse((who && auth.loginRefusal(who)) ?? auth.adminRefusal(who));
       const members = await this.#options.membership().promoteHere(id, caller);
       return { kind: "promoted", members };
     } catch (error) {

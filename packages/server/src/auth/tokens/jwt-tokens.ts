@@ -16,8 +16,8 @@ const MS_PER_SECOND = 1000;
 
 /**
  * Signed tokens: anyone with the public key can verify them, so no member needs to remember a
- * login. A token records the auth store's revision at login, and stops being valid when the
- * revision changes. Its signature is verified once, and the result is cached until it expires.
+ * login. A token records the auth store's revision at login, and gives no access to keys once
+ * the revision changes. Its signature is verified once, and the result is cached until it expires.
  */
 export class JwtTokens implements Tokens {
   readonly #clock: Clock;
@@ -60,7 +60,7 @@ export class JwtTokens implements Tokens {
     return this.#verified.get(token)?.info.username;
   }
 
-  /** A signature can't be taken back. */
+  /** A signature can't be taken back, so `AuthStore.loginRefusal` checks the token's revision. */
   forget(): void {}
 
   forgetAll(): void {}

@@ -2,6 +2,7 @@
 import { createHash } from "node:crypto";
 import { apiError } from "@kvorum/api";
 import type { Metadata, Peer, StreamCall, UnaryCall } from "@kvorum/grpc";
+import { refuse } from "../../auth/auth-applier.js";
 import type { AuthInfo } from "../../auth/auth-info.js";
 import type { AuthStore } from "../../auth/auth-store.js";
 import type { Logger } from "../../observe/logger.js";
@@ -10,6 +11,13 @@ import { failWith } from "./guard.js";
 
 type Call = UnaryCall | StreamCall;
 type Found = AuthInfo | undefined;
+
+/** A stream whose permissions are checked again when users or roles change. */
+interface Followed {
+  readonly call: StreamCall;
+  readonly began: Found;
+  readonly mayGoOn: (who: Found) => boolean;
+}
 
 /** How many digits of a token's digest go into the server log. */
 const FINGERPRINT_DIGITS = 12;
@@ -23,6 +31,7 @@ export class Identities {
   readonly #takesCommonNames: boolean;
   readonly #logger: Logger;
   readonly #commonNames = new WeakMap<Peer, { readonly name: string | undefined }>();
+  readonly #followed = new WeakMap<object, Followed>();
 
   constructor(options: {
     readonly auth: AuthStore;
@@ -44,7 +53,7 @@ export class Identities {
    * Calls `next` with the caller, or with undefined if the call has no credentials. It does so
    * synchronously unless it must wait for a signature check or for a login to be applied. After
    * such a wait, any error ends the call, including one from `next`.
-   * @throws ApiError invalidAuthToken, and what `next` throws
+   * @throws ApiError as `of`, and what `next` throws
    */
   identify(call: Call, next: (who: Found) => void): void {
     const found = this.of(call);
@@ -55,20 +64,48 @@ export class Identities {
     found.then(next).catch((error: unknown) => failWith(call, error));
   }
 
-  /** @throws ApiError invalidAuthToken, or rejects with it */
+  /** @throws ApiError invalidAuthToken or authOldRevision, or rejects with it */
   of(call: Call): Found | Promise<Found> {
     if (!this.areNeeded) return undefined;
     const given = tokenOf(call.metadata);
     if (given === undefined) return this.#byCertificate(call);
     const holder = this.#auth.holderOf(given, call);
-    if (!(holder instanceof Promise)) return holder ?? this.#refuse(given);
-    return holder.then((late) => late ?? this.#refuse(given));
+    if (!(holder instanceof Promise)) return this.#admit(holder, given);
+    return holder.then((late) => this.#admit(late, given));
+  }
+
+  /**
+   * Makes a stream depend on its caller's present permissions. A second call replaces the first.
+   * @param began the caller as `of` found it; undefined while authentication is off
+   * @param mayGoOn is asked after each change of users or roles; false ends the stream
+   */
+  follow(call: StreamCall, began: Found, mayGoOn: Followed["mayGoOn"]): void {
+    this.#followed.set(call, { call, began, mayGoOn });
+  }
+
+  /** After a change of users or roles: whether an open call may go on. */
+  recheck(call: object): boolean {
+    const followed = this.#followed.get(call);
+    return followed === undefined || followed.mayGoOn(this.#present(followed));
   }
 
   /** Whether the call's token names a login that this member has yet to apply. */
   isAhead(call: Call): boolean {
     const given = tokenOf(call.metadata);
     return given !== undefined && this.#auth.isAhead(given);
+  }
+
+  /** The token may have expired since the stream began; only a revoked login counts for nobody. */
+  #present({ call, began }: Followed): Found {
+    if (tokenOf(call.metadata) === undefined) return this.#byCertificate(call);
+    if (began === undefined || this.#auth.loginRefusal(began) !== undefined) return undefined;
+    return { username: began.username, revision: this.#auth.revision };
+  }
+
+  #admit(holder: Found, token: string): AuthInfo {
+    if (holder === undefined) this.#refuse(token);
+    refuse(this.#auth.loginRefusal(holder));
+    return holder;
   }
 
   #refuse(token: string): never {
