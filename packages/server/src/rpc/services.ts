@@ -88,6 +88,7 @@ export function wireServices(options: ServicesOptions): WiredServices {
     logger: member.logger,
     takesCommonNames: member.auth?.takesCommonNames ?? false,
   });
+  auth.onChange(() => options.openStreams.deny((call) => !identities.recheck(call)));
   const services = [
     ...keyServices(options, { identities, replier, readQueue }),
     new WatchService({
@@ -175,7 +176,7 @@ function keyServices(
     replier,
     onQuotaExceeded,
   });
-  return [kv, lease, ...recipeServices([kv, lease], options)];
+  return [kv, lease, ...recipeServices([kv, lease], identities, options)];
 }
 
 /** Guards the methods and serves them over gRPC and the JSON gateway. */
@@ -221,6 +222,7 @@ function serve(
 /** Locks and elections, which are made of requests to KV and Lease. */
 function recipeServices(
   used: readonly [KvService, LeaseService],
+  identities: Identities,
   { member, opened, openStreams, hook }: ServicesOptions,
 ): [LockService, ElectionService] {
   const client = new LocalClient({
@@ -229,5 +231,8 @@ function recipeServices(
     hook,
   });
   const options = { client, hub: opened.watchHub, openStreams };
-  return [new LockService(options), new ElectionService(options)];
+  return [
+    new LockService(options),
+    new ElectionService({ ...options, identities, auth: opened.auth }),
+  ];
 }

@@ -1,4 +1,4 @@
-import { apiError, decodeMessage, etcdserverpb } from "@kvorum/api";
+import { type ApiErrorName, apiError, decodeMessage, etcdserverpb } from "@kvorum/api";
 import type { Method, StreamCall } from "@kvorum/grpc";
 import { refuse } from "../../auth/auth-applier.js";
 import type { AuthInfo } from "../../auth/auth-info.js";
@@ -55,13 +55,14 @@ function ruled(
   method: Method,
   { auth, identities, rule }: CallRulesOptions & { readonly rule: Rule },
 ): Method {
-  const check = (who: AuthInfo | undefined, rule: Rule) =>
-    refuse(rule === "user" ? auth.anonymousRefusal(who) : auth.adminRefusal(who));
+  const refusal = (who: AuthInfo | undefined, rule: Rule) =>
+    rule === "user" ? auth.anonymousRefusal(who) : auth.adminRefusal(who);
   if (method.kind === "stream") {
     const { open } = method;
     return {
       ...method,
-      open: (call) => openAtRequest(call, { identities, open, check: (who) => check(who, rule) }),
+      open: (call) =>
+        openAtRequest(call, { identities, open, refusal: (who) => refusal(who, rule) }),
     };
   }
   const { handle } = method;
@@ -74,7 +75,7 @@ function ruled(
       }
       const needed = needs(path, message, rule);
       identities.identify(call, (who) => {
-        check(who, needed);
+        refuse(refusal(who, needed));
         handle(call, message);
       });
     },
@@ -97,17 +98,18 @@ function needs(path: string, message: Buffer, rule: Rule): Rule {
 
 /**
  * For a stream with one request. As in etcd, permission is checked when the request arrives: a
- * client may have opened the stream long before, while it still had permission.
+ * client may have opened the stream long before, while it still had permission. The stream ends if
+ * the permission is lost later.
  */
 function openAtRequest(
   call: StreamCall,
   options: {
     readonly identities: Identities;
-    readonly check: (who: AuthInfo | undefined) => void;
+    readonly refusal: (who: AuthInfo | undefined) => ApiErrorName | undefined;
     readonly open: (call: StreamCall) => void;
   },
 ): void {
-  const { identities, check, open } = options;
+  const { identities, refusal, open } = options;
   onRequest(call, (borrowed) => {
     const message = Buffer.from(borrowed);
     // A stop, or the loss of the leader, may end the stream while it waits for a login to be
@@ -118,7 +120,8 @@ function openAtRequest(
     };
     const serve = (who: AuthInfo | undefined) => {
       if (isEnded) return;
-      check(who);
+      refuse(refusal(who));
+      identities.follow(call, who, (now) => refusal(now) === undefined);
       open(call);
       call.onMessage?.(message);
     };

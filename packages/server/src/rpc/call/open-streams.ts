@@ -10,8 +10,8 @@ const LEADERLESS_TICKS_MAX = 3;
 export type Lasting = Pick<StreamCall, "fail"> & Partial<Pick<StreamCall, "onCancel">>;
 
 /**
- * The open calls that may never end by themselves. Those that require a leader are ended when the
- * leader is lost, and all are ended when the member stops.
+ * The open calls that may never end by themselves. A call is ended when the leader that it requires
+ * is lost, when its caller loses the permission for it, and when the member stops.
  */
 export class OpenStreams {
   readonly #streams = new Map<Lasting, { readonly needsLeader: boolean }>();
@@ -46,15 +46,23 @@ export class OpenStreams {
     this.#fail("stopped", () => true);
   }
 
+  /** Ends the calls that `isDenied` chooses with "permission denied". */
+  deny(isDenied: (call: Lasting) => boolean): void {
+    this.#fail("permissionDenied", isDenied);
+  }
+
   #checkLeader(): void {
     this.#leaderlessTicks = this.#hasLeader() ? 0 : this.#leaderlessTicks + 1;
     if (this.#leaderlessTicks < LEADERLESS_TICKS_MAX) return;
-    this.#fail("noLeader", ({ needsLeader }) => needsLeader);
+    this.#fail("noLeader", (_call, { needsLeader }) => needsLeader);
   }
 
-  #fail(error: ApiErrorName, isChosen: (options: { readonly needsLeader: boolean }) => boolean) {
+  #fail(
+    error: ApiErrorName,
+    isChosen: (call: Lasting, options: { readonly needsLeader: boolean }) => boolean,
+  ) {
     for (const [call, options] of [...this.#streams]) {
-      if (!isChosen(options)) continue;
+      if (!isChosen(call, options)) continue;
       fail(call, apiError(error));
       // Stop the handler's work for the call, as if the client had cancelled it.
       call.onCancel?.();

@@ -61,24 +61,6 @@ test("candidates lead one after the other, and who observes sees each of them", 
   observing.cancel();
 });
 
-test("who has lost the right to read while nobody led is told of one value at most", async () => {
-  const ask = async (path: string, request: object, headers = {}) => {
-    const init = { method: "POST", body: JSON.stringify(request), headers };
-    const response = await fetch(`http://${server.endpoints[0]}/v3/${path}`, init);
-    return (await response.json()) as { token: string };
-  };
-  const observing = client.observe();
-  // Over the same connection, so the observer has read and waits when this is answered.
-  await client.grant();
-  await ask("auth/user/add", { name: "root", password: "p" });
-  await ask("auth/user/grant", { user: "root", role: "root" });
-  await ask("auth/enable", {});
-  const { token } = await ask("auth/authenticate", { name: "root", password: "p" });
-  for (const value of ["1", "2"])
-    await ask("kv/put", { key: btoa("e/1"), value: btoa(value) }, { authorization: token });
-  expect(await values(observing, 2)).toEqual(["1"]);
-});
-
 test("who observes slowly is told of the newest leader all the same", async () => {
   const observing = client.observe();
   const leader = await client.campaign(await client.grant(), "0");

@@ -2,18 +2,9 @@ import { apiError, type etcdserverpb, v3electionpb } from "@kvorum/api";
 import type { LeaseId } from "@kvorum/base";
 import type { Method, StreamCall } from "@kvorum/grpc";
 import { KeyClaims } from "./key-claims.js";
-import {
-  deletion,
-  foundBy,
-  KeyQueue,
-  leaseOf,
-  putOf,
-  type QueueServiceOptions,
-  rangeOf,
-  wasCreatedAt,
-} from "./key-queue.js";
+import { deletion, foundBy, KeyQueue, leaseOf, putOf, rangeOf, wasCreatedAt } from "./key-queue.js";
 import { type LongLivedCaller, longLivedUnary } from "./long-lived-call.js";
-import { openObserve } from "./observe-election.js";
+import { type ObserveOptions, openObserve } from "./observe-election.js";
 
 /** A key in an election's queue, and the lease that it is attached to. */
 interface Candidate {
@@ -27,10 +18,10 @@ interface Candidate {
  * the first one leads. Source: etcd's v3election and concurrency.Election.
  */
 export class ElectionService {
-  readonly #options: QueueServiceOptions;
+  readonly #options: ObserveOptions;
   readonly #keyClaims: KeyClaims;
 
-  constructor(options: QueueServiceOptions) {
+  constructor(options: ObserveOptions) {
     this.#options = options;
     this.#keyClaims = new KeyClaims(options.client);
   }

@@ -1,7 +1,10 @@
 import { ApiError, decodeMessage, etcdserverpb, mvccpb, v3electionpb } from "@kvorum/api";
 import { lastingCopy } from "@kvorum/base";
 import type { StreamCall } from "@kvorum/grpc";
+import { NOBODY } from "../../auth/auth-info.js";
+import type { AuthStore } from "../../auth/auth-store.js";
 import { failWith } from "../call/guard.js";
+import type { Identities } from "../call/identities.js";
 import { onRequest } from "../call/on-request.js";
 import { KeyQueue, type QueueServiceOptions } from "./key-queue.js";
 import { type LongLivedCaller, longLivedCaller } from "./long-lived-call.js";
@@ -16,7 +19,12 @@ interface Proclamation {
   readonly kv: mvccpb.KeyValue;
 }
 
-interface ObserveContext extends QueueServiceOptions {
+export interface ObserveOptions extends QueueServiceOptions {
+  readonly auth: AuthStore;
+  readonly identities: Identities;
+}
+
+interface ObserveContext extends ObserveOptions {
   readonly queue: KeyQueue;
 }
 
@@ -31,7 +39,7 @@ interface ObserveContext extends QueueServiceOptions {
  *        |            |
  *        +--deleted-- watch its key, send each put
  */
-export function openObserve(call: StreamCall, options: QueueServiceOptions): void {
+export function openObserve(call: StreamCall, options: ObserveOptions): void {
   const caller = longLivedCaller(call);
   onRequest(call, (message) => {
     const { name } = decodeMessage(LeaderRequest, lastingCopy(message));
@@ -49,8 +57,10 @@ async function observe(
   caller: LongLivedCaller,
   context: ObserveContext,
 ): Promise<never> {
-  const { client, hub, queue } = context;
+  const { auth, identities, client, hub, queue } = context;
   const { signal } = caller;
+  const mayRead = (who = NOBODY) => auth.accessRefusal(who, "read", queue.range) === undefined;
+  identities.follow(call, await identities.of(call), mayRead);
   for (;;) {
     const { header, kvs } = await client.range(caller, queue.first);
     signal.throwIfAborted();
@@ -60,8 +70,6 @@ async function observe(
         ? await nextPut(caller, context, header!.revision)
         : { header: header!, kv: first };
     if (!send(call, leader)) await drained(call, signal);
-    // Either wait may have been long, so check the read permission again, as etcd's watch does.
-    await client.range(caller, { key: leader.kv.key, countOnly: true, serializable: true });
     await watchKeys(hub, {
       key: leader.kv.key,
       startRevision: leader.header.revision + 1,

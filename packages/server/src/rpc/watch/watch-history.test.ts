@@ -19,7 +19,7 @@ async function watch(history: WatchHistory, seen?: string) {
     hub,
     history,
     auth,
-    identities: { areNeeded: false } as Identities,
+    identities: { areNeeded: false, follow() {} } as unknown as Identities,
     reads: { wait() {} },
     clock,
     prng: createPrng(1),

@@ -74,7 +74,7 @@ function open(replyBytesMax = Number.POSITIVE_INFINITY) {
     hub: opened.watchHub,
     history: {} as WatchHistory,
     auth: opened.auth,
-    identities: { areNeeded: false } as Identities,
+    identities: { areNeeded: false, follow() {} } as unknown as Identities,
     reads: { wait() {} },
     clock: nodeClock,
     prng: createPrng(1),

@@ -12,7 +12,7 @@ const { WatchRequest } = etcdserverpb;
 it("a stream is a feed as long as it has few watchers", async () => {
   const clock = new SimulatedClock();
   const { watchHub: hub, auth } = await openContent(clock);
-  const identities = { areNeeded: false } as Identities;
+  const identities = { areNeeded: false, follow() {} } as unknown as Identities;
   const limits = { fragmentBytes: 1_000, progressIntervalMs: 1_000 };
   const service = new WatchService({
     hub,

@@ -25,6 +25,12 @@ export interface WatchServiceOptions {
   readonly clock: Clock;
 }
 
+/** A call's stream in the hub, and how to end both with an error. */
+interface Served {
+  readonly stream: WatchStream;
+  readonly end: (error: unknown) => void;
+}
+
 /** etcdserverpb.Watch: connects the hub's streams to the transport's streams. */
 export class WatchService {
   readonly #options: WatchServiceOptions;
@@ -57,6 +63,7 @@ export class WatchService {
       output.end();
       failWith(call, error);
     };
+    this.#follow(call, { stream, end }, undefined);
     call.onMessage = (message) => {
       try {
         const { requestUnion } = decodeMessage(etcdserverpb.WatchRequest, message);
@@ -100,15 +107,16 @@ export class WatchService {
    */
   #createPermitted(
     call: StreamCall,
-    { stream, end }: { readonly stream: WatchStream; readonly end: (error: unknown) => void },
+    { stream, end }: Served,
     request: etcdserverpb.WatchCreateRequest,
   ): void {
     const { auth, identities } = this.#options;
     const key = request.key.length === 0 ? LEAST_KEY : request.key;
     const create = (who: AuthInfo = NOBODY) => {
       const refusal = auth.accessRefusal(who, "read", { key, rangeEnd: request.rangeEnd });
-      if (refusal === undefined) stream.create(request);
-      else deny(apiError(refusal));
+      if (refusal !== undefined) return deny(apiError(refusal));
+      this.#follow(call, { stream, end }, who);
+      stream.create(request);
     };
     const deny = (error: unknown) => {
       if (!(error instanceof ApiError) || error.code === Status.UNAVAILABLE) throw error;
@@ -129,6 +137,36 @@ export class WatchService {
         .then(() => call.resume(), end);
     } catch (error) {
       deny(error);
+    }
+  }
+
+  /**
+   * After each change of users or roles, cancels the watches that the caller may no longer read. A
+   * new password ends the stream with UNAVAILABLE instead, so that a client that knows the password
+   * logs in and resumes its watches.
+   */
+  #follow(call: StreamCall, { stream, end }: Served, began: AuthInfo | undefined): void {
+    const { auth, identities } = this.#options;
+    identities.follow(call, began, (who) => {
+      if (who === undefined && began && auth.records.user(began.username)) {
+        // Without it, a quiet watch would resume at a revision that may be compacted.
+        stream.requestProgress();
+        end(new ApiError(Status.UNAVAILABLE, "the user has a new password: log in again"));
+      } else if (auth.adminRefusal(who) !== undefined) {
+        this.#cancelUnreadable(call, stream, who);
+      }
+      return true;
+    });
+  }
+
+  #cancelUnreadable(call: StreamCall, stream: WatchStream, who = NOBODY): void {
+    const { auth } = this.#options;
+    const denied = stream.watchesWhere((range) => !!auth.accessRefusal(who, "read", range));
+    if (denied.length === 0) return;
+    const error = apiError("permissionDenied");
+    for (const watch of denied) {
+      recordOf(call)?.watchDenied(etcdserverpb.WatchCreateRequest.fromPartial(watch), error);
+      stream.cancel(watch.watchId, { denied: statusText(error) });
     }
   }
 
