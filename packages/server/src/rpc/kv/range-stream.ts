@@ -38,6 +38,7 @@ export function openRangeStream(call: StreamCall, options: RangeStreamOptions): 
     validateRange(request);
     const { identities, refusals, opened, requestBytesMax } = options;
     const sendFor = (who: AuthInfo) => {
+      identities.follow(call, who, (now = NOBODY) => refusals.range(now, request) === undefined);
       // Permissions may change during the wait, so they are checked when the revision is chosen.
       const open = () => {
         refuse(refusals.range(who, request));
