@@ -19,7 +19,9 @@ export async function openV2(member: Member, config: Config, logger: Logger): Pr
     });
   }
   const { V2Api } = await import("../v2/v2-api.js");
-  return new V2Api({ access: accessTo(member, config), clock: nodeClock, logger });
+  const api = new V2Api({ access: accessTo(member, config), clock: nodeClock, logger });
+  member.store.auth.onChange(() => api.endWatches());
+  return api;
 }
 
 const CLUSTER = "/etcdserverpb.Cluster";

@@ -39,7 +39,7 @@ export class KeysPage {
     this.#workQueue = new WorkQueue("v2_reads", options.clock);
   }
 
-  stop(): void {
+  endWatches(): void {
     for (const end of [...this.#watching]) end();
   }
 
@@ -54,7 +54,7 @@ export class KeysPage {
     let request: KeyRequest | undefined;
     try {
       request = await this.#read(exchange);
-      if (access.standing().isAuthEnabled) throw new V2Error(110, "Insufficient credentials");
+      this.#requireAuthOff();
       await replica.loaded();
       if (exchange.response.destroyed) return;
       if (request.wait) this.#watch(exchange, request);
@@ -65,6 +65,12 @@ export class KeysPage {
       if (request !== undefined) stats.failed(request);
       refuse(exchange, error);
     }
+  }
+
+  /** Also called after a wait: the replica checks no permissions. @throws V2Error */
+  #requireAuthOff(): void {
+    if (!this.#options.access.standing().isAuthEnabled) return;
+    throw new V2Error(110, "Insufficient credentials");
   }
 
   async #read(exchange: Exchange): Promise<KeyRequest> {
@@ -86,7 +92,10 @@ export class KeysPage {
         return exchange.response.destroyed;
       },
     };
-    const answer = () => this.#answer(exchange, request, readKey(replica.basis, request));
+    const answer = () => {
+      this.#requireAuthOff();
+      this.#answer(exchange, request, readKey(replica.basis, request));
+    };
     await this.#workQueue.run(call, answer);
   }
 
@@ -102,6 +111,7 @@ export class KeysPage {
 
   /** The headers are sent at once, so that the client knows where its watch starts. */
   #watch(exchange: Exchange, request: KeyRequest): void {
+    this.#requireAuthOff();
     const { response } = exchange;
     const { path, recursive, stream, waitIndex: since } = request;
     const { replica } = this.#options;

@@ -106,7 +106,9 @@ describe("the v2 API", () => {
   it("is closed while there are users", async () => {
     await askV3("auth/user/add", { name: "root", password: "r" });
     await askV3("auth/user/grant", { user: "root", role: "root" });
+    const watch = await fetch(`${url}/v2/keys/new?wait=true&stream=true`);
     await askV3("auth/enable", {});
+    expect(await watch.text()).toBe("");
     expect(await ask("/v2/keys/new")).toMatchObject({ status: 401, json: { errorCode: 110 } });
     expect((await ask("/v2/keys/new", "PUT", { value: "1" })).status).toBe(401);
     for (const path of ["members", "machines", "stats/self", "stats/leader"]) {

@@ -77,7 +77,12 @@ export class V2Api {
     this.#changes.stop();
     this.#stats.stop();
     this.#replica.stop();
-    this.#keys.stop();
+    this.endWatches();
+  }
+
+  /** Call it when authentication is turned on. A client that watches again is refused. */
+  endWatches(): void {
+    this.#keys.endWatches();
   }
 
   async #serve(exchange: Exchange): Promise<void> {
