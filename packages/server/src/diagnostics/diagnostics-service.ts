@@ -78,7 +78,8 @@ export class DiagnosticsService {
     const prefix = bytesToLatin1(request.prefix);
     const depth = inRange("depth", request.depth, Number.MAX_SAFE_INTEGER) || 1;
     const rowsMax = inRange("limit", request.limit, limits.usageRowsMax) || limits.usageRows;
-    const who = (await identities.of(call)) ?? NOBODY;
+    const caller = await identities.of(call);
+    const who = caller ?? NOBODY;
     const { ranges, partial } = readableRanges(opened.auth, who, prefix);
     await this.#scans.run(async () => {
       const { store, auth } = opened;
@@ -100,7 +101,8 @@ export class DiagnosticsService {
         reader,
       );
       if (call.cancelled) return;
-      refuse(auth.staleRefusal(who));
+      // Authentication may have been turned on while the scan waited for its turn.
+      refuse(auth.anonymousRefusal(caller) ?? auth.staleRefusal(who));
       const compactRevision = Math.max(0, store.compactRevision);
       const body = { header: undefined, ...tally.end(), ...retained, compactRevision, partial };
       call.respond(replier.withHeader(kvorumpb.UsageResponse.encode(body).finish(), at));

@@ -96,12 +96,18 @@ export class AuthService {
   }
 
   #serve(call: UnaryCall, request: Request | Promise<Request>): void {
-    const propose = (ready: Request) =>
-      this.#options.identities.identify(call, (who) =>
-        this.#propose(call, { request: ready, who }, (applied) => this.#respond(call, applied)),
+    const { identities, reads } = this.#options;
+    const propose = async (asked: Request) => {
+      // An entry names its user but not the token, so a member that lags would let a revoked one in.
+      if (identities.areNeeded) {
+        await new Promise<void>((ready, failed) => reads.wait({ ready, failed }));
+      }
+      identities.identify(call, (who) =>
+        this.#propose(call, { request: asked, who }, (applied) => this.#respond(call, applied)),
       );
-    if (!(request instanceof Promise)) propose(request);
-    else request.then(propose).catch((error: unknown) => failWith(call, error));
+    };
+    const proposed = request instanceof Promise ? request.then(propose) : propose(request);
+    proposed.catch((error: unknown) => failWith(call, error));
   }
 
   #propose(
