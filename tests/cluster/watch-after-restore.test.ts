@@ -188,7 +188,8 @@ test("what waits for a lock or an election fails, in the client and in kvorumctl
     const [error, [code]] = await Promise.all([text(child.stderr), once(child, "close")]);
     return { args, code, error };
   });
-  await untilWatchers(member, waits.length + commands.length);
+  // The holder and the leader watch their own keys.
+  await untilWatchers(member, 2 + waits.length + commands.length);
   // The snapshot has all leases, so nothing fails for the loss of one.
   await restore(member, await save(member));
   expect(await failures).toMatchObject(waits.map(() => ({ reason: CHANGED })));
@@ -206,7 +207,7 @@ test("a waiting lock fails as well if the snapshot lacks its lease", async () =>
   await client.lock("l", { ttlSeconds: 600 });
   const file = await save(member);
   const failure = Promise.allSettled([client.lock("l", { ttlSeconds: 600 })]);
-  await untilWatchers(member, 1);
+  await untilWatchers(member, 2);
   await restore(member, file);
   // The stream of renewals and that of watches reconnect independently.
   const refusal = expect.stringMatching(/^(historyChanged|leaseNotFound)$/);

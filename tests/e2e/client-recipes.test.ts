@@ -139,6 +139,19 @@ describe.each([
     expect((await next).isHeld).toBe(true);
   });
 
+  it("who has won is told when somebody deletes the key", async () => {
+    for (const how of ["lock", "tryLock", "campaign"] as const) {
+      const client = open();
+      const name = `deleted-${how}`;
+      const held = await (how === "campaign"
+        ? client.election(name).campaign("v")
+        : client[how](name));
+      await open().kv.delete(held!.key);
+      await expect.poll(() => held!.lost.reason?.message).toBe("mutex: session is expired");
+      await held![Symbol.asyncDispose]();
+    }
+  });
+
   it("who loses the lease or the key while waiting for a lock is told", async () => {
     const held = await open().lock("waits");
     const { kv, lease } = open();

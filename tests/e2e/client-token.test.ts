@@ -1,4 +1,5 @@
 import { Client } from "@kvorum/client";
+import { startEmbedded } from "@kvorum/server";
 import { expect, onTestFinished, test } from "vitest";
 import { startKvorum } from "../support/processes.js";
 
@@ -38,4 +39,28 @@ test("streams get a new token where theirs has ended, and older watchers go on",
   let bytes = 0;
   for await (const { blob } of client.maintenance.snapshot()) bytes += blob.length;
   expect(bytes).toBeGreaterThan(0);
+});
+
+test("locks and observers of a client with a password outlast auth enable", async () => {
+  await using node = await startEmbedded({ backend: "memory", flags: { "bcrypt-cost": "4" } });
+  const auth = { username: "root", password: "pw" };
+  await using client = new Client({ endpoints: node.endpoints, auth });
+  const held = await client.lock("l");
+  const waiting = client.lock("l");
+  const leading = client.election("e").observe().next();
+  const watchers = async () => {
+    const page = await (await fetch(`http://${node.endpoints[0]}/metrics`)).text();
+    return Number(/^etcd_debugging_mvcc_watcher_total (.*)$/m.exec(page)?.[1]);
+  };
+  await expect.poll(watchers).toBe(3);
+  await client.auth.userAdd("root", "pw");
+  await client.auth.userGrantRole("root", "root");
+  await client.auth.enable();
+  await client.election("e").campaign("v");
+  expect(String((await leading).value?.kv.value)).toBe("v");
+  // Now the leader watches, and the observer waits for its reader.
+  await expect.poll(watchers).toBe(3);
+  expect(held.isHeld).toBe(true);
+  await held.unlock();
+  expect((await waiting).isHeld).toBe(true);
 });

@@ -26,8 +26,10 @@ export const limits = {
   /** A silent endpoint is left out for this long; doubled with each probe. */
   silentPauseMs: 1_000,
   silentPauseMsMax: 30_000,
-  /** How often a waiting lock or campaign reads the key that it also watches. */
+  /** How often a lock or campaign reads the key that it also watches. */
   queueCheckMs: 15_000,
+  /** A holder watches its own key after this time. A watch adds 40 % to the cost of a short lock. */
+  ownKeyWatchDelayMs: 100,
   /** Time-out of a probe; no longer than the pause that follows it. */
   probeTimeoutMs: 2_000,
   /** clientv3's defaultClientMaxSendSize */

@@ -5,7 +5,7 @@ import type { Bytes } from "../kv/ops.js";
 import { compare, op } from "../kv/txn.js";
 import type { KeyValue, ResponseHeader } from "../responses.js";
 import { retryOnOverload } from "../retry/retry-on-overload.js";
-import { abortable, FIRST, isCompacted, KeyQueue, patiently } from "./key-queue.js";
+import { abortable, FIRST, KeyQueue, needsNewRead, patiently } from "./key-queue.js";
 import { type RecipeClient, Session, type SessionOptions } from "./session.js";
 
 const { DELETE } = mvccpb.Event_EventType;
@@ -44,8 +44,10 @@ export class Election {
       const join = () => this.#client.kv.put(key, value, { lease, signal });
       const { header } = await retryOnOverload(join);
       await this.#queue.waitUntilFirst(header.revision, signal);
-      await this.#queue.requireKey(key, header.revision, signal);
-      return new Leadership(this.#client, session, { key, createRevision: header.revision });
+      const own = { key, createRevision: header.revision };
+      const { revision } = await this.#queue.requireKey(key, header.revision, signal);
+      session.dependOn((held) => this.#queue.follow(own, revision, held));
+      return new Leadership(this.#client, session, own);
     });
   }
 
@@ -77,8 +79,7 @@ export class Election {
         yield* this.#observeOne(read);
       } catch (error) {
         if (signal?.aborted) return;
-        // After a compaction the missed events are gone, so read the queue again.
-        if (!isCompacted(error)) throw asClientError(error);
+        if (!needsNewRead(error)) throw asClientError(error);
       }
     }
   }
@@ -114,7 +115,7 @@ export class Election {
 
 /**
  * An election that this client has won. The leader's key is attached to its own lease, which is
- * kept alive; losing the lease ends the leadership.
+ * kept alive; losing the lease or the key ends the leadership.
  */
 export class Leadership {
   readonly key: Buffer;
@@ -139,7 +140,7 @@ export class Leadership {
     return this.#session.lease;
   }
 
-  /** True until the leader resigns or is known to have lost its lease. */
+  /** True until the leader resigns or is known to have lost the leadership. */
   get isLeader(): boolean {
     return this.#session.isAlive;
   }

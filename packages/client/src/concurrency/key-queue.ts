@@ -68,6 +68,18 @@ export class KeyQueue {
     throw new ClientError("UNKNOWN", apiErrorText("sessionExpired"));
   }
 
+  /**
+   * Follows a key that has won, until the signal fires. Never resolves.
+   * @param revision one at which the key existed
+   * @throws ClientError as `requireKey` when the key is gone, or if it can no longer be read
+   */
+  async follow(own: Place, revision: number, signal: AbortSignal): Promise<never> {
+    for (let seen = revision; ; ) {
+      await this.#waitForDeletion(own, seen + 1, signal);
+      seen = (await this.requireKey(own.key, own.createRevision, signal)).revision;
+    }
+  }
+
   /** Resolves when the key is deleted, or when only a new read can tell whether it was. */
   async #waitForDeletion(waiter: Place, startRevision: number, signal: AbortSignal): Promise<void> {
     const watcher = this.#client.watch(waiter.key, { startRevision, without: ["put"] });
@@ -77,7 +89,7 @@ export class KeyQueue {
         if (events.some(({ type }) => type === DELETE)) return;
       }
     } catch (error) {
-      if (!isCompacted(error)) throw error;
+      if (!needsNewRead(error)) throw error;
     } finally {
       checks.clear();
     }
@@ -125,9 +137,15 @@ export async function* abortable<Item>(
   if (signal?.aborted) throw canceledError(signal.reason);
 }
 
-/** Whether a watch failed because its history was compacted. */
-export function isCompacted(error: unknown): boolean {
-  return error instanceof ClientError && error.compactRevision !== undefined;
+/**
+ * Whether a new read should follow this failure of a watch. After a compaction the missed events are
+ * gone. A watch that lost its permission may only lack a login, as after `auth enable`: the read logs
+ * in, or is refused too.
+ */
+export function needsNewRead(error: unknown): boolean {
+  if (!(error instanceof ClientError)) return false;
+  const isDenied = error.watchResponse?.cancelReason.endsWith(apiErrorText("permissionDenied"));
+  return error.compactRevision !== undefined || isDenied === true;
 }
 
 /** Waits for a connection and a leader until the signal fires, as it does when a lease is lost. */

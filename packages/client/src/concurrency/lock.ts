@@ -5,6 +5,8 @@ import { retryOnOverload } from "../retry/retry-on-overload.js";
 import { FIRST, KeyQueue } from "./key-queue.js";
 import { type RecipeClient, Session, type SessionOptions } from "./session.js";
 
+type Acquisition = Pick<Lock, "key" | "createRevision" | "header">;
+
 /**
  * A lock that this client has acquired. It is held as long as its key exists. The key is attached
  * to its own lease, which is kept alive. The counterpart of concurrency.Mutex.
@@ -20,10 +22,7 @@ export class Lock {
   readonly header: ResponseHeader;
   readonly #session: Session;
 
-  constructor(
-    session: Session,
-    { key, createRevision, header }: Pick<Lock, "key" | "createRevision" | "header">,
-  ) {
+  constructor(session: Session, { key, createRevision, header }: Acquisition) {
     this.key = key;
     this.createRevision = createRevision;
     this.header = header;
@@ -41,8 +40,8 @@ export class Lock {
   }
 
   /**
-   * Aborted when the lease expires, is revoked or can no longer be kept alive, with a ClientError
-   * as the reason. Not aborted by `unlock`, or when somebody else deletes the key.
+   * Aborted when the lease expires, is revoked or can no longer be kept alive, and when the key is
+   * deleted or can no longer be read. The reason is a ClientError. Not aborted by `unlock`.
    */
   get lost(): AbortSignal {
     return this.#session.lost;
@@ -77,11 +76,11 @@ export function lock(client: RecipeClient, name: Bytes, options: SessionOptions)
     const joined = await retryOnOverload(() => client.kv.txn({ success }, { signal }));
     const createRevision = joined.header.revision;
     if (joined.results[1]?.kvs[0]?.createRevision === createRevision) {
-      return new Lock(session, { key, createRevision, header: joined.header });
+      return acquired(session, queue, { key, createRevision, header: joined.header });
     }
     await queue.waitUntilFirst(createRevision, signal);
     const header = await queue.requireKey(key, createRevision, signal);
-    return new Lock(session, { key, createRevision, header });
+    return acquired(session, queue, { key, createRevision, header });
   });
 }
 
@@ -100,10 +99,16 @@ export async function tryLock(
     const { header, succeeded } = await retryOnOverload(() =>
       client.kv.txn({ compare: [isFree], success }, { signal }),
     );
-    if (succeeded) return new Lock(session, { key, createRevision: header.revision, header });
+    if (succeeded)
+      return acquired(session, queue, { key, createRevision: header.revision, header });
     await session.abandon();
     return undefined;
   });
+}
+
+function acquired(session: Session, queue: KeyQueue, own: Acquisition): Lock {
+  session.dependOn((held) => queue.follow(own, own.header.revision, held));
+  return new Lock(session, own);
 }
 
 function putIn({ lease }: Session, key: Buffer) {

@@ -32,12 +32,14 @@ export interface RecipeClient {
 /** A lease that is kept alive for one lock or candidate. The counterpart of concurrency.Session. */
 export class Session {
   readonly lease: bigint;
-  /** Aborted, with a ClientError as the reason, when the lease is lost; not by `end`. */
+  /** Aborted, with a ClientError as the reason, when the lease or key is lost; not by `end`. */
   readonly lost: AbortSignal;
   readonly #client: RecipeClient;
   readonly #keepAlive: LeaseKeepAlive;
   readonly #ttlMs: number;
-  #isEnded = false;
+  readonly #loss = new AbortController();
+  /** Aborted when the session is ended or lost. */
+  readonly #over = new AbortController();
 
   private constructor(
     client: RecipeClient,
@@ -46,12 +48,9 @@ export class Session {
     this.#client = client;
     this.lease = granted.ID;
     this.#ttlMs = granted.TTL * 1_000;
-    const loss = new AbortController();
-    this.lost = loss.signal;
+    this.lost = this.#loss.signal;
     this.#keepAlive = client.lease.keepAlive(this.lease, { ttlSeconds: granted.TTL });
-    void this.#keepAlive.ended.then((error) => {
-      if (!this.#isEnded) loss.abort(error ?? leaseNotFound());
-    });
+    void this.#keepAlive.ended.then((error) => this.#lose(error ?? leaseNotFound()));
   }
 
   /**
@@ -88,7 +87,22 @@ export class Session {
 
   /** Whether the lease is neither ended nor known to be lost. */
   get isAlive(): boolean {
-    return !this.#isEnded && !this.lost.aborted;
+    return !this.#over.signal.aborted;
+  }
+
+  /**
+   * Makes the session count as lost once `follow` fails. Whoever deletes the key of a lock or a
+   * leader lets the next waiter win, although the lease lives on.
+   * @param follow gets a signal that fires when the session is over
+   */
+  dependOn(follow: (signal: AbortSignal) => Promise<never>): void {
+    const { signal } = this.#over;
+    const failed = async (error: unknown) => {
+      if (this.isAlive) this.#lose((await this.#isLeaseGone()) ? leaseNotFound() : error);
+    };
+    if (signal.aborted) return;
+    const timer = nodeClock.after(limits.ownKeyWatchDelayMs, () => follow(signal).catch(failed));
+    signal.addEventListener("abort", () => timer.clear());
   }
 
   /** Ends the session, in the background if that takes long. If it fails, the lease expires. */
@@ -103,7 +117,7 @@ export class Session {
    * lease expires within its TTL.
    */
   async end(): Promise<void> {
-    this.#isEnded = true;
+    this.#over.abort();
     this.#keepAlive.stop();
     const endMs = nodeClock.nowMs() + this.#ttlMs;
     let refusal: ClientError | undefined;
@@ -125,5 +139,21 @@ export class Session {
         if (failure.code !== "UNAVAILABLE" || ++broken >= limits.revokeTriesMax) throw error;
       }
     }
+  }
+
+  /** Only chooses the reason for a loss, so a failure counts as no. */
+  #isLeaseGone(): Promise<boolean> {
+    const options = { signal: this.#over.signal, timeoutMs: limits.dialTimeoutMs };
+    return this.#client.lease.timeToLive(this.lease, options).then(
+      ({ TTL }) => TTL < 0,
+      () => false,
+    );
+  }
+
+  #lose(reason: unknown): void {
+    if (!this.isAlive) return;
+    this.#over.abort();
+    this.#keepAlive.stop();
+    this.#loss.abort(asClientError(reason));
   }
 }
