@@ -72,10 +72,12 @@ export {
 export { SimulatedClock } from "./sim/simulated-clock.js";
 export { systemCode } from "./system-code.js";
 export { type DecodedText, decodeText, markOf } from "./text/decode-text.js";
+export { editsBetween } from "./text/edits-between.js";
 export { goDuration } from "./text/go-duration.js";
 export { goQuote, runeSize } from "./text/go-quote.js";
 export { humanBytes } from "./text/human-bytes.js";
 export { isPeerUrl } from "./text/is-peer-url.js";
+export { namesProtection } from "./text/names-protection.js";
 export {
   parseDurationWithDays,
   parseGoBool,
