@@ -1,7 +1,7 @@
 import { connect as connectTcp, type Socket } from "node:net";
 import { connect as connectTls, createSecureContext, type SecureContext } from "node:tls";
 import { messageOf } from "@kvorum/base";
-import { explainUntrusted, withSystemTrust } from "@kvorum/base/node";
+import { explainUntrusted, systemTrustContext } from "@kvorum/base/node";
 import { BenchError } from "../bench-error.js";
 
 /** What proves the server and, where asked for, the client; PEM. */
@@ -89,12 +89,8 @@ function openTls({ host, port, onBytes }: TransportOptions, tls: TlsOptions): So
 export function contextOf(tls: TlsOptions): SecureContext {
   const known = contexts.get(tls);
   if (known !== undefined) return known;
-  const context = createSecureContext({
-    ...(tls.ca === undefined ? {} : { ca: tls.ca }),
-    ...(tls.cert === undefined ? {} : { cert: tls.cert }),
-    ...(tls.key === undefined ? {} : { key: tls.key }),
-  });
-  if (tls.ca === undefined) withSystemTrust(context);
+  const { ca, cert, key } = tls;
+  const context = ca ? createSecureContext({ ca, cert, key }) : systemTrustContext({ cert, key });
   contexts.set(tls, context);
   return context;
 }

@@ -27,5 +27,5 @@ export {
 export { DirectTrust } from "./node/tls/direct-trust.js";
 export { explainUntrusted } from "./node/tls/explain-untrusted.js";
 export { checkServerName, matchesHost, parseAltNames } from "./node/tls/server-name.js";
-export { withSystemTrust } from "./node/tls/system-trust.js";
+export { systemTrustContext } from "./node/tls/system-trust.js";
 export { asTrustAnchors } from "./node/tls/trust-anchors.js";

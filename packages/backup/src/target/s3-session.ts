@@ -1,7 +1,6 @@
 import { readFile } from "node:fs/promises";
 import { Agent } from "node:https";
 import type { Socket } from "node:net";
-import { createSecureContext } from "node:tls";
 import { S3Client, type S3ClientConfig, type S3ServiceException } from "@aws-sdk/client-s3";
 import { decodePem, messageOf, systemCode } from "@kvorum/base";
 import {
@@ -9,7 +8,7 @@ import {
   explainUntrusted,
   limitDial,
   nodeClock,
-  withSystemTrust,
+  systemTrustContext,
 } from "@kvorum/base/node";
 import {
   loadConfig,
@@ -256,7 +255,7 @@ function regionOfProfile(): Promise<string> {
 
 /** The SDK's own agent, with a deadline for the handshake. */
 function agentFor(ca: Buffer | undefined): Agent {
-  const trust = ca ? { ca } : { secureContext: withSystemTrust(createSecureContext()) };
+  const trust = ca ? { ca } : { secureContext: systemTrustContext() };
   const agent = new Agent({ keepAlive: true, maxSockets: 50, ...trust });
   const connect = agent.createConnection.bind(agent);
   agent.createConnection = (options, callback) => {

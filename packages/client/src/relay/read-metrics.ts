@@ -1,13 +1,13 @@
 import { type IncomingMessage, request as requestPlain } from "node:http";
 import { request as requestSecure } from "node:https";
 import { isIP } from "node:net";
-import { createSecureContext, type TLSSocket } from "node:tls";
+import type { TLSSocket } from "node:tls";
 import { type Clock, messageOf } from "@kvorum/base";
 import {
   checkServerName,
   explainUntrusted,
+  systemTrustContext,
   warnOfMisuse,
-  withSystemTrust,
 } from "@kvorum/base/node";
 import { ClientError } from "../client-error.js";
 import type { TlsOptions } from "../client-options.js";
@@ -77,7 +77,7 @@ function open(text: string, options: ReadOptions, signal: AbortSignal) {
   const request = requestSecure(url, {
     ...common,
     ...prepared,
-    ...(prepared.ca ? {} : { secureContext: withSystemTrust(createSecureContext(prepared)) }),
+    ...(prepared.ca ? {} : { secureContext: systemTrustContext(prepared) }),
     // An IP address is verified, but may not be sent as the server's name.
     ...(serverName === undefined ? {} : { servername: isIP(serverName) === 0 ? serverName : "" }),
     checkServerIdentity: (host, peer) => checkServerName(serverName ?? host, peer, onWarning),

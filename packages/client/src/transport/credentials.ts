@@ -6,8 +6,8 @@ import {
   checkServerName,
   type DirectTrust,
   explainUntrusted,
+  systemTrustContext,
   warnOfMisuse,
-  withSystemTrust,
 } from "@kvorum/base/node";
 import { ClientError } from "../client-error.js";
 import type { ClientOptions, TlsOptions } from "../client-options.js";
@@ -65,7 +65,11 @@ export function credentials(
     connector.connect = async (plain) => {
       warnIfExpired(current.cert, warn);
       const { connectionOptions } = current.createConnector(...parameters) as unknown as Connector;
-      if (current.trustsSystem) withSystemTrust(connectionOptions.secureContext!);
+      const { cert, key, trustsSystem } = current;
+      // grpc-js gives its own contexts the cipher suites of this variable.
+      const ciphers = process.env.GRPC_SSL_CIPHER_SUITES;
+      if (trustsSystem)
+        connectionOptions.secureContext = systemTrustContext({ cert, key, ciphers });
       // A call that runs into its deadline says no more than that, so this is a warning too.
       const explain = (socket: TLSSocket) =>
         explainUntrusted(socket, caAdvice, (text) => warn(`${endpoint.target}: ${text}`));
@@ -93,7 +97,7 @@ function load(tls: TlsOptions, warn: (text: string) => void) {
     const createConnector = secure._createSecureConnector.bind(secure);
     // grpc-js takes the file of this variable for `ca`.
     const trustsSystem = rejectUnauthorized && !ca && !process.env.GRPC_DEFAULT_SSL_ROOTS_FILE_PATH;
-    return { tls, cert, trust, trustsSystem, secure, createConnector };
+    return { tls, cert, key, trust, trustsSystem, secure, createConnector };
   } catch (cause) {
     const reason = messageOf(cause);
     throw new ClientError("OPTIONS", `the TLS options are not usable: ${reason}`, { cause });

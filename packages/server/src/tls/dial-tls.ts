@@ -1,5 +1,5 @@
 import type { ConnectionOptions, DetailedPeerCertificate, TLSSocket } from "node:tls";
-import { checkServerName, type DirectTrust, withSystemTrust } from "@kvorum/base/node";
+import { checkServerName, type DirectTrust, systemTrustContext } from "@kvorum/base/node";
 import type { TlsConfig } from "../config/config.js";
 import { opensslCiphers } from "../config/tls-names.js";
 import type { Logger } from "../observe/logger.js";
@@ -62,8 +62,9 @@ export function createDialTls(config: TlsConfig, logger: Logger, { isIdle = fals
       ...(authorities.ca === undefined ? {} : { ca: authorities.ca }),
     };
     // Node would parse key and certificates for each connection, which costs more than the handshake.
-    const secureContext = checkedContext(options, paths);
-    if (authorities.ca === undefined && !config.autoTls) withSystemTrust(secureContext);
+    const checked = checkedContext(options, paths);
+    const trustsSystem = authorities.ca === undefined && !config.autoTls;
+    const secureContext = trustsSystem ? systemTrustContext(options) : checked;
     trust = authorities.trust;
     return { ...options, secureContext };
   };

@@ -6,9 +6,9 @@ import {
 } from "node:http";
 import { Agent as HttpsAgent, request as requestHttps } from "node:https";
 import type { TcpSocketConnectOpts } from "node:net";
-import { createSecureContext, type SecureContext, type TLSSocket } from "node:tls";
+import type { SecureContext, TLSSocket } from "node:tls";
 import type { Clock } from "@kvorum/base";
-import { explainUntrusted, limitDial, withSystemTrust } from "@kvorum/base/node";
+import { explainUntrusted, limitDial, systemTrustContext } from "@kvorum/base/node";
 import type { DialTls } from "../../tls/dial-tls.js";
 import { peerLimits } from "../limits.js";
 import { PeerError } from "../peer-error.js";
@@ -105,7 +105,7 @@ export class Dialer {
   }
 
   #systemTrust() {
-    this.#systemContext ??= withSystemTrust(createSecureContext());
+    this.#systemContext ??= systemTrustContext();
     return { secureContext: this.#systemContext };
   }
 
