@@ -1,6 +1,11 @@
 /** The real implementations of the ports, over Node. Nothing pure may import this entry. */
 
-export { checkOptions, type OptionKinds, warnOfMisuse } from "./node/check-options.js";
+export {
+  checkOptions,
+  type OptionKinds,
+  unknownProtection,
+  warnOfMisuse,
+} from "./node/check-options.js";
 export { nodeClock, TIMER_MS_MAX } from "./node/clock.js";
 export { ignoreDebugSignal } from "./node/debug-signal.js";
 export { nodeFileSystem } from "./node/file-system.js";

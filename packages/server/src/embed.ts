@@ -7,11 +7,10 @@ import {
   mapStacks,
   nodeClock,
   type OptionKinds,
-  warnOfMisuse,
+  unknownProtection,
 } from "@kvorum/base/node";
 import type { Config, TlsConfig } from "./config/config.js";
 import type { FlagName } from "./config/flags.js";
-import type { ListenUrl } from "./config/listen-url.js";
 import { type ProgramOptions, readProgramOptions } from "./config/sources/program-options.js";
 import { createLogger } from "./observe/logger.js";
 import type { EngineObjects } from "./serve/choose-engine.js";
@@ -72,11 +71,15 @@ export interface EmbeddedServer {
 export async function startEmbedded(
   options: EmbedEngineOptions,
 ): Promise<EmbeddedServer & AsyncDisposable> {
+  const lost = unknownProtection(options, OPTION_KINDS);
+  if (lost !== undefined) {
+    const remedy = 'give it in flags, such as { "trusted-ca-file": "ca.pem" }';
+    throw new Error(`startEmbedded has no option ${JSON.stringify(lost)}: ${remedy}`);
+  }
   checkOptions("startEmbedded", options, OPTION_KINDS);
   const { onLogLine, signal } = options;
   const { named, engines } = splitEngines(options);
   const { config, hasDataDir, commandLine } = readProgramOptions(named);
-  warnOfUnusedTls(config);
   const disk = hasDataDir ? undefined : await memoryDisk(config, engines.engine);
   const logger = createLogger({
     config: config.logging,
@@ -156,17 +159,6 @@ function splitEngines({ backend, previousBackend, ...rest }: EmbedEngineOptions)
 /** Other objects, such as a URL, are read as text. */
 function isEngineObject(value: unknown): value is object {
   return typeof value === "object" && value !== null && ("open" in value || "name" in value);
-}
-
-/** The server log has the same warning, but by default it is discarded. */
-function warnOfUnusedTls({ clientTls, listen }: Config): void {
-  const wantsTls =
-    clientTls.certFile !== undefined || clientTls.autoTls || clientTls.clientCertAuth;
-  const isSecure = ({ scheme }: ListenUrl) => scheme === "https" || scheme === "unixs";
-  if (!wantsTls || [...listen.clientUrls, ...listen.clientHttpUrls].some(isSecure)) return;
-  warnOfMisuse(
-    "startEmbedded serves without TLS despite its flags: give an https:// listenClientUrl",
-  );
 }
 
 /**

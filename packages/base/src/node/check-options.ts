@@ -1,3 +1,5 @@
+import { namesProtection } from "../text/names-protection.js";
+
 /**
  * What an option takes: true or false, one of some words, or something that is checked elsewhere.
  */
@@ -40,6 +42,13 @@ export function checkOptions(
       warnOfMisuse(`${call} ignores ${name}: ${given}: write one of ${kind.join(", ")}`);
     }
   }
+}
+
+/** An option that is set and not among `kinds`, and that must not be ignored; see `namesProtection`. */
+export function unknownProtection(options: unknown, kinds: object): string | undefined {
+  const isLost = ([name, value]: [string, unknown]) =>
+    Boolean(value) && !Object.hasOwn(kinds, name) && namesProtection(name);
+  return Object.entries(Object(options)).find(isLost)?.[0];
 }
 
 /** Emits a process warning, once for each text. `node --trace-warnings` shows the call. */

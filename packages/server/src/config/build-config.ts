@@ -172,11 +172,8 @@ function adoptionOf(values: FlagValues, settled: Settled): Config["backend"]["ad
 }
 
 function serviceParts(values: FlagValues) {
-  const cost = values.number("bcrypt-cost");
-  // An empty list allows everything.
-  const listIfGiven = (name: FlagName) =>
-    values.differs(name) ? values.list(name) : values.isGiven(name) ? ["*"] : undefined;
-  const costFits = cost >= configLimits.bcryptCostMin && cost <= configLimits.bcryptCostMax;
+  // An empty list, as templates leave it, must not allow every site, as it does in etcd.
+  const listIfGiven = (name: FlagName) => (values.differs(name) ? values.list(name) : undefined);
   return {
     clientTls: {
       ...tlsParts(values, ""),
@@ -215,7 +212,7 @@ function serviceParts(values: FlagValues) {
     },
     auth: {
       token: values.text("auth-token"),
-      bcryptCost: costFits ? cost : configLimits.bcryptCostDefault,
+      bcryptCost: values.number("bcrypt-cost") || configLimits.bcryptCostDefault,
       tokenTtlSeconds: values.number("auth-token-ttl"),
     },
     metrics: { extensive: values.text("metrics") === "extensive" },

@@ -16,13 +16,14 @@ describe("the table of flags", () => {
 });
 
 describe("cipher suites", () => {
-  it("are translated to OpenSSL's names, TLS 1.3 always on", () => {
+  it("are translated to OpenSSL's names, with all of TLS 1.3 unless one is named", () => {
     const names = ["TLS_ECDHE_RSA_WITH_AES_128_GCM_SHA256", "TLS_RSA_WITH_RC4_128_SHA"];
     expect(unknownCipherSuite(names)).toBeUndefined();
     expect(unknownCipherSuite(["ECDHE-RSA-AES128-GCM-SHA256"])).toBe("ECDHE-RSA-AES128-GCM-SHA256");
     expect(opensslCiphers(names)).toBe(
       "ECDHE-RSA-AES128-GCM-SHA256:TLS_AES_128_GCM_SHA256:TLS_AES_256_GCM_SHA384:TLS_CHACHA20_POLY1305_SHA256",
     );
+    expect(opensslCiphers(["TLS_AES_256_GCM_SHA384"])).toBe("TLS_AES_256_GCM_SHA384");
     expect(opensslCiphers([])).toBeUndefined();
   });
 });

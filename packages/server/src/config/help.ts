@@ -25,9 +25,9 @@ export const usageText = `Usage:
     ${environmentName("data-dir")}. Setting both a flag and its variable is an error.
 
   kvorum --config-file FILE
-    Run a server from a YAML file. All other flags and the environment are ignored. Durations
-    without a unit are whole nanoseconds, except the milliseconds of heartbeat-interval and
-    election-timeout.
+    Run a server from a YAML file. Other flags and the environment are ignored, but a setting of
+    TLS, authentication or backup there fails the start. Durations without a unit are whole
+    nanoseconds, except the milliseconds of heartbeat-interval and election-timeout.
 
   kvorum --version
     Print the version.

@@ -32,7 +32,7 @@ export const configLimits = {
   watchProgressNotifyMsMin: 100,
   /** --warning-unary-request-duration 0 */
   warningUnaryRequestMsDefault: 300,
-  /** --bcrypt-cost outside of these means the default cost of 10. */
+  /** The range of --bcrypt-cost; 0 means the default. */
   bcryptCostMin: 4,
   bcryptCostMax: 31,
   bcryptCostDefault: 10,

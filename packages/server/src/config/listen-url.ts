@@ -33,6 +33,10 @@ export function hrefsOf(urls: readonly ListenUrl[]): string[] {
   return urls.map((url) => url.href);
 }
 
+export function usesTls({ scheme }: ListenUrl): boolean {
+  return scheme === "https" || scheme === "unixs";
+}
+
 /** Types.NewURLs of etcd: trims, checks, and sorts by text. Messages are etcd's and Go's. */
 export function parseListenUrls(texts: readonly string[]): UrlResult<readonly ListenUrl[]> {
   const urls: ListenUrl[] = [];

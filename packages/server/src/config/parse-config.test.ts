@@ -321,16 +321,16 @@ describe("a module's settings", () => {
 });
 
 it("names each of Kvorum's own settings that a configuration file overrides, and its key", () => {
-  const argv = ["--backend=leveldb", "--config-file=c.yml", "--backup-url=s3://b", "--name=x"];
-  const env = { KVORUM_AUDIT_LOG: "audit", ETCD_ENABLE_V2: "true", ETCD_BACKEND: "" };
+  const argv = ["--backend=leveldb", "--config-file=c.yml", "--cache-bytes=1", "--name=x"];
+  const env = { KVORUM_AUTO_REPAIR: "false", ETCD_ENABLE_V2: "true", ETCD_BACKEND: "" };
   const result = parse(argv, { env, readFile: () => Buffer.from("name: a") });
   if (result.kind !== "run") throw new Error(result.kind);
   expect(result.config.backend.engine).toBe("lmdb");
   const warnings = result.notices.filter(({ isAboutInput }) => isAboutInput);
   expect(warnings.map(({ fields }) => `${fields?.setting}: ${fields?.remedy}`)).toEqual([
     '--backend: set the key "backend" in c.yml',
-    'KVORUM_AUDIT_LOG: set the key "audit-log" in c.yml',
-    '--backup-url: set the key "backup-url" in c.yml',
+    '--cache-bytes: set the key "cache-bytes" in c.yml',
+    'KVORUM_AUTO_REPAIR: set the key "auto-repair" in c.yml',
     'ETCD_ENABLE_V2: set the key "enable-v2" in c.yml',
   ]);
 });

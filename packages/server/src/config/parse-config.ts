@@ -13,6 +13,7 @@ import { ignoredBesideFile } from "./sources/beside-file.js";
 import { parseConfigFile } from "./sources/config-file.js";
 import { applyEnvironment, type Environment } from "./sources/environment.js";
 import { ignoredInput, tinyDurations } from "./sources/ignored-input.js";
+import { findLostProtections, type Written } from "./sources/lost-protections.js";
 import { meantFlag, scanArguments } from "./sources/scan-arguments.js";
 import type { SettingSource } from "./sources/setting-source.js";
 import { ADVERTISE_MISSING } from "./validate.js";
@@ -95,7 +96,7 @@ export function parseConfig(input: ParseInput): ParseResult {
   }
   const path = values.text("config-file") || input.env.ETCD_CONFIG_FILE || "";
   if (path === "") return fromCommandLine(input, { values, legacy, notices });
-  return fromFile(input, path, ignoredBesideFile(values, { env: input.env, path }));
+  return fromFile(input, path, values);
 }
 
 function fromCommandLine(
@@ -127,6 +128,7 @@ function fromCommandLine(
     advertiseMissing,
     engineSource,
     source: [],
+    written: { env: input.env },
   });
 }
 
@@ -137,7 +139,8 @@ function engineSourceOf(values: FlagValues, env: Environment): SettingSource {
   return isFlag ? { kind: "flag" } : { kind: "variable", prefix };
 }
 
-function fromFile(input: ParseInput, path: string, notices: Notice[]): ParseResult {
+function fromFile(input: ParseInput, path: string, commandLine: FlagValues): ParseResult {
+  const notices = ignoredBesideFile(commandLine, { env: input.env, path });
   let bytes: Uint8Array;
   try {
     bytes = input.readFile(path);
@@ -151,7 +154,7 @@ function fromFile(input: ParseInput, path: string, notices: Notice[]): ParseResu
       : failed(input, notices, parsed.message);
   }
   const loaded: Notice = { level: "info", message: FILE_LOADED, fields: { path } };
-  const { values, legacy, unknownKeys, repeatedKeys } = parsed;
+  const { values, legacy, unknownKeys, repeatedKeys, unread } = parsed;
   for (const key of unknownKeys) {
     const message = "unrecognized key in the configuration file has no effect";
     notices.push(ignoredInput(message, { path, key }));
@@ -168,6 +171,7 @@ function fromFile(input: ParseInput, path: string, notices: Notice[]): ParseResu
     advertiseMissing: false,
     engineSource,
     source: [loaded],
+    written: { env: input.env, file: { path, unread, commandLine } },
   });
 }
 
@@ -190,6 +194,7 @@ interface Found {
   readonly engineSource: SettingSource;
   /** Notices about the origin of the values, due once they are known to be right. */
   readonly source: readonly Notice[];
+  readonly written: Written;
 }
 
 function finish(input: ParseInput, { notices, source, ...found }: Found): ParseResult {
@@ -206,6 +211,9 @@ function finish(input: ParseInput, { notices, source, ...found }: Found): ParseR
   const { values } = translation;
   notices.push(...translation.notices);
   if (engineSource.kind === "file") notices.push(...tinyDurations(values));
+  // First, since a lost setting may be the cause of another refusal.
+  const lost = findLostProtections(values, found.written);
+  if (lost !== undefined) return failed(input, notices, lost);
   const settled = settleConfig(values, { ...origin, running: running(input) }, notices);
   switch (settled.kind) {
     case "ok":

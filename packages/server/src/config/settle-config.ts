@@ -7,9 +7,10 @@ import { configLimits } from "./limits.js";
 import { defaultLogging, readLogConfig } from "./log-config.js";
 import type { Notice } from "./notice.js";
 import { settleUrls } from "./settle-urls.js";
-import { ineffectiveValues, pastedQuotes } from "./sources/ignored-input.js";
+import { pastedQuotes, replacedValues } from "./sources/ignored-input.js";
 import type { SettingSource } from "./sources/setting-source.js";
 import { unknownCipherSuite } from "./tls-names.js";
+import { findUnenforced } from "./unenforced-protections.js";
 import { validate } from "./validate.js";
 
 /** Where the values of the flags come from, as far as it matters for their meaning. */
@@ -57,7 +58,9 @@ export function settleConfig(
   const urls = settleUrls(values, origin.defaultHost);
   const { givenInitialCluster: initialCluster } = urls;
   const advertiseClientUrls = origin.advertiseMissing ? undefined : urls.advertiseClientUrls;
-  const problem = validate({ values, initialCluster, advertiseClientUrls }, notices);
+  const problem =
+    validate({ values, initialCluster, advertiseClientUrls }, notices) ??
+    checkProtections(values, origin);
   if (problem === undefined) notices.push(...(origin.source ?? []));
   for (const flag of flags) {
     if (flag.deprecated === undefined || !values.isGiven(flag.name)) continue;
@@ -85,8 +88,16 @@ export function settleConfig(
   });
   if (built.kind === "error") return { kind: "not-started", message: built.message, logging };
   warnAboutSizes(built.config, notices);
-  notices.push(...ineffectiveValues(values));
+  notices.push(...replacedValues(values));
   return built;
+}
+
+function checkProtections(values: FlagValues, origin: ValuesOrigin): string | undefined {
+  const problem = findUnenforced(values);
+  if (origin.engineSource.kind !== "file") return problem;
+  // The remedy must name keys, since flags beside a configuration file are not read.
+  const keyOf = (flag: string) => flags.find(({ name }) => `--${name}` === flag)?.yaml ?? flag;
+  return problem?.replace(/--[a-z0-9-]+/g, keyOf);
 }
 
 function warnAboutSizes(config: Config, notices: Notice[]): void {

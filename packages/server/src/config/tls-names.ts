@@ -1,7 +1,7 @@
 /**
  * TLS 1.2 cipher suites that Go's crypto/tls knows, by IANA name, with OpenSSL's name. One whose
- * name is "" exists in Go but not in OpenSSL builds of today (RC4, 3DES); it is skipped. TLS 1.3
- * suites are always all on, as in Go.
+ * name is "" exists in Go but not in OpenSSL builds of today (RC4, 3DES); it is skipped. The
+ * suites of TLS 1.3 have the same name in both.
  */
 const OPENSSL_NAMES: ReadonlyMap<string, string> = new Map([
   ["TLS_RSA_WITH_AES_128_CBC_SHA", "AES128-SHA"],
@@ -44,9 +44,13 @@ export function unknownCipherSuite(names: readonly string[]): string | undefined
   return names.find((name) => !OPENSSL_NAMES.has(name));
 }
 
-/** The `ciphers` option of node:tls for these IANA names, in order; undefined for none. */
+/**
+ * The `ciphers` option of node:tls for these IANA names, in order; undefined for none.
+ * A list without suites of TLS 1.3 leaves all of those on, as in Go.
+ */
 export function opensslCiphers(names: readonly string[]): string | undefined {
   if (names.length === 0) return undefined;
   const known = names.map((name) => OPENSSL_NAMES.get(name) ?? "").filter((name) => name !== "");
-  return [...new Set([...known, ...TLS13_SUITES])].join(":");
+  const hasTls13 = TLS13_SUITES.some((suite) => known.includes(suite));
+  return [...new Set([...known, ...(hasTls13 ? [] : TLS13_SUITES)])].join(":");
 }

@@ -83,11 +83,10 @@ function clusterOptions(config: Config, { logger, signal }: HostParts) {
 
 /** For calling other members over TLS, if some have https URLs or files for it are given. */
 function dialTlsOf({ peerTls, clustering }: Config, logger: Logger): DialTls | undefined {
-  const hasFiles = peerTls.certFile !== undefined || peerTls.trustedCaFile !== undefined;
-  const urls = [clustering.initialCluster, ...hrefsOf(clustering.advertisePeerUrls)];
-  const isIdle = !urls.some((url) => url.includes("https://"));
+  const files = [peerTls.certFile, peerTls.clientCertFile, peerTls.trustedCaFile];
+  const hasFiles = files.some((file) => file !== undefined);
   const isWanted = hasFiles || peerTls.autoTls || clustering.initialCluster.includes("https://");
-  return isWanted ? createDialTls(peerTls, logger, { isIdle }) : undefined;
+  return isWanted ? createDialTls(peerTls, logger) : undefined;
 }
 
 function consensusOptions({ member, raft }: Config) {

@@ -24,8 +24,7 @@ const YEAR_DAYS = 365;
 
 /**
  * Applies `--auto-tls` or `--peer-auto-tls` to the configuration. If the flag is set and no
- * certificate files are given, a generated pair is used and, as in etcd, all other TLS settings
- * except versions and cipher suites are dropped. The pair is made once and kept, even if expired:
+ * certificate files are given, a generated pair is used. It is made once and kept, even if expired:
  *
  *   <data-dir>/fixtures/client/cert.pem, key.pem
  *   <data-dir>/fixtures/peer/cert.pem, key.pem
@@ -59,19 +58,7 @@ export async function settleAutoTls(options: AutoTlsOptions): Promise<TlsConfig>
       await held.release();
     }
   }
-  return {
-    ...config,
-    certFile,
-    keyFile,
-    clientCertFile: certFile,
-    clientKeyFile: keyFile,
-    trustedCaFile: undefined,
-    crlFile: undefined,
-    clientCertAuth: false,
-    allowedCommonNames: [],
-    allowedHostnames: [],
-    skipClientSanVerification: false,
-  };
+  return { ...config, certFile, keyFile, clientCertFile: certFile, clientKeyFile: keyFile };
 }
 
 async function makePair(

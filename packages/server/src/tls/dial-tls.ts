@@ -6,7 +6,7 @@ import type { Logger } from "../observe/logger.js";
 import { checkedContext } from "./checked-context.js";
 import { ClientIdentityCheck } from "./client-identity.js";
 import { nodeVersion, warnOfOldFiles } from "./server-tls.js";
-import { readAuthorities, readConfiguredFile, readPemFile, WatchedFiles } from "./watched-files.js";
+import { readAuthorities, readPemFile, WatchedFiles } from "./watched-files.js";
 
 /** What a member needs to call others over TLS. */
 export interface DialTls {
@@ -21,11 +21,9 @@ export interface DialTls {
  * certificate, and verifies the peer against the CA file, or else the system's CAs. Common name,
  * host name and revocation are checked as for clients. With `--peer-auto-tls` the certificates are
  * self-signed, so nothing is verified.
- * @param isIdle no member is known to use TLS. The files may then be placeholders, as optional
- *   secrets are, and nobody is trusted until they are filled.
  * @throws Error when files are missing or don't fit together, with etcd's message where it has one
  */
-export function createDialTls(config: TlsConfig, logger: Logger, { isIdle = false } = {}): DialTls {
+export function createDialTls(config: TlsConfig, logger: Logger): DialTls {
   const certFile = config.clientCertFile ?? config.certFile;
   const keyFile = config.clientKeyFile ?? config.keyFile;
   const { trustedCaFile } = config;
@@ -68,17 +66,7 @@ export function createDialTls(config: TlsConfig, logger: Logger, { isIdle = fals
     trust = authorities.trust;
     return { ...options, secureContext };
   };
-  let current: ConnectionOptions = { ...fixed, ca: [] };
-  try {
-    current = read();
-  } catch (error) {
-    if (!isIdle) throw error;
-    // A file that can't even be read is no placeholder.
-    for (const path of paths) if (path !== undefined) readConfiguredFile(path);
-    logger.warn("can't call members over TLS until the peer certificate files are usable", {
-      error,
-    });
-  }
+  let current = read();
   files.haveChanged();
   return {
     options() {

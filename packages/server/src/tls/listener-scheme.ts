@@ -1,5 +1,5 @@
 import type { TlsConfig } from "../config/config.js";
-import type { ListenUrl } from "../config/listen-url.js";
+import { type ListenUrl, usesTls } from "../config/listen-url.js";
 import type { Logger } from "../observe/logger.js";
 
 /**
@@ -9,7 +9,7 @@ import type { Logger } from "../observe/logger.js";
  */
 export function usesClientTls(url: ListenUrl, config: TlsConfig, logger: Logger): boolean {
   const hasFiles = config.certFile !== undefined || config.keyFile !== undefined;
-  if (url.scheme === "https" || url.scheme === "unixs") {
+  if (usesTls(url)) {
     if (hasFiles) return true;
     const what = `client url ${url.href} with HTTPS scheme`;
     throw new Error(`TLS key/cert (--cert-file, --key-file) must be provided for ${what}`);
@@ -29,7 +29,7 @@ export function usesClientTls(url: ListenUrl, config: TlsConfig, logger: Logger)
 /** The same for one of --listen-peer-urls. @throws Error with etcd's message */
 export function usesPeerTls(url: ListenUrl, config: TlsConfig, logger: Logger): boolean {
   const hasFiles = config.certFile !== undefined || config.keyFile !== undefined;
-  if (url.scheme === "https" || url.scheme === "unixs") {
+  if (usesTls(url)) {
     if (hasFiles) return true;
     const missing = "KeyFile and CertFile are not presented";
     throw new Error(`cannot listen on TLS for ${url.host}:${url.port}: ${missing}`);
@@ -48,7 +48,7 @@ export function usesPeerTls(url: ListenUrl, config: TlsConfig, logger: Logger): 
 
 /** The same for one of --listen-metrics-urls. @throws Error with etcd's message */
 export function usesMetricsTls(url: ListenUrl, config: TlsConfig): boolean {
-  if (url.scheme !== "https" && url.scheme !== "unixs") return false;
+  if (!usesTls(url)) return false;
   if (config.certFile !== undefined || config.keyFile !== undefined) return true;
   throw new Error(
     "client TLS key/cert (--cert-file, --key-file) must be provided for metrics secure url",

@@ -6,7 +6,7 @@ import { ignoredInput } from "./ignored-input.js";
 
 /**
  * Warnings for Kvorum's own flags and variables beside a configuration file. Like etcd's, they are
- * ignored; but whoever adds `--backup-url` to a working command expects a backup.
+ * ignored; but whoever adds `--backend` to a working command expects that engine.
  * @param commandLine the values of the arguments alone
  */
 export function ignoredBesideFile(

@@ -87,7 +87,7 @@ name: second`;
   });
 
   it("is told of keys that mean nothing, wherever they stand", () => {
-    const text = "Name: m\nnmae: x\nclient-transport-security: {cert-file: c, cert: {a: b}}\n1: 2";
+    const text = "Name: m\nnmae: x\nclient-transport-security: {cert-file: , cert: {a: }}\n1: 2";
     const result = parse(text);
     const told = result.kind === "run" ? result.notices : [];
     const unknown = told.filter(({ message }) => message.startsWith("unrecognized key"));
@@ -104,7 +104,8 @@ Name: m1
 heartbeat-interval: 20
 election-timeout: 200
 pre-vote: no
-listen-client-urls: http://127.0.0.1:2,http://127.0.0.1:1
+listen-client-urls: https://127.0.0.1:2,http://127.0.0.1:1
+listen-peer-urls: https://127.0.0.1:3
 quota-backend-bytes: 1e6
 grpc-keepalive-interval: 1500000000
 cors: "*"
@@ -121,6 +122,7 @@ client-transport-security:
   cert-file: c.pem
   key-file: k.pem
   client-cert-auth: true
+  trusted-ca-file: ca.pem
   allowed-cn: [x]
   allowed-hostname: [h]
 peer-transport-security:

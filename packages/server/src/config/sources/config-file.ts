@@ -10,6 +10,7 @@ import {
 } from "../flag-value.js";
 import { type Flag, type FlagName, flags } from "../flags.js";
 import { type LegacySetting, translatedFlags } from "../legacy/legacy-flags.js";
+import { type UnknownKey, type UnreadValue, unreadValues } from "./unread-values.js";
 
 export type ConfigFileResult =
   | {
@@ -20,11 +21,15 @@ export type ConfigFileResult =
       readonly unknownKeys: readonly string[];
       /** Keys that stand twice in one mapping; as in etcd, the last one counts. */
       readonly repeatedKeys: readonly string[];
+      readonly unread: readonly UnreadValue[];
     }
   /** `plain` is set where etcd writes the message to stderr as it is, instead of logging it. */
   | { readonly kind: "error"; readonly message: string; readonly plain: boolean };
 
 const require = createRequire(import.meta.url);
+
+/** Loaded where there is a file to read: a start without one is 40 ms shorter. */
+const loadYaml = () => require("yaml") as typeof import("yaml");
 
 type Json = Readonly<Record<string, unknown>>;
 
@@ -61,7 +66,9 @@ export function parseConfigFile(bytes: Uint8Array, path: string): ConfigFileResu
     const values = readValues(document);
     const legacy = readLegacy(document);
     const unknown = unknownKeys(document.typed);
-    return { kind: "values", values, legacy, unknownKeys: unknown, repeatedKeys };
+    const names = unknown.map(({ keys }) => keys.join("."));
+    const unread = unreadValues(loadYaml(), text, unknown);
+    return { kind: "values", values, legacy, unknownKeys: names, repeatedKeys, unread };
   } catch (error) {
     if (!(error instanceof FileProblem)) throw error;
     return { kind: "error", message: error.message, plain: error.plain };
@@ -94,8 +101,7 @@ function toDocument(text: string, repeatedKeys: string[]): Document {
     const line = text.slice(0, found.index).split("\n").length;
     throw new FileProblem(`line ${line} has a no-break space (U+00A0): write a plain one`);
   }
-  // Loaded where there is a file to read: a start without one is 40 ms shorter.
-  const { parseDocument, visit } = require("yaml") as typeof import("yaml");
+  const { parseDocument, visit } = loadYaml();
   let typed: unknown;
   let written: unknown;
   try {
@@ -184,16 +190,16 @@ function isNonsense(flag: Flag, found: unknown): boolean {
   return typeof found === "object" || parseFlagValue(flag, String(found)).kind === "error";
 }
 
-function unknownKeys(node: Json, group = ""): string[] {
+function unknownKeys(node: Json, group: readonly string[] = []): UnknownKey[] {
   return Object.entries(node).flatMap(([name, value]) => {
-    const path = group + name;
-    const known = path.toLowerCase();
+    const keys = [...group, name];
+    // A dot stands for nesting only in the table, so "a.b: 1" is not read.
+    if (name.includes(".")) return [{ keys, value }];
+    const known = keys.join(".").toLowerCase();
     const flag = KEYS.get(known);
-    if (flag !== undefined) return isNonsense(flag, value) ? [path] : [];
-    if (!GROUPS.has(known)) return [path];
-    return typeof value === "object" && value !== null
-      ? unknownKeys(value as Json, `${path}.`)
-      : [];
+    if (flag !== undefined) return isNonsense(flag, value) ? [{ keys, value }] : [];
+    if (!GROUPS.has(known)) return [{ keys, value }];
+    return typeof value === "object" && value !== null ? unknownKeys(value as Json, keys) : [];
   });
 }
 

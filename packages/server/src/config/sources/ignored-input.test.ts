@@ -16,34 +16,18 @@ function parse({ flags, env = {}, file }: Given) {
 }
 
 test.each<[Given, object[]]>([
-  [
-    { flags: "--auto-tls --client-cert-auth --trusted-ca-file=ca" },
-    [{ flag: "client-cert-auth" }, { flag: "trusted-ca-file" }],
-  ],
   [{ flags: "--data-dir=/srv/«prod»" }, [{ flag: "data-dir", value: "/srv/«prod»" }]],
   [{ env: { ETCD_INITIAL_CLUSTER_TOKEN: "“t”" } }, [{ flag: "initial-cluster-token" }]],
   [{ flags: "--host-whitelist=“z,a”" }, [{ flag: "host-whitelist" }]],
   [{ file: "name: “m1”" }, [{ flag: "name", value: "“m1”" }]],
   [{ flags: "--discovery-password=“x" }, []],
-  [{ flags: "--peer-auto-tls --peer-trusted-ca-file=ca" }, [{ flag: "peer-trusted-ca-file" }]],
-  [
-    { flags: "--cert-file=c --key-file=k --client-cert-allowed-hostname=h" },
-    [{ flag: "client-cert-allowed-hostname", remedy: "add --trusted-ca-file" }],
-  ],
-  [{ flags: "--trusted-ca-file=ca --peer-crl-file=r" }, [{ flag: "peer-crl-file" }]],
-  [{ flags: "--auto-tls --cert-file=c --key-file=k --client-cert-auth --client-crl-file=r" }, []],
-  [{ flags: "--auto-tls --client-cert-auth=false --trusted-ca-file=" }, []],
-  [{ flags: "--bcrypt-cost=40" }, [{ "given-cost": 40 }]],
   [{ env: { KVORUM_ENABLE_UI: "off" } }, [{ remedy: "write true or false" }]],
   [
     { env: { KVORUM_BACKEND: "memory", ETCD_BACKEND: "sqlite" } },
     [{ "environment-variable": "ETCD_BACKEND", "used-instead": "KVORUM_BACKEND" }],
   ],
   [{ file: "corrupt-check-time: 60" }, [{ key: "corrupt-check-time", value: 60 }]],
-  [
-    { file: "client-transport-security:\n  client-cert-auth: true\nclient-transport-security:\n" },
-    [{ key: "client-transport-security" }],
-  ],
+  [{ file: "name: a\nname: b" }, [{ key: "name" }]],
   [{}, []],
 ])("%j is taken, with these warnings: %j", (given, fields) => {
   expect(parse(given).fields).toMatchObject(fields);
@@ -56,10 +40,9 @@ test("progress notifications are at least 100 ms apart, as in etcd", () => {
 });
 
 test.each([{ flags: "--cors= --host-whitelist=" }, { file: 'cors: ""\nhost-whitelist: ""' }])(
-  "an empty list allows every site, as in the release, with a warning: %j",
+  "an empty list lets no other site in: %j",
   (given) => {
-    const { config, fields } = parse(given);
-    expect(config.http).toMatchObject({ corsOrigins: ["*"], hostWhitelist: ["*"] });
-    expect(fields).toMatchObject([{ flag: "cors" }, { flag: "host-whitelist" }]);
+    const { http } = parse(given).config;
+    expect(http).toMatchObject({ corsOrigins: undefined, hostWhitelist: undefined });
   },
 );

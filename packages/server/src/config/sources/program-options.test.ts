@@ -8,14 +8,14 @@ test("a value may have its own type, or be the text of the command line", () => 
     "max-txn-ops": 200,
     "enable-v2": true,
     "quota-backend-bytes": -1,
-    "client-cert-allowed-hostname": ["a", "b"],
+    "cipher-suites": ["TLS_AES_128_GCM_SHA256", "TLS_AES_256_GCM_SHA384"],
     "listen-metrics-urls": ["http://127.0.0.1:1", "http://127.0.0.1:2"],
   });
   const texts = configOf({
     "max-txn-ops": "200",
     "enable-v2": "true",
     "quota-backend-bytes": "-1",
-    "client-cert-allowed-hostname": "a,b",
+    "cipher-suites": "TLS_AES_128_GCM_SHA256,TLS_AES_256_GCM_SHA384",
     "listen-metrics-urls": "http://127.0.0.1:1,http://127.0.0.1:2",
   });
   expect(typed).toEqual(texts);
