@@ -105,6 +105,8 @@ describe("signed tokens", () => {
 test.each([
   ["other", "auth: invalid auth options"],
   ["simple,x", "auth: invalid auth options"],
+  ["simple,ttl=1m", '"ttl" would have no effect'],
+  ["jwt,sign-method=RS256,priv-key=RS.priv,tll=1m", '"tll" would have no effect'],
   ["jwt", "auth: invalid auth signature method"],
   ["jwt,sign-method=RS256,sign-method=RS256", "auth: invalid auth options"],
   ["jwt,sign-method=XX", "auth: invalid auth signature method"],

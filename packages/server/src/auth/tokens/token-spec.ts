@@ -1,4 +1,4 @@
-import { decodePem, type PemContent, parseGoDuration } from "@kvorum/base";
+import { decodePem, goQuote, type PemContent, parseGoDuration } from "@kvorum/base";
 import type { Logger } from "../../observe/logger.js";
 import {
   isJwtMethod,
@@ -39,6 +39,11 @@ export function readTokenSpec(
 ): TokenSpec {
   const [kind = "", ...pairs] = text.split(",");
   const options = readPairs(pairs);
+  const unknown = [...options.keys()].find((name) => kind !== "jwt" || !KNOWN_OPTIONS.has(name));
+  if (unknown !== undefined) {
+    const remedy = `only jwt takes options, namely ${[...KNOWN_OPTIONS].join(", ")}`;
+    throw new Error(`${INVALID_OPTIONS}: ${goQuote(unknown)} would have no effect: ${remedy}`);
+  }
   switch (kind) {
     case "simple":
       return { kind, ttlSeconds: context.ttlSeconds };
@@ -76,8 +81,6 @@ function readJwtOptions(
     logger.error("problem loading JWT options", { error: problem });
     throw new Error(`${INVALID_OPTIONS}: ${problem}`);
   }
-  const unknown = [...options.keys()].filter((name) => !KNOWN_OPTIONS.has(name));
-  if (unknown.length > 0) logger.warn("unknown JWT options", { keys: unknown });
   const fileOf = (name: string, wanted: PemContent) => {
     const path = options.get(name);
     if (!path) return undefined;
