@@ -124,3 +124,19 @@ test("a directory of CAs counts too, but no system's CA counts beside a given on
   const tls = { ca: Buffer.from((await issueCa()).cert) };
   expect(await outcomeOf(() => ofClient({ tls }))).toContain("is not trusted");
 });
+
+test("NODE_TLS_REJECT_UNAUTHORIZED does not put the S3 target's CA file out of force", async () => {
+  vi.stubEnv("NODE_TLS_REJECT_UNAUTHORIZED", "0");
+  const caFile = fileOf((await issueCa()).cert);
+  const options = { endpoint: url, region: "here", usesPathStyle: true, caFile };
+  const target = await openTarget("s3://bucket/prefix", options);
+  const created = target.create("name", Buffer.of(1)).finally(() => target.close());
+  await expect(created).rejects.toThrow("is not trusted");
+});
+
+test.each([
+  ["file:///backup", { endpoint: url }, "--backup-s3-endpoint would have no effect on file:"],
+  ["s3://bucket", { endpoint: "http://127.0.0.1:1", caFile: "ca" }, "on an http:// endpoint"],
+])("a backup at %s refuses the idle option in %j", async (backupUrl, options, text) => {
+  await expect(openTarget(backupUrl, options)).rejects.toThrow(text);
+});

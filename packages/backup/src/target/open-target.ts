@@ -1,15 +1,30 @@
 import { parseBackupUrl } from "./backup-url.js";
 import { FileTarget } from "./file-target.js";
 import type { S3Options, Target } from "./target.js";
+import { TargetError } from "./target-error.js";
 
 /**
  * Doesn't contact the target, so a member can start while it is down.
- * @throws TargetError "INVALID" for a malformed URL or endpoint, or an unusable CA file
+ * @throws TargetError "INVALID" for a malformed URL or endpoint, an unusable CA file, or an
+ *   option that would have no effect
  */
 export async function openTarget(url: string, s3: S3Options = {}): Promise<Target> {
   const parsed = parseBackupUrl(url);
-  if (parsed.kind === "file") return new FileTarget(parsed);
+  if (parsed.kind === "file") {
+    refuseS3Options(parsed.url, s3);
+    return new FileTarget(parsed);
+  }
   // The SDK takes time and memory to load.
   const { openS3Target } = await import("./s3-target.js");
   return openS3Target(parsed, s3);
+}
+
+/** Whoever gives them believes that the backup is on another machine. */
+function refuseS3Options(url: string, s3: S3Options): void {
+  const { endpoint, region, usesPathStyle, caFile } = s3;
+  const given = { endpoint, region, "path-style": usesPathStyle, "ca-file": caFile };
+  const [name] = Object.entries(given).find(([, value]) => value) ?? [];
+  if (name === undefined) return;
+  const remedy = "give an s3:// URL, or remove it";
+  throw new TargetError("INVALID", `--backup-s3-${name} would have no effect on ${url}: ${remedy}`);
 }

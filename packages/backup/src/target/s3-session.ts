@@ -52,6 +52,7 @@ export class S3Session {
   static async open(bucket: Bucket, options: S3Options): Promise<S3Session> {
     const { endpoint, caFile } = options;
     if (endpoint !== undefined) checkEndpoint(endpoint);
+    if (caFile !== undefined) requireTls(endpoint);
     const httpsAgent = agentFor(caFile === undefined ? undefined : await readAuthorities(caFile));
     const named = options.region ?? (process.env.AWS_REGION || undefined);
     const found = named ?? (process.env.AWS_DEFAULT_REGION || (await regionOfProfile()));
@@ -255,7 +256,8 @@ function regionOfProfile(): Promise<string> {
 
 /** The SDK's own agent, with a deadline for the handshake. */
 function agentFor(ca: Buffer | undefined): Agent {
-  const trust = ca ? { ca } : { secureContext: systemTrustContext() };
+  // NODE_TLS_REJECT_UNAUTHORIZED=0 must not put a CA file out of force.
+  const trust = ca ? { ca, rejectUnauthorized: true } : { secureContext: systemTrustContext() };
   const agent = new Agent({ keepAlive: true, maxSockets: 50, ...trust });
   const connect = agent.createConnection.bind(agent);
   agent.createConnection = (options, callback) => {
@@ -283,6 +285,14 @@ function checkEndpoint(endpoint: string): void {
   if (/^https?:\/\/[^/]/i.test(endpoint) && URL.canParse(endpoint)) return;
   const message = `--backup-s3-endpoint ${JSON.stringify(endpoint)} is not like https://HOST:PORT`;
   throw new TargetError("INVALID", message);
+}
+
+/** Without an endpoint of its own, the SDK takes one from these variables. */
+function requireTls(endpoint: string | undefined): void {
+  const { AWS_ENDPOINT_URL_S3, AWS_ENDPOINT_URL } = process.env;
+  if (!/^http:/i.test(endpoint || AWS_ENDPOINT_URL_S3 || AWS_ENDPOINT_URL || "")) return;
+  const problem = "--backup-s3-ca-file would have no effect on an http:// endpoint";
+  throw new TargetError("INVALID", `${problem}: give --backup-s3-endpoint with https://`);
 }
 
 async function readAuthorities(path: string): Promise<Buffer> {
