@@ -43,7 +43,9 @@ async function connect(tls: TlsOptions | undefined) {
 test("kvorumctl reads its files for each connection, and keeps the last good ones", async () => {
   const files = { cert: fileOf(first.cert), key: fileOf(first.key), cacert: fileOf(ca.cert) };
   const flags = { ...files, insecureTransport: true, insecureSkipVerify: false };
-  const { call, warnings } = await connect(await readTls(flags));
+  const { call, warnings } = await connect(
+    await readTls({ ...flags, endpoints: [], prefix: "--" }),
+  );
   expect(await call()).toContain("hello first");
   writeFileSync(files.cert, second.cert);
   expect(await call()).toContain("hello first");

@@ -3,7 +3,7 @@ import type { OptionKinds } from "@kvorum/base/node";
 
 /** Certificates and a key, in PEM format. */
 export interface TlsCertificates {
-  /** The CA certificates to verify the server against. Default: the system's and Node's. */
+  /** The CA certificates to verify the server against. Default: the system's. */
   readonly ca?: Buffer;
   /** This client's certificate and key; both or none. */
   readonly cert?: Buffer;
@@ -20,7 +20,7 @@ export interface TlsOptions extends TlsCertificates {
   readonly reload?: () => TlsCertificates | Promise<TlsCertificates>;
   /** The server name to request and verify, instead of the endpoint's host. */
   readonly serverName?: string;
-  /** Accept any certificate, and ignore `ca`. For tests only. */
+  /** Accept any certificate; refused together with `ca`. For tests only. */
   readonly insecureSkipVerify?: boolean;
 }
 
@@ -43,7 +43,7 @@ export const AUTH_KINDS = { username: "other", password: "other", token: "other"
 export interface ClientOptions {
   /** `host:port`, `http(s)://host:port` or `unix(s)://path`; at least one. */
   readonly endpoints: readonly string[];
-  /** Not used for an endpoint that starts with `http://`, as in etcd's client. */
+  /** Refused if an endpoint starts with `http://`. */
   readonly tls?: TlsOptions;
   readonly auth?: AuthOptions;
   /**

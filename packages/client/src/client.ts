@@ -19,6 +19,7 @@ import type { Bytes } from "./kv/ops.js";
 import type { Lease } from "./lease/lease.js";
 import { LeaseKeeper } from "./lease/lease-keeper.js";
 import { Maintenance } from "./maintenance.js";
+import { refuseIdleSecurity } from "./transport/idle-security.js";
 import { Transport } from "./transport/transport.js";
 import type { WatchOptions } from "./watch/watch.js";
 import { WatchHubs } from "./watch/watch-hubs.js";
@@ -46,6 +47,7 @@ export class Client {
 
   /** @throws ClientError "OPTIONS" */
   constructor(options: ClientOptions) {
+    refuseIdleSecurity(options);
     checkOptions("new Client", options, CLIENT_KINDS);
     checkOptions("the client's tls", options.tls, TLS_KINDS);
     checkOptions("the client's auth", options.auth, AUTH_KINDS);

@@ -71,8 +71,7 @@ test.each<[string, () => unknown]>([
   ["timeoutMs: NaN", () => client.lease.keepAliveOnce(7n, { timeoutMs: Number.NaN })],
   ["defragment ignores a string", () => client.maintenance.defragment(untyped("a:1"))],
   ["of the type object is not renewed", () => client.lease.keepAlive(untyped({ ID: 1n })).stop()],
-  ['Client ignores the option "ssl"', () => new Client(untyped({ endpoints, ssl: {} })).close()],
-  ['"servername"', () => new Client({ endpoints, tls: untyped({ servername: "a" }) }).close()],
+  ['Client ignores the option "pool"', () => new Client(untyped({ endpoints, pool: 2 })).close()],
 ])("is warned of once: %s", async (text, call) => {
   // What the server lacks is refused; the warning comes before that.
   await Promise.allSettled([call(), call()]);
@@ -158,11 +157,25 @@ test("a signal that is null is none, and one of another kind is ignored aloud", 
 test("TLS files that are left out or unused may be anything empty", () => {
   const secure = (tls: object) =>
     credentials(parseEndpoint("https://a:1"), untyped(tls))._isSecure();
-  for (const none of [null, "", false])
-    expect(secure({ ca: none, cert: none, key: none })).toBe(true);
-  expect(warnings).toEqual([expect.stringContaining("tls.ca is an empty text")]);
+  for (const none of [null, false]) expect(secure({ ca: none, cert: none, key: none })).toBe(true);
+  expect(secure({ cert: "", key: "" })).toBe(true);
+  expect(() => secure({ ca: "" })).toThrow("ca is an empty text");
+  expect(() => secure({ ca: "text", insecureSkipVerify: true })).toThrow("ca would have no effect");
   expect(secure({ ca: Buffer.alloc(0), insecureSkipVerify: true })).toBe(true);
   expect(() => secure({ ca: Buffer.alloc(0) })).toThrow("ca holds no certificate");
   expect(() => secure({ ca: "/etc/ca.pem" })).toThrow("ca holds no certificate");
   expect(() => secure({ ca: [] })).toThrow("ca is no Buffer");
+});
+
+test.each<[object, string]>([
+  [{ ssl: {} }, 'the client has no option "ssl"'],
+  [{ username: "ann", password: "p" }, 'the client has no option "username"'],
+  [{ tls: { rootCertificate: "text" } }, 'tls has no option "rootCertificate"'],
+  [{ tls: "ca.pem" }, "tls is no object"],
+  [{ tls: {}, endpoints: ["https://a:1", "http://u:p@b:1"] }, "no effect on http://b:1:"],
+  [{ auth: { user: "ann", password: "p" } }, "auth names no user"],
+  [{ auth: "ann:p" }, "auth names no user"],
+  [{ auth: { username: "ann", password: "p", token: "t" } }, "no effect with auth.token"],
+])("a protection that would have no effect is refused: %j", (options, text) => {
+  expect(() => new Client(untyped({ endpoints, ...options }))).toThrow(text);
 });

@@ -21,7 +21,10 @@ export interface PreparedTls {
 export function prepareTls(tls: TlsOptions, warn: (text: string) => void): PreparedTls {
   const rejectUnauthorized = !skipsVerification(tls);
   if (rejectUnauthorized && (tls.ca as unknown) === "") {
-    warn("tls.ca is an empty text, so the system's authorities are trusted");
+    throw refusal("ca", "is an empty text: give a CA, or leave it out to trust the system's");
+  }
+  if (!rejectUnauthorized && tls.ca?.length) {
+    throw refusal("ca", "would have no effect with insecureSkipVerify: remove one of them");
   }
   const authorities = rejectUnauthorized ? pemOf(tls, "ca") : undefined;
   let ca: Buffer | undefined;

@@ -1,5 +1,5 @@
-import { goQuote, messageOf } from "@kvorum/base";
-import { CtlError } from "./ctl-error.js";
+import { goQuote, messageOf, namesProtection } from "@kvorum/base";
+import { badArguments, CtlError } from "./ctl-error.js";
 import { type Flags, type FlagValue, parseFlag } from "./flags.js";
 
 interface Names {
@@ -46,10 +46,15 @@ export function readEnvironment(
 /** Variables that stand for no global flag: API chose etcdctl's version, and verbs read the rest. */
 const OTHER_NAMES = ["api", "cluster", "watch-key", "watch-range-end"];
 
-/** A sentence for each variable that has no effect. Values are left out: they may be passwords. */
+/**
+ * A sentence for each variable that has no effect. Values are left out: they may be passwords.
+ * @param values those of the global flags
+ * @throws CtlError "badArguments" if one is about TLS or authentication, and no flag has its value
+ */
 export function ignoredVariables(
   env: Readonly<Record<string, string | undefined>>,
   { prefixes, flags }: Names,
+  values: ReadonlyMap<string, FlagValue>,
 ): string[] {
   const texts: string[] = [];
   const known = new Set<string>();
@@ -58,12 +63,22 @@ export function ignoredVariables(
     for (const variable of variables) known.add(variable);
     const [used = "", ...others] = variables.filter((variable) => env[variable]);
     for (const other of others) {
-      if (env[other] !== env[used]) texts.push(`${other} is ignored because ${used} is also set`);
+      if (env[other] === env[used]) continue;
+      if (namesProtection(name)) throw badArguments(`${other} and ${used} differ: unset one`);
+      texts.push(`${other} is ignored because ${used} is also set`);
     }
   }
   for (const [variable, text] of Object.entries(env)) {
-    const isOurs = prefixes.some((prefix) => variable.startsWith(`${prefix}_`));
-    if (!isOurs || !text || known.has(variable)) continue;
+    const prefix = prefixes.find((each) => variable.startsWith(`${each}_`));
+    if (prefix === undefined || !text || known.has(variable)) continue;
+    // Old scripts set ETCDCTL_CA_FILE, of the v2 API, beside ETCDCTL_CACERT.
+    const isInForce = text === "false" || [...values.values()].includes(text);
+    if (namesProtection(variable.slice(prefix.length + 1)) && !isInForce) {
+      const remedy = "correct its name, or unset it";
+      throw badArguments(
+        `${variable} would have no effect, since it matches no global flag: ${remedy}`,
+      );
+    }
     texts.push(`${variable} is ignored: it matches no global flag`);
   }
   return texts;

@@ -216,7 +216,7 @@ function globalValues<Context>(tool: Tool<Context>, command: Command, io: Io): G
   const given = new Set(names.filter((name) => optionValue(command, name) !== undefined));
   const variables = { prefixes: tool.environmentPrefixes, flags: tool.globals, given };
   const fromEnvironment = readEnvironment(io.env, variables);
-  for (const text of ignoredVariables(io.env, variables)) warn(io, text);
   const values = new Map([...readFlags(command, tool.globals), ...fromEnvironment]);
+  for (const text of ignoredVariables(io.env, variables, values)) warn(io, text);
   return { values, isSet: (name) => given.has(name) || fromEnvironment.has(name) };
 }

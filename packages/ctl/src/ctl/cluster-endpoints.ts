@@ -1,6 +1,7 @@
 import { errorText, failure } from "../cli/ctl-error.js";
 import { flag } from "../cli/flags.js";
 import type { CtlContext } from "./context.js";
+import { isPlain } from "./security.js";
 
 /** The flag of the verbs that contact each endpoint separately. */
 export const clusterFlag = {
@@ -14,9 +15,13 @@ export async function clusterEndpoints(
 ): Promise<readonly string[]> {
   if (!flags.cluster) return context.endpoints;
   const { cluster } = await context.client();
+  const { tls } = await context.clientOptions();
   try {
     const { members } = await cluster.memberList({ timeoutMs: context.timeoutMs });
-    return members.flatMap((member) => member.clientURLs);
+    // With TLS, a plain URL stays only for a member without another, so that its refusal is shown.
+    return members.flatMap(({ clientURLs: urls }) =>
+      tls === undefined || urls.every(isPlain) ? urls : urls.filter((url) => !isPlain(url)),
+    );
   } catch (cause) {
     const text = errorText(cause);
     const what = "failed to fetch endpoints from etcd cluster member list";

@@ -162,7 +162,8 @@ export class CtlContext {
       cacert: flags.cacert,
       insecureTransport: flags["insecure-transport"],
       insecureSkipVerify: flags["insecure-skip-tls-verify"],
-      isPlain: this.endpoints.every((endpoint) => endpoint.startsWith("http://")),
+      endpoints: this.endpoints,
+      prefix: "--",
     });
     if (this.#discovered === undefined || flags["insecure-discovery"]) return tls;
     // A forged record could name any host, so the certificate must be for the domain itself.
@@ -171,6 +172,10 @@ export class CtlContext {
 
   async #auth(): Promise<AuthOptions | undefined> {
     const { user, password, "auth-jwt-token": token } = this.flags;
+    if (token !== "" && (user !== "" || password !== "")) {
+      const idle = user === "" ? "--password" : "--user";
+      throw badArguments(`${idle} would have no effect with --auth-jwt-token: remove one of them`);
+    }
     if (token !== "") return { token };
     return readAuth(this.io, { user, password, prompt: "Password: " });
   }

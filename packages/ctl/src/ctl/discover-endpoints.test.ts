@@ -71,6 +71,12 @@ test("endpoints with TLS come first, then by priority", async () => {
   expect(err).toContain("[https://127.0.0.1:1 https://127.0.0.1:2 http://127.0.0.1:3]");
 });
 
+test("a plain endpoint is left out if TLS is asked for", async () => {
+  zone = { "_etcd-client._tcp.a.test": [[0, 3]], "_etcd-client-ssl._tcp.a.test": [[0, port]] };
+  const err = 'ignoring discovered insecure endpoint "http://127.0.0.1:3"\n';
+  expect(await ctl(trust, "put", "k", "v")).toMatchObject({ code: 0, err });
+});
+
 test("without records no default endpoint is asked", async () => {
   zone = {};
   expect(await ctl("get", "k")).toMatchObject({

@@ -24,8 +24,10 @@ export async function discoverEndpoints(
     throw new CtlError("error", `dns lookup errors: ${secure.problem} and ${plain.problem}`);
   }
   const endpoints = secure.addresses.map((address) => `https://${address}`);
+  const { cacert, cert, "insecure-transport": allowsPlain } = flags;
+  const takesPlain = flags["insecure-discovery"] && allowsPlain && cacert === "" && cert === "";
   for (const endpoint of plain.addresses.map((address) => `http://${address}`)) {
-    if (flags["insecure-discovery"]) endpoints.push(endpoint);
+    if (takesPlain) endpoints.push(endpoint);
     else io.stderr.write(`ignoring discovered insecure endpoint ${goQuote(endpoint)}\n`);
   }
   if (endpoints.length > 0) return endpoints;

@@ -28,7 +28,7 @@ test.each<[string, RunOptions, string]>([
   ["txn", { stdin: "\n\n\nput k v", openInput: "pipe" }, 'txn ignores "put k v"'],
   ["user add a --interactive=false", { stdin: "two words\n" }, "the password was cut at its first"],
   ["user add b --interactive=false", { stdin: "" }, "the password is empty"],
-  ["get k", { env: { ETCDCTL_USERNAME: "ann" } }, "ETCDCTL_USERNAME is ignored"],
+  ["get k", { env: { ETCDCTL_ENDPOINT: "a:1" } }, "ETCDCTL_ENDPOINT is ignored"],
   [
     "get k",
     { env: { ETCDCTL_HEX: "true", KVORUMCTL_HEX: "false" } },

@@ -12,8 +12,10 @@ export interface TlsFlags {
   readonly cacert: string;
   readonly insecureTransport: boolean;
   readonly insecureSkipVerify: boolean;
-  /** Every endpoint is known to be `http://`. */
-  readonly isPlain?: boolean;
+  /** Those that the flags are for. */
+  readonly endpoints: readonly string[];
+  /** What the flags' names begin with, for messages. */
+  readonly prefix: "--" | "--dest-";
 }
 
 /**
@@ -23,8 +25,22 @@ export interface TlsFlags {
  */
 export async function readTls(flags: TlsFlags): Promise<TlsOptions | undefined> {
   const names = [flags.cert, flags.key, flags.cacert];
-  const isAsked = names.some((name) => name !== "") || flags.insecureSkipVerify;
-  if (!isAsked && flags.insecureTransport) return undefined;
+  const asked = tlsFlagOf(flags);
+  // Skipping the verification turns TLS on for an endpoint without a scheme, but asks for nothing.
+  const isNeeded =
+    asked !== undefined || (flags.insecureSkipVerify && !flags.endpoints.every(isPlain));
+  if (!isNeeded) return undefined;
+  if (asked !== undefined && flags.endpoints.some(isPlain)) {
+    const remedy = "write https://, or remove the flag or its variable";
+    throw badArguments(
+      `${flags.prefix}${asked} would have no effect on an http:// endpoint: ${remedy}`,
+    );
+  }
+  if (flags.cacert !== "" && flags.insecureSkipVerify) {
+    throw badArguments(
+      "--cacert would have no effect with --insecure-skip-tls-verify: remove one of them",
+    );
+  }
   if ((flags.cert === "") !== (flags.key === "")) {
     throw badArguments(
       `KeyFile and CertFile must both be present[key: ${flags.key}, cert: ${flags.cert}]`,
@@ -32,21 +48,29 @@ export async function readTls(flags: TlsFlags): Promise<TlsOptions | undefined> 
   }
   const files = await Promise.all(names.map(readIfNamed));
   return {
-    ...certificatesOf(files, flags),
-    reload: async () => certificatesOf(await Promise.all(files.map(readAgain)), flags),
+    ...certificatesOf(files),
+    reload: async () => certificatesOf(await Promise.all(files.map(readAgain))),
     insecureSkipVerify: flags.insecureSkipVerify,
   };
 }
 
-function certificatesOf(
-  [certFile, keyFile, caFile]: readonly (NamedFile | undefined)[],
-  flags: TlsFlags,
-): TlsCertificates {
+/** The first flag that asks for TLS, without its dashes. */
+function tlsFlagOf(flags: TlsFlags): string | undefined {
+  const file = (["cacert", "cert", "key"] as const).find((name) => flags[name] !== "");
+  return file ?? (flags.insecureTransport ? undefined : "insecure-transport=false");
+}
+
+export function isPlain(endpoint: string): boolean {
+  return /^http:\/\//i.test(endpoint);
+}
+
+function certificatesOf([certFile, keyFile, caFile]: readonly (
+  | NamedFile
+  | undefined
+)[]): TlsCertificates {
   const cert = certFile && pemOf(certFile, "certificate");
   const key = keyFile && pemOf(keyFile, "key");
-  // An idle CA file may hold anything; the client refuses it if it comes to be used.
-  const isIdle = flags.isPlain || flags.insecureSkipVerify;
-  const ca = caFile && (isIdle ? caFile.bytes : pemOf(caFile, "certificate"));
+  const ca = caFile && pemOf(caFile, "certificate");
   if (cert !== undefined && key !== undefined) checkKeyPair(cert, key);
   return {
     ...(ca === undefined ? {} : { ca }),
@@ -55,12 +79,18 @@ function certificatesOf(
   };
 }
 
-/** `user` is `name[:password]`. Prompts for the password if none is given. */
+/**
+ * `user` is `name[:password]`. Prompts for the password if none is given.
+ * @throws CtlError "badArguments" for a password without a user
+ */
 export async function readAuth(
   io: Io,
   given: { readonly user: string; readonly password: string; readonly prompt: string },
 ): Promise<AuthOptions | undefined> {
   const { user, password } = given;
+  if (user === "" && password !== "") {
+    throw badArguments("a password is given without a user: name the user, or remove the password");
+  }
   if (user === "") return undefined;
   if (password !== "") return { username: user, password };
   const colon = user.indexOf(":");

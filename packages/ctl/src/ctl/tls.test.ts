@@ -40,7 +40,6 @@ const ways: readonly (readonly [string, () => readonly string[]])[] = [
 const refusals: readonly (readonly [string, () => readonly string[], string])[] = [
   ["https://", () => FOR_A_HANDSHAKE, "self-signed certificate"],
   ["", () => [...FOR_A_HANDSHAKE, "--insecure-transport=false"], "self-signed certificate"],
-  ["http://", () => [...QUICK, `--cacert=${ca}`], "context deadline exceeded"],
   ["", () => QUICK, "context deadline exceeded"],
 ];
 
@@ -71,17 +70,30 @@ describe("a server with a certificate of its own making", () => {
   });
 });
 
-test("an empty CA file does no harm where nothing is verified", async () => {
-  const empty = join(node.directory, "empty.pem");
-  await writeFile(empty, "");
-  const put = (...flags: string[]) =>
-    run(kvorumctl, [`--cacert=${empty}`, ...flags, "put", "a", "b"]);
-  const secure = `--endpoints=https://${node.endpoint}`;
-  expect(await put(secure, "--insecure-skip-tls-verify")).toMatchObject({ code: 0 });
-  expect((await put(secure)).err).toContain("failed to find any PEM data");
+test.each<[string, Record<string, string>, string]>([
+  ["--endpoints=http://127.0.0.1:1 --cacert=ca get k", {}, "--cacert would have no effect"],
+  ["--endpoints=127.0.0.1:1,http://127.0.0.1:1 get k", { ETCDCTL_KEY: "k" }, "--key would have"],
+  ["--endpoints=http://127.0.0.1:1 --insecure-transport=false get k", {}, "--insecure-transport"],
+  ["--endpoints=127.0.0.1:1 make-mirror --dest-cacert=ca http://127.0.0.1:1", {}, "--dest-cacert"],
+  ["--endpoints=127.0.0.1:1 --cacert=ca --insecure-skip-tls-verify get k", {}, "remove one"],
+  ["--endpoints=127.0.0.1:1 --password=p get k", {}, "a password is given without a user"],
+  ["--endpoints=127.0.0.1:1 --user=a:p --auth-jwt-token=t get k", {}, "--user would have no"],
+  ["--endpoints=127.0.0.1:1 get k", { ETCDCTL_CA_FILE: "ca" }, "ETCDCTL_CA_FILE would have no"],
+  ["--endpoints=127.0.0.1:1 get k", { ETCDCTL_USERNAME: "a" }, "ETCDCTL_USERNAME would have no"],
+  ["--endpoints=127.0.0.1:1 get k", { ETCDCTL_USER: "a:p", KVORUMCTL_USER: "b:p" }, "differ"],
+])("%s with %j is refused, since a protection would be lost", async (line, env, text) => {
+  const ran = await run(kvorumctl, [...QUICK, ...line.split(" ")], { env });
+  expect(ran).toMatchObject({ code: 128, err: expect.stringContaining(text) });
+});
+
+test("settings that lose no protection do no harm", async () => {
+  const env = { ETCDCTL_CACERT: ca, ETCDCTL_CA_FILE: ca };
+  const secure = await run(kvorumctl, [`--endpoints=${node.endpoint}`, "get", "a"], { env });
+  expect(secure.code).toBe(0);
   const plain = await startTestNode();
   onTestFinished(() => plain.stop());
-  expect(await put(`--endpoints=http://${plain.endpoint}`)).toMatchObject({ code: 0 });
+  const words = [`--endpoints=http://${plain.endpoint}`, "--insecure-skip-tls-verify", "get", "a"];
+  expect(await run(kvorumctl, words)).toMatchObject({ code: 0 });
 });
 
 describe("files that can't be used", () => {

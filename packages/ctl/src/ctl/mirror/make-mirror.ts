@@ -53,7 +53,7 @@ export const makeMirror = ctlVerb({
     if (flags["max-txn-ops"] === 0) throw badArguments("--max-txn-ops must be at least 1");
     const mirror = new Mirror({
       source: await context.client(),
-      destination: await context.clientOf(destination, await security(context, flags)),
+      destination: await context.clientOf(destination, await security(context, destination, flags)),
       prefix: flags.prefix,
       destinationPrefix: flags["no-dest-prefix"] ? "" : flags["dest-prefix"] || flags.prefix,
       txnOpsMax: flags["max-txn-ops"],
@@ -72,13 +72,19 @@ export const makeMirror = ctlVerb({
   },
 });
 
-async function security(context: CtlContext, flags: FlagValues<typeof mirrorFlags>) {
+async function security(
+  context: CtlContext,
+  destination: string,
+  flags: FlagValues<typeof mirrorFlags>,
+) {
   const tls = await readTls({
     cert: flags["dest-cert"],
     key: flags["dest-key"],
     cacert: flags["dest-cacert"],
     insecureTransport: flags["dest-insecure-transport"],
     insecureSkipVerify: false,
+    endpoints: [destination],
+    prefix: "--dest-",
   });
   const auth = await readAuth(context.io, {
     user: flags["dest-user"],
