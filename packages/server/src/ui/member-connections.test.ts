@@ -65,3 +65,11 @@ it("finds a member at the address of one that it has replaced", async () => {
   expect(await connections.to(named(2n, url), asker)).toBe(api);
   connections.close();
 });
+
+it("sends nothing in plain text for a tool whose user has asked for TLS", async () => {
+  const client = { endpoints: [], tls: {} };
+  const connections = new MemberConnections({ client, isGateway: false, clock: nodeClock });
+  const member = named(1n, `http://${await memberWith(1n)}`);
+  await expect(connections.to(member, asker)).rejects.toThrow("it has no TLS");
+  connections.close();
+});

@@ -71,6 +71,11 @@ export class MemberConnections {
   }
 
   async #idAt(address: string, asker: Asker): Promise<bigint> {
+    const { client, isGateway } = this.#options;
+    // A member has certificates whatever the others use, but a tool's user has asked for TLS.
+    if (!isGateway && client.tls !== undefined && /^http:/i.test(address)) {
+      throw new ApiError(Status.UNAVAILABLE, "it has no TLS, so no credentials are sent there");
+    }
     const known = this.#ids.get(address);
     if (known !== undefined) return known;
     const id = await memberIdOf(this.#at(address), asker);
