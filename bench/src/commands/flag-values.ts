@@ -168,11 +168,7 @@ function readPem(name: "cacert" | "cert" | "key", path: string | undefined): Buf
   const bytes = readFileOf(name, path);
   const decoded = decodePem(bytes, name === "key" ? "private key" : "certificate");
   if (decoded.kind === "pem") return decoded.bytes;
-  const message = `--${name} ${path} ${decoded.message}`;
-  if (name !== "cacert") throw new BenchError("USAGE", message);
-  // Node skips an unusable authority, and a load that verifies no server runs without one.
-  warn(message);
-  return bytes;
+  throw new BenchError("USAGE", `--${name} ${path} ${decoded.message}`);
 }
 
 /** The file that a flag names. @throws BenchError "USAGE" */

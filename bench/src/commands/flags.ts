@@ -208,25 +208,19 @@ const RUNNING_SERVERS = {
     ...RUNNING,
     value: "FILE",
     help: "the CA of the servers' certificates",
-    ignored: [NO_ENDPOINT, tolerated(withFlag("insecure-skip-tls-verify"))],
+    ignored: [NO_ENDPOINT, withFlag("insecure-skip-tls-verify")],
   },
   cert: {
     ...RUNNING,
     value: "FILE",
     help: "a client certificate",
-    ignored: [
-      NO_ENDPOINT,
-      tolerated({ missing: "key", where: "without --key: no client certificate is sent" }),
-    ],
+    ignored: [NO_ENDPOINT, { missing: "key", where: "without --key" }],
   },
   key: {
     ...RUNNING,
     value: "FILE",
     help: "its private key",
-    ignored: [
-      NO_ENDPOINT,
-      tolerated({ missing: "cert", where: "without --cert, and does not turn TLS on" }),
-    ],
+    ignored: [NO_ENDPOINT, { missing: "cert", where: "without --cert" }],
   },
   "insecure-skip-tls-verify": { ...RUNNING, help: "accept any server certificate" },
 } as const satisfies Record<string, Flag>;

@@ -57,6 +57,8 @@ it.each([
   ["kubernetes --endpoint a:1", "--round-trip=2"],
   ["kubernetes", "--cacert=a --cert=a --key=a --insecure-skip-tls-verify"],
   ["compare --no-kvorum", "--engines=lmdb"],
+  ["load", "--cert=a --key=a"],
+  ["load --insecure-skip-tls-verify", "--cacert=a"],
 ])("refuses what %s would ignore: %s", async (mode, flags) => {
   for (const flag of flags.split(" ")) {
     const { refusal } = await run(`${mode} ${flag} --help`);
@@ -68,9 +70,6 @@ it.each([
   ["compare --guard", "--guard means nothing to compare"],
   ["growth --no-etcd --etcd a", "--etcd means nothing with --no-etcd"],
   ["large --processes 2", "--processes means nothing to large"],
-  ["load --key a", "--key means nothing without --cert"],
-  ["load --cert a", "--cert means nothing without --key"],
-  ["load --cacert a --insecure-skip-tls-verify", "--cacert means nothing with --insecure"],
 ])("accepts %s with a warning", async (line, warning) => {
   const { refusal, stderr } = await run(`${line} --help`);
   expect(refusal).toBeUndefined();
@@ -168,17 +167,15 @@ it.each(["utf8", "utf16le"] as const)(
   },
 );
 
-it("refuses a certificate or key that is no PEM, and warns of such an authority", async () => {
+it("refuses a certificate or an authority that is no PEM", async () => {
   const file = join(scratch(), "text");
   writeFileSync(file, "no PEM");
   // The command ends at this flag, after it has read the files and before it connects.
   const load = "load --endpoint 127.0.0.1:0 --seconds 0";
   const refusalOf = async (flags: string) => (await run(`${load} ${flags}`)).refusal;
-  expect(await refusalOf(`--cert ${file}`)).toContain(`--cert ${file} holds no certificate`);
-  expect(await refusalOf(`--tls --key ${file}`)).toContain(`--key ${file} holds no private key`);
-  const { refusal, stderr } = await run(`${load} --cacert ${file}`);
-  expect(stderr).toContain(`--cacert ${file} holds no certificate`);
-  expect(refusal).toContain("--seconds");
+  const pair = `--cert ${file} --key ${file}`;
+  expect(await refusalOf(pair)).toContain(`--cert ${file} holds no certificate`);
+  expect(await refusalOf(`--cacert ${file}`)).toContain(`--cacert ${file} holds no certificate`);
 });
 
 it.each([
