@@ -59,16 +59,16 @@ export const limits = {
    * with its default of 1 MiB, the requests of 40,000 watchers took 7 s.
    */
   callBufferBytes: 64 * 1024,
-  /** Responses that one watcher may leave unread before it is taken off its stream. */
-  watchQueueMax: 1_024,
-  /** The same in bytes of their events. */
+  /** Memory of the responses that one watcher may leave unread before it is taken off its stream. */
   watchQueueBytesMax: 16 * 1024 ** 2,
+  /** Memory of a decoded response, beyond its events. Source: measured in Node 20. */
+  watchResponseBytes: 300,
   /** Memory of a decoded event, beyond its keys and values. Source: measured in Node 24. */
   watchEventBytes: 400,
   /** Unread responses that stay in their receive buffers. Each may pin 64 KiB. */
   watchQueueUncopiedMax: 16,
   /** Further responses are copied out of their buffers if they are shorter than this. */
-  watchCopiedBytesMax: 8 * 1024,
+  watchCopiedBytesMax: 16 * 1024,
   /** A keepalive is sent when a third of the TTL has gone by; clientv3's `TTL / 3`. */
   keepalivesPerTtl: 3,
   /** The wait for the first answer before another endpoint is asked; doubled each time. */

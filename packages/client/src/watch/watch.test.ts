@@ -124,12 +124,19 @@ test("a compacted start ends the watch with the revision to go on from", async (
 });
 
 test("a slow reader is taken off the stream and misses nothing", async () => {
-  const total = limits.watchQueueMax + 500;
+  const eventsEach = 100;
+  const total = Math.ceil((1.5 * limits.watchQueueBytesMax) / limits.watchEventBytes / eventsEach);
   const starts: number[] = [];
+  let isTakenOff = false;
   const endpoint = await watchServer((created) => {
     const from = created.request.startRevision;
     starts.push(from);
-    for (let revision = from; revision <= total; revision++) send(created, [revision]);
+    for (let revision = from; revision <= total; revision++) {
+      send(created, Array(eventsEach).fill(revision));
+    }
+    created.stream.on("data", () => {
+      isTakenOff = true;
+    });
   }, 0);
   const watch = client(endpoint).watch("k", { startRevision: 1 });
   const iterator = watch[Symbol.asyncIterator]();
@@ -137,14 +144,35 @@ test("a slow reader is taken off the stream and misses nothing", async () => {
   while (seen.length < total) {
     const { value } = await iterator.next();
     // The first one is looked at for so long that the rest piles up.
-    if (seen.length === 0) await untilQuiet();
-    for (const event of value!.events) seen.push(event.kv!.modRevision);
+    if (seen.length === 0) await expect.poll(() => isTakenOff).toBe(true);
+    expect(value!.events).toHaveLength(eventsEach);
+    seen.push(value!.events[0]!.kv!.modRevision);
   }
   expect(seen).toEqual(Array.from({ length: total }, (_, i) => i + 1));
   expect(starts.length).toBeGreaterThan(1);
 });
 
-test("so is one who leaves many events without a value unread", async () => {
+test("a reader who leaves many small responses unread stays on the stream", async () => {
+  const total = 2_000;
+  const endpoint = await watchServer((created) => {
+    for (let revision = 11; revision < 11 + total; revision++) send(created, [revision]);
+    const { watchId } = created.request;
+    created.stream.write(WatchResponse.create({ header: headerAt(1), watchId, canceled: true }));
+  });
+  const watcher = client(endpoint).watch("k");
+  // A watcher that was taken off would not hear of the cancellation.
+  await expect.poll(() => watcher.isEnded).toBe(true);
+  expect(await take(watcher, total)).toHaveLength(total);
+});
+
+test("progress notifications fill the queue, too", async () => {
+  const watcher = client(await watchServer(() => {})).watch("k");
+  const progress = { ...WatchResponse.create(), header: headerAt(1), events: [] };
+  for (let i = 0; i < limits.watchQueueBytesMax / 100; i++) watcher.push(progress);
+  expect(watcher.isFull).toBe(true);
+});
+
+test("a reader who leaves many events without a value unread is taken off the stream", async () => {
   let isTakenOff = false;
   const endpoint = await watchServer((created) => {
     created.stream.on("data", () => {
@@ -171,11 +199,6 @@ test("a reader who leaves large values unread is taken off the stream, too", asy
   client(endpoint).watch("k");
   await expect.poll(() => isTakenOff).toBe(true);
 });
-
-/** Until what the server has sent has arrived: many rounds of the event loop. */
-async function untilQuiet(): Promise<void> {
-  for (let i = 0; i < 3_000; i++) await new Promise((resolve) => setImmediate(resolve));
-}
 
 test("several watches share a stream, and leaving one leaves the others", async () => {
   const streams = new Set<Stream>();

@@ -1,5 +1,5 @@
 import type { etcdserverpb } from "@kvorum/api";
-import { lastingCopy } from "@kvorum/base";
+import { Fifo, lastingCopy } from "@kvorum/base";
 import { warnOfMisuse } from "@kvorum/base/node";
 import type { ClientError } from "../client-error.js";
 import type { KeyPrefix } from "../kv/key-prefix.js";
@@ -46,7 +46,7 @@ export class Watcher implements AsyncIterable<WatchResponse> {
   readonly #keys: KeyPrefix;
   readonly #signal: AbortSignal | undefined;
   readonly #onAbort = () => this.cancel();
-  readonly #queue: WatchResponse[] = [];
+  readonly #queue = new Fifo<WatchResponse>();
   #queuedBytes = 0;
   #isCancelled = false;
   #waiting: Read | undefined;
@@ -70,7 +70,7 @@ export class Watcher implements AsyncIterable<WatchResponse> {
   cancel(): void {
     this.#isCancelled = true;
     if (this.#end !== undefined) return;
-    this.#queue.length = 0;
+    this.#queue.takeAll();
     this.#queuedBytes = 0;
     this.fail(undefined);
     this.host.remove(this);
@@ -105,8 +105,7 @@ export class Watcher implements AsyncIterable<WatchResponse> {
 
   /** For the hub: the queue of unread responses is full, so stop the stream for this watcher. */
   get isFull(): boolean {
-    const { watchQueueMax, watchQueueBytesMax } = limits;
-    return this.#queue.length >= watchQueueMax || this.#queuedBytes >= watchQueueBytesMax;
+    return this.#queuedBytes >= limits.watchQueueBytesMax;
   }
 
   /** For the hub. */
@@ -167,7 +166,7 @@ interface Read {
 }
 
 function bytesOf({ events }: WatchResponse): number {
-  let bytes = events.length * limits.watchEventBytes;
+  let bytes = limits.watchResponseBytes + events.length * limits.watchEventBytes;
   for (const { kv, prevKv } of events) bytes += pairBytes(kv) + pairBytes(prevKv);
   return bytes;
 }
