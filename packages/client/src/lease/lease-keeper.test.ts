@@ -213,3 +213,10 @@ test("that answer ends those who had asked for it, while later renewals are unde
   lease.keepAlive(5n);
   await expect(first).rejects.toMatchObject({ code: "NOT_FOUND" });
 });
+
+test("one renewal is not answered by a renewal that was sent before it", async () => {
+  const { lease } = client(await leaseServer([60, 8, 9]));
+  await lease.keepAlive(4n)[Symbol.asyncIterator]().next();
+  lease.keepAlive(5n);
+  expect((await lease.keepAliveOnce(5n)).TTL).toBe(9);
+});

@@ -187,7 +187,7 @@ export class LeaseKeeper {
     kept.timer?.clear();
     kept.patienceMs = ttlMs / limits.keepalivesPerTtl;
     kept.timer = this.#transport.clock.after(kept.patienceMs, () => this.#renew(kept));
-    for (const listener of [...kept.listeners.keys()]) listener.onResponse(response);
+    for (const listener of concerned) listener.onResponse(response);
   }
 
   /** Leases that may still live are kept on the next stream. */
