@@ -19,6 +19,8 @@ export interface Io {
   /** True where somebody types `stdin`. */
   readonly isInputTerminal?: boolean;
   readonly env: Readonly<Record<string, string | undefined>>;
+  /** The words that start this tool in another process; absent where it is no process. */
+  readonly selfCommand?: readonly string[];
   /** Prints `prompt` and reads a line without showing it. @throws CtlError when the input ends */
   askSecret(prompt: string): Promise<string>;
   /** The next line of `stdin`, with its end; empty at the end. The rest stays for whoever reads next. */

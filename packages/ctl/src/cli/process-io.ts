@@ -52,6 +52,7 @@ export function processIo(options: ProcessOptions = {}): Io & { leaveInput(): vo
     isInputTerminal: isatty(0),
     leaveInput: () => void input?.unref?.(),
     env: process.env,
+    selfCommand: [process.execPath, process.argv[1]!],
     get interrupted() {
       // One for all steps of a command, or a signal between two of them would be lost.
       interrupted ??= onInterrupt(others);

@@ -94,6 +94,18 @@ test("lock without a command holds until it is interrupted, or its lease is lost
   });
 });
 
+test.each([
+  [["lock", "deleted"], "Error: session expired\n"],
+  [["elect", "deleted", "me"], "Error: elect: session expired\n"],
+])("%j fails when its key is deleted", async (words, err) => {
+  const running = new Running(...words);
+  await queued("deleted", 1);
+  const [own] = (await client.kv.get("deleted/", { prefix: true })).kvs;
+  await running.printed(`${own!.key}\n${own!.value}\n`);
+  await client.kv.delete(own!.key);
+  expect(await running.ended).toMatchObject({ code: 1, err });
+});
+
 test("elect leads until it is interrupted, and elect --listen prints each leader", async () => {
   const first = await client.election("board").campaign("first");
   const listening = new Running("elect", "-l", "board");

@@ -8,6 +8,12 @@ export interface CommandFault {
   readonly exitCode: number;
 }
 
+interface RunOptions {
+  /** If it has fired, the command is not started. */
+  readonly unless?: AbortSignal;
+  readonly onStart?: (pid: number) => void;
+}
+
 /**
  * Runs a command to its end, without an input, its output being this tool's. Resolves to undefined
  * when it succeeded. The texts are those of Go's exec.Cmd, but for the names of signals.
@@ -17,6 +23,7 @@ export async function runCommand(
   { io }: CtlContext,
   command: readonly string[],
   variables: Readonly<Record<string, string>>,
+  { unless, onStart }: RunOptions = {},
 ): Promise<CommandFault | undefined> {
   const [file, ...args] = command;
   const env = { ...io.env, ...variables };
@@ -25,7 +32,9 @@ export async function runCommand(
     [io.stdout, io.stderr].map((sink) => sink.lend?.() ?? ("pipe" as const)),
   );
   const ended = new Promise<CommandFault | undefined>((resolve, reject) => {
+    unless?.throwIfAborted();
     const child = spawn(file!, args, { env, stdio: ["ignore", ...outputs] });
+    if (child.pid !== undefined) onStart?.(child.pid);
     child.stdout?.on("data", (chunk: Buffer) => io.stdout.write(chunk));
     child.stderr?.on("data", (chunk: Buffer) => io.stderr.write(chunk));
     child.once("error", reject);

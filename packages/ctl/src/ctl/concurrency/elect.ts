@@ -3,6 +3,7 @@ import { flag } from "../../cli/flags.js";
 import { type CtlContext, ctlVerb } from "../context.js";
 import { firstAborted } from "../first-aborted.js";
 import { readHeld } from "../read-held.js";
+import { whileHeld } from "./while-held.js";
 
 export const elect = ctlVerb({
   name: "elect",
@@ -44,8 +45,10 @@ async function campaign(
   const { interrupted } = context.io;
   const client = await context.client();
   const leadership = await client.election(name).campaign(proposal, { signal: interrupted });
-  context.display.show("get", await readHeld(client, leadership, interrupted));
-  const first = await firstAborted(interrupted, leadership.lost);
-  if (first === leadership.lost) throw new CtlError("error", "elect: session expired");
+  await whileHeld(client, leadership, async (lost) => {
+    context.display.show("get", await readHeld(client, leadership, interrupted));
+    const first = await firstAborted(lost, interrupted);
+    if (first === lost) throw new CtlError("error", "elect: session expired");
+  });
   await leadership.resign();
 }
