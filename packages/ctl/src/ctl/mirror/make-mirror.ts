@@ -19,6 +19,8 @@ const mirrorFlags = {
     "destination prefix to mirror a prefix to a different prefix in the destination cluster",
   ),
   "no-dest-prefix": flag.bool("mirror key-values to the root of the destination cluster"),
+  prune: flag.bool("at the start, delete the destination's keys that the source lacks"),
+  "keep-extra-keys": flag.bool("start although the destination has keys that the source lacks"),
   "dest-cert": flag.string(
     "Identify secure client using this TLS certificate file for the destination cluster",
   ),
@@ -50,6 +52,11 @@ export const makeMirror = ctlVerb({
         "`--dest-prefix` and `--no-dest-prefix` cannot be set at the same time, choose one",
       );
     }
+    if (flags.prune && flags["keep-extra-keys"]) {
+      throw badArguments(
+        "`--prune` and `--keep-extra-keys` cannot be set at the same time, choose one",
+      );
+    }
     if (flags["max-txn-ops"] === 0) throw badArguments("--max-txn-ops must be at least 1");
     const mirror = new Mirror({
       source: await context.client(),
@@ -57,14 +64,18 @@ export const makeMirror = ctlVerb({
       prefix: flags.prefix,
       destinationPrefix: flags["no-dest-prefix"] ? "" : flags["dest-prefix"] || flags.prefix,
       txnOpsMax: flags["max-txn-ops"],
+      extraKeys: flags.prune ? "prune" : flags["keep-extra-keys"] ? "keep" : "refuse",
       onWait: ({ message }) => context.io.stderr.write(`waiting for the destination: ${message}\n`),
     });
     const report = () => context.io.stdout.write(`${mirror.copiedCount}\n`);
     const reports = nodeClock.every(REPORT_EVERY_MS, report);
     try {
+      const { interrupted } = context.io;
+      let from = flags.rev;
       // A revision asked for means that the destination has what came before it.
-      const from = flags.rev > 1 ? flags.rev : await mirror.copyAll(context.io.interrupted);
-      await mirror.follow(from, context.io.interrupted);
+      if (from > 1) await mirror.resumeAt(from, interrupted);
+      else from = await mirror.copyAll(interrupted);
+      await mirror.follow(from, interrupted);
     } finally {
       reports.clear();
     }

@@ -63,7 +63,56 @@ test("with --rev only what came since is copied, below the same prefix", async (
   expect(await pairs(to, "r/")).toEqual(["r/new=2"]);
 });
 
+/** Runs a mirror that is expected to end by itself. */
+function mirrorTo({ endpoint }: TestNode, ...flags: string[]): Promise<Ran> {
+  return run(kvorumctl, [`--endpoints=${source.endpoint}`, "make-mirror", endpoint, ...flags]);
+}
+
+test("keys that only the destination has are refused, kept or pruned", async () => {
+  const common = Array.from({ length: 1_001 }, (_, i) => `k${i}`);
+  await Promise.all(common.flatMap((k) => [from.kv.put(`x/${k}`, ""), to.kv.put(`y/${k}`, "")]));
+  await from.kv.put("x/new", "1");
+  await Promise.all(["y/", "y/k5x", "y/ü", "y0"].map((key) => to.kv.put(key, "extra")));
+  const flags = ["--prefix=x/", "--dest-prefix=y/"];
+  expect(await mirrorTo(destination, ...flags)).toMatchObject({
+    code: 1,
+    err: expect.stringContaining('has 3 keys that the source lacks, such as "y/": give --prune'),
+  });
+  expect(await pairs(to, "y/new")).toEqual([]);
+
+  const extra = async () => (await pairs(to, "y")).filter((pair) => pair.endsWith("=extra"));
+  const has = (pair: string) => async () => (await pairs(to, "y/new"))[0] === pair;
+  await mirrorUntil([...flags, "--keep-extra-keys"], has("y/new=1"));
+  expect(await extra()).toHaveLength(4);
+  await from.kv.put("x/new", "2");
+  await mirrorUntil([...flags, "--prune"], has("y/new=2"));
+  expect(await extra()).toEqual(["y0=extra"]);
+  expect(await pairs(to, "y/")).toHaveLength(common.length + 1);
+});
+
+test("with --rev a key is extra only if no change from there on deletes it", async () => {
+  const { header } = await from.kv.put("since/k", "v");
+  await to.kv.put("since/k", "v");
+  await from.kv.delete("since/k");
+  await from.kv.put("since/later", "v");
+  const tooLate = await mirrorTo(destination, "--prefix=since/", `--rev=${header.revision + 2}`);
+  expect(tooLate).toMatchObject({ code: 1, err: expect.stringContaining('such as "since/k"') });
+  const isEqual = async () => (await pairs(to, "since/")).join() === "since/later=v";
+  const ran = await mirrorUntil(["--prefix=since/", `--rev=${header.revision}`], isEqual);
+  expect(ran).toMatchObject({ code: 0, err: "" });
+});
+
+test("a mirror within one cluster does not prune its own source", async () => {
+  await from.kv.put("own/k", "v");
+  expect(await mirrorTo(source, "--prefix=own/", "--no-dest-prefix", "--prune")).toMatchObject({
+    code: 128,
+    err: expect.stringContaining("--prune would delete keys of the source"),
+  });
+  expect(await pairs(from, "own/")).toEqual(["own/k=v"]);
+});
+
 test.each([
+  [["x", "--prune", "--keep-extra-keys"], "cannot be set at the same time"],
   [[], "make-mirror takes one destination argument"],
   [["x", "--dest-prefix=a", "--no-dest-prefix"], "cannot be set at the same time"],
   [["x", "--dest-cert=a"], "KeyFile and CertFile must both be present"],
@@ -103,6 +152,7 @@ test("changes wait for a destination that is away", async () => {
     prefix: "away/",
     destinationPrefix: "away/",
     txnOpsMax: 128,
+    extraKeys: "refuse",
     onWait,
   });
   const { header } = await from.kv.put("away/k", "v");
@@ -125,6 +175,7 @@ test("the first copy waits for it, too, once a page is there", async () => {
     prefix: "paged/",
     destinationPrefix: "paged/",
     txnOpsMax: 1_000,
+    extraKeys: "refuse",
     onWait: vi.fn(),
   });
   const { signal } = new AbortController();
@@ -144,6 +195,7 @@ test("the watch begins with the first copy, so that it notices a restore during 
     prefix: "early/",
     destinationPrefix: "early/",
     txnOpsMax: 128,
+    extraKeys: "refuse",
     onWait: vi.fn(),
   });
   const revision = await mirror.copyAll(new AbortController().signal);

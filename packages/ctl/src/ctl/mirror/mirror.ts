@@ -1,5 +1,5 @@
 import { mvccpb } from "@kvorum/api";
-import { prefixEnd } from "@kvorum/base";
+import { goQuote } from "@kvorum/base";
 import { nodeClock } from "@kvorum/base/node";
 import {
   type Client,
@@ -7,12 +7,15 @@ import {
   type Op,
   op,
   type RefusalName,
+  type ResponseHeader,
   type WatchEvent,
   type Watcher,
 } from "@kvorum/client";
+import { badArguments, CtlError } from "../../cli/ctl-error.js";
+import { counted } from "../diagnostics/report.js";
+import { findExtraKeys } from "./extra-keys.js";
+import { readPages, type Side } from "./read-pages.js";
 
-/** Keys that one request of the first copy reads; as etcd's client/v3/mirror. */
-const PAGE_KEYS = 1_000;
 /** Bytes of keys and values in one transaction; a server takes requests of 1.5 MiB by default. */
 const TXN_BYTES_MAX = 1_000_000;
 
@@ -25,8 +28,6 @@ const TURNED_AWAY = new Set<RefusalName | undefined>([
   "proposalDropped",
 ]);
 
-const FIRST_KEY = Buffer.from([0]);
-
 export interface MirrorOptions {
   readonly source: Client;
   readonly destination: Client;
@@ -35,6 +36,8 @@ export interface MirrorOptions {
   /** What stands in the destination where `prefix` stands in the source. */
   readonly destinationPrefix: string;
   readonly txnOpsMax: number;
+  /** What a start does about keys under `destinationPrefix` that the source lacks. */
+  readonly extraKeys: "refuse" | "prune" | "keep";
   /** Called each time a change has to keep waiting for the destination. */
   readonly onWait: (reason: ClientError) => void;
 }
@@ -52,16 +55,19 @@ interface Change {
  */
 export class Mirror {
   readonly #options: MirrorOptions;
-  readonly #prefix: Buffer;
-  readonly #destinationPrefix: Buffer;
+  readonly #source: Side;
+  readonly #destination: Side;
   #copiedCount = 0;
   /** The changes after `copyAll`'s revision. It starts early to notice a restore during the copy. */
   #changes: Watcher | undefined;
 
   constructor(options: MirrorOptions) {
     this.#options = options;
-    this.#prefix = Buffer.from(options.prefix);
-    this.#destinationPrefix = Buffer.from(options.destinationPrefix);
+    this.#source = { client: options.source, prefix: Buffer.from(options.prefix) };
+    this.#destination = {
+      client: options.destination,
+      prefix: Buffer.from(options.destinationPrefix),
+    };
   }
 
   /** Keys put and deleted so far. */
@@ -73,35 +79,34 @@ export class Mirror {
    * Copies the keys as they are now. A wrong endpoint fails at once; after the first page it waits
    * for either cluster, until `signal` fires.
    * @returns the revision from which to follow changes
-   * @throws ClientError of either cluster
+   * @throws ClientError of either cluster; CtlError for extra keys, before anything is written
    */
   async copyAll(signal: AbortSignal): Promise<number> {
-    const { kv } = this.#options.source;
-    const isAll = this.#prefix.length === 0;
-    const rangeEnd = isAll ? FIRST_KEY : prefixEnd(this.#prefix);
-    let start = isAll ? FIRST_KEY : this.#prefix;
-    let revision = 0;
-    for (;;) {
-      const isFirst = revision === 0;
-      const patience = isFirst ? {} : { signal, timeoutMs: Number.POSITIVE_INFINITY };
-      const page = { rangeEnd, limit: PAGE_KEYS, revision, ...patience };
-      const { header, kvs, more } = await kv.get(start, page);
+    let followedFrom = 0;
+    for await (const { header, kvs } of readPages(this.#source, { signal })) {
+      const isFirst = followedFrom === 0;
       // The first page tells the revision that all others are read at.
       if (isFirst) {
-        revision = header.revision;
-        this.#changes = this.#watch(revision + 1);
+        followedFrom = header.revision + 1;
+        this.#changes = this.#watch(followedFrom);
+        await this.#settleExtraKeys(header, { followedFrom, signal });
       }
       await this.#apply(kvs, isFirst ? undefined : signal);
-      const last = kvs.at(-1);
-      if (!more || last === undefined) return revision + 1;
-      start = Buffer.concat([last.key, FIRST_KEY]);
     }
+    return followedFrom;
+  }
+
+  /**
+   * Takes the place of `copyAll` for a destination that has what came before `revision`.
+   * @throws as `copyAll`
+   */
+  async resumeAt(revision: number, signal: AbortSignal): Promise<void> {
+    await this.#settleExtraKeys(await headerOf(this.#source), { followedFrom: revision, signal });
   }
 
   /**
    * Copies every change from `revision` on, until `signal` ends it. A change that was definitely
-   * not applied waits for the destination, because a new mirror would miss what was deleted
-   * meanwhile.
+   * not applied waits for the destination.
    * @param revision after `copyAll`, the one that it returned
    * @throws ClientError of either cluster, for example if `revision` has been compacted
    */
@@ -117,6 +122,44 @@ export class Mirror {
     } finally {
       signal.removeEventListener("abort", end);
     }
+  }
+
+  /** Refuses or deletes the destination's keys that would otherwise stay there for good. */
+  async #settleExtraKeys(
+    { revision, clusterId }: ResponseHeader,
+    { followedFrom, signal }: { readonly followedFrom: number; readonly signal: AbortSignal },
+  ): Promise<void> {
+    const { extraKeys } = this.#options;
+    if (extraKeys === "keep") return;
+    const [source, destination] = [this.#source, this.#destination];
+    const extra = await findExtraKeys({ source, destination, revision, followedFrom, signal });
+    if (extra.length === 0) return;
+    if (extraKeys === "refuse") {
+      const first = goQuote(Buffer.concat([destination.prefix, extra[0]!]));
+      throw new CtlError(
+        "error",
+        `the destination has ${counted(extra.length, "key")} that the source lacks, such as ` +
+          `${first}: give --prune to delete such keys, or --keep-extra-keys to leave them`,
+      );
+    }
+    await this.#refuseOverlap(clusterId);
+    const keys = extra.map((name) => Buffer.concat([source.prefix, name]));
+    await this.#apply(
+      keys.map((key) => ({ key, value: undefined })),
+      signal,
+    );
+  }
+
+  /** Within one cluster, the source's own keys may lie under the destination's prefix. */
+  async #refuseOverlap(sourceId: bigint): Promise<void> {
+    const { prefix, destinationPrefix } = this.#options;
+    if (prefix === destinationPrefix) return;
+    if (!prefix.startsWith(destinationPrefix) && !destinationPrefix.startsWith(prefix)) return;
+    if ((await headerOf(this.#destination)).clusterId !== sourceId) return;
+    throw badArguments(
+      `--prune would delete keys of the source: both sides have the same cluster id, and ` +
+        `${goQuote(prefix)} overlaps ${goQuote(destinationPrefix)}; give another --dest-prefix`,
+    );
   }
 
   #watch(startRevision: number): Watcher {
@@ -137,7 +180,8 @@ export class Mirror {
         ops = [];
         bytes = 0;
       }
-      const moved = Buffer.concat([this.#destinationPrefix, key.subarray(this.#prefix.length)]);
+      const name = key.subarray(this.#source.prefix.length);
+      const moved = Buffer.concat([this.#destination.prefix, name]);
       ops.push(value === undefined ? op.delete(moved) : op.put(moved, value));
       bytes += size;
     }
@@ -162,6 +206,11 @@ export class Mirror {
       }
     }
   }
+}
+
+/** Reads a key under the prefix, since the user may be allowed no other. */
+async function headerOf({ client, prefix }: Side): Promise<ResponseHeader> {
+  return (await client.kv.get(prefix.length > 0 ? prefix : "\0", { countOnly: true })).header;
 }
 
 function byRevision(events: readonly WatchEvent[]): Change[][] {
