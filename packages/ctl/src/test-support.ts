@@ -24,6 +24,8 @@ export interface RunOptions {
   /** Standard input does not end behind `stdin`. */
   readonly openInput?: "pipe" | "terminal";
   readonly env?: Readonly<Record<string, string>>;
+  /** The answer to each prompt for a password. */
+  readonly secret?: string;
   readonly isTerminal?: boolean;
   readonly interrupted?: AbortSignal;
   /** For a test that reads what is written while the command runs. */
@@ -55,7 +57,7 @@ export async function run<Context>(
     })(),
     isInputTerminal: options.openInput === "terminal",
     env: options.env ?? {},
-    askSecret: async () => "",
+    askSecret: async () => options.secret ?? "",
     interrupted: options.interrupted ?? new AbortController().signal,
   };
   const code = await runTool(tool, words, io);

@@ -3,7 +3,7 @@ import { badArguments, CtlError } from "./ctl-error.js";
 import { type Flags, type FlagValue, parseFlag } from "./flags.js";
 
 interface Names {
-  /** In order of precedence, such as "ETCDCTL" before "KVORUMCTL". */
+  /** Such as "ETCDCTL" and "KVORUMCTL". */
   readonly prefixes: readonly string[];
   readonly flags: Flags;
   /** Names of the flags that stand on the command line. */
@@ -46,6 +46,25 @@ export function readEnvironment(
 /** Variables that stand for no global flag: API chose etcdctl's version, and verbs read the rest. */
 const OTHER_NAMES = ["api", "cluster", "watch-key", "watch-range-end"];
 
+/** For each setting, its variables under all prefixes. */
+function variablesOf({ prefixes, flags }: Names): string[][] {
+  return [...Object.keys(flags), ...OTHER_NAMES].map((name) =>
+    prefixes.map((prefix) => environmentName(prefix, name)),
+  );
+}
+
+/** @throws CtlError if two variables give one setting different values, which may be passwords */
+export function refuseContradictions(
+  env: Readonly<Record<string, string | undefined>>,
+  names: Names,
+): void {
+  for (const variables of variablesOf(names)) {
+    const set = variables.filter((variable) => env[variable]);
+    if (new Set(set.map((variable) => env[variable])).size < 2) continue;
+    throw new CtlError("error", `${set.join(" and ")} have different values: unset one of them`);
+  }
+}
+
 /**
  * A sentence for each variable that has no effect. Values are left out: they may be passwords.
  * @param values those of the global flags
@@ -53,23 +72,13 @@ const OTHER_NAMES = ["api", "cluster", "watch-key", "watch-range-end"];
  */
 export function ignoredVariables(
   env: Readonly<Record<string, string | undefined>>,
-  { prefixes, flags }: Names,
+  names: Names,
   values: ReadonlyMap<string, FlagValue>,
 ): string[] {
   const texts: string[] = [];
-  const known = new Set<string>();
-  for (const name of [...Object.keys(flags), ...OTHER_NAMES]) {
-    const variables = prefixes.map((prefix) => environmentName(prefix, name));
-    for (const variable of variables) known.add(variable);
-    const [used = "", ...others] = variables.filter((variable) => env[variable]);
-    for (const other of others) {
-      if (env[other] === env[used]) continue;
-      if (namesProtection(name)) throw badArguments(`${other} and ${used} differ: unset one`);
-      texts.push(`${other} is ignored because ${used} is also set`);
-    }
-  }
+  const known = new Set(variablesOf(names).flat());
   for (const [variable, text] of Object.entries(env)) {
-    const prefix = prefixes.find((each) => variable.startsWith(`${each}_`));
+    const prefix = names.prefixes.find((each) => variable.startsWith(`${each}_`));
     if (prefix === undefined || !text || known.has(variable)) continue;
     // Old scripts set ETCDCTL_CA_FILE, of the v2 API, beside ETCDCTL_CACERT.
     const isInForce = text === "false" || [...values.values()].includes(text);

@@ -96,11 +96,18 @@ function readBool(text: string): boolean | Fault {
   );
 }
 
-/** Go's strconv with base 0: decimal, 0x, 0o, 0b, a leading 0 means octal. */
+/** Go's strconv with base 0: decimal, 0x, 0o, 0b. Go takes 010 for 8, and few people do. */
 function readInteger(text: string, what: "ParseInt" | "ParseUint"): number | Fault {
   const value = parseInteger(text, { bits: 64, isSigned: what === "ParseInt", base: 0 });
-  if (typeof value === "bigint") return saturated(value);
-  return { fault: `strconv.${what}: parsing ${goQuote(text)}: ${value}` };
+  if (typeof value !== "bigint") {
+    return { fault: `strconv.${what}: parsing ${goQuote(text)}: ${value}` };
+  }
+  if (/^[+-]?0[\d_]/.test(text) && value !== BigInt(text.replaceAll("_", ""))) {
+    return {
+      fault: `a leading zero would make it the octal number for ${value}: leave the zero out`,
+    };
+  }
+  return saturated(value);
 }
 
 /** Converts a revision or limit to a number, clamped: anything larger means "no limit" anyway. */

@@ -13,7 +13,7 @@ test.each([
 });
 
 test("a quoted word that is none of Go's can't be read", () => {
-  expect(splitWords('put "\\q"')).toBeUndefined();
+  expect(splitWords('put "\\q"')).toEqual({ fault: expect.stringContaining("escape") });
   expect(readQuoted('"open')).toBeUndefined();
   expect(readQuoted("plain")).toBeUndefined();
   expect(readQuoted('"\\ud800"')).toBeUndefined();

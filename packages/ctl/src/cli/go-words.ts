@@ -1,30 +1,39 @@
 /**
  * Splits an input line into words as etcdctl does: "double quotes" with Go's escapes, 'single
  * quotes' without. The line and the words hold one character per byte.
- * @returns undefined when a quoted word can't be read
+ * @returns the reason if etcdctl would drop a quotation mark or split what it was meant to group
  */
-export function splitWords(line: string): string[] | undefined {
+export function splitWords(line: string): string[] | { readonly fault: string } {
   const words: string[] = [];
-  for (const [word] of line.matchAll(WORD)) {
-    if (word.startsWith("'")) {
-      words.push(word.slice(1, -1));
-    } else if (word.startsWith('"')) {
-      const read = readQuoted(word);
-      if (read === undefined) return undefined;
-      words.push(read.text);
-    } else {
+  /** The marks that an unquoted word has left open, as in `k="a b"`. */
+  const open = new Set<string>();
+  for (const { 0: word, index } of line.matchAll(WORD)) {
+    if (!/^["']/.test(word)) {
+      for (const mark of unpairedMarks(word)) {
+        if (open.has(mark) && word.endsWith(mark)) return { fault: WITHIN_WORD };
+        open.add(mark);
+      }
       words.push(word);
+      continue;
     }
+    if (word.length === 1) return { fault: "a quotation mark is not closed" };
+    if (/[^\t\n\f\r ]/.test(line.charAt(index + word.length))) return { fault: WITHIN_WORD };
+    const text = word.startsWith("'") ? word.slice(1, -1) : readQuoted(word)?.text;
+    if (text === undefined) return { fault: "an escape is unknown; write a backslash as \\\\" };
+    words.push(text);
   }
   return words;
 }
 
-/** Whether `splitWords` drops a quotation mark that nothing closes. */
-export function hasLoneQuote(line: string): boolean {
-  return /["']/.test(line.replaceAll(WORD, ""));
-}
+/** A quotation, an unquoted word, or a quotation mark that nothing closes. */
+const WORD = /"(?:[^"\\]|\\.)*"|'[^']*'|[^'"\t\n\f\r ][^\t\n\f\r ]*|["']/gs;
 
-const WORD = /"(?:[^"\\]|\\.)*"|'[^']*'|[^'"\t\n\f\r ][^\t\n\f\r ]*[^'"\t\n\f\r ]?/g;
+const WITHIN_WORD =
+  'a quotation begins or ends within a word; quote the whole word, and write \\" for a mark in it';
+
+function unpairedMarks(word: string): string[] {
+  return ['"', "'"].filter((mark) => word.split(mark).length % 2 === 0);
+}
 
 const SHORT: Readonly<Record<string, string>> = {
   a: "\x07",

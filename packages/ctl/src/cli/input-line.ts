@@ -9,12 +9,14 @@ export function readable(line: string): string {
 
 const QUOTED = /"(?:[^"\\]|\\.)*"|'[^']*'/g;
 const TYPOGRAPHIC = /[\u201c-\u201f]|(?:^|[\s(])[\u2018\u201a\u201b]/;
+/** A word such as “a”, which is more likely a quoted a than a text in quotation marks. */
+const ENCLOSED = /(?:^|\s)[\u2018-\u201f]\S*[\u2018-\u201f](?:\s|$)/;
 
 /**
  * Looks for typographic quotation marks outside plain ones, as pasted from a web page or a word
  * processor. They don't group words, and become part of them.
- * @returns a warning if there are any
- * @throws CtlError "invalidInput" if they were meant to group words
+ * @returns a warning if there are any within a word
+ * @throws CtlError "invalidInput" if they were meant to quote
  */
 export function checkPastedQuotes(line: string): string | undefined {
   const text = readable(line);
@@ -24,9 +26,15 @@ export function checkPastedQuotes(line: string): string | undefined {
   if (!TYPOGRAPHIC.test(unquoted)) return undefined;
   const remedy = "write plain ones, or put plain ones around them";
   const problem = `typographic quotation marks in ${text}: ${remedy}`;
-  const words = unquoted.split(/\s+/);
-  if (words.slice(0, -1).some(leavesQuoteOpen)) throw new CtlError("invalidInput", problem);
+  if (ENCLOSED.test(unquoted) || splitsPastedQuotation(unquoted.split(/\s+/))) {
+    throw new CtlError("invalidInput", problem);
+  }
   return problem;
+}
+
+/** Whether a typographic quotation opens in one word and is left to a later one to close. */
+export function splitsPastedQuotation(words: readonly string[]): boolean {
+  return words.slice(0, -1).some(leavesQuoteOpen);
 }
 
 /** A single mark within a word may be an apostrophe, so only one at the end closes. */

@@ -1,5 +1,7 @@
 /** Limits of the command line's input. */
 export const limits = {
-  /** Blank input that is read in search of ignored text; what a pipe of Linux holds. */
-  blankBytesMax: 64 * 1024,
+  /** How long text may still follow a transaction in a pipe that stays open. Own figure. */
+  pipedRestMs: 3_000,
+  /** The same at a terminal, where only text that was pasted with it counts. */
+  pastedRestMs: 100,
 } as const;

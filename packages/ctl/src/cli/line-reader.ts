@@ -1,5 +1,4 @@
 import { inUtf8 } from "./in-utf8.js";
-import { limits } from "./limits.js";
 
 /**
  * Reads lines of standard input, one call at a time. Each character stands for one byte (Latin-1),
@@ -27,15 +26,17 @@ export class LineReader {
   }
 
   /**
-   * What has come of the next line that is not blank, terminated or not; undefined if there is none.
-   * It takes no line.
+   * Skips blank lines, and returns what has come of the next one, terminated or not; undefined at
+   * the end. Ctrl-Z, the end-of-file mark of DOS, counts as blank.
    */
-  async peekText(): Promise<string | undefined> {
-    for (;;) {
-      const text = /[^\t-\r ][^\r\n]*/.exec(this.#rest.toString("latin1"))?.[0];
-      if (text !== undefined || this.#rest.length >= limits.blankBytesMax) return text;
-      if (!(await this.#readMore())) return undefined;
-    }
+  async nextText(): Promise<string | undefined> {
+    do {
+      const rest = this.#rest.toString("latin1").replaceAll("\x1a", "");
+      const text = /[^\t-\r ][^\r\n]*/.exec(rest)?.[0];
+      if (text !== undefined) return text;
+      this.#rest = Buffer.alloc(0);
+    } while (await this.#readMore());
+    return undefined;
   }
 
   /** False at the end. */

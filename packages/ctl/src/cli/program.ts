@@ -3,14 +3,15 @@ import { ClientError } from "@kvorum/client";
 import { Command, CommanderError, Option } from "commander";
 import { complete } from "./complete.js";
 import { CtlError, ExitCode, failure } from "./ctl-error.js";
-import { ignoredVariables, readEnvironment } from "./environment.js";
+import { ignoredVariables, readEnvironment, refuseContradictions } from "./environment.js";
 import { type Flags, type FlagValue, parseFlag, pastedTexts } from "./flags.js";
 import { flagHelp, usageHelp } from "./help.js";
 import type { Io } from "./io.js";
 import { logLine } from "./log-line.js";
+import { refuseSurplus } from "./refuse-surplus.js";
 import { type Scanned, scanArguments } from "./scan-arguments.js";
 import { type Entry, isGroup, type Verb } from "./verb.js";
-import { warn, warnOfSurplus } from "./warn.js";
+import { warn } from "./warn.js";
 
 /** A command-line tool: its commands, and how their context is built. */
 export interface Tool<Context> {
@@ -165,7 +166,7 @@ function buildVerb<Context>(
       io.stdout.write(command.helpInformation());
       return;
     }
-    warnOfSurplus(io, verb, args);
+    refuseSurplus(verb, args);
     const globals = globalValues(tool, command, io);
     const own = readFlags(command, verb.flags);
     for (const text of [...scanned.warnings, ...pastedTexts([...globals.values, ...own])])
@@ -215,6 +216,7 @@ function globalValues<Context>(tool: Tool<Context>, command: Command, io: Io): G
   const names = Object.keys(tool.globals);
   const given = new Set(names.filter((name) => optionValue(command, name) !== undefined));
   const variables = { prefixes: tool.environmentPrefixes, flags: tool.globals, given };
+  refuseContradictions(io.env, variables);
   const fromEnvironment = readEnvironment(io.env, variables);
   const values = new Map([...readFlags(command, tool.globals), ...fromEnvironment]);
   for (const text of ignoredVariables(io.env, variables, values)) warn(io, text);

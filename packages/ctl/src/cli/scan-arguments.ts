@@ -1,7 +1,7 @@
 import { withPlainDashes } from "@kvorum/base";
-import { CtlError } from "./ctl-error.js";
+import { badArguments, CtlError } from "./ctl-error.js";
 import type { Flag, Flags, FlagValue } from "./flags.js";
-import { readable } from "./input-line.js";
+import { readable, splitsPastedQuotation } from "./input-line.js";
 import { suggestions } from "./suggestions.js";
 import { type Entry, isGroup, type Verb } from "./verb.js";
 
@@ -70,13 +70,31 @@ export function scanArguments<Context>(
       entries = isGroup(entry) ? entry.verbs : undefined;
       if (!isGroup(entry)) verb = entry;
     } else {
+      const isRangeEnd = separator === undefined && args.length === verb?.dataArgs;
+      if (isRangeEnd) refuseSwitchValue(verb!.flags, words.slice(i - 1, i + 1));
       args.push(word);
     }
   }
+  if (verb?.dataArgs !== undefined) refuseSplitQuotation(args.slice(0, separator));
   // Behind "--" the parser would take them for a verb, and run it.
   const asksHelp = flags.some((flag) => flag.startsWith("--help="));
   if (asksHelp && verb === undefined && entries !== undefined) args.length = 0;
   return { path, verb, flags, args, separator, warnings };
+}
+
+/** As in Go a switch takes no further word, so `del k --prev-kv true` would delete up to "true". */
+function refuseSwitchValue(known: Flags, [before = "", word = ""]: readonly string[]): void {
+  const name = /^--?(.+)$/.exec(before)?.[1] ?? "";
+  if (known[name]?.type !== "bool" || !/^(true|false)$/i.test(word)) return;
+  throw badArguments(`"${word}" is no value of ${before} but an argument: write ${before}=${word}`);
+}
+
+/** A shell splits “my key” into two arguments, which would be a key and a value, or a range. */
+function refuseSplitQuotation(args: readonly string[]): void {
+  // An argument with a space was quoted for the shell.
+  if (args.some((arg) => /\s/.test(arg)) || !splitsPastedQuotation(args)) return;
+  const remedy = 'write plain ones; arguments that are meant so go behind "--"';
+  throw badArguments(`typographic quotation marks don't group ${args.join(" ")}: ${remedy}`);
 }
 
 /**

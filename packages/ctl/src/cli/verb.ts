@@ -21,7 +21,7 @@ export interface Verb<Context> {
   readonly flags: Flags;
   /** What a shell offers as the first argument. */
   readonly choices?: readonly string[];
-  /** For a verb that ignores further arguments, as etcd's does: they get a warning. */
+  /** Further arguments are refused. Absent for a verb that counts them itself. */
   readonly argsUsed?: number;
   /** How many of the first arguments are a key or a value, and no range end. */
   readonly dataArgs?: number;

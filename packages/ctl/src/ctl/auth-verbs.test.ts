@@ -107,6 +107,9 @@ test("with authentication on, a user needs a password and a role", async () => {
   expect(await out("auth", "status")).toMatch(status);
   expect(await err(1, "get", "p/1")).toBe("Error: etcdserver: user name is empty\n");
   expect(await out("--user=ann:secret", "put", "p/1", "w")).toBe("OK\n");
+  const phrase = { stdin: "\ufeffa long phrase\r\n" };
+  await ctl(["--user=root:r", "user", "passwd", "bob", "--interactive=false"], phrase);
+  expect(await out("--user=bob:a long phrase", "user", "get", "bob")).toContain("User: bob");
   expect(await out("--user=root", "--password=r", "get", "p/1")).toBe("p/1\nw\n");
   const denied = "Error: etcdserver: permission denied\n";
   expect(await err(1, "--user=ann:secret", "get", "p/1")).toBe(denied);

@@ -80,7 +80,6 @@ test.each<[string, Record<string, string>, string]>([
   ["--endpoints=127.0.0.1:1 --user=a:p --auth-jwt-token=t get k", {}, "--user would have no"],
   ["--endpoints=127.0.0.1:1 get k", { ETCDCTL_CA_FILE: "ca" }, "ETCDCTL_CA_FILE would have no"],
   ["--endpoints=127.0.0.1:1 get k", { ETCDCTL_USERNAME: "a" }, "ETCDCTL_USERNAME would have no"],
-  ["--endpoints=127.0.0.1:1 get k", { ETCDCTL_USER: "a:p", KVORUMCTL_USER: "b:p" }, "differ"],
 ])("%s with %j is refused, since a protection would be lost", async (line, env, text) => {
   const ran = await run(kvorumctl, [...QUICK, ...line.split(" ")], { env });
   expect(ran).toMatchObject({ code: 128, err: expect.stringContaining(text) });

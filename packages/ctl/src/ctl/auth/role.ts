@@ -1,4 +1,4 @@
-import { prefixEnd } from "@kvorum/base";
+import { goQuote, prefixEnd } from "@kvorum/base";
 import type { Access } from "@kvorum/client";
 import { badArguments } from "../../cli/ctl-error.js";
 import { type FlagValues, flag } from "../../cli/flags.js";
@@ -132,8 +132,12 @@ function readRange(
   const key = Buffer.from(first);
   const isExclusive = prefix && fromKey && (key.length === 0 || end === undefined);
   if (isExclusive) throw badArguments("--from-key and --prefix flags are mutually exclusive");
-  // An empty key stands for the least one; what else was named is not looked at.
-  if (key.length === 0) return { key: ZERO, rangeEnd: prefix || fromKey ? ZERO : NO_BYTES };
+  if (key.length === 0) {
+    // etcdctl drops the end, and so grants all keys or next to none.
+    if (end) throw badArguments(`the endkey ${goQuote(end)} needs a key that is not empty`);
+    // An empty key stands for the least one.
+    return { key: ZERO, rangeEnd: prefix || fromKey ? ZERO : NO_BYTES };
+  }
   if (end !== undefined) {
     if (prefix) throw badArguments("unexpected endkey argument with --prefix flag");
     if (fromKey) throw badArguments("unexpected endkey argument with --from-key flag");

@@ -2,7 +2,6 @@ import { badArguments } from "../../cli/ctl-error.js";
 import { flag } from "../../cli/flags.js";
 import { type Io, inputText, readAll } from "../../cli/io.js";
 import type { Group } from "../../cli/verb.js";
-import { warn } from "../../cli/warn.js";
 import { type CtlContext, ctlVerb } from "../context.js";
 import { onlyName } from "./only-name.js";
 
@@ -22,7 +21,10 @@ const add = ctlVerb({
       given: flags["new-user-password"],
       hasNone: flags["no-password"],
     });
-    if (password === "") warn(context.io, "the password is empty: anybody can log in as this user");
+    if (password === "") {
+      const remedy = "give one, or --no-password for a user who logs in with a certificate";
+      throw badArguments(`empty password, with which anybody could log in: ${remedy}`);
+    }
     const { auth } = await context.client();
     const response = await auth.userAdd(name, password);
     context.display.show("userAdd", { name, response });
@@ -38,6 +40,11 @@ async function readUser(
     readonly hasNone: boolean;
   },
 ): Promise<{ readonly name: string; readonly password: string | undefined }> {
+  if (options.hasNone && options.given !== "") {
+    throw badArguments(
+      "`--no-password` and `--new-user-password` cannot be set at the same time, choose one",
+    );
+  }
   if (options.hasNone) return { name: word, password: undefined };
   if (options.given !== "") return { name: word, password: options.given };
   const colon = word.indexOf(":");
@@ -47,20 +54,29 @@ async function readUser(
 }
 
 async function readPassword(name: string, io: Io, isInteractive: boolean): Promise<string> {
-  if (!isInteractive) return readFirstWord(io);
+  if (!isInteractive) return readPasswordLine(io);
   const password = await io.askSecret(`Password of ${name}: `);
   if (password === "") throw badArguments("empty password");
+  // The prompt replaces what is not UTF-8, so other passwords than the typed one would log in.
+  if (password.includes("\ufffd") || password.includes("\0")) {
+    throw badArguments("the password is not UTF-8: give it in UTF-8");
+  }
   const again = await io.askSecret(`Type password of ${name} again for confirmation: `);
   if (password !== again) throw badArguments("given passwords are different");
   return password;
 }
 
-/** The first word of the first line, as Go's Scanf reads it. */
-async function readFirstWord(io: Io): Promise<string> {
+/** The whole first line, of which etcdctl keeps only the first word. */
+async function readPasswordLine(io: Io): Promise<string> {
   const text = inputText(await (io.takeLine?.() ?? readAll(io.stdin)));
-  const [, word = "", further] = /^[^\S\n]*(\S*)[^\S\n]*(\S?)/.exec(text)!;
-  if (further) warn(io, "the password was cut at its first space; use the prompt to keep spaces");
-  return word;
+  const [password = "", ...others] = text.split("\n");
+  // A lone CR, or UTF-16: what follows has been taken from the input, too.
+  if (others.join("").trim() !== "") throw badArguments("the password has several lines: give one");
+  if (password !== password.trim()) {
+    const remedy = "remove it, or use the prompt if it belongs to the password";
+    throw badArguments(`the password begins or ends with white space: ${remedy}`);
+  }
+  return password;
 }
 
 const del = ctlVerb({

@@ -1,5 +1,5 @@
 import { etcdserverpb } from "@kvorum/api";
-import { goDuration, parseGoBool } from "@kvorum/base";
+import { goDuration, goQuote, parseGoBool } from "@kvorum/base";
 import { nodeClock } from "@kvorum/base/node";
 import { type Client, ClientError } from "@kvorum/client";
 import { CtlError, errorText, failure } from "../../cli/ctl-error.js";
@@ -139,6 +139,14 @@ export const endpoint: Group<CtlContext> = {
 /** For etcdctl --cluster is a flag of this whole group, and so it has a variable. */
 function askedEndpoints(context: CtlContext, flags: { readonly cluster: boolean }) {
   const { ETCDCTL_CLUSTER, KVORUMCTL_CLUSTER } = context.io.env;
-  const cluster = flags.cluster || parseGoBool(ETCDCTL_CLUSTER || KVORUMCTL_CLUSTER || "") === true;
+  const text = ETCDCTL_CLUSTER || KVORUMCTL_CLUSTER || "false";
+  const cluster = flags.cluster || parseGoBool(text);
+  if (cluster === undefined) {
+    const variable = ETCDCTL_CLUSTER ? "ETCDCTL_CLUSTER" : "KVORUMCTL_CLUSTER";
+    throw new CtlError(
+      "error",
+      `invalid value ${goQuote(text)} for ${variable}: write true or false`,
+    );
+  }
   return clusterEndpoints(context, { cluster });
 }

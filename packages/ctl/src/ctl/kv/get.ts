@@ -40,11 +40,6 @@ export const get = ctlVerb({
   argsUsed: 2,
   async run(context, { args, flags }) {
     const { key, options } = readGet(args, flags);
-    const { kv } = await context.client();
-    const call = { ...options, timeoutMs: context.timeoutMs };
-    const response = flags.stream
-      ? await collectStream(kv.getStream(key, call))
-      : await kv.get(key, call);
     if (flags["count-only"] && context.display.format !== "fields") {
       throw badArguments("--count-only is only for `--write-out=fields`");
     }
@@ -52,6 +47,11 @@ export const get = ctlVerb({
     if (valueOnly && context.display.format !== "simple") {
       throw badArguments("print-value-only is only for `--write-out=simple`");
     }
+    const { kv } = await context.client();
+    const call = { ...options, timeoutMs: context.timeoutMs };
+    const response = flags.stream
+      ? await collectStream(kv.getStream(key, call))
+      : await kv.get(key, call);
     context.display.show("get", response, { valueOnly });
   },
 });

@@ -25,11 +25,15 @@ export function parseCompare(line: string): Comparison {
   }
   if (!isSign(sign)) throw malformed(`${readable(line)} (unknown result op ${readable(sign)})`);
   // etcdctl drops what follows, and so would write under half of a condition.
-  if (/^[^#]*\(\s*["`]/.test(after.replace(/\/\/.*/s, ""))) {
-    throw malformed(`${readable(line)} (write each comparison on a line of its own)`);
+  if (!NOTHING_MORE.test(after)) {
+    const remedy = "write each comparison on a line of its own";
+    throw malformed(`${readable(line)} (${readable(after).trim()} follows its value; ${remedy})`);
   }
   return comparison(line, { target, key: bytes(key), sign, value });
 }
+
+/** What may follow a comparison: a separator, and a comment. */
+const NOTHING_MORE = /^[\t ]*[,;]?[\t ]*(?:$|#|\/\/)/;
 
 interface Parts {
   readonly target: string;

@@ -1,15 +1,18 @@
 import { isUtf8 } from "node:buffer";
-import { goQuote } from "@kvorum/base";
+import { goQuote, messageOf } from "@kvorum/base";
+import { nodeClock } from "@kvorum/base/node";
 import { type Bytes, type Comparison, type Op, op } from "@kvorum/client";
 import { badArguments, CtlError } from "../../cli/ctl-error.js";
 import { flag } from "../../cli/flags.js";
-import { hasLoneQuote, splitWords } from "../../cli/go-words.js";
+import { splitWords } from "../../cli/go-words.js";
 import { checkPastedQuotes, readable } from "../../cli/input-line.js";
 import type { Io } from "../../cli/io.js";
+import { limits } from "../../cli/limits.js";
 import { LineReader } from "../../cli/line-reader.js";
 import { readFlags } from "../../cli/read-flags.js";
+import { refuseSurplus } from "../../cli/refuse-surplus.js";
 import { scanArguments } from "../../cli/scan-arguments.js";
-import { warn, warnOfSurplus } from "../../cli/warn.js";
+import { warn } from "../../cli/warn.js";
 import { ctlVerb } from "../context.js";
 import { del, deleteFlags, readDelete } from "./delete.js";
 import { get, getFlags, readGet } from "./get.js";
@@ -59,21 +62,31 @@ put key2 "some extra key"
     const success = await readOps(lines, io);
     prompt("failure requests (get, put, del):");
     const failureOps = await readOps(lines, io);
-    const sent = kv.txn({ compare, success, failure: failureOps });
-    // What is typed next at a terminal is meant for the shell.
-    if (!io.isInputTerminal) await warnOfRest(lines, io, sent);
-    context.display.show("txn", await sent);
+    await refuseRest(lines, io);
+    context.display.show("txn", await kv.txn({ compare, success, failure: failureOps }));
   },
 });
 
-/** Warns of text behind the third part. A pipe may stay open, so it reads only until `sent` ends. */
-async function warnOfRest(lines: LineReader, io: Io, sent: Promise<unknown>): Promise<void> {
-  // The caller reports a failure of `sent`. Input that fails now is no part of the transaction.
-  const nothing = () => undefined;
-  const text = await Promise.race([lines.peekText().catch(nothing), sent.then(nothing, nothing)]);
+/**
+ * Text behind the third part shows that an empty line too many has shifted the parts. The input may
+ * stay open until the answer comes, so the wait for its end is limited.
+ * @throws CtlError "invalidInput"
+ */
+async function refuseRest(lines: LineReader, { isInputTerminal }: Io): Promise<void> {
+  const waitMs = isInputTerminal ? limits.pastedRestMs : limits.pipedRestMs;
+  const text = await new Promise<string | undefined>((resolve, reject) => {
+    const timer = nodeClock.after(waitMs, () => resolve(undefined));
+    lines
+      .nextText()
+      .then(resolve, reject)
+      .finally(() => timer.clear());
+  });
   if (text === undefined) return;
+  // At a terminal, anything but a request is meant for the shell.
+  if (isInputTerminal && !/^(put|get|del)\s/.test(text)) return;
   const reason = "each empty line ends a part, and the third ends the transaction";
-  warn(io, `txn ignores ${goQuote(readable(text))} and what follows: ${reason}`);
+  const problem = `${goQuote(readable(text))} stands behind the transaction, so nothing was sent`;
+  throw new CtlError("invalidInput", `${problem}: ${reason}`);
 }
 
 /** Lines up to an empty one. @throws CtlError "invalidInput" when the input ends before */
@@ -106,14 +119,14 @@ const OPERATIONS = { name: "txn", entries: [get, put, del], globals: {} };
 /** One line such as `put key "value"`. @throws CtlError */
 async function readOp(line: string, io: Io): Promise<Op> {
   const words = splitWords(line);
-  if (words === undefined || words.length < 2) {
+  if ("fault" in words) throw invalid(line, words.fault);
+  if (words.length < 2) {
     throw new CtlError("invalidInput", `invalid txn compare request: ${readable(line)}`);
   }
   const scanned = orInvalid(line, () => scanArguments(OPERATIONS, words));
   const args: Bytes[] = scanned.args.map((word) => Buffer.from(word, "latin1"));
   for (const text of scanned.warnings) warn(io, text);
-  if (scanned.verb !== undefined) warnOfSurplus(io, scanned.verb, args);
-  if (hasLoneQuote(line)) warn(io, `${readable(line)}: a quotation mark is not closed`);
+  orInvalid(line, () => scanned.verb && refuseSurplus(scanned.verb, args));
   if (scanned.verb === get) {
     const { key, options } = readGet(
       args,
@@ -123,11 +136,15 @@ async function readOp(line: string, io: Io): Promise<Op> {
   }
   if (scanned.verb === put) {
     const flags = orInvalid(line, () => readFlags(putFlags, scanned.flags));
+    // `readPut` would take the rest of the input for the value.
+    if (args.length < 2 && !flags["ignore-value"]) {
+      throw invalid(line, 'put needs a key and a value; write "" for an empty one');
+    }
     const { key, value, options } = await readPut(args, flags, io);
     return op.put(key, value, options);
   }
   if (scanned.verb !== del) {
-    throw new CtlError("invalidInput", `invalid txn request: ${readable(line)}`);
+    throw invalid(line, "a request begins with get, put or del");
   }
   const flags = orInvalid(line, () => readFlags(deleteFlags, scanned.flags));
   const { key, options } = await readDelete(args, flags, io);
@@ -138,6 +155,10 @@ function orInvalid<T>(line: string, read: () => T): T {
   try {
     return read();
   } catch (cause) {
-    throw new CtlError("invalidInput", `invalid txn request: ${readable(line)}`, { cause });
+    throw invalid(line, messageOf(cause));
   }
+}
+
+function invalid(line: string, reason: string): CtlError {
+  return new CtlError("invalidInput", `invalid txn request: ${readable(line)} (${reason})`);
 }

@@ -1,10 +1,11 @@
 import type { Client, Watcher } from "@kvorum/client";
 import { badArguments, CtlError } from "../../cli/ctl-error.js";
 import { splitWords } from "../../cli/go-words.js";
-import { readable } from "../../cli/input-line.js";
+import { checkPastedQuotes, readable } from "../../cli/input-line.js";
 import { readLines } from "../../cli/io.js";
 import { readFlags } from "../../cli/read-flags.js";
 import { scanArguments } from "../../cli/scan-arguments.js";
+import { warn } from "../../cli/warn.js";
 import type { CtlContext } from "../context.js";
 import { showWatch } from "./show-watch.js";
 import { splitWatch, startWatch, watchFlags } from "./watch-request.js";
@@ -34,8 +35,14 @@ export async function watchInteractively(
   ): Promise<void> {
     for await (const line of readLines(stdin)) {
       const words = splitWords(line);
-      const [word] = words ?? [];
-      if (words === undefined || word === undefined) {
+      if ("fault" in words) {
+        stderr.write(`Invalid command ${readable(line)} (${words.fault})\n`);
+        continue;
+      }
+      const pasted = checkPastedQuotes(line);
+      if (pasted !== undefined) warn(context.io, pasted);
+      const [word] = words;
+      if (word === undefined) {
         stderr.write(`Invalid command: ${readable(line)} (watch and progress supported)\n`);
       } else if (word === "progress") {
         newest?.requestProgress();

@@ -37,6 +37,10 @@ export function splitWatch(
   }
   const all = [...fromEnvironment, ...keys];
   if (all.length === 0) throw badArguments("bad number of arguments");
+  if (all.length > 2) {
+    const reason = 'a watch takes a key and a range end, and a command goes behind "--"';
+    throw badArguments(`bad number of arguments (${all.length}): ${reason}`);
+  }
   return { keys: all, command };
 }
 
@@ -48,7 +52,7 @@ export function startWatch(client: Client, keys: readonly Bytes[], flags: WatchF
   }
   try {
     return client.watch(key!, {
-      rangeEnd: keys.length === 2 ? rangeEnd : undefined,
+      rangeEnd,
       prefix: flags.prefix,
       startRevision: flags.rev,
       prevKv: flags["prev-kv"],

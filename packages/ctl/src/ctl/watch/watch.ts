@@ -1,4 +1,6 @@
+import { findReplacedText } from "@kvorum/base/node";
 import { badArguments, CtlError } from "../../cli/ctl-error.js";
+import type { Io } from "../../cli/io.js";
 import { type CtlContext, ctlVerb } from "../context.js";
 import { showWatch } from "./show-watch.js";
 import { watchInteractively } from "./watch-interactive.js";
@@ -12,12 +14,18 @@ export const watch = ctlVerb({
   flags: watchFlags,
   async run(context, { args, flags, separator }) {
     const fromEnvironment = environmentKeys(context);
-    const client = await context.client();
     if (flags.interactive) {
-      await watchInteractively(context, client, fromEnvironment);
+      const { interactive: _, ...others } = flags;
+      if (args.length > 0 || Object.values(others).some(Boolean)) {
+        throw badArguments(
+          "with --interactive, write keys and flags in each watch line of the input",
+        );
+      }
+      await watchInteractively(context, await context.client(), fromEnvironment);
       return;
     }
     const { keys, command } = splitWatch({ args, separator }, fromEnvironment);
+    const client = await context.client();
     await showWatch(context, startWatch(client, keys, flags), command);
     throw new CtlError("interrupted", "watch is canceled by the server");
   },
@@ -25,11 +33,18 @@ export const watch = ctlVerb({
 
 /** ETCDCTL_WATCH_KEY and ETCDCTL_WATCH_RANGE_END. @throws CtlError "badArguments" */
 function environmentKeys({ io }: CtlContext): readonly string[] {
-  const key = io.env.ETCDCTL_WATCH_KEY ?? io.env.KVORUMCTL_WATCH_KEY ?? "";
-  const end = io.env.ETCDCTL_WATCH_RANGE_END ?? io.env.KVORUMCTL_WATCH_RANGE_END ?? "";
+  const key = readVariable(io, "WATCH_KEY");
+  const end = readVariable(io, "WATCH_RANGE_END");
   if (key === "" && end !== "") {
     const text = `ETCDCTL_WATCH_KEY is empty but got ETCDCTL_WATCH_RANGE_END=${JSON.stringify(end)}`;
     throw badArguments(text);
   }
   return [key, end].filter((one) => one !== "");
+}
+
+function readVariable({ env }: Io, name: string): string {
+  const variable = env[`ETCDCTL_${name}`] ? `ETCDCTL_${name}` : `KVORUMCTL_${name}`;
+  const text = env[variable] ?? "";
+  if (findReplacedText([`${variable}=${text}`], "environment") < 0) return text;
+  throw badArguments(`${variable} is not UTF-8: write other bytes as "\\xfc" with --interactive`);
 }
