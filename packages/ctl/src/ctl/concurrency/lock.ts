@@ -132,9 +132,12 @@ async function isStillHeld({ client, held, lost }: Holding): Promise<boolean> {
   }
 }
 
+const GONE: readonly ClientError["refusal"][] = ["leaseNotFound", "sessionExpired"];
+
 function whyLost({ reason }: AbortSignal): string {
   const isGone =
-    reason === undefined || (reason instanceof ClientError && reason.code === "NOT_FOUND");
+    reason === undefined ||
+    (reason instanceof ClientError && GONE.includes(reason.refusal));
   return isGone ? "its lease has ended, or its key was deleted" : errorText(reason);
 }
 
