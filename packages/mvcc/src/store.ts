@@ -250,11 +250,11 @@ export class Store implements WatchSource {
    * @throws ApiError futureRevision | compacted | leaseNotFound | keyNotFound, with nothing changed
    */
   txn(request: etcdserverpb.TxnRequest, consumer?: WriteConsumer): RawTxnResponse {
-    const chosen = chooseBranches(this.#state, request);
-    checkTxn(this.#state, chosen);
-    if (hasManyOperations(request, chosen)) this.#state.counters.txns++;
+    const outcomes = chooseBranches(this.#state, request);
+    checkTxn(this.#state, request, outcomes.values());
+    if (hasManyOperations(request, outcomes)) this.#state.counters.txns++;
     const transaction = new WriteTransaction(this.#state, consumer);
-    const response = applyTxn(this.#state, chosen, transaction);
+    const response = applyTxn(this.#state, request, outcomes.values(), transaction);
     transaction.end();
     return response;
   }

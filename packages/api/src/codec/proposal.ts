@@ -147,11 +147,18 @@ export interface DecodedProposal {
 }
 
 /**
+ * The nested transactions of a longer entry are decoded as they are used. A member with more memory
+ * may have accepted it, and its operations would take up to a hundred times its size on the heap.
+ */
+const WHOLE_ENTRY_BYTES_MAX = 64 * 1024;
+
+/**
  * @throws WireError or Error if `data` is neither an InternalRaftRequest nor a v2 request that
  *   converts to one
  */
 export function decodeProposal(data: Uint8Array): DecodedProposal {
   const reader = new WireReader(data);
+  reader.defersNested = data.length > WHOLE_ENTRY_BYTES_MAX;
   const decoded: DecodedProposal = {
     idHigh: 0,
     idLow: 0,

@@ -230,7 +230,9 @@ function readRequestOp(reader: WireReader, end: number, depth: number): RequestO
         };
         break;
       case 0x22:
-        op.request = { $case: "requestTxn", value: readTxn(reader, reader.delimited(), depth + 1) };
+        op.request = reader.defersNested
+          ? new DeferredTxn(reader, depth + 1)
+          : { $case: "requestTxn", value: readTxn(reader, reader.delimited(), depth + 1) };
         break;
       default:
         reader.skipField(tag);
@@ -238,6 +240,31 @@ function readRequestOp(reader: WireReader, end: number, depth: number): RequestO
   }
   reader.leave(end);
   return op;
+}
+
+/** A nested transaction that stays encoded. A walk of the tree then holds only its own path. */
+class DeferredTxn {
+  readonly $case = "requestTxn";
+  readonly #reader: WireReader;
+  readonly #start: number;
+  readonly #end: number;
+  readonly #depth: number;
+
+  /** Steps over the field at the reader's position. */
+  constructor(reader: WireReader, depth: number) {
+    this.#reader = reader;
+    this.#end = reader.delimited();
+    this.#start = reader.position;
+    this.#depth = depth;
+    reader.position = this.#end;
+  }
+
+  /** @throws WireError */
+  get value(): TxnRequest {
+    const reader = new WireReader(this.#reader.buffer, this.#start, this.#end);
+    reader.defersNested = true;
+    return readTxn(reader, this.#end, this.#depth);
+  }
 }
 
 function readCompare(reader: WireReader, end: number): Compare {

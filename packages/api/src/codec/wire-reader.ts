@@ -33,6 +33,8 @@ export class WireReader {
    * releases may read differently.
    */
   isCanonical = true;
+  /** Whether a nested transaction is decoded each time it is used, and not kept. */
+  defersNested = false;
 
   constructor(bytes: Uint8Array, position = 0, end = bytes.length) {
     this.buffer = asBuffer(bytes);

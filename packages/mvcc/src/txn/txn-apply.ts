@@ -12,32 +12,38 @@ import { holdAll } from "./txn-compare.js";
 import { TxnLists } from "./txn-lists.js";
 import { checkPut, type WriteTransaction } from "./write-transaction.js";
 
-/** A transaction whose branches are chosen: `nested` belong to the txn requests, in order. */
-interface ChosenTxn {
-  readonly succeeded: boolean;
-  readonly requests: readonly etcdserverpb.RequestOp[];
-  readonly nested: readonly ChosenTxn[];
-}
+/**
+ * Whether each transaction on the chosen path has succeeded, in the order of a depth-first walk. It
+ * refers to no request, since the nested ones of a long entry are decoded only while they are used.
+ */
+type Outcomes = readonly boolean[];
 
 /** Chooses the branches of the whole tree by the state before any of its writes. */
-export function chooseBranches(state: StoreState, request: etcdserverpb.TxnRequest): ChosenTxn {
+export function chooseBranches(
+  state: StoreState,
+  request: etcdserverpb.TxnRequest,
+  outcomes: boolean[] = [],
+): Outcomes {
   if (state.records.isCold) prefetchKeys(state, keysReadBy(state, request.compare, []));
   const succeeded = holdAll(state, request.compare);
-  const requests = succeeded ? request.success : request.failure;
-  const nested: ChosenTxn[] = [];
-  for (const { request: operation } of requests) {
-    if (operation?.$case === "requestTxn") nested.push(chooseBranches(state, operation.value));
+  outcomes.push(succeeded);
+  for (const { request: operation } of succeeded ? request.success : request.failure) {
+    if (operation?.$case === "requestTxn") chooseBranches(state, operation.value, outcomes);
   }
-  return { succeeded, requests, nested };
+  return outcomes;
 }
 
 /**
  * Runs every check that can refuse the transaction, on the chosen path, before its first write.
+ * @param path iterates over the `Outcomes`
  * @throws ApiError futureRevision | compacted | leaseNotFound | keyNotFound
  */
-export function checkTxn(state: StoreState, { requests, nested }: ChosenTxn): void {
-  let nestedAt = 0;
-  for (const { request } of requests) {
+export function checkTxn(
+  state: StoreState,
+  { success, failure }: etcdserverpb.TxnRequest,
+  path: Iterator<boolean, undefined>,
+): void {
+  for (const { request } of path.next().value ? success : failure) {
     switch (request?.$case) {
       case "requestRange":
         checkRangeRevision(state, request.value.revision);
@@ -46,7 +52,7 @@ export function checkTxn(state: StoreState, { requests, nested }: ChosenTxn): vo
         checkPut(state, request.value);
         break;
       case "requestTxn":
-        checkTxn(state, nested[nestedAt++]!);
+        checkTxn(state, request.value, path);
         break;
       case undefined:
         throw apiError("keyNotFound");
@@ -59,10 +65,10 @@ export function checkTxn(state: StoreState, { requests, nested }: ChosenTxn): vo
  * separately, so one of each does not. A nested transaction counts as many operations.
  */
 export function hasManyOperations(
-  { compare }: etcdserverpb.TxnRequest,
-  { requests, nested }: ChosenTxn,
+  { compare, success, failure }: etcdserverpb.TxnRequest,
+  outcomes: Outcomes,
 ): boolean {
-  return nested.length > 0 || compare.length > 1 || requests.length > 1;
+  return outcomes.length > 1 || compare.length > 1 || (outcomes[0] ? success : failure).length > 1;
 }
 
 /**
@@ -71,25 +77,28 @@ export function hasManyOperations(
  */
 export function applyTxn(
   state: StoreState,
-  chosen: ChosenTxn,
+  request: etcdserverpb.TxnRequest,
+  path: Iterator<boolean, undefined>,
   transaction: WriteTransaction,
 ): RawTxnResponse {
   const lists = new TxnLists(state.txnListsBytesMax);
-  const response = applyBranch(state, chosen, transaction, lists);
+  const response = applyBranch(state, request, path, transaction, lists);
   return lists.isCut ? { ...response, isCut: true } : response;
 }
 
 function applyBranch(
   state: StoreState,
-  { succeeded, requests, nested }: ChosenTxn,
+  { success, failure }: etcdserverpb.TxnRequest,
+  path: Iterator<boolean, undefined>,
   transaction: WriteTransaction,
   lists: TxnLists,
 ): RawTxnResponse {
+  const succeeded = path.next().value!;
+  const requests = succeeded ? success : failure;
   if (state.records.isCold && transaction.isAnswered) {
     prefetchKeys(state, keysReadBy(state, [], requests));
   }
   const responses: RawResponse[] = [];
-  let nestedAt = 0;
   for (const { request } of requests) {
     switch (request?.$case) {
       case "requestRange":
@@ -106,7 +115,7 @@ function applyBranch(
         responses.push(transaction.deleteRange(request.value));
         break;
       case "requestTxn":
-        responses.push(applyBranch(state, nested[nestedAt++]!, transaction, lists));
+        responses.push(applyBranch(state, request.value, path, transaction, lists));
         break;
     }
   }

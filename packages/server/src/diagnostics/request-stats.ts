@@ -99,10 +99,24 @@ function deleteText({ key, rangeEnd, prevKv }: etcdserverpb.DeleteRangeRequest):
   return fieldsText({ key, rangeEnd, prevKv });
 }
 
-function txnText({ compare, success, failure }: etcdserverpb.TxnRequest): string {
-  const ops = (list: readonly etcdserverpb.RequestOp[]) => list.map(opText).join(" ");
-  const compares = compare.map(compareText).join(" ");
-  return `compare:<${compares}> success:<${ops(success)}> failure:<${ops(failure)}>`;
+function txnText(txn: etcdserverpb.TxnRequest): string {
+  let text = "";
+  // The whole text of a large transaction would fill the heap, only to be cut.
+  for (const part of txnParts(txn)) {
+    text += part;
+    if (text.length > CONTENT_CHARACTERS_MAX) break;
+  }
+  return text;
+}
+
+function* txnParts({ compare, success, failure }: etcdserverpb.TxnRequest): Generator<string> {
+  yield "compare:<";
+  for (const [i, one] of compare.entries()) yield (i > 0 ? " " : "") + compareText(one);
+  yield "> success:<";
+  yield* opsParts(success);
+  yield "> failure:<";
+  yield* opsParts(failure);
+  yield ">";
 }
 
 function compareText({ result, target, key, targetUnion, rangeEnd }: etcdserverpb.Compare): string {
@@ -119,18 +133,25 @@ function compareText({ result, target, key, targetUnion, rangeEnd }: etcdserverp
   });
 }
 
-function opText({ request }: etcdserverpb.RequestOp): string {
-  switch (request?.$case) {
-    case "requestRange":
-      return `request_range:{${rangeText(request.value)}}`;
-    case "requestPut":
-      return `request_put:<${putText(request.value)}>`;
-    case "requestDeleteRange":
-      return `request_delete_range:{${deleteText(request.value)}}`;
-    case "requestTxn":
-      return `request_txn:<${txnText(request.value)}>`;
-    default:
-      return "";
+function* opsParts(ops: readonly etcdserverpb.RequestOp[]): Generator<string> {
+  for (const [i, { request }] of ops.entries()) {
+    if (i > 0) yield " ";
+    switch (request?.$case) {
+      case "requestRange":
+        yield `request_range:{${rangeText(request.value)}}`;
+        break;
+      case "requestPut":
+        yield `request_put:<${putText(request.value)}>`;
+        break;
+      case "requestDeleteRange":
+        yield `request_delete_range:{${deleteText(request.value)}}`;
+        break;
+      case "requestTxn":
+        yield "request_txn:<";
+        yield* txnParts(request.value);
+        yield ">";
+        break;
+    }
   }
 }
 
