@@ -42,8 +42,16 @@ const HEAP_SHARE = 4;
 /**
  * The memory that caches and buffers take their budgets from: the limit, or less if the heap is small.
  */
-export function sharedMemoryBytes(heapLimitBytes = getHeapStatistics().heap_size_limit): number {
+export function sharedMemoryBytes(heapLimitBytes = lastingHeapBytes()): number {
   return Math.min(memoryLimitBytes(), heapLimitBytes * HEAP_SHARE);
+}
+
+/** V8's heap limit includes the young generation, which holds nothing for long. */
+function lastingHeapBytes(): number {
+  const flags = `${process.env.NODE_OPTIONS} ${process.execArgv.join(" ")}`;
+  const last = [...flags.matchAll(/--max[-_]old[-_]space[-_]size=(\d+)/g)].at(-1);
+  const flagBytes = Number(last?.[1]) * 1024 ** 2 || Number.POSITIVE_INFINITY;
+  return Math.min(getHeapStatistics().heap_size_limit, flagBytes);
 }
 
 /** @param cacheBytes --cache-bytes, if given */
