@@ -14,6 +14,8 @@ export interface UnreadList {
   readonly count: number;
   /** Their total size in a message, including each one's one-byte tag and length. */
   readonly listBytes: number;
+  /** The memory that it takes until it is sent, if that is worth counting. */
+  readonly heldBytes?: number;
   /**
    * Makes compaction and the closing of the store wait for these records, for a few seconds at
    * most.

@@ -126,10 +126,16 @@ export const limits = {
    * Source: twice what a socket is handed in a turn.
    */
   unreadBatchBytes: 1024 ** 2,
+  /** The same for keys_only, with the objects, which each list in progress has on the heap. */
+  bareBlockBytes: 256 * 1024,
   /** A longer record may be deferred; see `ReplyConsumer`. Source: the transport's least allowance. */
   largeRecordBytes: 64 * 1024,
   /** Memory for one record that is still to be read, in bytes. Source: two numbers, at most. */
   unreadRecordBytes: 16,
+  /** Heap of a list of such records while it is sent, however short it is. Source: an estimate. */
+  unreadListBytes: 1_400,
+  /** The heap may be only a quarter of the memory from which the budgets are taken. */
+  heapWeight: 4,
   /** Memory for one key of a sorted range. Source: three numbers, and two slots in the sort. */
   rangeItemBytes: 20,
   /**
@@ -139,9 +145,9 @@ export const limits = {
   largeReadShare: 1 / 16,
   /**
    * The fraction of `txnListsBytesMax` that the record objects of one reply may take. Source:
-   * sixteen long reads then take a quarter of the memory.
+   * sixteen long reads then take a sixteenth of the memory, which may be a quarter of the heap.
    */
-  replyObjectsShare: 1 / 8,
+  replyObjectsShare: 1 / 32,
   /** Bytes above which no reply is sent. Source: etcd's maxSendBytes. */
   replyBytesMax: 2 ** 31 - 1,
   /**

@@ -23,6 +23,10 @@ export class BareRecords implements UnreadList {
   #last: RawKeyValue[] = [];
   #lastBytes = 0;
 
+  get heldBytes(): number {
+    return this.listBytes;
+  }
+
   /** Holds on to the record until its block is packed. */
   add(record: RawKeyValue): void {
     const { length } = record;
@@ -30,7 +34,7 @@ export class BareRecords implements UnreadList {
     this.listBytes += 1 + varintSize(length) + length;
     this.#last.push(record);
     this.#lastBytes += length + limits.recordOverheadBytes;
-    if (this.#lastBytes >= limits.unreadBatchBytes) this.pack();
+    if (this.#lastBytes >= limits.bareBlockBytes) this.pack();
   }
 
   /** Ends the block. Call it after the last record. */

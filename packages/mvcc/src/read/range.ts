@@ -158,8 +158,7 @@ export class RangeRead implements SteppedRead<RawRangeResponse> {
   }
 
   get heldBytes(): number {
-    const unreadBytes = (this.#unread?.count ?? 0) * limits.unreadRecordBytes;
-    return unreadBytes + (this.#bare?.listBytes ?? 0) + (this.#items?.heldBytes ?? 0);
+    return ((this.#unread ?? this.#bare)?.heldBytes ?? 0) + (this.#items?.heldBytes ?? 0);
   }
 
   step(units: number): boolean {
@@ -222,7 +221,7 @@ export class RangeRead implements SteppedRead<RawRangeResponse> {
       return;
     }
     this.#kvs.push(record);
-    this.#budget.bytesLeft -= record.length + limits.recordOverheadBytes;
+    chargeBudget(this.#budget, record.length + limits.recordOverheadBytes);
   }
 
   #walk(units: number): void {

@@ -46,6 +46,13 @@ export class UnreadRecords implements UnreadKeyValues {
     return this.#listBytes;
   }
 
+  /** What is on the heap counts several times. */
+  get heldBytes(): number {
+    const { unreadListBytes, unreadRecordBytes, heapWeight } = limits;
+    const onHeap = unreadListBytes + this.#mains.lengthOnHeap * unreadRecordBytes;
+    return this.count * unreadRecordBytes + onHeap * (heapWeight - 1);
+  }
+
   /** The record of a put that the index names. @returns its length */
   add(main: number, sub: number): number {
     const length = this.#lengthOf(main, sub);

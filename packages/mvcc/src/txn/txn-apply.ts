@@ -104,15 +104,15 @@ function applyBranch(
       case "requestRange":
         if (transaction.isAnswered && lists.admit(request.value)) {
           const response = rangeInTxn(state, request.value, transaction);
-          lists.add(request.value, response);
+          lists.add(response);
           responses.push(response);
         }
         break;
       case "requestPut":
-        responses.push(transaction.put(request.value));
+        responses.push(lists.addWrite(transaction.put(request.value)));
         break;
       case "requestDeleteRange":
-        responses.push(transaction.deleteRange(request.value));
+        responses.push(lists.addWrite(transaction.deleteRange(request.value)));
         break;
       case "requestTxn":
         responses.push(applyBranch(state, request.value, path, transaction, lists));

@@ -1,5 +1,16 @@
-import type { etcdserverpb, RawRangeResponse } from "@kvorum/api";
+import type {
+  etcdserverpb,
+  RawDeleteRangeResponse,
+  RawPutResponse,
+  RawRangeResponse,
+  UnreadList,
+} from "@kvorum/api";
 import { limits } from "../limits.js";
+
+/** A reply may have one unread list for each this many bytes of its budget. Source: a choice. */
+const BUDGET_BYTES_OF_LIST = 2 * limits.unreadListBytes;
+/** It may always have this many. Source: several times the default of --max-txn-ops. */
+const LISTS_MIN = 1_024;
 
 /**
  * Bounds how much the ranges of one transaction may list. One range's memory is bounded by the keys
@@ -13,12 +24,13 @@ export class TxnLists {
   /** Memory of the ranges so far, beyond `limits.replyReadBytes`. */
   heldBytes = 0;
   readonly #heldBytesMax: number;
+  #lists = 0;
 
   constructor(heldBytesMax: number) {
     this.#heldBytesMax = heldBytesMax;
   }
 
-  /** Whether to read this range. One that returns at most one key never causes the cut. */
+  /** Whether to read this range. For one key, only `#hold` causes the cut. */
   admit({ rangeEnd, countOnly }: etcdserverpb.RangeRequest): boolean {
     const isFull = this.#replyBytesLeft < 0 || this.heldBytes > this.#heldBytesMax;
     this.isCut ||= isFull && rangeEnd.length > 0 && !countOnly;
@@ -26,9 +38,23 @@ export class TxnLists {
   }
 
   /** Counts a range that was admitted and read. */
-  add({ keysOnly }: etcdserverpb.RangeRequest, { unread }: RawRangeResponse): void {
+  add({ unread }: RawRangeResponse): void {
     if (unread === undefined) return;
     this.#replyBytesLeft -= unread.listBytes;
-    this.heldBytes += keysOnly ? unread.listBytes : unread.count * limits.unreadRecordBytes;
+    this.#hold(unread);
+  }
+
+  /** Counts the old values of a put or a deletion. @returns the response, less them if it is cut */
+  addWrite<Response extends RawPutResponse | RawDeleteRangeResponse>(response: Response): Response {
+    if (response.unread === undefined) return response;
+    this.#hold(response.unread);
+    return this.isCut ? { ...response, unread: undefined } : response;
+  }
+
+  /** Even lists of one record fill the memory, if a transaction has tens of thousands. */
+  #hold(unread: UnreadList): void {
+    this.heldBytes += unread.heldBytes ?? 0;
+    this.#lists++;
+    this.isCut ||= this.#lists > Math.max(LISTS_MIN, this.#heldBytesMax / BUDGET_BYTES_OF_LIST);
   }
 }

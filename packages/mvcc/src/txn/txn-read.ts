@@ -134,7 +134,7 @@ export class TxnRead implements SteppedRead<RawTxnResponse> {
       left -= this.#range === undefined ? limits.rangeFetchUnits : units;
       const response = this.#range?.response() ?? rangeNow(state, request, when, this.#budget);
       this.#range = undefined;
-      this.#lists.add(request, response);
+      this.#lists.add(response);
       this.#responses.push(response);
     }
     return true;

@@ -19,7 +19,8 @@ let opened: OpenedStore;
 
 /** All keys are of revision 2. */
 beforeEach(async () => {
-  const txnListsBytesMax = 3 * KEYS * limits.unreadRecordBytes;
+  // Room for three lists of all keys, which count thrice for their part on the heap.
+  const txnListsBytesMax = 12 * KEYS * limits.unreadRecordBytes;
   opened = await openStore({ store: { ...UNTIMED.store, txnListsBytesMax } });
   opened.store.txn(txnOf(Array.from({ length: KEYS }, (_, i) => op.put(putOf(keyOf(i), VALUE)))));
 });
@@ -136,7 +137,7 @@ describe("the lists of one transaction", () => {
   test("end where no reply can be that long, with any memory", () => {
     const bound = new TxnLists(Number.POSITIVE_INFINITY);
     const add = (listBytes: number) =>
-      bound.add(rangeOf(ALL), { unread: { listBytes, count: 1 } } as RawRangeResponse);
+      bound.add({ unread: { listBytes, count: 1 } } as RawRangeResponse);
     add(limits.replyBytesMax);
     expect(bound.admit(rangeOf(ALL))).toBe(true);
     add(1);

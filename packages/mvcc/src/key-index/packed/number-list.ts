@@ -12,6 +12,11 @@ export class NumberList {
     return this.#length;
   }
 
+  /** How many numbers the plain array has room for. */
+  get lengthOnHeap(): number {
+    return this.#last.length;
+  }
+
   push(number: number): void {
     this.#last[this.#length++ % BLOCK_NUMBERS] = number;
     if (number > this.#lastMax) this.#lastMax = number;
