@@ -1,5 +1,7 @@
 /** Bounds of the watch hub. "etcd" names a constant of its source; the rest are this hub's own. */
 export const watchLimits = {
+  /** Heap of a watcher with a range of its own, beside its keys. Source: an estimate. */
+  watcherBytes: 1_400,
   /** Watchers served in one turn of a catch-up. etcd: maxWatchersPerSync */
   watchersPerRoundMax: 512,
   /** Revisions of one catch-up response, and of one history read. etcd: watchBatchMaxRevs */
@@ -63,6 +65,8 @@ export const watchLimits = {
   recentRevisionsMax: 4_096,
   /** Their KeyValue bytes. */
   recentBytesMax: 4 << 20,
+  /** Heap of an event beside its KeyValue. Source: measured. */
+  eventObjectsBytes: 230,
   /**
    * The fraction of both bounds that applies after the log went unread for this many revisions.
    * Source: keeping all took watched updates of 2 kB 35 MB more, and five times the full garbage

@@ -43,6 +43,7 @@ export class WatchHub implements WatchSink {
   readonly #counters: WatchCounters = {
     streams: 0,
     watchers: 0,
+    watcherBytes: 0,
     slowWatchers: 0,
     eventsSent: 0,
     bytesSent: 0,

@@ -26,6 +26,8 @@ export interface WatchStreamOptions {
   readonly fragmentBytes: number;
   /** Period of progress notifications in ms, jitter included. */
   readonly progressIntervalMs: number;
+  /** A new watcher is refused if those of all streams would take more memory. */
+  readonly watchersBytesMax?: number | undefined;
 }
 
 /**
@@ -75,7 +77,7 @@ export class WatchStream implements HubStream {
   ): void {
     if (this.#isClosed) return;
     const asked = readCreateRequest(request, {
-      denied: options?.denied,
+      denied: options?.denied ?? this.#memoryRefusal(request),
       isTaken: (id) => this.#watchers.has(id),
     });
     if ("cancelReason" in asked) {
@@ -308,8 +310,16 @@ export class WatchStream implements HubStream {
     this.#watchers.set(id, watcher);
     this.#startRevisionMax = Math.max(this.#startRevisionMax, watcher.startRevision);
     core.counters.watchers++;
+    core.counters.watcherBytes += watcherBytesOf(selector.key, selector.end);
     if (watcher.progressNotify) this.#startProgressTimer();
     return watcher;
+  }
+
+  #memoryRefusal({ key, rangeEnd }: etcdserverpb.WatchCreateRequest): string | undefined {
+    const { watchersBytesMax = Number.POSITIVE_INFINITY } = this.#options;
+    const bytes = this.#core.counters.watcherBytes + watcherBytesOf(key, rangeEnd);
+    if (bytes <= watchersBytesMax) return undefined;
+    return "the member has no memory for more watches: cancel some, or give it more memory";
   }
 
   #chooseId(asked: bigint): bigint {
@@ -331,6 +341,8 @@ export class WatchStream implements HubStream {
     if (watcher.state === "future") this.#core.future.delete(watcher);
     if (this.#lagging.delete(watcher)) this.#core.counters.slowWatchers--;
     watcher.state = "closed";
+    const { key, end } = watcher.kind.selector;
+    this.#core.counters.watcherBytes -= watcherBytesOf(key, end);
     this.#core.index.release(watcher.kind.selector);
     this.#core.counters.watchers--;
   }
@@ -401,4 +413,8 @@ export class WatchStream implements HubStream {
       if (isQuiet && this.#isCurrent(watcher)) this.#respond({ idField: watcher.idField });
     }
   }
+}
+
+function watcherBytesOf(key: string | Uint8Array, end: string | Uint8Array | undefined): number {
+  return watchLimits.watcherBytes + key.length + (end?.length ?? 0);
 }

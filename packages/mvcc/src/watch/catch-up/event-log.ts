@@ -121,7 +121,7 @@ export class EventLog {
     while (this.#end - this.#first >= SIZE * share) this.#evict();
     this.#revisions[this.#end % SIZE] = revision;
     this.#end++;
-    this.#bytes += revisionBytes(revision);
+    this.#bytes += loggedBytes(revision);
     const bytesMax = watchLimits.recentBytesMax * share;
     while (this.#bytes > bytesMax && this.#end - this.#first > 1) this.#evict();
   }
@@ -172,7 +172,7 @@ export class EventLog {
 
   #evict(): void {
     const slot = this.#first % SIZE;
-    this.#bytes -= revisionBytes(this.#revisions[slot]!);
+    this.#bytes -= loggedBytes(this.#revisions[slot]!);
     this.#revisions[slot] = undefined;
     this.#first++;
     const asked = this.#asked.length > 0 ? this.#asked[slot] : undefined;
@@ -198,6 +198,11 @@ export function lowerBound(
     else high = middle;
   }
   return low;
+}
+
+/** The ring's size bounds the objects of each revision's first event, but not those of the others. */
+function loggedBytes(revision: RevisionEvents): number {
+  return revisionBytes(revision) + (revision.events.length - 1) * watchLimits.eventObjectsBytes;
 }
 
 /** KeyValue bytes of a revision. */

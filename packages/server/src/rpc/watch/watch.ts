@@ -21,6 +21,8 @@ export interface WatchServiceOptions {
   readonly fragmentBytes: number;
   /** --watch-progress-notify-interval; up to a tenth is added for each stream. */
   readonly progressIntervalMs: number;
+  /** Memory for the watchers of all streams; absent: no limit. */
+  readonly watchersBytesMax?: number;
   readonly prng: Prng;
   readonly clock: Clock;
 }
@@ -55,6 +57,7 @@ export class WatchService {
     const stream = hub.openStream({
       output,
       group: call.peer,
+      watchersBytesMax: this.#options.watchersBytesMax,
       fragmentBytes,
       progressIntervalMs: progressIntervalMs * (1 + prng.float() / 10),
     });
