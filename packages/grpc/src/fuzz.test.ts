@@ -162,6 +162,7 @@ function runSession(mutator: Mutator, count: (outcome: string) => void): void {
   socket.emit("close");
   clock.advance(60_000);
   expect({ ...server.usedBytes(), connections: server.stat().connections }).toEqual({
+    requests: 0,
     responses: 0,
     uploads: 0,
     socketBacklog: 0,

@@ -10,8 +10,10 @@ import { ChunkPool } from "./http2/output.js";
 import type { Http2Handler } from "./http2-exchange.js";
 import { defaultLimits, type TransportLimits } from "./limits.js";
 import { MethodResolver } from "./method-resolver.js";
+import { StalledReaders } from "./send/stalled-readers.js";
 import type { Flushable, ServerContext, TransportCounters } from "./server-context.js";
 import { DeadlineWheel } from "./stream/deadline-wheel.js";
+import { RequestBudget } from "./stream/request-budget.js";
 import type { Method, MethodTable, Peer, TransportStat } from "./types.js";
 
 export interface GrpcServerOptions {
@@ -59,6 +61,7 @@ export class GrpcServer {
 
   constructor(options: GrpcServerOptions) {
     const limits = { ...defaultLimits, ...options.limits };
+    const queued = { bytes: 0, heldBytes: 0 };
     this.#onClose = options.onClose;
     this.#context = {
       clock: options.clock,
@@ -70,7 +73,16 @@ export class GrpcServer {
       uploadBudget: new UploadBudget(options.clock, limits.uploadsBytesMax),
       windowGrants: new WindowGrants(Math.ceil(limits.uploadsBytesMax / limits.wideWindowBytes)),
       counters: this.#counters,
-      queued: { bytes: 0 },
+      requestBudget: new RequestBudget(limits.requestsBytesMax),
+      queued,
+      stalledReaders: new StalledReaders({
+        clock: options.clock,
+        isFull: () => queued.bytes > limits.unreadBytesMax,
+        responses: () => [...this.#connections].flatMap(({ streams }) => [...streams.values()]),
+        onChecked: () => {
+          for (const { sendBudget } of this.#connections) sendBudget.look(0);
+        },
+      }),
       keepalive: { ...DEFAULT_KEEPALIVE, ...options.keepalive },
       maxReceiveMessageBytes: options.maxReceiveMessageBytes,
       concurrentStreamsMax: options.concurrentStreamsMax ?? DEFAULT_CONCURRENT_STREAMS,
@@ -120,9 +132,10 @@ export class GrpcServer {
   }
 
   /** What the connections hold of the budgets that they share. */
-  usedBytes(): Readonly<Record<"responses" | "uploads" | "socketBacklog", number>> {
-    const { queued, uploadBudget, readScheduler } = this.#context;
+  usedBytes(): Readonly<Record<"requests" | "responses" | "uploads" | "socketBacklog", number>> {
+    const { requestBudget, queued, uploadBudget, readScheduler } = this.#context;
     return {
+      requests: requestBudget.usedBytes,
       responses: queued.bytes,
       uploads: uploadBudget.usedBytes,
       socketBacklog: readScheduler.heldBytes,

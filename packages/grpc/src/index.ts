@@ -5,8 +5,10 @@ export { huffmanDecode } from "./http2/hpack/huffman.js";
 export type { Http2Exchange, Http2Handler } from "./http2-exchange.js";
 export type { TransportLimits } from "./limits.js";
 export { defaultLimits as transportLimits, REPLY_BYTES_MAX } from "./limits.js";
+export { StalledReaders, type UnreadResponse } from "./send/stalled-readers.js";
 export { type Protocol, type SniffOptions, sniffProtocol } from "./sniff.js";
 export { NO_REQUEST_MESSAGE } from "./stream/message-receiver.js";
+export { REQUEST_BUDGET_TEXT, RequestBudget } from "./stream/request-budget.js";
 export {
   type CallObserver,
   type FrameSpace,

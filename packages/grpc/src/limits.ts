@@ -54,6 +54,8 @@ export interface TransportLimits {
   readonly openStreamsMax: number;
   /** Bytes of unfinished or undelivered messages per connection; exceeding it fails the call. */
   readonly heldReceiveBytesMax: number;
+  /** Memory of the open requests of all connections, see `RequestBudget`. More fail. */
+  readonly requestsBytesMax: number;
   /**
    * Queued reply bytes of one connection above which `SendBufferState.isShort` holds and new streams
    * get REFUSED_STREAM. Methods with `isRefusedLast` are accepted until halfway to the hard limit:
@@ -70,6 +72,11 @@ export interface TransportLimits {
    * client could stop all others.
    */
   readonly sharedQueueBytes: number;
+  /**
+   * Memory of the unread replies of all connections above which reads wait, and streams that are not
+   * read are reset; see `StalledReaders`.
+   */
+  readonly unreadBytesMax: number;
   /** The least `allowanceBytes`. Source: `streamHighBytes`, so that its handler waits after each. */
   readonly allowanceBytesMin: number;
   /** What a connection may have queued at full speed, whatever the others have. */
@@ -181,10 +188,12 @@ export const defaultLimits: TransportLimits = {
   headerCacheBlockBytesMax: KIB,
   openStreamsMax: 65_536,
   heldReceiveBytesMax: 256 * MIB,
+  requestsBytesMax: Number.POSITIVE_INFINITY,
   queuedReplySoftBytesMax: 256 * MIB,
   queuedReplyHardBytesMax: 1024 * MIB,
   stuckReaderMs: 10_000,
   sharedQueueBytes: 256 * MIB,
+  unreadBytesMax: Number.POSITIVE_INFINITY,
   allowanceBytesMin: 64 * KIB,
   ownQueueBytes: 256 * KIB,
   rapidResetMs: 10,
@@ -249,6 +258,27 @@ export const uploads = {
    */
   calmMs: 10_000,
 } as const;
+
+/** What requests count for in `RequestBudget`. The sizes on the heap are estimates. */
+export const requests = {
+  /** A byte on the heap counts this many times, since the heap may be a quarter of the memory. */
+  heapWeight: 4,
+  /** Heap of a stream and of a simple call on it. */
+  streamBytes: 640,
+  /** The same for a request that is not gRPC. */
+  plainStreamBytes: 6 * KIB,
+  /** Heap of a header's name or value beside its characters. */
+  fieldBytes: 16,
+  /** Heap of a message that waits for a paused handler. */
+  messageBytes: 104,
+  /** The fraction of the budget that is open to every connection. */
+  commonShare: 7 / 8,
+  /** The remainder is for connections that hold at most this. */
+  modestBytes: 128 * KIB,
+} as const;
+
+/** A response has stalled if its client read nothing in `stepsMax` steps. Own figures. */
+export const stalls = { stepMs: 100, stepsMax: 10 } as const;
 
 /** How the window follows a client's distance, see `DistanceCredit`. Own figures. */
 export const distance = {

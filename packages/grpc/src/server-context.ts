@@ -7,7 +7,9 @@ import type { Http2Error } from "./http2/http2-error.js";
 import type { ChunkPool } from "./http2/output.js";
 import type { TransportLimits } from "./limits.js";
 import type { MethodResolver } from "./method-resolver.js";
+import type { StalledReaders } from "./send/stalled-readers.js";
 import type { DeadlineWheel } from "./stream/deadline-wheel.js";
+import type { RequestBudget } from "./stream/request-budget.js";
 import type { Peer } from "./types.js";
 
 /** Counters that the connections of a server share. */
@@ -27,8 +29,10 @@ export interface ServerContext {
   readonly uploadBudget: UploadBudget;
   readonly windowGrants: WindowGrants;
   readonly counters: TransportCounters;
-  /** The bytes in the send queues of all connections. */
-  readonly queued: { bytes: number };
+  readonly requestBudget: RequestBudget;
+  /** The bytes in the send queues of all connections, with the `heldBytes` of their replies. */
+  readonly queued: { bytes: number; heldBytes: number };
+  readonly stalledReaders: Pick<StalledReaders, "check">;
   readonly keepalive: KeepaliveOptions;
   readonly maxReceiveMessageBytes: number;
   readonly concurrentStreamsMax: number;

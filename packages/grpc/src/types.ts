@@ -140,6 +140,8 @@ export interface UnaryCall extends Call {
   respondInPieces?(length: number): ReplyPieces;
   /** Replies up to this length should not be chunked. If absent, there is no such preference. */
   readonly wholeReplyBytesMax?: number;
+  /** Declares the memory that the reply holds beside its queued bytes, until it is sent. */
+  hold?(bytes: number): void;
 }
 
 /** A chunked reply in flight. The call's `fail` ends it mid-message. */

@@ -177,8 +177,8 @@ export class Connection implements Reader {
 
   // Called by streams.
 
-  abandon(stream: Stream): void {
-    writeResetStream(this.sender.output, stream.id, ErrorCode.CANCEL);
+  abandon(stream: Stream, errorCode: ErrorCode = ErrorCode.CANCEL): void {
+    writeResetStream(this.sender.output, stream.id, errorCode);
     this.forget(stream, "reset");
     this.wake();
   }
@@ -230,6 +230,7 @@ export class Connection implements Reader {
     this.closedStreams.add(stream.id, by);
     this.sender.dropQueue(stream);
     stream.promise(0);
+    stream.hold(0);
     this.#messages.onClosed(stream);
     this.context.wheel.remove(stream);
     this.sendBudget.onClosed(stream);

@@ -1,4 +1,5 @@
 import type { FieldList } from "../http2/hpack/decoder.js";
+import { requests } from "../limits.js";
 import type { MethodResolver } from "../method-resolver.js";
 import { type Metadata, type Method, Status } from "../types.js";
 import { type FieldKind, fieldProblem, isValidValue, knownField } from "./field-rules.js";
@@ -27,6 +28,8 @@ export interface RequestHead {
   readonly encoding: MessageEncoding;
   /** Declared length of the body, or -1. */
   readonly contentLength: number;
+  /** Approximately what its fields take of the heap. */
+  readonly heapBytes: number;
 }
 
 interface HeadContext {
@@ -55,6 +58,7 @@ export function buildRequestHead(
     timeoutMs: Number.POSITIVE_INFINITY,
     encoding: "identity",
     contentLength: found.contentLength,
+    heapBytes: heapBytesOf(fields),
   };
   // CONNECT has neither path nor scheme (RFC 9113 8.5); this server is no proxy.
   if (!found.method || !found.path || !found.scheme) {
@@ -64,6 +68,12 @@ export function buildRequestHead(
   if (isGrpc(found.contentType)) readGrpcFields(head, found, resolver);
   else if (!servesPlain) head.refusal = refuseContentType(found.contentType);
   return head;
+}
+
+function heapBytesOf(fields: FieldList): number {
+  let bytes = 0;
+  for (let i = 0; i < fields.length; i++) bytes += requests.fieldBytes + fields[i]!.length;
+  return bytes;
 }
 
 /** Why a trailer block is malformed, or undefined. */

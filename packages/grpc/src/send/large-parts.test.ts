@@ -8,7 +8,11 @@ const SPENT = defaultLimits.sharedQueueBytes * portions.queueShare;
 
 /** Streams that each ask for one part, while other connections have spent the shared room. */
 function lineOf(count: number) {
-  const context = { clock: new FakeClock(), limits: defaultLimits, queued: { bytes: SPENT } };
+  const context = {
+    clock: new FakeClock(),
+    limits: defaultLimits,
+    queued: { bytes: SPENT, heldBytes: 0 },
+  };
   const parts = new LargeParts(context);
   const [made, woken]: [number[], number[]] = [[], []];
   const streams = Array.from({ length: count }, (_, i) => {

@@ -87,7 +87,10 @@ export class LargeParts {
 
   #hasBudget(): boolean {
     if (!isSharedBudgetSpent(this.#context)) return true;
-    let left = this.#context.limits.ownQueueBytes + this.#extraBytes - this.#invitedBytes;
+    const { limits, queued } = this.#context;
+    // What replies only hold doesn't count here, since only their further parts free it.
+    if (queued.bytes - queued.heldBytes > limits.unreadBytesMax) return false;
+    let left = limits.ownQueueBytes + this.#extraBytes - this.#invitedBytes;
     for (const { queuedBytes } of this.#sending.keys()) {
       if (left <= 0) break;
       left -= queuedBytes;

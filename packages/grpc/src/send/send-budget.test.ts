@@ -61,7 +61,12 @@ test.each([
   const sendBudget = new SendBudget({
     sender: { queuedBytes: given.queuedMiB << 20 },
     streams: { size: given.streams },
-    context: { clock, limits: defaultLimits, queued: { bytes: given.queuedMiB << 20 } },
+    context: {
+      clock,
+      limits: defaultLimits,
+      queued: { bytes: given.queuedMiB << 20, heldBytes: 0 },
+      stalledReaders: { check: () => false },
+    },
     onStuck: () => {},
   });
   expect(sendBudget.isCongested).toBe(given.isCongested);

@@ -7,7 +7,7 @@ import { isSharedBudgetSpent, LargeParts, type PartMaker } from "./large-parts.j
 interface SendBudgetHost {
   readonly sender: { readonly queuedBytes: number };
   readonly streams: { readonly size: number };
-  readonly context: Pick<ServerContext, "clock" | "limits" | "queued">;
+  readonly context: Pick<ServerContext, "clock" | "limits" | "queued" | "stalledReaders">;
   onStuck(): void;
 }
 
@@ -32,11 +32,13 @@ export class SendBudget implements SendBufferState {
 
   get isShort(): boolean {
     const { sender, context } = this.#host;
+    if (context.stalledReaders.check()) return true;
     return sender.queuedBytes + this.promisedBytes > context.limits.queuedReplySoftBytesMax;
   }
 
   get isFull(): boolean {
     const { sender, context } = this.#host;
+    if (context.stalledReaders.check()) return true;
     return sender.queuedBytes > context.limits.queuedReplySoftBytesMax;
   }
 

@@ -37,7 +37,8 @@ export class SendQueue {
     if (piece.length === 0) return;
     const isBackedUp = this.#pieces.length - this.#first >= backedUp.pieces;
     const isCopied = isBackedUp && piece instanceof Uint8Array && this.#holdsMuchMore(piece);
-    this.#pieces.push(isCopied ? this.#copyOf(piece) : piece);
+    if (isCopied) this.#pushCopy(piece);
+    else this.#pieces.push(piece);
     this.bytes += piece.length;
   }
 
@@ -78,13 +79,17 @@ export class SendQueue {
     return buffer.byteLength > HELD_FACTOR_MAX * this.#runBytes;
   }
 
-  #copyOf(piece: Uint8Array): Buffer {
+  /** Consecutive copies become one piece, since a short one's object is larger than its bytes. */
+  #pushCopy(piece: Uint8Array): void {
     if (this.#copySpace.length < piece.length)
       this.#copySpace = Buffer.allocUnsafeSlow(backedUp.ownBytes);
-    const copy = this.#copySpace.subarray(0, piece.length);
+    const { buffer, byteOffset } = this.#copySpace;
+    this.#copySpace.set(piece);
     this.#copySpace = this.#copySpace.subarray(piece.length);
-    copy.set(piece);
-    return copy;
+    const last = this.#pieces.at(-1);
+    const joinedBytes = last instanceof Uint8Array && last.buffer === buffer ? last.length : 0;
+    if (joinedBytes > 0) this.#pieces.pop();
+    this.#pieces.push(Buffer.from(buffer, byteOffset - joinedBytes, joinedBytes + piece.length));
   }
 
   #dropFirst(): void {

@@ -44,6 +44,7 @@ export class Sender implements StreamSender {
   readonly #limits: TransportLimits;
   readonly #counters: TransportCounters;
   readonly #queuedInServer: ServerContext["queued"];
+  readonly #stalledReaders: ServerContext["stalledReaders"];
   /** The connection's send window: DATA bytes that the client accepts on all streams together. */
   connectionWindow = INITIAL_WINDOW_BYTES;
   /** What the client grants a new stream: its SETTINGS_INITIAL_WINDOW_SIZE. */
@@ -52,6 +53,7 @@ export class Sender implements StreamSender {
   frameBytesMax = FRAME_BYTES_MIN;
   /** Bytes in the queues of all streams. */
   queuedBytes = 0;
+  pumpedFrames = 0;
   /** A HEADERS or DATA frame was written since the last ping; see `Keepalive`. */
   hasSentSincePing = false;
   #ring: Stream[] = [];
@@ -60,11 +62,12 @@ export class Sender implements StreamSender {
   /** Streams that wait only for space in the output; they have nothing queued. */
   #waiting: Stream[] = [];
 
-  constructor(host: SenderHost, { pool, limits, counters, queued }: ServerContext) {
+  constructor(host: SenderHost, { pool, limits, counters, queued, stalledReaders }: ServerContext) {
     this.#host = host;
     this.#limits = limits;
     this.#counters = counters;
     this.#queuedInServer = queued;
+    this.#stalledReaders = stalledReaders;
     this.output = new Output(pool);
   }
 
@@ -301,6 +304,7 @@ export class Sender implements StreamSender {
     const before = queue.bytes;
     for (const part of parts) queue.push(part);
     this.#countQueued(queue.bytes - before);
+    this.#stalledReaders.check();
     const isHigh = queue.bytes > this.#limits.streamHighBytes;
     if (isHigh && !this.#feedsOn(stream)) stream.wantsDrain = true;
     this.#joinRing(stream);
@@ -334,6 +338,8 @@ export class Sender implements StreamSender {
     writeFrameHeader(this.output, count, FrameType.DATA, Flag.NONE, stream.id);
     queue.moveTo(this.output, count, this.#limits.copyReplyBytesMax);
     this.#countQueued(-count);
+    stream.pumpedFrames++;
+    this.pumpedFrames++;
     stream.sendWindow -= count;
     this.connectionWindow -= count;
     if (queue.bytes === 0 && stream.ended) {

@@ -3,12 +3,15 @@ import { Fifo, type GatheredBytes, messageOf } from "@kvorum/base";
 import type { ConnectionWindow } from "../flow-control/connection-window.js";
 import type { StreamWindows } from "../flow-control/stream-windows.js";
 import { createExchange, type Http2Handler } from "../http2-exchange.js";
-import { PREALLOCATE_FRACTION } from "../limits.js";
+import { PREALLOCATE_FRACTION, requests } from "../limits.js";
 import type { Sender } from "../send/sender.js";
 import type { ServerContext } from "../server-context.js";
 import { Status } from "../types.js";
 import { MESSAGE_PREFIX_BYTES, MessageReader, type MessageSink } from "./message-reader.js";
+import { REQUEST_BUDGET_TEXT } from "./request-budget.js";
 import type { Stream } from "./stream.js";
+
+const WAITING_MESSAGE_BYTES = requests.heapWeight * requests.messageBytes;
 
 export interface MessageHost {
   /** Schedules a flush of the output. */
@@ -31,6 +34,8 @@ export class MessageReceiver implements MessageSink<Stream> {
   nowMs = 0;
   /** Bytes of unfinished and undelivered messages on the connection. */
   #heldBytes = 0;
+  /** What the connection's streams have of the `RequestBudget`. */
+  #chargedBytes = 0;
 
   constructor(context: ServerContext, sender: Sender, host: MessageHost) {
     this.#context = context;
@@ -44,6 +49,13 @@ export class MessageReceiver implements MessageSink<Stream> {
   /** Whether a handler for non-gRPC requests is set. */
   get servesPlain(): boolean {
     return this.#onHttp2Request !== undefined;
+  }
+
+  /** Counts a new stream. @returns false if there is no memory for it, and it is refused */
+  admit(stream: Stream): boolean {
+    const { plainStreamBytes, streamBytes, heapWeight } = requests;
+    const ownBytes = stream.plainBody === undefined ? streamBytes : plainStreamBytes;
+    return this.#charge(stream, heapWeight * (ownBytes + stream.head.heapBytes));
   }
 
   /** Sends "100 Continue" to a plain request that waits for it (RFC 9110, 10.1.1). */
@@ -98,7 +110,8 @@ export class MessageReceiver implements MessageSink<Stream> {
       const { request } = stream;
       if (request === undefined) stream.abort(Status.INTERNAL, NO_REQUEST_MESSAGE);
       else if (stream.deadlineMs <= this.nowMs) stream.expire();
-      else {
+      // The handler may keep the request until the call ends. `onMore` may have counted it.
+      else if (this.#charge(stream, request.length - stream.heldBytes)) {
         stream.begun = true;
         // The request is a view that keeps its whole read buffer alive; the call may wait hours.
         stream.request = undefined;
@@ -138,7 +151,7 @@ export class MessageReceiver implements MessageSink<Stream> {
     } else if (stream.paused || stream.inbox !== undefined) {
       stream.inbox ??= new Fifo();
       stream.inbox.push(message);
-      this.#hold(stream, message.length);
+      if (this.#hold(stream, message.length)) this.#charge(stream, WAITING_MESSAGE_BYTES);
     } else {
       deliver(stream, message);
     }
@@ -160,6 +173,7 @@ export class MessageReceiver implements MessageSink<Stream> {
     stream.delivering = true;
     for (let message = inbox?.shift(); message !== undefined; message = inbox?.shift()) {
       this.#hold(stream, -message.length);
+      this.#charge(stream, -WAITING_MESSAGE_BYTES);
       deliver(stream, message);
       if (stream.paused || stream.ended) break;
     }
@@ -174,6 +188,9 @@ export class MessageReceiver implements MessageSink<Stream> {
   onClosed(stream: Stream): void {
     this.#heldBytes -= stream.heldBytes;
     stream.heldBytes = 0;
+    this.#chargedBytes -= stream.chargedBytes;
+    this.#context.requestBudget.usedBytes -= stream.chargedBytes;
+    stream.chargedBytes = 0;
     stream.reader = undefined;
     stream.inbox = undefined;
     stream.request = undefined;
@@ -196,9 +213,32 @@ export class MessageReceiver implements MessageSink<Stream> {
     if (stream.closed) return false;
     stream.heldBytes += bytes;
     this.#heldBytes += bytes;
+    if (!this.#charge(stream, bytes)) return false;
     if (bytes <= 0 || this.#heldBytes <= this.#context.limits.heldReceiveBytesMax) return true;
     stream.abort(Status.RESOURCE_EXHAUSTED, "grpc: too many unfinished messages on one connection");
     return false;
+  }
+
+  /** @returns false if the call is over, for example because the server's budget is spent */
+  #charge(stream: Stream, bytes: number): boolean {
+    if (stream.closed) return false;
+    const { requestBudget } = this.#context;
+    stream.chargedBytes += bytes;
+    this.#chargedBytes += bytes;
+    requestBudget.usedBytes += bytes;
+    if (bytes <= 0 || requestBudget.allows(this.#chargedBytes)) return true;
+    this.#refuse(stream);
+    return false;
+  }
+
+  #refuse(stream: Stream): void {
+    if (stream.plainBody !== undefined) {
+      this.#sender.begin(stream, [[":status", "429"]]);
+      stream.end();
+    } else if (stream.queuedBytes > 0) {
+      // A status would wait behind the unread messages, and the stream would keep its memory.
+      stream.breakOff();
+    } else stream.abort(Status.RESOURCE_EXHAUSTED, REQUEST_BUDGET_TEXT);
   }
 
   #inflate(stream: Stream, message: Buffer): Buffer | undefined {

@@ -214,8 +214,9 @@ export class RequestReceiver {
       stream.fail(head.refusal.code, head.refusal.message);
       return;
     }
+    if (head.method === undefined) stream.plainBody = new GatheredBytes();
+    if (!this.#messages.admit(stream)) return;
     if (head.method === undefined) {
-      stream.plainBody = new GatheredBytes();
       if (!endsStream) this.#messages.inviteBody(stream);
     } else {
       if (head.timeoutMs !== Number.POSITIVE_INFINITY) {

@@ -4,9 +4,11 @@ import type { Upload } from "../flow-control/uploads/upload-budget.js";
 import type { RequestHead } from "../headers/request-head.js";
 import { headFields } from "../headers/response-headers.js";
 import type { Field } from "../http2/hpack/encoder.js";
+import { ErrorCode } from "../http2/http2-error.js";
 import { portions, REPLY_BYTES_MAX } from "../limits.js";
 import type { SendBudget } from "../send/send-budget.js";
 import type { SendQueue } from "../send/send-queue.js";
+import type { UnreadResponse } from "../send/stalled-readers.js";
 import type { ServerContext } from "../server-context.js";
 import {
   type FrameSpace,
@@ -32,6 +34,8 @@ export interface StreamSender {
   readonly initialWindow: number;
   /** Bytes queued for all streams together. */
   readonly queuedBytes: number;
+  /** How many frames have left the queues of all streams. */
+  readonly pumpedFrames: number;
   /** Sends these fields in place of the usual head. */
   begin(stream: Stream, fields: readonly Field[]): void;
   /** Queues one message; a small one goes out with this turn's output. The bytes are taken over. */
@@ -61,7 +65,7 @@ export interface StreamHost {
   >;
   readonly context: ServerContext;
   /** Ends a stream whose answer nobody takes any more. */
-  abandon(stream: Stream): void;
+  abandon(stream: Stream, errorCode?: ErrorCode): void;
   /** The handler wants messages again. */
   resumed(stream: Stream): void;
 }
@@ -77,7 +81,7 @@ export interface StreamHost {
  *                        v                                              v
  *                     closed <------- RST_STREAM of either end ------ closed
  */
-export class Stream implements UnaryCall, StreamCall, ReplyPieces, DeadlineEntry {
+export class Stream implements UnaryCall, StreamCall, ReplyPieces, DeadlineEntry, UnreadResponse {
   readonly id: number;
   readonly head: RequestHead;
   readonly #host: StreamHost;
@@ -119,6 +123,8 @@ export class Stream implements UnaryCall, StreamCall, ReplyPieces, DeadlineEntry
   delivering = false;
   /** Bytes of `inbox`, `reader` and a waiting `request`, counted against the connection's bound. */
   heldBytes = 0;
+  /** What it has of the server's `RequestBudget`. */
+  chargedBytes = 0;
   /** The request body when this is no gRPC call but plain HTTP/2. */
   plainBody: GatheredBytes | undefined = undefined;
 
@@ -126,6 +132,10 @@ export class Stream implements UnaryCall, StreamCall, ReplyPieces, DeadlineEntry
   sendWindow: number;
   queue: SendQueue | undefined = undefined;
   #promisedBytes = 0;
+  /** See `hold`. */
+  #replyHeldBytes = 0;
+  /** How many frames have left its queue. */
+  pumpedFrames = 0;
   /** Whether it is in the sender's round-robin ring. */
   inRing = false;
   headSent = false;
@@ -165,6 +175,23 @@ export class Stream implements UnaryCall, StreamCall, ReplyPieces, DeadlineEntry
 
   get queuedBytes(): number {
     return this.queue === undefined ? 0 : this.queue.bytes;
+  }
+
+  get unreadBytes(): number {
+    return this.queuedBytes;
+  }
+
+  /** With an open window it only waits for its turn, so the connection's progress counts. */
+  get progress(): number {
+    return this.sendWindow > 0 ? this.#host.sender.pumpedFrames : -this.pumpedFrames;
+  }
+
+  hold(bytes: number): void {
+    if (bytes === this.#replyHeldBytes || (this.closed && bytes > 0)) return;
+    const { queued } = this.#host.context;
+    queued.bytes += bytes - this.#replyHeldBytes;
+    queued.heldBytes += bytes - this.#replyHeldBytes;
+    this.#replyHeldBytes = bytes;
   }
 
   get allowanceBytes(): number {
@@ -335,6 +362,13 @@ export class Stream implements UnaryCall, StreamCall, ReplyPieces, DeadlineEntry
   reset(): void {
     if (this.closed) return;
     this.#host.abandon(this);
+    this.cancel();
+  }
+
+  /** Like `reset`, for lack of memory. With this code, etcd's client resumes a watch. */
+  breakOff(): void {
+    if (this.closed) return;
+    this.#host.abandon(this, ErrorCode.INTERNAL_ERROR);
     this.cancel();
   }
 
