@@ -1,4 +1,5 @@
 export { lenientReader } from "./codec/lenient-reader.js";
+export { hasMoreItems, REQUEST_LISTS } from "./codec/list-items.js";
 export {
   type DecodableType,
   decodeMessage,

@@ -44,6 +44,7 @@ export function readRequest<Request>(
   reader: WireReader,
   read: (reader: WireReader, end: number) => Request,
 ): Request {
+  reader.isStrict = true;
   const request = read(reader, reader.end);
   if (reader.flaw !== undefined) throw new WireError(reader.flaw);
   return request;

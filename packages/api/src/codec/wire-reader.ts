@@ -35,6 +35,11 @@ export class WireReader {
   isCanonical = true;
   /** Whether a nested transaction is decoded each time it is used, and not kept. */
   defersNested = false;
+  /**
+   * Whether a field that overruns its message throws at once. What follows it was never counted by
+   * `hasMoreItems`, which steps from length to length.
+   */
+  isStrict = false;
 
   constructor(bytes: Uint8Array, position = 0, end = bytes.length) {
     this.buffer = asBuffer(bytes);
@@ -162,8 +167,9 @@ export class WireReader {
 
   /** Call after reading the fields of a nested message that ends at `end`. */
   leave(end: number): void {
-    if (this.position !== end)
-      this.flaw = `a field reaches beyond its message's end at byte ${end}`;
+    if (this.position === end) return;
+    this.flaw = `a field reaches beyond its message's end at byte ${end}`;
+    if (this.isStrict) throw new WireError(this.flaw);
   }
 
   /**

@@ -9,6 +9,7 @@ import {
 } from "@bufbuild/protobuf";
 import { type ReflectMessage, reflect } from "@bufbuild/protobuf/reflect";
 import { InvariantError } from "@kvorum/base";
+import { type ApiError, apiError } from "../errors.js";
 import {
   INTEGER_RANGES,
   type IntegerRange,
@@ -26,14 +27,24 @@ import { type JsonToken, JsonTokens } from "./json-tokens.js";
  * The library's own reader isn't used: it works on parsed values, where a number above 2^53 has
  * lost its last digits, and its error messages are not the ones etcd's clients know.
  * @param text a well-formed JSON value, as `JsonValues` gives it
- * @throws JsonError in protojson's words
+ * @param itemsMax items in all its lists together; reading stops at the first one beyond
+ * @throws JsonError in protojson's words; ApiError tooManyOps | requestTooLarge
  */
-export function jsonToMessage(desc: DescMessage, text: Buffer): Uint8Array {
+export function jsonToMessage(
+  desc: DescMessage,
+  text: Buffer,
+  itemsMax = Number.POSITIVE_INFINITY,
+): Uint8Array {
   const tokens = new JsonTokens(text.toString("utf8"), { isUtf8: isUtf8(text) });
-  return toBinary(desc, readMessage(tokens, desc));
+  return toBinary(desc, readMessage(tokens, desc, { left: itemsMax }));
 }
 
-function readMessage(tokens: JsonTokens, desc: DescMessage): Message {
+/** How many more items the lists may have. */
+interface Items {
+  left: number;
+}
+
+function readMessage(tokens: JsonTokens, desc: DescMessage, items: Items): Message {
   const begin = tokens.read();
   if (begin.kind !== "object") throw tokens.unexpected(begin);
   const message = reflect(desc, create(desc));
@@ -48,7 +59,7 @@ function readMessage(tokens: JsonTokens, desc: DescMessage): Message {
     if (seen.has(field.name)) throw tokens.error(token.at, `duplicate field ${token.raw}`);
     seen.add(field.name);
     if (tokens.peek().kind === "null") tokens.skip();
-    else readField(tokens, { message, field, name: token, seen });
+    else readField(tokens, { message, field, name: token, seen, items });
   }
   return message.message;
 }
@@ -59,9 +70,10 @@ interface Place {
   readonly name: JsonToken;
   /** Names of fields, and of oneofs with a bracket before them. */
   readonly seen: Set<string>;
+  readonly items: Items;
 }
 
-function readField(tokens: JsonTokens, { message, field, name, seen }: Place): void {
+function readField(tokens: JsonTokens, { message, field, name, seen, items }: Place): void {
   if (field.oneof !== undefined) {
     const mark = `(${field.oneof.name}`;
     if (seen.has(mark)) {
@@ -72,16 +84,17 @@ function readField(tokens: JsonTokens, { message, field, name, seen }: Place): v
   }
   switch (field.fieldKind) {
     case "message":
-      message.set(field, reflect(field.message, readMessage(tokens, field.message)));
+      message.set(field, reflect(field.message, readMessage(tokens, field.message, items)));
       return;
     case "list": {
       const begin = tokens.read();
       if (begin.kind !== "array") throw tokens.unexpected(begin);
       const list = message.get(field);
       while (tokens.peek().kind !== "end") {
+        if (--items.left < 0) throw tooManyItems(field.parent);
         const value =
           field.listKind === "message"
-            ? reflect(field.message, readMessage(tokens, field.message))
+            ? reflect(field.message, readMessage(tokens, field.message, items))
             : readScalar(tokens, field);
         if (value !== undefined) list.add(value);
       }
@@ -95,6 +108,10 @@ function readField(tokens: JsonTokens, { message, field, name, seen }: Place): v
       if (value !== undefined) message.set(field, value);
     }
   }
+}
+
+function tooManyItems({ typeName }: DescMessage): ApiError {
+  return apiError(typeName === "etcdserverpb.TxnRequest" ? "tooManyOps" : "requestTooLarge");
 }
 
 type Scalar = string | number | bigint | boolean | Uint8Array;

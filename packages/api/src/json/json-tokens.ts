@@ -101,10 +101,13 @@ export class JsonTokens {
 
   /** Line and column, both from one; a column is a code point. */
   #position(at: number): string {
-    const before = this.#text.slice(0, at);
-    const lineStart = before.lastIndexOf("\n") + 1;
-    const line = before.split("\n").length;
-    return `line ${line}:${[...before.slice(lineStart)].length + 1}`;
+    let [line, column] = [1, 1];
+    // No arrays: the text may have millions of lines or characters.
+    for (const character of this.#text.slice(0, at)) {
+      if (character === "\n") [line, column] = [line + 1, 1];
+      else column++;
+    }
+    return `line ${line}:${column}`;
   }
 }
 
