@@ -4,6 +4,7 @@ import type { PageResponse } from "../http/page.js";
 import type { GatewayLimits } from "./limits.js";
 import type { LongJson } from "./long-json.js";
 import type { Route } from "./routes.js";
+import type { UnreadJson } from "./unread-json.js";
 
 /** Bytes of the calls' messages as gRPC would carry them. */
 export interface Traffic {
@@ -23,6 +24,7 @@ export interface CallContext {
   readonly limits: GatewayLimits;
   readonly traffic: Traffic;
   readonly longJson: LongJson;
+  readonly unread: UnreadJson;
   /** The unary calls whose replies are being streamed. A call is removed when it is over. */
   readonly streamedReplies: Set<object>;
   /** Called when the call ends, for any reason. */

@@ -14,6 +14,7 @@ import { type HeldBodies, readMessages, valueBytesMaxOf } from "./request-messag
 import { createRoutes, type Route } from "./routes.js";
 import { StreamJsonCall } from "./stream-json-call.js";
 import { UnaryJsonCall } from "./unary-json-call.js";
+import { UnreadJson } from "./unread-json.js";
 import type { WebSocketServer } from "./websocket-server.js";
 
 export interface JsonGatewayOptions {
@@ -49,6 +50,7 @@ export class JsonGateway {
   /** Separate from `#workQueue`, so that short requests don't wait behind long bodies. */
   readonly #bodyQueue: WorkQueue;
   readonly #uploadBudget: UploadBudget;
+  readonly #unread: UnreadJson;
   readonly #longAnswers: LongJson;
   /** A separate queue: streams ignore its backpressure, and would starve the reads. */
   readonly #longLines: LongJson;
@@ -71,8 +73,12 @@ export class JsonGateway {
     this.#limits = { ...gatewayLimits, ...options.limits };
     this.#bodyQueue = new WorkQueue("json_bodies", options.clock);
     this.#uploadBudget = new UploadBudget(options.clock, this.#limits.uploadsBytesMax);
-    this.#longAnswers = new LongJson(options.clock, this.#limits);
-    this.#longLines = new LongJson(options.clock, this.#limits);
+    this.#unread = new UnreadJson(options.clock, this.#limits.unreadBytesMax, () => {
+      this.#longAnswers.resume();
+      this.#longLines.resume();
+    });
+    this.#longAnswers = new LongJson(options.clock, this.#limits, this.#unread);
+    this.#longLines = new LongJson(options.clock, this.#limits, this.#unread);
   }
 
   /** Serves a request whose path begins with /v3/. */
@@ -169,6 +175,7 @@ export class JsonGateway {
       peer: { ...peerOf(request), sendBuffer: this.#longAnswers },
       longJson: route.json.givesStream ? this.#longLines : this.#longAnswers,
       streamedReplies: this.#streamedReplies,
+      unread: this.#unread,
     };
     if (route.json.takesStream) this.#openStream(context, request);
     else this.#callOnce(context, request);
@@ -234,7 +241,7 @@ export class JsonGateway {
       ...this.#reading(call, undefined),
       onMessage: (message) => call.receive(message),
       onEnd: () => call.halfClose(),
-      onRefusal: () => call.halfClose(),
+      onRefusal: (refusal, why) => (why === "limit" ? call.abort(refusal) : call.halfClose()),
     });
     response.on("close", () => call.callEnd.cancel(Status.CANCELLED));
     if (call.callEnd.begin() && route.method.kind === "stream") route.method.open(call);

@@ -1,4 +1,4 @@
-import { REPLY_BYTES_MAX } from "@kvorum/grpc";
+import { REPLY_BYTES_MAX, type TransportLimits } from "@kvorum/grpc";
 
 const KIB = 1024;
 const MIB = 1024 * KIB;
@@ -11,6 +11,10 @@ export interface GatewayLimits {
   readonly longLivedCallsMax: number;
   /** Bytes of incomplete requests, over all calls. More are refused. */
   readonly heldBodyBytesMax: number;
+  /** Items in all lists of one request. */
+  readonly listItemsMax: number;
+  /** Memory of unread responses above which no more are made; see `UnreadJson`. */
+  readonly unreadBytesMax: number;
   /** A body shorter than this is read at once, however much others have sent; see `PacedBody`. */
   readonly lightChunkBytes: number;
   /** A longer body waits for the upload budget. Source: as over gRPC. */
@@ -43,6 +47,8 @@ export interface GatewayLimits {
   readonly jsonStepBytes: number;
   /** With more streamed replies in flight, new reads start with one step's bytes, not megabytes. */
   readonly slackStreamedRepliesMax: number;
+  /** With fewer, they start with at most this. */
+  readonly firstChunkBytesMax: number;
   /** A longer encoded range or message of a stream is refused. Source: as over gRPC. */
   readonly replyBytesMax: number;
   /** Bytes of JSON that a stream's client has not read. Above this, the call fails. */
@@ -57,6 +63,8 @@ export const gatewayLimits: GatewayLimits = {
   openCallsMax: 4_096,
   longLivedCallsMax: 65_536,
   heldBodyBytesMax: 256 * MIB,
+  listItemsMax: Number.POSITIVE_INFINITY,
+  unreadBytesMax: Number.POSITIVE_INFINITY,
   lightChunkBytes: 4 * KIB,
   largeBodyBytes: 64 * KIB,
   unknownBodyBytes: MIB,
@@ -70,7 +78,25 @@ export const gatewayLimits: GatewayLimits = {
   wholeMessageBytesMax: 64 * MIB,
   jsonStepBytes: 256 * KIB,
   slackStreamedRepliesMax: 8,
+  firstChunkBytesMax: Number.POSITIVE_INFINITY,
   replyBytesMax: REPLY_BYTES_MAX,
   streamQueueBytesMax: 64 * MIB,
   streamWaitingBytesMax: 8 * MIB,
 };
+
+/** The limits that follow the member's memory, as fractions of the transport's. */
+export function gatewayLimitsOf(
+  { uploadsBytesMax, requestsBytesMax, unreadBytesMax }: TransportLimits,
+  listItemsMax: number,
+): Partial<GatewayLimits> {
+  return {
+    listItemsMax,
+    uploadsBytesMax,
+    heldBodyBytesMax: Math.min(gatewayLimits.heldBodyBytesMax, requestsBytesMax / 2),
+    unreadBytesMax: unreadBytesMax / 2,
+    firstChunkBytesMax: unreadBytesMax / 32,
+    jsonWaitingBytesMax: Math.min(gatewayLimits.jsonWaitingBytesMax, unreadBytesMax / 16),
+    wholeReplyBytesMax: Math.min(gatewayLimits.wholeReplyBytesMax, unreadBytesMax / 32),
+    wholeMessageBytesMax: Math.min(gatewayLimits.wholeMessageBytesMax, unreadBytesMax / 8),
+  };
+}

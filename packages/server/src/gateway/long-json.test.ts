@@ -131,7 +131,11 @@ test.each([
   const turns: (() => void)[] = [];
   let looks = 0;
   const clock = { ...nodeClock, nowMs: () => looks++ / 10, soon: turns.push.bind(turns) };
-  const longJson = new LongJson(clock, { ...gatewayLimits, jsonPieceBytes: 2_000 });
+  const longJson = new LongJson(
+    clock,
+    { ...gatewayLimits, jsonPieceBytes: 2_000 },
+    { isFull: false, isBackedUp: false },
+  );
   const call = { callEnd: { isOver: false }, abort: vi.fn() };
   const onMade = vi.fn();
   const { output } = new JsonMethods().method(RANGE);

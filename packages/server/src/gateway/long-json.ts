@@ -4,6 +4,7 @@ import type { MessagePart, SendBufferState } from "@kvorum/grpc";
 import type { GatewayLimits } from "./limits.js";
 import { lengthOfParts, wholeOfParts } from "./message-parts.js";
 import { malformedAnswer, type Refusal } from "./refusal.js";
+import type { UnreadJson } from "./unread-json.js";
 
 /** A message to convert to JSON. */
 export interface LongMessage {
@@ -27,6 +28,8 @@ export interface JsonTexts extends Pick<LongMessage, "call" | "onMade"> {
   readonly isStreamed: boolean;
 }
 
+type Unread = Pick<UnreadJson, "isFull" | "isBackedUp">;
+
 interface Job extends JsonTexts {
   readonly pieces: Buffer[];
 }
@@ -34,10 +37,12 @@ interface Job extends JsonTexts {
 /**
  * Converts long messages to JSON over several turns of the event loop, in order of arrival. Reads
  * are faster than this conversion and their replies would pile up, so they wait while `isShort`.
+ * The conversion in turn waits while clients have too much JSON to read.
  */
 export class LongJson implements SendBufferState {
   readonly #clock: Clock;
   readonly #limits: GatewayLimits;
+  readonly #unread: Unread;
   readonly #jobs = new Fifo<Job>();
   readonly #onFree: (() => void)[] = [];
   readonly #timeSlice: TimeBudget;
@@ -45,14 +50,15 @@ export class LongJson implements SendBufferState {
   #waitingBytes = 0;
   #isScheduled = false;
 
-  constructor(clock: Clock, limits: GatewayLimits) {
+  constructor(clock: Clock, limits: GatewayLimits, unread: Unread) {
+    this.#unread = unread;
     this.#clock = clock;
     this.#limits = limits;
     this.#timeSlice = new TimeBudget(clock);
   }
 
   get isShort(): boolean {
-    return this.#waitingBytes > this.#limits.jsonWaitingBytesMax;
+    return this.#unread.isFull || this.#waitingBytes > this.#limits.jsonWaitingBytesMax;
   }
 
   whenFree(callback: () => void): void {
@@ -71,12 +77,18 @@ export class LongJson implements SendBufferState {
     this.#schedule();
   }
 
+  /** Clients may have read some of their JSON. */
+  resume(): void {
+    this.#schedule();
+    if (!this.isShort) for (const callback of this.#onFree.splice(0)) callback();
+  }
+
   *#textsOf(output: LongMessage["output"], parts: LongMessage["parts"]): Generator<string, void> {
     yield* messageToJsonPieces(output, wholeOfParts(parts), this.#limits.jsonPieceBytes);
   }
 
   #schedule(): void {
-    if (this.#isScheduled || this.#jobs.length === 0) return;
+    if (this.#isScheduled || this.#jobs.length === 0 || this.#mustWait(this.#jobs.first!)) return;
     this.#isScheduled = true;
     this.#timeSlice.soon(() => this.#turn());
   }
@@ -88,6 +100,7 @@ export class LongJson implements SendBufferState {
     const endMs = startMs + (isUrgent ? jsonTurnMs : Math.min(jsonTurnMs, this.#timeSlice.ms));
     do {
       const job = this.#jobs.first!;
+      if (this.#mustWait(job)) break;
       if (convertChunk(job)) continue;
       this.#jobs.shift();
       if (job.isStreamed) this.#streamedJobs--;
@@ -96,8 +109,11 @@ export class LongJson implements SendBufferState {
     } while (this.#jobs.length > 0 && this.#clock.nowMs() < endMs);
     this.#timeSlice.notePiece(startMs);
     this.#isScheduled = false;
-    this.#schedule();
-    if (!this.isShort) for (const callback of this.#onFree.splice(0)) callback();
+    this.resume();
+  }
+
+  #mustWait(job: Job): boolean {
+    return job.pieces.length === 0 && this.#unread.isBackedUp;
   }
 }
 

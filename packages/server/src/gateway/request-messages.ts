@@ -19,7 +19,7 @@ export interface RequestMessagesOptions extends BodyPace {
   /** Called when the body has ended and was complete. */
   readonly onEnd: () => void;
   /** Called instead of `onEnd` if the body is refused. Nothing more is read. */
-  readonly onRefusal: (refusal: Refusal) => void;
+  readonly onRefusal: (refusal: Refusal, why: "malformed" | "limit") => void;
 }
 
 /**
@@ -59,7 +59,7 @@ export function readMessages(
     isOne: !method.takesStream,
     onValue: (text) => {
       if (isOver) return;
-      const message = jsonToMessage(method.input, text);
+      const message = jsonToMessage(method.input, text, limits.listItemsMax);
       if (message.length > messageBytesMax) throw tooLong(message.length);
       onMessage(Buffer.from(message.buffer, message.byteOffset, message.length));
       if (request.isEndless && !method.takesStream) end();
@@ -73,7 +73,8 @@ export function readMessages(
       if (held.bytes > limits.heldBodyBytesMax) throw refuse(TOO_MANY_HELD);
     } catch (error) {
       close();
-      onRefusal(refusal ?? refusalOf(error));
+      const isMalformed = refusal === undefined && error instanceof JsonError;
+      onRefusal(refusal ?? refusalOf(error), isMalformed ? "malformed" : "limit");
     }
   };
   const body = new PacedBody(request, options, {

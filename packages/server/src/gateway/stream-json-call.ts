@@ -214,6 +214,7 @@ export class StreamJsonCall implements StreamCall {
   /** Ends a line that counted as `bytes` of `#unsentBytes`. */
   #sendLate(parts: readonly Buffer[], bytes: number): void {
     this.#unsentBytes -= bytes;
+    this.#context.unread.written(this.#context.response, lengthOfParts(parts));
     const mayGoOn = this.#send(Buffer.concat([...parts, LINE_END]));
     if (this.#unsentBytes > 0) return;
     if (this.#isEnding) this.end();

@@ -69,7 +69,7 @@ export class StreamedJson {
   }
 
   #step(): void {
-    const { longJson, limits, route } = this.#context;
+    const { longJson, limits, route, unread, response } = this.#context;
     const { call, send, messageBytes } = this.#options;
     const stepBytes = Math.min(this.#queuedBytes, limits.jsonStepBytes);
     this.#state = "converting";
@@ -83,6 +83,7 @@ export class StreamedJson {
         this.#queuedBytes -= stepBytes;
         this.#sentBytes += stepBytes;
         const isLast = this.#sentBytes === messageBytes;
+        unread.written(response, lengthOfParts(pieces));
         if (send(Buffer.concat(pieces), { isFirst, isLast }) || isLast) this.#continue();
         else this.#state = "paused";
       },

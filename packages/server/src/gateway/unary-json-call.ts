@@ -17,6 +17,8 @@ import { shortJson } from "./short-json.js";
 import { StreamedJson } from "./streamed-json.js";
 
 const RANGE = "/etcdserverpb.KV/Range";
+/** What a streamed reply has read and not yet converted: about one large value. */
+const PART_BYTES = 1024 ** 2;
 
 /** A unary call whose answer becomes the JSON body of a response. */
 export class UnaryJsonCall implements UnaryCall, ReplyPieces {
@@ -31,6 +33,7 @@ export class UnaryJsonCall implements UnaryCall, ReplyPieces {
   state: unknown = undefined;
   readonly #context: CallContext;
   #streamed: StreamedJson | undefined;
+  #heldBytes = 0;
 
   constructor(context: CallContext) {
     this.#context = context;
@@ -57,11 +60,15 @@ export class UnaryJsonCall implements UnaryCall, ReplyPieces {
   get allowanceBytes(): number {
     const { streamedReplies, limits } = this.#context;
     const hasSlack = streamedReplies.size <= limits.slackStreamedRepliesMax;
-    return hasSlack ? Number.POSITIVE_INFINITY : limits.jsonStepBytes;
+    return hasSlack ? limits.firstChunkBytesMax : limits.jsonStepBytes;
   }
 
   get wholeReplyBytesMax(): number {
     return this.#context.limits.wholeReplyBytesMax;
+  }
+
+  hold(bytes: number): void {
+    this.#heldBytes = bytes;
   }
 
   respond(message: Uint8Array): void {
@@ -81,14 +88,17 @@ export class UnaryJsonCall implements UnaryCall, ReplyPieces {
     }
     traffic.sentBytes += length;
     route.method.observer?.sentBytes?.(this, length);
-    const onMade = (json: readonly (string | Buffer)[]) => this.#send(json);
     if (length > limits.jsonPieceBytes) {
+      const onMade = (json: readonly Buffer[]) => {
+        this.#context.unread.written(this.#context.response, lengthOfParts(json));
+        this.#send(json);
+      };
       // Always a copy, which `respondCopy` relies on.
       longJson.add({ output, parts: [bytesOfParts(parts)], call: this, onMade });
       return;
     }
     const json = shortJson(output, wholeOfParts(parts), this);
-    if (json !== undefined) onMade([json]);
+    if (json !== undefined) this.#send([json]);
   }
 
   respondCopy(scratch: Uint8Array, length: number): void {
@@ -105,6 +115,8 @@ export class UnaryJsonCall implements UnaryCall, ReplyPieces {
     if (this.callEnd.isOver) return this;
     const { route, response, streamedReplies } = this.#context;
     route.method.observer?.sentBytes?.(this, length);
+    // Not for a whole reply, which may wait for the memory that it would count against.
+    this.#context.unread.hold(response, this.#heldBytes + Math.min(length, PART_BYTES));
     const streamed = new StreamedJson(this.#context, {
       call: this,
       messageBytes: length,
