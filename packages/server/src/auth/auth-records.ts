@@ -23,6 +23,7 @@ export class AuthRecords {
   readonly #roles = new Map<string, authpb.Role>();
   #isEnabled = false;
   #revision = 0;
+  #heapBytes = 0;
 
   private constructor(store: BufferedStore) {
     this.#store = store;
@@ -36,11 +37,11 @@ export class AuthRecords {
     const records = new AuthRecords(store);
     for (const [name, value] of await store.entries("authUsers")) {
       const user = decodeStored("user", () => authpb.User.decode(lenientReader(value)));
-      records.#users.set(ownName(records.#users, name), user);
+      records.#set(records.#users, ownName(records.#users, name), user);
     }
     for (const [name, value] of await store.entries("authRoles")) {
       const role = decodeStored("role", () => authpb.Role.decode(lenientReader(value)));
-      records.#roles.set(ownName(records.#roles, name), role);
+      records.#set(records.#roles, ownName(records.#roles, name), role);
     }
     const enabled = store.get("auth", ENABLED_KEY);
     records.#isEnabled =
@@ -48,6 +49,11 @@ export class AuthRecords {
     records.#revision = storedNumber(store.get("auth", REVISION_KEY), "auth/authRevision");
     if (records.#revision === 0) records.bumpRevision();
     return records;
+  }
+
+  /** Approximately what the users and roles take of the heap. */
+  get heapBytes(): number {
+    return this.#heapBytes;
   }
 
   get isEnabled(): boolean {
@@ -81,12 +87,12 @@ export class AuthRecords {
 
   putUser(user: authpb.User): void {
     const own = { name: lastingCopy(user.name), password: lastingCopy(user.password) };
-    this.#users.set(utf8Text(user.name), { ...user, ...own });
+    this.#set(this.#users, utf8Text(user.name), { ...user, ...own });
     this.#put("authUsers", user.name, authpb.User.encode(user).finish());
   }
 
   deleteUser(user: authpb.User): void {
-    this.#users.delete(utf8Text(user.name));
+    this.#set(this.#users, utf8Text(user.name), undefined);
     this.#store.delete("authUsers", Buffer.from(user.name));
   }
 
@@ -100,19 +106,41 @@ export class AuthRecords {
   }
 
   putRole(role: authpb.Role): void {
-    this.#roles.set(utf8Text(role.name), { ...role, name: lastingCopy(role.name) });
+    this.#set(this.#roles, utf8Text(role.name), { ...role, name: lastingCopy(role.name) });
     this.#put("authRoles", role.name, authpb.Role.encode(role).finish());
   }
 
   deleteRole(role: authpb.Role): void {
-    this.#roles.delete(utf8Text(role.name));
+    this.#set(this.#roles, utf8Text(role.name), undefined);
     this.#store.delete("authRoles", Buffer.from(role.name));
+  }
+
+  #set<Kept extends authpb.User | authpb.Role>(
+    records: Map<string, Kept>,
+    name: string,
+    record: Kept | undefined,
+  ): void {
+    this.#heapBytes += heapBytesOf(record) - heapBytesOf(records.get(name));
+    if (record === undefined) records.delete(name);
+    else records.set(name, record);
   }
 
   /** The store owns what it is given, so the key is copied. */
   #put(bucket: "auth" | "authUsers" | "authRoles", key: Uint8Array, value: Uint8Array): void {
     this.#store.put(bucket, Buffer.from(key), value);
   }
+}
+
+/** A record's objects take some 400 bytes, and so do a permission's. */
+const OBJECTS_BYTES = 400;
+
+function heapBytesOf(record: authpb.User | authpb.Role | undefined): number {
+  if (record === undefined) return 0;
+  const parts =
+    "roles" in record
+      ? [record.password.length, ...record.roles.map(({ length }) => length)]
+      : record.keyPermission.map((one) => OBJECTS_BYTES + one.key.length + one.rangeEnd.length);
+  return parts.reduce((sum, bytes) => sum + bytes, OBJECTS_BYTES + 2 * record.name.length);
 }
 
 function byName(left: authpb.User | authpb.Role, right: authpb.User | authpb.Role): number {
