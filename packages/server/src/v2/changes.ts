@@ -18,6 +18,8 @@ export interface ChangesOptions {
   readonly replica: Replica;
   readonly clock: Clock;
   readonly logger: Logger;
+  /** Heap of the keys above which changes that add to them are refused; absent: no limit. */
+  readonly keysBytesMax?: number | undefined;
 }
 
 /**
@@ -71,7 +73,7 @@ export class Changes {
     const { clock } = this.#options;
     const timer = clock.after(access.requestTimeoutMs, () => giveUp.abort(apiError("timeout")));
     try {
-      const decide = (basis: Basis) => [decideChange(basis, request)];
+      const decide = (basis: Basis) => [this.#fitting(basis, decideChange(basis, request))];
       const { signal } = giveUp;
       const events = await this.#mutex.run(
         () => this.#commit(decide, signal, access),
@@ -82,6 +84,17 @@ export class Changes {
     } finally {
       timer.clear();
     }
+  }
+
+  /** The keys are on the heap, and a member with too many could not start again. @throws V2Error */
+  #fitting({ tree, index }: Basis, event: V2Event): V2Event {
+    const { keysBytesMax = Number.POSITIVE_INFINITY } = this.#options;
+    const { node, prevNode } = event;
+    const adds =
+      prevNode === undefined || (node.value ?? "").length > (prevNode.value ?? "").length;
+    if (!adds || tree.heapBytes < keysBytesMax) return event;
+    const reason = `the v2 keys fill their ${keysBytesMax} bytes of the member's memory: delete some, or give it more memory`;
+    throw new V2Error(300, reason, index);
   }
 
   /** @param decide returns no event if there is nothing to do */

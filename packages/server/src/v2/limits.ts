@@ -16,10 +16,14 @@ export const v2Limits = {
   yieldMinMs: 200,
   /** The most of that wait. Source: well below a request's time-out, 7 seconds by default. */
   yieldMaxMs: 2_000,
+  /** Heap of a key or directory beside its path and value. Source: an estimate. */
+  nodeBytes: 250,
   /** Segments in a written path. Source: each takes two of a transaction's 128 operations. */
   pathNamesMax: 60,
   /** Bytes of a form. Source: Go's ParseForm. */
   formBytesMax: 10 * 1024 * 1024,
+  /** The JSON with a member's URLs, which is parsed whole. Source: a choice. */
+  memberJsonCharactersMax: 64 * 1024,
   /** Fields of a form. Source: a choice; the API knows 14. */
   formFieldsMax: 10_000,
   /** How often keys that have expired are looked for. Source: etcd's SYNC entries. */

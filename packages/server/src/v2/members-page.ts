@@ -3,6 +3,7 @@ import { hexId } from "@kvorum/base";
 import { respondError } from "../http/respond.js";
 import type { V2Access } from "./access.js";
 import { admitMethods, type Exchange, readBody, respondJson, respondMessage } from "./exchange.js";
+import { v2Limits } from "./limits.js";
 
 export const MEMBERS_PATH = "/v2/members";
 
@@ -88,6 +89,7 @@ async function readPeerUrls(exchange: Exchange): Promise<readonly string[] | und
 }
 
 function peerUrlsOf(json: string): readonly string[] | undefined {
+  if (json.length > v2Limits.memberJsonCharactersMax) return undefined;
   try {
     const { peerURLs } = JSON.parse(json) as { readonly peerURLs?: unknown };
     const isList = Array.isArray(peerURLs) && peerURLs.every((url) => typeof url === "string");

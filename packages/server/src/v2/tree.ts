@@ -1,5 +1,6 @@
 import { TimeHeap } from "@kvorum/base";
 import type { V2Event } from "./event.js";
+import { v2Limits } from "./limits.js";
 
 /** A key or a directory. */
 export interface V2Node {
@@ -40,6 +41,8 @@ export class Tree {
   readonly #expiring = new Map<string, V2Node>();
   /** Keeps replaced and removed nodes too, until they reach the top or fill half the heap. */
   readonly #byExpiry = new TimeHeap<V2Node>();
+  /** Approximately what the nodes take of the heap. */
+  heapBytes = 0;
 
   find(path: string): Found {
     let node = this.#root;
@@ -81,7 +84,9 @@ export class Tree {
     const at = node.path.lastIndexOf("/");
     const parent = this.find(node.path.slice(0, at));
     if (parent.kind !== "node" || parent.node.children === undefined) return;
-    parent.node.children.set(node.path.slice(at + 1), node);
+    const name = node.path.slice(at + 1);
+    this.heapBytes += heapBytesOf(node) - heapBytesOf(parent.node.children.get(name));
+    parent.node.children.set(name, node);
     if (node.expirationMs === undefined) this.#expiring.delete(node.path);
     else {
       this.#expiring.set(node.path, node);
@@ -102,8 +107,15 @@ export class Tree {
     const parent = this.find(node.path.slice(0, at));
     if (parent.kind === "node") parent.node.children?.delete(node.path.slice(at + 1));
     this.#expiring.delete(node.path);
+    this.heapBytes -= heapBytesOf(node);
     gone.push(node.path);
   }
+}
+
+/** A character may take two bytes. */
+function heapBytesOf(node: V2Node | undefined): number {
+  if (node === undefined) return 0;
+  return v2Limits.nodeBytes + 2 * (node.path.length + (node.value?.length ?? 0));
 }
 
 /** The changes that an event makes to the tree. The event must have been computed from it. */

@@ -18,6 +18,8 @@ export interface V2Options {
   readonly access: V2Access;
   readonly clock: Clock;
   readonly logger: Logger;
+  /** See `ChangesOptions`. */
+  readonly keysBytesMax?: number;
 }
 
 /**
@@ -40,9 +42,9 @@ export class V2Api {
 
   constructor(options: V2Options) {
     this.#options = options;
-    const { access, clock, logger } = options;
+    const { access, clock, logger, keysBytesMax } = options;
     const replica = new Replica(options);
-    const changes = new Changes({ access, replica, clock, logger });
+    const changes = new Changes({ access, replica, clock, logger, keysBytesMax });
     const stats = new StoreStats();
     this.#replica = replica;
     this.#changes = changes;
