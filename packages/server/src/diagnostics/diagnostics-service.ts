@@ -2,12 +2,14 @@ import { ApiError, apiError, decodeMessage, kvorumpb } from "@kvorum/api";
 import { bytesToLatin1, type Clock, Semaphore } from "@kvorum/base";
 import { UsageTally } from "@kvorum/base/keyspace";
 import { type Method, Status, type UnaryCall } from "@kvorum/grpc";
+import { WorkQueue } from "../admission/work-queue.js";
 import { refuse } from "../auth/auth-applier.js";
-import { NOBODY } from "../auth/auth-info.js";
+import { type AuthInfo, NOBODY } from "../auth/auth-info.js";
 import type { ReadIndexQueue } from "../consensus/read-index.js";
 import { failWith } from "../rpc/call/guard.js";
 import type { Identities } from "../rpc/call/identities.js";
 import { unary } from "../rpc/call/unary.js";
+import { sendBufferOf } from "../rpc/response/read-admission.js";
 import type { Replier } from "../rpc/response/reply.js";
 import type { OpenedStore } from "../state/open-store.js";
 import type { RevisionTimes } from "./history/revision-times.js";
@@ -26,6 +28,12 @@ export interface DiagnosticsServiceOptions {
   readonly engineName: string;
 }
 
+interface AskedHistory {
+  readonly request: kvorumpb.KeyHistoryRequest;
+  readonly query: Parameters<OpenedStore["store"]["keyVersions"]>[0];
+  readonly who: AuthInfo;
+}
+
 const NO_BYTES = new Uint8Array(0);
 
 const UNKNOWN_TIME = {
@@ -39,10 +47,12 @@ const UNKNOWN_TIME = {
 export class DiagnosticsService {
   readonly #options: DiagnosticsServiceOptions;
   readonly #scans: Semaphore;
+  readonly #histories: WorkQueue;
 
   constructor(options: DiagnosticsServiceOptions) {
     this.#options = options;
     this.#scans = new Semaphore("diagnostics", limits.usageScansMax, options.clock);
+    this.#histories = new WorkQueue("diagnostics", options.clock);
   }
 
   methods(): [string, Method][] {
@@ -119,7 +129,7 @@ export class DiagnosticsService {
   }
 
   async #keyHistory(call: UnaryCall, message: Buffer): Promise<void> {
-    const { opened, identities, replier, reads, times } = this.#options;
+    const { identities, reads } = this.#options;
     // The message is only borrowed.
     const request = decodeMessage(kvorumpb.KeyHistoryRequest, Buffer.from(message));
     if (request.key.length === 0) throw apiError("emptyKey");
@@ -134,6 +144,13 @@ export class DiagnosticsService {
       await new Promise<void>((ready, failed) => reads.wait({ ready, failed }));
     }
     const who = (await identities.of(call)) ?? NOBODY;
+    // A page may have megabytes, so it waits for a slot and for space in the send buffer.
+    const respond = () => this.#respondHistory(call, { request, query, who });
+    await this.#histories.run(call, respond, sendBufferOf(call));
+  }
+
+  async #respondHistory(call: UnaryCall, { request, query, who }: AskedHistory): Promise<void> {
+    const { opened, replier, times } = this.#options;
     const { store, auth } = opened;
     refuse(auth.accessRefusal(who, "read", { key: request.key, rangeEnd: NO_BYTES }));
     const { currentRevision, compactRevision } = store;
