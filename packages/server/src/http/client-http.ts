@@ -3,6 +3,7 @@ import { METRICS_CONTENT_TYPE } from "../observe/metrics.js";
 import { AccessControl, type AccessOptions } from "./access.js";
 import { formatDebugVars } from "./debug-vars.js";
 import { type HealthOptions, serveHealth } from "./health.js";
+import { LargeRequests } from "./large-requests.js";
 import type { PageRequest, PageResponse, Pages } from "./page.js";
 import { findProbe, serveProbe } from "./probes.js";
 import {
@@ -23,6 +24,8 @@ export interface ClientHttpOptions extends HealthOptions, AccessOptions {
   readonly v2?: Pages | undefined;
   /** Serves what stands under /ui/. Undefined: 404. */
   readonly ui?: Pages | undefined;
+  /** See `LargeRequests`. Undefined: no limit. */
+  readonly largeRequestsBytesMax?: number;
 }
 
 const OLD_GATEWAY = "/v3beta/";
@@ -36,6 +39,7 @@ const UI = "/ui/";
  */
 export function createClientHttp(options: ClientHttpOptions): Pages {
   const access = new AccessControl(options);
+  const large = new LargeRequests(options.largeRequestsBytesMax ?? Number.POSITIVE_INFINITY);
   return (request, response) => {
     dropOrigin(request);
     if (request.url?.startsWith(OLD_GATEWAY)) {
@@ -43,6 +47,7 @@ export function createClientHttp(options: ClientHttpOptions): Pages {
     }
     const target = readTarget(request);
     if (!access.admits(request, response, target.path)) return;
+    if (!large.admits(request, response, { countsBody: target.path.startsWith(V2) })) return;
     if (target.path.startsWith(GATEWAY) && options.gateway !== undefined) {
       options.gateway(request, response);
       return;
