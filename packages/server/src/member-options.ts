@@ -22,6 +22,19 @@ export interface CorruptionChecks {
   readonly compactHashMs: number | undefined;
 }
 
+/** What a member admits with its memory. None of it concerns entries, which must always apply. */
+export interface MemoryLimits {
+  /** Items in all lists of one request. */
+  readonly listItemsMax: number;
+  readonly leasesMax: number;
+  /** Snapshot downloads at once, and as many hashes and lists of a lease's keys. */
+  readonly largeJobsMax: number;
+  readonly callsBytesMax: number;
+  readonly watchersBytesMax: number;
+  /** Heap of users and roles above which they can't grow. */
+  readonly authBytesMax: number;
+}
+
 /** What a member uses of its transport. Unlike the class, a simulation can implement it. */
 export type MemberTransport = Omit<PeerTransport, "addRemote">;
 
@@ -97,6 +110,8 @@ export interface MemberOptions {
   readonly proposalsQueuedBytesMax?: number;
   /** The transport's bounds that differ from its defaults. */
   readonly transportLimits?: Partial<TransportLimits>;
+  /** Absent: none. */
+  readonly memoryLimits?: MemoryLimits;
   readonly compactionBatchKeys: number;
   readonly compactionSleepMs: number;
   /** When the store's index is checkpointed; absent: the store's defaults. */

@@ -21,6 +21,7 @@ const QUEUES = [
   "v2_reads",
   "v2_changes",
   "diagnostics",
+  "hashes",
   "backup_files",
 ] as const;
 

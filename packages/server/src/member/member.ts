@@ -24,6 +24,7 @@ import { PeerLink } from "../membership/peer-link.js";
 import { type MembershipParts, wireMembership } from "../membership/wire-membership.js";
 import { Quota } from "../quota.js";
 import { openOrRepair, type RepairHost } from "../repair/open-or-repair.js";
+import type { CallLimits } from "../rpc/call/call-limits.js";
 import { OpenStreams } from "../rpc/call/open-streams.js";
 import type { LocalClient } from "../rpc/concurrency/local-client.js";
 import type { StatusFacts } from "../rpc/maintenance.js";
@@ -76,6 +77,7 @@ export class Member {
   /** Give `grpc` the clients' connections, and `gateway` their HTTP requests under /v3/. */
   readonly grpc: GrpcServer;
   readonly gateway: JsonGateway;
+  readonly callLimits: CallLimits;
   /** The member as a client of itself. */
   readonly local: LocalClient;
   /** The hook on the request path: traffic, audit log and tracing. */
@@ -192,7 +194,9 @@ export class Member {
       hasLeader: () => this.consensus.node.leader !== 0n,
     });
     this.#passwords = new Passwords(options.auth?.bcryptCost ?? authLimits.bcryptCost);
-    ({ grpc: this.grpc, gateway: this.gateway, local: this.local } = this.#wireServices());
+    const services = this.#wireServices();
+    ({ grpc: this.grpc, gateway: this.gateway, local: this.local } = services);
+    this.callLimits = services.callLimits;
     this.#scrub = this.#wireScrubber();
     this.#log.opened(parts);
   }

@@ -33,6 +33,9 @@ const {
 
 type Request = Partial<raftinternalpb.InternalRaftRequest>;
 
+/** The 60 characters of a bcrypt hash, in base64. */
+const HASH_LENGTH = 80;
+
 export interface AuthServiceOptions {
   readonly auth: AuthStore;
   readonly identities: Identities;
@@ -42,6 +45,8 @@ export interface AuthServiceOptions {
   readonly reads: ReadIndexQueue;
   readonly replier: Replier;
   readonly logger: Logger;
+  /** Heap of users and roles above which requests that add to them are refused. */
+  readonly recordsBytesMax: number;
 }
 
 /**
@@ -115,6 +120,7 @@ export class AuthService {
     { request, who }: { readonly request: Request; readonly who: AuthInfo | undefined },
     onApplied: (applied: AuthApplied) => void,
   ): void {
+    this.#refuseGrowth(request);
     const owner = ownerOfCall(call, {
       applied(response) {
         assert(response.kind === "auth", `a call about users answers itself, not ${response.kind}`);
@@ -122,6 +128,18 @@ export class AuthService {
       },
     });
     proposeRequest(this.#options, request, owner, who);
+  }
+
+  /** Users and roles are on the heap, and a member with too many could not start again. */
+  #refuseGrowth(request: Request): void {
+    const { auth, recordsBytesMax } = this.#options;
+    if (auth.records.heapBytes < recordsBytesMax) return;
+    const { authUserAdd, authUserGrantRole, authRoleAdd, authRoleGrantPermission } = request;
+    const isLongHash = (request.authUserChangePassword?.hashedPassword.length ?? 0) > HASH_LENGTH;
+    const adds = authUserAdd ?? authUserGrantRole ?? authRoleAdd ?? authRoleGrantPermission;
+    if (adds === undefined && !isLongHash) return;
+    const text = `users and roles fill their ${recordsBytesMax} bytes of the member's memory: delete some, or give it more memory`;
+    throw new ApiError(Status.RESOURCE_EXHAUSTED, text);
   }
 
   #respond(call: UnaryCall, applied: AuthApplied): void {

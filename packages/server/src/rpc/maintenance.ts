@@ -1,6 +1,6 @@
 import { ApiError, apiError, decodeMessage, etcdserverpb, ProposalField } from "@kvorum/api";
 import { BackendError } from "@kvorum/backends";
-import { assert, type MemberId, messageOf, rethrowInvariant } from "@kvorum/base";
+import { assert, type MemberId, messageOf, rethrowInvariant, type Semaphore } from "@kvorum/base";
 import { type Method, Status, type StreamCall, type UnaryCall } from "@kvorum/grpc";
 import { isLoss } from "@kvorum/mvcc";
 import type { Proposer } from "../consensus/proposals/proposer.js";
@@ -12,6 +12,7 @@ import { ownerOfCall } from "./call/owner-of-call.js";
 import { unary } from "./call/unary.js";
 import { fail, type Replier } from "./response/reply.js";
 import { type SnapshotSource, sendSnapshot } from "./snapshot.js";
+import type { SnapshotSlots } from "./snapshot-slots.js";
 
 const {
   AlarmRequest,
@@ -41,6 +42,9 @@ export interface MaintenanceServiceOptions {
   readonly moveLeader: (target: MemberId) => Promise<void>;
   readonly downgrades: Downgrades;
   readonly snapshots: SnapshotSource;
+  readonly snapshotSlots: SnapshotSlots;
+  /** Each hash in progress holds a view of the store and its buffers. */
+  readonly hashSlots: Semaphore;
   readonly logger: Logger;
 }
 
@@ -101,29 +105,36 @@ export class MaintenanceService {
   }
 
   #hash(call: UnaryCall): void {
-    this.#options.opened.store.hash(call).then(
-      ({ hash, revision }) => {
-        const body = HashResponse.encode({ header: undefined, hash }).finish();
-        call.respond(this.#options.replier.withHeader(body, revision));
-      },
-      (error: unknown) => this.#failLate(call, error),
-    );
+    this.#options.hashSlots
+      .run(() => this.#options.opened.store.hash(call), call)
+      .then(
+        (found) => {
+          if (found === undefined) return;
+          const { hash, revision } = found;
+          const body = HashResponse.encode({ header: undefined, hash }).finish();
+          call.respond(this.#options.replier.withHeader(body, revision));
+        },
+        (error: unknown) => this.#failLate(call, error),
+      );
   }
 
   #hashKv(call: UnaryCall, message: Buffer): void {
     const { revision } = decodeMessage(HashKVRequest, message);
-    this.#options.opened.store.hashKv(revision, call).then(
-      (found) => {
-        const body = HashKVResponse.encode({
-          header: undefined,
-          hash: found.hash,
-          compactRevision: found.compactRevision,
-          hashRevision: found.hashRevision,
-        }).finish();
-        call.respond(this.#options.replier.withHeader(body, found.currentRevision));
-      },
-      (error: unknown) => this.#failLate(call, error),
-    );
+    this.#options.hashSlots
+      .run(() => this.#options.opened.store.hashKv(revision, call), call)
+      .then(
+        (found) => {
+          if (found === undefined) return;
+          const body = HashKVResponse.encode({
+            header: undefined,
+            hash: found.hash,
+            compactRevision: found.compactRevision,
+            hashRevision: found.hashRevision,
+          }).finish();
+          call.respond(this.#options.replier.withHeader(body, found.currentRevision));
+        },
+        (error: unknown) => this.#failLate(call, error),
+      );
   }
 
   /** The answer has no header, as in etcd. */
@@ -162,9 +173,10 @@ export class MaintenanceService {
 
   #snapshot(call: StreamCall): void {
     onRequest(call, () => {
-      sendSnapshot(call, this.#options.snapshots).catch((error: unknown) =>
-        this.#failLate(call, error),
-      );
+      const { snapshots, snapshotSlots } = this.#options;
+      snapshotSlots
+        .run(call, (onWait) => sendSnapshot(call, snapshots, onWait))
+        .catch((error: unknown) => this.#failLate(call, error));
     });
   }
 

@@ -219,7 +219,10 @@ describe("a lease", () => {
     const replier = { currentRevision: () => 1 };
     const permissionCheckQueue = new WorkQueue("reads", new SimulatedClock());
     const options = { opened, identities, refusals, authority, replier, permissionCheckQueue };
-    const service = new LeaseService(options as unknown as LeaseServiceOptions);
+    const service = new LeaseService({
+      ...options,
+      limits: { largeJobsMax: 1 },
+    } as unknown as LeaseServiceOptions);
     return new Map(service.methods()).get(`/etcdserverpb.Lease/${name}`)!;
   }
 

@@ -1,5 +1,5 @@
 import { type HeaderEncoder, limits } from "@kvorum/api";
-import type { MemberId, Term } from "@kvorum/base";
+import { type MemberId, Semaphore, type Term } from "@kvorum/base";
 import { GrpcServer, type Method, transportLimits } from "@kvorum/grpc";
 import { WorkQueue } from "../admission/work-queue.js";
 import type { Passwords } from "../auth/passwords.js";
@@ -7,14 +7,16 @@ import { RequestRefusals } from "../auth/request-refusals.js";
 import type { Consensus } from "../consensus/consensus.js";
 import type { ProposalIds } from "../consensus/proposals/proposal-ids.js";
 import { JsonGateway } from "../gateway/json-gateway.js";
+import { gatewayLimitsOf } from "../gateway/limits.js";
 import type { LeaseAuthority } from "../lease/lease-authority.js";
-import type { MemberOptions } from "../member-options.js";
+import type { MemberOptions, MemoryLimits } from "../member-options.js";
 import type { Downgrades } from "../membership/downgrades.js";
 import type { Membership } from "../membership/membership.js";
 import type { Quota } from "../quota.js";
 import type { OpenedStore } from "../state/open-store.js";
 import { AuthService } from "./auth.js";
 import type { CallHook } from "./call/call-hook.js";
+import { CallLimits } from "./call/call-limits.js";
 import { CallMetrics } from "./call/call-metrics.js";
 import { applyCallRules } from "./call/call-rules.js";
 import { guardMethods } from "./call/guard.js";
@@ -30,6 +32,7 @@ import { LeaseService } from "./lease/lease.js";
 import { MaintenanceService, type StatusFacts } from "./maintenance.js";
 import { Replier } from "./response/reply.js";
 import type { SnapshotSource } from "./snapshot.js";
+import { SnapshotSlots } from "./snapshot-slots.js";
 import { WatchService } from "./watch/watch.js";
 import type { WatchHistory } from "./watch/watch-history.js";
 
@@ -67,7 +70,17 @@ export interface WiredServices {
   readonly gateway: JsonGateway;
   /** Calls the same methods from within this process. */
   readonly local: LocalClient;
+  readonly callLimits: CallLimits;
 }
+
+const NO_LIMITS: MemoryLimits = {
+  listItemsMax: Number.POSITIVE_INFINITY,
+  leasesMax: Number.POSITIVE_INFINITY,
+  largeJobsMax: Number.POSITIVE_INFINITY,
+  callsBytesMax: Number.POSITIVE_INFINITY,
+  watchersBytesMax: Number.POSITIVE_INFINITY,
+  authBytesMax: Number.POSITIVE_INFINITY,
+};
 
 /** Builds all of a member's services, behind the guard, for gRPC and the JSON gateway. */
 export function wireServices(options: ServicesOptions): WiredServices {
@@ -89,32 +102,25 @@ export function wireServices(options: ServicesOptions): WiredServices {
     takesCommonNames: member.auth?.takesCommonNames ?? false,
   });
   auth.onChange(() => options.openStreams.deny((call) => !identities.recheck(call)));
+  const { listItemsMax, callsBytesMax, watchersBytesMax, authBytesMax } =
+    member.memoryLimits ?? NO_LIMITS;
+  const callLimits = new CallLimits({ itemsMax: listItemsMax, bytesMax: callsBytesMax });
   const services = [
-    ...keyServices(options, { identities, replier, readQueue }),
+    ...keyServices(options, { identities, replier, readQueue, callLimits }),
     new WatchService({
       auth,
       identities,
       reads,
       hub: opened.watchHub,
       history: options.history,
+      watchersBytesMax,
       fragmentBytes: member.requestBytesMax + limits.grpcOverheadBytes,
       progressIntervalMs: member.watchProgressIntervalMs,
       prng: member.prng,
       clock: member.clock,
     }),
     new ClusterService({ membership: options.membership, reads, replier, auth, identities }),
-    new MaintenanceService({
-      memberId: options.memberId,
-      opened,
-      proposer,
-      replier,
-      status: options.status,
-      defragment: options.defragment,
-      moveLeader: options.moveLeader,
-      downgrades: options.downgrades,
-      snapshots: options.snapshots,
-      logger: member.logger,
-    }),
+    maintenanceService(options, replier),
     new AuthService({
       auth,
       identities,
@@ -124,6 +130,7 @@ export function wireServices(options: ServicesOptions): WiredServices {
       replier,
       logger: member.logger,
       passwords: options.passwords,
+      recordsBytesMax: authBytesMax,
     }),
   ];
   const methods = applyCallRules(
@@ -133,7 +140,27 @@ export function wireServices(options: ServicesOptions): WiredServices {
     { auth, identities },
   );
   const local = new LocalClient({ methods: new Map(methods), clock: member.clock, hook });
-  return { ...serve([...methods, ...healthMethods()], options), local };
+  return { ...serve([...methods, ...healthMethods()], options, callLimits), local, callLimits };
+}
+
+function maintenanceService(options: ServicesOptions, replier: Replier): MaintenanceService {
+  const { member, opened, consensus } = options;
+  const { proposer } = consensus;
+  const { largeJobsMax } = member.memoryLimits ?? NO_LIMITS;
+  return new MaintenanceService({
+    memberId: options.memberId,
+    opened,
+    proposer,
+    replier,
+    status: options.status,
+    defragment: options.defragment,
+    moveLeader: options.moveLeader,
+    downgrades: options.downgrades,
+    snapshots: options.snapshots,
+    snapshotSlots: new SnapshotSlots(largeJobsMax, member.clock),
+    hashSlots: new Semaphore("hashes", largeJobsMax, member.clock),
+    logger: member.logger,
+  });
 }
 
 /** KV, Lease, and the services built on them. */
@@ -143,7 +170,8 @@ function keyServices(
     identities,
     replier,
     readQueue,
-  }: Pick<KvServiceOptions, "identities" | "replier" | "readQueue">,
+    callLimits,
+  }: Pick<KvServiceOptions, "identities" | "replier" | "readQueue" | "callLimits">,
 ): readonly [KvService, LeaseService, LockService, ElectionService] {
   const { member, opened, consensus, ids, quota, onQuotaExceeded } = options;
   const { proposer, reads } = consensus;
@@ -159,6 +187,7 @@ function keyServices(
     quota,
     replier,
     onQuotaExceeded,
+    callLimits,
     txnOpsMax: member.txnOpsMax,
     requestBytesMax: member.requestBytesMax,
   });
@@ -170,6 +199,7 @@ function keyServices(
     identities,
     refusals,
     authority: options.leases,
+    limits: member.memoryLimits ?? NO_LIMITS,
     proposer,
     ids,
     quota,
@@ -183,11 +213,13 @@ function keyServices(
 function serve(
   methods: Iterable<[string, Method]>,
   { member, consensus, openStreams, hook }: ServicesOptions,
+  callLimits: CallLimits,
 ): { readonly grpc: GrpcServer; readonly gateway: JsonGateway } {
   const { clock, logger, metrics } = member;
   const guarded = guardMethods(methods, {
     clock,
     hook,
+    limits: callLimits,
     calls: new CallMetrics({ metrics }),
     standing: {
       isLearner: () => consensus.node.isLearner,
@@ -201,7 +233,7 @@ function serve(
     methods: guarded,
     clock,
     messageBytesMax,
-    limits: { uploadsBytesMax: transport.uploadsBytesMax },
+    limits: gatewayLimitsOf(transport, (member.memoryLimits ?? NO_LIMITS).listItemsMax),
   });
   const grpc = new GrpcServer({
     methods: guarded,

@@ -25,8 +25,13 @@ export interface SnapshotSource {
  * Maintenance.Snapshot: sends 32 KiB messages, each with the number of bytes remaining, then one
  * with the SHA-256 of the preceding bytes. The file's bytes are copied once, into the output's own
  * buffer when it has space.
+ * @param onWait told when a wait for the client begins and ends
  */
-export async function sendSnapshot(call: StreamCall, source: SnapshotSource): Promise<void> {
+export async function sendSnapshot(
+  call: StreamCall,
+  source: SnapshotSource,
+  onWait?: (isWaiting: boolean) => void,
+): Promise<void> {
   const pace = new Pace(call);
   const version = versionField(source.storageVersion());
   const snapshot = await source.openSnapshot();
@@ -47,7 +52,10 @@ export async function sendSnapshot(call: StreamCall, source: SnapshotSource): Pr
           version,
         ]);
       }
-      if (!mayGoOn) await pace.drained();
+      if (mayGoOn) continue;
+      onWait?.(true);
+      await pace.drained();
+      onWait?.(false);
     }
     // Once all queued bytes belong to this chunk, the previous chunk has been copied.
     if (call.queuedBytes > chunk.length) continue;

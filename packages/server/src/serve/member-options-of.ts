@@ -13,7 +13,7 @@ import type { Logger } from "../observe/logger.js";
 import { PeerClient } from "../peer/peer-client.js";
 import { createDialTls, type DialTls } from "../tls/dial-tls.js";
 import { readConfiguredFile } from "../tls/watched-files.js";
-import { memoryBudgetsOf, sharedMemoryBytes } from "./memory-budgets.js";
+import { memoryBudgetsOf, memoryCountsOf, sharedMemoryBytes } from "./memory-budgets.js";
 import { SharedTicker } from "./shared-ticker.js";
 
 /** What a member is given by its host, beside the configuration. */
@@ -98,8 +98,11 @@ function consensusOptions({ member, raft }: Config) {
   };
 }
 
-function storeOptions({ member, backend, compaction, featureGates }: Config) {
-  const budgets = memoryBudgetsOf(sharedMemoryBytes(), backend.cacheBytes);
+function storeOptions({ member, backend, compaction, featureGates, limits }: Config) {
+  const { txnOpsMax } = limits;
+  const memoryBytes = sharedMemoryBytes();
+  const budgets = memoryBudgetsOf(memoryBytes, backend.cacheBytes);
+  const counts = memoryCountsOf(memoryBytes);
   return {
     dataDir: member.dataDir,
     walDir: member.walDir,
@@ -115,6 +118,17 @@ function storeOptions({ member, backend, compaction, featureGates }: Config) {
       sharedQueueBytes: budgets.responses,
       uploadsBytesMax: budgets.uploads,
       backlogsBytesMax: budgets.socket_backlog,
+      requestsBytesMax: budgets.requests,
+      unreadBytesMax: budgets.unread_responses,
+    },
+    memoryLimits: {
+      // A raised --max-txn-ops may use up the margin that the count leaves.
+      listItemsMax: Math.max(counts.listItems, Math.min(2 * counts.listItems, 3 * txnOpsMax)),
+      leasesMax: counts.leases,
+      largeJobsMax: counts.largeJobs,
+      callsBytesMax: budgets.calls,
+      watchersBytesMax: budgets.watchers,
+      authBytesMax: budgets.auth,
     },
     txnListsBytesMax: budgets.txn_lists,
     ...compaction,

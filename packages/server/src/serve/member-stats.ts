@@ -81,7 +81,7 @@ export function statsOf(member: Member): NodeStats {
 
 /** How much of each memory budget is in use. `txn_lists` is per request, and so has no line. */
 export function budgetUseOf(member: Member, budgets: MemoryBudgets): BudgetUse[] {
-  const { store, buffered } = member.store;
+  const { store, buffered, watchHub, auth } = member.store;
   const transport = member.grpc.usedBytes();
   const rows: readonly (readonly [string, number, number])[] = [
     ["value_cache", store.cachedBytes, budgets.value_cache],
@@ -91,6 +91,10 @@ export function budgetUseOf(member: Member, budgets: MemoryBudgets): BudgetUse[]
     ["uploads", transport.uploads, budgets.uploads],
     ["json_uploads", member.gateway.uploadBytes, budgets.uploads],
     ["socket_backlog", transport.socketBacklog, budgets.socket_backlog],
+    ["requests", transport.requests, budgets.requests],
+    ["calls", member.callLimits.usedBytes, budgets.calls],
+    ["watchers", watchHub.counters.watcherBytes, budgets.watchers],
+    ["auth", auth.records.heapBytes, budgets.auth],
   ];
   return rows.map(([name, usedBytes, limitBytes]) => ({ name, usedBytes, limitBytes }));
 }

@@ -1,7 +1,7 @@
 import { totalmem } from "node:os";
 import { memoryLimitBytes } from "@kvorum/base/node";
 import { mvccLimits } from "@kvorum/mvcc";
-import { expect, test } from "vitest";
+import { expect, onTestFinished, test, vi } from "vitest";
 import { serverLimits } from "../limits.js";
 import { memoryBudgetsOf, sharedMemoryBytes } from "./memory-budgets.js";
 
@@ -27,8 +27,19 @@ test("a process without a limit may have the machine's memory", () => {
   expect(memoryLimitBytes()).toBeLessThanOrEqual(totalmem());
 });
 
+test("the memory is four times --max-old-space-size, whatever the young generation adds", () => {
+  vi.stubEnv("NODE_OPTIONS", "--max-old-space-size=512 --max_old_space_size=64");
+  onTestFinished(() => void vi.unstubAllEnvs());
+  expect(sharedMemoryBytes()).toBe(256 * MIB);
+});
+
 test("a small heap means small caches, the usual one changes nothing", () => {
   expect(sharedMemoryBytes(20 * MIB)).toBe(80 * MIB);
-  const { txn_lists: _followsHeap, ...caches } = memoryBudgetsOf(memoryLimitBytes());
+  const bounded = memoryBudgetsOf(Number.POSITIVE_INFINITY);
+  const caches = Object.fromEntries(
+    Object.entries(memoryBudgetsOf(memoryLimitBytes())).filter(([name]) =>
+      Number.isFinite(bounded[name as keyof typeof bounded]),
+    ),
+  );
   expect(memoryBudgetsOf(sharedMemoryBytes())).toMatchObject(caches);
 });

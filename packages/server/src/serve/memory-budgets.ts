@@ -30,8 +30,46 @@ const budgetTable = () => ({
   /** Bytes that were read from sockets and not yet parsed. */
   socket_backlog: { fraction: 1 / 8, bytesMax: transportLimits.backlogsBytesMax },
   /** What one transaction's ranges may list; it then reads no further range. */
-  txn_lists: { fraction: 1 / 8, bytesMax: Number.POSITIVE_INFINITY },
+  txn_lists: { fraction: 1 / 8, bytesMax: UNBOUNDED },
+  /** Open requests as the transport holds them. The JSON gateway has half as much again. */
+  requests: { fraction: 1 / 4, bytesMax: UNBOUNDED },
+  /** Unread responses, above which reads wait. The JSON gateway has half as much again. */
+  unread_responses: { fraction: 1 / 4, bytesMax: UNBOUNDED },
+  /** The heap of calls that wait or have decoded requests. Large HTTP requests have as much again. */
+  calls: { fraction: 1 / 16, bytesMax: UNBOUNDED },
+  /** The heap of watchers. */
+  watchers: { fraction: 1 / 16, bytesMax: UNBOUNDED },
+  /** The heap of the v2 API's keys. */
+  v2_keys: { fraction: 1 / 16, bytesMax: UNBOUNDED },
+  /** The heap of users and roles. */
+  auth: { fraction: 1 / 32, bytesMax: UNBOUNDED },
 });
+
+const UNBOUNDED = Number.POSITIVE_INFINITY;
+
+/**
+ * The memory that a member needs for each of the things that it limits by count. Those on the heap
+ * take up to a quarter of it at their limit. Source: measured with a heap of 64 MB.
+ */
+const BYTES_EACH = {
+  /** Items in the lists of one request, such as a transaction's operations. */
+  listItems: 16 * 1024,
+  leases: 8 * 1024,
+  connections: 128 * 1024,
+  /** Snapshot downloads, hashes, and lists of a lease's keys that are being made. */
+  largeJobs: 128 * 1024 ** 2,
+} as const;
+
+/** How many of each a member admits. */
+export function memoryCountsOf(memoryBytes: number): Record<keyof typeof BYTES_EACH, number> {
+  const count = (bytesEach: number) => Math.max(1, Math.round(memoryBytes / bytesEach));
+  return {
+    listItems: count(BYTES_EACH.listItems),
+    leases: count(BYTES_EACH.leases),
+    connections: count(BYTES_EACH.connections),
+    largeJobs: count(BYTES_EACH.largeJobs),
+  };
+}
 
 /** In bytes. */
 export type MemoryBudgets = Readonly<Record<keyof ReturnType<typeof budgetTable>, number>>;

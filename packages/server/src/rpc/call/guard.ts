@@ -4,6 +4,7 @@ import type { Clock } from "@kvorum/base";
 import type { CallObserver, Method, MethodTable, StreamCall, UnaryCall } from "@kvorum/grpc";
 import { failRead, failUndecodable } from "../response/reply.js";
 import { type CallHook, recordOf } from "./call-hook.js";
+import type { CallLimits, MethodLimits } from "./call-limits.js";
 import type { CallMetrics, MethodObserver } from "./call-metrics.js";
 import type { OpenStreams } from "./open-streams.js";
 
@@ -15,6 +16,7 @@ export interface Standing {
 }
 
 const RANGE = "/etcdserverpb.KV/Range";
+const NO_MESSAGE = Buffer.alloc(0);
 
 /**
  * A learner serves these calls, Range only when serializable. etcd refuses Defragment, but a learner
@@ -33,14 +35,15 @@ const LEARNER_METHODS: ReadonlySet<string> = new Set([
 export interface GuardOptions {
   readonly standing: Standing;
   readonly calls: CallMetrics;
+  readonly limits: CallLimits;
   readonly hook: CallHook;
   readonly clock: Clock;
 }
 
 /**
  * Wraps every method to count and record its calls, refuse them on a learner, note the client's version,
- * honour its demand for a leader, and map what the handler throws to a status. An error that
- * `failWith` has no status for is a broken invariant and ends the process.
+ * honour its demand for a leader, keep it within the memory limits, and map what the handler throws
+ * to a status. An error that `failWith` has no status for is a broken invariant and ends the process.
  */
 export function guardMethods(
   methods: Iterable<[string, Method]>,
@@ -57,6 +60,7 @@ function guard(path: string, method: Method, options: GuardOptions): Method {
   const counters = calls.observerOf(path, method.kind);
   const observer = observerOf(method, counters, options);
   const hook = options.hook.forMethod(path);
+  const limits = options.limits.forMethod(path);
   // A Range can wait for space in the connection's send buffer. A RangeStream can't: its client may
   // want to read it before the replies that fill the buffer.
   const isRefusedLast = path !== `${RANGE}Stream`;
@@ -76,9 +80,12 @@ function guard(path: string, method: Method, options: GuardOptions): Method {
       isRefusedLast,
       handle: (call, message) => {
         call.startMs = clock.nowMs();
-        call.state = hook.begin(call, message);
+        const refusal = limits && refusalOf(limits, call, message);
+        // The diagnostics decode a request too, so they don't get one that is too large for that.
+        call.state = hook.begin(call, refusal === undefined ? message : NO_MESSAGE);
         try {
           check(call);
+          if (refusal !== undefined) throw refusal;
           if (path === RANGE && standing.isLearner() && !isSerializable(message)) {
             throw apiError("notSupportedForLearner");
           }
@@ -99,7 +106,9 @@ function guard(path: string, method: Method, options: GuardOptions): Method {
       call.state = hook.begin(call, undefined);
       try {
         standing.openStreams.add(call, { needsLeader: check(call) });
+        limits?.begin(call);
         open(call);
+        if (limits !== undefined) limitMessages(limits, call);
       } catch (error) {
         failWith(call, error);
       }
@@ -107,11 +116,36 @@ function guard(path: string, method: Method, options: GuardOptions): Method {
   };
 }
 
+function refusalOf(limits: MethodLimits, call: UnaryCall, message: Buffer): unknown {
+  try {
+    limits.begin(call);
+    limits.take(call, message);
+    return undefined;
+  } catch (error) {
+    return error;
+  }
+}
+
+/** Ends the stream at a message that exceeds a limit, before its handler decodes it. */
+function limitMessages(limits: MethodLimits, call: StreamCall): void {
+  const { onMessage } = call;
+  call.onMessage = (message) => {
+    try {
+      limits.take(call, message);
+    } catch (error) {
+      failWith(call, error);
+      call.onCancel?.();
+      return;
+    }
+    onMessage?.(message);
+  };
+}
+
 /** Passes the transport's events to the metrics and to the call's record. */
 function observerOf(
   { kind }: Method,
   counters: MethodObserver,
-  { standing, clock }: GuardOptions,
+  { standing, clock, limits }: GuardOptions,
 ): CallObserver {
   return {
     received: (call, message) => {
@@ -122,6 +156,7 @@ function observerOf(
     sentBytes: (call, bytes) => recordOf(call)?.sent(bytes),
     ended: (call, code, message) => {
       if (kind === "stream") standing.openStreams.delete(call as StreamCall);
+      limits.release(call);
       const tookMs = clock.nowMs() - call.startMs;
       counters.ended(code, tookMs);
       recordOf(call)?.ended(code, message, tookMs);

@@ -30,8 +30,9 @@ import type { Proposer } from "../../consensus/proposals/proposer.js";
 import type { ReadOwner } from "../../consensus/read-index.js";
 import { plainPutCost, putCost, type Quota, txnCost } from "../../quota.js";
 import { recordOf } from "../call/call-hook.js";
+import type { CallLimits } from "../call/call-limits.js";
 import { unary } from "../call/unary.js";
-import { hasCallerGone, isResendUnsafe } from "../concurrency/local-client.js";
+import { hasCallerGone, isLocal, isResendUnsafe } from "../concurrency/local-client.js";
 import { isQueueFull, queueRead } from "../response/read-admission.js";
 import { fail, failRead, type Replier } from "../response/reply.js";
 import { CompactionOwner } from "./compaction-owner.js";
@@ -50,6 +51,7 @@ export interface KvServiceOptions extends RangeStreamOptions {
   readonly readQueue: WorkQueue;
   readonly proposer: Proposer;
   readonly quota: Quota;
+  readonly callLimits: Pick<CallLimits, "charge">;
   /** --max-txn-ops */
   readonly txnOpsMax: number;
   /** Raises NOSPACE, then calls `refuse`, so that a refused client finds the alarm, as in etcd. */
@@ -125,6 +127,11 @@ export class KvService {
     if (!isReadOnlyTxn(request)) {
       this.#propose(ProposalField.txn, entryBytes(), call);
       return;
+    }
+    // Unlike a write, it stays decoded while it waits. A local call is charged as its client's.
+    const ops = request.compare.length + request.success.length + request.failure.length;
+    if (ops > UNCOUNTED_OPS_MAX && !isLocal(call)) {
+      this.#options.callLimits.charge(call, ops * DECODED_OP_BYTES);
     }
     const read = new StoreRead(call, { query: TXN, request }, this.#options);
     if (isSerializableTxn(request)) read.ready();
@@ -310,6 +317,11 @@ const ALWAYS_SENT_BYTES = 4_096;
  * Source: 2,000 reads of 1 MB held up the event loop for 1.4 s, each with a copy of its own.
  */
 const COPIED_RECORD_BYTES_MAX = 64 * 1024;
+
+/** The heap of a decoded range of a transaction. Source: an estimate. */
+const DECODED_OP_BYTES = 400;
+/** Shorter transactions are covered by the transport's budget for requests. */
+const UNCOUNTED_OPS_MAX = 4;
 
 const NO_BYTES = new Uint8Array(0);
 

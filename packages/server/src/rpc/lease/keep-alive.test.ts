@@ -13,11 +13,14 @@ function serving() {
   const call = {
     cancelled: false,
     isPaused: false,
+    isBackedUp: false,
+    onDrain() {},
     onMessage(_: Buffer) {},
     onHalfClose() {},
     write(message: Uint8Array) {
       const { ID, TTL } = LeaseKeepAliveResponse.decode(message);
       sent.push(`${ID}: ${TTL}`);
+      return !call.isBackedUp;
     },
     fail: (_: number, text: string) => sent.push(text),
     end: () => sent.push("end"),
@@ -73,5 +76,15 @@ test("a stream is not read on while many of its renewals are open", () => {
   while (!call.isPaused) ask(1n);
   expect(begun).toHaveLength(serverLimits.keepAlivesOpenMax);
   begun[0]!(10);
+  expect(call.isPaused).toBe(false);
+});
+
+test("a stream is not read on while its client does not read the answers", () => {
+  const { call, begun, ask } = serving();
+  call.isBackedUp = true;
+  ask(1n);
+  begun[0]!(10);
+  expect(call.isPaused).toBe(true);
+  call.onDrain();
   expect(call.isPaused).toBe(false);
 });

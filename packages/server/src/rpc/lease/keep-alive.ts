@@ -36,6 +36,8 @@ export class KeepAlive {
   #isPaused = false;
   /** A request has failed, so no later one is begun. */
   #isFailing = false;
+  /** The client has not read the answers so far. */
+  #isBackedUp = false;
 
   constructor(call: StreamCall, options: KeepAliveOptions) {
     this.#call = call;
@@ -44,6 +46,10 @@ export class KeepAlive {
 
   serve(): void {
     this.#call.onMessage = (message) => this.#take(message);
+    this.#call.onDrain = () => {
+      this.#isBackedUp = false;
+      this.#applyBackpressure();
+    };
     this.#call.onHalfClose = () => {
       this.#isHalfClosed = true;
       this.#answer();
@@ -85,14 +91,15 @@ export class KeepAlive {
       }
       this.#open.shift();
       const body = LeaseKeepAliveResponse.encode({ header: undefined, ID, TTL: renewed }).finish();
-      call.write(this.#options.replier.withHeader(body, revision));
+      this.#isBackedUp = !call.write(this.#options.replier.withHeader(body, revision));
     }
     if (this.#isHalfClosed && this.#open.length === 0) call.end();
     else this.#applyBackpressure();
   }
 
   #applyBackpressure(): void {
-    const isFull = this.#isFailing || this.#open.length >= serverLimits.keepAlivesOpenMax;
+    const isFull =
+      this.#isFailing || this.#isBackedUp || this.#open.length >= serverLimits.keepAlivesOpenMax;
     if (isFull === this.#isPaused) return;
     this.#isPaused = isFull;
     if (isFull) this.#call.pause();

@@ -12,6 +12,7 @@ test("long lists of leases take turns, and none is made for a caller that has go
     return [];
   };
   const service = new LeaseService({
+    limits: { largeJobsMax: Number.POSITIVE_INFINITY },
     opened: { auth: { anonymousRefusal() {} }, lessor: { leases } },
     identities: {},
     replier: { withHeader() {} },
@@ -24,6 +25,25 @@ test("long lists of leases take turns, and none is made for a caller that has go
   calls[1]!.cancelled = true;
   await clock.run(0);
   expect(listed).toBe(2);
+});
+
+test("a grant beyond what the memory allows is refused before it is proposed", () => {
+  const counters = { leases: 2 };
+  let proposed = 0;
+  const service = new LeaseService({
+    limits: { leasesMax: 3, largeJobsMax: 1 },
+    opened: { auth: { anonymousRefusal() {} }, lessor: { counters } },
+    identities: {},
+    ids: { next: () => 1n },
+    quota: { allows: () => true },
+    proposer: { propose: () => proposed++ },
+  } as unknown as LeaseServiceOptions);
+  const method = new Map(service.methods()).get("/etcdserverpb.Lease/LeaseGrant")!;
+  const grant = () => method.kind === "unary" && method.handle({} as never, Buffer.of());
+  grant();
+  counters.leases++;
+  expect(grant).toThrow("too many leases: the member's memory allows 3");
+  expect(proposed).toBe(1);
 });
 
 const CHECK_MS = 5;
@@ -40,6 +60,7 @@ function checking(identity: () => unknown) {
     return Number(id) === FORBIDDEN ? "permissionDenied" : undefined;
   };
   const service = new LeaseService({
+    limits: { largeJobsMax: Number.POSITIVE_INFINITY },
     opened: { auth: { isEnabled: true, anonymousRefusal() {} } },
     identities: { areNeeded: true, of: identity },
     refusals: { leaseKeys, keys() {} },

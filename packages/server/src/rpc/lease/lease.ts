@@ -1,6 +1,13 @@
-import { apiError, decodeMessage, etcdserverpb, limits, ProposalField } from "@kvorum/api";
+import {
+  ApiError,
+  apiError,
+  decodeMessage,
+  etcdserverpb,
+  limits,
+  ProposalField,
+} from "@kvorum/api";
 import { assert, type Clock, type LeaseId } from "@kvorum/base";
-import type { Method, StreamCall, UnaryCall } from "@kvorum/grpc";
+import { type Method, Status, type StreamCall, type UnaryCall } from "@kvorum/grpc";
 import type { WorkQueue } from "../../admission/work-queue.js";
 import { refuse } from "../../auth/auth-applier.js";
 import { type AuthInfo, NOBODY } from "../../auth/auth-info.js";
@@ -9,6 +16,7 @@ import type { RequestRefusals } from "../../auth/request-refusals.js";
 import type { ProposalIds } from "../../consensus/proposals/proposal-ids.js";
 import type { Proposer } from "../../consensus/proposals/proposer.js";
 import type { LeaseAuthority } from "../../lease/lease-authority.js";
+import type { MemoryLimits } from "../../member-options.js";
 import type { Quota } from "../../quota.js";
 import type { OpenedStore } from "../../state/open-store.js";
 import { failWith } from "../call/guard.js";
@@ -41,6 +49,7 @@ export interface LeaseServiceOptions {
   readonly identities: Identities;
   readonly refusals: RequestRefusals;
   readonly authority: LeaseAuthority;
+  readonly limits: Pick<MemoryLimits, "leasesMax" | "largeJobsMax">;
   readonly proposer: Proposer;
   readonly ids: ProposalIds;
   readonly quota: Quota;
@@ -57,7 +66,7 @@ export class LeaseService {
 
   constructor(options: LeaseServiceOptions) {
     this.#options = options;
-    this.#listFetches = new ReplyFetchLimiter(options.clock);
+    this.#listFetches = new ReplyFetchLimiter(options.clock, options.limits.largeJobsMax);
   }
 
   methods(): [string, Method][] {
@@ -83,6 +92,7 @@ export class LeaseService {
       return;
     }
     const request = decodeMessage(LeaseGrantRequest, message);
+    this.#refuseTooMany();
     while (request.ID === 0n) request.ID = ids.next() & 0x7fffffffffffffffn;
     this.#propose(call, ProposalField.leaseGrant, LeaseGrantRequest.encode(request).finish(), {
       applied(response) {
@@ -91,6 +101,14 @@ export class LeaseService {
         call.respond(replier.withHeader(LeaseGrantResponse.encode(body).finish()));
       },
     });
+  }
+
+  /** Leases are on the heap, and a member with too many could not start again. @throws ApiError */
+  #refuseTooMany(): void {
+    const { leasesMax } = this.#options.limits;
+    if (this.#options.opened.lessor.counters.leases < leasesMax) return;
+    const text = `too many leases: the member's memory allows ${leasesMax}; revoke some, or give it more memory`;
+    throw new ApiError(Status.RESOURCE_EXHAUSTED, text);
   }
 
   #revoke(call: UnaryCall, message: Buffer): void {

@@ -25,6 +25,7 @@ test("a lease's keys are fetched no faster than their client reads them", async 
   let deadlineMs = 7_000;
   const timeToLive = vi.fn(async () => undefined);
   const service = new LeaseService({
+    limits: { largeJobsMax: Number.POSITIVE_INFINITY },
     clock: new SimulatedClock(),
     identities: {},
     authority: { timeToLive, deadlineMs: () => deadlineMs },

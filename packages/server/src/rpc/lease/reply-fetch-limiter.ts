@@ -16,9 +16,12 @@ export class ReplyFetchLimiter {
   readonly #clock: Clock;
   /** Each queue is bounded by the connection's open streams. */
   readonly #semaphores = new WeakMap<SendBufferState, Semaphore>();
+  readonly #ofAll: Semaphore;
 
-  constructor(clock: Clock) {
+  /** @param repliesMax how many all connections together fetch at once */
+  constructor(clock: Clock, repliesMax: number) {
     this.#clock = clock;
+    this.#ofAll = new Semaphore("lease_replies", repliesMax, clock);
   }
 
   /**
@@ -34,11 +37,16 @@ export class ReplyFetchLimiter {
       this.#semaphores.get(sendBuffer) ??
       new Semaphore("lease_replies", serverLimits.fetchedRepliesMax, this.#clock);
     this.#semaphores.set(sendBuffer, semaphore);
+    // A connection whose buffer is full must not hold a slot that the others need.
+    const answerIfFree = async (): Promise<boolean> => {
+      if (sendBuffer.isShort) return false;
+      await answerOrFail(call, answer);
+      return true;
+    };
     const begin = async (): Promise<void> => {
-      while (sendBuffer.isShort && !call.cancelled) {
-        await new Promise<void>((resolve) => sendBuffer.whenFree(resolve));
+      while (!call.cancelled && !(await this.#ofAll.run(answerIfFree, call))) {
+        if (sendBuffer.isShort) await new Promise<void>((resolve) => sendBuffer.whenFree(resolve));
       }
-      await (call.cancelled ? undefined : answerOrFail(call, answer));
       semaphore.release();
     };
     if (semaphore.tryAcquire()) void begin();

@@ -16,7 +16,7 @@ import {
   type StreamCall,
   type UnaryCall,
 } from "@kvorum/grpc";
-import { type LatestRecord, MvccError } from "@kvorum/mvcc";
+import { type LatestRecord, MvccError, mvccLimits } from "@kvorum/mvcc";
 import { WorkQueue } from "../../admission/work-queue.js";
 import { recordOf } from "../call/call-hook.js";
 import { type LongReply, type LongReplyOptions, sendLongReply, withGaps } from "./long-reply.js";
@@ -74,13 +74,17 @@ export class Replier {
       return;
     }
     if (response.kind === "range" && isLongerThan(COPIED_BYTES_MAX, response.kvs)) {
+      const objectsBytes = response.kvs.length * mvccLimits.recordOverheadBytes;
+      call.hold?.(objectsBytes + (response.unread?.heldBytes ?? 0));
       this.#respondRecords(call, response);
       return;
     }
     const writer = this.#writer;
     const gaps = writeResponse(writer, this.#header, this.#term(), response);
-    if (gaps !== undefined) this.#respondLong(call, withGaps(writer.take(), gaps), response.kind);
-    else if (writer.length <= COPIED_BYTES_MAX) call.respondCopy(writer.buffer, writer.length);
+    if (gaps !== undefined) {
+      call.hold?.(gaps.reduce((sum, { unread }) => sum + (unread.heldBytes ?? 0), writer.length));
+      this.#respondLong(call, withGaps(writer.take(), gaps), response.kind);
+    } else if (writer.length <= COPIED_BYTES_MAX) call.respondCopy(writer.buffer, writer.length);
     else call.respond(writer.take());
   }
 
