@@ -67,7 +67,8 @@ describe("the limit of connections", () => {
       await new Promise((resolve) => waiting[i]!.socket.once("connect", resolve));
     }
     for (let i = 0; i < 2; i++) expect(await visit(ports[0]).greeting).toBe("");
-    const message = "closing new connections: the others leave no file descriptors for them";
+    const message =
+      "closing new connections: the others leave no file descriptors or memory for them";
     expect(lines).toEqual([{ message, address: ports[0], connections: 1 }]);
     served[1]!.socket.destroy();
     expect(await waiting[0]!.greeting).toBe("hello");

@@ -71,9 +71,12 @@ export class ConnectionLimit {
 
 let ofProcess: ConnectionLimit | undefined;
 
-/** The limit that all members in this process share, as they share its descriptors. */
-export function connectionLimitOfProcess(logger: Logger): ConnectionLimit {
-  ofProcess ??= new ConnectionLimit(sharedSlots(readFileLimit(), logger));
+/**
+ * The limit that all members in this process share, as they share its descriptors and its memory.
+ * @param memorySlots how many connections the memory allows
+ */
+export function connectionLimitOfProcess(logger: Logger, memorySlots: number): ConnectionLimit {
+  ofProcess ??= new ConnectionLimit(Math.min(memorySlots, sharedSlots(readFileLimit(), logger)));
   return ofProcess;
 }
 

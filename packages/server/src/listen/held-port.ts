@@ -115,7 +115,8 @@ export class HeldPort {
     this.#refused++;
     const nowMs = nodeClock.nowMs();
     if (nowMs - this.#toldMs < serverLimits.refusalReportMs) return;
-    const message = "closing new connections: the others leave no file descriptors for them";
+    const message =
+      "closing new connections: the others leave no file descriptors or memory for them";
     this.#options.logger.warn(message, { address: this.address, connections: this.#refused });
     this.#refused = 0;
     this.#toldMs = nowMs;

@@ -18,6 +18,7 @@ import type { Metrics } from "../observe/metrics.js";
 import { StartingHandler } from "../peer/http/starting-handler.js";
 import type { V2Api } from "../v2/v2-api.js";
 import { healthOf } from "./member-health.js";
+import { memoryBudgetsOf, memoryCountsOf, sharedMemoryBytes } from "./memory-budgets.js";
 import type { NodeRepair } from "./repair-at-start.js";
 import type { MemberUi } from "./ui-of-member.js";
 
@@ -68,7 +69,8 @@ export class NodePorts {
   /** @throws StartError naming the address; no port stays bound then */
   static async bind(options: NodePortsOptions): Promise<NodePorts> {
     const { config, logger } = options;
-    const connectionLimit = connectionLimitOfProcess(logger);
+    const { connections } = memoryCountsOf(sharedMemoryBytes());
+    const connectionLimit = connectionLimitOfProcess(logger, connections);
     const binding = { config, logger, connectionLimit };
     const peerPorts = await bindPeers(binding);
     const listening = await bindClients(binding).catch((error: unknown) => {
@@ -156,6 +158,7 @@ export class NodePorts {
       gateway: config.grpc.gateway ? member.gateway.pages : undefined,
       v2: v2?.pages,
       ui: ui?.pages,
+      largeRequestsBytesMax: memoryBudgetsOf(sharedMemoryBytes()).calls,
       refusesCommonNames: () =>
         config.clientTls.clientCertAuth && config.grpc.gateway && member.store.auth.isEnabled,
     });
@@ -189,7 +192,10 @@ export class NodePorts {
 
   #clientPages(
     health: HealthOptions,
-    parts: Pick<ClientHttpOptions, "gateway" | "v2" | "ui" | "refusesCommonNames">,
+    parts: Pick<
+      ClientHttpOptions,
+      "gateway" | "v2" | "ui" | "refusesCommonNames" | "largeRequestsBytesMax"
+    >,
   ): Pages {
     const { http, listen, clustering } = this.#options.config;
     const { corsOrigins, hostWhitelist } = http;

@@ -10,6 +10,7 @@ import type { Caller } from "../rpc/concurrency/local-client.js";
 import { watchKeys } from "../rpc/concurrency/watch-keys.js";
 import type { V2Access } from "../v2/access.js";
 import type { V2Api } from "../v2/v2-api.js";
+import { memoryBudgetsOf, sharedMemoryBytes } from "./memory-budgets.js";
 
 /** The v2 API on this member; its code is loaded only now. */
 export async function openV2(member: Member, config: Config, logger: Logger): Promise<V2Api> {
@@ -19,7 +20,9 @@ export async function openV2(member: Member, config: Config, logger: Logger): Pr
     });
   }
   const { V2Api } = await import("../v2/v2-api.js");
-  const api = new V2Api({ access: accessTo(member, config), clock: nodeClock, logger });
+  const keysBytesMax = memoryBudgetsOf(sharedMemoryBytes()).v2_keys;
+  const access = accessTo(member, config);
+  const api = new V2Api({ access, clock: nodeClock, logger, keysBytesMax });
   member.store.auth.onChange(() => api.endWatches());
   return api;
 }
