@@ -5,7 +5,6 @@ import { messageOf, stackOf } from "@kvorum/base";
 import {
   findReplacedText,
   ignoreDebugSignal,
-  memoryLimitBytes,
   nodeClock,
   reportCrashesWithSourceLines,
   withManualPaths,
@@ -37,6 +36,7 @@ import {
 import { Stopper } from "./process/stopper.js";
 import { trimHeap } from "./process/trim-heap.js";
 import type { ConversionDisplay } from "./serve/convert-at-start.js";
+import { sharedMemoryBytes } from "./serve/memory-budgets.js";
 import { type NodeOptions, type StartedNode, startNode } from "./serve/start-node.js";
 import { StartError } from "./start-error.js";
 
@@ -141,7 +141,7 @@ async function run({ config, notices }: Extract<ParseResult, { kind: "run" }>): 
   stopper.serving(node);
   // The launcher, scripts/package/start.cjs, has flags of V8 that would have slowed the start down.
   (process as NodeJS.EventEmitter).emit("kvorum:serving");
-  boundGarbage(nodeClock, memoryLimitBytes());
+  boundGarbage(nodeClock, sharedMemoryBytes());
   releaseMemoryWhenIdle(node, logger);
   await notify("READY=1");
   // Programs that run `etcd` on a pseudo-terminal expect nothing but log lines.
