@@ -7,6 +7,7 @@ import type {
 } from "./packed-formats.js";
 import type { Backend, Engine, Op, OpenOptions, ScanBatch, View } from "./port.js";
 import type { Coding } from "./recordstream/codings.js";
+import type { Remains } from "./remains/remnant.js";
 
 /**
  * Optional fast paths of the built-in engines. They are not part of the port: an engine without
@@ -23,6 +24,8 @@ export interface FastEngine extends Engine {
   readonly fileForm?: string;
   /** Creates a store in an empty directory, to load a snapshot. Once closed, `open` can open it. */
   openToFill?(options: OpenOptions): Promise<FillingStore>;
+  /** Opens a damaged store that `open` may refuse, for reading. It changes none of its data. */
+  openRemains?(directory: string): Promise<Remains>;
   /** The filling store compresses values, and accepts a `CompressedOp` to skip that work. */
   readonly takesCompressed?: boolean;
   /** The text after "?" that `loadEngine` configured it with. Set for built-in engines only. */

@@ -40,5 +40,7 @@ export {
   type ScanRange,
   type View,
 } from "./port.js";
+export { openRemains } from "./remains/open-remains.js";
+export type { Remains, Remnant } from "./remains/remnant.js";
 export { packedOf } from "./scan/packed-batch.js";
 export { redactorOf, shownBackend } from "./secret-settings.js";

@@ -9,6 +9,7 @@ import type { Backend, OpenOptions } from "../port.js";
 import { ownEngine } from "../port-only.js";
 import { CAPABILITIES, LeveldbBackend } from "./backend.js";
 import { readLiveFiles } from "./format/read-live-files.js";
+import { openRemains } from "./format/remains.js";
 import { type ReadLog, verifyLogs } from "./format/verify-logs.js";
 import { type LeveldbStore, openStore } from "./open-store.js";
 import { joinVersions } from "./repair/join-versions.js";
@@ -47,6 +48,7 @@ function engineWith(given: Readonly<Record<string, string>>): FastEngine {
     takesCompressed: settings.values === "zstd",
     configure: engineWith,
     open: (options) => openWithFallback(options, format),
+    openRemains,
     openToFill: (options) => open(options, { ...settings, writeBuffer: LEVELDB_FILL_BUFFER_BYTES }),
   });
 }

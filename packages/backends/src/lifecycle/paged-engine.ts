@@ -7,6 +7,7 @@ import { type KnownFormat, openWithFallback, READER_SETTINGS } from "./open-with
 
 export interface PagedEngineParts
   extends Pick<Engine, "name" | "capabilities" | "formatVersion">,
+    Required<Pick<FastEngine, "openRemains">>,
     Pick<KnownFormat, "byLibrary" | "library"> {
   /** See `KnownFormat`. */
   readonly open: (options: OpenOptions, values: ValueEncoding) => Promise<Backend>;

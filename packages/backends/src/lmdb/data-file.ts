@@ -41,6 +41,13 @@ export async function currentDataFile(directory: string): Promise<string> {
   return current;
 }
 
+/** As `currentDataFile`, but changes nothing. @throws BackendError "CORRUPT" if there is none */
+export async function newestDataFile(directory: string): Promise<string> {
+  const file = (await dataFiles(directory)).at(-1);
+  if (file === undefined) throw missingFile(dataFile(directory, 1));
+  return file;
+}
+
 /**
  * Removes all data files but the current one. Call it once that was checked: it may be half a copy.
  */

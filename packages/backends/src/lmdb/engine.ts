@@ -8,8 +8,15 @@ import { prepareDirectory, syncDirectory } from "../os/directory.js";
 import type { Backend, OpenOptions } from "../port.js";
 import { CAPABILITIES, LmdbBackend } from "./backend.js";
 import { startCommits } from "./commit/start-commits.js";
-import { currentDataFile, dataFile, removeOlderData, requireSpaceForLock } from "./data-file.js";
+import {
+  currentDataFile,
+  dataFile,
+  newestDataFile,
+  removeOlderData,
+  requireSpaceForLock,
+} from "./data-file.js";
 import { openEnvironment } from "./environment.js";
+import { remainsOfFile } from "./format/remains.js";
 import { verifyRoots } from "./format/verify.js";
 import { recoverFile } from "./repair/recover-file.js";
 
@@ -24,6 +31,7 @@ export const engine: FastEngine = pagedEngine({
   byLibrary: () => import("./by-library.js"),
   open,
   openToFill,
+  openRemains: async (directory) => remainsOfFile(await newestDataFile(directory)),
 });
 
 /** @throws BackendError "ENGINE" if the file is not in the known format */

@@ -15,6 +15,7 @@ import { CAPABILITIES, SqliteBackend } from "./backend.js";
 import { type Connection, openReadingConnection } from "./connection.js";
 import { checkVersion } from "./format/check-version.js";
 import type { Committer, WriterData } from "./messages.js";
+import { remainsOfFile } from "./remains.js";
 import { recoverFile } from "./repair/recover-file.js";
 
 /**
@@ -30,6 +31,7 @@ export const engine: FastEngine = pagedEngine({
   byLibrary: () => import("./by-library.js"),
   open,
   openToFill,
+  openRemains: async (directory) => remainsOfFile(join(directory, FILE)),
 });
 
 const FILE = "data.sqlite";

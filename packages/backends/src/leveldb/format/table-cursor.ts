@@ -45,6 +45,8 @@ export class TableCursor implements RecordCursor {
   values: Buffer = Buffer.alloc(0);
   valueStart = 0;
   valueEnd = 0;
+  /** For a salvage, which takes what it can parse of a corrupt block. */
+  skipsChecksums = false;
   readonly #tables: readonly OpenTable[];
   readonly #range: StoredRange;
   readonly #checked: CheckedBlocks | undefined;
@@ -111,7 +113,7 @@ export class TableCursor implements RecordCursor {
   }
 
   check(): void {
-    if (this.#isChecked) return;
+    if (this.#isChecked || this.skipsChecksums) return;
     const { file } = this.#table;
     const { block } = this.#blocks[this.#nextBlock - 1]!;
     const start = block.offset - this.#readAt;

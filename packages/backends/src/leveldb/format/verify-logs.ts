@@ -47,7 +47,7 @@ export interface ReadLog {
 }
 
 /** A commit begins with the number of its first change (8 bytes) and their count (4). */
-function readLog(file: string, log: Buffer): ReadLog {
+export function readLog(file: string, log: Buffer): ReadLog {
   const records = logRecords(log);
   let [firstSequence, lastSequence] = [0, 0];
   let next = records.next();

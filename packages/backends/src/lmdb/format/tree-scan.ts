@@ -24,6 +24,8 @@ export interface TreeScanOptions extends LeafFile {
   readonly transaction: bigint;
   /** Nothing is concluded from a missing record, so the pages beside the range are not read. */
   readonly mayMiss?: boolean;
+  /** For a salvage: takes the error of a page below a branch, and the scan goes on with the next. */
+  readonly onError?: (error: unknown) => void;
 }
 
 /** Where a record stands in `bytes`; both are valid until the next record. */
@@ -84,19 +86,32 @@ export class TreeScan {
     else if (root !== undefined) yield* this.#leafRun([{ number: root, ...bounds }]);
     // A corrupt reference may lead to an older copy of its page, which looks intact.
     const isAll = this.#range.start === undefined && this.#range.end === undefined;
-    if (isAll && this.#entriesLeft !== 0) throw this.#corrupt(root ?? 0, "the number of records");
+    const isCounted = isAll && this.#options.onError === undefined;
+    if (isCounted && this.#entriesLeft !== 0)
+      throw this.#corrupt(root ?? 0, "the number of records");
   }
 
   *#branch(number: number, level: number, bounds: Bounds): Generator<void, void> {
     const page = Buffer.allocUnsafe(this.#options.pageBytes);
     this.#read(page, number, 1);
     const children = this.#children(page, number, bounds);
+    if (this.#options.onError !== undefined) return yield* this.#eachApart(children, level + 1);
     if (level + 1 < this.#depth) {
       for (const child of children) yield* this.#branch(child.number, level + 1, child);
       return;
     }
     const wanted = this.#hasLargeValues ? "values" : "leaves";
     for (const run of leafRuns(this.#options, children, wanted)) yield* this.#leafRun(run);
+  }
+
+  *#eachApart(pages: readonly Child[], level: number): Generator<void, void> {
+    for (const page of pages) {
+      try {
+        yield* level < this.#depth ? this.#branch(page.number, level, page) : this.#leafRun([page]);
+      } catch (error) {
+        this.#options.onError!(error);
+      }
+    }
   }
 
   /** Visits a run of contiguous leaves. Their large or compressed values may total gigabytes. */
