@@ -28,8 +28,17 @@ export type { RangeChunk } from "./read/range-stream.js";
 export type { LatestRecord } from "./read/read-latest.js";
 export type { RangeReader } from "./read/time-slices.js";
 export { checkedView } from "./record/checked-view.js";
+export { encodeKeyValue, KeyValueReader } from "./record/key-value.js";
 export type { RecordTotal } from "./record/record-sizes.js";
-export { encodeRevisionKey, TOMBSTONE_KEY_BYTES } from "./record/revision-key.js";
+export {
+  decodeMetaRevision,
+  encodeRevisionKey,
+  isTombstoneKey,
+  REVISION_KEY_BYTES,
+  revisionKeyMain,
+  revisionKeySub,
+  TOMBSTONE_KEY_BYTES,
+} from "./record/revision-key.js";
 export { Slab } from "./record/slab.js";
 export { decodeStored, requireBytes, storedNumber } from "./record/stored-value.js";
 export { verifiedView } from "./record/verified-view.js";
@@ -42,7 +51,11 @@ export {
 export { ArrivingIndex } from "./recovery/checkpoint/arriving-index.js";
 export { INDEX_ENDING, TOMBSTONES_ENDING } from "./recovery/checkpoint/checkpoint-location.js";
 export type { CheckpointOptions } from "./recovery/checkpoint/checkpointer.js";
-export { checkpointedSizes } from "./recovery/restore.js";
+export {
+  checkpointedSizes,
+  FINISHED_COMPACT_KEY,
+  SCHEDULED_COMPACT_KEY,
+} from "./recovery/restore.js";
 export { scrubStore } from "./recovery/scrub-store.js";
 export { RecordSizes, type RemovedSizes, type SizeClass } from "./released/record-sizes.js";
 export { Store, type StoreStat } from "./store.js";

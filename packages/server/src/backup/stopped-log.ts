@@ -1,6 +1,6 @@
 // Reads a stopped member's WAL with the checks of a start, and changes nothing in it.
 import type { Backend } from "@kvorum/backends";
-import type { LogIndex } from "@kvorum/base";
+import type { FileSystem, LogIndex } from "@kvorum/base";
 import { type Entry, EntryType } from "@kvorum/raft";
 import { refuseOtherHistory } from "../boot/check-history.js";
 import { keepTail } from "../boot/keep-tail.js";
@@ -12,7 +12,7 @@ import { readPosition } from "../storage/position.js";
 import type { StorageError } from "../storage/storage-error.js";
 import { EntryReader } from "../storage/wal/entry-reader.js";
 import { requireApplied } from "../storage/wal/open-log.js";
-import { collectWal, type WalOutline } from "../storage/wal/read-wal.js";
+import { collectWal, type WalContent, type WalOutline } from "../storage/wal/read-wal.js";
 import type { WalSnapshot } from "../storage/wal/records.js";
 import { memberBackupLimits } from "./limits.js";
 
@@ -57,19 +57,32 @@ export async function readStoppedLog(
   await refuseForeignLog(dataDir, backend, { ...metadata, confState: snapshot.confState, entries });
   await refuseOtherHistory(context, backend, history);
   requireApplied(collected, { ...place, applied: position.index });
-  const { entries: tail } = keepTail({ entries, hardState }, commit);
-  const logged = (index: LogIndex): Entry => entries[index - snapshot.index - 1]!;
-  async function* read(): AsyncIterable<Entry> {
-    const reader = new EntryReader(place);
-    const termAt = (index: LogIndex) => logged(index).term;
-    const wanted = { last: logEnd, termAt, bytesMax: memberBackupLimits.readBytesMax };
-    for (let first = position.index + 1; first <= logEnd; ) {
-      for (const { index, data } of await reader.read({ ...wanted, first })) {
-        const entry = tail[index - commit - 1] ?? logged(index);
-        yield logged(index).type === EntryType.Normal ? { ...entry, data } : entry;
-        first++;
-      }
+  const read = () =>
+    entriesToApply(place, { entries, hardState }, { after: position.index, commit });
+  return { commit, lastIndex: Math.max(logEnd, commit), history, entries: read };
+}
+
+/**
+ * The entries after an index with their data: the committed ones, and the tail as `keepTail` has it.
+ * @param log has the entry that follows `after`, unless it ends before; no data need be loaded
+ */
+export async function* entriesToApply(
+  place: { readonly fs: FileSystem; readonly directory: string },
+  log: Pick<WalContent, "entries" | "hardState">,
+  { after, commit }: Readonly<Record<"after" | "commit", LogIndex>>,
+): AsyncIterable<Entry> {
+  const { entries } = log;
+  const { entries: tail } = keepTail(log, commit);
+  const logged = (index: LogIndex): Entry => entries[index - entries[0]!.index]!;
+  const reader = new EntryReader(place);
+  const last = entries.at(-1)?.index ?? 0;
+  const termAt = (index: LogIndex) => logged(index).term;
+  const wanted = { last, termAt, bytesMax: memberBackupLimits.readBytesMax };
+  for (let first = after + 1; first <= last; ) {
+    for (const { index, data } of await reader.read({ ...wanted, first })) {
+      const entry = tail[index - commit - 1] ?? logged(index);
+      yield logged(index).type === EntryType.Normal ? { ...entry, data } : entry;
+      first++;
     }
   }
-  return { commit, lastIndex: Math.max(logEnd, commit), history, entries: read };
 }

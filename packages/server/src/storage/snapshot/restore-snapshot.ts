@@ -172,7 +172,11 @@ async function restoreContent(
 }
 
 /** What the new cluster's first entries would have written, and the revision's raise. */
-function foundingPuts(options: RestoreOptions, cluster: NewCluster, latestRevision: number): Put[] {
+export function foundingPuts(
+  options: Pick<RestoreOptions, "markCompacted" | "bumpRevision">,
+  cluster: NewCluster,
+  latestRevision: number,
+): Put[] {
   const ops: Put[] = [];
   if (options.markCompacted) {
     requireCountable(latestRevision + options.bumpRevision);
@@ -191,8 +195,8 @@ function foundingPuts(options: RestoreOptions, cluster: NewCluster, latestRevisi
 }
 
 /** The log and .snap file of a cluster that has just been founded and has committed its members. */
-async function writeLog(
-  { fs }: RestoreOptions,
+export async function writeLog(
+  { fs }: Pick<RestoreOptions, "fs">,
   { walDirectory, snapDirectory }: DataDirPaths,
   cluster: NewCluster,
 ): Promise<void> {
