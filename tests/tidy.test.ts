@@ -48,7 +48,7 @@ const SERVER_LAYERS = [
     "rpc",
     "diagnostics",
   ],
-  ["member", "backup", "ui", "serve"],
+  ["member", "backup", "salvage", "ui", "serve"],
   ["embed", "released-options", "process", "main", "index"],
 ].flat();
 
@@ -281,7 +281,7 @@ describe("the import graph", () => {
 
   test("an index stands only at a package's entry and names what it exports", () => {
     const folders =
-      "checksum|progress|keyspace|adopt|backup|convert|repair|conformance|boltfile|recordstream|filestream|define|digest|storage|relay|ui|http2";
+      "checksum|progress|keyspace|adopt|backup|convert|repair|salvage|conformance|boltfile|recordstream|filestream|define|digest|storage|relay|ui|http2";
     const entry = new RegExp(`^packages/[a-z]+/src/(index|(${folders})/index)[.]ts$`);
     const indexes = shipped.filter((source) => basename(source.path) === "index.ts");
     expect(indexes.filter((source) => !entry.test(source.path)).map(({ path }) => path)).toEqual(

@@ -1,68 +1,67 @@
-import { BackendError } from "@kvorum/backends";
+import { nodeClock } from "@kvorum/base/node";
 import { ProgressBar } from "@kvorum/base/progress";
-import { type AcceptOptions, type AcceptReport, acceptDataDir } from "@kvorum/server/storage";
+import type { SalvageReport } from "@kvorum/server/salvage";
 import { CtlError, failure } from "../cli/ctl-error.js";
 import { flag } from "../cli/flags.js";
-import type { Io } from "../cli/io.js";
 import { utlVerb } from "./context.js";
 import { asOwner } from "./owner/as-owner.js";
+import { describeOutcome, describeSalvage, reasonsForForce } from "./salvage-report.js";
 import { backendFlag, stoppedMember } from "./stopped-member.js";
 
 export const accept = utlVerb({
   name: "accept",
-  usage: "accept",
-  summary: "Accepts a stopped member's store as it is, and gives up the records that it has lost",
+  usage: "accept --data-dir {member's dir} [--from {snapshot or dir}]... [options]",
+  summary: "Salvages what is left of a stopped member's damaged store",
+  description:
+    "Builds a new store from the readable records, the WAL and the given sources, and keeps the old\n" +
+    "one. If data are lost, it names them, and the member begins a new history on its own.",
   flags: {
     "data-dir": flag.string("Required. The data directory of a stopped member."),
-    "dry-run": flag.bool("Only say what would be given up"),
-    force: flag.bool("Accept a loss although the cluster has other members"),
+    "wal-dir": flag.string("Path to the WAL directory (use --data-dir if none given)"),
+    from: flag.strings("Snapshots or stopped members' directories to take lost records from", []),
+    "dry-run": flag.bool("Only say what would be salvaged, and what is lost"),
+    force: flag.bool("Accept a loss of unknown keys, leave other members, take unproven sources"),
     backend: backendFlag,
   },
   argsUsed: 0,
   async run(context, { flags }) {
     const { io } = context;
-    const location = stoppedMember(context, flags);
-    const options = { ...location, isDryRun: flags["dry-run"], isForced: flags.force };
-    const member = { dataDir: location.dataDir, backends: [flags.backend] };
-    const report = await asOwner(io, member, () => acceptWithProgress(io, options)).catch(
-      (cause: unknown) => {
-        throw refusal(location.dataDir, cause);
-      },
-    );
-    io.stdout.write(`${describe(report, options).join("\n")}\n`);
+    const { from: sources, force: isForced, "dry-run": isDryRun } = flags;
+    const location = { ...stoppedMember(context, flags), walDir: flags["wal-dir"] || undefined };
+    const { dataDir, walDir } = location;
+    const bar = new ProgressBar(io.stderr, "salvage");
+    const print = (lines: readonly string[]) =>
+      io.stdout.write(lines.map((l) => `${l}\n`).join(""));
+    let approved: SalvageReport | undefined;
+    const approve = (report: SalvageReport): boolean => {
+      bar.stop();
+      const reasons = isForced ? "" : reasonsForForce(report).join(", and ");
+      const goesOn = !isDryRun && reasons === "";
+      // Printed before the switch, so that a kill can't lose the names or root's password.
+      print(describeSalvage(report, { showsPassword: goesOn }));
+      if (goesOn) approved = report;
+      else if (isDryRun)
+        print([`Nothing was changed.${reasons && ` It needs --force: ${reasons}.`}`]);
+      else throw new CtlError("error", `nothing was changed: ${reasons}. ${REMEDY}`);
+      return goesOn;
+    };
+    const onProgress = (done: number, all: number) => bar.update(done, all);
+    const options = { ...location, clock: nodeClock, sources, isForced, approve, onProgress };
+    // It brings much of the server along, which the other verbs don't need.
+    const { salvageDataDir } = await import("@kvorum/server/salvage");
+    const member = { dataDir, walDir, backends: [flags.backend], inputs: sources };
+    try {
+      const kept = await asOwner(io, member, () => salvageDataDir(options));
+      if (approved !== undefined) print(describeOutcome(approved, kept));
+    } catch (cause) {
+      throw cause instanceof CtlError
+        ? cause
+        : failure("error", cause, `Failed to salvage ${dataDir}`);
+    } finally {
+      bar.stop();
+    }
   },
 });
 
-async function acceptWithProgress(io: Io, options: AcceptOptions): Promise<AcceptReport> {
-  const bar = new ProgressBar(io.stderr, "check");
-  try {
-    return await acceptDataDir({ ...options, onProgress: (done, all) => bar.update(done, all) });
-  } finally {
-    bar.stop();
-  }
-}
-
-function describe({ differences, members }: AcceptReport, { isDryRun }: AcceptOptions): string[] {
-  if (differences.length === 0) {
-    return ["Every record is readable, and the store's digest shows no loss. Nothing is given up."];
-  }
-  return [
-    isDryRun ? "This would be given up:" : "The store is accepted, and this is given up:",
-    ...differences.map((difference) => `  ${difference}`),
-    "The digest can't tell which records differ. A lost one may be missing, or an older one may be",
-    "back: a deleted key or user, a revoked permission. The revision may go back, too.",
-    ...(members > 1 ? ["The other members' data may differ from this store's."] : []),
-  ];
-}
-
-function refusal(dataDir: string, cause: unknown): CtlError {
-  const what = `Failed to accept the store in ${dataDir}`;
-  if (!(cause instanceof BackendError && cause.code === "CORRUPT")) {
-    return failure("error", cause, what);
-  }
-  const text =
-    `${what} (${cause.message.split("; ")[0]}). A store with unreadable records can't be ` +
-    "accepted: every start and snapshot would fail on them. Run kvorumutl repair with a snapshot " +
-    "or a backup, or replace this member. Nothing was changed.";
-  return new CtlError("error", text, { cause });
-}
+const REMEDY =
+  "Give --from a snapshot or another member's stopped directory, or give --force to accept the loss";

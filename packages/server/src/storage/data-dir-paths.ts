@@ -23,6 +23,16 @@ export function restoringPath(dataDir: string): string {
   return join(dataDir, "restoring");
 }
 
+/** Whether --wal-dir names another directory than the default. */
+export function isWalApart({ path, walDirectory }: DataDirPaths): boolean {
+  return walDirectory !== dataDirPaths(path).walDirectory;
+}
+
+/** Exists while a salvage replaces the WAL and the store with those of a new history. */
+export function salvagingPath({ memberDirectory }: DataDirPaths): string {
+  return join(memberDirectory, "salvaging");
+}
+
 /** The way from `directory` to `path`, by their names; undefined where `path` is not within it. */
 export function pathWithin({
   directory,
@@ -44,6 +54,8 @@ export function pathWithin({
  *                       backup-state   what the member has seen of its backup; optional
  *                       repairs.json   the last repairs of the store; optional
  *                       corrupt-TIME/  the store before the last repair; optional
+ *                       salvaged-TIME/ the data directory before a salvage with a loss; optional
+ *                       salvaging      such a salvage has yet to finish its switch; optional
  *                       wal/           the WAL and its lock, unless --wal-dir is given
  *                       snap/          .snap files, databases on their way in, and db, a link
  *                                      that keeps etcd out

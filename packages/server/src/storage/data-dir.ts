@@ -1,11 +1,13 @@
 import { dirname, join, normalize } from "node:path";
 import { BackendError, type DirectoryLock, type Engine, lockDirectory } from "@kvorum/backends";
 import { type FileSystem, syncNames } from "@kvorum/base";
+import { acceptCommand } from "./accept-command.js";
 import {
   type DataDirPaths,
   dataDirPaths,
   FIRST_ENGINE_DIRECTORY,
   pathWithin,
+  salvagingPath,
 } from "./data-dir-paths.js";
 import {
   type EngineFile,
@@ -53,6 +55,8 @@ export interface OpenDataDirOptions {
   readonly formatVersion?: Engine["formatVersion"];
   /** The engine's settings, to be recorded for a start without --backend. Absent: unchanged. */
   readonly settings?: string;
+  /** The caller finishes a salvage that was interrupted, which any other caller is refused for. */
+  readonly finishesSalvage?: boolean;
   /** Keeps other processes out; `lockDirectory` when absent. A simulated file system needs none. */
   readonly lock?: (directory: string) => Promise<DirectoryLock>;
 }
@@ -83,6 +87,7 @@ export async function openDataDir(options: OpenDataDirOptions): Promise<DataDir>
     for (const each of held.toReversed()) await each.release();
   };
   try {
+    if (!options.finishesSalvage) await refuseUnfinishedSalvage(fs, paths);
     const { isRestart, directory, ...stored } = await prepare(paths, options);
     return {
       ...paths,
@@ -109,6 +114,14 @@ export async function openDataDir(options: OpenDataDirOptions): Promise<DataDir>
     if (cause instanceof BackendError) throw cause;
     throw fromSystemError(cause, "prepare the data directory", dataDir);
   }
+}
+
+/** Its WAL may be gone or new, and its store still the old one. */
+async function refuseUnfinishedSalvage(fs: FileSystem, paths: DataDirPaths): Promise<void> {
+  const path = salvagingPath(paths);
+  if ((await fs.stat(path)) === undefined) return;
+  const message = `a salvage of ${paths.path} was interrupted. To finish it, run ${acceptCommand(paths)}`;
+  throw new StorageError("EXISTS", message, { path });
 }
 
 /** The refusal of a lock speaks of the data directory, which is the wrong flag to change here. */

@@ -1,4 +1,3 @@
-export { type AcceptOptions, type AcceptReport, acceptDataDir } from "./accept-data-dir.js";
 export { engineOf } from "./data-dir.js";
 export {
   type DefragmentDataDirOptions,

@@ -1,0 +1,121 @@
+// What kvorumutl accept prints.
+import type { Bucket } from "@kvorum/backends";
+import { goQuote, hexId } from "@kvorum/base";
+import type { Losses, Origins, RevisionRange, SalvageReport } from "@kvorum/server/salvage";
+
+/** What a salvage has found, and what it is about to do. */
+export function describeSalvage(
+  report: SalvageReport,
+  { showsPassword }: { readonly showsPassword: boolean },
+): string[] {
+  if (report.kind === "intact") {
+    return ["Every record is readable, and the store's digest shows no loss. Nothing is given up."];
+  }
+  if (report.kind === "interrupted") return ["An earlier salvage has only its last steps left."];
+  if (report.kind === "repair") {
+    return [
+      ...describeOrigins(report),
+      "Nothing is given up, and the member stays in its cluster.",
+    ];
+  }
+  const { losses, otherMembers } = report;
+  const { log, revision } = losses;
+  return [
+    ...describeOrigins(report),
+    ...describeRevisions(losses),
+    ...describeBuckets(losses),
+    ...describeLog(losses),
+    ...describeAuthentication(losses, { showsPassword }),
+    ...(log.count > 0
+      ? [`Entries of the WAL that are applied to what is left: ${log.count}.`]
+      : []),
+    `A new history begins at revision ${revision}, and all earlier revisions are compacted.`,
+    ...(otherMembers > 0
+      ? ["This member becomes the only one. Add the others again, with empty data directories."]
+      : []),
+  ];
+}
+
+/** Why the operator must decide; empty if the loss is known in full. */
+export function reasonsForForce(report: SalvageReport): string[] {
+  if (report.kind !== "loss") return [];
+  const { unknown, buckets, log } = report.losses;
+  return [
+    unknown.length > 0 && "the keys of some lost revisions are unknown",
+    buckets.length > 0 && "records other than revisions are lost",
+    (log.gap ?? log.damage) !== undefined && "entries of the WAL are or may be lost",
+    report.otherMembers > 0 && "the cluster has other members, which may still have the data",
+  ].filter((reason) => reason !== false);
+}
+
+/** @param kept where the old store is */
+export function describeOutcome({ kind }: SalvageReport, kept: string | undefined): string[] {
+  if (kind === "intact") return [];
+  const until = kind === "repair" ? " until the next repair" : "";
+  return [
+    "The store is salvaged. Start the member.",
+    ...(kept === undefined ? [] : [`The damaged data are kept in ${kept}${until}.`]),
+  ];
+}
+
+function describeOrigins({ replacement, taken }: Origins): string[] {
+  return [
+    ...(replacement === undefined ? [] : [`The store is rebuilt from ${replacement}.`]),
+    ...[...taken].map(([name, count]) => `Records taken from ${name}: ${count}.`),
+  ];
+}
+
+function describeRevisions({ superseded, dropped, unknown }: Losses): string[] {
+  const lines =
+    superseded > 0 ? [`Lost revisions that a newer one has superseded: ${superseded}.`] : [];
+  if (dropped.length > 0)
+    lines.push("These keys are dropped, since their newest revision is lost:");
+  for (const { key, revision } of dropped) lines.push(`  ${goQuote(key)} (revision ${revision})`);
+  if (unknown.length === 0) return lines;
+  return [
+    ...lines,
+    "Records of unknown keys are lost. Such a key is missing, has an older value, or is back after",
+    "its deletion. They were in:",
+    ...unknown.map((range) => `  ${describeRange(range)}`),
+  ];
+}
+
+function describeRange({ first, last }: RevisionRange): string {
+  if (last === undefined) return first > 1 ? `revisions from ${first} on` : "unknown revisions";
+  return first === last ? `revision ${first}` : `revisions ${first} to ${last}`;
+}
+
+const CONTENTS: Readonly<Partial<Record<Bucket, string>>> = {
+  auth: "the settings of authentication",
+  authRoles: "roles",
+  authUsers: "users",
+  lease: "leases",
+};
+
+function describeBuckets({ buckets, leases }: Losses): string[] {
+  const lines = buckets.map(({ bucket, keys }) => {
+    const content = CONTENTS[bucket] ?? "the member's own state";
+    const names = keys.map((key) => goQuote(key)).join(", ");
+    return `Records of bucket "${bucket}" (${content}) are lost or outdated${names && `: ${names}`}.`;
+  });
+  if (leases.ids.length === 0) return lines;
+  const ids = leases.ids.map((id) => hexId(BigInt.asUintN(64, id))).join(", ");
+  return [...lines, `These leases are granted again, for ${leases.ttlSeconds} seconds: ${ids}.`];
+}
+
+function describeLog({ log: { gap, damage } }: Losses): string[] {
+  return [
+    gap && `The writes of the entries ${gap.first} to ${gap.last} are lost: the WAL begins later.`,
+    damage && `The newest writes may be lost, since the WAL can't be applied in full: ${damage}.`,
+  ].filter((line) => line !== undefined);
+}
+
+function describeAuthentication(
+  { isAuthenticationAssumed, rootPassword }: Losses,
+  { showsPassword }: { readonly showsPassword: boolean },
+): string[] {
+  const lines = isAuthenticationAssumed ? ["Authentication may have been on, so it is on."] : [];
+  if (rootPassword === undefined) return lines;
+  const password = showsPassword ? `the password ${rootPassword}` : "a new password";
+  return [...lines, `The user root is lost, and is created again with ${password}`];
+}

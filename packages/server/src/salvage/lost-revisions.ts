@@ -1,0 +1,189 @@
+// Finds out which keys the lost revisions were of. Each put has its key's create revision and version,
+// so a key's records form a chain:
+//
+//   version 1 --> (lost) --> version 3 --> damaged, reads as version 4
+//                 superseded               the key's newest is lost
+//
+// A damaged record is believed only if it fits its chain, since any of its bytes may be wrong.
+import type { Remnant } from "@kvorum/backends";
+import { bytesToLatin1 } from "@kvorum/base";
+import {
+  isTombstoneKey,
+  KeyValueReader,
+  MvccError,
+  REVISION_KEY_BYTES,
+  revisionKeyMain,
+  revisionKeySub,
+} from "@kvorum/mvcc";
+import type { CompletedStore } from "./complete-store.js";
+
+/** Main revisions, both inclusive. `last` is undefined if nothing tells where they end. */
+export interface RevisionRange {
+  readonly first: number;
+  readonly last: number | undefined;
+}
+
+export interface LostRevisions {
+  /** The number of lost records that an intact one of their key is known to follow. */
+  readonly superseded: number;
+  /** Where records are lost whose keys are unknown; empty if there are none. */
+  readonly unknown: readonly RevisionRange[];
+}
+
+/** A key's record without its value. */
+export interface Head {
+  /** With one character a byte. */
+  readonly name: string;
+  readonly main: number;
+  readonly createRevision: number;
+  /** 0 for a tombstone. */
+  readonly version: number;
+  readonly lease: bigint;
+  /** Its key in the store, if it is damaged. */
+  readonly damagedId?: string;
+}
+
+export interface Chains extends LostRevisions {
+  /** Each key's newest record, as far as the store tells. */
+  readonly newest: ReadonlyMap<string, Head>;
+  /** The last revision that the store is known to have had. */
+  readonly lastMain: number;
+}
+
+export async function followChains(store: CompletedStore): Promise<Chains> {
+  const follower = new ChainFollower(store.base.compactRevision);
+  for await (const remnant of store.revisions()) follower.add(remnant);
+  return follower.finish(store);
+}
+
+class ChainFollower {
+  readonly #compactRevision: number;
+  readonly #reader = new KeyValueReader();
+  readonly #newest = new Map<string, Head>();
+  /** Where records are or may be missing. */
+  readonly #holes: RevisionRange[] = [];
+  /** Lost revisions that a later record names as its key's creation. */
+  readonly #creations = new Set<number>();
+  #last = { main: 1, sub: 0 };
+  #hasGap = false;
+  /** Damaged records that are believed. */
+  #named = 0;
+  /** Records that the chains show to be missing, at least. */
+  #skipped = 0;
+  /** The main revisions that damaged records claim to have. */
+  readonly #claimed = new Set<number>();
+
+  constructor(compactRevision: number) {
+    this.#compactRevision = compactRevision;
+  }
+
+  add(remnant: Remnant): void {
+    if (remnant.kind === "damaged") this.#claimed.add(revisionKeyMain(remnant.key));
+    const head = remnant.kind === "gap" ? undefined : this.#believed(remnant);
+    if (remnant.kind === "gap" || head === undefined) {
+      this.#hasGap = true;
+      return;
+    }
+    this.#moveTo({ main: head.main, sub: revisionKeySub(remnant.key) });
+    if (head.damagedId !== undefined) this.#named++;
+    // The record that raises a restored store's revision has no key.
+    if (head.name === "") return;
+    const previous = this.#newest.get(head.name);
+    const skipped = this.#skippedBefore(head, previous);
+    if (skipped > 0 && previous?.damagedId !== undefined) {
+      this.#named--;
+      this.#holes.push({ first: previous.main, last: previous.main });
+    } else if (skipped > 0) {
+      this.#skipped += skipped;
+      if (previous?.createRevision !== head.createRevision)
+        this.#creations.add(head.createRevision);
+    }
+    this.#newest.set(head.name, head);
+  }
+
+  finish({ missingRevisions, incomplete }: CompletedStore): Chains {
+    const newest = this.#newest;
+    let lastMain = Math.max(this.#last.main, this.#compactRevision);
+    while (this.#claimed.has(lastMain + 1)) lastMain++;
+    const dropped = [...newest.values()].filter(({ damagedId }) => damagedId !== undefined);
+    const explained = this.#named + this.#skipped;
+    const isExplained =
+      !incomplete.includes("key") || (explained > 0 && explained === missingRevisions);
+    const superseded = explained - dropped.length;
+    return { newest, lastMain, superseded, unknown: isExplained ? [] : this.#unknown(lastMain) };
+  }
+
+  #unknown(lastMain: number): RevisionRange[] {
+    const unknown = this.#holes.filter(
+      ({ first, last }) => first !== last || !this.#creations.has(first),
+    );
+    const first = this.#last.main + 1;
+    if (this.#hasGap)
+      unknown.push({ first, last: this.#claimed.has(first) ? lastMain : undefined });
+    if (unknown.length > 0) return unknown.sort((left, right) => left.first - right.first);
+    // A record leaves no hole if it was the last of its revision, or among compacted revisions.
+    return [{ first: 1, last: undefined }];
+  }
+
+  /** Notes the hole between the last record and this one. */
+  #moveTo(next: { readonly main: number; readonly sub: number }): void {
+    const last = this.#last;
+    const isNext = next.main === last.main ? next.sub === last.sub + 1 : next.sub === 0;
+    const from = this.#hasGap ? last.main : Math.max(last.main, this.#compactRevision);
+    const skips = next.main > from + 1 || (!isNext && next.main > this.#compactRevision);
+    if (skips || this.#hasGap) {
+      const end = next.sub > 0 ? next.main : next.main - 1;
+      // A revision with several records may have had more.
+      const first = last.sub > 0 && this.#hasGap ? from : Math.min(from + 1, end);
+      this.#holes.push({ first, last: end });
+    }
+    this.#last = next;
+    this.#hasGap = false;
+  }
+
+  /** How many records of its key must lie between the two, at least. */
+  #skippedBefore(head: Head, previous: Head | undefined): number {
+    const isLive = previous !== undefined && previous.version > 0;
+    if (head.main <= this.#compactRevision) return 0;
+    if (head.version === 0) return isLive ? 0 : 1;
+    if (isLive && previous.createRevision === head.createRevision) {
+      const between = head.version - previous.version - 1;
+      // A compaction that is under way may have removed them.
+      return previous.main <= this.#compactRevision ? Math.min(between, 1) : between;
+    }
+    const isKept = head.createRevision > this.#compactRevision;
+    return Number(isLive) + (isKept ? head.version - 1 : Math.min(head.version - 1, 1));
+  }
+
+  /** @returns undefined for a damaged record that does not fit */
+  #believed({ kind, key, value }: Extract<Remnant, { key: unknown }>): Head | undefined {
+    if (kind === "record") return this.#headOf(key, value);
+    // A tombstone is nothing but its key, so nothing could confirm that.
+    if (key.length !== REVISION_KEY_BYTES) return undefined;
+    let head: Head;
+    try {
+      head = this.#headOf(key, value);
+    } catch (error) {
+      if (error instanceof MvccError) return undefined;
+      throw error;
+    }
+    const { name, main, createRevision, version } = head;
+    const sub = revisionKeySub(key);
+    const nextSub = main === this.#last.main ? this.#last.sub + 1 : 0;
+    const isInPlace =
+      main === this.#reader.modRevision &&
+      main >= this.#last.main &&
+      (main > this.#compactRevision ? sub === nextSub : sub >= nextSub && sub < 2 ** 20);
+    const fits =
+      name !== "" &&
+      (createRevision === main ? version === 1 : createRevision < main && version > 1) &&
+      this.#skippedBefore(head, this.#newest.get(name)) === 0;
+    return isInPlace && fits ? { ...head, damagedId: bytesToLatin1(key) } : undefined;
+  }
+
+  #headOf(key: Uint8Array, value: Uint8Array): Head {
+    const { createRevision, version, lease } = this.#reader.read(value);
+    const [name, main] = [this.#reader.keyText(), revisionKeyMain(key)];
+    return { name, main, createRevision, version: isTombstoneKey(key) ? 0 : version, lease };
+  }
+}

@@ -1,0 +1,79 @@
+import type { ClusterId, LogIndex, MemberId } from "@kvorum/base";
+import { type Entry, EntryType } from "@kvorum/raft";
+import { entriesToApply } from "../backup/stopped-log.js";
+import { startFor } from "../boot/take-up-received.js";
+import type { MemberWal } from "../repair/member-wal.js";
+import type { InstallContext } from "../state/install-snapshot.js";
+import type { Position } from "../storage/position.js";
+import { StorageError } from "../storage/storage-error.js";
+import { collectWal, readOutline } from "../storage/wal/read-wal.js";
+
+/** What a WAL has after a store that it need not reach. */
+export interface SalvageLog {
+  /** Undefined if nothing of the WAL is readable. */
+  readonly ids: { readonly memberId: MemberId; readonly clusterId: ClusterId } | undefined;
+  /** The entries after the store's that the WAL no longer has; undefined if it has them all. */
+  readonly gap: { readonly first: LogIndex; readonly last: LogIndex } | undefined;
+  /** Why the WAL may lack entries at its end. */
+  readonly damage: string | undefined;
+  /** The number of `entries`. */
+  readonly count: number;
+  /** Those that are no membership changes. */
+  entries(): AsyncIterable<Entry>;
+}
+
+/** @param wal undefined if it is corrupt or missing; what precedes the corruption is read then */
+export async function readSalvageLog(
+  { fs, dataDir }: InstallContext,
+  known: { readonly wal: MemberWal | undefined; readonly position: Position | undefined },
+): Promise<SalvageLog> {
+  const { wal, position = { index: 0, term: 0 } } = known;
+  const place = { fs, directory: dataDir.walDirectory };
+  let damage: string | undefined;
+  const onCorruption = (error: unknown): undefined => {
+    if (!isWalDamage(error)) throw error;
+    damage ??= error.message.split("; ")[0];
+  };
+  const read = async () => {
+    const { snapshots } =
+      wal ?? (await readOutline(fs, place.directory, position.index, onCorruption));
+    const snapshot = startFor(snapshots, position) ?? snapshots[0] ?? position;
+    const loading = { applied: Number.MAX_SAFE_INTEGER, bytesMax: 0 };
+    return {
+      snapshot,
+      ...(await collectWal({ ...place, snapshot, loading, onCorruption })).content,
+    };
+  };
+  const log = await read().catch(onCorruption);
+  const none = { ids: log?.metadata, gap: undefined, count: 0, async *entries() {} };
+  if (log === undefined) return { ...none, damage };
+  // An entry that is applied twice could bring a deleted key back.
+  if (known.position === undefined)
+    return { ...none, damage: "the store no longer says which of its entries it has" };
+  const { snapshot, metadata, hardState } = log;
+  const atStore = log.entries.find(({ index }) => index === position.index) ?? position;
+  const isReplaced = log.replacedBy !== undefined || atStore.term !== position.term;
+  const entries = isReplaced ? [] : log.entries;
+  const after = Math.max(position.index, snapshot.index);
+  const lastIndex = snapshot.index + entries.length;
+  const needed = Math.max(hardState.commit, after);
+  if (lastIndex < needed) damage ??= `it ends with entry ${lastIndex}, before entry ${needed}`;
+  return {
+    ids: metadata,
+    gap: after > position.index ? { first: position.index + 1, last: after } : undefined,
+    damage,
+    count: Math.max(0, lastIndex - after),
+    async *entries() {
+      const range = { after, commit: needed };
+      for await (const entry of entriesToApply(place, { entries, hardState }, range)) {
+        if (entry.type === EntryType.Normal) yield entry;
+      }
+    },
+  };
+}
+
+/** An IO error is none, since it may pass. */
+export function isWalDamage(error: unknown): error is StorageError {
+  const codes: readonly StorageError["code"][] = ["NOT_FOUND", "CORRUPT", "SNAPSHOT_MISMATCH"];
+  return error instanceof StorageError && codes.includes(error.code);
+}
