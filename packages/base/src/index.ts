@@ -52,6 +52,7 @@ export {
   REPAIR_MEMBER,
   REPLACE_MEMBER,
   type RemedyOptions,
+  SALVAGE_MEMBER,
   withoutRemedy,
   withRemedy,
 } from "./remedies.js";

@@ -5,6 +5,10 @@ export const REPAIR_MEMBER = "repair or replace this member (docs/operations/rep
 export const REPLACE_MEMBER =
   "replace this member, or restore the whole cluster from a snapshot (docs/operations.md)";
 
+/** Follows `REPLACE_MEMBER` where the store may be newer than any snapshot. */
+export const SALVAGE_MEMBER =
+  "If no other member has the data, salvage them with kvorumutl accept (docs/operations/salvage.md)";
+
 /** The options of an error that says what to do. */
 export interface RemedyOptions {
   readonly cause?: unknown;

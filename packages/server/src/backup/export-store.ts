@@ -1,6 +1,9 @@
 import type { BoltStream } from "@kvorum/backends/boltfile";
-import { shellWord } from "@kvorum/base";
-import { isLoss, MvccError, verifiedView } from "@kvorum/mvcc";
+import { withoutRemedy } from "@kvorum/base";
+import { verifiedView } from "@kvorum/mvcc";
+import { isCorruption } from "../state/is-corruption.js";
+import { acceptCommand } from "../storage/accept-command.js";
+import { dataDirPaths } from "../storage/data-dir-paths.js";
 import { saveSnapshot } from "../storage/snapshot/save-snapshot.js";
 import { StorageError } from "../storage/storage-error.js";
 import { type ReplayedStore, type ReplayOptions, withReplayedStore } from "./replayed-store.js";
@@ -14,7 +17,8 @@ export type ExportReport = Omit<ReplayedStore, "backend">;
 
 /**
  * Creates a snapshot file from a stopped member's store and WAL.
- * @throws StorageError "NOT_FOUND" when neither has data; as `withReplayedStore` and `take`
+ * @throws StorageError "NOT_FOUND" when neither has data, "CORRUPT" if the store is damaged; as
+ *   `withReplayedStore` and `take`
  */
 export function exportStore(options: ExportOptions): Promise<ExportReport> {
   const { dataDir: path } = options;
@@ -28,13 +32,13 @@ export function exportStore(options: ExportOptions): Promise<ExportReport> {
     }
     return report;
   }).catch((error: unknown) => {
-    throw isLoss(error) ? withSalvageAdvice(error, options) : error;
+    throw isCorruption(error) ? withSalvageAdvice(error, options) : error;
   });
 }
 
 /** This command is how an operator saves what is left of a sole member. */
-function withSalvageAdvice(loss: MvccError, { dataDir }: ExportOptions): MvccError {
-  const accept = `kvorumutl accept --data-dir ${shellWord(dataDir)}`;
-  const message = `${loss.message}. To save what is left, first run ${accept}`;
-  return new MvccError(loss.code, message, { cause: loss });
+function withSalvageAdvice(damage: Error, { dataDir, walDir }: ExportOptions): StorageError {
+  const accept = acceptCommand(dataDirPaths(dataDir, walDir));
+  const message = `${withoutRemedy(damage)}. To save what is left, first run ${accept}`;
+  return new StorageError("CORRUPT", message, { path: dataDir, cause: damage });
 }

@@ -200,7 +200,9 @@ class StartRepair {
     const { dataDir, walDir } = this.#parts.options;
     const flags = `--data-dir ${shellWord(dataDir)}${walDir ? ` --wal-dir ${shellWord(walDir)}` : ""}`;
     return (
-      "If there is no source at all, see kvorumutl accept (docs/operations/repair.md). With a " +
+      "If no source will turn up, stop the member and salvage its store, with --from for each " +
+      "snapshot or other member's stopped directory that you have (docs/operations/salvage.md): " +
+      `kvorumutl accept ${flags}. With a recent ` +
       `snapshot of this cluster, run this while the member is stopped: kvorumutl repair ${flags} --snapshot FILE`
     );
   }

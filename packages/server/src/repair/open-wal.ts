@@ -1,5 +1,5 @@
 import { BackendError } from "@kvorum/backends";
-import { REPLACE_MEMBER } from "@kvorum/base";
+import { REPLACE_MEMBER, SALVAGE_MEMBER } from "@kvorum/base";
 import { refuseOtherHistory } from "../boot/check-history.js";
 import type { InstallContext } from "../state/install-snapshot.js";
 import { isCorruption } from "../state/is-corruption.js";
@@ -28,7 +28,8 @@ export async function openWalForRepair(
   throw new RepairError(
     "REFUSED",
     `the WAL in ${dataDir.walDirectory} ends with entry ${wal.lastIndex}, though the member had ` +
-      `those up to ${needed}, so it may have lost acknowledged writes; ${REPLACE_MEMBER}`,
+      `those up to ${needed}, so it may have lost acknowledged writes; ${REPLACE_MEMBER}. ` +
+      SALVAGE_MEMBER,
   );
 }
 

@@ -1,7 +1,7 @@
 import { join } from "node:path";
 import { WireError } from "@kvorum/api";
 import { REPLACE_MEMBER } from "@kvorum/backends";
-import { type FileSystem, messageOf } from "@kvorum/base";
+import { type FileSystem, messageOf, SALVAGE_MEMBER } from "@kvorum/base";
 import { extendCrc32c } from "@kvorum/base/checksum";
 import { SECTOR_BYTES } from "../limits.js";
 import { fromSystemError, StorageError } from "../storage-error.js";
@@ -78,7 +78,7 @@ export function corruptLog(
   place: { readonly path: string; readonly offsetBytes: number; readonly cause?: unknown },
 ): StorageError {
   const advice = `the WAL is corrupt in a way that a power loss does not explain; ${REPLACE_MEMBER}`;
-  const message = `${place.path} at offset ${place.offsetBytes}: ${what}; ${advice}`;
+  const message = `${place.path} at offset ${place.offsetBytes}: ${what}; ${advice}. ${SALVAGE_MEMBER}`;
   return new StorageError("CORRUPT", message, place);
 }
 
