@@ -34,12 +34,12 @@ interface Start {
 }
 
 export function archiveSource(archive: Archive): RepairSource {
+  const check = (context: PlanContext): Promise<Plan> =>
+    planFromArchive(context.signal ? archive.withSignal(context.signal) : archive, context);
   return {
     name: `its backup at ${archive.url}`,
-    async fetch(context) {
-      const abortable = context.signal ? archive.withSignal(context.signal) : archive;
-      return (await planFromArchive(abortable, context)).build(context);
-    },
+    check,
+    fetch: async (context) => (await check(context)).build(context),
   };
 }
 

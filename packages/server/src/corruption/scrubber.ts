@@ -14,8 +14,8 @@ export interface ScrubberOptions {
   readonly memberDirectory: string;
   readonly opened: Pick<OpenedStore, "buffered">;
   readonly corruption: SeenCorruption;
-  /** Called each time a scrub fails on a store that was already found corrupt. */
-  readonly onConfirmed: () => void;
+  /** Called each time a scrub fails on a store that was already found corrupt. `stop` awaits it. */
+  readonly onConfirmed: (stopping: AbortSignal) => Promise<void>;
 }
 
 /** Pause time per unit of reading time, as for the other background scans. */
@@ -102,7 +102,7 @@ export class Scrubber {
       }
       corruption.notice(error);
       if (suspected === undefined) return RECHECK_MS;
-      onConfirmed();
+      await onConfirmed(this.#stopping.signal);
       return this.#nextDelayMs();
     }
     if (corruption.error !== suspected) return RECHECK_MS;

@@ -120,7 +120,7 @@ export class Member {
     onOpened: (peerHandler: RequestListener, member: Member) => void,
     repairHost: RepairHost = {},
   ): Promise<Member> {
-    const member = new Member(await openOrRepair(options, repairHost));
+    const member = new Member(await openOrRepair(options, repairHost), repairHost);
     try {
       await member.revisionTimes.open();
       member.#repairs = await readRepairs({ fs: options.fs, dataDir: member.#parts.disk.dataDir });
@@ -133,7 +133,7 @@ export class Member {
     return member;
   }
 
-  private constructor(parts: MemberParts) {
+  private constructor(parts: MemberParts, repairHost: RepairHost) {
     this.#parts = parts;
     const { options, disk, opened, cluster } = parts;
     const { clock } = options;
@@ -197,7 +197,7 @@ export class Member {
     const services = this.#wireServices();
     ({ grpc: this.grpc, gateway: this.gateway, local: this.local } = services);
     this.callLimits = services.callLimits;
-    this.#scrub = this.#wireScrubber();
+    this.#scrub = this.#wireScrubber(repairHost);
     this.#log.opened(parts);
   }
 
@@ -379,11 +379,12 @@ export class Member {
     });
   }
 
-  #wireScrubber(): ScrubParts {
-    return wireScrubber(this.#parts, {
-      isConnected: (id) => this.#peers.connectedSinceMs(id) !== undefined,
+  #wireScrubber({ archive }: RepairHost): ScrubParts {
+    const peers = {
+      isConnected: (id: MemberId) => this.#peers.connectedSinceMs(id) !== undefined,
       handOver: () => this.#transfer.handOver(),
-    });
+    };
+    return wireScrubber(this.#parts, peers, archive);
   }
 
   #wireConsensus(): Consensus {

@@ -3,6 +3,8 @@ import type { MemberParts } from "../boot/open-member.js";
 import { RepairExit } from "../corruption/repair-exit.js";
 import { Scrubber } from "../corruption/scrubber.js";
 import { confirmDonor } from "../repair/confirm-donor.js";
+import { logRestartOutlook } from "../repair/restart-outlook.js";
+import type { RepairSource } from "../repair/source.js";
 
 export interface ScrubParts {
   readonly scrubber: Scrubber;
@@ -16,6 +18,7 @@ export function wireScrubber(
     readonly isConnected: (id: MemberId) => boolean;
     readonly handOver: () => Promise<void>;
   },
+  archive: RepairSource | undefined,
 ): ScrubParts {
   const { options: member, disk, opened, cluster, corruption } = parts;
   const id = disk.log.memberId;
@@ -29,7 +32,10 @@ export function wireScrubber(
     corruption,
     members: () => cluster.members().map((each) => each.id),
     memberDirectory: disk.dataDir.memberDirectory,
-    onConfirmed: () => repairExit.begin(),
+    onConfirmed(signal) {
+      repairExit.begin();
+      return logRestartOutlook(parts, { archive, signal });
+    },
   });
   return { scrubber, repairExit };
 }

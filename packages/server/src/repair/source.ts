@@ -51,4 +51,6 @@ export interface RepairSource {
   readonly name: string;
   /** @throws RepairError "UNSUITABLE" if no later try can succeed; any other error if one may */
   fetch(context: RepairContext): Promise<NewStore>;
+  /** Throws as `fetch` would if it has no store, and builds none. */
+  readonly check?: (context: PlanContext) => Promise<unknown>;
 }
