@@ -1,79 +1,256 @@
-import { existsSync, readFileSync, rmSync, writeFileSync } from "node:fs";
-import { join } from "node:path";
-import { loadEngine } from "@kvorum/backends";
-import { Client } from "@kvorum/client";
+import { createHash } from "node:crypto";
+import { existsSync, readdirSync, renameSync } from "node:fs";
+import { join, resolve } from "node:path";
+import { type Bucket, loadEngine } from "@kvorum/backends";
+import { utf8 } from "@kvorum/base";
+import { type Client, compare, op } from "@kvorum/client";
 import { encodeRevisionKey } from "@kvorum/mvcc";
-import { beforeEach, expect, test } from "vitest";
-import { run } from "../../packages/ctl/src/test-support.js";
-import { kvorumutl } from "../../packages/ctl/src/utl/kvorumutl-tool.js";
-import { startEmbedded } from "../../packages/server/src/embed.js";
-import { scratchDirectory } from "../support/processes.js";
+import { describe, expect, test } from "vitest";
+import { eventually } from "../support/cluster.js";
+import { DEADLINE_MS } from "../support/deadline.js";
+import { diskEngines } from "../support/engines.js";
+import { SoleMember, valuesOf } from "../support/salvage.js";
+import { deleteStore, flipValue, rollBackStore, storeOf } from "../support/store-damage.js";
 
-const MARK = "the value of a key";
+/** A value that no engine compresses. */
+const mark = (name: string) => createHash("sha256").update(name).digest();
+const text = (name: string) => mark(name).toString("latin1");
+const ROOT = { username: "root", password: "root's password" };
 
-let dataDir: string;
-const inMember = (name: string) => join(dataDir, "member", name);
-const accept = (...flags: string[]) => run(kvorumutl, ["accept", "--data-dir", dataDir, ...flags]);
-
-async function withMember<Result>(work: (client: Client) => Promise<Result>): Promise<Result> {
-  const server = await startEmbedded({
-    backend: "sqlite",
-    dataDir,
-    flags: { "auto-repair": false },
-  });
-  const client = new Client({ endpoints: [...server.endpoints] });
-  try {
-    return await work(client);
-  } finally {
-    await client.close();
-    await server.stop();
-  }
-}
-
-const keys = () =>
-  withMember(async ({ kv }) => (await kv.get("k", { prefix: true })).kvs.map((k) => `${k.key}`));
-
-/** Loses the record of "k1". */
-async function loseRecord(): Promise<void> {
-  const backend = await (await loadEngine("sqlite")).open({ directory: inMember("db") });
-  await backend.commit([{ bucket: "key", key: encodeRevisionKey(2, 0), value: undefined }]);
+/** Removes a record behind the digest's back, as an engine that loses a write. */
+async function lose({ engine, dataDir }: SoleMember, bucket: Bucket, key: Uint8Array) {
+  const backend = await (await loadEngine(engine)).open({ directory: storeOf(dataDir) });
+  await backend.commit([{ bucket, key, value: undefined }]);
   await backend.close();
-  writeFileSync(inMember("corruption"), "");
 }
 
-beforeEach(async () => {
-  dataDir = join(scratchDirectory("accept"), "data");
-  await withMember(async ({ kv }) => {
-    for (const key of ["k1", "k2"]) await kv.put(key, MARK);
+/** Revisions 2 to 5. "a" is from before the restore, so that the WAL doesn't have it. */
+async function seeded(engine = "lmdb"): Promise<SoleMember> {
+  const member = await new SoleMember(engine).restore(({ kv }) => kv.put("a", mark("a")));
+  await member.with(async ({ kv }) => {
+    await kv.put("config", mark("old"));
+    await kv.put("config", mark("new"));
+    await kv.put("z", mark("z"));
+  });
+  // LevelDB and RocksDB now move their logs into tables.
+  await member.values();
+  return member;
+}
+const ALL = { a: text("a"), config: text("new"), z: text("z") };
+
+/** Runs `work`, and leaves its writes in the WAL alone, as a kill can. */
+async function onlyInWal(member: SoleMember, work: (client: Client) => Promise<unknown>) {
+  const before = member.copyTo("before");
+  await member.with(work);
+  rollBackStore(member.dataDir, storeOf(before));
+}
+
+const stateOf = async ({ maintenance }: Client) => {
+  const { hash, header } = await maintenance.hashKv(0);
+  return { hash, revision: header!.revision };
+};
+
+// RocksDB's library refuses a whole block, which here has all records.
+const ENGINES = diskEngines().filter((engine) => engine !== "rocksdb");
+
+describe.each(ENGINES)("with %s", (engine) => {
+  test("a bad byte in a superseded revision costs only the history", async () => {
+    const member = await seeded(engine);
+    expect((await member.accept()).out).toContain("Nothing is given up");
+    flipValue(member.dataDir, mark("old"));
+    const dryRun = await member.accept("--dry-run");
+    expect(dryRun.out).toMatch(/superseded: 1\.\n.*Nothing was changed\.\n$/s);
+    await expect(member.values()).rejects.toThrow(`kvorumutl accept --data-dir ${member.dataDir}`);
+    expect(await member.accept()).toMatchObject({ code: 0, err: "" });
+    await member.with(async (client) => {
+      expect(await valuesOf(client)).toEqual(ALL);
+      expect((await client.kv.put("next", "")).header!.revision).toBe(1_000_000_006);
+      await expect(client.kv.get("a", { revision: 5 })).rejects.toThrow("compacted");
+    });
+  });
+
+  test("a key whose newest revision is lost is dropped and named, and can be had later", async () => {
+    const member = await seeded(engine);
+    const intact = member.copyTo("intact");
+    flipValue(member.dataDir, mark("new"));
+    const { code, out } = await member.accept();
+    expect(code).toBe(0);
+    expect(out).toContain('"config" (revision 4)');
+    expect(await member.values()).toEqual({ a: ALL.a, z: ALL.z });
+    expect((await member.accept("--from", intact, "--force")).err).toContain("another history");
+    renameSync(/kept in (.*)\.\n/.exec(out)![1]!, member.path("damaged"));
+    member.resetTo("damaged");
+    expect((await member.accept("--from", intact)).out).toContain("Nothing is given up");
+    expect(await member.values()).toEqual(ALL);
+  });
+
+  test("stores that are each damaged elsewhere make a whole one, in the same history", async () => {
+    const member = await seeded(engine);
+    const expected = await member.with(stateOf);
+    const [second, third] = [member.copyTo("second"), member.copyTo("third")];
+    for (const name of ["a", "z"]) flipValue(member.dataDir, mark(name));
+    for (const name of ["a", "new"]) flipValue(second, mark(name));
+    for (const name of ["z", "old"]) flipValue(third, mark(name));
+    const { out } = await member.accept("--from", `${member.dataDir},${second}`, "--from", third);
+    expect(out).toContain(`Records taken from ${second}: 1.`);
+    expect(out).toContain("Nothing is given up");
+    expect(await member.with(stateOf)).toEqual(expected);
+    expect(readdirSync(join(member.dataDir, "member")).join()).toContain("corrupt-");
   });
 });
 
-test("a store that has lost a record starts once it is accepted, and not after a dry run", async () => {
-  expect((await accept()).out).toContain("Nothing is given up");
-  await loseRecord();
-  const loss = /given up:\n.*bucket "key": its number of records is 1, but .* says 2\n/;
-  expect(await accept("--dry-run")).toMatchObject({ code: 0, out: expect.stringMatching(loss) });
-  await expect(keys()).rejects.toThrow("lost");
-  expect(await accept()).toMatchObject({ code: 0, out: expect.stringMatching(loss) });
-  expect(existsSync(inMember("corruption"))).toBe(false);
-  expect(await keys()).toEqual(["k2"]);
+test("an engine module is read around its damage", async () => {
+  const member = await seeded(resolve("examples/sqlite-engine.mjs"));
+  flipValue(member.dataDir, mark("old"));
+  expect(await member.accept()).toMatchObject({ code: 0, err: "" });
+  expect(await member.values()).toEqual(ALL);
 });
 
-test("a loss that other members could repair needs --force", async () => {
-  await withMember(({ cluster }) => cluster.memberAdd(["http://127.0.0.1:1"], { isLearner: true }));
-  await loseRecord();
-  expect(await accept()).toMatchObject({ code: 1, err: expect.stringContaining("give --force") });
-  await expect(keys()).rejects.toThrow("lost");
-  expect((await accept("--force")).out).toContain("The other members' data may differ");
-  expect(await keys()).toEqual(["k2"]);
+test("a lost revision of an unknown key is listed, and needs --force", async () => {
+  const member = await seeded();
+  await lose(member, "key", encodeRevisionKey(4, 0));
+  const refused = await member.accept();
+  expect(refused.out).toContain("They were in:\n  revision 4\n");
+  expect(refused).toMatchObject({ code: 1, err: expect.stringContaining("give --force") });
+  expect((await member.accept("--dry-run")).out).toContain("It needs --force");
+  await expect(member.values()).rejects.toThrow("lost");
+  expect((await member.accept("--force")).code).toBe(0);
+  expect(await member.values()).toEqual({ ...ALL, config: text("old") });
 });
 
-test("a store with an unreadable record is refused, and so is a missing one", async () => {
-  const file = inMember("db/data.sqlite");
-  writeFileSync(file, readFileSync(file, "latin1").replaceAll(MARK, MARK.toUpperCase()), "latin1");
-  const unreadable = /wrong checksum.*unreadable records can't be accepted.*kvorumutl repair/;
-  expect(await accept()).toMatchObject({ code: 1, err: expect.stringMatching(unreadable) });
-  rmSync(inMember("db"), { recursive: true });
-  expect(await accept()).toMatchObject({ code: 1, err: expect.stringContaining("no store") });
-  expect(existsSync(inMember("db"))).toBe(false);
+test("a damaged record is not believed if the bad byte is in its key", async () => {
+  const member = await seeded();
+  await member.with(({ kv }) => kv.put("the key", "1").then(() => kv.put("the key", "2")));
+  // The key, and then its create revision, 6, and its mod revision, 7.
+  flipValue(member.dataDir, utf8("the key\x10\x06\x18\x07"));
+  const { code, out } = await member.accept();
+  expect({ code, listed: out.includes("  revision 7\n") }).toEqual({ code: 1, listed: true });
+});
+
+test("a complete WAL loses nothing", async () => {
+  const member = new SoleMember("lmdb");
+  await member.with(({ kv }) => kv.put("a", mark("a")));
+  flipValue(member.dataDir, mark("a"));
+  expect((await member.accept()).out).toContain("rebuilt from its own WAL");
+  expect(await member.values({ flags: { "auto-repair": false } })).toEqual({ a: ALL.a });
+});
+
+test("writes that are only in the WAL survive, also one that compares a lost record", async () => {
+  const member = await seeded();
+  await onlyInWal(member, async ({ kv }) => {
+    const update = (key: string, revision: number) =>
+      kv.txn({ compare: [compare.modRevision(key, "=", revision)], success: [op.put(key, "!")] });
+    await update("z", 5);
+    await kv.put("late", "");
+    await update("late", 7);
+  });
+  for (const name of ["new", "z"]) flipValue(member.dataDir, mark(name));
+  expect((await member.accept()).out).toMatch(/is lost:\n {2}"config" \(revision 4\)\nEntries/);
+  expect(await member.values()).toEqual({ a: ALL.a, z: "!", late: "!" });
+});
+
+test("a WAL that is kept elsewhere must be named, and is replaced there", async () => {
+  const member = await seeded();
+  await onlyInWal(member, ({ kv }) => kv.put("late", ""));
+  const walDir = member.path("wal");
+  renameSync(join(member.dataDir, "member", "wal"), walDir);
+  flipValue(member.dataDir, mark("old"));
+  expect((await member.accept("--force")).err).toContain("Name the WAL's directory with --wal-dir");
+  expect((await member.accept("--wal-dir", walDir)).code).toBe(0);
+  expect(await member.values({ flags: { "wal-dir": walDir } })).toEqual({ ...ALL, late: "" });
+});
+
+test("a loss needs --force beside other members, which it leaves behind", async () => {
+  const member = await seeded();
+  await member.with(({ cluster }) =>
+    cluster.memberAdd(["http://127.0.0.1:1"], { isLearner: true }),
+  );
+  flipValue(member.dataDir, mark("old"));
+  expect((await member.accept()).err).toContain("the cluster has other members");
+  expect((await member.accept("--force")).out).toContain("becomes the only one");
+  expect((await member.with(({ cluster }) => cluster.memberList())).members).toHaveLength(1);
+});
+
+test("a snapshot stands in for a lost store, but not one of another history", async () => {
+  const [member, stranger] = [await seeded(), await seeded()];
+  await stranger.with((client) => stranger.saveSnapshot(client, "other.db"));
+  await member.with(async (client) => {
+    await member.saveSnapshot(client, "own.db");
+    await client.kv.put("late", "");
+  });
+  const store = storeOf(member.dataDir);
+  deleteStore(member.dataDir);
+  expect((await member.accept("--force")).err).toMatch(/no store.*Give --from a snapshot/);
+  const other = await member.accept("--force", "--from", stranger.path("other.db"));
+  expect(other.err).toContain("is of another history");
+  expect((await member.accept("--from", member.path("none.db"))).err).toContain("none.db");
+  expect(existsSync(store)).toBe(false);
+  expect((await member.accept("--from", member.path("own.db"))).out).toContain(
+    "Nothing is given up",
+  );
+  expect(await member.values()).toEqual({ ...ALL, late: "" });
+});
+
+test("a lost lease is granted again, so that its keys still expire", async () => {
+  const member = await seeded();
+  const id = mark("lease").readBigInt64BE() & 0x7fff_ffff_ffff_ffffn;
+  await member.with(async ({ kv, lease }) => {
+    await lease.grant(100_000, { id });
+    await kv.put("leased", "", { lease: id });
+  });
+  await lose(member, "lease", Buffer.from(id.toString(16).padStart(16, "0"), "hex"));
+  expect((await member.accept("--force")).out).toContain(`3600 seconds: ${id.toString(16)}`);
+  const { keys } = await member.with(({ lease }) => lease.timeToLive(id, { keys: true }));
+  expect(keys.map(String)).toEqual(["leased"]);
+});
+
+describe("authentication", () => {
+  async function withAuthentication(): Promise<SoleMember> {
+    const member = await seeded();
+    await member.with(async ({ auth }) => {
+      await auth.userAdd(ROOT.username, ROOT.password);
+      await auth.userGrantRole("root", "root");
+      await auth.enable();
+    });
+    return member;
+  }
+
+  test("stays on if the record that says so is damaged", async () => {
+    const member = await withAuthentication();
+    flipValue(member.dataDir, utf8("authEnabled"));
+    expect((await member.accept()).code).toBe(1);
+    expect((await member.accept("--force")).out).toContain("may have been on, so it is on");
+    await expect(member.values()).rejects.toThrow("user name is empty");
+    expect(await member.values({ auth: ROOT })).toEqual(ALL);
+  });
+
+  test("gets its lost root back from a source, or else with a new password", async () => {
+    const member = await withAuthentication();
+    const intact = member.copyTo("intact");
+    await lose(member, "authUsers", utf8("root"));
+    expect((await member.accept("--from", intact, "--dry-run")).out).toContain(
+      "Nothing is given up",
+    );
+    const password = /the password (\w+)/.exec((await member.accept("--force")).out)![1]!;
+    await expect(member.values()).rejects.toThrow("user name is empty");
+    expect(await member.values({ auth: { ...ROOT, password } })).toEqual(ALL);
+  });
+});
+
+test("a member that serves on says whether a restart would find a source", async () => {
+  const outlookOf = async (member: SoleMember) =>
+    member.with(async ({ maintenance }) => {
+      flipValue(member.dataDir, mark("a"));
+      await expect(maintenance.hashKv(0)).rejects.toThrow();
+      return eventually(
+        "the outlook",
+        DEADLINE_MS,
+        async () => /a restart .*/.exec(member.log)?.[0],
+      );
+    });
+  const founded = new SoleMember("lmdb");
+  await founded.with(({ kv }) => kv.put("a", mark("a")));
+  const [complete, restored] = await Promise.all([founded, await seeded()].map(outlookOf));
+  expect(complete).toMatch(/would find a source.*its own WAL/);
+  expect(restored).toMatch(/would find no source.*kvorumutl accept --data-dir/);
 });

@@ -12,6 +12,7 @@ import { markReceived, receivedName } from "../storage/received-marks.js";
 import { readStoredEngine } from "../storage/stored-engine.js";
 import { type ConvertOptions, convertDataDir } from "./convert-data-dir.js";
 import { fileEngine } from "./testing/file-engine.js";
+import { watched } from "./testing/watched.js";
 
 const dataDir = "/data";
 const MEMBER = "/data/member";
@@ -104,21 +105,6 @@ async function started(fs: FileSystem, name: string) {
 
 const storesOf = async (fs: FileSystem) =>
   (await fs.list(MEMBER)).filter((name) => /^(checkpoint-)?db/.test(name));
-
-/** Calls `before` ahead of each operation that changes the file system. */
-function watched(fs: FileSystem, before: () => void): FileSystem {
-  const changes = ["open", "writeFile", "makeDirectory", "rename", "remove", "syncDirectory"];
-  return new Proxy(fs, {
-    get(_, name: keyof FileSystem) {
-      const method = fs[name] as ((...args: unknown[]) => unknown) | undefined;
-      if (typeof method !== "function") return method;
-      return async (...args: unknown[]) => {
-        if (changes.includes(name)) before();
-        return method.apply(fs, args);
-      };
-    },
-  });
-}
 
 const expected = await started(await member(), "old");
 

@@ -1,0 +1,16 @@
+import type { FileSystem } from "@kvorum/base";
+
+/** Calls `before` ahead of each operation that changes the file system. */
+export function watched(fs: FileSystem, before: () => void): FileSystem {
+  const changes = ["open", "writeFile", "makeDirectory", "rename", "remove", "syncDirectory"];
+  return new Proxy(fs, {
+    get(_, name: keyof FileSystem) {
+      const method = fs[name] as ((...args: unknown[]) => unknown) | undefined;
+      if (typeof method !== "function") return method;
+      return async (...args: unknown[]) => {
+        if (changes.includes(name)) before();
+        return method.apply(fs, args);
+      };
+    },
+  });
+}

@@ -1,0 +1,116 @@
+import { execFileSync } from "node:child_process";
+import { mkdirSync, rmSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { Client } from "@kvorum/client";
+import { run } from "../../packages/ctl/src/test-support.js";
+import { kvorumutl } from "../../packages/ctl/src/utl/kvorumutl-tool.js";
+import { startEmbedded } from "../../packages/server/src/embed.js";
+import { scratchDirectory } from "./processes.js";
+
+export interface StartOptions {
+  readonly flags?: Readonly<Record<string, string | number | boolean>>;
+  readonly auth?: { readonly username: string; readonly password: string };
+}
+
+/** A sole member in this process, for the tests of a salvage. */
+export class SoleMember {
+  readonly engine: string;
+  readonly #root = scratchDirectory("salvage");
+  readonly dataDir = this.path("data");
+  /** Of the last start. */
+  log = "";
+
+  constructor(engine: string) {
+    this.engine = engine;
+  }
+
+  /** A place beside the data directory. */
+  path(name: string): string {
+    return join(this.#root, name);
+  }
+
+  /** Starts the member for the time of `work`. */
+  async with<Result>(
+    work: (client: Client) => Promise<Result>,
+    { flags, auth }: StartOptions = {},
+  ): Promise<Result> {
+    this.log = "";
+    const server = await startEmbedded({
+      backend: this.engine,
+      dataDir: this.dataDir,
+      onLogLine: (line) => {
+        this.log += line;
+      },
+      flags: { "bcrypt-cost": 4, ...flags },
+    });
+    const client = new Client({ endpoints: [...server.endpoints], ...(auth && { auth }) });
+    try {
+      return await work(client);
+    } finally {
+      await client.close();
+      await server.stop();
+    }
+  }
+
+  /** The values of all keys, with one character a byte. */
+  values(options?: StartOptions): Promise<Record<string, string>> {
+    return this.with(valuesOf, options);
+  }
+
+  accept(...flags: string[]) {
+    return run(kvorumutl, [
+      "accept",
+      "--data-dir",
+      this.dataDir,
+      "--backend",
+      this.engine,
+      ...flags,
+    ]);
+  }
+
+  /** Restores the member from its own snapshot, so that its WAL is no longer complete. */
+  async restore(work: (client: Client) => Promise<unknown> = async () => {}): Promise<this> {
+    await this.with(async (client) => {
+      await work(client);
+      await this.saveSnapshot(client, "founding.db");
+    });
+    rmSync(this.dataDir, { recursive: true });
+    const flags = ["--data-dir", this.dataDir, "--backend", this.engine];
+    const restored = await run(kvorumutl, [
+      "snapshot",
+      "restore",
+      this.path("founding.db"),
+      ...flags,
+    ]);
+    if (restored.code !== 0) throw new Error(restored.err);
+    return this;
+  }
+
+  async saveSnapshot({ maintenance }: Client, name: string): Promise<void> {
+    const parts: Uint8Array[] = [];
+    for await (const { blob } of maintenance.snapshot()) parts.push(blob);
+    writeFileSync(this.path(name), Buffer.concat(parts));
+  }
+
+  /** Copies the data directory to `name`, and returns that path. */
+  copyTo(name: string): string {
+    copyDataDir(this.dataDir, this.path(name));
+    return this.path(name);
+  }
+
+  resetTo(name: string): void {
+    copyDataDir(this.path(name), this.dataDir);
+  }
+}
+
+export async function valuesOf({ kv }: Client): Promise<Record<string, string>> {
+  const { kvs } = await kv.get("", { prefix: true });
+  return Object.fromEntries(kvs.map(({ key, value }) => [`${key}`, value.toString("latin1")]));
+}
+
+/** Unlike Node, cp keeps the holes of a segment, which are most of its 64 MB. */
+function copyDataDir(from: string, to: string): void {
+  rmSync(to, { recursive: true, force: true });
+  mkdirSync(to);
+  execFileSync("cp", ["-a", join(from, "member"), to]);
+}
