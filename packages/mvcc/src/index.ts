@@ -43,7 +43,6 @@ export { Slab } from "./record/slab.js";
 export { decodeStored, requireBytes, storedNumber } from "./record/stored-value.js";
 export { verifiedView } from "./record/verified-view.js";
 export {
-  acceptStore,
   type CheckOptions,
   checkStore,
   consistentIndexOf,

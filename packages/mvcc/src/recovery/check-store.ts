@@ -1,9 +1,8 @@
 // Compares a store that does not change, or one view of it, with its digest.
-import type { Backend, Bucket, FastBatch, View } from "@kvorum/backends";
+import type { Bucket, FastBatch, View } from "@kvorum/backends";
 import {
   BUCKETS,
   CONSISTENT_INDEX_BYTES,
-  CONSISTENT_INDEX_KEY,
   readConsistentIndex,
   StoreDigest,
 } from "@kvorum/backends/digest";
@@ -33,31 +32,6 @@ export const SMALL_BUCKETS: readonly Bucket[] = BUCKETS.filter((bucket) => bucke
 export async function checkStore(view: View, options: CheckOptions = {}): Promise<void> {
   const stored = StoreDigest.decode(await consistentIndexOf(view));
   requireDigest({ stored, found: await digestOfBuckets(view, BUCKETS, options) }, BUCKETS);
-}
-
-/**
- * Makes the digest of a stopped store say what the store holds now.
- * @returns the differences that were accepted; if there are none, nothing is committed
- * @throws MvccError "LOST" if the store has lost its position; BackendError "CORRUPT" for a record
- *   that can't be read, and those of a commit
- */
-export async function acceptStore(backend: Backend, options: CheckOptions = {}): Promise<string[]> {
-  const view = await backend.view();
-  let value: Uint8Array | undefined;
-  let found: StoreDigest;
-  try {
-    value = await consistentIndexOf(view);
-    found = await digestOfBuckets(view, BUCKETS, options);
-  } finally {
-    await view.close();
-  }
-  if (value === undefined) return [];
-  const stored = StoreDigest.decode(value);
-  const differences = BUCKETS.flatMap((bucket) => stored?.differenceOf(found, bucket) ?? []);
-  // A store without a digest gets one too, or a start would compare it with its index checkpoint.
-  if (stored !== undefined && differences.length === 0) return [];
-  await backend.commit([{ bucket: "meta", key: CONSISTENT_INDEX_KEY, value: found.encode(value) }]);
-  return differences;
 }
 
 /**

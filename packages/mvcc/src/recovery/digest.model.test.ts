@@ -25,7 +25,7 @@ import { contentOf, ForgetfulEngine, nameOf } from "../testing/forgetful-engine.
 import { FakeLeases } from "../testing/open-store.js";
 import { RandomRequests } from "../testing/random-requests.js";
 import { copyOf, mortal, settled } from "../testing/simulated-process.js";
-import { acceptStore, checkStore, SMALL_BUCKETS } from "./check-store.js";
+import { checkStore, SMALL_BUCKETS } from "./check-store.js";
 import {
   INDEX_ENDING,
   removeIfPresent,
@@ -144,7 +144,7 @@ class Run {
     if (!this.#hasStruck) expect(this.#alarms, "false alarms").toEqual([]);
     if (this.#alarms.length === 0) return life;
     life?.kill();
-    if (life === undefined) await this.#refusedUntilAccepted();
+    if (life === undefined) await expect(this.#open(), "the next start").rejects.toSatisfy(isLoss);
     return undefined;
   }
 
@@ -163,19 +163,6 @@ class Run {
     }
     await view.close();
     return damaged;
-  }
-
-  async #refusedUntilAccepted(): Promise<void> {
-    await expect(this.#open(), "the next start").rejects.toSatisfy(isLoss);
-    expect(await this.#withEngine(acceptStore)).not.toEqual([]);
-    expect(await this.#withEngine(acceptStore)).toEqual([]);
-    this.#alarms.length = 0;
-    const { store, buffered, kill } = await this.#open();
-    await store.startCheckEnded();
-    await store.compactionsDone();
-    await scrubStore(buffered);
-    expect(this.#alarms, "alarms of an accepted store").toEqual([]);
-    kill();
   }
 
   async #live(life: Life, { mayStrike }: { readonly mayStrike: boolean }): Promise<void> {

@@ -2,11 +2,12 @@ import { mvccpb } from "@kvorum/api";
 import { type Backend, BUCKETS, createMemoryEngine, type Engine, type Op } from "@kvorum/backends";
 import { type CrashMode, type FileSystem, MemoryFileSystem, utf8 } from "@kvorum/base";
 import { nodeClock } from "@kvorum/base/node";
-import { ArrivingIndex, acceptStore, encodeRevisionKey, verifiedView } from "@kvorum/mvcc";
+import { ArrivingIndex, encodeRevisionKey, verifiedView } from "@kvorum/mvcc";
 import { describe, expect, test } from "vitest";
 import { closeDisk, type OpenedDisk, openDisk } from "../boot/open-disk.js";
 import { bootOptions } from "../boot/testing/boot-options.js";
 import { recordingLogger } from "../observe/testing/recording-logger.js";
+import { writeDigest } from "../state/testing/write-digest.js";
 import { type Position, writePosition } from "../storage/position.js";
 import { markReceived, receivedName } from "../storage/received-marks.js";
 import { readStoredEngine } from "../storage/stored-engine.js";
@@ -74,7 +75,7 @@ async function member(content = contentAt(POSITION, 20)): Promise<MemoryFileSyst
   const fs = new MemoryFileSystem({ hasJournal: false });
   await withDisk(fs, fileEngine("old", fs), async (disk) => {
     await disk.backend.commit(content);
-    await acceptStore(disk.backend);
+    await writeDigest(disk.backend);
     await logSnapshot(disk, POSITION);
   });
   return fs;

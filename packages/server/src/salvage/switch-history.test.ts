@@ -1,12 +1,13 @@
 import type { Op } from "@kvorum/backends";
 import { type CrashMode, type FileSystem, MemoryFileSystem, utf8 } from "@kvorum/base";
 import { nodeClock } from "@kvorum/base/node";
-import { acceptStore, encodeKeyValue, encodeRevisionKey, revisionKeyMain } from "@kvorum/mvcc";
+import { encodeKeyValue, encodeRevisionKey, revisionKeyMain } from "@kvorum/mvcc";
 import { expect, test } from "vitest";
 import { closeDisk, type OpenedDisk, openDisk } from "../boot/open-disk.js";
 import { bootOptions } from "../boot/testing/boot-options.js";
 import { fileEngine } from "../convert/testing/file-engine.js";
 import { watched } from "../convert/testing/watched.js";
+import { writeDigest } from "../state/testing/write-digest.js";
 import { writePosition } from "../storage/position.js";
 import { salvageDataDir } from "./salvage-data-dir.js";
 import { recordsIn } from "./survey.js";
@@ -42,7 +43,7 @@ async function damagedMember(): Promise<MemoryFileSystem> {
     });
     writePosition((bucket, key, value) => ops.push({ bucket, key, value }), POSITION);
     await backend.commit(ops);
-    await acceptStore(backend);
+    await writeDigest(backend);
     await backend.commit([{ bucket: "key", key: encodeRevisionKey(3, 0), value: undefined }]);
     await log.wal.saveSnapshot({ ...POSITION, confState: { ...NOBODY, voters: [log.memberId] } });
     await log.wal.append({ term: 2, vote: 7n, commit: POSITION.index }, [], { sync: true });

@@ -15,14 +15,7 @@ import { CONSISTENT_INDEX_KEY, StoreDigest } from "@kvorum/backends/digest";
 import { localSource, recordStream } from "@kvorum/backends/recordstream";
 import { MemoryFileSystem, utf8 } from "@kvorum/base";
 import { nodeClock } from "@kvorum/base/node";
-import {
-  acceptStore,
-  checkedView,
-  checkStore,
-  encodeRevisionKey,
-  isLoss,
-  scrubStore,
-} from "@kvorum/mvcc";
+import { checkedView, checkStore, encodeRevisionKey, isLoss, scrubStore } from "@kvorum/mvcc";
 import { describe, expect, onTestFinished, test } from "vitest";
 import { exportStore } from "../backup/export-store.js";
 import { checkBuckets } from "../boot/check-buckets.js";
@@ -35,6 +28,7 @@ import { collect } from "../storage/snapshot/test-support.js";
 import { openingOf } from "../testing/open-content.js";
 import { isCorruption } from "./is-corruption.js";
 import { type OpenedStore, openStore } from "./open-store.js";
+import { writeDigest } from "./testing/write-digest.js";
 
 const PUT = etcdserverpb.PutRequest.decode(new Uint8Array(0));
 const POSITION = { index: 50, term: 3 };
@@ -202,7 +196,7 @@ describe("a stopped store", () => {
       });
     await expect(save()).rejects.toThrow(/bucket "key".* kvorumutl accept --data-dir \/data$/);
     const backend = await open();
-    await acceptStore(backend).finally(() => backend.close());
+    await writeDigest(backend).finally(() => backend.close());
     expect(await save()).toMatchObject({ index: POSITION.index });
   });
 
