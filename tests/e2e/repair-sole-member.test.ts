@@ -121,7 +121,7 @@ const startHere = (member: SoleMember): Promise<string | undefined> =>
 /** As `startHere`, for a store on which the engine's library may end the process by a signal. */
 async function startApart({ engine, dataDir }: SoleMember): Promise<string | undefined> {
   for (let restarts = 0; ; restarts++) {
-    const server = await launchKvorum(engine, { dataDir });
+    const server = await launchKvorum(engine, { dataDir, args: ["--auto-repair"] });
     const [served] = await Promise.allSettled([server.serving()]);
     await server.stop();
     if (server.process.signalCode !== null && restarts < 3) continue;
@@ -163,7 +163,7 @@ function isReported(report: string, n: number): boolean {
   if (/The writes of the entries/.test(report) && n >= OLDER && n < PURGED) return true;
   const ranges = [...report.matchAll(/^ {2}revisions? (from )?(\d+)(?: to (\d+))?/gm)];
   return (
-    report.includes("unknown revisions") ||
+    report.includes("were in:\n  possibly any") ||
     ranges.some(([, isOpen, first, last = first]) => {
       return (
         Number(first) <= revisionOf(n) && (isOpen !== undefined || revisionOf(n) <= Number(last))

@@ -17,7 +17,7 @@ export class SoleMember {
   readonly engine: string;
   readonly #root = scratchDirectory("salvage");
   readonly dataDir = this.path("data");
-  /** Of the last start. */
+  /** What the last start has logged. */
   log = "";
 
   constructor(engine: string) {

@@ -81,7 +81,7 @@ function describeRevisions({ superseded, dropped, unknown }: Losses): string[] {
 }
 
 function describeRange({ first, last }: RevisionRange): string {
-  if (last === undefined) return first > 1 ? `revisions from ${first} on` : "unknown revisions";
+  if (last === undefined) return first > 1 ? `revisions from ${first} on` : "possibly any revision";
   return first === last ? `revision ${first}` : `revisions ${first} to ${last}`;
 }
 

@@ -56,12 +56,17 @@ export async function followChains(store: CompletedStore): Promise<Chains> {
   return follower.finish(store);
 }
 
+/** Where at least `count` records are missing. */
+type Hole = RevisionRange & { readonly count: number };
+
+const ANYWHERE: RevisionRange = { first: 1, last: undefined };
+
 class ChainFollower {
   readonly #compactRevision: number;
   readonly #reader = new KeyValueReader();
   readonly #newest = new Map<string, Head>();
   /** Where records are or may be missing. */
-  readonly #holes: RevisionRange[] = [];
+  readonly #holes: Hole[] = [];
   /** Lost revisions that a later record names as its key's creation. */
   readonly #creations = new Set<number>();
   #last = { main: 1, sub: 0 };
@@ -92,7 +97,7 @@ class ChainFollower {
     const skipped = this.#skippedBefore(head, previous);
     if (skipped > 0 && previous?.damagedId !== undefined) {
       this.#named--;
-      this.#holes.push({ first: previous.main, last: previous.main });
+      this.#holes.push({ first: previous.main, last: previous.main, count: 1 });
     } else if (skipped > 0) {
       this.#skipped += skipped;
       if (previous?.createRevision !== head.createRevision)
@@ -110,32 +115,44 @@ class ChainFollower {
     const isExplained =
       !incomplete.includes("key") || (explained > 0 && explained === missingRevisions);
     const superseded = explained - dropped.length;
-    return { newest, lastMain, superseded, unknown: isExplained ? [] : this.#unknown(lastMain) };
+    return {
+      newest,
+      lastMain,
+      superseded,
+      unknown: isExplained
+        ? []
+        : this.#unknown(lastMain, missingRevisions && missingRevisions - this.#named),
+    };
   }
 
-  #unknown(lastMain: number): RevisionRange[] {
-    const unknown = this.#holes.filter(
-      ({ first, last }) => first !== last || !this.#creations.has(first),
-    );
-    const first = this.#last.main + 1;
-    if (this.#hasGap)
-      unknown.push({ first, last: this.#claimed.has(first) ? lastMain : undefined });
-    if (unknown.length > 0) return unknown.sort((left, right) => left.first - right.first);
+  /** @param missing the number of lost records, without the damaged ones that are believed */
+  #unknown(lastMain: number, missing: number | undefined): RevisionRange[] {
+    const holes = [...this.#holes];
+    const { main, sub } = this.#last;
+    const count = lastMain - Math.max(main, this.#compactRevision);
+    const first = sub > 0 ? main : main + 1;
+    if (this.#hasGap) holes.push({ first, last: count > 0 ? lastMain : undefined, count });
+    holes.sort((left, right) => left.first - right.first);
+    const isExact = holes.reduce((sum, hole) => sum + hole.count, 0) === missing;
+    const isKnown = ({ first, last, count }: Hole) =>
+      count === 0 || (count === 1 && first === last && this.#creations.has(first));
+    const unknown = isExact ? holes.filter((hole) => !isKnown(hole)) : holes;
     // A record leaves no hole if it was the last of its revision, or among compacted revisions.
-    return [{ first: 1, last: undefined }];
+    return isExact && unknown.length > 0 ? unknown : [...unknown, ANYWHERE];
   }
 
   /** Notes the hole between the last record and this one. */
   #moveTo(next: { readonly main: number; readonly sub: number }): void {
     const last = this.#last;
-    const isNext = next.main === last.main ? next.sub === last.sub + 1 : next.sub === 0;
-    const from = this.#hasGap ? last.main : Math.max(last.main, this.#compactRevision);
-    const skips = next.main > from + 1 || (!isNext && next.main > this.#compactRevision);
-    if (skips || this.#hasGap) {
+    const from = Math.max(last.main, this.#compactRevision);
+    const subs = next.main === last.main ? next.sub - last.sub - 1 : next.sub;
+    const count = next.main > this.#compactRevision ? Math.max(0, next.main - from - 1) + subs : 0;
+    if (count > 0 || this.#hasGap) {
       const end = next.sub > 0 ? next.main : next.main - 1;
+      const after = this.#hasGap ? last.main : from;
       // A revision with several records may have had more.
-      const first = last.sub > 0 && this.#hasGap ? from : Math.min(from + 1, end);
-      this.#holes.push({ first, last: end });
+      const first = last.sub > 0 && this.#hasGap ? after : Math.min(after + 1, end);
+      this.#holes.push({ first, last: end, count });
     }
     this.#last = next;
     this.#hasGap = false;

@@ -23,6 +23,9 @@ import { finishSwitch } from "./switch-history.js";
 export async function salvageDataDir(options: SalvageOptions): Promise<string | undefined> {
   const { fs, clock, approve, warn = () => {} } = options;
   const { engine } = await engineIn(options, options.dataDir);
+  if (!engine.capabilities.persistent) {
+    throw new StorageError("INVALID", `"${engine.name}" keeps no store on the disk`);
+  }
   const format = { engine: engine.name, formatVersion: engine.formatVersion };
   const dataDir = await openDataDir({ ...options, ...format, finishesSalvage: true });
   const releases = [() => dataDir.release()];

@@ -30,7 +30,7 @@ interface Switch {
   readonly member: string;
 }
 
-/** Of the old history; a start would take some of them for the new one's. */
+/** These describe the old history, and a start would take some for the new one's. */
 const OLD_FILES = ["revision-times", "backup-state", "last-scrub", "unchecked"];
 
 /**

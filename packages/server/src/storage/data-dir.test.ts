@@ -199,7 +199,7 @@ describe("openDataDir", () => {
 
   test("a start cut short by power loss is simply made again", async () => {
     let opened = 0;
-    for (let seed = 1; seed <= 60; seed++) {
+    for (let seed = 1; seed <= 70; seed++) {
       const disk = new MemoryFileSystem({ seed });
       fs = disk;
       let isOpen = false;
