@@ -26,9 +26,9 @@ import {
   storedNumber,
 } from "@kvorum/mvcc";
 import { ROOT } from "../auth/auth-info.js";
-import { memberBackupLimits } from "../backup/limits.js";
-import { OfflineStore } from "../backup/offline-store.js";
 import { REPLAY_PREFIX, removeTemporary } from "../boot/remove-leftovers.js";
+import { replayLimits } from "../repair/limits.js";
+import { OfflineStore } from "../repair/offline-store.js";
 import type { InstallContext } from "../state/install-snapshot.js";
 import { writePosition } from "../storage/position.js";
 import type { NewCluster } from "../storage/snapshot/restore-options.js";
@@ -88,7 +88,7 @@ export async function withNewHistory<Result>(
   const directory = join(dataDir.snapDirectory, REPLAY_PREFIX + randomUUID());
   const copy = await OfflineStore.open(
     { engine, fs, clock, directory },
-    { mark: position, rules: memberBackupLimits.defaultRules },
+    { mark: position, rules: replayLimits.defaultRules },
     recordStream(viewOf({ buckets, revisions }), "none").chunks,
   );
   try {
