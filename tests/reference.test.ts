@@ -27,8 +27,9 @@ test("docs/reference/metrics.md is current", async () => {
 
 test("the reference has every flag", () => {
   const page = flagsPage();
-  // --guard is the older spelling of the bench's command.
-  expect(flagNames().filter((flag) => !names(page, flag))).toEqual(["guard"]);
+  // --guard is the older spelling of the bench's command, and only kvorumctl's own watchdog gives
+  // --end-command.
+  expect(flagNames().filter((flag) => !names(page, flag))).toEqual(["end-command", "guard"]);
 });
 
 test("the help of each bench command has all its flags", () => {

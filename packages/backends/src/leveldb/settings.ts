@@ -1,7 +1,7 @@
 import { VALUE_SETTINGS } from "../compression/value-encoding.js";
 import { readSettings, type SettingValues } from "../define/settings.js";
 import { READER_SETTINGS } from "../lifecycle/open-with-fallback.js";
-import { BackendError } from "../port.js";
+import { requireSizes } from "../lifecycle/size-bounds.js";
 
 export const SETTINGS = {
   /**
@@ -38,11 +38,6 @@ export function settingsOf(
   given: Readonly<Record<string, string>>,
 ): LeveldbSettings & SettingValues<typeof VALUE_SETTINGS> {
   const settings = readSettings({ ...SETTINGS, ...VALUE_SETTINGS, ...READER_SETTINGS }, given);
-  for (const name of ["block", "cache", "writeBuffer"] as const) {
-    const { least, most } = readSettings(BOUNDS[name], {});
-    if (settings[name] >= least && settings[name] <= most) continue;
-    const range = `a size from ${BOUNDS[name].least} to ${BOUNDS[name].most}`;
-    throw new BackendError("ENGINE", `its setting "${name}" is ${range}, not "${given[name]}"`);
-  }
+  requireSizes(BOUNDS, settings, given);
   return settings;
 }

@@ -1,28 +1,30 @@
-import { formatOf, VALUE_SETTINGS, type ValueEncoding } from "../compression/value-encoding.js";
-import { readSettings } from "../define/settings.js";
+import { formatOf, type ValueEncoding } from "../compression/value-encoding.js";
 import type { FastEngine, FillingStore } from "../fast-paths.js";
 import type { Backend, Engine, OpenOptions } from "../port.js";
 import { ownEngine } from "../port-only.js";
-import { type KnownFormat, openWithFallback, READER_SETTINGS } from "./open-with-fallback.js";
+import { type KnownFormat, openWithFallback } from "./open-with-fallback.js";
 
-export interface PagedEngineParts
+export interface PagedEngineParts<Settings>
   extends Pick<Engine, "name" | "capabilities" | "formatVersion">,
     Required<Pick<FastEngine, "openRemains">>,
     Pick<KnownFormat, "byLibrary" | "library"> {
+  /** @throws BackendError "ENGINE" that names the invalid setting */
+  readonly settingsOf: (given: Readonly<Record<string, string>>) => Settings;
   /** See `KnownFormat`. */
-  readonly open: (options: OpenOptions, values: ValueEncoding) => Promise<Backend>;
-  readonly openToFill: (options: OpenOptions, values: ValueEncoding) => Promise<FillingStore>;
+  readonly open: (options: OpenOptions, settings: Settings) => Promise<Backend>;
+  readonly openToFill: (options: OpenOptions, settings: Settings) => Promise<FillingStore>;
 }
 
-/** An engine whose store is one file of pages, with the settings `values` and `reader`. */
-export function pagedEngine(
-  parts: PagedEngineParts,
+/** An engine whose store is one file of pages. */
+export function pagedEngine<Settings extends { readonly values: ValueEncoding }>(
+  parts: PagedEngineParts<Settings>,
   settings: Readonly<Record<string, string>> = {},
 ): FastEngine {
-  const { open, openToFill, byLibrary, library, ...declared } = parts;
-  const { values } = readSettings({ ...VALUE_SETTINGS, ...READER_SETTINGS }, settings);
+  const { open, openToFill, byLibrary, library, settingsOf, ...declared } = parts;
+  const read = settingsOf(settings);
+  const { values } = read;
   const format: KnownFormat = {
-    open: (options) => open(options, values),
+    open: (options) => open(options, read),
     byLibrary,
     library,
     settings,
@@ -33,6 +35,6 @@ export function pagedEngine(
     takesCompressed: values === "zstd",
     configure: (given) => pagedEngine(parts, given),
     open: (options) => openWithFallback(options, format),
-    openToFill: (options) => openToFill(options, values),
+    openToFill: (options) => openToFill(options, read),
   });
 }

@@ -1,8 +1,10 @@
 import { UnsyncedStore } from "../commit/unsynced-store.js";
-import type { ValueEncoding } from "../compression/value-encoding.js";
+import { VALUE_SETTINGS } from "../compression/value-encoding.js";
+import { readSettings, type SettingValues } from "../define/settings.js";
 import { toBackendError } from "../errors/backend-errors.js";
 import { explainWrite } from "../errors/write-error.js";
 import type { FastEngine, FillingStore } from "../fast-paths.js";
+import { READER_SETTINGS } from "../lifecycle/open-with-fallback.js";
 import { pagedEngine } from "../lifecycle/paged-engine.js";
 import { prepareDirectory, syncDirectory } from "../os/directory.js";
 import type { Backend, OpenOptions } from "../port.js";
@@ -29,13 +31,16 @@ export const engine: FastEngine = pagedEngine({
   capabilities: CAPABILITIES,
   library: "LMDB",
   byLibrary: () => import("./by-library.js"),
+  settingsOf: (given) => readSettings({ ...VALUE_SETTINGS, ...READER_SETTINGS }, given),
   open,
   openToFill,
   openRemains: async (directory) => remainsOfFile(await newestDataFile(directory)),
 });
 
+type Settings = SettingValues<typeof VALUE_SETTINGS>;
+
 /** @throws BackendError "ENGINE" if the file is not in the known format */
-async function open({ directory, warn }: OpenOptions, values: ValueEncoding): Promise<Backend> {
+async function open({ directory, warn }: OpenOptions, { values }: Settings): Promise<Backend> {
   let file = directory;
   try {
     await prepareDirectory(directory);
@@ -52,10 +57,7 @@ async function open({ directory, warn }: OpenOptions, values: ValueEncoding): Pr
   }
 }
 
-async function openToFill(
-  { directory }: OpenOptions,
-  values: ValueEncoding,
-): Promise<FillingStore> {
+async function openToFill({ directory }: OpenOptions, { values }: Settings): Promise<FillingStore> {
   const file = dataFile(directory, 1);
   try {
     await prepareDirectory(directory);

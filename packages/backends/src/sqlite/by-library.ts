@@ -4,6 +4,7 @@ import type { StoredEntry } from "../define/definition.js";
 import { BUCKETS, type Bucket, type Op } from "../port.js";
 import { openConnection } from "./connection.js";
 import { SQLITE_DELETED_BYTES_MAX } from "./limits.js";
+import { SETTINGS } from "./settings.js";
 
 /**
  * The fallback engine: the same stores, accessed only through SQL statements. It is for files
@@ -14,9 +15,13 @@ export const engine = defineEngine({
   name: "sqlite",
   // The built file: a worker can't run TypeScript.
   module: new URL("../../dist/sqlite/by-library.js", import.meta.url).href,
+  settings: SETTINGS,
   deletedBytesMax: SQLITE_DELETED_BYTES_MAX,
-  open({ directory }) {
+  open({ directory, settings }) {
     const connection = openConnection(join(directory, "data.sqlite"));
+    const pageBytes = connection.pragma("page_size", { simple: true }) as number;
+    connection.pragma(`cache_size = -${Math.ceil(settings.cache / 1024)}`);
+    connection.pragma(`wal_autocheckpoint = ${Math.ceil(settings.writeBuffer / pageBytes)}`);
     const table = (name: Bucket) => {
       connection.exec(
         `CREATE TABLE IF NOT EXISTS "${name}" (key BLOB PRIMARY KEY, value BLOB) WITHOUT ROWID`,

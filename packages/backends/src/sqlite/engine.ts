@@ -3,7 +3,6 @@ import { join } from "node:path";
 import type { CommitWarning } from "../commit/commit-messages.js";
 import { CommitThread } from "../commit/commit-thread.js";
 import { UnsyncedStore } from "../commit/unsynced-store.js";
-import type { ValueEncoding } from "../compression/value-encoding.js";
 import { toBackendError } from "../errors/backend-errors.js";
 import { explainWrite } from "../errors/write-error.js";
 import type { FastEngine, FillingStore } from "../fast-paths.js";
@@ -17,6 +16,7 @@ import { checkVersion } from "./format/check-version.js";
 import type { Committer, WriterData } from "./messages.js";
 import { remainsOfFile } from "./remains.js";
 import { recoverFile } from "./repair/recover-file.js";
+import { type SqliteSettings, settingsOf } from "./settings.js";
 
 /**
  * SQLite: one file that every tool can open. This file opens a store; `backend.ts` has its `get`,
@@ -29,6 +29,7 @@ export const engine: FastEngine = pagedEngine({
   formatVersion: 2,
   library: "SQLite",
   byLibrary: () => import("./by-library.js"),
+  settingsOf,
   open,
   openToFill,
   openRemains: async (directory) => remainsOfFile(join(directory, FILE)),
@@ -37,7 +38,7 @@ export const engine: FastEngine = pagedEngine({
 const FILE = "data.sqlite";
 
 /** @throws BackendError "ENGINE" if the file is not in the known format */
-async function open({ directory, warn }: OpenOptions, values: ValueEncoding): Promise<Backend> {
+async function open({ directory, warn }: OpenOptions, settings: SqliteSettings): Promise<Backend> {
   const file = join(directory, FILE);
   let committer: Committer | undefined;
   let scans: ScanThread | undefined;
@@ -51,7 +52,7 @@ async function open({ directory, warn }: OpenOptions, values: ValueEncoding): Pr
     committer = new CommitThread({
       // Always the built file, even when run from source: a worker can't run TypeScript.
       script: new URL("../../dist/sqlite/commit/commit-worker.js", import.meta.url),
-      workerData: { file, values } satisfies WriterData,
+      workerData: { file, ...settings } satisfies WriterData,
       file,
       warn,
     });
@@ -77,7 +78,7 @@ async function open({ directory, warn }: OpenOptions, values: ValueEncoding): Pr
 /** Opens a store for bulk loading, without a WAL, which would write each page twice. */
 async function openToFill(
   { directory }: OpenOptions,
-  values: ValueEncoding,
+  settings: SqliteSettings,
 ): Promise<FillingStore> {
   await prepareDirectory(directory).catch((error: unknown) => {
     throw toBackendError(error, directory);
@@ -85,7 +86,7 @@ async function openToFill(
   const file = join(directory, FILE);
   const thread = new CommitThread<"open", undefined>({
     script: new URL("../../dist/sqlite/commit/fill-worker.js", import.meta.url),
-    workerData: { file, values } satisfies WriterData,
+    workerData: { file, ...settings } satisfies WriterData,
     file,
   });
   return UnsyncedStore.create({ file, thread, created: thread.ask("open") });

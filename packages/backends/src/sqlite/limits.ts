@@ -37,13 +37,11 @@ export const SQLITE_WAL_BYTES = 16 << 20;
 /** Above this WAL size, a new view first empties the WAL. Source: twice the size it keeps. */
 export const SQLITE_VIEW_WAL_BYTES_MAX = 32 << 20;
 
-/** Pages in SQLite's WAL that trigger a checkpoint after a commit. Source: SQLite's default. */
-export const SQLITE_WAL_PAGES = 1_000;
-
 /**
- * That number shrinks with each checkpoint that takes `ms` longer than so many `syncs`, and grows
- * back with each other one. After a commit of `heavyCommitBytes` the whole number counts: small
- * checkpoints cost full load a tenth of its rate. Source: tried on a volume of 3,000 IOPS.
+ * The length of the WAL that starts a checkpoint shrinks with each checkpoint that takes `ms` longer
+ * than so many `syncs`, and grows back with each other one. After a commit of `heavyCommitBytes`
+ * the whole `writeBuffer` counts: small checkpoints cost full load a tenth of its rate. Source:
+ * tried on a volume of 3,000 IOPS.
  */
 export const SQLITE_SLOW_CHECKPOINT = {
   ms: 15,
@@ -64,8 +62,9 @@ export const SQLITE_LULL = { ms: 10, pagesMin: 128 } as const;
 export const SQLITE_CACHE_KIB = 16_384;
 
 /**
- * The same for the writer, while the file has less than `belowBytes`. It would fill the cache with
- * pages that it never reads again. Source: puts took the same CPU time as with 16 MiB.
+ * The same for a writer with the default `cache`, while the file has less than `belowBytes`. It
+ * would fill the cache with pages that it never reads again. Source: puts took the same CPU time
+ * as with 16 MiB.
  */
 export const SQLITE_SMALL_CACHE = { kib: 2_048, belowBytes: 128 << 20 } as const;
 

@@ -1,11 +1,10 @@
 import type { CommitThread } from "../commit/commit-thread.js";
-import type { ValueEncoding } from "../compression/value-encoding.js";
 import type { BackendStat } from "../port.js";
+import type { SqliteSettings } from "./settings.js";
 
 /** What a writing thread is started with. */
-export interface WriterData {
+export interface WriterData extends SqliteSettings {
   readonly file: string;
-  readonly values: ValueEncoding;
 }
 
 /** The store's requests to its commit thread, other than commits. */

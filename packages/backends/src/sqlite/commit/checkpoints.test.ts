@@ -4,15 +4,12 @@ import { join } from "node:path";
 import { SimulatedClock } from "@kvorum/base";
 import { expect, onTestFinished, test, vi } from "vitest";
 import { openConnection } from "../connection.js";
-import {
-  SQLITE_IDLE_MS,
-  SQLITE_LULL,
-  SQLITE_SLOW_CHECKPOINT,
-  SQLITE_WAL_PAGES,
-} from "../limits.js";
+import { SQLITE_IDLE_MS, SQLITE_LULL, SQLITE_SLOW_CHECKPOINT } from "../limits.js";
 import { Checkpoints } from "./checkpoints.js";
 
-function openStore() {
+const SQLITE_WAL_PAGES = 1_000;
+
+function openStore(walPages = SQLITE_WAL_PAGES) {
   const directory = mkdtempSync(join(tmpdir(), "kvorum-sqlite-"));
   const file = join(directory, "data.sqlite");
   const connection = openConnection(file);
@@ -22,7 +19,7 @@ function openStore() {
   });
   connection.exec("PRAGMA wal_autocheckpoint = 0; CREATE TABLE t (x)");
   const clock = new SimulatedClock();
-  const checkpoints = new Checkpoints(connection, clock);
+  const checkpoints = new Checkpoints(connection, clock, walPages);
   const write = (pages: number, putBytes = 0) => {
     const insert = `INSERT INTO t VALUES (randomblob(${pages * 4096}))`;
     checkpoints.around(() => connection.exec(insert), putBytes);
@@ -102,4 +99,12 @@ test.each([
   expect(() => checkpoints.refuseAfterFailure()).toThrow("disk I/O error");
   connection.close();
   expect(pagesIn("-wal")).toBeGreaterThan(pages);
+});
+
+test("a larger write buffer puts the checkpoint off while commits follow each other", () => {
+  const { write, pagesIn } = openStore(3 * SQLITE_WAL_PAGES);
+  write(2 * SQLITE_WAL_PAGES);
+  expect(pagesIn("")).toBeLessThan(SQLITE_WAL_PAGES);
+  write(SQLITE_WAL_PAGES);
+  expect(pagesIn("")).toBeGreaterThan(3 * SQLITE_WAL_PAGES);
 });

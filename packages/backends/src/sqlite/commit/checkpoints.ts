@@ -1,11 +1,6 @@
 import type { Clock, Timer } from "@kvorum/base";
 import type { Connection } from "../connection.js";
-import {
-  SQLITE_IDLE_MS,
-  SQLITE_LULL,
-  SQLITE_SLOW_CHECKPOINT,
-  SQLITE_WAL_PAGES,
-} from "../limits.js";
+import { SQLITE_IDLE_MS, SQLITE_LULL, SQLITE_SLOW_CHECKPOINT } from "../limits.js";
 import { keepWal } from "./keep-wal.js";
 
 /**
@@ -22,14 +17,20 @@ import { keepWal } from "./keep-wal.js";
 export class Checkpoints {
   readonly #connection: Connection;
   readonly #clock: Clock;
-  #pagesMax = SQLITE_WAL_PAGES;
+  readonly #walPages: number;
+  #pagesMax: number;
   /** The quickest of the recent transactions, which is little more than its sync. */
   #syncMs = Number.POSITIVE_INFINITY;
   #timer: Timer | undefined;
   #failure: { readonly error: unknown } | undefined;
 
-  /** @param connection the one that writes, with `wal_autocheckpoint = 0` */
-  constructor(connection: Connection, clock: Clock) {
+  /**
+   * @param connection the one that writes, with `wal_autocheckpoint = 0`
+   * @param walPages the length of the WAL that starts a checkpoint after a commit
+   */
+  constructor(connection: Connection, clock: Clock, walPages: number) {
+    this.#walPages = walPages;
+    this.#pagesMax = walPages;
     this.#connection = connection;
     this.#clock = clock;
   }
@@ -53,7 +54,7 @@ export class Checkpoints {
     this.#syncMs = Math.min(Math.max(1, tookMs), this.#syncMs * SQLITE_SLOW_CHECKPOINT.growth);
     const [{ log }] = this.#connection.pragma("wal_checkpoint(NOOP)") as [{ readonly log: number }];
     const isHeavy = commitBytes >= SQLITE_SLOW_CHECKPOINT.heavyCommitBytes;
-    if (log >= (isHeavy ? SQLITE_WAL_PAGES : this.#pagesMax)) this.#move();
+    if (log >= (isHeavy ? this.#walPages : this.#pagesMax)) this.#move();
     else if (log < SQLITE_LULL.pagesMin) this.#emptyAtRest();
     else this.#timer = this.#clock.after(SQLITE_LULL.ms, () => this.#move());
   }
@@ -79,7 +80,7 @@ export class Checkpoints {
     this.#run("PASSIVE");
     const isSlow = this.#clock.nowMs() - startMs > ms + syncs * this.#syncMs;
     const pages = this.#pagesMax * (isSlow ? shrinking : growth);
-    this.#pagesMax = Math.max(pagesMin, Math.min(SQLITE_WAL_PAGES, Math.round(pages)));
+    this.#pagesMax = Math.max(pagesMin, Math.min(this.#walPages, Math.round(pages)));
     this.#emptyAtRest();
   }
 

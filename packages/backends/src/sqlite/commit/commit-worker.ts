@@ -25,7 +25,7 @@ import { openPackedWriter, type PackedWriter } from "./table-writer.js";
 /** The commit thread, which has the only connection that writes. */
 const port = parentPort;
 assert(port !== null, "this script runs in a worker thread");
-const { file, values } = workerData as WriterData;
+const { file, values, cache, writeBuffer } = workerData as WriterData;
 // Load it now: a commit must not fail for lack of a file descriptor.
 if (values === "zstd") loadZstd();
 
@@ -71,7 +71,8 @@ serveCommits<Work, BackendStat>(port, file, {
 
 function fitCache(connection: Connection, { sizeBytes }: BackendStat): void {
   const { kib, belowBytes } = SQLITE_SMALL_CACHE;
-  const fitting = sizeBytes < belowBytes ? kib : SQLITE_CACHE_KIB;
+  const wanted = Math.ceil(cache / 1024);
+  const fitting = wanted === SQLITE_CACHE_KIB && sizeBytes < belowBytes ? kib : wanted;
   if (fitting !== cacheKib) connection.pragma(`cache_size = -${fitting}`);
   cacheKib = fitting;
 }
@@ -133,15 +134,16 @@ function openWriter(): Writer {
   connection.pragma(`journal_size_limit = ${SQLITE_WAL_BYTES}`);
   connection.pragma("wal_autocheckpoint = 0");
   prepareTables(connection);
+  const pageBytes = connection.pragma("page_size", { simple: true }) as number;
   return {
     connection,
-    checkpoints: new Checkpoints(connection, nodeClock),
+    checkpoints: new Checkpoints(connection, nodeClock, Math.ceil(writeBuffer / pageBytes)),
     write: openPackedWriter(connection, values),
     begin: connection.prepare("BEGIN IMMEDIATE"),
     commit: connection.prepare("COMMIT"),
     pageCount: connection.prepare("PRAGMA page_count").pluck(),
     freeCount: connection.prepare("PRAGMA freelist_count").pluck(),
-    pageBytes: connection.pragma("page_size", { simple: true }) as number,
+    pageBytes,
   };
 }
 

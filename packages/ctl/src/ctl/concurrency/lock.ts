@@ -136,8 +136,7 @@ const GONE: readonly ClientError["refusal"][] = ["leaseNotFound", "sessionExpire
 
 function whyLost({ reason }: AbortSignal): string {
   const isGone =
-    reason === undefined ||
-    (reason instanceof ClientError && GONE.includes(reason.refusal));
+    reason === undefined || (reason instanceof ClientError && GONE.includes(reason.refusal));
   return isGone ? "its lease has ended, or its key was deleted" : errorText(reason);
 }
 
