@@ -23,7 +23,7 @@ import {
   releaseLinks,
   removeLinks,
 } from "./repair/table-links.js";
-import { verifyBeforeOpen, verifyReplaced } from "./repair/verify-at-open.js";
+import { verifyBeforeOpen, verifyLeftOver } from "./repair/verify-at-open.js";
 import { type LeveldbSettings, settingsOf } from "./settings.js";
 
 /**
@@ -68,7 +68,7 @@ async function open(
     const live = await readLiveFiles(directory);
     if (live === undefined) await refuseUnlisted(directory);
     else {
-      await verifyReplaced(directory, live);
+      await verifyLeftOver(directory);
       unverified = await verifyBeforeOpen(directory, live);
       logs = await verifyLogs(directory, live);
       replaced = await linkReplaced(directory, live);

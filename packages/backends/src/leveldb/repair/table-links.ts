@@ -74,24 +74,23 @@ export async function oldLinks(directory: string, own: string | undefined): Prom
 }
 
 /**
- * Tables that LevelDB replaced before they were verified, in a run that ended early or found
- * corruption. Nothing else would reveal that their successors lack a key.
+ * Tables that were not verified by a run that ended early or found corruption. If LevelDB has
+ * replaced one, nothing else would reveal that its successor lacks a key. A live one may be what
+ * made LevelDB abort, which it would do again in the compaction that each open begins.
  */
-export async function* replacedUnchecked(
+export async function* leftUnchecked(
   directory: string,
-  live: LiveFiles,
 ): AsyncGenerator<{ readonly links: string; readonly numbers: readonly number[] }> {
   for (const name of await readdir(directory)) {
     if (!name.startsWith(LINKS_TO_CHECK)) continue;
     const links = join(directory, name);
-    const numbers = (await namesIn(links)).map(fileNumber);
-    yield { links, numbers: numbers.filter((number) => !live.tables.has(number)) };
+    yield { links, numbers: (await namesIn(links)).map(fileNumber) };
   }
 }
 
 /**
  * When LevelDB has closed the store: removes the links to live tables, which the next start checks
- * anyway, and leaves the others for `replacedUnchecked`.
+ * anyway, and leaves the others for `leftUnchecked`.
  */
 export async function releaseLinks(directory: string, links: string): Promise<void> {
   const names = await namesIn(links);

@@ -1,11 +1,11 @@
 import { TableFiles } from "../format/table-files.js";
 import { verifyTables } from "../format/verify-tables.js";
 import type { LiveFiles } from "../format/version-edit.js";
-import { type LinkedTables, linkTables, removeLinks, replacedUnchecked } from "./table-links.js";
+import { type LinkedTables, leftUnchecked, linkTables, removeLinks } from "./table-links.js";
 
-/** @throws BackendError "CORRUPT" naming a table that LevelDB has replaced since */
-export async function verifyReplaced(directory: string, live: LiveFiles): Promise<void> {
-  for await (const { links, numbers } of replacedUnchecked(directory, live)) {
+/** @throws BackendError "CORRUPT" naming a table that an earlier run has left unchecked */
+export async function verifyLeftOver(directory: string): Promise<void> {
+  for await (const { links, numbers } of leftUnchecked(directory)) {
     const files = new TableFiles(links);
     try {
       for (const number of numbers) for (const _ of verifyTables([files.table(number)], ["large"]));
