@@ -129,32 +129,30 @@ async function startApart({ engine, dataDir }: SoleMember): Promise<string | und
   }
 }
 
-/** Starts the member, and does what its errors say, until it serves. */
+/** Starts the member, and does what its errors say, until it serves. @returns the last report */
 async function followAdvice(member: SoleMember, start: typeof startHere) {
-  const steps: string[] = [];
   let report = "";
   for (let starts = 0; starts < 2; starts++) {
-    const advice = await (steps.length === 0 ? start : startHere)(member);
+    const advice = await (starts === 0 ? start : startHere)(member);
     if (advice === undefined) break;
     if (advice.includes('it should be {"engine":"NAME"')) {
       const file = JSON.stringify({ engine: member.engine, version: 1 });
       fs.writeFileSync(inMember(member, "engine.json"), file);
-      steps.push("rewrite engine.json");
       continue;
     }
     expect(advice).toContain("kvorumutl accept");
-    let flags: string[] = [];
     let { code, out, err } = await member.accept();
     if (code !== 0) {
       expect(err).toMatch(/give --force|nothing of the store can be read.*Give --from a snapshot/);
-      flags = err.includes("give --force") ? ["--force"] : ["--from", member.path("backup.db")];
+      const flags = err.includes("give --force")
+        ? ["--force"]
+        : ["--from", member.path("backup.db")];
       ({ code, out, err } = await member.accept(...flags));
     }
     expect({ code, err }).toEqual({ code: 0, err: "" });
-    steps.push(["accept", ...flags.slice(0, 1)].join(" "));
     report = out;
   }
-  return { steps, report };
+  return report;
 }
 
 /** Whether the report tells of the loss of this key. */
@@ -185,13 +183,10 @@ const LOST_MAX: Record<string, number> = {
 };
 
 async function expectWayBack(member: SoleMember, kind: string, start = startHere): Promise<void> {
-  const { steps, report } = await followAdvice(member, start);
+  const report = await followAdvice(member, start);
   const values = await member.values();
   const all = Array.from({ length: KEYS }, (_, n) => n);
   const lost = all.filter((n) => values[keyOf(n)] !== valueFor(n).toString("latin1"));
-  console.log(
-    `OUTCOME ${member.engine} ${start === startHere ? "" : "live-"}${kind}: ${steps.join(", ") || "serves"}; lost ${lost.length}`,
-  );
   expect(Object.keys(values)).toHaveLength(KEYS - lost.length);
   expect(
     lost.filter((n) => !isReported(report, n)),
