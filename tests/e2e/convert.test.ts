@@ -159,12 +159,13 @@ test("kvorumutl convert estimates, applies and removes values=zstd, and names th
   expect(await withMember({ dataDir }, stateOf)).toEqual(state);
 }, 120_000);
 
-test("a corrupt store is refused, and stays", async () => {
+test("without repairs a corrupt store is refused, and stays", async () => {
   const { dataDir } = await filled("lmdb");
   const file = join(dataDir, "member", "db", "data.000001.mdb");
   const corrupt = fs.readFileSync(file, "latin1").replaceAll("29292929", "29292920");
   fs.writeFileSync(file, corrupt, "latin1");
-  await expect(startEmbedded({ dataDir, backend: "leveldb" })).rejects.toThrow(
+  const flags = { "auto-repair": false };
+  await expect(startEmbedded({ dataDir, backend: "leveldb", flags })).rejects.toThrow(
     /not converted to "leveldb": .* corrupt.*start with backend: "lmdb"/,
   );
   expect(storesIn(dataDir)).toEqual(["db"]);
