@@ -72,10 +72,16 @@ test("a member ends only once a quorum that agrees contradicts it", () => {
   expect(probe(odd, memberOf(3n, THIRD))).toBe(false);
   expect(odd.guard.refusedCount).toBe(2);
   expect(odd.faults).toEqual([]);
-  probe(odd, memberOf(3n, OTHER));
+  for (const id of [3n, 2n]) probe(odd, memberOf(id, OTHER));
   expect(odd.faults).toEqual([
     expect.stringMatching(/members 2, 3, which are a quorum: they differ since entry 3.*remove 1/),
   ]);
+});
+
+test("strangers that have come one after the other are no quorum", () => {
+  const member = memberOf(1n, OURS);
+  for (const id of [2n, 2n, 3n, 3n]) probe(member, memberOf(id, OTHER));
+  expect(member.faults).toEqual([]);
 });
 
 test("a member that has gone silent no longer counts, and stays refused", () => {
@@ -103,7 +109,7 @@ test("etcd and Kvorum 0.3.0, which announce nothing, are admitted", () => {
 test("a member without entries is admitted, unless it has run before", () => {
   const blank = memberOf(1n, BLANK);
   expect(probe(blank, memberOf(2n, OURS))).toBe(true);
-  for (const id of [2n, 3n]) {
+  for (const id of [2n, 3n, 2n]) {
     expect(probe(blank, memberOf(id, OURS, { published: [1n] }))).toBe(false);
   }
   expect(blank.faults).toEqual([expect.stringContaining("It has forgotten its votes")]);
@@ -121,6 +127,7 @@ test("a member of unknown origin is refused if it is ahead of the commit index",
     member.reads[0]!.ready();
     expect(probe(survivor, member)).toBe(false);
   }
+  probe(survivor, restored[0]!);
   expect(survivor.faults).toEqual([expect.stringContaining("this member has applied entry 10")]);
 });
 

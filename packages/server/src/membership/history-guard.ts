@@ -42,6 +42,8 @@ interface Heard {
   /** Undefined while the member is silent. */
   announcement: Announcement | undefined;
   refusal: Refusal | undefined;
+  /** The numbers of its first and its last response since it has been against this member. */
+  responses: { readonly first: number; readonly last: number };
 }
 
 /** A member whose history has nothing in common with ours, and the ReadIndex that tests it. */
@@ -65,6 +67,7 @@ export class HistoryGuard implements HistoryGate {
   /** Those that remembered this member while it was blank. */
   readonly #remembering = new Set<MemberId>();
   readonly #logged = new Map<MemberId, { readonly kind: Refusal["kind"]; readonly atMs: number }>();
+  #responseCount = 0;
   #hasEnded = false;
 
   constructor(options: HistoryGuardOptions) {
@@ -109,20 +112,26 @@ export class HistoryGuard implements HistoryGate {
   heard(from: MemberId, announced: string): boolean {
     const announcement = this.#decode(from, announced);
     const refusal = announcement && this.#judge(announcement);
-    this.#note(from, { announcement, refusal });
+    const before = this.#heard.get(from);
+    const last = ++this.#responseCount;
+    const goesOn = before?.announcement !== undefined && before.refusal?.isAgainstUs;
+    const responses = { first: goesOn ? before.responses.first : last, last };
+    this.#note(from, { announcement, refusal, responses });
     return refusal === undefined;
   }
 
   /** A refusal stays, since the member's streams may. */
   missed(id: MemberId): void {
-    this.#note(id, { announcement: undefined, refusal: this.#heard.get(id)?.refusal });
+    const before = this.#heard.get(id);
+    if (before !== undefined) this.#note(id, { ...before, announcement: undefined });
   }
 
   /** Call it when this member's history has grown: streams outlive their handshakes. */
   compareAgain(): void {
-    for (const [id, { announcement, refusal }] of this.#heard) {
-      if (announcement === undefined) continue;
-      this.#note(id, { announcement, refusal: this.#compare(announcement).refusal ?? refusal });
+    for (const [id, heard] of this.#heard) {
+      if (heard.announcement === undefined) continue;
+      const { refusal = heard.refusal } = this.#compare(heard.announcement);
+      this.#note(id, { ...heard, refusal });
     }
   }
 
@@ -234,17 +243,22 @@ export class HistoryGuard implements HistoryGate {
     return publishedInLog.has(id) || Boolean(cluster.member(id)?.clientUrls.length);
   }
 
+  /** The quorum must have been against it at one moment: a member may have been replaced since. */
   #endIfContradicted(): void {
     const { id, cluster, member } = this.#options;
     const voters = cluster.voters();
     const against = voters.flatMap((voter) => {
-      const { announcement, refusal } = this.#heard.get(voter.id) ?? {};
-      return announcement && refusal?.isAgainstUs ? [{ ...announcement, refusal }] : [];
+      const { announcement, refusal, responses } = this.#heard.get(voter.id) ?? {};
+      return announcement && refusal?.isAgainstUs
+        ? { ...announcement, refusal, ...responses! }
+        : [];
     });
     const side = ({ history }: Announcement) => ({ name: "", history });
     const quorum = against
       .map((one) =>
-        against.filter((two) => compareHistories(side(one), side(two)).kind !== "other"),
+        against
+          .filter(({ first, last }) => first <= one.first && one.first <= last)
+          .filter((two) => compareHistories(side(one), side(two)).kind !== "other"),
       )
       .find((group) => group.length > voters.length / 2);
     if (quorum === undefined || this.#hasEnded) return;
