@@ -7,6 +7,7 @@ import {
   messageOf,
   rethrowInvariant,
 } from "@kvorum/base";
+import { MvccError } from "@kvorum/mvcc";
 import { refuse } from "../auth/auth-applier.js";
 import type { Cluster } from "../cluster/cluster.js";
 import type { ClusterMember } from "../cluster/cluster-member.js";
@@ -124,7 +125,13 @@ export class PeerAnswers implements PeerQueries {
 
   version(): PeerVersions {
     const { cluster, storageVersion } = this.#options;
-    const storage = storageVersion();
+    let storage = "";
+    try {
+      storage = storageVersion();
+    } catch (error) {
+      // The store has reported this read as the member's fault, and a listener must not throw.
+      if (!(error instanceof MvccError && error.code === "UNREADABLE")) throw error;
+    }
     return {
       cluster: cluster.version === "" ? undefined : cluster.version,
       storage: storage === "" ? undefined : storage,
