@@ -103,7 +103,6 @@ function expectAllData(server: ServerProcess): Promise<void> {
   });
 }
 
-/** @returns a function that lays out a fresh copy of the member, with that much free space */
 function smallDisk(template: string, holds: "everything" | "only --wal-dir") {
   const [disk, ample] = [scratchDirectory("small"), scratchDirectory("ample")];
   execFileSync("mount", ["-t", "tmpfs", "tmpfs", disk]);
@@ -113,8 +112,10 @@ function smallDisk(template: string, holds: "everything" | "only --wal-dir") {
     join(holds === "everything" ? disk : ample, "data"),
     join(disk, "wal"),
   ];
-  return (freeMebibytes: number): Member => {
-    resize(1024 * MEBIBYTE);
+  const enlarge = () => resize(1024 * MEBIBYTE);
+  /** Lays out a fresh copy of the member, with that much free space. */
+  const layOut = (freeMebibytes: number): Member => {
+    enlarge();
     for (const [name, path] of Object.entries({ data: dataDir, wal: walDir })) {
       rmSync(path, { recursive: true, force: true });
       mkdirSync(path);
@@ -125,6 +126,8 @@ function smallDisk(template: string, holds: "everything" | "only --wal-dir") {
     resize((blocks - bfree) * bsize + freeMebibytes * MEBIBYTE);
     return { dataDir, args: ["--wal-dir", walDir] };
   };
+  const freeMebibytes = () => (statfsSync(disk).bfree * statfsSync(disk).bsize) / MEBIBYTE;
+  return { layOut, enlarge, freeMebibytes };
 }
 
 const CASES = SCENARIOS.flatMap((scenario) =>
@@ -134,7 +137,7 @@ const CASES = SCENARIOS.flatMap((scenario) =>
 test.each(sampleOf(CASES, 2))(
   "$name, on a small disk that holds $holds",
   async ({ from, convert, holds }) => {
-    const layOut = smallDisk(await killedMember(from), holds);
+    const { layOut, ...disk } = smallDisk(await killedMember(from), holds);
     const isAllowed = async (freeMebibytes: number): Promise<boolean> => {
       const member = layOut(freeMebibytes);
       const [converted] = await Promise.allSettled([convert(member)]);
@@ -142,6 +145,12 @@ test.each(sampleOf(CASES, 2))(
       const at = `with ${freeMebibytes} MiB free`;
       // On the smallest disk, the old engine may fail to open before anything is counted.
       expect(String(converted.reason), at).toMatch(/not (converted|adopted).* (space|is full)/i);
+      if (from === "etcd") {
+        // On a small disk etcd's start races with itself: it preallocates two segments at once.
+        expect(disk.freeMebibytes(), at).toBeGreaterThan(freeMebibytes - 0.1);
+        disk.enlarge();
+        return expectAllData(await start(from, member)).then(() => false);
+      }
       const [old] = await Promise.allSettled([start(from, member).then(expectAllData)]);
       if (old.status === "fulfilled") return false;
       const [untouched] = await Promise.allSettled([
