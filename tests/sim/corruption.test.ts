@@ -150,7 +150,8 @@ test("a process that dies before its background check makes the next start check
   await host.clock.run(5_000);
   expect([await host.has(UNCHECKED), await host.has(NOTE)]).toEqual([true, false]);
   await expect(host.start()).rejects.toThrow("lost");
-  expect(host.count(FULL_CHECK)).toBe(1);
+  // A start believes corruption only if a second check finds it too.
+  expect(host.count(FULL_CHECK)).toBe(2);
 });
 
 test("a crash after the background check, or an orderly stop, costs no full check", async () => {
