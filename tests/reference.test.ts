@@ -1,6 +1,6 @@
 import { afterEach, expect, test, vi } from "vitest";
 import { FLAGS as BENCH_FLAGS } from "../bench/src/commands/flags.js";
-import { helpText as benchHelp } from "../bench/src/commands/help.js";
+import { helpText as benchHelp } from "../bench/src/commands/program.js";
 import { flagNames, flagsPage } from "./support/reference/flags-page.js";
 import { metricsPage } from "./support/reference/metrics-page.js";
 import { shippedSources, stringsOf } from "./support/source-texts.js";
@@ -27,17 +27,14 @@ test("docs/reference/metrics.md is current", async () => {
 
 test("the reference has every flag", () => {
   const page = flagsPage();
-  // --guard is the older spelling of the bench's command, and only kvorumctl's own watchdog gives
-  // --end-command.
-  expect(flagNames().filter((flag) => !names(page, flag))).toEqual(["end-command", "guard"]);
+  // Only the watchdog of kvorumctl lock gives this flag.
+  expect(flagNames().filter((flag) => !names(page, flag))).toEqual(["end-command"]);
 });
 
 test("the help of each bench command has all its flags", () => {
-  const missing = Object.entries(BENCH_FLAGS)
-    .filter(([flag]) => !["help", "guard"].includes(flag))
-    .flatMap(([flag, { verbs }]) =>
-      verbs.filter((verb) => !names(benchHelp(verb), flag)).map((verb) => `${verb} --${flag}`),
-    );
+  const missing = Object.entries(BENCH_FLAGS).flatMap(([flag, { verbs }]) =>
+    verbs.filter((verb) => !names(benchHelp(verb), flag)).map((verb) => `${verb} --${flag}`),
+  );
   expect(missing).toEqual([]);
 });
 

@@ -25,7 +25,7 @@ const ARROWS: Record<string, readonly string[]> = {
   server: ["base", "api", "raft", "backends", "mvcc", "grpc", "client", "ui", "backup"],
   client: ["base", "api"],
   ctl: ["base", "api", "backends", "backup", "client", "server"],
-  bench: ["base", "api", "backends", "mvcc", "raft", "grpc", "server"],
+  bench: ["base", "api", "backends", "mvcc", "grpc", "server"],
 };
 
 /**

@@ -1,5 +1,5 @@
-import { parseArgs } from "node:util";
-import { messageOf } from "@kvorum/base";
+import { withManualPaths } from "@kvorum/base/node";
+import { CommanderError } from "commander";
 import { BenchError } from "../bench-error.js";
 import {
   entryFor,
@@ -11,7 +11,9 @@ import {
   VERBS,
   type Verb,
 } from "./flags.js";
+import { createProgram } from "./program.js";
 import { programName } from "./program-name.js";
+import { warn } from "./warn.js";
 
 export interface CommandLine {
   readonly verb: Verb;
@@ -21,80 +23,68 @@ export interface CommandLine {
   readonly given: Flags;
   /** As it may be typed again. */
   readonly text: string;
-  /** One line for each flag or value that is accepted and has no effect. */
-  readonly warnings: readonly string[];
 }
 
-const TABLE: readonly [string, Flag][] = Object.entries(FLAGS);
+const TABLE: Readonly<Record<string, Flag>> = FLAGS;
 
-/** @throws BenchError "USAGE" */
-export function parseCommandLine(args: readonly string[]): CommandLine {
-  const { values, positionals, tokens } = parse(args);
-  const [named = values.guard ? "guard" : "compare", ...rest] = positionals;
-  const verb = VERBS.find((known) => known === named);
-  if (verb === undefined) throw usage(`${named} is no command; there are: ${VERBS.join(", ")}`);
-  if (rest.length > 0) throw usage(`${rest.join(" ")}: only one command can be given`);
-  const typed = TABLE.filter(([name]) => name in values);
-  for (const [name, { verbs }] of typed) {
-    if (verbs.includes(verb)) continue;
-    throw usage(`--${name} means nothing to ${verb}, only to ${verbs.join(", ")}`);
+/**
+ * Warns of each flag or value that is accepted and has no effect.
+ * @returns undefined if it has printed the help or the version
+ * @throws BenchError "USAGE"
+ */
+export function parseCommandLine(args: readonly string[]): CommandLine | undefined {
+  const program = createProgram((text) => console.log(withManualPaths(text.replace(/\n$/, ""))));
+  const isBare = args.length === 0 || /^-(?!h$|-help$|-version$)/.test(args[0]!);
+  const words = isBare ? ["compare", ...args] : args;
+  const verb = VERBS.find((known) => known === words[0])!;
+  const given: Record<string, string | string[] | true> = {};
+  const command = program.commands.find((one) => one.name() === verb);
+  for (const name of Object.keys(TABLE)) {
+    command?.on(`option:${name}`, (value?: string) => {
+      given[name] = value === undefined ? true : withValue(name, value, given[name]);
+    });
   }
-  const holds = ({ verb: only = verb, given, missing }: Mode): boolean =>
-    only === verb && (given === undefined || given in values) && !(missing && missing in values);
-  const warnings = overridden(values, tokens);
-  for (const [name, { ignored = [] }] of typed) {
-    for (const { where, isTolerated } of ignored.filter(holds)) {
-      if (!isTolerated) throw usage(`--${name} means nothing ${where}`);
-      warnings.push(`--${name} means nothing ${where}`);
-    }
+  try {
+    program.parse(words, { from: "user" });
+  } catch (error) {
+    if (!(error instanceof CommanderError)) throw error;
+    if (error.exitCode === 0) return undefined;
+    throw usage(error.message.replace(/^error: /, ""));
   }
-  const variant = VARIANTS.find((name) => name in values);
-  const defaults = TABLE.flatMap(([name, { defaults = {}, multiple }]) => {
+  checkModes(verb, given);
+  const variant = VARIANTS.find((name) => name in given);
+  const defaults = Object.entries(TABLE).flatMap(([name, { defaults = {}, multiple }]) => {
     const value = entryFor(defaults, verb, variant)?.toString();
     return value === undefined ? [] : [[name, multiple ? [value] : value]];
   });
   const shown = args.map((word) => (/^[\w@%+=:,./-]+$/.test(word) ? word : JSON.stringify(word)));
   const text = [programName(), ...shown].join(" ");
-  return {
-    verb,
-    flags: { ...Object.fromEntries(defaults), ...values },
-    given: values,
-    text,
-    warnings,
-  };
+  return { verb, flags: { ...Object.fromEntries(defaults), ...given }, given, text };
 }
 
-type Parsed = ReturnType<typeof parse>;
-
 /** A flag that takes one value keeps the last. Scripts may rely on that, so it is no error. */
-function overridden(values: Parsed["values"], tokens: Parsed["tokens"]): string[] {
-  return Object.entries(values).flatMap(([name, last]) => {
-    if (typeof last !== "string") return [];
-    const isLost = tokens.some(
-      (token) => token.kind === "option" && token.name === name && token.value !== last,
-    );
-    // An engine's settings may hold secrets.
-    const kept = name === "engines" ? "the last" : `--${name} ${last}`;
-    return isLost ? [`--${name} is given more than once: only ${kept} counts`] : [];
-  });
+function withValue(name: string, value: string, before: unknown): string | string[] {
+  if (value.startsWith("--")) throw usage(`--${name} needs a value, but a flag follows it`);
+  if (TABLE[name]!.multiple) return Array.isArray(before) ? [...before, value] : [value];
+  // The value is not quoted, since it may hold a secret.
+  if (before !== undefined && before !== value) {
+    warn(`--${name} is given more than once: only the last counts`);
+  }
+  return value;
+}
+
+function checkModes(verb: Verb, typed: Readonly<Record<string, unknown>>): void {
+  const holds = ({ verb: only = verb, given, missing }: Mode): boolean =>
+    only === verb && (given === undefined || given in typed) && !(missing && missing in typed);
+  for (const name of Object.keys(typed)) {
+    for (const { where, isTolerated } of TABLE[name]!.ignored?.filter(holds) ?? []) {
+      if (!isTolerated) throw usage(`--${name} means nothing ${where}`);
+      warn(`--${name} means nothing ${where}`);
+    }
+  }
 }
 
 function usage(fault: string): BenchError {
   const see = `${programName()} --help tells all commands, and COMMAND --help its flags`;
   return new BenchError("USAGE", `${fault}\n${see}`);
-}
-
-function parse(args: readonly string[]) {
-  const options = Object.fromEntries(
-    TABLE.map(([name, { value, multiple = false }]) => {
-      const type = value === undefined ? "boolean" : "string";
-      return [name, { type, multiple, ...(name === "help" && { short: "h" }) }] as const;
-    }),
-  );
-  try {
-    return parseArgs({ args: [...args], options, allowPositionals: true, tokens: true });
-  } catch (error) {
-    // Node's advice on dashes in positional arguments leads nowhere here.
-    throw usage(messageOf(error).replace(/\. To specify a positional.*$/s, ""));
-  }
 }

@@ -5,7 +5,7 @@ import { findWorkloads } from "../workloads/catalogue.js";
 import { parseCommandLine } from "./command-line.js";
 import { loadOptions, numbersOf, roundsOf, targetsOf } from "./flag-values.js";
 import { VERBS } from "./flags.js";
-import { helpText } from "./help.js";
+import { helpText } from "./program.js";
 import { programName } from "./program-name.js";
 
 function faultOf(what: () => unknown): string {
@@ -21,8 +21,7 @@ function faultOf(what: () => unknown): string {
 describe("the command line", () => {
   it("compares unless it is told otherwise, and can be typed again", () => {
     expect(parseCommandLine([])).toMatchObject({ verb: "compare", text: "kvorum-bench" });
-    expect(parseCommandLine(["--guard"]).verb).toBe("guard");
-    const line = parseCommandLine(["growth", "--keys", "10,20", "--scratch-dir", "/a b"]);
+    const line = parseCommandLine(["growth", "--keys", "10,20", "--scratch-dir", "/a b"])!;
     expect(line.verb).toBe("growth");
     expect(line.text).toBe('kvorum-bench growth --keys 10,20 --scratch-dir "/a b"');
   });
@@ -44,17 +43,18 @@ describe("the command line", () => {
   });
 
   it.each([
-    [["--nothing"], "Unknown option '--nothing'"],
-    [["paint"], "paint is no command; there are: compare, growth,"],
-    [["load", "put"], "put: only one command can be given"],
-    [["growth", "--rate", "5"], "--rate means nothing to growth, only to compare"],
+    [["--nothing"], "unknown option '--nothing'"],
+    [["paint"], "unknown command 'paint'"],
+    [["load", "put"], "too many arguments"],
+    [["--json", "--quick"], "--json needs a value"],
+    [["growth", "--rate", "5"], "unknown option '--rate'"],
   ])("refuses %j and says why", (args, fault) => {
     expect(faultOf(() => parseCommandLine(args))).toContain(fault);
     expect(faultOf(() => parseCommandLine(args))).toContain("--help");
   });
 
   it("reads numbers, lists and rounds, or names the flag that is wrong", () => {
-    const { flags } = parseCommandLine(["--keys", "500", "--quick"]);
+    const { flags } = parseCommandLine(["--keys", "500", "--quick"])!;
     expect(loadOptions(flags)).toMatchObject({ keyCount: 500, seconds: 0.7 });
     expect(loadOptions({ keys: "7" })).toMatchObject({ keyCount: 7, seconds: 3 });
     expect(numbersOf({ keys: "10,200" }, "keys")).toEqual([10, 200]);
@@ -67,13 +67,13 @@ describe("the command line", () => {
   it.each(["large", "large --data kubernetes", "advise --quick", "compare --quick", "growth"])(
     "names in the help every default that %s uses",
     (line) => {
-      const { verb, flags, given } = parseCommandLine(line.split(" "));
+      const { verb, flags, given } = parseCommandLine(line.split(" "))!;
       const entries = helpText(verb)
         .split(/\n(?= {2}--)/)
         .map((text) => text.replace(/\s+/g, " "));
       for (const [name, value] of Object.entries(flags).filter(([name]) => !(name in given))) {
         const entry = entries.find((text) => text.startsWith(` --${name} `));
-        if (entry !== undefined) expect(entry).toMatch(new RegExp(`(default|;) ${value}[ ;)]`));
+        if (entry !== undefined) expect(entry).toMatch(new RegExp(`(default:|;) ${value}[ ;)]`));
       }
     },
   );
@@ -82,12 +82,6 @@ describe("the command line", () => {
     const lines = helpText(verb).split("\n");
     expect(lines[0]).toBe(`Usage: kvorum-bench ${verb} [flags]`);
     expect(lines.filter((line) => line.length > 100)).toEqual([]);
-    // Every flag that a help names is a flag of that command.
-    const named = helpText(verb).match(/(?<= {2})--[a-z-]+/g) ?? [];
-    for (const flag of named) {
-      const text = faultOf(() => parseCommandLine([verb, `${flag}=1`]));
-      expect(text).not.toMatch(/Unknown option|means nothing to/);
-    }
   });
 });
 

@@ -4,8 +4,8 @@ import { OPTIONAL_PHASE_NAMES, USUAL_PHASE_NAMES } from "../large/phases.js";
 import { DEFAULT_LOAD } from "../load/load-options.js";
 
 /**
- * Every flag of the bench, with its commands, its help and its defaults. The parser, the commands
- * and `--help` all read this table.
+ * Every flag of the bench, with its commands, its help and its defaults. `program.ts` gives this
+ * table to commander.
  */
 
 export const VERBS = [
@@ -14,7 +14,6 @@ export const VERBS = [
   "large",
   "kubernetes",
   "load",
-  "micro",
   "guard",
   "page",
   "readme",
@@ -103,11 +102,6 @@ const SELECTION = {
     },
     defaults: { guard: "put,range,mixed,txn-put" },
   },
-  stages: {
-    value: "LIST",
-    verbs: ["micro"],
-    help: "stages to time (default: all); an unknown name lists them",
-  },
   rounds: {
     value: "N",
     verbs: REPORTING,
@@ -134,11 +128,11 @@ const SELECTION = {
 const SERVERS = {
   engines: {
     value: "LIST",
-    verbs: [...STARTING, "guard", "micro", "advise", "engines"],
+    verbs: [...STARTING, "guard", "advise", "engines"],
     help: {
       all: "engine names or module paths (default: those that store on disk)",
       ...Object.fromEntries(
-        ["compare", "guard", "micro"].map((verb) => [
+        ["compare", "guard"].map((verb) => [
           verb,
           `engine names or module paths (default ${ENGINE_NAMES})`,
         ]),
@@ -446,17 +440,6 @@ export const FLAGS = {
   ...STORED_OBJECTS,
   ...LOAD,
   ...REPORT,
-  guard: {
-    verbs: ["guard", "compare"],
-    help: "the older spelling of the command",
-    ignored: [
-      tolerated({
-        verb: "compare",
-        where: "to compare, which judges no ratio; the command guard does",
-      }),
-    ],
-  },
-  help: { verbs: VERBS, help: "this text" },
 } as const satisfies Record<string, Flag>;
 
 type ValueOf<F> = F extends { multiple: true }

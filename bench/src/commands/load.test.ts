@@ -37,7 +37,7 @@ it("keeps the result of each workload, from a server as its executable starts it
   const json = join(directory, "load.json");
   const args = "load --workloads put,range --keys 100 --seconds 0.1 --warmup 0.1".split(" ");
   expect(
-    await load(parseCommandLine([...args, "--endpoint", server.endpoint, "--json", json])),
+    await load(parseCommandLine([...args, "--endpoint", server.endpoint, "--json", json])!),
   ).toBe(0);
   const { workloads, ...last } = JSON.parse(readFileSync(json, "utf8"));
   expect(Object.keys(workloads)).toEqual(["put", "range"]);
@@ -50,7 +50,7 @@ it("spares the history and Kubernetes' keys of a store in use", async () => {
   const { revision } = (await client.put({ key, value: Buffer.from("old") })).header!;
   await client.put({ key, value: Buffer.from("new") });
   const args = "load --keys 100 --seconds 0.05 --warmup 0 --endpoint".split(" ");
-  expect(await load(parseCommandLine([...args, server.endpoint]))).toBe(0);
+  expect(await load(parseCommandLine([...args, server.endpoint])!)).toBe(0);
   expect((await client.range({ key, revision })).count).toBe(1);
   const registry = { key: Buffer.from("/registry/"), rangeEnd: Buffer.from("/registry0") };
   expect((await client.range({ ...registry, countOnly: true })).count).toBe(0);

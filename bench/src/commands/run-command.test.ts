@@ -6,18 +6,19 @@ import { BenchError } from "../bench-error.js";
 import { makeIdentity } from "../compare/identity.js";
 import { startServer } from "../compare/server-process.js";
 import { kvorumTarget } from "../compare/target.js";
+import { parseCommandLine } from "./command-line.js";
 import { tlsOptions } from "./flag-values.js";
 import { VERBS } from "./flags.js";
 import { runCommand } from "./run-command.js";
 
 /** Runs a command line; `refusal` is the message of a usage error. */
-async function run(line: string) {
+async function run(line: string, how: (args: string[]) => unknown = runCommand) {
   const log = vi.spyOn(console, "log").mockImplementation(() => undefined);
   const error = vi.spyOn(console, "error").mockImplementation(() => undefined);
   onTestFinished(() => void vi.restoreAllMocks());
   let refusal: string | undefined;
   try {
-    await runCommand(line.split(" "));
+    await how(line.split(" "));
   } catch (thrown) {
     if (!(thrown instanceof BenchError) || thrown.code !== "USAGE") throw thrown;
     refusal = thrown.message;
@@ -35,17 +36,20 @@ function scratch(): string {
 }
 
 it.each([
-  ["--workloads put --workloads range", "only --workloads range counts"],
-  ["--seconds=1 --seconds 2 --seconds 3", "only --seconds 3 counts"],
+  ["--workloads put --workloads range", "--workloads is given more than once"],
+  ["--seconds=1 --seconds 2 --seconds 3", "--seconds is given more than once"],
   ["--engines lmdb --engines ./a.mjs?password=made-up", "more than once: only the last counts"],
 ])("warns that the last value of %s counts", async (flags, warning) => {
-  const { refusal, stderr } = await run(`compare ${flags} --help`);
+  const { refusal, stderr } = await run(`compare ${flags}`, parseCommandLine);
   expect(refusal).toBeUndefined();
   expect(stderr).toContain(warning);
 });
 
 it("does not warn of a repetition that loses no value", async () => {
-  const { stderr } = await run("compare --etcd a --etcd b --tls --tls --seed 1 --seed 1 --help");
+  const { stderr } = await run(
+    "compare --etcd a --etcd b --tls --tls --seed 1 --seed 1",
+    parseCommandLine,
+  );
   expect(stderr).toBe("");
 });
 
@@ -61,29 +65,27 @@ it.each([
   ["load --insecure-skip-tls-verify", "--cacert=a"],
 ])("refuses what %s would ignore: %s", async (mode, flags) => {
   for (const flag of flags.split(" ")) {
-    const { refusal } = await run(`${mode} ${flag} --help`);
+    const { refusal } = await run(`${mode} ${flag}`, parseCommandLine);
     expect(refusal ?? "accepted").toContain(`${flag.split("=")[0]} means nothing with`);
   }
 });
 
 it.each([
-  ["compare --guard", "--guard means nothing to compare"],
   ["growth --no-etcd --etcd a", "--etcd means nothing with --no-etcd"],
   ["large --processes 2", "--processes means nothing to large"],
 ])("accepts %s with a warning", async (line, warning) => {
-  const { refusal, stderr } = await run(`${line} --help`);
+  const { refusal, stderr } = await run(`${line}`, parseCommandLine);
   expect(refusal).toBeUndefined();
   expect(stderr).toContain(warning);
 });
 
 it.each([
-  "--guard",
   "large --rounds 2 --keys 9",
   "large --data kubernetes --size 1GB --rate 9 --engines lmdb",
   "kubernetes --tls --engines lmdb --scratch-dir a",
   "kubernetes --endpoint a:1 --rounds 2 --cacert a --cert a --key a",
 ])("accepts %s without a warning", async (line) => {
-  expect(await run(`${line} --help`)).toMatchObject({ refusal: undefined, stderr: "" });
+  expect(await run(`${line}`, parseCommandLine)).toMatchObject({ refusal: undefined, stderr: "" });
 });
 
 /** A command with these flags is refused just before it would start servers. */
@@ -211,12 +213,11 @@ it("refuses a --scratch-dir that is missing", async () => {
 
 it.each([
   ["engines --engines lmbd", '--engines "lmbd" is no storage engine'],
-  ["micro --stages codec --engines lmbd", '--engines "lmbd" is no storage engine'],
-  ["micro --engines lmdb?colour=red", "colour"],
+  ["engines --engines lmdb?colour=red", "colour"],
   ["engines --keys 1", "--keys 1: must be at least 5"],
   ["engines --entropy 2", "--entropy must be from 0 to 1"],
   ["engines --keys 1e9 --value-size 1e6", "free some space"],
-  ["engines --seconds 1", "--seconds means nothing to engines"],
+  ["engines --seconds 1", "unknown option '--seconds'"],
 ])("refuses %s before it measures", async (line, refusal) => {
   expect((await run(line)).refusal).toContain(refusal);
 });
@@ -224,6 +225,6 @@ it.each([
 it("lists the maintainers' commands apart", async () => {
   const [users, maintainers] = (await run("--help")).stdout!.split("For Kvorum's maintainers");
   const commandsOf = (text = "") => text.match(/(?<=^ {2})[a-z]+(?= {2})/gm);
-  expect(commandsOf(maintainers)).toEqual(["guard", "micro", "readme"]);
+  expect(commandsOf(maintainers)).toEqual(["guard", "readme"]);
   expect([...commandsOf(users)!, ...commandsOf(maintainers)!].sort()).toEqual(VERBS.toSorted());
 });
