@@ -51,7 +51,7 @@ it("reports a module by its stat(), without its secrets, and as unchecked for du
     (password) => `${SLOW}?reports=900000000&url=postgres://app:${password}@db/kv`,
   );
   const { report, screen, files } = await compare(`--engines=${engines}`, "--workloads=put");
-  const name = "kvorum slow-engine.mjs?reports=900000000&url=(hidden)";
+  const name = "kvorum slow?reports=900000000&url=(hidden)";
   expect(report.runs.map(({ target, storeBytes }) => [target, storeBytes])).toEqual([
     [name, 9e8],
     [`${name} #2`, 9e8],

@@ -42,7 +42,7 @@ it("compares engines, and leaves out the one with a wrong result", async () => {
   const run = start("engines", "--engines", engines, "--keys", "20", "--rounds", "2");
   const { code, output } = await run.ended;
   expect(code).toBe(1);
-  expect(output).toContain("faulty-engine: commit-many failed: get returned nothing");
+  expect(output).toContain("faulty: commit-many failed: get returned nothing");
   expect(output).toContain("20 records of 256 bytes, entropy 1; 2 rounds");
   expect(output).toMatch(/interval of its ratio to lmdb/);
   expect(output).toMatch(/kvorumutl\scheck-engine/);
@@ -92,9 +92,8 @@ it("reports an engine that throws, crashes or hangs, without its secret settings
 it.each([
   ["engines", "SIGINT", "group"],
   ["engines", "SIGHUP", "process"],
-  ["micro --stages engine", "SIGINT", "group"],
 ])("%s leaves no files after %s to its %s", async (command, signal, receiver) => {
-  const run = start(...command.split(" "), "--engines", `${FAULTY}?write=waits`);
+  const run = start(command, "--engines", `${FAULTY}?write=waits`);
   await vi.waitFor(() => expect(run.scratchFiles().join()).toContain("waiting"), 60_000);
   process.kill(receiver === "group" ? -run.pid : run.pid, signal);
   // This also waits for the engine's process, which holds the same pipes.
@@ -102,12 +101,4 @@ it.each([
   expect(code).not.toBe(0);
   expect(output).not.toContain("commit-many failed");
   expect(run.scratchFiles()).toEqual([]);
-});
-
-it("gives no rate in micro for an engine with a wrong result", async () => {
-  const engine = `${FAULTY}?url=postgres://app:made-up-word@db/kv`;
-  const { code, output } = await start("micro", "--stages", "engine", "--engines", engine).ended;
-  expect(code).toBe(1);
-  expect(output).toMatch(/^faulty-engine\S*: the stage engine failed: get returned nothing.*\n$/);
-  expect(output).not.toContain("made-up-word");
 });

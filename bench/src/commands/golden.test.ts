@@ -60,7 +60,7 @@ it.each([
   const files = readdirSync(directory).sort();
   const json = files.find((file) => file.endsWith(".json"));
   const report = json === undefined ? {} : JSON.parse(readFileSync(json, "utf8"));
-  const { workloads = [], options, ...rest } = report;
+  const { workloads = [], options, variables: _, ...rest } = report;
   const { load, rounds, isSecure, moreArgs, watchesMemory, settings } = plans.at(-1)!;
   const lines = [
     files,

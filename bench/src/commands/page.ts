@@ -1,7 +1,7 @@
 import { writeFileSync } from "node:fs";
 import { BenchError } from "../bench-error.js";
 import { joinReports } from "../report/join-reports.js";
-import { readReport } from "../report/read-report.js";
+import { readReports } from "../report/read-report.js";
 import { renderHtml, renderText } from "../report/render.js";
 import type { CommandLine } from "./command-line.js";
 import { writableFile } from "./output-paths.js";
@@ -10,9 +10,10 @@ import { writableFile } from "./output-paths.js";
 export async function page({ flags }: CommandLine): Promise<number> {
   const from = flags.from!;
   const html = writableFile("html", flags.html ?? from[0]!.replace(/(\.json)?$/, ".html"));
-  const [report, other] = joinReports(from.map(readReport));
+  const [report, other] = joinReports(readReports(from));
   if (report === undefined || other !== undefined) {
-    throw new BenchError("USAGE", `page takes reports of one measurement: ${from.join(", ")}`);
+    const differ = "differ in their commit, machine, servers or load";
+    throw new BenchError("USAGE", `${from.join(", ")} ${differ}, so their rounds can't be pooled`);
   }
   console.log(renderText(report, process.stdout.columns));
   writeFileSync(html, renderHtml(report));

@@ -3,7 +3,7 @@ import { fileURLToPath } from "node:url";
 import { BenchError } from "../bench-error.js";
 import { renderChart } from "../report/chart.js";
 import { joinReports } from "../report/join-reports.js";
-import { readReport } from "../report/read-report.js";
+import { readReports } from "../report/read-report.js";
 import { renderMarkdown } from "../report/render.js";
 import type { CommandLine } from "./command-line.js";
 import { readFileOf } from "./flag-values.js";
@@ -15,7 +15,7 @@ const END = "<!-- bench:end -->";
 /** Writes the tables of reports between the marks of a page. @throws BenchError "USAGE" */
 export async function readme({ flags }: CommandLine): Promise<number> {
   const file = flags.file ?? PAGE;
-  const reports = flags.from!.map(readReport);
+  const reports = readReports(flags.from!);
   const text = readFileOf("file", file).toString();
   const [begin, end] = [text.indexOf(BEGIN), text.indexOf(END)];
   if (begin < 0 || end < begin) {

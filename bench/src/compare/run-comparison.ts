@@ -15,6 +15,7 @@ import { MemoryWatch } from "./memory-watch.js";
 import { recordsOf, reportedRows } from "./run-parts.js";
 import type { Comparison, RunRecord } from "./run-record.js";
 import type { Snapshot } from "./server-process.js";
+import { settingVariables } from "./server-settings.js";
 import { fillRow, type Interleaving, type Row, type Setting } from "./settings.js";
 import type { Target } from "./target.js";
 import { inTurns, suspend } from "./turns.js";
@@ -159,6 +160,7 @@ export async function inSession(
         kind: options.kind,
         command: redacted(options, options.command),
         commit,
+        variables: settingVariables(),
         startedAt,
         machine: describeMachine(),
         options: {

@@ -34,3 +34,7 @@ export function recordsOf(record: RunRecord): RunRecord[] {
 function partName(row: string, part: string): string {
   return `${row}: ${part}`;
 }
+
+export function isPart({ workload }: RunRecord): boolean {
+  return workload.includes(partName("", ""));
+}

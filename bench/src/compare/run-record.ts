@@ -36,6 +36,11 @@ export interface RunRecord {
   readonly storeBytes?: number;
 }
 
+/** Whether a run counted nothing. A server that stood still while disturbed has a rate of 0. */
+export function isEmpty({ result }: RunRecord): boolean {
+  return result.count === 0 && result.bands === undefined;
+}
+
 /** A run that could not be made, with the reason. */
 export interface FailedRun {
   readonly workload: string;
@@ -84,6 +89,8 @@ export interface Comparison {
   readonly command?: string;
   /** The commit of the bench and of the servers that it starts; reports of 0.1.0 may have none. */
   readonly commit?: string | undefined;
+  /** "NAME=value" of the variables that reached the servers and may have changed their settings. */
+  readonly variables?: readonly string[] | undefined;
   readonly startedAt: string;
   readonly machine: Readonly<Record<string, string>>;
   readonly options: Readonly<Record<string, string | number>>;

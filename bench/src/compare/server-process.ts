@@ -7,6 +7,7 @@ import { freePorts } from "./free-ports.js";
 import type { Identity } from "./identity.js";
 import type { MemoryWatch } from "./memory-watch.js";
 import { signalGroup, spawnGroup, suspendGroup } from "./process-group.js";
+import { withoutPlaces } from "./server-settings.js";
 import type { Target } from "./target.js";
 
 /** Milliseconds until a started server must have answered; a store of 20 GB takes its time. */
@@ -162,17 +163,6 @@ async function restore(
   const code = await new Promise((resolve) => child.once("close", resolve));
   if (code !== 0) throw new BenchError("SERVER", `${name} was not restored\n${log()}`.trimEnd());
   return nodeClock.nowMs() - startMs;
-}
-
-/** Variables that name a member's files, addresses and cluster. */
-const PLACES = /^(ETCD|KVORUM)_(NAME$|INITIAL_CLUSTER|DISCOVERY|LOG_OUTPUTS|.*_(FILE|DIR|URLS)$)/;
-
-/**
- * Drops the `PLACES` variables: if the user has set them for a member of their own, a server of the
- * bench would start on that member's data.
- */
-function withoutPlaces(env: NodeJS.ProcessEnv): NodeJS.ProcessEnv {
-  return Object.fromEntries(Object.entries(env).filter(([name]) => !PLACES.test(name)));
 }
 
 /** The URL of a server's client or peer port. */

@@ -1,6 +1,7 @@
 import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
+import { fileURLToPath } from "node:url";
 import { expect, it } from "vitest";
 import { findEtcds, kvorumTarget, ofCheckout, versionOf } from "./target.js";
 
@@ -24,6 +25,11 @@ it("calls several etcds by their versions, and holds the others against the firs
   } finally {
     rmSync(directory, { recursive: true });
   }
+});
+
+it("calls a module by its engine's name, whatever its file is called", async () => {
+  const path = fileURLToPath(new URL("../../../examples/bitcask-engine.mjs", import.meta.url));
+  expect((await kvorumTarget(path)).name).toBe("kvorum bitcask");
 });
 
 it("runs the server of another checkout, which must be built", async () => {

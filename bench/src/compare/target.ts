@@ -47,12 +47,14 @@ export async function kvorumTarget(engine: string): Promise<Target> {
   const { capabilities } = loaded;
   const shown = shownBackend(engine, loaded);
   const redactSecrets = redactorOf(engine, loaded) ?? String;
+  const isModule = !isEngineName(engine.split("?")[0]!);
+  const name = isModule && isEngineName(loaded.name) ? `${loaded.name} (module)` : loaded.name;
   // A command line quotes its words as JSON does.
   const escaped = (text: string): string => JSON.stringify(text).slice(1, -1);
   return {
-    name: `kvorum ${shown.replace(/^[^?]*[\\/]/, "").replace(/^([^?]*)\.[cm]?js$/, "$1")}`,
+    name: `kvorum ${name}${shown.replace(/^[^?]*/, "")}`,
     backend: engine,
-    isModule: !isEngineName(engine.split("?")[0]!),
+    isModule,
     redact: (text) =>
       redactSecrets(text.split(engine).join(shown).split(escaped(engine)).join(escaped(shown))),
     // As when it is run by name: the script's header sets up Node and the C library, and finds this

@@ -38,7 +38,7 @@ export const COLD_GETS: EngineStep = {
     await awaitBackgroundWork();
     // Closing releases the engine's caches and the pages that it has mapped.
     await store.close();
-    const revisions = spreadOver(store.revisions, store.diskBytes());
+    const revisions = spreadOver(context);
     await store.reopen();
     return readCold(context, cache, revisions).finally(() => store.close());
   },
@@ -50,11 +50,14 @@ export function coldRecords(keyCount: number, recordBytes: number): number {
 }
 
 /** Revisions at even distances, so that no two share a page or block, in random order. */
-function spreadOver(records: number, storeBytes: number): number[] {
+function spreadOver({ store, only }: StepContext): number[] {
+  const [records, storeBytes] = [store.revisions, store.diskBytes()];
   const gets = Math.min(GETS.max, records, Math.floor(storeBytes / STORE_BYTES_PER_GET));
   if (gets < GETS.min) {
-    const store = `${records} records in ${formatBytes(storeBytes)}`;
-    throw new BenchError("MISSING", `${store} are too few for cold reads: give more --keys`);
+    const stored = `${records} records in ${formatBytes(storeBytes)}`;
+    // Only `advise` runs this step alone, and with a snapshot it takes no --keys.
+    const remedy = only === undefined ? "give more --keys" : "--exceeds-memory uses a larger store";
+    throw new BenchError("MISSING", `${stored} are too few for cold reads: ${remedy}`);
   }
   const prng = createPrng(1);
   const revisions: number[] = [];

@@ -1,5 +1,6 @@
 import { isEngineName } from "@kvorum/backends";
-import type { Comparison } from "../compare/run-record.js";
+import { isPart } from "../compare/run-parts.js";
+import { type Comparison, isEmpty } from "../compare/run-record.js";
 import { median } from "../statistics/median.js";
 import { formatList, shortName } from "./format.js";
 
@@ -53,12 +54,18 @@ export function faultsOf({ failures, runs }: Comparison): string[] {
       ([what, times]) => `${run.target}: ${run.workload}: ${what} (${times} times)`,
     ),
   );
-  return [...failed, ...wrong];
+  const remedy = "no call fell into the measured time, so raise --seconds or --rate";
+  const empty = runs
+    .filter((run) => isEmpty(run) && !isPart(run) && Object.keys(run.result.errors).length === 0)
+    .map((run) => `${run.target}: ${run.workload}: nothing was measured: ${remedy}`);
+  return [...failed, ...wrong, ...new Set(empty)];
 }
 
 /** What a reader must know before trusting the figures. */
 export function warningsOf(report: Comparison): string[] {
-  return [moduleNote(report), busyMachineNote(report)].filter((text) => text !== "");
+  const { variables = [] } = report;
+  const set = variables.length === 0 ? "" : `The servers ran with ${variables.join(", ")}.`;
+  return [set, moduleNote(report), busyMachineNote(report)].filter((text) => text !== "");
 }
 
 /** What the bench can't tell about engines that don't come with Kvorum; "" if there are none. */

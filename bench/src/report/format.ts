@@ -50,6 +50,7 @@ function formatBounds({ low, high }: NonNullable<Ratio["interval"]>): string {
 /** "3.91-5.40", or "no clear difference, 0.95-1.05" if it includes 1; "-" if there is none. */
 export function formatInterval(ratio: Ratio | undefined): string {
   if (ratio?.interval === undefined) return "-";
+  if (saysNothing(ratio)) return TOO_FEW_ROUNDS;
   const bounds = formatBounds(ratio.interval);
   return isUnclear(ratio) ? `${NO_CLEAR_DIFFERENCE}, ${bounds}` : bounds;
 }
@@ -67,7 +68,16 @@ export const UNCLEAR_LEGEND = `~ ${NO_CLEAR_DIFFERENCE}`;
 export function formatBrief(ratio: Ratio | undefined): string {
   if (ratio === undefined) return "";
   if (ratio.interval === undefined) return formatRatio(ratio.value);
+  if (saysNothing(ratio)) return TOO_FEW_ROUNDS;
   return `${isUnclear(ratio) ? "~" : ""}${formatBounds(ratio.interval)}x`;
+}
+
+const TOO_FEW_ROUNDS = "too few rounds";
+/** An interval that includes 1 and whose ends are further apart than this factor tells nothing. */
+const INTERVAL_FACTOR_MAX = 10;
+
+function saysNothing(ratio: Ratio): boolean {
+  return isUnclear(ratio) && ratio.interval!.high > INTERVAL_FACTOR_MAX * ratio.interval!.low;
 }
 
 function isUnclear(ratio: Ratio): boolean {

@@ -1,3 +1,4 @@
+import { BenchError } from "../bench-error.js";
 import type { Comparison } from "../compare/run-record.js";
 import { kindOf } from "./kinds.js";
 
@@ -20,13 +21,15 @@ export function joinReports(reports: readonly Comparison[]): Comparison[] {
 }
 
 /**
- * Identifies a measurement by its load and its servers; ignores how often, when and how long it
- * ran.
+ * Identifies a measurement by its load, its servers and their build; ignores how often, when and
+ * how long it ran.
  */
-function identityOf({ kind, machine, options, targets, workloads }: Comparison): string {
+function identityOf(report: Comparison): string {
+  const { kind, commit, variables = [], machine, options, targets, workloads } = report;
   const { rounds: _, tookSeconds: __, runs: ___, ...asked } = options;
   const servers = targets.map(({ name, version, isReference }) => [name, version, isReference]);
-  return JSON.stringify([kind, machine, asked, servers, workloads.map(({ name }) => name)]);
+  const rows = workloads.map(({ name }) => name);
+  return JSON.stringify([kind, commit, variables, machine, asked, servers, rows]);
 }
 
 function join(first: Comparison, second: Comparison): Comparison {
@@ -45,10 +48,10 @@ function join(first: Comparison, second: Comparison): Comparison {
   };
 }
 
-/** Identifies a store measurement by its data and its machine; ignores the servers and phases. */
-function storeIdentityOf({ kind, machine, options }: Comparison): string {
+/** Identifies a store measurement by its data, build and machine, but not its servers and phases. */
+function storeIdentityOf({ kind, commit, variables = [], machine, options }: Comparison): string {
   const { tookSeconds: _, ...asked } = options;
-  return JSON.stringify([kind, machine, asked]);
+  return JSON.stringify([kind, commit, variables, machine, asked]);
 }
 
 /**
@@ -56,6 +59,14 @@ function storeIdentityOf({ kind, machine, options }: Comparison): string {
  * measured twice the later run counts.
  */
 function joinStores(first: Comparison, second: Comparison): Comparison {
+  for (const { name, version } of first.targets) {
+    const other = second.targets.find((target) => target.name === name)?.version ?? version;
+    if (other === version) continue;
+    throw new BenchError(
+      "USAGE",
+      `--from: ${name} is ${version} in one report, ${other} in another`,
+    );
+  }
   const isIn = ({ runs }: Comparison, run: Place): boolean =>
     runs.some(({ workload, target }) => workload === run.workload && target === run.target);
   const kept = <T extends Place>(places: readonly T[]): T[] =>

@@ -1,4 +1,4 @@
-import type { RunRecord } from "../compare/run-record.js";
+import { isEmpty, type RunRecord } from "../compare/run-record.js";
 import type { LatencySummary } from "../load/latency-histogram.js";
 import { formatBytes, formatLatency, formatNumber, formatRatio } from "./format.js";
 
@@ -45,7 +45,7 @@ export function cpuEach(secondsOf: Quantity["of"]): Quantity {
   return microseconds((run) => ((secondsOf(run) ?? Number.NaN) * 1e6) / run.result.total);
 }
 
-export const RATE = perSecond((run) => run.result.ratePerSecond);
+export const RATE = perSecond((run) => (isEmpty(run) ? undefined : run.result.ratePerSecond));
 /** For a table that names the unit elsewhere. */
 export const BARE_RATE: Quantity = { ...RATE, format: formatNumber };
 export const TIME = microseconds((run) => run.result.seconds * 1e6);

@@ -1,10 +1,12 @@
 import { describe, expect, it } from "vitest";
 import type { Comparison, RunRecord } from "../compare/run-record.js";
+import { settingVariables } from "../compare/server-settings.js";
 import { judge, judgeTwins } from "../guard/judge.js";
 import { LatencyHistogram } from "../load/latency-histogram.js";
 import type { LoadResult } from "../load/load-result.js";
 import { mergeResults } from "../load/merge-results.js";
 import { median, spread } from "../statistics/median.js";
+import { faultsOf } from "./conditions.js";
 import { formatBytes, formatLatency, formatNumber, formatRatio } from "./format.js";
 import { joinReports } from "./join-reports.js";
 import { linearAxis, logAxis } from "./page/axis.js";
@@ -235,6 +237,37 @@ describe("the report", () => {
     expect(joinReports([first, other])).toEqual([first, other]);
   });
 
+  it.each(["compare", "kubernetes"])("pools no reports of %s from other builds", (kind) => {
+    const first = { ...SLOWING, kind, commit: "0123abc" };
+    for (const change of [{ commit: "4567def" }, { variables: ["ETCD_UNSAFE_NO_FSYNC=true"] }]) {
+      expect(joinReports([first, { ...first, ...change }])).toHaveLength(2);
+    }
+  });
+
+  it("names the variables that reached the servers, without their secrets", () => {
+    const variables = settingVariables({
+      ETCD_UNSAFE_NO_FSYNC: "true",
+      ETCD_ROOT_PASSWORD: "made-up",
+      KVORUM_BACKUP_URL: "s3://app:made-up@bucket",
+      ETCD_DATA_DIR: "dropped",
+      GOGC: "400",
+      HOME: "unrelated",
+    });
+    const report = { ...SLOWING, variables };
+    for (const text of [renderText(report, 100), renderHtml(report), renderMarkdown([report])]) {
+      expect(text).toMatch(/ETCD_UNSAFE_NO_FSYNC=true,\sGOGC=400/);
+      expect(text).not.toMatch(/made-up|dropped|unrelated/);
+    }
+  });
+
+  it("says that rounds are too few instead of giving a useless interval", () => {
+    const report = roundsOf({ etcd: [100, 100], "kvorum lmdb": [60, 190] });
+    for (const text of [renderText(report, 60), renderHtml(report), renderMarkdown([report])]) {
+      expect(text).toContain("too few rounds");
+      expect(text).not.toMatch(/0\.00\d+-\d+/);
+    }
+  });
+
   it("makes one table of the servers and phases of a store that were measured apart", () => {
     const store = (target: string, rates: Readonly<Record<string, number>>): Comparison => ({
       ...comparison(
@@ -263,7 +296,8 @@ describe("the report", () => {
     const none = { ...result(0), latency: new LatencyHistogram().summary() };
     const silent = comparison([{ ...run("kvorum lmdb", 0, 0), result: none }]);
     expect(medianOf(silent.runs, P99)).toBeNaN();
-    expect(renderTable(silent)).not.toContain("0 us");
+    expect(renderTable(silent)).not.toMatch(/0 (us|requests)/);
+    expect(faultsOf(silent)).toEqual([expect.stringContaining("put: nothing was measured")]);
   });
 
   it("shows errors, on the page and in the table", () => {

@@ -1,4 +1,4 @@
-import type { Comparison, RunRecord } from "../compare/run-record.js";
+import { type Comparison, isEmpty, type RunRecord } from "../compare/run-record.js";
 import { median, spread } from "../statistics/median.js";
 import { pairedRatio, type Ratio, type Samples } from "../statistics/paired-ratio.js";
 import { type Quantity, RATE } from "./quantities.js";
@@ -21,13 +21,14 @@ export interface Summary {
   readonly typical: RunRecord;
 }
 
-/** Undefined where no run succeeded. */
+/** Undefined where no run measured anything. */
 export function summarize(
   comparison: Comparison,
   workload: string,
   target: string,
 ): Summary | undefined {
-  const runs = runsOf(comparison, workload, target);
+  const all = runsOf(comparison, workload, target);
+  const runs = all.filter((run) => !isEmpty(run));
   const [first] = runs;
   if (first === undefined) return undefined;
   const rates = runs.map((run) => run.result.ratePerSecond);
@@ -42,7 +43,7 @@ export function summarize(
     rateMin: Math.min(...rates),
     rateMax: Math.max(...rates),
     ratio: ratioToReference(comparison, workload, target),
-    errors: errorsOf(runs) + failuresOf(comparison, workload, target),
+    errors: errorsOf(all) + failuresOf(comparison, workload, target),
     figures: mergeFigures(runs),
     typical: runs.reduce((best, run) => (far(run) < far(best) ? run : best)),
   };
