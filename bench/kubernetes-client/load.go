@@ -17,6 +17,9 @@ type Settings struct {
 	// Endpoints of one cluster, each a URL.
 	Endpoints []string `json:"endpoints"`
 	TLS       *TLS     `json:"tls"`
+	// User is empty where nobody logs in.
+	User     string `json:"user"`
+	Password string `json:"password"`
 	// Prefix of every key; what lies under it belongs to this program.
 	Prefix string `json:"prefix"`
 	Nodes  int    `json:"nodes"`
@@ -63,6 +66,8 @@ func newLoad(settings Settings) (*load, error) {
 	client, err := kubernetes.New(clientv3.Config{
 		Endpoints:            settings.Endpoints,
 		TLS:                  config,
+		Username:             settings.User,
+		Password:             settings.Password,
 		DialTimeout:          20 * time.Second,
 		DialKeepAliveTime:    30 * time.Second,
 		DialKeepAliveTimeout: 10 * time.Second,

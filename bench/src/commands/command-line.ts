@@ -57,9 +57,15 @@ export function parseCommandLine(args: readonly string[]): CommandLine | undefin
     const value = entryFor(defaults, verb, variant)?.toString();
     return value === undefined ? [] : [[name, multiple ? [value] : value]];
   });
-  const shown = args.map((word) => (/^[\w@%+=:,./-]+$/.test(word) ? word : JSON.stringify(word)));
-  const text = [programName(), ...shown].join(" ");
+  const text = [programName(), ...args.map(shownWord)].join(" ");
   return { verb, flags: { ...Object.fromEntries(defaults), ...given }, given, text };
+}
+
+/** A word of the command line as a report has it: quoted for a shell, and without a password. */
+function shownWord(word: string, i: number, all: readonly string[]): string {
+  const isUser = all[i - 1] === "--user" || word.startsWith("--user=");
+  const shown = isUser ? word.replace(/:.*/s, "") : word;
+  return /^[\w@%+=:,./-]+$/.test(shown) ? shown : JSON.stringify(shown);
 }
 
 /** A flag that takes one value keeps the last. Scripts may rely on that, so it is no error. */

@@ -1,4 +1,7 @@
-import { parseMembers, settingsOf } from "../compare/settings.js";
+import { BenchError } from "../bench-error.js";
+import { mayHoldKeys } from "../compare/endpoint.js";
+import { runEndpoints } from "../compare/run-endpoints.js";
+import { fillRow, parseMembers, settingsOf } from "../compare/settings.js";
 import {
   CLUSTER_WORKLOADS,
   findWorkloads,
@@ -12,10 +15,13 @@ import type { Flags } from "./flags.js";
 import { warnOfIgnoredFlags } from "./ignored-flags.js";
 import { interleaved } from "./interleaving.js";
 import { measureAndReport } from "./measure.js";
+import { endpointsOf } from "./running-servers.js";
+import { warn } from "./warn.js";
 
 /** Compares servers as the flags say; returns the exit code. @throws BenchError */
 export async function compare(line: CommandLine): Promise<number> {
   const { flags, given } = line;
+  if (flags.endpoint !== undefined) return compareRunning(line);
   const load = loadOptions(flags);
   const members = parseMembers(flags.members!);
   const chosen = (count: number): Workload[] => workloadsOf(flags, count);
@@ -29,8 +35,43 @@ export async function compare(line: CommandLine): Promise<number> {
   return measureAndReport(line, { kind: "compare", load, roundTripMs, targets, settings });
 }
 
+async function compareRunning(line: CommandLine): Promise<number> {
+  const { flags, given } = line;
+  const load = loadOptions(flags);
+  const chosen = workloadsOf(flags);
+  const endpoints = await endpointsOf(flags);
+  const isSpared =
+    flags.workloads === undefined && (await Promise.all(endpoints.map(mayHoldKeys))).includes(true);
+  const workloads = chosen.filter((workload) => {
+    const reason = whyLeftOut(workload, isSpared);
+    if (reason !== undefined) warn(`${workload.name} is left out, since ${reason}`);
+    return reason === undefined;
+  });
+  if (workloads.length === 0) {
+    throw new BenchError("USAGE", `--workloads ${flags.workloads}: none can run with --endpoint`);
+  }
+  warnOfIgnoredFlags(given, workloads);
+  const settings = settingsOf([1], workloads).map((setting) => ({
+    ...setting,
+    rows: setting.rows.filter((row) => !flags["no-fill"] || row !== fillRow(setting)),
+  }));
+  const targets = endpoints.map(({ target }) => target);
+  const isSecure = endpoints[0]!.tls !== undefined;
+  return measureAndReport(line, { kind: "compare", load, targets, settings, isSecure }, (options) =>
+    runEndpoints(options, { endpoints }),
+  );
+}
+
+/** @param isSpared the store may be somebody's, and the workloads were not named */
+function whyLeftOut(workload: Workload, isSpared: boolean): string | undefined {
+  if (workload.needsControl) return "it must stop the server";
+  if (workload.isUncached) return "it must start the server without its cache";
+  if (!isSpared || !workload.touchesWholeStore) return undefined;
+  return "it acts on the whole store, which held keys before; --workloads runs it anyway";
+}
+
 /** Those that the flags name, else those that suit the size. @throws BenchError "USAGE" */
-export function workloadsOf(flags: Flags, members = 1): Workload[] {
+function workloadsOf(flags: Flags, members = 1): Workload[] {
   const all = USUAL_WORKLOADS.map((workload) => workload.name);
   const usual = flags.quick ? QUICK_WORKLOADS : members === 1 ? all : CLUSTER_WORKLOADS;
   return findWorkloads(flags.workloads?.split(",") ?? usual);

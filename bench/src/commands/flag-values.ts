@@ -1,11 +1,9 @@
 import { readFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { BackendError, ENGINE_NAMES, isEngineName, shownBackend } from "@kvorum/backends";
-import { decodePem } from "@kvorum/base";
 import { BenchError } from "../bench-error.js";
 import { findEtcds, kvorumTarget, type Target } from "../compare/target.js";
 import { checkLoadOptions, DEFAULT_LOAD, type LoadOptions } from "../load/load-options.js";
-import type { TlsOptions } from "../wire/transport.js";
 import type { Flags } from "./flags.js";
 import { warn } from "./warn.js";
 
@@ -28,7 +26,7 @@ export async function targetsOf(flags: Flags, keeps?: "persistent"): Promise<Tar
 }
 
 /** Runs are told apart by the target's name, and an engine may be compared with itself. */
-export function numbered(targets: readonly Target[]): Target[] {
+export function numbered<T extends Pick<Target, "name">>(targets: readonly T[]): T[] {
   return targets.map((target, i) => {
     const earlier = targets.slice(0, i).filter(({ name }) => name === target.name).length;
     return earlier === 0 ? target : { ...target, name: `${target.name} #${earlier + 1}` };
@@ -147,28 +145,6 @@ export function roundTripOf(flags: Flags, members: readonly number[]): number {
   }
   if (ms === 0 || members.some((count) => count > 1)) return ms;
   throw new BenchError("USAGE", `--round-trip ${text} is between members: add --members 3`);
-}
-
-/** How `load` proves servers that somebody else runs. */
-export function tlsOptions(flags: Flags): TlsOptions | undefined {
-  const { cacert, cert, key } = flags;
-  const skipVerify = flags["insecure-skip-tls-verify"] ?? false;
-  if (!flags.tls && !skipVerify && cacert === undefined && cert === undefined) return undefined;
-  return {
-    ca: readPem("cacert", cacert),
-    cert: readPem("cert", cert),
-    key: readPem("key", key),
-    skipVerify,
-  };
-}
-
-/** The file as OpenSSL reads it, see `decodePem`. @throws BenchError "USAGE" */
-function readPem(name: "cacert" | "cert" | "key", path: string | undefined): Buffer | undefined {
-  if (path === undefined) return undefined;
-  const bytes = readFileOf(name, path);
-  const decoded = decodePem(bytes, name === "key" ? "private key" : "certificate");
-  if (decoded.kind === "pem") return decoded.bytes;
-  throw new BenchError("USAGE", `--${name} ${path} ${decoded.message}`);
 }
 
 /** The file that a flag names. @throws BenchError "USAGE" */

@@ -45,7 +45,7 @@ describe("the command line", () => {
   it.each([
     [["--nothing"], "unknown option '--nothing'"],
     [["paint"], "unknown command 'paint'"],
-    [["load", "put"], "too many arguments"],
+    [["compare", "put"], "too many arguments"],
     [["--json", "--quick"], "--json needs a value"],
     [["growth", "--rate", "5"], "unknown option '--rate'"],
   ])("refuses %j and says why", (args, fault) => {

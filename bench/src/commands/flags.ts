@@ -13,7 +13,6 @@ export const VERBS = [
   "growth",
   "large",
   "kubernetes",
-  "load",
   "guard",
   "page",
   "readme",
@@ -59,23 +58,20 @@ const DATA = withFlag("data");
 const ENDPOINT = withFlag("endpoint", ", which starts no server");
 const NO_DATA: Mode = { missing: "data", where: "without --data kubernetes" };
 const NO_ENDPOINT: Mode = {
-  verb: "kubernetes",
   missing: "endpoint",
-  where: "without --endpoint; --tls makes certificates for the run",
+  where: "without --endpoint",
 };
 
 const COMPARING = ["compare", "growth", "large"] as const;
 const STARTING = [...COMPARING, "kubernetes"] as const;
 const REPORTING = [...STARTING, "advise", "engines"] as const;
-const LOADING = [...COMPARING, "load", "advise"] as const;
+const LOADING = [...COMPARING, "advise"] as const;
 
 const STARTED = { verbs: STARTING, ignored: [ENDPOINT] };
-const RUNNING = { verbs: ["load", "kubernetes"], ignored: [NO_ENDPOINT] } as const;
+const RUNNING = { verbs: ["compare", "kubernetes"], ignored: [NO_ENDPOINT] } as const;
 const GENERATED = { verbs: [...LOADING, "engines"], ignored: [SNAPSHOT, DATA] } as const;
 const OBJECTS = { verbs: ["large"], ignored: [NO_DATA] } as const;
 const CLUSTER = { value: "N", verbs: ["kubernetes"] } as const;
-
-const quick = (value: number) => ({ "compare --quick": value, "load --quick": value });
 
 const SELECTION = {
   snapshot: {
@@ -94,7 +90,7 @@ const SELECTION = {
   },
   workloads: {
     value: "LIST",
-    verbs: ["compare", "kubernetes", "load", "guard"],
+    verbs: ["compare", "kubernetes", "guard"],
     help: {
       all: "names from the list below; ycsb means A to F (default: all but those)",
       kubernetes: "names from the list below (default: all)",
@@ -111,7 +107,7 @@ const SELECTION = {
     ignored: [DATA],
   },
   quick: {
-    verbs: ["compare", "load", "advise"],
+    verbs: ["compare", "advise"],
     help: {
       all: "few workloads and short runs: a few minutes",
       advise: "short runs on fewer keys: indicative, in a few minutes",
@@ -162,6 +158,7 @@ const SERVERS = {
       kubernetes: "cluster size, 1 or 3; the client uses the members round-robin",
     },
     defaults: { all: 1 },
+    ignored: [{ ...ENDPOINT, verb: "compare" }],
   },
   "round-trip": {
     ...STARTED,
@@ -170,12 +167,8 @@ const SERVERS = {
     help: "simulated round-trip time between the members (default 0)",
   },
   tls: {
-    verbs: [...STARTING, "load", "advise"],
-    help: {
-      all: "use TLS for clients and peers, with certificates generated for the run",
-      kubernetes: "use TLS; servers that it starts get certificates generated for the run",
-      load: "use TLS",
-    },
+    verbs: [...STARTING, "advise"],
+    help: "use TLS; servers that the bench starts get certificates generated for the run",
   },
   "scratch-dir": {
     ...STARTED,
@@ -190,14 +183,20 @@ const RUNNING_SERVERS = {
     value: "ADDRESS",
     multiple: true,
     verbs: RUNNING.verbs,
-    help: {
-      load: "HOST:PORT of a server; may be repeated, and connections are spread round-robin",
-      kubernetes:
-        "[NAME=]HOST:PORT[,HOST:PORT...], the members of a cluster; may be repeated, and the " +
-        "first is the reference. All keys are under /kvorum-bench/, and are removed at the end",
-    },
+    help:
+      "[NAME=]URL[,URL...], the members of a cluster, each also as HOST:PORT; may be repeated, and " +
+      "the first is the reference. docs/bench.md says what the load leaves behind",
   },
-  "no-fill": { verbs: ["load"], help: "skip writing the keys first, because they already exist" },
+  user: {
+    ...RUNNING,
+    value: "NAME[:PASSWORD]",
+    help: "the user to log in as; the password may also be in ETCDCTL_PASSWORD",
+  },
+  "no-fill": {
+    ...RUNNING,
+    verbs: ["compare"],
+    help: "skip writing the keys first, because they already exist",
+  },
   cacert: {
     ...RUNNING,
     value: "FILE",
@@ -230,7 +229,7 @@ const STORED = {
     },
     defaults: {
       all: DEFAULT_LOAD.keyCount,
-      ...quick(10_000),
+      "compare --quick": 10_000,
       growth: "10000,100000,1000000",
       large: 1_000_000,
       "large --data": undefined,
@@ -248,7 +247,7 @@ const STORED = {
   "value-size": {
     ...GENERATED,
     value: "BYTES",
-    verbs: [...REPORTING, "load"],
+    verbs: REPORTING,
     help: { all: "size of a value", kubernetes: "size of a pod" },
     defaults: { all: DEFAULT_LOAD.valueBytes, kubernetes: undefined },
   },
@@ -302,7 +301,7 @@ const LOAD = {
     help: { all: "measured time of a run", kubernetes: "length of the steady phase" },
     defaults: {
       all: DEFAULT_LOAD.seconds,
-      ...quick(0.7),
+      "compare --quick": 0.7,
       compare: 2,
       large: 10,
       kubernetes: undefined,
@@ -317,7 +316,7 @@ const LOAD = {
     // In large, the servers come from a restart when the first puts begin.
     defaults: {
       all: DEFAULT_LOAD.warmupSeconds,
-      ...quick(0.3),
+      "compare --quick": 0.3,
       large: 2,
       "large --data": 1,
       advise: 0.5,
@@ -345,7 +344,7 @@ const LOAD = {
   watchers: { ...CLUSTER, help: "watches that follow all pods" },
   rate: {
     value: "N",
-    verbs: ["compare", "large", "kubernetes", "load", "advise"],
+    verbs: ["compare", "large", "kubernetes", "advise"],
     help: {
       all:
         "open loop: requests per second, sent whether or not the server keeps up (default: closed " +
@@ -357,10 +356,10 @@ const LOAD = {
     // At this rate etcd queues every call during a stall of seconds; it refuses those beyond 5,000.
     defaults: { large: 1000, "large --data": undefined },
   },
-  sequential: { verbs: ["compare", "load"], help: "use keys in order, not at random" },
+  sequential: { verbs: ["compare"], help: "use keys in order, not at random" },
   processes: {
     value: "N",
-    verbs: [...COMPARING, "load", "guard"],
+    verbs: [...COMPARING, "guard"],
     help: "load generator processes that share the connections",
     defaults: { all: DEFAULT_LOAD.processes },
     ignored: [
@@ -396,8 +395,8 @@ const REPORT = {
   },
   json: {
     value: "FILE",
-    verbs: [...REPORTING, "load"],
-    help: { all: "all results", load: "the result of each workload" },
+    verbs: REPORTING,
+    help: "all results",
     defaults: reportFiles("json"),
   },
   html: {

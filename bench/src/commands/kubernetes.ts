@@ -1,5 +1,4 @@
 import { BenchError } from "../bench-error.js";
-import { findEndpoint } from "../compare/endpoint.js";
 import { runEndpoints } from "../compare/run-endpoints.js";
 import { parseMembers } from "../compare/settings.js";
 import { buildClient } from "../kubernetes/build-client.js";
@@ -9,9 +8,10 @@ import { checkProfile, findProfile, type Profile } from "../kubernetes/profile.j
 import { DEFAULT_LOAD } from "../load/load-options.js";
 import { formatNumber } from "../report/format.js";
 import type { CommandLine } from "./command-line.js";
-import { numberOf, roundsOf, roundTripOf, targetsOf, tlsOptions } from "./flag-values.js";
+import { numberOf, roundsOf, roundTripOf, targetsOf } from "./flag-values.js";
 import type { Flags } from "./flags.js";
 import { measureAndReport, QUOTA_ARGS } from "./measure.js";
+import { endpointsOf } from "./running-servers.js";
 
 /** The load of Kubernetes through etcd's own Go client; returns the exit code. @throws BenchError */
 export async function kubernetes(line: CommandLine): Promise<number> {
@@ -50,14 +50,11 @@ export async function kubernetes(line: CommandLine): Promise<number> {
         moreArgs: QUOTA_ARGS,
       });
     }
-    const tls = tlsOptions(flags);
-    const endpoints = await Promise.all(
-      flags.endpoint.map((one, i) => findEndpoint(one, { tls, isReference: i === 0 })),
-    );
+    const endpoints = await endpointsOf(flags);
     const targets = endpoints.map(({ target }) => target);
     return await measureAndReport(
       line,
-      { ...common, targets, isSecure: tls !== undefined },
+      { ...common, targets, isSecure: endpoints[0]!.tls !== undefined },
       (all) => runEndpoints(all, { endpoints, clean: client.clean }),
     );
   } finally {

@@ -17,6 +17,7 @@ interface Text {
 const TEXTS: Readonly<Record<Verb, Text>> = {
   compare: {
     summary: "runs workloads on every engine and on etcd, and compares them (the default)",
+    details: "With --endpoint it measures servers that run already.",
     workloads: WORKLOADS,
   },
   growth: { summary: "measures put and range as the number of keys or connections grows" },
@@ -33,7 +34,6 @@ const TEXTS: Readonly<Record<Verb, Text>> = {
       "profile sets the defaults of the data and the load.",
     workloads: clientPhases(PROFILES.small),
   },
-  load: { summary: "runs workloads against running servers", workloads: WORKLOADS },
   guard: { summary: "fails if a ratio to etcd has regressed", isForMaintainers: true },
   page: { summary: "renders the HTML page and the table from a saved JSON report" },
   readme: { summary: "writes the tables of a Markdown page from reports", isForMaintainers: true },

@@ -4,12 +4,10 @@ import { join } from "node:path";
 import { expect, it, onTestFinished, vi } from "vitest";
 import { BenchError } from "../bench-error.js";
 import { makeIdentity } from "../compare/identity.js";
-import { startServer } from "../compare/server-process.js";
-import { kvorumTarget } from "../compare/target.js";
 import { parseCommandLine } from "./command-line.js";
-import { tlsOptions } from "./flag-values.js";
 import { VERBS } from "./flags.js";
 import { runCommand } from "./run-command.js";
+import { tlsOptions } from "./running-servers.js";
 
 /** Runs a command line; `refusal` is the message of a usage error. */
 async function run(line: string, how: (args: string[]) => unknown = runCommand) {
@@ -60,9 +58,11 @@ it.each([
   ["kubernetes --endpoint a:1", "--engines=lmdb --etcd=a --no-etcd --no-kvorum --scratch-dir=a"],
   ["kubernetes --endpoint a:1", "--round-trip=2"],
   ["kubernetes", "--cacert=a --cert=a --key=a --insecure-skip-tls-verify"],
+  ["compare --endpoint a:1", "--engines=lmdb --members=3"],
+  ["compare", "--user=a:b --no-fill"],
   ["compare --no-kvorum", "--engines=lmdb"],
-  ["load", "--cert=a --key=a"],
-  ["load --insecure-skip-tls-verify", "--cacert=a"],
+  ["--endpoint a:1", "--cert=a --key=a"],
+  ["--endpoint a:1 --insecure-skip-tls-verify", "--cacert=a"],
 ])("refuses what %s would ignore: %s", async (mode, flags) => {
   for (const flag of flags.split(" ")) {
     const { refusal } = await run(`${mode} ${flag}`, parseCommandLine);
@@ -142,20 +142,6 @@ it.each([
   expect(stderr).toBe(warnings.map((warning) => `warning: ${warning}`).join("\n"));
 });
 
-it("runs a workload that ignores --rate, with a warning", async () => {
-  const server = await startServer(await kvorumTarget("memory"), { dataDir: join(scratch(), "d") });
-  onTestFinished(() => server.stop());
-  const load = `load --endpoint ${server.endpoint} --seconds 0.1 --warmup 0 --connections 1`;
-  expect((await run(`${load} --workloads put --rate 100`)).stderr).toBe("");
-  expect((await run(`${load} --workloads put-alone`)).stderr).toBe("");
-  const { stdout, stderr } = await run(`${load} --workloads put,put-alone --rate 100`);
-  expect(stderr).toBe("warning: --rate has no effect on put-alone");
-  expect(stdout).toMatch(/^put-alone: \d/m);
-  expect((await run(`${load} --workloads put-alone --streams 2`)).stderr).toBe(
-    "warning: --streams has no effect on put-alone",
-  );
-});
-
 it.each(["utf8", "utf16le"] as const)(
   "reads PEM in %s with a byte order mark",
   async (encoding) => {
@@ -172,8 +158,8 @@ it.each(["utf8", "utf16le"] as const)(
 it("refuses a certificate or an authority that is no PEM", async () => {
   const file = join(scratch(), "text");
   writeFileSync(file, "no PEM");
-  // The command ends at this flag, after it has read the files and before it connects.
-  const load = "load --endpoint 127.0.0.1:0 --seconds 0";
+  // The command ends at this URL, after it has read the files and before it connects.
+  const load = "--endpoint http://127.0.0.1:0";
   const refusalOf = async (flags: string) => (await run(`${load} ${flags}`)).refusal;
   const pair = `--cert ${file} --key ${file}`;
   expect(await refusalOf(pair)).toContain(`--cert ${file} holds no certificate`);
@@ -187,7 +173,7 @@ it.each([
   `large ${NO_SERVERS} --html`,
   `large ${NO_SERVERS} --data kubernetes --json`,
   "kubernetes --profile none --json",
-  "load --json",
+  "--endpoint a --json",
   "page --from missing.json --html",
 ])("checks the path of %s before it begins", async (line) => {
   const directory = scratch();
@@ -214,6 +200,9 @@ it("refuses a --scratch-dir that is missing", async () => {
 it.each([
   ["engines --engines lmbd", '--engines "lmbd" is no storage engine'],
   ["engines --engines lmdb?colour=red", "colour"],
+  ["--endpoint unix://a", '"unix://a": must be HOST:PORT'],
+  ["--endpoint 127.0.0.1", '"127.0.0.1": must be HOST:PORT'],
+  ["--endpoint http://a:b@127.0.0.1:0", "give them with --user"],
   ["engines --keys 1", "--keys 1: must be at least 5"],
   ["engines --entropy 2", "--entropy must be from 0 to 1"],
   ["engines --keys 1e9 --value-size 1e6", "free some space"],

@@ -7,7 +7,6 @@ import { growth } from "./growth.js";
 import { runGuard } from "./guard.js";
 import { kubernetes } from "./kubernetes.js";
 import { large } from "./large.js";
-import { load } from "./load.js";
 import { checkPaths } from "./output-paths.js";
 import { page } from "./page.js";
 import { readme } from "./readme.js";
@@ -19,7 +18,6 @@ const COMMANDS: Readonly<Record<Verb, (line: CommandLine) => Promise<number>>> =
   growth,
   large,
   kubernetes,
-  load,
   page,
   readme,
   guard: runGuard,

@@ -25,6 +25,8 @@ export interface ComparisonOptions {
   readonly dropsFailed?: boolean;
   /** Clients and peers speak TLS, with an authority made for this comparison. */
   readonly isSecure: boolean;
+  /** Somebody else runs the servers, so their size, settings and machines are unknown. */
+  readonly isRunning?: boolean;
   /** Added between the members of a cluster. */
   readonly roundTripMs?: number;
   /** Extra arguments for every server, after its default ones. */

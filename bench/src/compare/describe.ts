@@ -1,6 +1,6 @@
 import { cpus, release, totalmem } from "node:os";
 import type { ComparisonOptions, Session } from "./comparison-session.js";
-import type { ReportedTarget } from "./run-record.js";
+import type { Comparison, ReportedTarget } from "./run-record.js";
 import { versionOf } from "./target.js";
 
 /** The machine as a reader must know it. */
@@ -14,7 +14,17 @@ export function describeMachine(): Record<string, string> {
   };
 }
 
-export function describeLoad(options: ComparisonOptions): Record<string, string | number> {
+/** What was asked for, as a report has it. */
+export function describeOptions(options: ComparisonOptions): Comparison["options"] {
+  const { described = describeLoad(options), roundTripMs, isRunning } = options;
+  return {
+    ...described,
+    ...(roundTripMs ? { roundTripMs } : {}),
+    ...(isRunning && { servers: "running", members: "not known" }),
+  };
+}
+
+function describeLoad(options: ComparisonOptions): Comparison["options"] {
   const { load, rounds, isSecure, settings } = options;
   return {
     rounds,

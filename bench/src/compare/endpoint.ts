@@ -1,8 +1,8 @@
-import { nodeClock } from "@kvorum/base/node";
+import { BenchError } from "../bench-error.js";
+import type { User } from "../load/load-options.js";
 import { readMetrics } from "../load/server-metrics.js";
-import { ClientConnection } from "../wire/connection.js";
 import type { TlsOptions } from "../wire/transport.js";
-import { RpcClient } from "../workloads/rpc-client.js";
+import { withClient } from "../workloads/rpc-client.js";
 import type { ProcessUsage } from "./process-usage.js";
 import { runningTarget, type Target } from "./target.js";
 
@@ -12,33 +12,38 @@ export interface Endpoint {
   /** "host:port" of its members. */
   readonly addresses: readonly string[];
   readonly tls: TlsOptions | undefined;
+  readonly user?: User | undefined;
 }
 
-/**
- * Asks whoever listens for its version.
- * @param text "HOST:PORT", the members of a cluster with commas between them, behind "NAME=" if wanted
- * @throws BenchError "CONNECTION"
- */
+/** Asks whoever listens for its version. @throws BenchError */
 export async function findEndpoint(
-  text: string,
-  { tls, isReference }: Pick<Endpoint, "tls"> & Pick<Target, "isReference">,
+  address: Omit<Endpoint, "target">,
+  { name, isReference }: Pick<Target, "name" | "isReference">,
 ): Promise<Endpoint> {
-  const [, name, list = text] = /^([^=]+)=(.*)$/.exec(text) ?? [];
-  const addresses = list.split(",").map((one) => one.replace(/^https?:\/\//, ""));
-  const connection = await ClientConnection.connect({
-    endpoint: addresses[0]!,
-    tls,
-    nowMs: nodeClock.nowMs,
-  });
+  const access = { ...(await accessTo(address)), connections: 1 };
+  const { version } = await withClient(access, (client) => client.status());
+  return { ...address, target: runningTarget(name, { version, isReference }) };
+}
+
+/** The options with which a load reaches a cluster. Each call logs in anew, since tokens expire. */
+export async function accessTo({ addresses, tls, user }: Omit<Endpoint, "target">) {
+  const access = { endpoints: addresses, tls, user };
+  if (user === undefined) return access;
+  const token = await withClient({ ...access, connections: 1 }, (client) =>
+    client.authenticate(user),
+  );
+  return { ...access, token };
+}
+
+/** True also if the user may not read all keys. @throws BenchError */
+export async function mayHoldKeys(endpoint: Endpoint): Promise<boolean> {
+  const access = { ...(await accessTo(endpoint)), connections: 1 };
+  const all = { key: Buffer.alloc(1), rangeEnd: Buffer.alloc(1), countOnly: true };
   try {
-    const { version } = await new RpcClient(connection).status();
-    return {
-      target: runningTarget(name ?? addresses.join(), { version, isReference }),
-      addresses,
-      tls,
-    };
-  } finally {
-    connection.close();
+    return (await withClient(access, (client) => client.range(all))).count > 0;
+  } catch (error) {
+    if (error instanceof BenchError && error.message.includes("permission denied")) return true;
+    throw error;
   }
 }
 

@@ -7,7 +7,7 @@ import type { YieldTurn } from "../load/sliced-load.js";
 import { writePrivateCopy } from "../snapshot/private-copy.js";
 import { prime } from "../workloads/kv-workloads.js";
 import type { ComparisonOptions, Session } from "./comparison-session.js";
-import { describeLoad, describeMachine, describeTargets, redacted } from "./describe.js";
+import { describeMachine, describeOptions, describeTargets, redacted } from "./describe.js";
 import { type Host, type HostOptions, startHost, stopHost } from "./host.js";
 import { makeIdentity } from "./identity.js";
 import { measureRun, type RunOptions } from "./measure-run.js";
@@ -154,20 +154,16 @@ export async function inSession(
       runs: [],
       failures: [],
       commandLines: new Map(),
-      identity: options.isSecure ? await makeIdentity(directory) : undefined,
+      identity: options.isSecure && !options.isRunning ? await makeIdentity(directory) : undefined,
       step: (what) => options.onStep(what, done++, steps),
       soFar: async () => ({
         kind: options.kind,
         command: redacted(options, options.command),
         commit,
-        variables: settingVariables(),
+        variables: options.isRunning ? undefined : settingVariables(),
         startedAt,
         machine: describeMachine(),
-        options: {
-          ...(options.described ?? describeLoad(options)),
-          ...(options.roundTripMs ? { roundTripMs: options.roundTripMs } : {}),
-          tookSeconds: secondsSince(startMs),
-        },
+        options: { ...describeOptions(options), tookSeconds: secondsSince(startMs) },
         targets: await describeTargets(session),
         workloads: options.settings.flatMap(({ rows }) => rows.flatMap(reportedRows)),
         runs: session.runs,

@@ -16,9 +16,10 @@ it("compares running servers, which tell themselves what they use", async () => 
   const host = await startHost(target, { directory, members: 1, identity: undefined });
   try {
     const [{ endpoint: address }] = host.members as [(typeof host.members)[0]];
+    const access = { addresses: [address], tls: undefined };
     const endpoints = [
-      await findEndpoint(`old=${address}`, { tls: undefined, isReference: true }),
-      await findEndpoint(`http://${address}`, { tls: undefined, isReference: false }),
+      await findEndpoint(access, { name: "old", isReference: true }),
+      await findEndpoint(access, { name: address, isReference: false }),
     ];
     const cleaned: string[] = [];
     const { targets, runs, failures } = await runEndpoints(

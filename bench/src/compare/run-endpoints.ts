@@ -1,6 +1,7 @@
 import type { LoadOptions } from "../load/load-options.js";
+import { runMetered } from "../workloads/run-metered.js";
 import type { ComparisonOptions, Session } from "./comparison-session.js";
-import { type Endpoint, endpointUsage } from "./endpoint.js";
+import { accessTo, type Endpoint, endpointUsage } from "./endpoint.js";
 import { sumUsage } from "./process-usage.js";
 import { fail, inSession, keepRun, orderOf } from "./run-comparison.js";
 import type { Comparison, RunRecord } from "./run-record.js";
@@ -10,7 +11,7 @@ import { UsageWatch } from "./usage-watch.js";
 export interface RunningServers {
   readonly endpoints: readonly Endpoint[];
   /** Removes what the load has put, before and behind the rows of a round. */
-  readonly clean: (load: LoadOptions) => Promise<void>;
+  readonly clean?: (load: LoadOptions) => Promise<void>;
 }
 
 /**
@@ -23,13 +24,16 @@ export function runEndpoints(
 ): Promise<Comparison> {
   const rows = options.settings.flatMap((setting) => setting.rows);
   const steps = options.rounds * endpoints.length * rows.length;
-  return inSession(options, steps, async (session) => {
+  return inSession({ ...options, isRunning: true }, steps, async (session) => {
     for (let round = 0; round < options.rounds && !options.isInterrupted(); round++) {
       const order = orderOf(endpoints, round);
       const cleanAll = async (): Promise<void> => {
+        if (clean === undefined) return;
         for (const endpoint of order) {
           const run = { name: "clean", target: endpoint.target, round };
-          await clean(loadOf(session, endpoint)).catch((error) => fail(session, error, run));
+          await loadOf(session, endpoint)
+            .then(clean)
+            .catch((error) => fail(session, error, run));
         }
       };
       await cleanAll();
@@ -59,11 +63,13 @@ async function measure(session: Session, { endpoint, row, round }: Run): Promise
   const { addresses, target, tls } = endpoint;
   const usage = async () =>
     sumUsage(await Promise.all(addresses.map((address) => endpointUsage(address, tls))));
+  const load = { ...(await loadOf(session, endpoint)), ...row.load };
+  const context = { load, server: undefined };
+  await row.workload.prepare?.(context);
   const before = await usage();
   const own = process.cpuUsage();
-  const load = loadOf(session, endpoint);
   const watch = new UsageWatch(usage);
-  const result = await row.workload.run({ load, server: undefined }).finally(() => watch.stop());
+  const result = await runMetered(row.workload, context).finally(() => watch.stop());
   const { user, system } = process.cpuUsage(own);
   const after = await usage();
   const cpuSeconds = (after.cpuSeconds ?? Number.NaN) - (before.cpuSeconds ?? Number.NaN);
@@ -80,6 +86,6 @@ async function measure(session: Session, { endpoint, row, round }: Run): Promise
   };
 }
 
-function loadOf({ options }: Session, { addresses, tls }: Endpoint): LoadOptions {
-  return { ...options.load, endpoints: addresses, tls };
+async function loadOf({ options }: Session, endpoint: Endpoint): Promise<LoadOptions> {
+  return { ...options.load, ...(await accessTo(endpoint)) };
 }

@@ -1,6 +1,7 @@
 import { type ChildProcess, spawn } from "node:child_process";
 import { createInterface } from "node:readline";
 import { BenchError } from "../bench-error.js";
+import type { User } from "../load/load-options.js";
 import type { TlsOptions } from "../wire/transport.js";
 import type { Profile } from "./profile.js";
 
@@ -32,6 +33,7 @@ export interface ClientAddress {
   /** "host:port" of the members of one cluster. */
   readonly endpoints: readonly string[];
   readonly tls: TlsOptions | undefined;
+  readonly user?: User | undefined;
 }
 
 /** Every key of the load lies under it, and nothing else does. */
@@ -105,13 +107,18 @@ process.once("exit", () => {
 });
 
 /** The first line; see load.go. */
-function settingsOf({ profile, seed }: ClientOptions, { endpoints, tls }: ClientAddress): object {
+function settingsOf(
+  { profile, seed }: ClientOptions,
+  { endpoints, tls, user }: ClientAddress,
+): object {
   const scheme = tls === undefined ? "http" : "https";
   const text = (pem: Buffer | undefined): string => pem?.toString("utf8") ?? "";
   return {
     ...profile,
     seed,
     prefix: PREFIX,
+    user: user?.name,
+    password: user?.password,
     endpoints: endpoints.map((endpoint) => `${scheme}://${endpoint}`),
     tls: tls && {
       ca: text(tls.ca),

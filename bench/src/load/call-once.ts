@@ -22,7 +22,12 @@ export function callOnce(
       },
       onEnd(status, message) {
         if (status === GrpcStatus.OK && reply !== undefined) resolve(reply);
-        else reject(new BenchError("CHECK", `${path} ended with status ${status}: ${message}`));
+        else {
+          const remedy = message.endsWith("user name is empty") ? "; log in with --user" : "";
+          reject(
+            new BenchError("CHECK", `${path} ended with status ${status}: ${message}${remedy}`),
+          );
+        }
       },
     };
     connection.start(call);

@@ -10,18 +10,19 @@ const CONNECTING_MAX = 100;
 
 /** Connects `count` times, to the endpoints in turn. @throws BenchError; nothing is open then */
 export async function connectAll(
-  options: Pick<LoadOptions, "endpoints" | "tls" | "connections">,
+  options: Pick<LoadOptions, "endpoints" | "tls" | "token" | "connections">,
   count = options.connections,
 ): Promise<ClientConnection[]> {
-  const { endpoints, tls } = options;
+  const { endpoints, tls, token } = options;
   const connections: ClientConnection[] = [];
+  const { nowMs } = nodeClock;
   let next = 0;
   let hasFailed = false;
   const connectSome = async (): Promise<void> => {
     while (next < count && !hasFailed) {
       const i = next++;
       const endpoint = endpoints[i % endpoints.length]!;
-      connections[i] = await ClientConnection.connect({ endpoint, tls, nowMs: nodeClock.nowMs });
+      connections[i] = await ClientConnection.connect({ endpoint, tls, token, nowMs });
     }
   };
   const lanes = Array.from({ length: Math.min(count, CONNECTING_MAX) }, () =>

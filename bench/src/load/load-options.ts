@@ -7,6 +7,9 @@ export interface LoadOptions {
   /** "host:port" each; connections go round them. */
   readonly endpoints: readonly string[];
   readonly tls: TlsOptions | undefined;
+  /** Who logs in at servers that somebody else runs, and the token that they gave. */
+  readonly user?: User | undefined;
+  readonly token?: string | undefined;
   readonly connections: number;
   /** Calls at a time on each connection. */
   readonly streams: number;
@@ -23,6 +26,11 @@ export interface LoadOptions {
   readonly seed: number;
   /** Generator processes that share the connections, for a server that one can't keep busy. */
   readonly processes: number;
+}
+
+export interface User {
+  readonly name: string;
+  readonly password: string;
 }
 
 export const DEFAULT_LOAD: Omit<LoadOptions, "endpoints"> = {

@@ -33,8 +33,14 @@ export function isOpenLoop({ options }: Pick<Comparison, "options">): boolean {
   return String(options.loop).startsWith("open");
 }
 
+/** Whether somebody else ran the servers; the report's machine is then the load generator's. */
+export function isRunning({ options }: Comparison): boolean {
+  return options.servers === "running";
+}
+
 /** The machine and the commit, for a page that outlives both. */
-export function provenance({ machine, commit }: Comparison, { isShared = true } = {}): string {
+export function provenance(report: Comparison, { isShared = !isRunning(report) } = {}): string {
+  const { machine, commit } = report;
   const [system = ""] = (machine.system ?? "").split(" ");
   const facts = [
     `${machine.processor}${isShared ? " shared by servers and load generator" : ""}`,
@@ -43,7 +49,7 @@ export function provenance({ machine, commit }: Comparison, { isShared = true } 
     machine.node?.replace(/^v/, "Node "),
     commit && `commit \`${commit}\``,
   ];
-  return `Measured on ${facts.filter(Boolean).join(", ")}.`;
+  return `Measured ${isRunning(report) ? "from" : "on"} ${facts.filter(Boolean).join(", ")}.`;
 }
 
 /** Everything that went wrong, a line each; empty when nothing did. */

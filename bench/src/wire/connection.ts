@@ -34,6 +34,8 @@ export interface ConnectOptions {
   /** "host:port". */
   readonly endpoint: string;
   readonly tls?: TlsOptions | undefined;
+  /** Of a user who has logged in; every call carries it. */
+  readonly token?: string | undefined;
   /** Milliseconds, never going back; stamps the arrival of bytes. */
   readonly nowMs: () => number;
   /** What the server may send ahead on one stream, and on all of them. */
@@ -83,12 +85,14 @@ export class ClientConnection {
   #headerParts: Buffer[] = [];
   readonly #isSecure: boolean;
   readonly #authority: string;
+  readonly #token: string | undefined;
 
   private constructor(options: ConnectOptions) {
     this.#nowMs = options.nowMs;
     this.#windowBytes = options.windowBytes ?? WINDOW_BYTES;
     this.#isSecure = options.tls !== undefined;
     this.#authority = options.endpoint;
+    this.#token = options.token;
     this.arrivedMs = options.nowMs();
     const sink = { onFrame: this.#onFrame.bind(this) };
     this.#parser = new FrameParser(sink, FRAME_BYTES_MIN, NO_BYTES);
@@ -342,8 +346,8 @@ export class ClientConnection {
       else if (id === Setting.MAX_FRAME_SIZE) this.#queue.frameBytesMax = value;
       else if (id === Setting.HEADER_TABLE_SIZE) tableBytes = value;
     }
-    const authority = this.#authority;
-    this.#heads ??= new RequestHeads({ authority, isSecure: this.#isSecure, tableBytes });
+    const [authority, token] = [this.#authority, this.#token];
+    this.#heads ??= new RequestHeads({ authority, token, isSecure: this.#isSecure, tableBytes });
     writeSettingsAck(this.#output);
     this.#drain();
     this.#onSettings?.();

@@ -13,13 +13,14 @@ const TABLE_BYTES_MIN = 4096;
  * into the server's dynamic table; later ones are a byte a field:
  *
  *     :method POST, :scheme   static          :path         dynamic, one entry a method
- *     :authority, content-type, te, user-agent   dynamic, entered by the first request of all
+ *     :authority, content-type, te, user-agent, token   dynamic, entered by the first request of all
  *
  * A dynamic index counts back from the newest entry, so a new method makes the remembered blocks
  * stale; they are built again when next used.
  */
 export class RequestHeads {
   readonly #authority: string;
+  readonly #token: string | undefined;
   readonly #isSecure: boolean;
   readonly #usesTable: boolean;
   /** The number of the insertion that entered each field. */
@@ -29,8 +30,14 @@ export class RequestHeads {
   #lastBytes: Buffer = Buffer.alloc(0);
 
   /** @param options.tableBytes the server's SETTINGS_HEADER_TABLE_SIZE */
-  constructor(options: { authority: string; isSecure: boolean; tableBytes: number }) {
+  constructor(options: {
+    authority: string;
+    token?: string | undefined;
+    isSecure: boolean;
+    tableBytes: number;
+  }) {
     this.#authority = options.authority;
+    this.#token = options.token;
     this.#isSecure = options.isSecure;
     this.#usesTable = options.tableBytes >= TABLE_BYTES_MIN;
   }
@@ -63,6 +70,7 @@ export class RequestHeads {
     ];
     parts.push(this.#field(":path", path), this.#field(":authority", this.#authority));
     for (const [name, value] of FIXED_FIELDS) parts.push(this.#field(name, value));
+    if (this.#token !== undefined) parts.push(this.#field("token", this.#token));
     return Buffer.concat(parts);
   }
 

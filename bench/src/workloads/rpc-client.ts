@@ -2,7 +2,7 @@ import { etcdserverpb } from "@kvorum/api";
 import { BenchError } from "../bench-error.js";
 import { callOnce } from "../load/call-once.js";
 import { connectAll } from "../load/connect-all.js";
-import type { LoadOptions } from "../load/load-options.js";
+import type { User } from "../load/load-options.js";
 import type { ClientConnection } from "../wire/connection.js";
 
 /**
@@ -65,6 +65,13 @@ export class RpcClient {
     return etcdserverpb.StatusResponse.decode(bytes);
   }
 
+  /** @returns the token */
+  async authenticate(user: User): Promise<string> {
+    const { AuthenticateRequest, AuthenticateResponse } = etcdserverpb;
+    const bytes = AuthenticateRequest.encode(user).finish();
+    return AuthenticateResponse.decode(await this.#call("Auth/Authenticate", bytes)).token;
+  }
+
   /** @returns its id */
   async addLearner(peerUrl: string): Promise<bigint> {
     const { MemberAddRequest, MemberAddResponse } = etcdserverpb;
@@ -97,7 +104,7 @@ export class RpcClient {
 
 /** Gives `work` a connection of its own, and closes that afterwards. */
 export async function withClient<T>(
-  load: LoadOptions,
+  load: Parameters<typeof connectAll>[0],
   work: (client: RpcClient) => Promise<T>,
 ): Promise<T> {
   const [connection] = await connectAll(load, 1);

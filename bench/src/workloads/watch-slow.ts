@@ -36,6 +36,7 @@ async function runSlow(load: LoadOptions): Promise<LoadResult> {
       ClientConnection.connect({
         endpoint: endpoint!,
         tls: load.tls,
+        token: load.token,
         nowMs: nodeClock.nowMs,
         windowBytes: SLOW_WINDOW_BYTES,
       }),

@@ -1,5 +1,5 @@
 import type { Comparison } from "../../compare/run-record.js";
-import { faultsOf, roundsRun, warningsOf } from "../conditions.js";
+import { faultsOf, isRunning, roundsRun, warningsOf } from "../conditions.js";
 import { escapeHtml, formatList } from "../format.js";
 import type { Method } from "../kind.js";
 import type { Part } from "./parts.js";
@@ -7,7 +7,11 @@ import { words } from "./words.js";
 
 /** Who is compared, when, on what, and how to read it. */
 export function introduction(comparison: Comparison, method: Partial<Method> = {}): string {
-  const { setup, order, hasWhiskers } = { ...IN_TURNS, ...method };
+  const { setup, order, hasWhiskers } = {
+    ...IN_TURNS,
+    ...method,
+    ...(isRunning(comparison) && RUNNING),
+  };
   const { targets, startedAt, machine } = comparison;
   const names = targets.map(({ name, version }) =>
     version === undefined || version === "unknown" || name.includes(version)
@@ -26,8 +30,9 @@ export function introduction(comparison: Comparison, method: Partial<Method> = {
     (note) => `<p class="status faults">${escapeHtml(note)}</p>`,
   );
   const where = [machine.processor, machine.memory].filter(Boolean).join(", ");
+  const place = isRunning(comparison) ? "under the load of one machine" : "on one machine";
   return (
-    `<p>${escapeHtml(formatList(names))} on one machine (${escapeHtml(where)}), ${escapeHtml(when)}. ` +
+    `<p>${escapeHtml(formatList(names))} ${place} (${escapeHtml(where)}), ${escapeHtml(when)}. ` +
     `${setup}</p><p class="dim">${medians}</p>${warnings.join("")}`
   );
 }
@@ -39,6 +44,8 @@ const IN_TURNS: Method = {
   order: "every workload ran on one server after the other",
   hasWhiskers: true,
 };
+
+const RUNNING = { setup: "The servers ran already, and figures include the network to them." };
 
 /** What went wrong, or that nothing did: never hidden. */
 export function faults(comparison: Comparison): string {
