@@ -62,6 +62,25 @@ it("reports a module by its stat(), without its secrets, and as unchecked for du
   expect(files.join()).toContain("kvorumutl check-engine");
 });
 
+it("sweeps over a list, with a new store for each point", async () => {
+  const { report, files } = await compare(
+    "--engines=memory",
+    "--workloads=range",
+    "--value-size=900,0",
+  );
+  expect(report.options.valueBytes).toBe("0, 900");
+  // A range checks the length of each value.
+  expect(report.workloads.map(({ name }) => name)).toEqual([
+    "fill value-size=0",
+    "fill value-size=900",
+    "range value-size=0",
+    "range value-size=900",
+  ]);
+  expect(report.runs).toHaveLength(4);
+  expect(files.join()).toContain("range: rate");
+  expect(files.join()).not.toContain("NaN");
+});
+
 it("does not quote the rest of a setting that has a comma", async () => {
   const refusal = targetsOf({ engines: `${SLOW}?url=db://app:made,up-word@db`, "no-etcd": true });
   await expect(refusal).rejects.toThrow(/^--engines: entry 2 is no storage engine\. [^@]*%2C$/);

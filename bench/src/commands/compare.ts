@@ -1,7 +1,7 @@
 import { BenchError } from "../bench-error.js";
 import { mayHoldKeys } from "../compare/endpoint.js";
 import { runEndpoints } from "../compare/run-endpoints.js";
-import { fillRow, parseMembers, settingsOf } from "../compare/settings.js";
+import { fillRow, parseMembers, type Setting, settingsOf } from "../compare/settings.js";
 import {
   CLUSTER_WORKLOADS,
   findWorkloads,
@@ -10,35 +10,51 @@ import {
 } from "../workloads/catalogue.js";
 import type { Workload } from "../workloads/workload.js";
 import type { CommandLine } from "./command-line.js";
-import { loadOptions, roundTripOf, scratchOf, targetsOf } from "./flag-values.js";
+import { roundTripOf, scratchOf, targetsOf } from "./flag-values.js";
 import type { Flags } from "./flags.js";
 import { warnOfIgnoredFlags } from "./ignored-flags.js";
 import { interleaved } from "./interleaving.js";
-import { measureAndReport } from "./measure.js";
+import { measureAndReport, QUOTA_ARGS } from "./measure.js";
 import { endpointsOf } from "./running-servers.js";
+import { type SweepPoint, settingAt, sweepOf } from "./sweep.js";
 import { warn } from "./warn.js";
 
 /** Compares servers as the flags say; returns the exit code. @throws BenchError */
 export async function compare(line: CommandLine): Promise<number> {
   const { flags, given } = line;
-  if (flags.endpoint !== undefined) return compareRunning(line);
-  const load = loadOptions(flags);
+  const points = sweepOf(line);
+  if (flags.endpoint !== undefined) return compareRunning(line, points);
   const members = parseMembers(flags.members!);
-  const chosen = (count: number): Workload[] => workloadsOf(flags, count);
+  const chosen = (count: number): Workload[] => workloadsOf(flags, points, count);
   const planned = members.flatMap((count) => settingsOf([count], chosen(count)));
   warnOfIgnoredFlags(given, members.flatMap(chosen));
   const roundTripMs = roundTripOf(flags, members);
   const targets = await targetsOf(flags);
-  const storeBytes = load.keyCount * (load.keyBytes + load.valueBytes);
-  const footprint = { directory: scratchOf(flags), servers: targets.length, load, storeBytes };
-  const settings = await interleaved(planned, footprint);
-  return measureAndReport(line, { kind: "compare", load, roundTripMs, targets, settings });
+  const settings: Setting[] = [];
+  for (const point of points) {
+    const { load } = point;
+    const storeBytes = load.keyCount * (load.keyBytes + load.valueBytes);
+    const footprint = { directory: scratchOf(flags), servers: targets.length, load, storeBytes };
+    settings.push(...(await interleaved(planned, footprint)).map((one) => settingAt(one, point)));
+  }
+  return measureAndReport(line, {
+    kind: "compare",
+    load: points[0]!.load,
+    roundTripMs,
+    targets,
+    settings,
+    ...(points.length > 1 && { moreArgs: QUOTA_ARGS }),
+  });
 }
 
-async function compareRunning(line: CommandLine): Promise<number> {
+async function compareRunning(line: CommandLine, points: readonly SweepPoint[]): Promise<number> {
   const { flags, given } = line;
-  const load = loadOptions(flags);
-  const chosen = workloadsOf(flags);
+  const { load, at } = points[0]!;
+  if (at?.axis === "key-size") {
+    const why = "the keys of one size would lie in the ranges of the next";
+    throw new BenchError("USAGE", `--key-size takes no list with --endpoint: ${why}`);
+  }
+  const chosen = workloadsOf(flags, points);
   const endpoints = await endpointsOf(flags);
   const isSpared =
     flags.workloads === undefined && (await Promise.all(endpoints.map(mayHoldKeys))).includes(true);
@@ -51,10 +67,9 @@ async function compareRunning(line: CommandLine): Promise<number> {
     throw new BenchError("USAGE", `--workloads ${flags.workloads}: none can run with --endpoint`);
   }
   warnOfIgnoredFlags(given, workloads);
-  const settings = settingsOf([1], workloads).map((setting) => ({
-    ...setting,
-    rows: setting.rows.filter((row) => !flags["no-fill"] || row !== fillRow(setting)),
-  }));
+  const setting = settingsOf([1], workloads)[0]!;
+  const rows = setting.rows.filter((row) => !flags["no-fill"] || row !== fillRow(setting));
+  const settings = points.map((point) => settingAt({ ...setting, rows }, point));
   const targets = endpoints.map(({ target }) => target);
   const isSecure = endpoints[0]!.tls !== undefined;
   return measureAndReport(line, { kind: "compare", load, targets, settings, isSecure }, (options) =>
@@ -71,7 +86,8 @@ function whyLeftOut(workload: Workload, isSpared: boolean): string | undefined {
 }
 
 /** Those that the flags name, else those that suit the size. @throws BenchError "USAGE" */
-function workloadsOf(flags: Flags, members = 1): Workload[] {
+function workloadsOf(flags: Flags, points: readonly SweepPoint[], members = 1): Workload[] {
+  if (points.length > 1) return findWorkloads((flags.workloads ?? "put,range").split(","));
   const all = USUAL_WORKLOADS.map((workload) => workload.name);
   const usual = flags.quick ? QUICK_WORKLOADS : members === 1 ? all : CLUSTER_WORKLOADS;
   return findWorkloads(flags.workloads?.split(",") ?? usual);

@@ -66,10 +66,12 @@ export type OpenEnded = Omit<LoadOptions, "endpoints">;
 export function loadOptions(flags: Flags): OpenEnded {
   const load = { ...DEFAULT_LOAD, isSequential: flags.sequential ?? false };
   for (const [flag, option] of LOAD_FLAGS) load[option] = numberOf(flags, flag) ?? load[option];
-  return checkLoad({ ...load, ratePerSecond: numberOf(flags, "rate") });
+  const ratePerSecond = numberOf(flags, "rate");
+  checkLoadOptions({ ...load, ratePerSecond, endpoints: ["to be started"] });
+  return { ...load, ratePerSecond };
 }
 
-const LOAD_FLAGS = [
+export const LOAD_FLAGS = [
   ["connections", "connections"],
   ["streams", "streams"],
   ["warmup", "warmupSeconds"],
@@ -82,20 +84,15 @@ const LOAD_FLAGS = [
   ["processes", "processes"],
 ] as const;
 
-/** Checks the load's options before any server is started. @throws BenchError "USAGE" */
-export function checkLoad(load: OpenEnded): OpenEnded {
-  checkLoadOptions({ ...load, endpoints: ["to be started"] });
-  return load;
-}
-
 /** @throws BenchError "USAGE" */
 export function numberOf(flags: Flags, name: keyof Flags): number | undefined {
   return flags[name] === undefined ? undefined : parseNumber(name, String(flags[name]));
 }
 
-function parseNumber(name: keyof Flags, text: string): number {
+export function parseNumber(name: keyof Flags, text: string): number {
   if (text.trim() !== "" && !Number.isNaN(Number(text))) return Number(text);
-  throw new BenchError("USAGE", `--${name} ${JSON.stringify(text)} is no number`);
+  const hint = text.includes(",") ? "; only compare sweeps over a list" : "";
+  throw new BenchError("USAGE", `--${name} ${JSON.stringify(text)} is no number${hint}`);
 }
 
 const BYTE_UNITS: Record<string, number> = { MB: 1e6, GB: 1e9, MiB: 2 ** 20, GiB: 2 ** 30 };
@@ -110,16 +107,6 @@ export function bytesOf(flags: Flags, name: keyof Flags): number {
     "USAGE",
     `--${name} ${JSON.stringify(text)}: a size is such as 500MB or 20GB`,
   );
-}
-
-/** Whole numbers from 1 that grow. @throws BenchError "USAGE" */
-export function numbersOf(flags: Flags, name: keyof Flags): readonly number[] {
-  const text = String(flags[name]);
-  const values = text.split(",").map((part) => parseNumber(name, part));
-  if (values.some((value, i) => !Number.isInteger(value) || value <= (values[i - 1] ?? 0))) {
-    throw new BenchError("USAGE", `--${name} ${text}: whole numbers that grow, such as 10,100`);
-  }
-  return values;
 }
 
 export function scratchOf(flags: Flags): string {

@@ -3,7 +3,7 @@ import { BenchError } from "../bench-error.js";
 import { parseMembers, settingsOf } from "../compare/settings.js";
 import { findWorkloads } from "../workloads/catalogue.js";
 import { parseCommandLine } from "./command-line.js";
-import { loadOptions, numbersOf, roundsOf, targetsOf } from "./flag-values.js";
+import { loadOptions, roundsOf, targetsOf } from "./flag-values.js";
 import { VERBS } from "./flags.js";
 import { helpText } from "./program.js";
 import { programName } from "./program-name.js";
@@ -21,9 +21,9 @@ function faultOf(what: () => unknown): string {
 describe("the command line", () => {
   it("compares unless it is told otherwise, and can be typed again", () => {
     expect(parseCommandLine([])).toMatchObject({ verb: "compare", text: "kvorum-bench" });
-    const line = parseCommandLine(["growth", "--keys", "10,20", "--scratch-dir", "/a b"])!;
-    expect(line.verb).toBe("growth");
-    expect(line.text).toBe('kvorum-bench growth --keys 10,20 --scratch-dir "/a b"');
+    const line = parseCommandLine(["compare", "--keys", "10,20", "--scratch-dir", "/a b"])!;
+    expect(line.verb).toBe("compare");
+    expect(line.text).toBe('kvorum-bench compare --keys 10,20 --scratch-dir "/a b"');
   });
 
   it("is named as it was started", () => {
@@ -47,24 +47,21 @@ describe("the command line", () => {
     [["paint"], "unknown command 'paint'"],
     [["compare", "put"], "too many arguments"],
     [["--json", "--quick"], "--json needs a value"],
-    [["growth", "--rate", "5"], "unknown option '--rate'"],
+    [["engines", "--rate", "5"], "unknown option '--rate'"],
   ])("refuses %j and says why", (args, fault) => {
     expect(faultOf(() => parseCommandLine(args))).toContain(fault);
     expect(faultOf(() => parseCommandLine(args))).toContain("--help");
   });
 
-  it("reads numbers, lists and rounds, or names the flag that is wrong", () => {
+  it("reads numbers and rounds, or names the flag that is wrong", () => {
     const { flags } = parseCommandLine(["--keys", "500", "--quick"])!;
     expect(loadOptions(flags)).toMatchObject({ keyCount: 500, seconds: 0.7 });
     expect(loadOptions({ keys: "7" })).toMatchObject({ keyCount: 7, seconds: 3 });
-    expect(numbersOf({ keys: "10,200" }, "keys")).toEqual([10, 200]);
-    expect(faultOf(() => numbersOf({ keys: "200,10" }, "keys"))).toContain("--keys 200,10");
-    expect(faultOf(() => numbersOf({ keys: "1.5" }, "keys"))).toContain("--keys 1.5");
     expect(faultOf(() => loadOptions({ seconds: "soon" }))).toContain('--seconds "soon"');
     expect(faultOf(() => roundsOf({ rounds: "0" }))).toContain("--rounds 0");
   });
 
-  it.each(["large", "large --data kubernetes", "advise --quick", "compare --quick", "growth"])(
+  it.each(["large", "large --data kubernetes", "advise --quick", "compare --quick"])(
     "names in the help every default that %s uses",
     (line) => {
       const { verb, flags, given } = parseCommandLine(line.split(" "))!;

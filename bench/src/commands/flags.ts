@@ -10,7 +10,6 @@ import { DEFAULT_LOAD } from "../load/load-options.js";
 
 export const VERBS = [
   "compare",
-  "growth",
   "large",
   "kubernetes",
   "guard",
@@ -62,7 +61,7 @@ const NO_ENDPOINT: Mode = {
   where: "without --endpoint",
 };
 
-const COMPARING = ["compare", "growth", "large"] as const;
+const COMPARING = ["compare", "large"] as const;
 const STARTING = [...COMPARING, "kubernetes"] as const;
 const REPORTING = [...STARTING, "advise", "engines"] as const;
 const LOADING = [...COMPARING, "advise"] as const;
@@ -92,7 +91,9 @@ const SELECTION = {
     value: "LIST",
     verbs: ["compare", "kubernetes", "guard"],
     help: {
-      all: "names from the list below; ycsb means A to F (default: all but those)",
+      all:
+        "names from the list below, ycsb for A to F, or mixes such as put:30+range:70 (default: " +
+        "all but YCSB; put,range in a sweep)",
       kubernetes: "names from the list below (default: all)",
       guard: "workloads to run",
     },
@@ -224,13 +225,12 @@ const STORED = {
     value: "N",
     help: {
       all: "number of keys",
-      growth: "a list of growing numbers of keys; 5000000 adds some 6 minutes",
+      compare: "number of keys; without it, a sweep's largest store has at most 256 MB",
       engines: "records in the store; without it, at most 32 MB of values",
     },
     defaults: {
       all: DEFAULT_LOAD.keyCount,
       "compare --quick": 10_000,
-      growth: "10000,100000,1000000",
       large: 1_000_000,
       "large --data": undefined,
       "advise --quick": 25_000,
@@ -326,19 +326,15 @@ const LOAD = {
   connections: {
     value: "N",
     verbs: LOADING,
-    help: {
-      all: "client connections",
-      growth:
-        "a list of growing numbers of connections; the steps of --keys use 20 with 50 streams",
-    },
+    help: "client connections",
     // With --data the load is as wide as that of a few busy API servers.
-    defaults: { all: DEFAULT_LOAD.connections, growth: "1,10,100,1000", "large --data": 10 },
+    defaults: { all: DEFAULT_LOAD.connections, "large --data": 10 },
   },
   streams: {
     value: "N",
     verbs: LOADING,
     help: "concurrent requests on each connection",
-    defaults: { all: DEFAULT_LOAD.streams, growth: 1, "large --data": 10 },
+    defaults: { all: DEFAULT_LOAD.streams, "large --data": 10 },
   },
   workers: { ...CLUSTER, help: "concurrent requests" },
   watchers: { ...CLUSTER, help: "watches that follow all pods" },
@@ -377,7 +373,6 @@ const LOAD = {
 
 const reportFiles = (extension: string) => ({
   compare: `bench-report.${extension}`,
-  growth: `bench-growth.${extension}`,
   large: `bench-large.${extension}`,
   "large --data": `bench-kubernetes.${extension}`,
   kubernetes: `bench-kubernetes-load.${extension}`,

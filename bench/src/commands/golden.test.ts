@@ -33,7 +33,7 @@ const ONE = "--no-etcd --engines lmdb";
 it.each([
   ["compare", `${ONE}`],
   ["compare-quick", `${ONE} --quick --members 3 --round-trip 5 --rate 10 --tls`],
-  ["growth", `growth ${ONE}`],
+  ["compare-sweep", `${ONE} --value-size 65536,256`],
   ["large", `large ${ONE}`],
   ["large-data", `large ${ONE} --data kubernetes --updates 2`],
   ["kubernetes", `kubernetes ${ONE}`],

@@ -17,9 +17,15 @@ export function warnOfIgnoredFlags(flags: Flags, workloads: readonly Workload[])
   if (flags.connections !== undefined) {
     warnOf("--connections has no effect", ({ hasFixedConnections }) => hasFixedConnections);
     for (const max of new Set(workloads.map(({ connectionsMax }) => connectionsMax))) {
-      if (max === undefined || Number(flags.connections) <= max) continue;
+      if (max === undefined || largest(flags.connections) <= max) continue;
       warnOf(`--connections has no effect above ${max}`, (one) => one.connectionsMax === max);
     }
   }
-  if (Number(flags.processes) > 1) warnOf("--processes has no effect", ({ canSplit }) => !canSplit);
+  if (largest(flags.processes) > 1)
+    warnOf("--processes has no effect", ({ canSplit }) => !canSplit);
+}
+
+/** Of a flag that may be a sweep's list. */
+function largest(list = "0"): number {
+  return Math.max(...list.split(",").map(Number));
 }

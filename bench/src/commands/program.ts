@@ -17,10 +17,11 @@ interface Text {
 const TEXTS: Readonly<Record<Verb, Text>> = {
   compare: {
     summary: "runs workloads on every engine and on etcd, and compares them (the default)",
-    details: "With --endpoint it measures servers that run already.",
+    details:
+      "A list in one flag of the data or the load, such as --value-size 256,4096,65536, is a " +
+      "sweep with a plot. With --endpoint it measures servers that run already.",
     workloads: WORKLOADS,
   },
-  growth: { summary: "measures put and range as the number of keys or connections grows" },
   large: {
     summary: "measures what a store of 1,000,000 keys costs",
     details:

@@ -71,7 +71,7 @@ it.each([
 });
 
 it.each([
-  ["growth --no-etcd --etcd a", "--etcd means nothing with --no-etcd"],
+  ["compare --no-etcd --etcd a", "--etcd means nothing with --no-etcd"],
   ["large --processes 2", "--processes means nothing to large"],
 ])("accepts %s with a warning", async (line, warning) => {
   const { refusal, stderr } = await run(`${line}`, parseCommandLine);
@@ -169,7 +169,6 @@ it("refuses a certificate or an authority that is no PEM", async () => {
 it.each([
   `compare ${NO_SERVERS} --json`,
   `compare ${NO_SERVERS} --html`,
-  `growth ${NO_SERVERS} --json`,
   `large ${NO_SERVERS} --html`,
   `large ${NO_SERVERS} --data kubernetes --json`,
   "kubernetes --profile none --json",
@@ -203,6 +202,10 @@ it.each([
   ["--endpoint unix://a", '"unix://a": must be HOST:PORT'],
   ["--endpoint 127.0.0.1", '"127.0.0.1": must be HOST:PORT'],
   ["--endpoint http://a:b@127.0.0.1:0", "give them with --user"],
+  ["--keys 10,20 --streams 1,2", "are both lists"],
+  ["--keys 100,000", "without thousands separators"],
+  ["--entropy 0,2", "--entropy must be from 0 to 1"],
+  ["engines --keys 10,20", "only compare sweeps"],
   ["engines --keys 1", "--keys 1: must be at least 5"],
   ["engines --entropy 2", "--entropy must be from 0 to 1"],
   ["engines --keys 1e9 --value-size 1e6", "free some space"],

@@ -3,7 +3,6 @@ import { type CommandLine, parseCommandLine } from "./command-line.js";
 import { compare } from "./compare.js";
 import { engines } from "./engines.js";
 import type { Verb } from "./flags.js";
-import { growth } from "./growth.js";
 import { runGuard } from "./guard.js";
 import { kubernetes } from "./kubernetes.js";
 import { large } from "./large.js";
@@ -15,7 +14,6 @@ const COMMANDS: Readonly<Record<Verb, (line: CommandLine) => Promise<number>>> =
   compare,
   advise,
   engines,
-  growth,
   large,
   kubernetes,
   page,

@@ -26,21 +26,27 @@ export function describeOptions(options: ComparisonOptions): Comparison["options
 
 function describeLoad(options: ComparisonOptions): Comparison["options"] {
   const { load, rounds, isSecure, settings } = options;
+  const swept = settings.flatMap(({ rows }) => rows.filter(({ point }) => point !== undefined));
+  const each = (name: Exclude<keyof typeof load, "tls" | "user" | "token" | "isSequential">) => {
+    const values = new Set(swept.map((row) => row.load?.[name]));
+    return values.size > 1 ? [...values].join(", ") : load[name]!;
+  };
   return {
     rounds,
-    members: settings.map((setting) => setting.members).join(" and "),
+    members: [...new Set(settings.map((setting) => setting.members))].join(" and "),
     transport: isSecure ? "TLS" : "plain text",
-    secondsPerRun: load.seconds,
-    warmupSeconds: load.warmupSeconds,
-    connections: load.connections,
-    streamsPerConnection: load.streams,
-    generatorProcesses: load.processes,
-    loop: load.ratePerSecond === undefined ? "closed" : `open, ${load.ratePerSecond}/s`,
-    keys: load.keyCount,
-    keyBytes: load.keyBytes,
-    valueBytes: load.valueBytes,
-    incompressibleShare: load.entropy,
-    seed: load.seed,
+    secondsPerRun: each("seconds"),
+    warmupSeconds: each("warmupSeconds"),
+    connections: each("connections"),
+    streamsPerConnection: each("streams"),
+    generatorProcesses: each("processes"),
+    loop: load.ratePerSecond === undefined ? "closed" : `open, ${each("ratePerSecond")}/s`,
+    keys: each("keyCount"),
+    keyBytes: each("keyBytes"),
+    valueBytes: each("valueBytes"),
+    incompressibleShare: each("entropy"),
+    ...(load.isSequential && { keyOrder: "sequential" }),
+    seed: each("seed"),
   };
 }
 

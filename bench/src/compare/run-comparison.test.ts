@@ -3,7 +3,6 @@ import { DEFAULT_LOAD } from "../load/load-options.js";
 import { findWorkloads } from "../workloads/catalogue.js";
 import type { ComparisonOptions } from "./comparison-session.js";
 import { runComparison } from "./run-comparison.js";
-import { growthSetting, growthStages, runGrowth } from "./run-growth.js";
 import { settingsOf } from "./settings.js";
 import { kvorumTarget } from "./target.js";
 
@@ -50,25 +49,6 @@ it("puts a distance between members, which no write can shorten, and reports it"
   expect(measured).not.toEqual([]);
   // A slow machine can't break this bound.
   for (const { result } of measured) expect(result.latency.p50Us).toBeGreaterThan(39_000);
-});
-
-it("lets stores grow, and measures each stage", async () => {
-  const axes = { keys: [100, 300], connections: [1, 4], streams: 1 };
-  const stages = growthStages({ ...axes, workloads: findWorkloads(["range"]) });
-  const settings = [growthSetting(stages)];
-  const comparison = await runGrowth(await options({ kind: "growth", settings }), stages);
-  expect(comparison.failures).toEqual([]);
-  expect(comparison.runs.map(({ workload }) => workload)).toEqual([
-    "fill@100-keys",
-    "range@100-keys",
-    "range@1-connections",
-    "range@4-connections",
-    "fill@300-keys",
-    "range@300-keys",
-  ]);
-  // A range asks for any of the keys, so that a stage that was not filled would have errors.
-  for (const { result } of comparison.runs) expect(result.errors).toEqual({});
-  expect(comparison.runs.map(({ result }) => result.writes)).toEqual([100, 0, 0, 0, 200, 0]);
 });
 
 it("measures starts on an empty directory, with the processor time of the started servers", async () => {

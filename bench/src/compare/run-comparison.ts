@@ -12,7 +12,7 @@ import { type Host, type HostOptions, startHost, stopHost } from "./host.js";
 import { makeIdentity } from "./identity.js";
 import { measureRun, type RunOptions } from "./measure-run.js";
 import { MemoryWatch } from "./memory-watch.js";
-import { recordsOf, reportedRows } from "./run-parts.js";
+import { byCurve, recordsOf, reportedRows } from "./run-parts.js";
 import type { Comparison, RunRecord } from "./run-record.js";
 import type { Snapshot } from "./server-process.js";
 import { settingVariables } from "./server-settings.js";
@@ -165,7 +165,7 @@ export async function inSession(
         machine: describeMachine(),
         options: { ...describeOptions(options), tookSeconds: secondsSince(startMs) },
         targets: await describeTargets(session),
-        workloads: options.settings.flatMap(({ rows }) => rows.flatMap(reportedRows)),
+        workloads: byCurve(options.settings.flatMap(({ rows }) => rows)).flatMap(reportedRows),
         runs: session.runs,
         failures: session.failures.map((run) => ({
           ...run,

@@ -14,6 +14,13 @@ export function reportedRows({ name, title, family, point, workload }: Row): Rep
   ];
 }
 
+/** The rows in their order, but with the points of one curve together. */
+export function byCurve(rows: readonly Row[]): Row[] {
+  const curves = rows.map(({ name, point }) => point?.curve ?? name);
+  const placeOf = (row: Row): number => curves.indexOf(row.point?.curve ?? row.name);
+  return rows.toSorted((a, b) => placeOf(a) - placeOf(b));
+}
+
 /** A run, and its parts behind it: what the server used is known of the whole run alone. */
 export function recordsOf(record: RunRecord): RunRecord[] {
   const { parts = {}, ...result } = record.result;

@@ -70,9 +70,9 @@ export interface ReportedWorkload {
   readonly point?: CurvePosition;
 }
 
-/** One point of a curve over a quantity that grows. */
+/** One point of a curve in a sweep. */
 export interface CurvePosition {
-  /** What is on the x axis: "keys" or "connections". */
+  /** The flag on the x axis: "keys". */
   readonly axis: string;
   readonly value: number;
   /** Points of one curve share it: "put". */

@@ -5,14 +5,14 @@ import { ADVISE } from "./kinds/advise.js";
 import { CLIENT } from "./kinds/client.js";
 import { COMPARE } from "./kinds/compare.js";
 import { ENGINES } from "./kinds/engines.js";
-import { GROWTH } from "./kinds/growth.js";
 import { LARGE } from "./kinds/large.js";
 import { STORE_OF_OBJECTS } from "./kinds/store.js";
 
 /** Every kind of report, by the name that saved reports have. */
 const KINDS = {
   compare: COMPARE,
-  growth: GROWTH,
+  // Releases up to 0.3.0 saved their sweeps under this name.
+  growth: COMPARE,
   large: LARGE,
   kubernetes: STORE_OF_OBJECTS,
   "kubernetes-load": CLIENT,

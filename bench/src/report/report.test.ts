@@ -196,12 +196,9 @@ describe("the report", () => {
     expect(() => renderHtml({ ...LARGE, kind: "later" })).toThrow("a report of the kind later");
   });
 
-  it("draws growth as curves, and writes it as tables", () => {
-    expect(renderHtml(GROWING)).toContain("put rate over keys");
+  it("draws a sweep as curves", () => {
+    expect(renderHtml(GROWING)).toContain("Sweep over --keys");
     expect(renderHtml(GROWING).match(/<circle/g)).toHaveLength(3 * 2 * 2);
-    const [head, , etcd] = renderText(GROWING, undefined).split("\n").slice(1);
-    expect(head).toMatch(/put rate over keys .* 10 .* 1,000/);
-    expect(etcd).toMatch(/etcd .* 1,000 .* 500/);
   });
 
   it("holds a large store against the reference", () => {

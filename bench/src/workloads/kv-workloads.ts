@@ -14,16 +14,12 @@ import { txnPutOperation } from "./txn-operation.js";
 import { warmCache } from "./warm-cache.js";
 import type { Team, Workload, WorkloadContext } from "./workload.js";
 
-/**
- * Puts every key of the key space once, in order.
- * @param first those below it are there already
- * @throws BenchError
- */
-export function fill(load: LoadOptions, first = 0): Promise<LoadResult> {
+/** Puts every key of the key space once, in order. @throws BenchError */
+export function fill(load: LoadOptions): Promise<LoadResult> {
   const source = createSource(load);
   const { keyBytes, keyCount } = load;
-  const keys = new KeySpace({ count: keyCount, keyBytes, isSequential: true, first });
-  return runCount(load, putOperation({ ...source, keys }), keyCount - first);
+  const keys = new KeySpace({ count: keyCount, keyBytes, isSequential: true });
+  return runCount(load, putOperation({ ...source, keys }), keyCount);
 }
 
 /** The same as a row of a report, for what a filled store occupies. */

@@ -6,6 +6,7 @@ import { formatPercent, formatWhole } from "../format.js";
 import type { Kind } from "../kind.js";
 import { behindText, markdownTable, roundsText } from "../markdown.js";
 import { glance } from "../page/glance.js";
+import { sweepPlots } from "../page/sweep-plots.js";
 import { workloadSections } from "../page/workload-section.js";
 import { CPU, P50, P99, BARE_RATE as RATE, RSS } from "../quantities.js";
 import { hitRatios } from "../summary.js";
@@ -34,7 +35,7 @@ export const COMPARE: Kind = {
       )
       .flatMap(([opening, rows]) => section(report, opening, rows));
   },
-  page: (report) => [glance(report), ...workloadSections(report)],
+  page: (report) => [...sweepPlots(report), glance(report), ...workloadSections(report)],
   charted: figuresOf([
     ["put", "put", RATE],
     ["range", "cached read", RATE],

@@ -46,17 +46,20 @@ export function logAxis(
   return { title, ticks, place };
 }
 
-/** A logarithmic axis with a tick at each of `values`, which grow, and nowhere else. */
+/** An axis with a tick at each of `values`, which grow; logarithmic if they span a factor of ten. */
 export function pointAxis(
   values: readonly number[],
   title: string,
   label: (value: number) => string,
 ): Axis {
-  const [least, most] = [Math.log(values[0] ?? 1), Math.log(values.at(-1) ?? 1)];
+  const isLogarithmic = values[0]! > 0 && values.at(-1)! >= 10 * values[0]!;
+  const scale = isLogarithmic ? Math.log : Number;
+  const [least, most] = [scale(values[0]!), scale(values.at(-1)!)];
   const margin = 0.04;
   const place = (value: number): number =>
-    most === least ? 0.5 : margin + (1 - 2 * margin) * ((Math.log(value) - least) / (most - least));
-  return { title, place, ticks: values.map((value) => ({ value, label: label(value) })) };
+    most === least ? 0.5 : margin + (1 - 2 * margin) * ((scale(value) - least) / (most - least));
+  const ticks = values.map((value) => ({ value, label: label(value) }));
+  return { title: isLogarithmic ? `${title} (logarithmic)` : title, place, ticks };
 }
 
 /** For these latencies in microseconds. */
