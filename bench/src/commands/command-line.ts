@@ -88,6 +88,9 @@ function checkModes(verb: Verb, typed: Readonly<Record<string, unknown>>): void 
       warn(`--${name} means nothing ${where}`);
     }
   }
+  if (["advise", "engines"].includes(verb) && /\s--/.test(String(typed.engines))) {
+    throw usage(`--engines takes no server flags in ${verb}; compare does`);
+  }
 }
 
 function usage(fault: string): BenchError {

@@ -81,6 +81,26 @@ it("sweeps over a list, with a new store for each point", async () => {
   expect(files.join()).not.toContain("NaN");
 });
 
+it("runs a mix on contenders that differ in server flags", async () => {
+  const { report, screen, files } = await compare(
+    "--engines=lmdb,lmdb --cache-bytes 1 --backup-s3-endpoint=http://app:made-up@127.0.0.1:0",
+    "--workloads=put:1+range:3",
+  );
+  const runs = report.runs.filter(({ workload }) => workload === "put:1+range:3");
+  expect(runs.map(({ target }) => target)).toEqual([
+    "kvorum lmdb",
+    "kvorum lmdb --cache-bytes=1 --backup-s3-endpoint=(hidden)",
+  ]);
+  expect(
+    report.targets.map(({ commandLines }) => commandLines![0]!.includes("--cache-bytes=1")),
+  ).toEqual([false, true]);
+  for (const text of [screen, ...files]) expect(text).not.toContain("made-up");
+  for (const { result } of runs) {
+    // Six standard deviations of the number of puts.
+    expect(Math.abs(result.writes - result.total / 4)).toBeLessThan(2.6 * Math.sqrt(result.total));
+  }
+});
+
 it("does not quote the rest of a setting that has a comma", async () => {
   const refusal = targetsOf({ engines: `${SLOW}?url=db://app:made,up-word@db`, "no-etcd": true });
   await expect(refusal).rejects.toThrow(/^--engines: entry 2 is no storage engine\. [^@]*%2C$/);

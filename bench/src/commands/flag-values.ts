@@ -49,8 +49,10 @@ async function namedTarget(engine: string, i: number, all: readonly string[]): P
     return await kvorumTarget(engine);
   } catch (cause) {
     if (!(cause instanceof BackendError)) throw cause;
-    const followsSettings = all.slice(0, i).some((earlier) => shownBackend(earlier) !== earlier);
-    if (followsSettings && !isEngineName(engine.split("?")[0]!) && !/^\.{0,2}\//.test(engine)) {
+    const followsSettings = all
+      .slice(0, i)
+      .some((earlier) => shownBackend(earlier) !== earlier || /\s--/.test(earlier));
+    if (followsSettings && !isEngineName(engine.split(/[?\s]/)[0]!) && !/^\.{0,2}\//.test(engine)) {
       // It may be the rest of a password, so it is not quoted.
       const remedy = "If it belongs to the setting before it, write that comma as %2C";
       throw new BenchError("USAGE", `--engines: entry ${i + 1} is no storage engine. ${remedy}`);

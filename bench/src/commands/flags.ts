@@ -128,12 +128,9 @@ const SERVERS = {
     verbs: [...STARTING, "guard", "advise", "engines"],
     help: {
       all: "engine names or module paths (default: those that store on disk)",
-      ...Object.fromEntries(
-        ["compare", "guard"].map((verb) => [
-          verb,
-          `engine names or module paths (default ${ENGINE_NAMES})`,
-        ]),
-      ),
+      compare:
+        "engine names or module paths, each with any server flags: 'lmdb,lmdb --cache-bytes=1' " +
+        `(default ${ENGINE_NAMES})`,
     },
     ignored: [ENDPOINT, withFlag("no-kvorum")],
   },
@@ -142,8 +139,8 @@ const SERVERS = {
     multiple: true,
     verbs: [...STARTING, "guard"],
     help:
-      "an etcd to compare with (default: the one on PATH); may be repeated. The first etcd is the " +
-      "reference, or else the first engine",
+      "an etcd to compare with, and any server flags behind it (default: the one on PATH); may be " +
+      "repeated. The first etcd is the reference, or else the first engine",
     ignored: [ENDPOINT, tolerated(withFlag("no-etcd"))],
   },
   "no-etcd": { ...STARTED, help: "measure only Kvorum" },

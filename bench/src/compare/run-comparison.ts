@@ -224,7 +224,7 @@ export async function withHosts(
           ...ofHost,
           directory,
           identity,
-          moreArgs,
+          moreArgs: [...moreArgs, ...(target.flags ?? [])],
           roundTripMs,
           memory,
         });

@@ -1,3 +1,5 @@
+import { BenchError } from "../bench-error.js";
+
 /** Variables that name a member's files, addresses and cluster. */
 const PLACES = /^(ETCD|KVORUM)_(NAME$|INITIAL_CLUSTER|DISCOVERY|LOG_OUTPUTS|.*_(FILE|DIR|URLS)$)/;
 
@@ -25,4 +27,25 @@ export function settingVariables(env: NodeJS.ProcessEnv = process.env): string[]
 export function shownSetting(setting: string): string {
   const mayBeSecret = /^[^=]*(password|secret|token|key|user|credential)[^=]*=|=.*(:\/\/|[?@])/is;
   return mayBeSecret.test(setting) ? setting.replace(/=.*/s, "=(hidden)") : setting;
+}
+
+/** The bench sets these for every server. */
+const OWN_FLAGS = /^(backend|log-level)$/;
+
+/**
+ * Splits a contender, "lmdb --cache-bytes=1", into what is run and its server flags, each of which
+ * becomes "--name" or "--name=value".
+ * @throws BenchError "USAGE"
+ */
+export function splitContender(text: string): [program: string, flags: string[]] {
+  const [program = "", ...typed] = text.trim().split(/\s+(?=--)/);
+  const flags = typed.map((flag) => flag.replace(/^([^=\s]+)\s+/, "$1=").replaceAll("%2C", ","));
+  for (const flag of flags) {
+    const name = flag.slice("--".length).split("=")[0]!;
+    if (OWN_FLAGS.test(name) || PLACES.test(`ETCD_${name.toUpperCase().replaceAll("-", "_")}`)) {
+      const why = "the bench chooses each server's engine, files, addresses and logging";
+      throw new BenchError("USAGE", `--${name} can't be a contender's flag: ${why}`);
+    }
+  }
+  return [program, flags];
 }

@@ -5,6 +5,7 @@ import { fileURLToPath } from "node:url";
 import { promisify } from "node:util";
 import { isEngineName, loadEngine, redactorOf, shownBackend } from "@kvorum/backends";
 import { BenchError } from "../bench-error.js";
+import { shownSetting, splitContender } from "./server-settings.js";
 
 /** A server that a comparison starts: what to run, and what it is called in the report. */
 export interface Target {
@@ -18,6 +19,8 @@ export interface Target {
   readonly redact?: (text: string) => string;
   /** Before those that every server gets (data directory, addresses). */
   readonly args: readonly string[];
+  /** Its own server flags, which override those of the command. */
+  readonly flags?: readonly string[];
   /** Its environment; that of this process when absent. */
   readonly env?: NodeJS.ProcessEnv;
   /** Make it print its version. */
@@ -39,10 +42,11 @@ const KVORUM = fileURLToPath(new URL("../../../packages/server/bin/kvorum.js", i
 const KVORUMUTL = fileURLToPath(new URL("../../../packages/ctl/bin/kvorumutl.js", import.meta.url));
 
 /**
- * @param engine a built-in engine, or the path or name of a module
+ * @param contender a built-in engine, or the path or name of a module, and then any server flags
  * @throws BackendError "ENGINE"
  */
-export async function kvorumTarget(engine: string): Promise<Target> {
+export async function kvorumTarget(contender: string): Promise<Target> {
+  const [engine, flags] = splitContender(contender);
   const loaded = await loadEngine(engine);
   const { capabilities } = loaded;
   const shown = shownBackend(engine, loaded);
@@ -51,7 +55,7 @@ export async function kvorumTarget(engine: string): Promise<Target> {
   const name = isModule && isEngineName(loaded.name) ? `${loaded.name} (module)` : loaded.name;
   // A command line quotes its words as JSON does.
   const escaped = (text: string): string => JSON.stringify(text).slice(1, -1);
-  return {
+  const target: Target = {
     name: `kvorum ${name}${shown.replace(/^[^?]*/, "")}`,
     backend: engine,
     isModule,
@@ -72,6 +76,25 @@ export async function kvorumTarget(engine: string): Promise<Target> {
     isPersistent: capabilities.persistent,
     utility: { command: process.execPath, args: [KVORUMUTL] },
     restoreArgs: ["--backend", engine],
+  };
+  return withFlags(target, flags);
+}
+
+/** The target with these server flags, which its name then has. */
+function withFlags(target: Target, flags: readonly string[]): Target {
+  if (flags.length === 0) return target;
+  const secrets = flags
+    .filter((flag) => shownSetting(flag) !== flag)
+    .map((flag) => flag.slice(flag.indexOf("=") + 1))
+    .filter((value) => value !== "")
+    .flatMap((value) => [value, value.replaceAll(",", "%2C")]);
+  const { redact = String } = target;
+  return {
+    ...target,
+    name: [target.name, ...flags.map(shownSetting)].join(" "),
+    flags,
+    redact: (text) =>
+      secrets.reduce((rest, value) => rest.replaceAll(value, "(hidden)"), redact(text)),
   };
 }
 
@@ -138,15 +161,16 @@ export function runningTarget(
  * @throws BenchError "USAGE"
  */
 export async function findEtcds(paths: readonly string[] | undefined): Promise<Target[]> {
-  const wrong = paths?.find((path) => !isExecutable(path));
+  const contenders = (paths ?? etcdOnPath()).map(splitContender);
+  const [wrong] = contenders.find(([path]) => !isExecutable(path)) ?? [];
   if (wrong !== undefined) throw new BenchError("USAGE", `--etcd ${wrong} is no program`);
-  const targets = (paths ?? etcdOnPath()).map(etcdTarget);
+  const targets = contenders.map(([path, flags]) => withFlags(etcdTarget(path), flags));
   if (targets.length < 2) return targets;
   const versions = await Promise.all(targets.map(versionOf));
+  const names = targets.map(({ name }, i) => name.replace("etcd", `etcd ${versions[i]}`));
   return targets.map((target, i) => {
-    const isAlone = versions.filter((version) => version === versions[i]).length === 1;
-    const name = `etcd ${versions[i]}${isAlone ? "" : ` #${i + 1}`}`;
-    return { ...target, name, isReference: i === 0 };
+    const isAlone = names.filter((name) => name === names[i]).length === 1;
+    return { ...target, name: `${names[i]}${isAlone ? "" : ` #${i + 1}`}`, isReference: i === 0 };
   });
 }
 

@@ -2,7 +2,7 @@ import { BenchError } from "../bench-error.js";
 import { YCSB_WORKLOADS } from "../ycsb/core-workloads.js";
 import { PUT_WHILE_COMPACTING, PUT_WHILE_DEFRAGMENTING } from "./disturbed-put.js";
 import { KUBERNETES } from "./kubernetes.js";
-import { KV_WORKLOADS, WIDE_WORKLOADS } from "./kv-workloads.js";
+import { KV_WORKLOADS, mixOf, WIDE_WORKLOADS } from "./kv-workloads.js";
 import { LEASE_KEEPALIVE } from "./lease-keepalive.js";
 import { LOCK_CONTENTION } from "./lock-contention.js";
 import { RESTART, SNAPSHOT_RESTORE, SNAPSHOT_SAVE } from "./maintenance.js";
@@ -43,12 +43,13 @@ function family(name: string, workloads: readonly Workload[]): Workload[] {
   return workloads.map((workload) => ({ ...workload, family: name }));
 }
 
-/** The workloads with these names; "ycsb" stands for all six. @throws BenchError "USAGE" */
+/** The workloads or mixes with these names; "ycsb" stands for all six. @throws BenchError "USAGE" */
 export function findWorkloads(names: readonly string[]): Workload[] {
   const ycsb = YCSB_WORKLOADS.map(({ name }) => name);
   return names
     .flatMap((name) => (name === "ycsb" ? ycsb : [name]))
     .map((name) => {
+      if (/[:+]/.test(name)) return { ...mixOf(name), family: "Mixes" };
       const found = WORKLOADS.find((workload) => workload.name === name);
       if (found !== undefined) return found;
       const known = WORKLOADS.map((workload) => workload.name).join(", ");

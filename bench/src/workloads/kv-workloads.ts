@@ -1,4 +1,5 @@
 import { nodeClock } from "@kvorum/base/node";
+import { BenchError } from "../bench-error.js";
 import { awaitCommits } from "../load/await-commits.js";
 import { KeySpace } from "../load/key-space.js";
 import type { LoadOptions } from "../load/load-options.js";
@@ -128,25 +129,47 @@ function narrow(workload: Workload): Workload {
   };
 }
 
-/** Picks `write` in `writePercent` of the calls. */
-function mixed(
-  name: string,
-  title: string,
-  writePercent: number,
-  write: (source: Source) => Operation,
-): Workload {
+/** What a mix may consist of, by the name of the workload that makes only that call. */
+const MIXABLE = new Map<string, (source: Source, load: LoadOptions) => Operation>([
+  ["put", putOperation],
+  ["txn-put", txnPutOperation],
+  ["range", (source, load) => range(source, load, { isSerializable: false })],
+  ["range-serializable", (source, load) => range(source, load, { isSerializable: true })],
+  ["range-10", (source, load) => range(source, load, { isSerializable: false, span: 10 })],
+]);
+
+/** "put:30+range:70": each call is drawn by these weights. @throws BenchError "USAGE" */
+export function mixOf(name: string): Workload {
+  const parts = name.split("+").map((part) => {
+    const [, call = "", weight] = /^(.*):([1-9]\d{0,5})$/.exec(part) ?? [];
+    if (MIXABLE.has(call)) return { call, weight: Number(weight) };
+    const remedy = `write a mix as put:30+range:70, with whole weights, of ${[...MIXABLE.keys()].join(", ")}`;
+    throw new BenchError("USAGE", `--workloads ${name}: ${remedy}`);
+  });
+  if (parts.length < 2) {
+    throw new BenchError("USAGE", `--workloads ${name}: join the calls of a mix with +`);
+  }
+  const total = parts.reduce((sum, { weight }) => sum + weight, 0);
+  const shares = parts.map(
+    ({ call, weight }) => `${+((100 * weight) / total).toPrecision(3)} % ${call}`,
+  );
   return {
     name,
-    title,
+    title: shares.join(", "),
     ...UNARY,
-    ...CACHED_READS,
-    isWrite: true,
-    run({ load, onConnected, yieldTurn }) {
-      const source = createSource(load);
-      const writes = write(source);
-      const reads = range(source, load, { isSerializable: false });
-      const choose = () => (source.prng.below(100) < writePercent ? writes : reads);
-      return runLoad(load, choose, { onConnected, yieldTurn });
+    ...(parts.some(({ call }) => call.startsWith("range")) && CACHED_READS),
+    isWrite: parts.some(({ call }) => call.endsWith("put")),
+    run(context) {
+      const source = createSource(context.load);
+      const operations = parts.map(({ call }) => MIXABLE.get(call)!(source, context.load));
+      const choose = (): Operation => {
+        let i = 0;
+        for (let left = source.prng.below(total); left >= parts[i]!.weight; i++) {
+          left -= parts[i]!.weight;
+        }
+        return operations[i]!;
+      };
+      return runLoad(context.load, choose, context);
     },
   };
 }
@@ -257,12 +280,16 @@ export const KV_WORKLOADS: readonly Workload[] = [
   single(
     "range-serializable",
     "cached read of one key, serializable",
-    (source, load) => range(source, load, { isSerializable: true }),
+    MIXABLE.get("range-serializable")!,
     CACHED_READS,
   ),
-  mixed("mixed", "20 % put, 80 % cached read, linearizable", 20, putOperation),
+  { ...mixOf("put:20+range:80"), name: "mixed", title: "20 % put, 80 % cached read, linearizable" },
   single("txn-put", "transaction: compare and put", txnPutOperation, WRITES),
-  mixed("txn-mixed", "20 % compare-and-put, 80 % cached read", 20, txnPutOperation),
+  {
+    ...mixOf("txn-put:20+range:80"),
+    name: "txn-mixed",
+    title: "20 % compare-and-put, 80 % cached read",
+  },
   alone(put, "put-alone", "put, one client, one at a time"),
   alone(rangeOne, "range-alone", "cached read, one client, one at a time"),
 ];
