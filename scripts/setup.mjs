@@ -163,8 +163,8 @@ function install({ folder, name, specifier, isCompiled, load, text }, { mayFail,
 /** The engines that a script's arguments ask for: `--backend sqlite`, `--backends=lmdb,sqlite`. */
 export function enginesIn(args, env = process.env) {
   const texts = [...args, env.KVORUM_BACKEND ?? "", env.ETCD_BACKEND ?? ""];
-  const isAsked = (name) => texts.some((text) => new RegExp(`(^|[=,])${name}([,?]|$)`).test(text));
-  const usesSqlite = texts.flatMap((text) => text.split(/[=,?]/)).some(importsSqlite);
+  const isAsked = (name) => texts.some((text) => new RegExp(`(^|[=,])${name}([,? ]|$)`).test(text));
+  const usesSqlite = texts.flatMap((text) => text.split(/[=,?]| --/)).some(importsSqlite);
   return Object.keys(LIBRARIES).filter(
     (name) => isAsked(name) || (name === "sqlite" && usesSqlite),
   );
