@@ -1,5 +1,3 @@
-import { existsSync, statSync } from "node:fs";
-import { resolve } from "node:path";
 import {
   type AdviceData,
   compressedShare,
@@ -44,7 +42,6 @@ export async function advise(line: CommandLine): Promise<number> {
   const asked = loadOptions(flags);
   const named = await enginesOf(flags);
   const { snapshot } = flags;
-  if (snapshot !== undefined) refuseOverwriting(snapshot, flags);
   const data =
     snapshot === undefined ? generatedData(asked) : await snapshotData(snapshot, asked.seed);
   const putBytes = data.shape.keyBytes + data.shape.valueBytes;
@@ -138,18 +135,6 @@ async function withCompressed(targets: readonly Target[]): Promise<Target[]> {
     if (compressed !== undefined) all.push(compressed);
   }
   return numbered(all);
-}
-
-/** The snapshot is only read, even if a slip names it as a report. @throws BenchError "USAGE" */
-function refuseOverwriting(snapshot: string, { json, html }: Flags): void {
-  const identity = (path: string): string => {
-    const found = existsSync(path) ? statSync(path) : undefined;
-    return found === undefined ? resolve(path) : `${found.dev} ${found.ino}`;
-  };
-  for (const [flag, path] of Object.entries({ json: json!, html: html! })) {
-    if (identity(path) !== identity(snapshot)) continue;
-    throw new BenchError("USAGE", `--${flag} ${path} is the snapshot: name another file`);
-  }
 }
 
 /** The default of --max-request-bytes. */

@@ -400,6 +400,8 @@ const REPORT = {
     },
     defaults: reportFiles("html"),
   },
+  csv: { value: "FILE", verbs: [...REPORTING, "page"], help: "the medians as CSV" },
+  markdown: { value: "FILE", verbs: [...REPORTING, "page"], help: "the tables as Markdown" },
   file: {
     value: "FILE",
     verbs: ["readme"],

@@ -1,14 +1,13 @@
-import { writeFileSync } from "node:fs";
 import type { ComparisonOptions } from "../compare/comparison-session.js";
 import { runComparison } from "../compare/run-comparison.js";
 import type { Comparison } from "../compare/run-record.js";
 import { faultsOf } from "../report/conditions.js";
 import type { ReportKind } from "../report/kinds.js";
-import { renderHtml, renderText } from "../report/render.js";
 import type { CommandLine } from "./command-line.js";
 import { roundsOf } from "./flag-values.js";
 import { catchInterruption } from "./interruption.js";
 import { createProgress } from "./progress.js";
+import { publish } from "./publish.js";
 
 /** What a command measures. The rest of the options follows from its command line. */
 export interface Plan extends Partial<ComparisonOptions> {
@@ -29,11 +28,7 @@ export async function measureAndReport(
   run = runComparison,
 ): Promise<number> {
   const report = await measure(line, plan, run);
-  const { json, html } = line.flags;
-  console.log(renderText(report, process.stdout.columns));
-  writeFileSync(json!, JSON.stringify(report));
-  writeFileSync(html!, renderHtml(report));
-  console.log(`Written: ${json}, ${html}`);
+  publish(report, line.flags);
   return faultsOf(report).length === 0 ? 0 : 1;
 }
 

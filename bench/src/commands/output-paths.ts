@@ -1,5 +1,5 @@
-import { accessSync, constants, statSync } from "node:fs";
-import { dirname, sep } from "node:path";
+import { accessSync, constants, existsSync, statSync } from "node:fs";
+import { dirname, resolve, sep } from "node:path";
 import { messageOf } from "@kvorum/base";
 import { BenchError } from "../bench-error.js";
 import type { Flags } from "./flags.js";
@@ -13,9 +13,25 @@ export function checkPaths(flags: Flags): void {
       accessSync(`${directory || "."}${sep}.`, constants.W_OK),
     );
   }
-  for (const flag of ["json", "html", "chart"] as const) {
-    if (flags[flag] !== undefined) writableFile(flag, flags[flag]);
+  const inputs = INPUTS.flatMap((flag) =>
+    [flags[flag] ?? []].flat().map((path) => ({ flag, path })),
+  );
+  for (const flag of ["json", "html", "csv", "markdown", "chart"] as const) {
+    const path = flags[flag];
+    if (path === undefined) continue;
+    writableFile(flag, path);
+    const input = inputs.find((one) => identityOf(one.path) === identityOf(path));
+    if (input === undefined) continue;
+    throw new BenchError("USAGE", `--${flag} ${path} is the ${input.flag}: name another file`);
   }
+}
+
+/** These files are only read, even if a slip names one as a report. */
+const INPUTS = ["snapshot"] as const;
+
+function identityOf(path: string): string {
+  const found = existsSync(path) ? statSync(path) : undefined;
+  return found === undefined ? resolve(path) : `${found.dev} ${found.ino}`;
 }
 
 /**

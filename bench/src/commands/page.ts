@@ -1,10 +1,9 @@
-import { writeFileSync } from "node:fs";
 import { BenchError } from "../bench-error.js";
 import { joinReports } from "../report/join-reports.js";
 import { readReports } from "../report/read-report.js";
-import { renderHtml, renderText } from "../report/render.js";
 import type { CommandLine } from "./command-line.js";
 import { writableFile } from "./output-paths.js";
+import { publish } from "./publish.js";
 
 /** Prints and draws a report again, or several of one measurement as one; returns the exit code. @throws BenchError "USAGE" */
 export async function page({ flags }: CommandLine): Promise<number> {
@@ -15,8 +14,6 @@ export async function page({ flags }: CommandLine): Promise<number> {
     const differ = "differ in their commit, machine, servers or load";
     throw new BenchError("USAGE", `${from.join(", ")} ${differ}, so their rounds can't be pooled`);
   }
-  console.log(renderText(report, process.stdout.columns));
-  writeFileSync(html, renderHtml(report));
-  console.log(`Written: ${html}`);
+  publish(report, { ...flags, html });
   return 0;
 }

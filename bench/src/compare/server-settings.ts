@@ -25,7 +25,7 @@ export function settingVariables(env: NodeJS.ProcessEnv = process.env): string[]
 
 /** "NAME=value", without the value if it may be a credential, a URL or an engine's settings. */
 export function shownSetting(setting: string): string {
-  const mayBeSecret = /^[^=]*(password|secret|token|key|user|credential)[^=]*=|=.*(:\/\/|[?@])/is;
+  const mayBeSecret = /^[^=]*((password|secret|credential)[^=]*|token|key|user)=|=.*(:\/\/|[?@])/is;
   return mayBeSecret.test(setting) ? setting.replace(/=.*/s, "=(hidden)") : setting;
 }
 

@@ -10,6 +10,8 @@ export interface Kind {
   screen(report: Comparison, width: number | undefined): string[];
   /** Paragraphs for a Markdown page. */
   markdown(report: Comparison): string[];
+  /** All figures as a Markdown table, where `markdown` selects some for the manual. */
+  fullTable?(report: Comparison): string;
   page(report: Comparison): Part[];
   /** Replaces what the page's introduction says of servers that take turns. */
   readonly method?: Partial<Method>;

@@ -10,13 +10,17 @@ export function markdownTable(
   corner = "figure",
 ): string {
   const note = notMeasuredNote(lines);
-  const row = (cells: readonly string[]): string => `| ${cells.join(" | ")} |`;
-  return [
-    row([corner, ...targets.map(({ name }) => shortName(name))]),
-    `|${"---|".repeat(targets.length + 1)}`,
-    ...lines.map(({ label, cells }) => row([label, ...cells.map(withRatio)])),
-    ...(note === "" ? [] : ["", note]),
-  ].join("\n");
+  const head = [corner, ...targets.map(({ name }) => shortName(name))];
+  const rows = lines.map(({ label, cells }) => [label, ...cells.map(withRatio)]);
+  return markdownRows([head, ...rows]) + (note === "" ? "" : `\n\n${note}`);
+}
+
+/** A table whose first row is its head. */
+export function markdownRows(rows: readonly (readonly string[])[]): string {
+  const [head, ...body] = rows.map(
+    (cells) => `| ${cells.map((cell) => cell.replace(/[|<\\]/g, "\\$&")).join(" | ")} |`,
+  );
+  return [head, `|${"---|".repeat(rows[0]!.length)}`, ...body].join("\n");
 }
 
 /** "Medians of 5 interleaved rounds". */

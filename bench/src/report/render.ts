@@ -1,5 +1,5 @@
 import type { Comparison } from "../compare/run-record.js";
-import { faultsOf, warningsOf } from "./conditions.js";
+import { faultsOf, provenance, warningsOf } from "./conditions.js";
 import { joinReports } from "./join-reports.js";
 import { kindOf } from "./kinds.js";
 import { faultText } from "./markdown.js";
@@ -22,6 +22,15 @@ export function renderMarkdown(reports: readonly Comparison[]): string {
   return joinReports(reports)
     .flatMap((report) => [...kindOf(report).markdown(report), ...faultText(report)])
     .join("\n\n");
+}
+
+/** A report with all its figures as Markdown. */
+export function renderFullMarkdown(report: Comparison): string {
+  const kind = kindOf(report);
+  const tables = kind.fullTable
+    ? [provenance(report), kind.fullTable(report)]
+    : kind.markdown(report);
+  return `${[...tables, ...faultText(report)].join("\n\n")}\n`;
 }
 
 /** A report as one page that needs no other file. */

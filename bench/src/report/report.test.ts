@@ -7,13 +7,15 @@ import type { LoadResult } from "../load/load-result.js";
 import { mergeResults } from "../load/merge-results.js";
 import { median, spread } from "../statistics/median.js";
 import { faultsOf } from "./conditions.js";
+import { renderCsv } from "./csv.js";
 import { formatBytes, formatLatency, formatNumber, formatRatio } from "./format.js";
 import { joinReports } from "./join-reports.js";
 import { linearAxis, logAxis } from "./page/axis.js";
 import { P99 } from "./quantities.js";
-import { renderHtml, renderMarkdown, renderText } from "./render.js";
+import { renderFullMarkdown, renderHtml, renderMarkdown, renderText } from "./render.js";
 import { medianOf, summarize } from "./summary.js";
 import { renderTable } from "./table.js";
+import { REPORTS } from "./test-reports.js";
 
 function result(ratePerSecond: number, errors: Record<string, number> = {}): LoadResult {
   const histogram = new LatencyHistogram();
@@ -202,7 +204,7 @@ describe("the report", () => {
   });
 
   it("holds a large store against the reference", () => {
-    expect(renderText(LARGE, undefined)).toMatch(/after the fill .* 95 MiB .* 191 MiB \(2.00x\)/);
+    expect(renderText(LARGE, undefined)).toMatch(/after the fill .* 95 MiB .* 191 MiB\s+2.00x/);
     expect(renderHtml(LARGE)).toContain("1,000 keys");
   });
 
@@ -300,7 +302,7 @@ describe("the report", () => {
   it("shows errors, on the page and in the table", () => {
     const wrong = comparison([run("etcd", 0, 10), run("kvorum lmdb", 0, 20, { "<odd>": 7 })]);
     expect(renderHtml(wrong)).toContain("&#60;odd&#62; (7 times)");
-    expect(renderTable(wrong)).toMatch(/kvorum lmdb.* 7 /);
+    expect(renderTable(wrong)).toMatch(/lmdb.* 7$/m);
   });
 
   it("shows the interval and no finding where the rounds disagree", () => {
@@ -358,13 +360,26 @@ describe("the report", () => {
     expect(figures.at(-1)).toContain("<circle");
   });
 
-  it("leaves columns out of the table where the terminal is narrow", () => {
-    const widest = (text: string): number =>
-      Math.max(...text.split("\n").map((line) => line.length));
-    expect(renderTable(SLOWING)).toContain("client CPU s");
-    const narrow = renderTable(SLOWING, 80);
-    expect(widest(narrow)).toBeLessThanOrEqual(80);
-    expect(narrow).toContain("errors");
+  it.each(Object.entries(REPORTS))("fits the tables of %s into 100 columns", (_, report) => {
+    const long = (name: string) => name.replace("lmdb", "lmdb --cache-bytes=1 --snapshot-count=10");
+    const text = renderText(
+      {
+        ...report,
+        targets: report.targets.map((target) => ({ ...target, name: long(target.name) })),
+        runs: report.runs.map((one) => ({ ...one, target: long(one.target) })),
+      },
+      250,
+    );
+    expect(text.split("\n").filter((line) => line.length > 100)).toEqual([]);
+  });
+
+  it("gives every workload and server as CSV and as Markdown", () => {
+    const report = roundsOf({ etcd: [100, 100], 'a, "b" | c': [200, 200] });
+    const [head, , other] = renderCsv(report).split("\n");
+    expect(head).toMatch(/^workload,server,rounds,errors,unit,ratio,ratioLow,ratioHigh,ratePerSec/);
+    expect(other).toMatch(/^put,"a, ""b"" \| c",2,0,requests,2,1.9048,2.1,200,/);
+    expect(renderFullMarkdown(report)).toContain('| a, "b" \\| c | 200 requests/s | 0 % | 2.00x |');
+    expect(renderCsv(GROWING)).toContain("\nput,1000,etcd,");
   });
 
   it("writes numbers as people read them", () => {

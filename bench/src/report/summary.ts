@@ -49,6 +49,11 @@ export function summarize(
   };
 }
 
+/** Of the targets that have measured the workload. */
+export function summariesOf(report: Comparison, workload: string): Summary[] {
+  return report.targets.flatMap(({ name }) => summarize(report, workload, name) ?? []);
+}
+
 export function runsOf({ runs }: Comparison, workload: string, target: string): RunRecord[] {
   return runs
     .filter((run) => run.workload === workload && run.target === target)
@@ -80,9 +85,7 @@ export function shown(quantity: Quantity): Column[1] {
 
 /** The cache hit ratio of each target that has one. */
 export function hitRatios(report: Comparison, workload: string): number[] {
-  return report.targets.flatMap(
-    ({ name }) => summarize(report, workload, name)?.figures.cacheHitRatio ?? [],
-  );
+  return summariesOf(report, workload).flatMap(({ figures }) => figures.cacheHitRatio ?? []);
 }
 
 function ratioToReference(

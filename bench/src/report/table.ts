@@ -1,4 +1,5 @@
 import type { Comparison } from "../compare/run-record.js";
+import { ratioNote } from "./conditions.js";
 import {
   formatBrief,
   formatInterval,
@@ -9,67 +10,92 @@ import {
   shortName,
   UNCLEAR_LEGEND,
 } from "./format.js";
-import { CPU, DISK, GENERATOR_CPU, P50, P99, RATE, RSS, WRITTEN } from "./quantities.js";
-import { type Column, failuresOf, shown, summarize } from "./summary.js";
-import { aligned, bordered } from "./terminal.js";
+import { markdownRows } from "./markdown.js";
+import { words } from "./page/words.js";
+import * as q from "./quantities.js";
+import { type Column, failuresOf, type Summary, shown, summariesOf, summarize } from "./summary.js";
+import { tableLines } from "./terminal.js";
 
-/** Right-aligned columns behind the two names. */
-const COLUMNS: readonly Column[] = [
-  ["rate", (s) => formatRate(s.ratePerSecond, s.unit)],
-  ["spread", (s) => formatPercent(s.spread)],
-  ["to ref.", (s) => formatRatio(s.ratio?.value)],
-  ["p50", shown(P50)],
-  ["p99", shown(P99)],
-  ["CPU us each", shown({ ...CPU, format: formatNumber })],
-  ["client CPU s", shown(GENERATOR_CPU)],
-  ["RSS", shown(RSS)],
-  ["disk", shown(DISK)],
-  ["write x", shown(WRITTEN)],
-  ["errors", (s) => String(s.errors)],
-  // Last, so that the columns before them keep their positions for scripts.
-  ["interval", (s) => formatInterval(s.ratio)],
-  ["cache hits", (s) => formatPercent(s.figures.cacheHitRatio)],
-];
-
-/** Columns that a narrow terminal drops, in this order; the report's other formats have them. */
-const DISPENSABLE = ["client CPU s", "write x", "disk", "spread", "p50", "RSS", "CPU us each"];
-
-/**
- * The comparison for a terminal: a row a workload and target, medians over the rounds.
- * @param width characters of a line; columns that don't fit are left out
- */
-export function renderTable(comparison: Comparison, width = Number.POSITIVE_INFINITY): string {
-  for (let dropped = 0; dropped <= DISPENSABLE.length; dropped++) {
-    const without = DISPENSABLE.slice(0, dropped);
-    const columns = COLUMNS.filter(([head]) => !without.includes(head));
-    const table = bordered(rowsOf(comparison, columns, String), 2);
-    if (table.indexOf("\n") <= width) return table;
-  }
-  const rows = rowsOf(comparison, NARROW_COLUMNS, shortName);
-  const hasUnclear = rows.some(([, , , finding]) => finding?.startsWith("~"));
-  return [...aligned(rows, 2), ...(hasUnclear ? [UNCLEAR_LEGEND] : [])].join("\n");
-}
-
-/** Only what can't be left out: without borders it fits 80 columns. */
-const NARROW_COLUMNS: readonly Column[] = [
+/** The columns that fit a screen; the page, Markdown and CSV have all. */
+const SCREEN_COLUMNS: readonly Column[] = [
   [
     "rate",
     (s) =>
-      s.unit === "bytes" ? formatRate(s.ratePerSecond, s.unit) : RATE.format(s.ratePerSecond),
+      s.unit === "bytes" ? formatRate(s.ratePerSecond, s.unit) : q.RATE.format(s.ratePerSecond),
   ],
-  ["to ref.", (s) => formatBrief(s.ratio) || "-"],
+  ["to ref.", (s) => formatRatio(s.ratio?.value)],
+  ["interval", (s) => (s.ratio?.interval === undefined ? "-" : formatBrief(s.ratio))],
+  ["p50", shown(q.P50)],
+  ["p99", shown(q.P99)],
+  ["CPU us", shown(q.number(q.CPU.of))],
+  ["RSS", shown(q.RSS)],
+  ["disk", shown(q.DISK)],
   ["cached", (s) => formatPercent(s.figures.cacheHitRatio)],
-  ["errors", (s) => String(s.errors)],
+  ["errors", (s) => (s.errors === 0 ? "-" : String(s.errors))],
 ];
 
-function rowsOf(report: Comparison, columns: readonly Column[], nameOf: typeof shortName) {
-  const rows = report.workloads.flatMap(({ name: workload }) =>
-    report.targets.map(({ name }) => {
+/** The comparison for a terminal: under each workload a row for each server, with its medians. */
+export function renderTable(report: Comparison, width?: number): string {
+  const all = report.workloads.flatMap(({ name }) => summariesOf(report, name));
+  const columns = [SCREEN_COLUMNS[0]!, ...telling(SCREEN_COLUMNS.slice(1), all)];
+  const rows = report.workloads.flatMap(({ name: workload }) => [
+    [workload],
+    ...report.targets.map(({ name }) => {
       const summary = summarize(report, workload, name);
       const none = failuresOf(report, workload, name) > 0 ? "failed" : "-";
       const cells = columns.map(([, cell], i) => (summary ? cell(summary) : i === 0 ? none : ""));
-      return [workload, nameOf(name), ...cells];
+      return [`  ${shortName(name)}`, ...cells];
     }),
+  ]);
+  const lines = tableLines([["", ...columns.map(([head]) => head)], ...rows], width);
+  const hasUnclear = rows.flat().some((cell) => cell.startsWith("~"));
+  return [...lines, ...(hasUnclear ? [UNCLEAR_LEGEND] : [])].join("\n");
+}
+
+/** The comparison as Markdown: a table of all figures for each workload. */
+export function fullTable(report: Comparison): string {
+  const tables = report.workloads.flatMap(({ name, title }) => {
+    const summaries = summariesOf(report, name);
+    return summaries.length === 0 ? [] : [`**${title}**`, markdownRows(allFigures(summaries))];
+  });
+  return [ratioNote(report), ...tables].filter((text) => text !== "").join("\n\n");
+}
+
+const COLUMNS: readonly Column[] = [
+  ["rate", (s) => formatRate(s.ratePerSecond, s.unit)],
+  ["spread", (s) => formatPercent(s.spread)],
+  ["to the reference", (s) => formatRatio(s.ratio?.value)],
+  ["its interval", (s) => formatInterval(s.ratio)],
+  ["p50", shown(q.P50)],
+  ["p99", shown(q.P99)],
+  ["p99.9", shown(q.P999)],
+  ["server CPU s", shown(q.number((run) => run.cpuSeconds))],
+  ["CPU us each", shown(q.number(q.CPU.of))],
+  ["leader's CPU us each", shown(q.number(q.cpuEach((run) => run.leaderCpuSeconds).of))],
+  ["client CPU s", shown(q.GENERATOR_CPU)],
+  ["resident memory", shown(q.RSS)],
+  ["leader's memory", shown(q.bytes((run) => run.leaderRssBytes))],
+  ["store on disk", shown(q.STORE)],
+  ["disk with log", shown(q.DISK)],
+  ["write amplification", shown(q.WRITTEN)],
+];
+
+/** A head, and a row for each server. */
+export function allFigures(summaries: readonly Summary[]): string[][] {
+  const figures = [...new Set(summaries.flatMap((summary) => Object.keys(summary.figures)))];
+  const columns = telling(
+    [
+      ...COLUMNS,
+      ...figures.map((name): Column => [words(name), (s) => formatNumber(s.figures[name])]),
+      ["errors", (s) => String(s.errors)],
+    ],
+    summaries,
   );
-  return [["workload", "server", ...columns.map(([head]) => head)], ...rows];
+  const rows = summaries.map((one) => [one.target, ...columns.map(([, cell]) => cell(one))]);
+  return [["server", ...columns.map(([head]) => head)], ...rows];
+}
+
+/** Without the columns that say nothing of any server. */
+function telling(columns: readonly Column[], summaries: readonly Summary[]): Column[] {
+  return columns.filter(([, cell]) => summaries.some((summary) => cell(summary) !== "-"));
 }

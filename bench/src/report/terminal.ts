@@ -1,31 +1,34 @@
-import Table from "cli-table3";
-
 type Rows = readonly (readonly string[])[];
 
-/** A table with borders: the first `names` columns flush left, the others flush right. */
-export function bordered([head = [], ...rows]: Rows, names = 1): string {
-  const table = new Table({
-    head: [...head],
-    colAligns: head.map((_, i) => (i < names ? "left" : "right")),
-    style: { head: [], border: [], compact: true },
-  });
-  table.push(...rows.map((cells) => [...cells]));
-  return table.toString();
+/** Lines are no longer than this, however wide the terminal is. */
+const COLUMNS_MAX = 100;
+
+/**
+ * A table whose first column is flush left, and the others flush right. Columns that don't fit go
+ * into a further table below, since wrapped lines can't be read. A row of one cell is a heading.
+ */
+export function tableLines(rows: Rows, width = COLUMNS_MAX): string[] {
+  const columns = rows[0]!.length;
+  for (let count = columns; ; count--) {
+    const lines = aligned(rows, count);
+    if (count > 2 && lines[0]!.length > Math.min(width, COLUMNS_MAX)) continue;
+    const block = lines.map((line) => line.trimEnd());
+    if (count === columns) return block;
+    const rest = rows.map((cells) => [cells[0]!, ...cells.slice(count)]);
+    return [...block, "", ...tableLines(rest, width)];
+  }
 }
 
-/** The same without borders, as lines. */
-export function aligned(rows: Rows, names = 1): string[] {
-  const widths = rows[0]!.map((_, i) => Math.max(...rows.map((cells) => cells[i]!.length)));
+function aligned(rows: Rows, count: number): string[] {
+  const full = rows.filter((cells) => cells.length > 1);
+  const widths = rows[0]!.map((_, i) => Math.max(...full.map((cells) => cells[i]!.length)));
   return rows.map((cells) =>
     cells
-      .map((cell, i) => (i < names ? cell.padEnd(widths[i]!) : cell.padStart(widths[i]!)))
-      .join("  ")
-      .trimEnd(),
+      .slice(0, count)
+      .map((cell, i) => (i === 0 ? cell.padEnd(widths[i]!) : cell.padStart(widths[i]!)))
+      .join("  "),
   );
 }
-
-/** Prose reads badly in longer lines, however wide the terminal is. */
-const COLUMNS_MAX = 100;
 
 /** Breaks a paragraph between words; `lead` begins the first line and indents the others. */
 export function wrap(text: string, { lead = "", width = COLUMNS_MAX } = {}): string {

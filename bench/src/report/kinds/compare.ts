@@ -10,7 +10,7 @@ import { sweepPlots } from "../page/sweep-plots.js";
 import { workloadSections } from "../page/workload-section.js";
 import { CPU, P50, P99, BARE_RATE as RATE, RSS } from "../quantities.js";
 import { hitRatios } from "../summary.js";
-import { renderTable } from "../table.js";
+import { fullTable, renderTable } from "../table.js";
 import { wrap } from "../terminal.js";
 
 /** The report of `compare`. The manual gets only the rows that are listed below. */
@@ -21,6 +21,7 @@ export const COMPARE: Kind = {
     wrap(ratioNote(report), { width }),
     ...engineSummary(report, width),
   ],
+  fullTable,
   markdown(report) {
     if (isOpenLoop(report)) {
       const rate = formatWhole(/[\d.]+/.exec(String(report.options.loop)));

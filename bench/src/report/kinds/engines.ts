@@ -10,7 +10,7 @@ import type { Part } from "../page/parts.js";
 import { legend } from "../page/series.js";
 import { drawPlot, rateOverTime } from "../page/workload-plots.js";
 import * as q from "../quantities.js";
-import { summarize } from "../summary.js";
+import { summariesOf } from "../summary.js";
 import { wrap } from "../terminal.js";
 
 /** The report of `engines`. */
@@ -74,7 +74,7 @@ function linesOf(report: Comparison): DetailedLine[] {
 }
 
 function steadyState(report: Comparison): Part[] {
-  const summaries = report.targets.flatMap(({ name }) => summarize(report, "steady", name) ?? []);
+  const summaries = summariesOf(report, "steady");
   if (summaries.length === 0) return [];
   const note =
     "Every engine makes the same overwrites and compactions, so a faster one ends earlier. Each " +

@@ -1,12 +1,12 @@
 import type { Comparison } from "../../compare/run-record.js";
 import { ratioNote } from "../conditions.js";
-import { type Figure, figureLine, withRatio } from "../figure-cells.js";
+import { type Figure, figureLine } from "../figure-cells.js";
+import { figureScreen } from "../figure-screen.js";
 import { formatWhole } from "../format.js";
 import type { Kind } from "../kind.js";
 import { behindText, markdownTable } from "../markdown.js";
 import { figureTable } from "../page/figure-table.js";
 import { workloadSections } from "../page/workload-section.js";
-import { bordered, wrap } from "../terminal.js";
 
 interface TableKind extends Omit<Kind, "screen" | "markdown" | "page"> {
   /** Those of workloads that did not run are left out. */
@@ -29,22 +29,21 @@ export function tableKind(kind: TableKind): Kind {
   return {
     ...kind,
     screen(report, width) {
-      const { options, targets } = report;
-      const head = [
-        `${options.data ?? `${options.keys} keys`}`,
-        ...targets.map(({ name }) => name),
-      ];
-      const rows = linesOf(report).map(({ label, cells }) => [label, ...cells.map(withRatio)]);
-      return [bordered([head, ...rows]), wrap(ratioNote(report), { width })];
+      const lines = linesOf(report).map((line) => ({ ...line, detail: "" }));
+      return [headingOf(report), figureScreen(report, lines, { width })];
     },
+    fullTable: (report) => `${ratioNote(report)}\n\n${markdownTable(report, linesOf(report))}`,
     markdown(report) {
       const lines = linesOf(report, headlines);
       return [opening(report), markdownTable(report, lines), ...behindText(lines)];
     },
     page(report) {
-      const heading = `${report.options.data ?? `${formatWhole(report.options.keys)} keys`}`;
       const content = figureTable(report, linesOf(report), note);
-      return [{ heading, content }, ...workloadSections(report)];
+      return [{ heading: headingOf(report), content }, ...workloadSections(report)];
     },
   };
+}
+
+function headingOf({ options }: Comparison): string {
+  return `${options.data ?? `${formatWhole(options.keys)} keys`}`;
 }

@@ -1,0 +1,47 @@
+import type { Comparison } from "../compare/run-record.js";
+import * as q from "./quantities.js";
+import { medianOf, summariesOf } from "./summary.js";
+
+const MEDIANS: Readonly<Record<string, q.Quantity>> = {
+  ratePerSecond: q.RATE,
+  measuredSeconds: q.number((run) => run.result.seconds),
+  p50Us: q.P50,
+  p99Us: q.P99,
+  p999Us: q.P999,
+  maxUs: q.LONGEST,
+  cpuEachUs: q.CPU,
+  clientCpuSeconds: q.GENERATOR_CPU,
+  rssBytes: q.RSS,
+  peakMemoryBytes: q.PEAK_MEMORY,
+  storeBytes: q.STORE,
+  diskBytes: q.DISK,
+  writeAmplification: q.WRITTEN,
+};
+
+/** Any report as CSV: a row for each workload and server. A cell is empty if it wasn't measured. */
+export function renderCsv(report: Comparison): string {
+  const records = report.workloads.flatMap(({ name, point }) =>
+    summariesOf(report, name).map(({ target, unit, runs, ratio, errors, figures }) => ({
+      workload: point?.curve ?? name,
+      ...(point && { [point.axis]: point.value }),
+      server: target,
+      rounds: runs.length,
+      errors,
+      unit,
+      ratio: ratio?.value,
+      ratioLow: ratio?.interval?.low,
+      ratioHigh: ratio?.interval?.high,
+      ...Object.fromEntries(Object.entries(MEDIANS).map(([key, of]) => [key, medianOf(runs, of)])),
+      ...figures,
+    })),
+  );
+  const heads = [...new Set(records.flatMap(Object.keys))];
+  const rows = records.map((record) => heads.map((head) => Reflect.get(record, head)));
+  return [heads, ...rows].map((cells) => `${cells.map(cellOf).join(",")}\n`).join("");
+}
+
+function cellOf(value: unknown): string {
+  if (typeof value === "string")
+    return /[",\n]/.test(value) ? `"${value.replaceAll('"', '""')}"` : value;
+  return Number.isFinite(value) ? String(Number(Number(value).toFixed(4))) : "";
+}
