@@ -12,7 +12,6 @@ export const VERBS = [
   "compare",
   "large",
   "kubernetes",
-  "guard",
   "page",
   "readme",
   "advise",
@@ -89,22 +88,20 @@ const SELECTION = {
   },
   workloads: {
     value: "LIST",
-    verbs: ["compare", "kubernetes", "guard"],
+    verbs: ["compare", "kubernetes"],
     help: {
       all:
         "names from the list below, ycsb for A to F, or mixes such as put:30+range:70 (default: " +
         "all but YCSB; put,range in a sweep)",
       kubernetes: "names from the list below (default: all)",
-      guard: "workloads to run",
     },
-    defaults: { guard: "put,range,mixed,txn-put" },
   },
   rounds: {
     value: "N",
     verbs: REPORTING,
     help: "repetitions; medians are shown, and more rounds separate smaller differences from noise",
     // Rounds count for more than their length: five halve the interval of three.
-    defaults: { all: 1, compare: 5, "compare --quick": 1, advise: 5, engines: 5, guard: 3 },
+    defaults: { all: 1, compare: 5, "compare --quick": 1, advise: 5, engines: 5 },
     ignored: [DATA],
   },
   quick: {
@@ -114,18 +111,12 @@ const SELECTION = {
       advise: "short runs on fewer keys: indicative, in a few minutes",
     },
   },
-  update: { verbs: ["guard"], help: "rewrite bench/guard.json instead of checking against it" },
-  against: {
-    value: "DIR",
-    verbs: ["guard"],
-    help: "compare with another built checkout in the same run; needs no etcd",
-  },
 } as const satisfies Record<string, Flag>;
 
 const SERVERS = {
   engines: {
     value: "LIST",
-    verbs: [...STARTING, "guard", "advise", "engines"],
+    verbs: [...STARTING, "advise", "engines"],
     help: {
       all: "engine names or module paths (default: those that store on disk)",
       compare:
@@ -137,7 +128,7 @@ const SERVERS = {
   etcd: {
     value: "PATH",
     multiple: true,
-    verbs: [...STARTING, "guard"],
+    verbs: STARTING,
     help:
       "an etcd to compare with, and any server flags behind it (default: the one on PATH); may be " +
       "repeated. The first etcd is the reference, or else the first engine",
@@ -171,7 +162,7 @@ const SERVERS = {
   "scratch-dir": {
     ...STARTED,
     value: "DIR",
-    verbs: [...REPORTING, "guard"],
+    verbs: REPORTING,
     help: "a directory on the disk to measure (default: the temporary directory)",
   },
 } as const satisfies Record<string, Flag>;
@@ -352,7 +343,7 @@ const LOAD = {
   sequential: { verbs: ["compare"], help: "use keys in order, not at random" },
   processes: {
     value: "N",
-    verbs: [...COMPARING, "guard"],
+    verbs: COMPARING,
     help: "load generator processes that share the connections",
     defaults: { all: DEFAULT_LOAD.processes },
     ignored: [
@@ -402,6 +393,17 @@ const REPORT = {
   },
   csv: { value: "FILE", verbs: [...REPORTING, "page"], help: "the medians as CSV" },
   markdown: { value: "FILE", verbs: [...REPORTING, "page"], help: "the tables as Markdown" },
+  baseline: {
+    value: "FILE",
+    verbs: [...REPORTING, "page"],
+    help: "an earlier JSON report of the same load, to show what has changed since",
+  },
+  "fail-below": {
+    value: "RATIO",
+    verbs: [...REPORTING, "page"],
+    help: "exit with 1 if a speed has clearly fallen, to below this part of the baseline's: 0.9",
+    ignored: [{ missing: "baseline", where: "without --baseline" }],
+  },
   file: {
     value: "FILE",
     verbs: ["readme"],

@@ -42,7 +42,6 @@ it.each([
   ["advise-exceeds-memory", "advise --engines lmdb --quick --exceeds-memory"],
   ["engines", "engines --engines leveldb,lmdb"],
   ["engines-large-values", "engines --engines lmdb --value-size 100000 --rounds 2"],
-  ["guard", `guard --engines lmdb --etcd ${process.execPath}`],
 ])("%s", async (name, line) => {
   const [before, directory] = [process.cwd(), mkdtempSync(join(tmpdir(), "kvorum-golden-"))];
   process.chdir(directory);

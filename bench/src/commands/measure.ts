@@ -1,8 +1,10 @@
 import type { ComparisonOptions } from "../compare/comparison-session.js";
+import { describeOptions } from "../compare/describe.js";
 import { runComparison } from "../compare/run-comparison.js";
-import type { Comparison } from "../compare/run-record.js";
+import { failsGate } from "../report/baseline.js";
 import { faultsOf } from "../report/conditions.js";
 import type { ReportKind } from "../report/kinds.js";
+import { baselineFor } from "./baseline.js";
 import type { CommandLine } from "./command-line.js";
 import { roundsOf } from "./flag-values.js";
 import { catchInterruption } from "./interruption.js";
@@ -21,39 +23,32 @@ export interface Plan extends Partial<ComparisonOptions> {
 export const QUOTA_BYTES = 8 * 2 ** 30;
 export const QUOTA_ARGS: readonly string[] = ["--quota-backend-bytes", String(QUOTA_BYTES)];
 
-/** Measures, prints the report and writes its files; returns the exit code. */
-export async function measureAndReport(
-  line: CommandLine,
-  plan: Plan,
-  run = runComparison,
-): Promise<number> {
-  const report = await measure(line, plan, run);
-  publish(report, line.flags);
-  return faultsOf(report).length === 0 ? 0 : 1;
-}
-
 /**
- * Makes a report while a terminal shows how far it is. A first Ctrl-C ends it after the current
- * step, with what was measured; a second one ends it at once.
+ * Measures, prints the report and writes its files; returns the exit code. A first Ctrl-C ends the
+ * run after the current step, with what was measured; a second one ends it at once.
  */
-export async function measure(
+export async function measureAndReport(
   { flags, text }: CommandLine,
   plan: Plan,
   run = runComparison,
-): Promise<Comparison> {
-  const asked = { command: text, rounds: roundsOf(flags), isSecure: flags.tls ?? false };
+): Promise<number> {
+  const asked = {
+    command: text,
+    rounds: roundsOf(flags),
+    isSecure: flags.tls ?? false,
+    isRunning: flags.endpoint !== undefined,
+    scratchDir: flags["scratch-dir"],
+    ...plan,
+  };
+  const workloads = plan.settings.flatMap(({ rows }) => rows);
+  const withBaseline = baselineFor(flags, { ...plan, workloads, options: describeOptions(asked) });
   const { onStep, stop } = createProgress();
   const { isInterrupted, release } = catchInterruption();
-  try {
-    return await run({
-      ...asked,
-      scratchDir: flags["scratch-dir"],
-      isInterrupted,
-      onStep,
-      ...plan,
-    });
-  } finally {
+  const measured = await run({ ...asked, isInterrupted, onStep }).finally(() => {
     release();
     stop();
-  }
+  });
+  const report = withBaseline(measured);
+  publish(report, flags);
+  return faultsOf(report).length > 0 || failsGate(report) ? 1 : 0;
 }

@@ -13,21 +13,19 @@ export function checkPaths(flags: Flags): void {
       accessSync(`${directory || "."}${sep}.`, constants.W_OK),
     );
   }
-  const inputs = INPUTS.flatMap((flag) =>
-    [flags[flag] ?? []].flat().map((path) => ({ flag, path })),
-  );
+  const inputs = INPUTS.filter((flag) => flags[flag] !== undefined);
   for (const flag of ["json", "html", "csv", "markdown", "chart"] as const) {
     const path = flags[flag];
     if (path === undefined) continue;
     writableFile(flag, path);
-    const input = inputs.find((one) => identityOf(one.path) === identityOf(path));
+    const input = inputs.find((one) => identityOf(flags[one]!) === identityOf(path));
     if (input === undefined) continue;
-    throw new BenchError("USAGE", `--${flag} ${path} is the ${input.flag}: name another file`);
+    throw new BenchError("USAGE", `--${flag} ${path} is the ${input}: name another file`);
   }
 }
 
 /** These files are only read, even if a slip names one as a report. */
-const INPUTS = ["snapshot"] as const;
+const INPUTS = ["snapshot", "baseline"] as const;
 
 function identityOf(path: string): string {
   const found = existsSync(path) ? statSync(path) : undefined;

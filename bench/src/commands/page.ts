@@ -1,6 +1,9 @@
 import { BenchError } from "../bench-error.js";
+import { failsGate } from "../report/baseline.js";
+import { faultsOf } from "../report/conditions.js";
 import { joinReports } from "../report/join-reports.js";
 import { readReports } from "../report/read-report.js";
+import { baselineFor } from "./baseline.js";
 import type { CommandLine } from "./command-line.js";
 import { writableFile } from "./output-paths.js";
 import { publish } from "./publish.js";
@@ -14,6 +17,9 @@ export async function page({ flags }: CommandLine): Promise<number> {
     const differ = "differ in their commit, machine, servers or load";
     throw new BenchError("USAGE", `${from.join(", ")} ${differ}, so their rounds can't be pooled`);
   }
-  publish(report, { ...flags, html });
-  return 0;
+  const compared = baselineFor(flags, report)(report);
+  publish(compared, { ...flags, html });
+  return flags["fail-below"] !== undefined && (failsGate(compared) || faultsOf(compared).length > 0)
+    ? 1
+    : 0;
 }

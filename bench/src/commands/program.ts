@@ -35,7 +35,6 @@ const TEXTS: Readonly<Record<Verb, Text>> = {
       "profile sets the defaults of the data and the load.",
     workloads: clientPhases(PROFILES.small),
   },
-  guard: { summary: "fails if a ratio to etcd has regressed", isForMaintainers: true },
   page: { summary: "renders the HTML page and the table from a saved JSON report" },
   readme: { summary: "writes the tables of a Markdown page from reports", isForMaintainers: true },
   advise: {

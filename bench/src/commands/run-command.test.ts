@@ -222,6 +222,6 @@ it.each([
 it("lists the maintainers' commands apart", async () => {
   const [users, maintainers] = (await run("--help")).stdout!.split("For Kvorum's maintainers");
   const commandsOf = (text = "") => text.match(/(?<=^ {2})[a-z]+(?= {2})/gm);
-  expect(commandsOf(maintainers)).toEqual(["guard", "readme"]);
+  expect(commandsOf(maintainers)).toEqual(["readme"]);
   expect([...commandsOf(users)!, ...commandsOf(maintainers)!].sort()).toEqual(VERBS.toSorted());
 });

@@ -3,7 +3,6 @@ import { type CommandLine, parseCommandLine } from "./command-line.js";
 import { compare } from "./compare.js";
 import { engines } from "./engines.js";
 import type { Verb } from "./flags.js";
-import { runGuard } from "./guard.js";
 import { kubernetes } from "./kubernetes.js";
 import { large } from "./large.js";
 import { checkPaths } from "./output-paths.js";
@@ -18,7 +17,6 @@ const COMMANDS: Readonly<Record<Verb, (line: CommandLine) => Promise<number>>> =
   kubernetes,
   page,
   readme,
-  guard: runGuard,
 };
 
 /** Runs what the command line asks for; returns the exit code. @throws BenchError */

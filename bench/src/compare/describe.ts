@@ -14,8 +14,10 @@ export function describeMachine(): Record<string, string> {
   };
 }
 
+type Asked = Omit<ComparisonOptions, "isInterrupted" | "onStep">;
+
 /** What was asked for, as a report has it. */
-export function describeOptions(options: ComparisonOptions): Comparison["options"] {
+export function describeOptions(options: Asked): Comparison["options"] {
   const { described = describeLoad(options), roundTripMs, isRunning } = options;
   return {
     ...described,
@@ -24,7 +26,7 @@ export function describeOptions(options: ComparisonOptions): Comparison["options
   };
 }
 
-function describeLoad(options: ComparisonOptions): Comparison["options"] {
+function describeLoad(options: Asked): Comparison["options"] {
   const { load, rounds, isSecure, settings } = options;
   const swept = settings.flatMap(({ rows }) => rows.filter(({ point }) => point !== undefined));
   const each = (name: Exclude<keyof typeof load, "tls" | "user" | "token" | "isSequential">) => {

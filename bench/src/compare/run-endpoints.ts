@@ -24,7 +24,7 @@ export function runEndpoints(
 ): Promise<Comparison> {
   const rows = options.settings.flatMap((setting) => setting.rows);
   const steps = options.rounds * endpoints.length * rows.length;
-  return inSession({ ...options, isRunning: true }, steps, async (session) => {
+  return inSession(options, steps, async (session) => {
     for (let round = 0; round < options.rounds && !options.isInterrupted(); round++) {
       const order = orderOf(endpoints, round);
       const cleanAll = async (): Promise<void> => {

@@ -1,4 +1,5 @@
 import type { LoadResult } from "../load/load-result.js";
+import type { Ratio } from "../statistics/paired-ratio.js";
 import type { UsagePoint } from "./usage-watch.js";
 
 /** One run of one workload on one target, with what it cost the server. */
@@ -98,4 +99,24 @@ export interface Comparison {
   readonly workloads: readonly ReportedWorkload[];
   readonly runs: readonly RunRecord[];
   readonly failures: readonly FailedRun[];
+  /** Set if it was compared with an earlier report. */
+  readonly baseline?: Baseline | undefined;
+}
+
+/** What has changed since an earlier report. */
+export interface Baseline extends Pick<Comparison, "commit" | "startedAt"> {
+  /** The etcd by whose figures those of each round were divided, if any. */
+  readonly yardstick: string | undefined;
+  readonly failBelow: number | undefined;
+  readonly changes: readonly Change[];
+}
+
+/** The figures of one row now, as multiples of the earlier ones; undefined if a side has none. */
+export interface Change {
+  readonly workload: string;
+  readonly target: string;
+  /** The rate, or the calls per CPU second where the load sets the rate. Above 1 is faster. */
+  readonly speed: Ratio | undefined;
+  readonly p99: Ratio | undefined;
+  readonly cpu: Ratio | undefined;
 }

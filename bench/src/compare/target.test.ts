@@ -1,9 +1,9 @@
-import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
+import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { expect, it } from "vitest";
-import { findEtcds, kvorumTarget, ofCheckout, versionOf } from "./target.js";
+import { findEtcds, kvorumTarget } from "./target.js";
 
 it("calls several etcds by their versions, and holds the others against the first", async () => {
   const directory = mkdtempSync(join(tmpdir(), "kvorum-target-"));
@@ -30,22 +30,4 @@ it("calls several etcds by their versions, and holds the others against the firs
 it("calls a module by its engine's name, whatever its file is called", async () => {
   const path = fileURLToPath(new URL("../../../examples/bitcask-engine.mjs", import.meta.url));
   expect((await kvorumTarget(path)).name).toBe("kvorum bitcask");
-});
-
-it("runs the server of another checkout, which must be built", async () => {
-  const directory = mkdtempSync(join(tmpdir(), "kvorum-target-"));
-  const server = join(directory, "packages", "server");
-  const program = join(server, "bin", "kvorum.js");
-  try {
-    for (const name of ["bin", "dist"]) mkdirSync(join(server, name), { recursive: true });
-    writeFileSync(program, '#!/bin/sh\necho "kvorum Version: other"', { mode: 0o755 });
-    const target = await kvorumTarget("memory");
-    expect(() => ofCheckout(target, directory)).toThrow("is no built checkout");
-    writeFileSync(join(server, "dist", "main.js"), "");
-    const twin = ofCheckout(target, directory);
-    expect(twin.args).toEqual(["--backend", "memory"]);
-    expect(await versionOf(twin)).toBe("other");
-  } finally {
-    rmSync(directory, { recursive: true });
-  }
 });

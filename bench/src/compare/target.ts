@@ -1,6 +1,6 @@
 import { execFile } from "node:child_process";
-import { accessSync, constants, existsSync } from "node:fs";
-import { delimiter, dirname, join, resolve } from "node:path";
+import { accessSync, constants } from "node:fs";
+import { delimiter, dirname, join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { promisify } from "node:util";
 import { isEngineName, loadEngine, redactorOf, shownBackend } from "@kvorum/backends";
@@ -101,26 +101,6 @@ function withFlags(target: Target, flags: readonly string[]): Target {
 /** Turns Kvorum's cache of records off; 0 would mean its default size. etcd has none. */
 export function uncachedArgs({ backend }: Target): readonly string[] {
   return backend === undefined ? [] : ["--cache-bytes", "1"];
-}
-
-/**
- * A target of `kvorumTarget` with the server of another checkout.
- * @throws BenchError "USAGE"
- */
-export function ofCheckout(target: Target, directory: string): Target {
-  const server = resolve(directory, "packages", "server");
-  if (!existsSync(join(server, "dist", "main.js"))) {
-    const remedy = "run npm ci and npm run build in one, and name its directory";
-    throw new BenchError("USAGE", `--against ${directory} is no built checkout: ${remedy}`);
-  }
-  return {
-    ...target,
-    name: `${target.name} before`,
-    // Run through its own shebang line, since it is not a shell script in every release.
-    command: join(server, "bin", "kvorum.js"),
-    args: target.args.filter((arg) => arg !== KVORUM),
-    versionArgs: ["--version"],
-  };
 }
 
 /** @param path the server's executable; its `etcdutl` is expected beside it */

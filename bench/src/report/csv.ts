@@ -1,4 +1,5 @@
 import type { Comparison } from "../compare/run-record.js";
+import type { Ratio } from "../statistics/paired-ratio.js";
 import * as q from "./quantities.js";
 import { medianOf, summariesOf } from "./summary.js";
 
@@ -20,6 +21,9 @@ const MEDIANS: Readonly<Record<string, q.Quantity>> = {
 
 /** Any report as CSV: a row for each workload and server. A cell is empty if it wasn't measured. */
 export function renderCsv(report: Comparison): string {
+  const { baseline } = report;
+  const speedOf = (workload: string, target: string) =>
+    baseline?.changes.find((one) => one.workload === workload && one.target === target)?.speed;
   const records = report.workloads.flatMap(({ name, point }) =>
     summariesOf(report, name).map(({ target, unit, runs, ratio, errors, figures }) => ({
       workload: point?.curve ?? name,
@@ -28,9 +32,8 @@ export function renderCsv(report: Comparison): string {
       rounds: runs.length,
       errors,
       unit,
-      ratio: ratio?.value,
-      ratioLow: ratio?.interval?.low,
-      ratioHigh: ratio?.interval?.high,
+      ...ratioCells("ratio", ratio),
+      ...(baseline && ratioCells("change", speedOf(name, target))),
       ...Object.fromEntries(Object.entries(MEDIANS).map(([key, of]) => [key, medianOf(runs, of)])),
       ...figures,
     })),
@@ -38,6 +41,11 @@ export function renderCsv(report: Comparison): string {
   const heads = [...new Set(records.flatMap(Object.keys))];
   const rows = records.map((record) => heads.map((head) => Reflect.get(record, head)));
   return [heads, ...rows].map((cells) => `${cells.map(cellOf).join(",")}\n`).join("");
+}
+
+function ratioCells(name: string, ratio: Ratio | undefined) {
+  const { low, high } = ratio?.interval ?? {};
+  return { [name]: ratio?.value, [`${name}Low`]: low, [`${name}High`]: high };
 }
 
 function cellOf(value: unknown): string {

@@ -42,6 +42,7 @@ function join(first: Comparison, second: Comparison): Comparison {
   const runs = Number(first.options.runs ?? 1) + Number(second.options.runs ?? 1);
   return {
     ...first,
+    baseline: undefined,
     options: { ...first.options, ...options, runs },
     runs: [...first.runs, ...later(second.runs)],
     failures: [...first.failures, ...later(second.failures)],
@@ -74,6 +75,7 @@ function joinStores(first: Comparison, second: Comparison): Comparison {
   const took = Number(first.options.tookSeconds) + Number(second.options.tookSeconds);
   return {
     ...first,
+    baseline: undefined,
     options: { ...first.options, tookSeconds: took },
     targets: united(first.targets, second.targets),
     workloads: united(first.workloads, second.workloads),

@@ -1,10 +1,13 @@
 import type { Comparison } from "../compare/run-record.js";
+import type { Ratio } from "../statistics/paired-ratio.js";
+import { baselineTable } from "./baseline.js";
 import { faultsOf, provenance, warningsOf } from "./conditions.js";
+import { formatBrief, formatRatio } from "./format.js";
 import { joinReports } from "./join-reports.js";
 import { kindOf } from "./kinds.js";
-import { faultText } from "./markdown.js";
+import { faultText, markdownRows } from "./markdown.js";
 import { htmlPage } from "./page/html-page.js";
-import { wrap } from "./terminal.js";
+import { tableLines, wrap } from "./terminal.js";
 
 /**
  * A report for a terminal: its table, what follows from it, then everything that went wrong.
@@ -12,9 +15,17 @@ import { wrap } from "./terminal.js";
  */
 export function renderText(report: Comparison, width: number | undefined): string {
   const warnings = warningsOf(report).map((text) => wrap(text, { width }));
-  return [...kindOf(report).screen(report, width), ...warnings, ...faultsOf(report)]
+  const changes = report.baseline && baselineTable(report.baseline, screenRatio);
+  const since = changes
+    ? [`\n${wrap(changes.text, { width })}`, ...tableLines(changes.rows, width)]
+    : [];
+  return [...kindOf(report).screen(report, width), ...since, ...warnings, ...faultsOf(report)]
     .filter((text) => text !== "")
     .join("\n");
+}
+
+function screenRatio(ratio: Ratio): string {
+  return formatRatio(ratio.value) + (ratio.interval ? ` (${formatBrief(ratio)})` : "");
 }
 
 /** Reports for a page of the manual. Those of the same measurement become one table. */
@@ -30,7 +41,9 @@ export function renderFullMarkdown(report: Comparison): string {
   const tables = kind.fullTable
     ? [provenance(report), kind.fullTable(report)]
     : kind.markdown(report);
-  return `${[...tables, ...faultText(report)].join("\n\n")}\n`;
+  const changes = report.baseline && baselineTable(report.baseline);
+  const since = changes ? [changes.text, markdownRows(changes.rows)] : [];
+  return `${[...tables, ...since, ...faultText(report)].join("\n\n")}\n`;
 }
 
 /** A report as one page that needs no other file. */

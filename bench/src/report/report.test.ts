@@ -1,11 +1,15 @@
-import { describe, expect, it } from "vitest";
+import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { describe, expect, it, onTestFinished } from "vitest";
+import { baselineFor } from "../commands/baseline.js";
 import type { Comparison, RunRecord } from "../compare/run-record.js";
 import { settingVariables } from "../compare/server-settings.js";
-import { judge, judgeTwins } from "../guard/judge.js";
 import { LatencyHistogram } from "../load/latency-histogram.js";
 import type { LoadResult } from "../load/load-result.js";
 import { mergeResults } from "../load/merge-results.js";
 import { median, spread } from "../statistics/median.js";
+import { failsGate } from "./baseline.js";
 import { faultsOf } from "./conditions.js";
 import { renderCsv } from "./csv.js";
 import { formatBytes, formatLatency, formatNumber, formatRatio } from "./format.js";
@@ -137,36 +141,72 @@ describe("statistics", () => {
   });
 });
 
-describe("the guard", () => {
-  const ratios = { put: { "kvorum lmdb": 3 } };
-  const failed = (rates: readonly number[], errors = {}): boolean => {
-    const etcd = [0, 1, 2].map((round) => run("etcd", round, 1000));
-    const ours = rates.map((rate, round) => run("kvorum lmdb", round, rate, errors));
-    return judge(comparison([...etcd, ...ours]), ratios)[0]!.hasFailed;
+describe("a baseline", () => {
+  const STEADY = [3000, 3030, 2970];
+  const reportOf = (ours: readonly number[], etcd = 1000): Comparison => ({
+    ...roundsOf({ etcd: ours.map(() => etcd), "kvorum lmdb": ours }),
+    targets: [
+      { name: "etcd", isReference: true, commandLines: ["etcd"] },
+      { name: "kvorum lmdb", isReference: false, backend: "lmdb" },
+    ],
+  });
+  const gated = (now: Comparison, before = reportOf(STEADY), failBelow = "0.9"): Comparison => {
+    const directory = mkdtempSync(join(tmpdir(), "kvorum-baseline-"));
+    onTestFinished(() => rmSync(directory, { recursive: true }));
+    const baseline = join(directory, "old.json");
+    writeFileSync(baseline, `\ufeff${JSON.stringify(before)}\r\n`);
+    return baselineFor({ baseline, "fail-below": failBelow }, now)(now);
   };
+  const times = (factor: number) => STEADY.map((rate) => rate * factor);
 
-  it("fails on a loss of more than 15 % in two of three rounds", () => {
-    expect(failed([3000, 3000, 3000])).toBe(false);
-    expect(failed([2560, 2560, 2560])).toBe(false);
-    expect(failed([2000, 3000, 3000])).toBe(false);
-    expect(failed([2000, 2500, 3000])).toBe(true);
+  it("fails the gate on a clear loss below the limit, and shows it in every format", () => {
+    expect(failsGate(gated(reportOf(times(0.92))))).toBe(false);
+    const slower = gated(reportOf(times(0.85)));
+    expect(failsGate(slower)).toBe(true);
+    for (const text of [renderText(slower, 100), renderHtml(slower), renderFullMarkdown(slower)]) {
+      expect(text).toMatch(/0\.85x.{1,2}0\.79-0\.91.*FAILED/);
+    }
+    expect(renderCsv(slower)).toContain(",0.85,");
   });
 
-  it("holds a target against its twin, whatever etcd does", () => {
-    const runs = (name: string, rates: readonly number[]) =>
-      rates.map((rate, round) => run(name, round, rate));
-    const others = [...runs("etcd", [10, 10, 10]), ...runs("twin", [1000, 2000, 4000])];
-    const twins = new Map([["kvorum lmdb", "twin"]]);
-    const verdict = (rates: readonly number[]) =>
-      judgeTwins(comparison([...others, ...runs("kvorum lmdb", rates)]), ["put"], twins)[0];
-    expect(verdict([500, 2000, 3600])).toMatchObject({ ratios: [0.5, 1, 0.9], hasFailed: false });
-    expect(verdict([500, 2000, 3200])).toMatchObject({ hasFailed: true });
+  it("passes a loss that may be noise, and says so", () => {
+    const noisy = gated(reportOf([1500, 3100, 3000]));
+    expect(failsGate(noisy)).toBe(false);
+    expect(renderText(noisy, 100)).toContain("unclear");
   });
 
-  it("counts runs that are missing or went wrong as lost", () => {
-    expect(failed([3000])).toBe(true);
-    expect(failed([3000, 3000])).toBe(false);
-    expect(failed([3000, 3000, 3000], { "a wrong reply": 1 })).toBe(true);
+  it("takes out a slower machine by etcd, but not by an engine", () => {
+    expect(failsGate(gated(reportOf(times(0.5), 500)))).toBe(false);
+    const engines = (report: Comparison) => ({
+      ...report,
+      targets: report.targets.map((target) => ({ ...target, backend: "lmdb" })),
+    });
+    expect(failsGate(gated(engines(reportOf(times(0.5), 500)), engines(reportOf(STEADY))))).toBe(
+      true,
+    );
+  });
+
+  it("holds an open loop to its CPU time, since its rate is given", () => {
+    const open = (cpuSeconds: number): Comparison => ({
+      ...reportOf(STEADY),
+      options: { rounds: 3, loop: "open, 3000/s" },
+      runs: reportOf(STEADY).runs.map((one) =>
+        one.target === "etcd" ? one : { ...one, cpuSeconds },
+      ),
+    });
+    expect([1, 1.3].map((cpu) => failsGate(gated(open(cpu), open(1))))).toEqual([false, true]);
+  });
+
+  it("passes nothing that it has no figure for", () => {
+    const now = reportOf(STEADY);
+    const runs = now.runs.filter(({ target }) => target === "etcd");
+    expect(failsGate(gated({ ...now, runs }))).toBe(true);
+    expect(failsGate(gated(now, { ...now, runs }))).toBe(true);
+    const targets = [...now.targets, { name: "kvorum slow", isReference: false }];
+    expect(() => gated({ ...now, targets })).toThrow("has no figures of kvorum slow");
+    expect(() => gated(reportOf([1, 2]))).toThrow("have 3 and 2 rounds");
+    expect(() => gated({ ...now, options: { rounds: 3, keys: 7 } })).toThrow("keys none, not 7");
+    expect(() => gated(now, now, "90")).toThrow("such as 0.9");
   });
 });
 

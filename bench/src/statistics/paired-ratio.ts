@@ -42,13 +42,47 @@ export function meanRatio(ratios: readonly number[]): Ratio | undefined {
   if (ratios.includes(0)) {
     return { value: 0, interval: { low: 0, high: Math.max(...ratios) * MARGIN } };
   }
-  const logs = ratios.map(Math.log);
+  const { mean, meanVariance } = logMean(ratios);
+  return ratioAround(mean, { variance: meanVariance, freedom: count - 1 });
+}
+
+/**
+ * Compares the rounds of two separate runs, which can't be paired: Welch's t interval of the
+ * logarithms.
+ * @returns undefined unless both have a value above 0
+ */
+export function unpairedRatio(
+  after: readonly number[],
+  before: readonly number[],
+): Ratio | undefined {
+  const sides = [after, before].map((values) => logMean(values.filter((value) => value > 0)));
+  const difference = sides[0]!.mean - sides[1]!.mean;
+  if (Number.isNaN(difference)) return undefined;
+  if (sides.some(({ count }) => count < 2))
+    return { value: Math.exp(difference), interval: undefined };
+  const variance = sides[0]!.meanVariance + sides[1]!.meanVariance;
+  const weights = sides.map(({ meanVariance, count }) => meanVariance ** 2 / (count - 1));
+  const freedom = Math.round(variance ** 2 / (weights[0]! + weights[1]!)) || 1;
+  return ratioAround(difference, { variance, freedom });
+}
+
+/** The mean of the logarithms, and the variance of that mean. */
+function logMean(values: readonly number[]) {
+  const count = values.length;
+  const logs = values.map(Math.log);
   const mean = logs.reduce((sum, log) => sum + log, 0) / count;
   const variance = logs.reduce((sum, log) => sum + (log - mean) ** 2, 0) / (count - 1);
+  return { count, mean, meanVariance: variance / count };
+}
+
+function ratioAround(
+  log: number,
+  { variance, freedom }: { variance: number; freedom: number },
+): Ratio {
   // Beyond the table its last quantile makes an interval at most 7 % too wide.
-  const quantile = T_QUANTILES[Math.min(count - 1, T_QUANTILES.length) - 1]!;
-  const factor = Math.exp(quantile * Math.sqrt(variance / count)) * MARGIN;
-  const value = Math.exp(mean);
+  const quantile = T_QUANTILES[Math.min(freedom, T_QUANTILES.length) - 1]!;
+  const factor = Math.exp(quantile * Math.sqrt(variance)) * MARGIN;
+  const value = Math.exp(log);
   return { value, interval: { low: value / factor, high: value * factor } };
 }
 

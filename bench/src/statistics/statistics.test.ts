@@ -1,7 +1,7 @@
 import { createPrng } from "@kvorum/base";
 import { expect, it } from "vitest";
 import { spread } from "./median.js";
-import { meanRatio, pairedRatio, verdictOf } from "./paired-ratio.js";
+import { meanRatio, pairedRatio, unpairedRatio, verdictOf } from "./paired-ratio.js";
 import { rank } from "./ranking.js";
 
 const samples = (...values: number[]) => new Map(values.entries());
@@ -39,6 +39,15 @@ it.each([2, 3, 7, 30])("covers the true ratio 19 times in 20 after %d rounds", (
     verdictOf(meanRatio(Array.from({ length: rounds }, () => noise() / noise())), MORE),
   );
   expect(verdicts.filter((verdict) => verdict === "unclear").length).toBeGreaterThan(1900);
+});
+
+it("gives Welch's interval for rounds that can't be paired", () => {
+  const { value, interval } = unpairedRatio([2, 4, 8], [1, 1, 1, 1])!;
+  // Only the first side varies, so there are 2 degrees of freedom.
+  expect(value).toBeCloseTo(4);
+  expect(interval!.high).toBeCloseTo(4 * 2 ** (4.303 / Math.sqrt(3)) * 1.05);
+  expect(unpairedRatio([2, 8], [1])).toEqual({ value: 4, interval: undefined });
+  expect(unpairedRatio([2, 8], [])).toBeUndefined();
 });
 
 it("names as winners those that are level with the top, unless all are", () => {

@@ -1,13 +1,16 @@
 import type { Comparison } from "../../compare/run-record.js";
+import { baselineTable } from "../baseline.js";
 import { escapeHtml } from "../format.js";
 import type { Kind } from "../kind.js";
+import { plainTable } from "./figure-table.js";
 import { conditions, faults, introduction } from "./introduction.js";
 import { PAGE_STYLE } from "./page-style.js";
+import type { Part } from "./parts.js";
 import { anchorOf } from "./words.js";
 
 /** A whole page, with its style and plots inline. */
 export function htmlPage(comparison: Comparison, { title, page, method }: Kind): string {
-  const parts = [...page(comparison), conditions(comparison)];
+  const parts = [...sinceBaseline(comparison), ...page(comparison), conditions(comparison)];
   const links = parts.map(
     ({ heading }) => `<a href="#${anchorOf(heading)}">${escapeHtml(heading)}</a>`,
   );
@@ -24,4 +27,11 @@ export function htmlPage(comparison: Comparison, { title, page, method }: Kind):
     ...bodies,
     `</main></body></html>\n`,
   ].join("");
+}
+
+function sinceBaseline({ baseline }: Comparison): Part[] {
+  if (baseline === undefined) return [];
+  const { text, rows } = baselineTable(baseline);
+  const content = `<p class="dim">${escapeHtml(text)}</p>${plainTable(rows)}`;
+  return [{ heading: "Since the baseline", content }];
 }
