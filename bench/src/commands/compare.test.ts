@@ -101,6 +101,18 @@ it("runs a mix on contenders that differ in server flags", async () => {
   }
 });
 
+it("writes a CPU profile for each contender", async () => {
+  const directory = mkdtempSync(join(tmpdir(), "kvorum-profiles-"));
+  onTestFinished(() => rmSync(directory, { recursive: true }));
+  const flags = ["--engines=memory,memory", "--workloads=put", "--rate=100"];
+  await compare(...flags, `--cpu-profile=${directory}`);
+  for (const contender of ["kvorum-memory", "kvorum-memory-2"]) {
+    const folder = join(directory, contender, "put");
+    const profiles = readdirSync(folder).map((name) => readFileSync(join(folder, name), "utf8"));
+    expect(profiles.join()).toContain('"callFrame"');
+  }
+});
+
 it("does not quote the rest of a setting that has a comma", async () => {
   const refusal = targetsOf({ engines: `${SLOW}?url=db://app:made,up-word@db`, "no-etcd": true });
   await expect(refusal).rejects.toThrow(/^--engines: entry 2 is no storage engine\. [^@]*%2C$/);

@@ -30,17 +30,21 @@ export async function compare(line: CommandLine): Promise<number> {
   warnOfIgnoredFlags(given, members.flatMap(chosen));
   const roundTripMs = roundTripOf(flags, members);
   const targets = await targetsOf(flags);
+  const profileDir = flags["cpu-profile"];
   const settings: Setting[] = [];
   for (const point of points) {
     const { load } = point;
     const storeBytes = load.keyCount * (load.keyBytes + load.valueBytes);
     const footprint = { directory: scratchOf(flags), servers: targets.length, load, storeBytes };
-    settings.push(...(await interleaved(planned, footprint)).map((one) => settingAt(one, point)));
+    // A suspended server would have its pauses in its profile.
+    const ordered = profileDir === undefined ? await interleaved(planned, footprint) : planned;
+    settings.push(...ordered.map((one) => settingAt(one, point)));
   }
   return measureAndReport(line, {
     kind: "compare",
     load: points[0]!.load,
     roundTripMs,
+    profileDir,
     targets,
     settings,
     ...(points.length > 1 && { moreArgs: QUOTA_ARGS }),

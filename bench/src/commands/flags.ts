@@ -393,6 +393,12 @@ const REPORT = {
   },
   csv: { value: "FILE", verbs: [...REPORTING, "page"], help: "the medians as CSV" },
   markdown: { value: "FILE", verbs: [...REPORTING, "page"], help: "the tables as Markdown" },
+  "cpu-profile": {
+    value: "DIR",
+    verbs: ["compare"],
+    help: "write each server's CPU profiles there, for each workload; this lowers the rates",
+    ignored: [ENDPOINT],
+  },
   baseline: {
     value: "FILE",
     verbs: [...REPORTING, "page"],

@@ -1,4 +1,4 @@
-import { accessSync, constants, existsSync, statSync } from "node:fs";
+import { accessSync, constants, existsSync, mkdirSync, statSync } from "node:fs";
 import { dirname, resolve, sep } from "node:path";
 import { messageOf } from "@kvorum/base";
 import { BenchError } from "../bench-error.js";
@@ -12,6 +12,10 @@ export function checkPaths(flags: Flags): void {
     checked("scratch-dir", directory, () =>
       accessSync(`${directory || "."}${sep}.`, constants.W_OK),
     );
+  }
+  const profiles = flags["cpu-profile"];
+  if (profiles !== undefined) {
+    checked("cpu-profile", profiles, () => mkdirSync(profiles, { recursive: true }));
   }
   const inputs = INPUTS.filter((flag) => flags[flag] !== undefined);
   for (const flag of ["json", "html", "csv", "markdown", "chart"] as const) {

@@ -31,6 +31,8 @@ export interface ComparisonOptions {
   readonly roundTripMs?: number;
   /** Extra arguments for every server, after its default ones. */
   readonly moreArgs?: readonly string[];
+  /** Where the CPU profiles of the servers go. Default: none are taken. */
+  readonly profileDir?: string | undefined;
   /** Where the servers keep their data; removed afterwards. */
   readonly scratchDir?: string | undefined;
   /** Asked before each step: true ends the comparison with what it has measured. */

@@ -22,6 +22,7 @@ export function describeOptions(options: Asked): Comparison["options"] {
   return {
     ...described,
     ...(roundTripMs ? { roundTripMs } : {}),
+    ...(options.profileDir !== undefined && { cpuProfiler: "on" }),
     ...(isRunning && { servers: "running", members: "not known" }),
   };
 }

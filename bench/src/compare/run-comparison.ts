@@ -5,8 +5,9 @@ import { nodeClock, thisBuild } from "@kvorum/base/node";
 import { BenchError } from "../bench-error.js";
 import type { YieldTurn } from "../load/sliced-load.js";
 import { writePrivateCopy } from "../snapshot/private-copy.js";
-import { prime } from "../workloads/kv-workloads.js";
+import { FILL, prime } from "../workloads/kv-workloads.js";
 import type { ComparisonOptions, Session } from "./comparison-session.js";
+import { profileDirectory, profiled, saveGoProfiles } from "./cpu-profile.js";
 import { describeMachine, describeOptions, describeTargets, redacted } from "./describe.js";
 import { type Host, type HostOptions, startHost, stopHost } from "./host.js";
 import { makeIdentity } from "./identity.js";
@@ -87,10 +88,11 @@ interface Lineup {
 
 async function runScript(session: Session, script: Script, lineup: Lineup): Promise<void> {
   const { group, round, snapshot } = lineup;
-  const { dropsFailed, watchesMemory } = session.options;
+  const { dropsFailed, watchesMemory, profileDir } = session.options;
+  const profilesOf = (one: Target) => profileDirectory(profileDir!, one, script.rows.at(-1)!.name);
   const isSliced = script.interleaving === "slices" && group.length > 1;
   const start = {
-    targets: group,
+    targets: profileDir === undefined ? group : group.map((one) => profiled(one, profilesOf(one))),
     round,
     directory: join(session.directory, "store"),
     members: script.members,
@@ -254,9 +256,21 @@ export async function runRow(
   const load = { ...session.options.load, ...row.load };
   if (workload.needsControl && !host.target.isPersistent) return true;
   const data = session.options.data?.();
-  return keepRun(session, { name, target: host.target, round }, () =>
+  const { target } = host;
+  const { profileDir } = session.options;
+  const profile =
+    profileDir !== undefined &&
+    target.backend === undefined &&
+    workload !== FILL &&
+    !workload.needsControl
+      ? saveGoProfiles(host, {
+          directory: profileDirectory(profileDir, target, name),
+          seconds: load.warmupSeconds + load.seconds,
+        }).catch((error) => fail(session, error, { name, target, round }))
+      : undefined;
+  return keepRun(session, { name, target, round }, () =>
     measureRun(host, { workload, name, side, round, load, data, yieldTurn }),
-  );
+  ).finally(() => profile);
 }
 
 /** Adds a run to the report, or the reason why there is none; false unless every reply was right. */

@@ -41,6 +41,14 @@ const KVORUM = fileURLToPath(new URL("../../../packages/server/bin/kvorum.js", i
 
 const KVORUMUTL = fileURLToPath(new URL("../../../packages/ctl/bin/kvorumutl.js", import.meta.url));
 
+/** The heap settings of packages/server/bin/kvorum.js, which decide what an allocation costs. */
+export const MEMBER_FLAGS = ["--max-semi-space-size=8", "--initial-old-space-size=128"];
+export const MEMBER_ENV = {
+  MALLOC_ARENA_MAX: "1",
+  MALLOC_MMAP_THRESHOLD_: "1048576",
+  MALLOC_TRIM_THRESHOLD_: "16777216",
+};
+
 /**
  * @param contender a built-in engine, or the path or name of a module, and then any server flags
  * @throws BackendError "ENGINE"

@@ -9,7 +9,7 @@ import { MemoryWatch } from "../compare/memory-watch.js";
 import { processUsage } from "../compare/process-usage.js";
 import { inSession, orderOf } from "../compare/run-comparison.js";
 import type { Comparison, RunRecord } from "../compare/run-record.js";
-import type { Target } from "../compare/target.js";
+import { MEMBER_ENV, MEMBER_FLAGS, type Target } from "../compare/target.js";
 import { TurnMeter } from "../compare/turn-meter.js";
 import { timedResult } from "../load/load-result.js";
 import type { EngineMessage, EngineRequest } from "./engine-process.js";
@@ -17,14 +17,6 @@ import type { StepResult } from "./step.js";
 import { ENGINE_STEPS } from "./steps.js";
 
 const SCRIPT = fileURLToPath(new URL("../../dist/engines/engine-process.js", import.meta.url));
-
-/** The heap settings of packages/server/bin/kvorum.js, which decide what an allocation costs. */
-const MEMBER_FLAGS = ["--max-semi-space-size=8", "--initial-old-space-size=128"];
-const MEMBER_ENV = {
-  MALLOC_ARENA_MAX: "1",
-  MALLOC_MMAP_THRESHOLD_: "1048576",
-  MALLOC_TRIM_THRESHOLD_: "16777216",
-};
 
 /**
  * Measures engines at the port. In every round each engine gets a new process and a new store, and

@@ -11,15 +11,18 @@ const METRICS_WITHIN_MS = 10_000;
 
 /** Fetches /metrics once. A server that serves no such page has no metrics. */
 export async function readMetrics(address: string, tls: TlsOptions | undefined): Promise<Metrics> {
-  const page = await readPage(address, tls);
+  const page = String(await readPage(address, { path: "/metrics", tls }));
   return (name) => {
     const text = new RegExp(`^${name} (\\S+)$`, "m").exec(page)?.[1];
     return text === undefined ? undefined : Number(text);
   };
 }
 
-/** "" where there are none. */
-function readPage(address: string, tls: TlsOptions | undefined): Promise<string> {
+/** Empty where there is no such page. @param options.takesMs how long the server needs to make it */
+export function readPage(
+  address: string,
+  { path, tls, takesMs = 0 }: { path: string; tls: TlsOptions | undefined; takesMs?: number },
+): Promise<Buffer> {
   const trust = tls && {
     secureContext: contextOf(tls),
     rejectUnauthorized: tls.skipVerify !== true,
@@ -29,22 +32,20 @@ function readPage(address: string, tls: TlsOptions | undefined): Promise<string>
   return new Promise((resolve) => {
     const request =
       tls === undefined
-        ? requestHttp(`http://${address}/metrics`, { agent })
-        : requestHttps(`https://${address}/metrics`, { ...trust, agent });
-    const late = nodeClock.after(METRICS_WITHIN_MS, () => request.destroy());
-    let text = "";
+        ? requestHttp(`http://${address}${path}`, { agent })
+        : requestHttps(`https://${address}${path}`, { ...trust, agent });
+    const late = nodeClock.after(takesMs + METRICS_WITHIN_MS, () => request.destroy());
+    const parts: Buffer[] = [];
     request.on("error", () => undefined);
     request.on("response", (response) => {
-      response.setEncoding("utf8").on("data", (part: string) => {
-        text += part;
-      });
+      response.on("data", (part: Buffer) => parts.push(part));
       response.on("error", () => undefined);
-      response.on("end", () => resolve(response.statusCode === 200 ? text : ""));
+      response.on("end", () => resolve(Buffer.concat(response.statusCode === 200 ? parts : [])));
     });
     // After a complete response the promise is already resolved, so this `resolve` has no effect.
     request.on("close", () => {
       late.clear();
-      resolve("");
+      resolve(Buffer.alloc(0));
     });
     request.end();
   });
