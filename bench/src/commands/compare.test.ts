@@ -83,18 +83,18 @@ it("sweeps over a list, with a new store for each point", async () => {
 
 it("runs a mix on contenders that differ in server flags", async () => {
   const { report, screen, files } = await compare(
-    "--engines=lmdb,lmdb --cache-bytes 1 --backup-s3-endpoint=http://app:made-up@127.0.0.1:0",
+    "--engines=lmdb,lmdb --cache-bytes 1 --auth-token=simple",
     "--workloads=put:1+range:3",
   );
   const runs = report.runs.filter(({ workload }) => workload === "put:1+range:3");
   expect(runs.map(({ target }) => target)).toEqual([
     "kvorum lmdb",
-    "kvorum lmdb --cache-bytes=1 --backup-s3-endpoint=(hidden)",
+    "kvorum lmdb --cache-bytes=1 --auth-token=(hidden)",
   ]);
   expect(
     report.targets.map(({ commandLines }) => commandLines![0]!.includes("--cache-bytes=1")),
   ).toEqual([false, true]);
-  for (const text of [screen, ...files]) expect(text).not.toContain("made-up");
+  for (const text of [screen, ...files]) expect(text).not.toContain("=simple");
   for (const { result } of runs) {
     // Six standard deviations of the number of puts.
     expect(Math.abs(result.writes - result.total / 4)).toBeLessThan(2.6 * Math.sqrt(result.total));

@@ -374,7 +374,7 @@ const REPORT = {
     multiple: true,
     verbs: ["readme", "page"],
     help: "a JSON report; may be repeated, and reports of the same measurement are merged",
-    defaults: { all: reportFiles("json").compare },
+    defaults: { page: reportFiles("json").compare, readme: reportFiles("json").compare },
   },
   json: {
     value: "FILE",

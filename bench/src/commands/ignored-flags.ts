@@ -25,7 +25,7 @@ export function warnOfIgnoredFlags(flags: Flags, workloads: readonly Workload[])
     warnOf("--processes has no effect", ({ canSplit }) => !canSplit);
 }
 
-/** Of a flag that may be a sweep's list. */
+/** The largest number of a flag, which may be a sweep's list. */
 function largest(list = "0"): number {
   return Math.max(...list.split(",").map(Number));
 }

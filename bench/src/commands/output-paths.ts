@@ -17,19 +17,19 @@ export function checkPaths(flags: Flags): void {
   if (profiles !== undefined) {
     checked("cpu-profile", profiles, () => mkdirSync(profiles, { recursive: true }));
   }
-  const inputs = INPUTS.filter((flag) => flags[flag] !== undefined);
+  // These files are only read, even if a slip names one as an output.
+  const { snapshot, baseline, from } = flags;
+  const inputs = Object.entries({ snapshot, baseline, report: from });
   for (const flag of ["json", "html", "csv", "markdown", "chart"] as const) {
     const path = flags[flag];
     if (path === undefined) continue;
     writableFile(flag, path);
-    const input = inputs.find((one) => identityOf(flags[one]!) === identityOf(path));
-    if (input === undefined) continue;
-    throw new BenchError("USAGE", `--${flag} ${path} is the ${input}: name another file`);
+    for (const [what, paths = []] of inputs) {
+      if (![paths].flat().map(identityOf).includes(identityOf(path))) continue;
+      throw new BenchError("USAGE", `--${flag} ${path} is the ${what}: name another file`);
+    }
   }
 }
-
-/** These files are only read, even if a slip names one as a report. */
-const INPUTS = ["snapshot", "baseline"] as const;
 
 function identityOf(path: string): string {
   const found = existsSync(path) ? statSync(path) : undefined;

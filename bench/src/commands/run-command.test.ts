@@ -211,6 +211,7 @@ it.each([
   ["--workloads put:1+restart:1", "of put, txn-put, range"],
   ["--no-etcd --engines lmdb\t--data-dir=a", "--data-dir can't be a contender's flag"],
   ["engines --engines lmdb\t--cache-bytes=1", "takes no server flags"],
+  ["--baseline bench-report.json", "--json bench-report.json is the baseline"],
   ["engines --keys 1", "--keys 1: must be at least 5"],
   ["engines --entropy 2", "--entropy must be from 0 to 1"],
   ["engines --keys 1e9 --value-size 1e6", "free some space"],

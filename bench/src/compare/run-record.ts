@@ -71,6 +71,11 @@ export interface ReportedWorkload {
   readonly point?: CurvePosition;
 }
 
+/** Whether a row, or a curve, is the fill, in any setting. */
+export function isFill(name: string): boolean {
+  return /^fill\b/.test(name);
+}
+
 /** One point of a curve in a sweep. */
 export interface CurvePosition {
   /** The flag on the x axis: "keys". */

@@ -2,6 +2,7 @@ import {
   type Baseline,
   type Change,
   type Comparison,
+  isFill,
   type ReportedWorkload,
   STEADY,
 } from "../compare/run-record.js";
@@ -16,7 +17,7 @@ export function baselineOf(now: Comparison, before: Comparison, failBelow?: numb
   const yardstick = yardstickOf(now, before);
   const targets = now.targets.map(({ name }) => name).filter((name) => name !== yardstick);
   // In a comparison the fill only prepares a store, in a process that is still cold.
-  const rows = now.workloads.filter(({ name }) => now.kind !== "compare" || !/^fill\b/.test(name));
+  const rows = now.workloads.filter(({ name }) => now.kind !== "compare" || !isFill(name));
   const changes = rows.flatMap((row) =>
     targets.flatMap((target): Change[] => {
       const workload = row.name;
@@ -92,10 +93,13 @@ export function baselineTable(
   format: (ratio: Ratio) => string = formatFinding,
 ) {
   const { commit = "unknown", startedAt, yardstick, failBelow, changes } = baseline;
+  const cell = (ratio: Ratio | undefined): string => (ratio === undefined ? "-" : format(ratio));
   const rows = changes.map((change) => [
     `${change.workload}, ${shortName(change.target)}`,
-    ...[change.speed, change.p99, change.cpu].map((ratio) => (ratio ? format(ratio) : "-")),
+    cell(change.speed),
     ...(failBelow === undefined ? [] : [outcomeOf(change, failBelow)]),
+    cell(change.p99),
+    cell(change.cpu),
   ]);
   const gate = failBelow === undefined ? [] : [`gate at ${failBelow}`];
   const text = [
@@ -108,5 +112,5 @@ export function baselineTable(
       ? ["An unclear loss passes the gate; more --rounds decide it."]
       : []),
   ];
-  return { text: text.join(" "), rows: [["", "speed", "p99", "CPU each", ...gate], ...rows] };
+  return { text: text.join(" "), rows: [["", "speed", ...gate, "p99", "CPU each"], ...rows] };
 }

@@ -1,6 +1,6 @@
 import { isEngineName } from "@kvorum/backends";
 import { isPart } from "../compare/run-parts.js";
-import { type Comparison, isEmpty } from "../compare/run-record.js";
+import { type Comparison, isEmpty, type ReportedTarget } from "../compare/run-record.js";
 import { median } from "../statistics/median.js";
 import { formatList, shortName } from "./format.js";
 
@@ -8,9 +8,13 @@ import { formatList, shortName } from "./format.js";
 export function referenceName({ targets }: Pick<Comparison, "targets">): string | undefined {
   const reference = targets.find(({ isReference }) => isReference);
   if (reference === undefined) return undefined;
-  const { name, backend, version = "unknown" } = reference;
-  const isSaid = backend !== undefined || version === "unknown" || name.includes(version);
-  return isSaid ? name : `${name} ${version}`;
+  return reference.backend === undefined ? nameWithVersion(reference) : reference.name;
+}
+
+/** The version comes before any server flags. */
+export function nameWithVersion({ name, version = "unknown" }: ReportedTarget): string {
+  const isSaid = version === "unknown" || name.includes(version);
+  return isSaid ? name : name.replace(/(?= --)|$/, () => ` ${version}`);
 }
 
 /** What the ratios of a report are, and how far they can be trusted. */

@@ -1,4 +1,4 @@
-import type { Comparison } from "../compare/run-record.js";
+import { type Comparison, isFill } from "../compare/run-record.js";
 import type { Verdict } from "../statistics/paired-ratio.js";
 import { type FigureLine, figureLine } from "./figure-cells.js";
 import { formatFinding, formatList, NO_CLEAR_DIFFERENCE } from "./format.js";
@@ -35,12 +35,11 @@ function headlines(lines: readonly FigureLine[], column: number): string {
     if (name === undefined) return [];
     return [{ label: HEADLINES.has(workload) ? name : `${name} of three members`, cells }];
   });
-  const quoted = (known.length > 0 ? known : lines.slice(0, NAMES_MAX)).flatMap(
-    ({ label, cells }) => {
-      const { ratio } = cells[column]!;
-      return ratio === undefined ? [] : [`${label}: ${formatFinding(ratio)}`];
-    },
-  );
+  const first = lines.filter(({ workload }) => !isFill(workload)).slice(0, NAMES_MAX);
+  const quoted = (known.length > 0 ? known : first).flatMap(({ label, cells }) => {
+    const { ratio } = cells[column]!;
+    return ratio === undefined ? [] : [`${label}: ${formatFinding(ratio)}`];
+  });
   return quoted.length === 0 ? "" : `${quoted.join("; ")}.`;
 }
 

@@ -339,10 +339,10 @@ describe("the report", () => {
     expect(faultsOf(silent)).toEqual([expect.stringContaining("put: nothing was measured")]);
   });
 
-  it("shows errors, on the page and in the table", () => {
+  it("shows errors, on the page and on the screen", () => {
     const wrong = comparison([run("etcd", 0, 10), run("kvorum lmdb", 0, 20, { "<odd>": 7 })]);
     expect(renderHtml(wrong)).toContain("&#60;odd&#62; (7 times)");
-    expect(renderTable(wrong)).toMatch(/lmdb.* 7$/m);
+    expect(renderText(wrong, 100)).toContain("kvorum lmdb: put: <odd> (7 times)");
   });
 
   it("shows the interval and no finding where the rounds disagree", () => {

@@ -49,7 +49,7 @@ export function summarize(
   };
 }
 
-/** Of the targets that have measured the workload. */
+/** A summary for each target that has measured the workload. */
 export function summariesOf(report: Comparison, workload: string): Summary[] {
   return report.targets.flatMap(({ name }) => summarize(report, workload, name) ?? []);
 }

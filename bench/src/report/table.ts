@@ -16,7 +16,7 @@ import * as q from "./quantities.js";
 import { type Column, failuresOf, type Summary, shown, summariesOf, summarize } from "./summary.js";
 import { tableLines } from "./terminal.js";
 
-/** The columns that fit a screen; the page, Markdown and CSV have all. */
+/** The columns that fit a screen; the page, Markdown and CSV have all. Errors follow the table. */
 const SCREEN_COLUMNS: readonly Column[] = [
   [
     "rate",
@@ -31,7 +31,6 @@ const SCREEN_COLUMNS: readonly Column[] = [
   ["RSS", shown(q.RSS)],
   ["disk", shown(q.DISK)],
   ["cached", (s) => formatPercent(s.figures.cacheHitRatio)],
-  ["errors", (s) => (s.errors === 0 ? "-" : String(s.errors))],
 ];
 
 /** The comparison for a terminal: under each workload a row for each server, with its medians. */

@@ -34,7 +34,7 @@ export interface ConnectOptions {
   /** "host:port". */
   readonly endpoint: string;
   readonly tls?: TlsOptions | undefined;
-  /** Of a user who has logged in; every call carries it. */
+  /** Every call carries this token of a user who has logged in. */
   readonly token?: string | undefined;
   /** Milliseconds, never going back; stamps the arrival of bytes. */
   readonly nowMs: () => number;

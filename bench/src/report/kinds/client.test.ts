@@ -61,7 +61,7 @@ const report: Comparison = {
 };
 
 it("has a line for each figure that was measured, with those of the parts", () => {
-  const lines = [...renderText(report, undefined).matchAll(/│ (.*?) +│ +(.*) │/g)].map((row) =>
+  const lines = [...renderText(report, undefined).matchAll(/^(\S.*?) {2,}(.*)$/gm)].map((row) =>
     row.slice(1),
   );
   expect(Object.fromEntries(lines)).toMatchObject({

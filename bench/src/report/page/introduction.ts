@@ -1,5 +1,5 @@
 import type { Comparison } from "../../compare/run-record.js";
-import { faultsOf, isRunning, roundsRun, warningsOf } from "../conditions.js";
+import { faultsOf, isRunning, nameWithVersion, roundsRun, warningsOf } from "../conditions.js";
 import { escapeHtml, formatList } from "../format.js";
 import type { Method } from "../kind.js";
 import type { Part } from "./parts.js";
@@ -13,11 +13,7 @@ export function introduction(comparison: Comparison, method: Partial<Method> = {
     ...(isRunning(comparison) && RUNNING),
   };
   const { targets, startedAt, machine } = comparison;
-  const names = targets.map(({ name, version }) =>
-    version === undefined || version === "unknown" || name.includes(version)
-      ? name
-      : `${name} ${version}`,
-  );
+  const names = targets.map(nameWithVersion);
   const when = `${startedAt.slice(0, 10)} ${startedAt.slice(11, 16)} UTC`;
   const rounds = roundsRun(comparison);
   const whiskers = hasWhiskers ? "; whiskers show the slowest and the fastest" : "";

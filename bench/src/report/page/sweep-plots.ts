@@ -1,4 +1,4 @@
-import type { Comparison, CurvePosition } from "../../compare/run-record.js";
+import { type Comparison, type CurvePosition, isFill } from "../../compare/run-record.js";
 import { formatLatency, formatWhole } from "../format.js";
 import { CPU, P99, type Quantity, RATE, RSS, STORE } from "../quantities.js";
 import { medianOf, runsOf } from "../summary.js";
@@ -26,7 +26,6 @@ const OF_FILL: readonly Measure[] = [
 export function sweepPlots(report: Comparison): Part[] {
   const points = report.workloads.flatMap(({ point }) => point ?? []);
   const names = report.targets.map(({ name }) => name);
-  const isFill = (curve: string): boolean => /^fill\b/.test(curve);
   return [...new Set(points.map(({ axis }) => axis))].map((axis) => {
     const curves = new Set(points.filter((one) => one.axis === axis).map(({ curve }) => curve));
     const rows = [...curves]
