@@ -15,7 +15,10 @@ const GATE = `--baseline ${BASELINE} --fail-below 0.5`;
 const isUpdate = process.argv.includes("--update");
 const flags = `${LOAD} ${SERVERS} --json ${REPORT} --html bench-guard.html ${isUpdate ? "" : GATE}`;
 const args = ["bench/bin/kvorum-bench.js", ...flags.trim().split(" ")];
-const { status } = spawnSync(process.execPath, args, { cwd: root, stdio: "inherit" });
+// etcd is the yardstick, so it gets the same settings and as many cores on every machine.
+const neutral = Object.entries(process.env).filter(([name]) => !/^(ETCD_|GO)/.test(name));
+const env = { ...Object.fromEntries(neutral), GOMAXPROCS: "2" };
+const { status } = spawnSync(process.execPath, args, { cwd: root, env, stdio: "inherit" });
 if (isUpdate && status === 0) {
   // The plots' data are most of a report, and its command lines have this machine's paths.
   const brief = { histogram: "", curve: [], timeline: [], usage: [], commandLines: ["left out"] };
