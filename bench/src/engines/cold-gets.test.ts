@@ -47,5 +47,7 @@ it("measures nothing on an engine that serves from memory, or in a small store",
   if (process.platform !== "linux") skip("only Linux evicts files");
   const engine = () => createMemoryEngine({ disk: new MemoryDisk() });
   await expect(readCold(engine())).rejects.toMatchObject(missing("the store is in memory"));
-  await expect(readCold(engine(), { keyCount: 100 })).rejects.toMatchObject(missing("--keys"));
+  await expect(readCold(engine(), { keyCount: 100 })).rejects.toMatchObject(
+    missing("--exceeds-memory"),
+  );
 });
