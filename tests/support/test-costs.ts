@@ -4,10 +4,10 @@
  * KVORUM_TEST_COSTS=costs.jsonl measures the files of a run.
  */
 export const CPU_SECONDS: Readonly<Record<string, number>> = {
-  "bench/src/commands/compare.test.ts": 9,
+  "bench/src/commands/compare.test.ts": 10,
   "bench/src/commands/engines.test.ts": 17,
-  "bench/src/commands/load.test.ts": 9,
   "bench/src/commands/run-command.test.ts": 4,
+  "bench/src/commands/running-servers.test.ts": 7,
   "bench/src/compare/run-comparison.test.ts": 22,
   "bench/src/compare/run-store.test.ts": 14,
   "bench/src/engines/cold-gets.test.ts": 4,

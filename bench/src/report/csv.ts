@@ -49,7 +49,10 @@ function ratioCells(name: string, ratio: Ratio | undefined) {
 }
 
 function cellOf(value: unknown): string {
-  if (typeof value === "string")
-    return /[",\n]/.test(value) ? `"${value.replaceAll('"', '""')}"` : value;
+  if (typeof value === "string") {
+    // A spreadsheet would run a name such as "=A1" as a formula.
+    const text = value.replace(/^[=+@-]/, "'$&");
+    return /[",\n]/.test(text) ? `"${text.replaceAll('"', '""')}"` : text;
+  }
   return Number.isFinite(value) ? String(Number(Number(value).toFixed(4))) : "";
 }

@@ -420,6 +420,7 @@ describe("the report", () => {
     expect(other).toMatch(/^put,"a, ""b"" \| c",2,0,requests,2,1.9048,2.1,200,/);
     expect(renderFullMarkdown(report)).toContain('| a, "b" \\| c | 200 requests/s | 0 % | 2.00x |');
     expect(renderCsv(GROWING)).toContain("\nput,1000,etcd,");
+    expect(renderCsv(roundsOf({ "=A1": [1] }))).toContain("\nput,'=A1,");
   });
 
   it("writes numbers as people read them", () => {
