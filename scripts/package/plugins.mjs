@@ -24,7 +24,7 @@ export function workspace(root, ending) {
 const SCRIPT = /new URL\("([./]+\w*)\/dist\/([\w/-]+)\.js", import\.meta\.url\)/g;
 
 const OTHER_FILE =
-  /new URL\("(?![./]+dist\/)(\.[\w./-]+\.(?:json|md|mod)|[\w./-]+\/bin\/\w+\.js)", import\.meta\.url\)/g;
+  /new URL\("(?![./]+dist\/)(\.[\w./-]+\.(?:json|md|mod|br|metrics)|[\w./-]+\/bin\/\w+\.js)", import\.meta\.url\)/g;
 
 /** Other files of the workspace, which the bench names: the package has them where the root has. */
 function otherFile(root, id, name) {
