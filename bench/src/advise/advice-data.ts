@@ -12,6 +12,8 @@ type Shape = Pick<LoadOptions, "keyCount" | "keyBytes" | "valueBytes">;
 export interface AdviceData {
   /** For the report; it names no key, value or file. */
   readonly description: string;
+  /** Follows the description, and says which puts are made; may be empty. */
+  readonly writes: string;
   /** The sizes are the means of what is put. */
   readonly shape: Shape;
   /** Keys and values of the store, with its history. */
@@ -39,6 +41,7 @@ export function generatedData(load: Omit<LoadOptions, "endpoints">): AdviceData 
   const kind = entropy === 1 ? "random" : `${Math.round(entropy * 100)} % random`;
   return {
     description: `${keyCount.toLocaleString("en-US")} keys with ${kind} values of ${valueBytes} bytes`,
+    writes: "",
     shape: { keyCount, keyBytes, valueBytes },
     examples,
     dataset: undefined,
@@ -60,9 +63,8 @@ export async function snapshotData(path: string, seed: number): Promise<AdviceDa
   };
   const every = Math.ceil(writes.length / EXAMPLES);
   return {
-    description:
-      `A snapshot of ${keys.length.toLocaleString("en-US")} keys, ${formatBytes(recordBytes)} with ` +
-      `history; writes follow its ${weighedBy} and average ${formatBytes(shape.valueBytes)}`,
+    description: `A snapshot of ${keys.length.toLocaleString("en-US")} keys, ${formatBytes(recordBytes)} with history`,
+    writes: `; writes follow its ${weighedBy} and average ${formatBytes(shape.valueBytes)}`,
     shape,
     storeBytes: recordBytes,
     putBytesMax: writes.reduce(

@@ -1,4 +1,5 @@
 import { type Row, rowAlone, rowAt, type Setting } from "../compare/settings.js";
+import type { ReplayPlan } from "../replay/replay-plan.js";
 import { findWorkloads } from "../workloads/catalogue.js";
 import { COMPACTION, overwrite, PUT_DURING_COMPACTION } from "../workloads/compaction.js";
 import { FILL } from "../workloads/kv-workloads.js";
@@ -14,6 +15,8 @@ export interface Script {
   readonly overwrites: number;
   /** Puts a second while the latency is measured. */
   readonly steadyRate: number;
+  /** Set where a snapshot has history. It takes the place of the puts at a steady rate. */
+  readonly replay: ReplayPlan | undefined;
 }
 
 /**
@@ -32,8 +35,10 @@ export function adviceSetting(members: number, script: Script): Setting {
   const before = [...(script.fills ? [FILL] : []), read!, list!, restart!];
   const rows = [
     { ...rowOf(COLD_READS), load: script.cold },
-    ...[...before, overwrite(script.overwrites)].map(rowOf),
-    { ...steady, load: { ratePerSecond: script.steadyRate } },
+    ...before.map(rowOf),
+    ...(script.replay?.rows(rowOf) ?? []),
+    rowOf(overwrite(script.overwrites)),
+    ...(script.replay ? [] : [{ ...steady, load: { ratePerSecond: script.steadyRate } }]),
     ...[COMPACTION, put!, PUT_DURING_COMPACTION].map(rowOf),
   ];
   return { members, startsUncached: true, rows };

@@ -1,12 +1,11 @@
-import type { ReportedTarget } from "../compare/run-record.js";
+import { isEtcd, type ReportedTarget } from "../compare/run-record.js";
+import { replayNotes } from "../replay/replay-notes.js";
 import { roundsRun } from "../report/conditions.js";
 import type { FigureLine } from "../report/figure-cells.js";
 import { formatFinding, formatList, NO_CLEAR_DIFFERENCE, shortName } from "../report/format.js";
+import type { Paragraph } from "../report/paragraphs.js";
 import type { Verdict } from "../statistics/paired-ratio.js";
 import { type Advice, hasFaults } from "./advice.js";
-
-/** A paragraph with the word that leads it. */
-type Paragraph = readonly [lead: string, text: string];
 
 /** The advice in words, for every form of the report. */
 export function adviceText(advice: Advice): Paragraph[] {
@@ -15,16 +14,27 @@ export function adviceText(advice: Advice): Paragraph[] {
   const errors: Paragraph[] =
     failed.length === 0
       ? []
-      : [["Errors:", `${namesOf(failed)} had errors, and can't be advised.`]];
-  if (choice === undefined) return [["Take:", `no advice: ${whyNone(advice)}.`], ...errors];
+      : [
+          [
+            "Errors:",
+            `${namesOf(failed)} had errors, and can't be ${failed.every(isEtcd) ? "compared" : "advised"}.`,
+          ],
+        ];
+  const gain: Paragraph[] = advice.gain === undefined ? [] : [["Gain:", advice.gain]];
+  const notes = replayNotes(comparison);
+  if (choice === undefined) {
+    return [["Take:", `no advice: ${whyNone(advice)}.`], ...gain, ...errors, ...notes];
+  }
   const isQuick = comparison.options.accuracy === "indicative";
   const caveat = isQuick ? " (indicative: --quick makes short runs)" : "";
   return [
     ["Take:", `${shortName(choice.name)}${caveat}`],
     ["Why:", why(advice)],
     ["Costs:", costs(advice)],
+    ...gain,
     ...errors,
     ["Flag:", `--backend ${quoted(choice.backend ?? shortName(choice.name))}`],
+    ...notes,
   ];
 }
 
@@ -84,6 +94,7 @@ function costs({ againstChoice, comparison }: Advice): string {
   const lost = againstChoice.flatMap((line) => {
     const [best] = line.cells
       .filter(({ target, verdict }) => verdict === "better" && !hasFaults(comparison, target))
+      .filter(({ target }) => !isEtcd({ name: target }))
       .toSorted((a, b) => (a.ratio!.value - b.ratio!.value) * (line.isLessBetter ? 1 : -1));
     if (best === undefined) return [];
     return [`${line.label} ${ownText(line)}, where ${shortName(best.target)} has ${best.text}`];

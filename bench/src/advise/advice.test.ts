@@ -86,7 +86,7 @@ describe("the rule", () => {
       MEASURES.filter(({ needsDisk }) => !needsDisk),
       "disk",
     ).map((weight) => Math.round(weight * 1000));
-    expect(weights).toEqual([45, 45, 45, 23, 23, 23, 23, 500, 250, 23]);
+    expect(weights).toEqual([45, 45, 0, 45, 23, 23, 23, 23, 500, 250, 23]);
   });
 
   it("gives a tie to the default engine, wherever it stands, and other ties to the first", () => {
@@ -219,5 +219,45 @@ describe("the screen", () => {
     expect(renderMarkdown([report])).toContain(
       "| restart: to the first read | 300 ms | 297 ms (no clear difference, 0.",
     );
+  });
+});
+
+describe("beside etcd", () => {
+  /** The report with the engine "etcd" as a real one, and with its puts as those of a replay. */
+  function withEtcd(engines: Record<string, Profile>, rounds = 3): Comparison {
+    const text = JSON.stringify(reportOf(engines, { history: "all", traffic: "none" }, rounds));
+    return JSON.parse(
+      text
+        .replaceAll("kvorum etcd", "etcd")
+        .replaceAll('"put"', '"replay"')
+        .replaceAll('"put-steady"', '"replay-steady"'),
+    );
+  }
+
+  it("never advises etcd, and says what the choice would lose to it", () => {
+    const [advice] = adviceOf(withEtcd({ etcd: { memory: 0.1 }, lmdb: {}, leveldb: {} }));
+    expect([advice!.choice!.name, ...advice!.scores.keys()]).toEqual([
+      "kvorum lmdb",
+      "kvorum leveldb",
+    ]);
+    expect(advice!.gain).toMatch(
+      /gain nothing at your load \(.*\), and lose in memory \([^(]*\)\.$/,
+    );
+  });
+
+  it("tells a gain at the user's load from one at full speed", () => {
+    const report = withEtcd({ etcd: { p99: 3, writes: 0.2 }, lmdb: {}, leveldb: {} });
+    expect(renderText(report, 100).replace(/\s+/g, " ")).toMatch(
+      /gain in p99 of writes \(.*\) at your load .*, gain in sustained writes \(.*\), and lose nothing/,
+    );
+  });
+
+  it("says what a single engine would gain, although there is none to advise", () => {
+    expect(renderText(withEtcd({ etcd: {}, lmdb: {} }), 100)).toContain("lmdb in place of etcd");
+  });
+
+  it("claims nothing after too few rounds", () => {
+    const [advice] = adviceOf(withEtcd({ etcd: { all: 0.2 }, lmdb: {}, leveldb: {} }, 2));
+    expect(advice!.gain).toMatch(/^It takes 3 rounds/);
   });
 });

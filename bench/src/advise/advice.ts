@@ -1,11 +1,19 @@
-import type { Comparison, ReportedTarget } from "../compare/run-record.js";
+import { type Comparison, isEtcd, type ReportedTarget } from "../compare/run-record.js";
 import { rowName } from "../compare/settings.js";
 import { type FigureLine, figureLine, hasValues } from "../report/figure-cells.js";
 import { formatNumber, formatPercent } from "../report/format.js";
 import { hitRatios, runsOf, samplesOf } from "../report/summary.js";
 import { pairedRatio, type Ratio, type Samples, verdictOf } from "../statistics/paired-ratio.js";
 import { rank } from "../statistics/ranking.js";
-import { MEASURES, type Measure, PREFERENCES, type Preference, weightsOf } from "./measures.js";
+import { gainText } from "./gain-text.js";
+import {
+  MEASURES,
+  type Measure,
+  PREFERENCES,
+  type Preference,
+  REPLAY_MEASURES,
+  weightsOf,
+} from "./measures.js";
 
 /** Which engine to take for one size of cluster; it follows from a report alone. */
 export interface Advice {
@@ -27,6 +35,8 @@ export interface Advice {
   readonly scores: ReadonlyMap<string, Ratio>;
   /** The rows of the score, with ratios to `choice`. */
   readonly againstChoice: readonly FigureLine[];
+  /** What the choice gains and loses against etcd, as a sentence; undefined without both. */
+  readonly gain: string | undefined;
 }
 
 const MORE_IS_BETTER = { isLessBetter: false };
@@ -39,16 +49,15 @@ export function adviceOf(report: Comparison): Advice[] {
 }
 
 function advise(report: Comparison, asked: Pick<Advice, "members" | "prefer">): Advice {
-  const planned = MEASURES.map((measure) => ({
-    ...measure,
-    workload: rowName(measure.workload, asked.members),
-  }));
+  const planned = plannedOf(report, asked.members);
   const exceedsMemory = report.options.exceedsMemory === "yes";
-  const scored = planned.filter(({ needsDisk }) => exceedsMemory || !needsDisk);
+  const scored = planned.filter(
+    ({ needsDisk, weight }) => weight > 0 && (exceedsMemory || !needsDisk),
+  );
   const measures = scored.filter(
     ({ workload, of }) => samplesOf(allRunsOf(report, workload), of).size > 0,
   );
-  const clean = report.targets.filter(({ name }) => !hasFaults(report, name));
+  const clean = report.targets.filter((one) => !isEtcd(one) && !hasFaults(report, one.name));
   const lacking = (some: readonly Measure[]) =>
     clean.filter((target) =>
       some.some(({ workload }) => runsOf(report, workload, target.name).length === 0),
@@ -87,11 +96,33 @@ function advise(report: Comparison, asked: Pick<Advice, "members" | "prefer">): 
     lines: planned
       .map((measure) => ({
         ...figureLine(comparison, measure),
-        detail: scored.includes(measure) ? detailOf(report, measure) : "not in the score",
+        detail:
+          exceedsMemory || !measure.needsDisk ? detailOf(report, measure) : "not in the score",
       }))
       .filter(hasValues),
     againstChoice: measures.map((measure) => figureLine(withReference(report, choice), measure)),
+    gain: best && gainOf(report, best.name, planned),
   };
+}
+
+function plannedOf({ options }: Comparison, members: number): Measure[] {
+  return (options.history === undefined ? MEASURES : REPLAY_MEASURES).map((measure) => ({
+    ...measure,
+    workload: rowName(measure.workload, members),
+  }));
+}
+
+function gainOf(report: Comparison, engine: string, rows: readonly Measure[]): string | undefined {
+  const etcd = report.targets.find((one) => isEtcd(one) && !hasFaults(report, one.name))?.name;
+  // The sentence names only what counts most.
+  const others = rows.filter(
+    (row) => !isSteady(row) && !row.needsDisk && (row.weight > 1 || row.serves === "memory"),
+  );
+  return etcd && gainText(report, { engine, etcd }, { atLoad: rows.filter(isSteady), others });
+}
+
+function isSteady({ workload }: Pick<Measure, "workload">): boolean {
+  return workload.includes("-steady");
 }
 
 /**
@@ -131,9 +162,9 @@ function withReference(report: Comparison, reference: ReportedTarget | undefined
 }
 
 /** What a row measures, with the steady rate or the highest cache hit ratio that was seen. */
-function detailOf(report: Comparison, { workload, detail }: Measure): string {
-  if (workload.startsWith("put-steady"))
-    return `at ${formatNumber(Number(report.options.steadyRate))}/s`;
+function detailOf(report: Comparison, { workload, detail, weight }: Measure): string {
+  const rate = `at ${formatNumber(Number(report.options.steadyRate))}/s`;
+  if (isSteady({ workload })) return weight > 0 ? rate : `${rate}, no score`;
   const ratios = hitRatios(report, workload);
   if (ratios.length === 0) return detail;
   return `${detail}, ${formatPercent(Math.max(...ratios))} cached`;

@@ -14,6 +14,7 @@ export const COLD_READS: Workload = {
   name: COLD_GETS.name,
   title: `the engine alone: ${COLD_GETS.title}`,
   needsControl: true,
+  needsEngine: true,
   async run(context) {
     const { backend, dataDir } = ownServer(context);
     const { keyCount, valueBytes, entropy } = context.load;

@@ -26,11 +26,12 @@ type Row = [
 
 /**
  * docs/choosing-an-engine.md states these weights: change both together. Cold reads count only
- * with `--exceeds-memory`.
+ * with `--exceeds-memory`, and a row of weight 0 is only shown.
  */
 const ROWS: readonly Row[] = [
   ["put", "sustained writes", "until committed", q.RATE, 2, "throughput"],
   ["put-steady", "p99 of writes", "at a steady rate", q.P99, 2, "latency"],
+  ["put-steady", "CPU per write", "at a steady rate", q.CPU, 0],
   ["range-uncached", "engine reads", "one key", q.RATE, 2, "throughput"],
   ["list", "lists", "pages", q.RATE, 1, "throughput"],
   ["compaction", "compaction", "of equal history", q.milliseconds("tookMs"), 1],
@@ -54,6 +55,12 @@ export const MEASURES: readonly Measure[] = ROWS.map(
     serves,
   }),
 );
+
+/** The rows of a report with a replay, which takes the place of the plain puts. */
+export const REPLAY_MEASURES: readonly Measure[] = MEASURES.map((measure) => ({
+  ...measure,
+  workload: measure.workload.replace(/^put(?=$|-steady)/, "replay"),
+}));
 
 /** The share of the whole weight that the preferred rows get. */
 const PREFERRED_SHARE = 0.75;

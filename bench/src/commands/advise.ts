@@ -11,6 +11,7 @@ import { BenchError } from "../bench-error.js";
 import { parseMembers } from "../compare/settings.js";
 import type { Target } from "../compare/target.js";
 import { COLD_STORE_BYTES } from "../engines/cold-gets.js";
+import { readHistory } from "../replay/history.js";
 import { shortName } from "../report/format.js";
 import type { CommandLine } from "./command-line.js";
 import { checkDisk, memberBytesOf } from "./disk-space.js";
@@ -25,6 +26,7 @@ import {
 import type { Flags } from "./flags.js";
 import { interleaved } from "./interleaving.js";
 import { measureAndReport } from "./measure.js";
+import { limitArgs, replayPlanner, restorable } from "./own-data.js";
 import { warn } from "./warn.js";
 
 const OVERWRITES = { quick: 25_000, full: 100_000 };
@@ -32,6 +34,8 @@ const OVERWRITES = { quick: 25_000, full: 100_000 };
 const OVERWRITE_BYTES = 1_000;
 /** Large values get a lower steady rate, which every engine and disk should keep up with. */
 const STEADY = { rate: 1_000, bytesPerSecond: 10e6 };
+/** A shorter history says too little about which keys are hot, and how large their values are. */
+const STEPS_MIN = 100;
 
 /** Measures engines and says which to take; returns the exit code. @throws BenchError */
 export async function advise(line: CommandLine): Promise<number> {
@@ -40,10 +44,16 @@ export async function advise(line: CommandLine): Promise<number> {
   const members = parseMembers(flags.members!);
   const rounds = roundsOf(flags);
   const asked = loadOptions(flags);
-  const named = await enginesOf(flags);
+  const named = await contendersOf(flags);
+  const planReplay = replayPlanner(line);
   const { snapshot } = flags;
   const data =
     snapshot === undefined ? generatedData(asked) : await snapshotData(snapshot, asked.seed);
+  const history = snapshot === undefined ? undefined : await readHistory(snapshot);
+  const replay = history && history.steps.length >= STEPS_MIN ? planReplay(history) : undefined;
+  if (history !== undefined && replay === undefined) {
+    warn(`the snapshot's history has fewer than ${STEPS_MIN} writes, so plain puts take its place`);
+  }
   const putBytes = data.shape.keyBytes + data.shape.valueBytes;
   const share = compressedShare(data, warn);
   const script: Script = {
@@ -52,8 +62,11 @@ export async function advise(line: CommandLine): Promise<number> {
     overwrites: Math.ceil(
       OVERWRITES[flags.quick ? "quick" : "full"] * Math.min(1, OVERWRITE_BYTES / putBytes),
     ),
+    replay,
     steadyRate:
-      asked.ratePerSecond ?? Math.ceil(Math.min(STEADY.rate, STEADY.bytesPerSecond / putBytes)),
+      replay?.described.steadyRate ??
+      asked.ratePerSecond ??
+      Math.ceil(Math.min(STEADY.rate, STEADY.bytesPerSecond / putBytes)),
   };
   const load = { ...asked, ...data.shape, ratePerSecond: undefined };
   const directory = scratchOf(flags);
@@ -72,9 +85,10 @@ export async function advise(line: CommandLine): Promise<number> {
     watchesMemory: true,
     // One failure rules an engine out of the advice, so its other rounds would be lost time.
     dropsFailed: true,
-    moreArgs: limitArgs(data),
+    moreArgs: limitArgs(Math.max(data.putBytesMax, history?.stepBytesMax ?? 0)),
     described: {
-      data: data.description,
+      data: data.description + (replay === undefined ? data.writes : "; writes replay its history"),
+      ...replay?.described,
       rounds,
       members: members.join(" and "),
       prefer: prefer ?? "nothing",
@@ -110,16 +124,20 @@ function preferenceOf({ prefer }: Flags): string | undefined {
 const DEFAULT_ENGINE = "lmdb";
 
 /** The reference, which wins a tie, is the default engine if that is among them. */
-async function enginesOf(flags: Flags): Promise<Target[]> {
-  const targets = await targetsOf({ ...flags, "no-etcd": true }, "persistent");
+async function contendersOf(flags: Flags): Promise<Target[]> {
+  const targets = await targetsOf(flags, "persistent");
   const volatile = targets.find(({ isPersistent }) => !isPersistent);
   if (volatile !== undefined) {
     const name = shortName(volatile.name);
     const remedy = "leave it out, or measure it with the command compare";
     throw new BenchError("USAGE", `--engines ${name} keeps nothing on the disk: ${remedy}`);
   }
-  const reference = targets.find(({ backend }) => backend === DEFAULT_ENGINE) ?? targets[0];
-  return targets.map((target) => ({ ...target, isReference: target === reference }));
+  const engines = targets.filter(({ backend }) => backend !== undefined);
+  const reference = engines.find(({ backend }) => backend === DEFAULT_ENGINE) ?? engines[0];
+  return (flags.snapshot === undefined ? targets : restorable(targets, flags)).map((target) => ({
+    ...target,
+    isReference: target === reference,
+  }));
 }
 
 /** Puts each engine's form with `values=zstd` behind it, unless it was named or there is none. */
@@ -127,7 +145,8 @@ async function withCompressed(targets: readonly Target[]): Promise<Target[]> {
   const all: Target[] = [];
   for (const target of targets) {
     all.push(target);
-    const plain = target.backend!;
+    const plain = target.backend;
+    if (plain === undefined) continue;
     const backend = `${plain}${plain.includes("?") ? "&" : "?"}values=zstd`;
     const isKnown = [...targets, ...all].some((other) => other.backend === backend);
     if (isKnown || /[?&]values=/.test(plain)) continue;
@@ -135,13 +154,4 @@ async function withCompressed(targets: readonly Target[]): Promise<Target[]> {
     if (compressed !== undefined) all.push(compressed);
   }
   return numbered(all);
-}
-
-/** The default of --max-request-bytes. */
-const REQUEST_BYTES_DEFAULT = 1.5 * 2 ** 20;
-
-/** No quota, and room for the largest value, since the user's servers may have raised both. */
-function limitArgs({ putBytesMax }: AdviceData): string[] {
-  const requestBytes = Math.max(REQUEST_BYTES_DEFAULT, 2 * putBytesMax);
-  return ["--quota-backend-bytes=-1", "--max-request-bytes", String(requestBytes)];
 }

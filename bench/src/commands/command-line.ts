@@ -37,6 +37,7 @@ export function parseCommandLine(args: readonly string[]): CommandLine | undefin
   const isBare = args.length === 0 || /^-(?!h$|-help$|-version$)/.test(args[0]!);
   const words = isBare ? ["compare", ...args] : args;
   const verb = VERBS.find((known) => known === words[0])!;
+  refuseRunningServer(verb, words);
   const given: Record<string, string | string[] | true> = {};
   const command = program.commands.find((one) => one.name() === verb);
   for (const name of Object.keys(TABLE)) {
@@ -77,6 +78,16 @@ function withValue(name: string, value: string, before: unknown): string | strin
     warn(`--${name} is given more than once: only the last counts`);
   }
   return value;
+}
+
+/** A replay would overwrite that server's keys, and compact its history. */
+function refuseRunningServer(verb: Verb, words: readonly string[]): void {
+  const has = (flag: string) => words.some((word) => word.split("=")[0] === flag);
+  if (!has("--endpoint") || !(verb === "replay" || verb === "advise" || has("--snapshot"))) return;
+  throw usage(
+    "--endpoint is refused: advise, replay and --snapshot never go to a running server, whose " +
+      "data they would overwrite. They start servers of their own; --etcd PATH names etcd's program",
+  );
 }
 
 function checkModes(verb: Verb, typed: Readonly<Record<string, unknown>>): void {

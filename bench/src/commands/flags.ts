@@ -15,6 +15,7 @@ export const VERBS = [
   "page",
   "readme",
   "advise",
+  "replay",
   "engines",
 ] as const;
 export type Verb = (typeof VERBS)[number];
@@ -62,10 +63,11 @@ const NO_ENDPOINT: Mode = {
 
 const COMPARING = ["compare", "large"] as const;
 const STARTING = [...COMPARING, "kubernetes"] as const;
-const REPORTING = [...STARTING, "advise", "engines"] as const;
+const REPORTING = [...STARTING, "advise", "replay", "engines"] as const;
 const LOADING = [...COMPARING, "advise"] as const;
 
 const STARTED = { verbs: STARTING, ignored: [ENDPOINT] };
+const CONTENDING = { ...STARTED, verbs: [...STARTING, "advise", "replay"] } as const;
 const RUNNING = { verbs: ["compare", "kubernetes"], ignored: [NO_ENDPOINT] } as const;
 const GENERATED = { verbs: [...LOADING, "engines"], ignored: [SNAPSHOT, DATA] } as const;
 const OBJECTS = { verbs: ["large"], ignored: [NO_DATA] } as const;
@@ -74,8 +76,14 @@ const CLUSTER = { value: "N", verbs: ["kubernetes"] } as const;
 const SELECTION = {
   snapshot: {
     value: "FILE",
-    verbs: ["advise"],
+    verbs: ["advise", "replay", "compare"],
     help: "your own data: a snapshot of etcd or Kvorum, which is only read",
+  },
+  metrics: {
+    value: "FILE",
+    verbs: ["advise", "replay"],
+    help: "a saved /metrics page, for the replay's shares of reads and watchers",
+    ignored: [{ verb: "advise", missing: "snapshot", where: "without --snapshot" }],
   },
   prefer: {
     value: "WHAT",
@@ -101,7 +109,7 @@ const SELECTION = {
     verbs: REPORTING,
     help: "repetitions; medians are shown, and more rounds separate smaller differences from noise",
     // Rounds count for more than their length: five halve the interval of three.
-    defaults: { all: 1, compare: 5, "compare --quick": 1, advise: 5, engines: 5 },
+    defaults: { all: 1, compare: 5, "compare --quick": 1, advise: 5, replay: 4, engines: 5 },
     ignored: [DATA],
   },
   quick: {
@@ -116,7 +124,7 @@ const SELECTION = {
 const SERVERS = {
   engines: {
     value: "LIST",
-    verbs: [...STARTING, "advise", "engines"],
+    verbs: REPORTING,
     help: {
       all: "engine names or module paths (default: those that store on disk)",
       compare:
@@ -128,14 +136,17 @@ const SERVERS = {
   etcd: {
     value: "PATH",
     multiple: true,
-    verbs: STARTING,
-    help:
-      "an etcd to compare with, and any server flags behind it (default: the one on PATH); may be " +
-      "repeated. The first etcd is the reference, or else the first engine",
+    verbs: CONTENDING.verbs,
+    help: {
+      all:
+        "an etcd to compare with, and any server flags behind it (default: the one on PATH); may be " +
+        "repeated. The first etcd is the reference, or else the first engine",
+      advise: "the etcd to show beside the engines (default: the one on PATH)",
+    },
     ignored: [ENDPOINT, tolerated(withFlag("no-etcd"))],
   },
-  "no-etcd": { ...STARTED, help: "measure only Kvorum" },
-  "no-kvorum": { ...STARTED, help: "measure only etcd" },
+  "no-etcd": { ...CONTENDING, help: "measure only Kvorum" },
+  "no-kvorum": { ...STARTED, verbs: [...STARTING, "replay"], help: "measure only etcd" },
   members: {
     value: "LIST",
     verbs: ["compare", "kubernetes", "advise"],
@@ -156,7 +167,7 @@ const SERVERS = {
     help: "simulated round-trip time between the members (default 0)",
   },
   tls: {
-    verbs: [...STARTING, "advise"],
+    verbs: CONTENDING.verbs,
     help: "use TLS; servers that the bench starts get certificates generated for the run",
   },
   "scratch-dir": {
@@ -235,7 +246,7 @@ const STORED = {
   "value-size": {
     ...GENERATED,
     value: "BYTES",
-    verbs: REPORTING,
+    verbs: [...STARTING, "advise", "engines"],
     help: { all: "size of a value", kubernetes: "size of a pod" },
     defaults: { all: DEFAULT_LOAD.valueBytes, kubernetes: undefined },
   },
@@ -285,8 +296,12 @@ const STORED_OBJECTS = {
 const LOAD = {
   seconds: {
     value: "S",
-    verbs: [...LOADING, "kubernetes"],
-    help: { all: "measured time of a run", kubernetes: "length of the steady phase" },
+    verbs: [...LOADING, "kubernetes", "replay"],
+    help: {
+      all: "measured time of a run",
+      kubernetes: "length of the steady phase",
+      replay: "length of a run; at full speed all servers make the writes that etcd would, roughly",
+    },
     defaults: {
       all: DEFAULT_LOAD.seconds,
       "compare --quick": 0.7,
@@ -294,12 +309,13 @@ const LOAD = {
       large: 10,
       kubernetes: undefined,
       advise: 2,
+      replay: 2,
       "advise --quick": 0.6,
     },
   },
   warmup: {
     value: "S",
-    verbs: LOADING,
+    verbs: [...LOADING, "replay"],
     help: "warm-up time before a run",
     // In large, the servers come from a restart when the first puts begin.
     defaults: {
@@ -308,6 +324,7 @@ const LOAD = {
       large: 2,
       "large --data": 1,
       advise: 0.5,
+      replay: 2,
       "advise --quick": 0.15,
     },
   },
@@ -328,19 +345,23 @@ const LOAD = {
   watchers: { ...CLUSTER, help: "watches that follow all pods" },
   rate: {
     value: "N",
-    verbs: ["compare", "large", "kubernetes", "advise"],
+    verbs: ["compare", "large", "kubernetes", "advise", "replay"],
     help: {
       all:
         "open loop: requests per second, sent whether or not the server keeps up (default: closed " +
         "loop, in which each request waits for the previous one)",
       large: "requests per second during defragmentation; everything else is a closed loop",
       kubernetes: "requests per second in the steady phase",
-      advise: "puts per second while the p99 is measured (default 1000, less above 10 kB)",
+      advise:
+        "your writes per second, at which p99 and CPU time are measured (default 1000, or 200 in " +
+        "a replay; less for large values)",
+      replay:
+        "your writes per second, for the run at a fixed rate (default 200, less for large values)",
     },
     // At this rate etcd queues every call during a stall of seconds; it refuses those beyond 5,000.
     defaults: { large: 1000, "large --data": undefined },
   },
-  sequential: { verbs: ["compare"], help: "use keys in order, not at random" },
+  sequential: { verbs: ["compare"], help: "use keys in order, not at random", ignored: [SNAPSHOT] },
   processes: {
     value: "N",
     verbs: COMPARING,
@@ -348,6 +369,7 @@ const LOAD = {
     defaults: { all: DEFAULT_LOAD.processes },
     ignored: [
       DATA,
+      withFlag("snapshot", ", which one process reads"),
       tolerated({ verb: "large", where: "to large, whose load comes from one process" }),
     ],
   },
@@ -365,6 +387,7 @@ const reportFiles = (extension: string) => ({
   "large --data": `bench-kubernetes.${extension}`,
   kubernetes: `bench-kubernetes-load.${extension}`,
   advise: `bench-advice.${extension}`,
+  replay: `bench-replay.${extension}`,
   engines: `bench-engines.${extension}`,
 });
 

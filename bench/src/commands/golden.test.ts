@@ -37,9 +37,10 @@ it.each([
   ["large", `large ${ONE}`],
   ["large-data", `large ${ONE} --data kubernetes --updates 2`],
   ["kubernetes", `kubernetes ${ONE}`],
-  ["advise", "advise --engines leveldb,lmdb"],
-  ["advise-quick", "advise --engines lmdb --quick --prefer disk --value-size 20000"],
-  ["advise-exceeds-memory", "advise --engines lmdb --quick --exceeds-memory"],
+  ["advise", "advise --no-etcd --engines leveldb,lmdb"],
+  ["advise-quick", "advise --no-etcd --engines lmdb --quick --prefer disk --value-size 20000"],
+  ["advise-exceeds-memory", "advise --no-etcd --engines lmdb --quick --exceeds-memory"],
+  ["replay", `replay ${ONE}`],
   ["engines", "engines --engines leveldb,lmdb"],
   ["engines-large-values", "engines --engines lmdb --value-size 100000 --rounds 2"],
 ])("%s", async (name, line) => {

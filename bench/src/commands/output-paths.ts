@@ -18,8 +18,8 @@ export function checkPaths(flags: Flags): void {
     checked("cpu-profile", profiles, () => mkdirSync(profiles, { recursive: true }));
   }
   // These files are only read, even if a slip names one as an output.
-  const { snapshot, baseline, from } = flags;
-  const inputs = Object.entries({ snapshot, baseline, report: from });
+  const { snapshot, metrics, baseline, from } = flags;
+  const inputs = Object.entries({ snapshot, "metrics page": metrics, baseline, report: from });
   for (const flag of ["json", "html", "csv", "markdown", "chart"] as const) {
     const path = flags[flag];
     if (path === undefined) continue;

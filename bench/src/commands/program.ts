@@ -40,8 +40,15 @@ const TEXTS: Readonly<Record<Verb, Text>> = {
   advise: {
     summary: "measures the engines, on your own snapshot if you like, and recommends one",
     details:
-      "Each engine runs with and without values=zstd if the data compress. " +
+      "Each engine runs with and without values=zstd if the data compress. etcd is shown beside " +
+      "them if there is one, and a snapshot's history is replayed. " +
       "docs/choosing-an-engine.md states the rule.",
+  },
+  replay: {
+    summary: "replays a snapshot's history on etcd and on each engine, with watches and reads",
+    details:
+      "Without --snapshot it replays the recording of a Kubernetes control plane. " +
+      "docs/replay.md says what is replayed, and what a snapshot can't tell.",
   },
   engines: {
     summary: "measures the storage engines without a server: commits, reads, scans, disk",

@@ -8,10 +8,12 @@ import { large } from "./large.js";
 import { checkPaths } from "./output-paths.js";
 import { page } from "./page.js";
 import { readme } from "./readme.js";
+import { replay } from "./replay.js";
 
 const COMMANDS: Readonly<Record<Verb, (line: CommandLine) => Promise<number>>> = {
   compare,
   advise,
+  replay,
   engines,
   large,
   kubernetes,

@@ -255,6 +255,7 @@ export async function runRow(
   const { workload, name, side } = row;
   const load = { ...session.options.load, ...row.load };
   if (workload.needsControl && !host.target.isPersistent) return true;
+  if (workload.needsEngine && host.target.backend === undefined) return true;
   const data = session.options.data?.();
   const { target } = host;
   const { profileDir } = session.options;
@@ -303,7 +304,16 @@ export function fail(
   { name, target, round }: { name: string; target: Target; round: number },
 ): void {
   if (!(error instanceof BenchError) || error.code === "USAGE") throw error;
-  session.failures.push({ workload: name, target: target.name, round, reason: error.message });
+  // The further lines are a server's log, which may quote the keys of a user's snapshot.
+  const isPrivate = session.options.snapshotPath !== undefined;
+  const reason = isPrivate ? withoutLog(error.message) : error.message;
+  session.failures.push({ workload: name, target: target.name, round, reason });
+}
+
+/** Keeps the first line, and those in which a server refuses a flag. */
+function withoutLog(message: string): string {
+  const [first, ...log] = message.split("\n");
+  return [first, ...log.filter((line) => /^(invalid .* for )?flag /.test(line))].join("\n");
 }
 
 function noteCommandLine({ commandLines, directory }: Session, host: Host): void {

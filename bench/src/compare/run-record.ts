@@ -61,6 +61,10 @@ export interface ReportedTarget {
   readonly commandLines?: readonly string[];
 }
 
+export function isEtcd({ name }: Pick<ReportedTarget, "name">): boolean {
+  return /^etcd\b/.test(name);
+}
+
 /** A row of the report: a workload in one setting. */
 export interface ReportedWorkload {
   readonly name: string;

@@ -1,4 +1,4 @@
-import type { Comparison } from "../compare/run-record.js";
+import { type Comparison, isEtcd } from "../compare/run-record.js";
 import { median } from "../statistics/median.js";
 import { pairedRatio, type Ratio, type Verdict, verdictOf } from "../statistics/paired-ratio.js";
 import { type Ranking, rank } from "../statistics/ranking.js";
@@ -57,7 +57,9 @@ export function figureLine(comparison: Comparison, figure: Figure): FigureLine {
   // The report of an earlier release does not list the workload, and a failed target has no runs.
   const isListed = figure.needsDisk && comparison.workloads.some(({ name }) => name === workload);
   const absent = (name: string) =>
-    isListed && comparison.runs.some(({ target }) => target === name) ? NOT_MEASURED : "-";
+    isListed && !isEtcd({ name }) && comparison.runs.some(({ target }) => target === name)
+      ? NOT_MEASURED
+      : "-";
   const cells = targets.map(({ name, isReference }) => {
     const value = median([...samples(name).values()]);
     const isHeld = !isReference && reference !== undefined && isShare !== true;
@@ -71,7 +73,7 @@ export function figureLine(comparison: Comparison, figure: Figure): FigureLine {
     };
   });
   // The race is between engines: etcd is only their yardstick.
-  const engines = targets.filter(({ name }) => !/^etcd\b/.test(name) && isShare !== true);
+  const engines = targets.filter((target) => !isEtcd(target) && isShare !== true);
   const contenders = new Map(engines.map(({ name }) => [name, samples(name)]));
   return { workload, label, isLessBetter, cells, ranking: rank(contenders, { isLessBetter }) };
 }

@@ -6,6 +6,7 @@ import { CLIENT } from "./kinds/client.js";
 import { COMPARE } from "./kinds/compare.js";
 import { ENGINES } from "./kinds/engines.js";
 import { LARGE } from "./kinds/large.js";
+import { REPLAY } from "./kinds/replay.js";
 import { STORE_OF_OBJECTS } from "./kinds/store.js";
 
 /** Every kind of report, by the name that saved reports have. */
@@ -17,6 +18,7 @@ const KINDS = {
   kubernetes: STORE_OF_OBJECTS,
   "kubernetes-load": CLIENT,
   advise: ADVISE,
+  replay: REPLAY,
   engines: ENGINES,
 };
 

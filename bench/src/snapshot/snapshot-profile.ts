@@ -1,7 +1,7 @@
 import { mvccpb } from "@kvorum/api";
 import type { BoltFile } from "@kvorum/backends/boltfile";
 import { bytesToLatin1 } from "@kvorum/base";
-import { TOMBSTONE_KEY_BYTES } from "@kvorum/mvcc";
+import { revisionKeyMain, TOMBSTONE_KEY_BYTES } from "@kvorum/mvcc";
 import { checkHash, unusable, withSnapshot } from "./snapshot-file.js";
 
 /** What a load needs to know of a snapshot. None of its keys and values may reach a report. */
@@ -47,7 +47,7 @@ export function profileSnapshot(path: string): Promise<SnapshotProfile> {
     await checkHash(file);
     const live = new Map<string, KeyFacts>();
     let recordBytes = 0;
-    await visit({ bolt, path }, (name, record, { isTombstone }) => {
+    await visitRecords({ bolt, path }, (name, record, { isTombstone }) => {
       const { key, value, version, createRevision } = record;
       recordBytes += key.length + value.length;
       const records = (live.get(name)?.records ?? 0) + 1;
@@ -88,7 +88,7 @@ async function sample(
   const stored: Write[] = [];
   const storedEvery = Math.ceil(live.size / SAMPLE.stored);
   let [due, seen] = [step / 2, 0];
-  await visit(source, (name, { key, value, version, createRevision }) => {
+  await visitRecords(source, (name, { key, value, version, createRevision }) => {
     const facts = live.get(name);
     // Skips tombstones, and the earlier lives of a key that was deleted and created again.
     if (facts?.createRevision !== createRevision) return;
@@ -103,10 +103,15 @@ async function sample(
   return { writes, stored };
 }
 
+interface Place {
+  readonly revision: number;
+  readonly isTombstone: boolean;
+}
+
 /** Calls back for every revision, oldest first. @throws BenchError "USAGE" */
-async function visit(
+export async function visitRecords(
   { bolt, path }: Source,
-  onRecord: (name: string, record: mvccpb.KeyValue, kind: { isTombstone: boolean }) => void,
+  onRecord: (name: string, record: mvccpb.KeyValue, place: Place) => void,
 ): Promise<void> {
   for await (const { keys, values } of bolt.scan("key")) {
     for (const [i, bytes] of values.entries()) {
@@ -119,7 +124,8 @@ async function visit(
       // A restore with --bump-revision leaves a record without a key.
       if (record.key.length === 0) continue;
       const isTombstone = keys[i]!.length === TOMBSTONE_KEY_BYTES;
-      onRecord(bytesToLatin1(record.key), record, { isTombstone });
+      const revision = revisionKeyMain(keys[i]!);
+      onRecord(bytesToLatin1(record.key), record, { revision, isTombstone });
     }
   }
 }

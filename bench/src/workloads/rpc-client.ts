@@ -30,18 +30,23 @@ export class RpcClient {
 
   /** Puts if the key's mod revision is still `modRevision`; returns whether it was. */
   async compareAndPut(key: Uint8Array, modRevision: number, value: Uint8Array): Promise<boolean> {
-    const { Compare, PutRequest, TxnRequest, TxnResponse } = etcdserverpb;
+    const put = etcdserverpb.PutRequest.fromPartial({ key, value });
+    const success = [{ request: { $case: "requestPut" as const, value: put } }];
+    return (await this.guarded(key, modRevision, success)).succeeded;
+  }
+
+  /** A transaction that runs `success` if the key's mod revision is `modRevision`. */
+  async guarded(
+    key: Uint8Array,
+    modRevision: number,
+    success: etcdserverpb.RequestOp[],
+  ): Promise<etcdserverpb.TxnResponse> {
+    const { Compare, TxnRequest, TxnResponse } = etcdserverpb;
     const compare = Compare.fromPartial({ key });
     compare.target = etcdserverpb.Compare_CompareTarget.MOD;
     compare.targetUnion = { $case: "modRevision", value: modRevision };
-    const put = PutRequest.fromPartial({ key, value });
-    const request = {
-      compare: [compare],
-      success: [{ request: { $case: "requestPut" as const, value: put } }],
-      failure: [],
-    };
-    const bytes = TxnRequest.encode(request).finish();
-    return TxnResponse.decode(await this.#call("KV/Txn", bytes)).succeeded;
+    const bytes = TxnRequest.encode({ compare: [compare], success, failure: [] }).finish();
+    return TxnResponse.decode(await this.#call("KV/Txn", bytes));
   }
 
   async compact(revision: number): Promise<void> {

@@ -11,6 +11,8 @@ export interface WatchCallOptions {
   /** Empty watches one key. */
   readonly rangeEnd: Buffer;
   readonly prevKv?: boolean;
+  /** True where a transaction changes several keys, so that events may have the same revision. */
+  readonly sharesRevisions?: boolean;
   /** Absent or 0: the watchers begin with the next change. */
   readonly startRevision?: number;
   /** Every watcher has been created. */
@@ -169,7 +171,9 @@ export class WatchCall implements Call {
         if (record.field !== 3) continue;
         const last = this.#revisions[watchId];
         if (last === undefined) this.#options.onFault(`an event of the watcher ${watchId}`);
-        else if (record.varint <= last) this.#options.onFault("a watcher's revisions go back");
+        else if (record.varint < last + (this.#options.sharesRevisions ? 0 : 1)) {
+          this.#options.onFault("a watcher's revisions go back");
+        }
         this.#revisions[watchId] = record.varint;
         break;
       }
@@ -179,10 +183,9 @@ export class WatchCall implements Call {
   #checkKey(bytes: Buffer, start: number, end: number): void {
     const { key, rangeEnd } = this.#options;
     const order = bytes.compare(key, 0, key.length, start, end);
-    const isWithin =
-      rangeEnd.length === 0
-        ? order === 0
-        : order >= 0 && bytes.compare(rangeEnd, 0, rangeEnd.length, start, end) < 0;
+    const hasNoEnd = rangeEnd.length === 1 && rangeEnd[0] === 0;
+    const isBelowEnd = hasNoEnd || bytes.compare(rangeEnd, 0, rangeEnd.length, start, end) < 0;
+    const isWithin = rangeEnd.length === 0 ? order === 0 : order >= 0 && isBelowEnd;
     if (!isWithin) this.#options.onFault("an event of a key that is not watched");
   }
 }

@@ -90,6 +90,10 @@ export interface Workload<Context = WorkloadContext, Result = LoadResult> {
   readonly isUncached?: boolean;
   /** True where the run must own the server, which must keep its data. */
   readonly needsControl?: boolean;
+  /** True where its keys and values come from `datasetOf`, so that they may be a snapshot's. */
+  readonly takesData?: boolean;
+  /** True where it calls an engine of Kvorum, so that etcd is left out. */
+  readonly needsEngine?: boolean;
   /** True where it compacts or defragments the store, the keys of others included. */
   readonly touchesWholeStore?: boolean;
   /** True where several processes may each run a share of it. */

@@ -2,12 +2,12 @@ import { type Advice, adviceOf } from "../../advise/advice.js";
 import { adviceHeading, adviceText } from "../../advise/advice-text.js";
 import { provenance, ratioNote } from "../conditions.js";
 import { figureScreen, withDetails } from "../figure-screen.js";
-import { escapeHtml } from "../format.js";
 import type { Kind } from "../kind.js";
 import { markdownTable } from "../markdown.js";
 import { figureTable } from "../page/figure-table.js";
 import type { Part } from "../page/parts.js";
 import { workloadSections } from "../page/workload-section.js";
+import { paragraphsAsHtml, paragraphsAsMarkdown, paragraphsOnScreen } from "../paragraphs.js";
 import { wrap } from "../terminal.js";
 
 /** The report of `advise`: for each size of cluster a table and the advice. */
@@ -22,9 +22,7 @@ export const ADVISE: Kind = {
     adviceOf(report).flatMap((advice) => [
       `**${adviceHeading(advice)}** ${ratioNote(advice.comparison)} ${provenance(report)}`,
       markdownTable(report, withDetails(advice.lines, ": ")),
-      adviceText(advice)
-        .map(([lead, text]) => (lead === "Flag:" ? `- ${lead} \`${text}\`` : `- ${lead} ${text}`))
-        .join("\n"),
+      paragraphsAsMarkdown(adviceText(advice)),
     ]),
   page: (report) => [...adviceOf(report).map(partOf), ...workloadSections(report)],
 };
@@ -35,19 +33,15 @@ function screenOf(advice: Advice, width: number | undefined): string {
     wrap(adviceHeading(advice), { width }),
     "",
     ...(lines.length === 0 ? [] : [figureScreen(comparison, lines, { width, scores }), ""]),
-    ...adviceText(advice).map(([lead, text]) =>
-      // A flag must stay on one line to be pasted.
-      lead === "Flag:" ? lead.padEnd(8) + text : wrap(text, { lead: lead.padEnd(8), width }),
-    ),
+    ...paragraphsOnScreen(adviceText(advice), width),
   ].join("\n");
 }
 
 function partOf(advice: Advice): Part {
-  const said = adviceText(advice).map(
-    ([lead, text]) => `<p><strong>${lead}</strong> ${escapeHtml(text)}</p>`,
-  );
   return {
     heading: advice.members === 1 ? "Advice" : `Advice for ${advice.members} members`,
-    content: said.join("") + figureTable(advice.comparison, withDetails(advice.lines)),
+    content:
+      paragraphsAsHtml(adviceText(advice)) +
+      figureTable(advice.comparison, withDetails(advice.lines)),
   };
 }

@@ -1,0 +1,46 @@
+import type { Comparison } from "../compare/run-record.js";
+import { roundsRun } from "../report/conditions.js";
+import { type Figure, figureLine } from "../report/figure-cells.js";
+import { formatList, formatNumber, shortName } from "../report/format.js";
+import type { Verdict } from "../statistics/paired-ratio.js";
+
+/** With fewer, the intervals are so wide that "nothing" would be said of a large gain. */
+const ROUNDS_MIN = 3;
+
+export interface Stakes {
+  /** Measured at the report's steady rate. */
+  readonly atLoad: readonly Figure[];
+  readonly others: readonly Figure[];
+}
+
+/** One sentence on what clearly changes with `engine` in place of `etcd`. */
+export function gainText(
+  report: Comparison,
+  { engine, etcd }: { readonly engine: string; readonly etcd: string },
+  { atLoad, others }: Stakes,
+): string {
+  const change = `${shortName(engine)} in place of ${etcd}`;
+  const rounds = roundsRun(report);
+  if (rounds < ROUNDS_MIN) {
+    return `It takes ${ROUNDS_MIN} rounds to tell what you would gain or lose with ${change}.`;
+  }
+  const targets = report.targets.map((one) => ({ ...one, isReference: one.name === etcd }));
+  const where = (verdict: Verdict, figures: readonly Figure[]): string =>
+    formatList(
+      figures.flatMap((figure) => {
+        const { cells } = figureLine({ ...report, targets }, figure);
+        const [own, etcds] = [engine, etcd].map((name) => cells.find((c) => c.target === name)!);
+        if (own!.verdict !== verdict) return [];
+        return [`${figure.label} (${own!.text} against ${etcds!.text})`];
+      }),
+    );
+  const inAny = (list: string): string => (list === "" ? "nothing" : `in ${list}`);
+  const load = `taken as ${formatNumber(Number(report.options.steadyRate))} writes a second`;
+  const further = where("better", others);
+  return (
+    `As far as ${rounds} rounds can tell, with ${change} you would gain ` +
+    `${inAny(where("better", atLoad))} at your load (${load}; --rate sets it), ` +
+    `${further && `gain in ${further}, `}and lose ` +
+    `${inAny(where("worse", [...atLoad, ...others]))}.`
+  );
+}

@@ -1,0 +1,57 @@
+import { existsSync } from "node:fs";
+import { BenchError } from "../bench-error.js";
+import type { Target } from "../compare/target.js";
+import type { History } from "../replay/history.js";
+import { RECORDED_METRICS } from "../replay/recording.js";
+import { planReplay, type ReplayPlan } from "../replay/replay-plan.js";
+import { trafficOf } from "../replay/traffic.js";
+import type { CommandLine } from "./command-line.js";
+import { numberOf, readFileOf } from "./flag-values.js";
+import type { Flags } from "./flags.js";
+import { warn } from "./warn.js";
+
+/** What the commands that restore a snapshot share. */
+
+/** The default of --max-request-bytes. */
+const REQUEST_BYTES_DEFAULT = 1.5 * 2 ** 20;
+
+/** No quota, and room for the largest write, since the user's servers may have raised both. */
+export function limitArgs(writeBytesMax: number): string[] {
+  const requestBytes = Math.max(REQUEST_BYTES_DEFAULT, 2 * writeBytesMax);
+  return ["--quota-backend-bytes=-1", "--max-request-bytes", String(requestBytes)];
+}
+
+/** The targets without an etcd on PATH that can't be restored. @throws BenchError "USAGE" */
+export function restorable(targets: readonly Target[], flags: Flags): Target[] {
+  const kept = targets.filter(({ name, utility, isPersistent }) => {
+    if (isPersistent && existsSync(utility.command)) return true;
+    const reason = isPersistent ? `${utility.command} is missing` : "it keeps nothing on the disk";
+    const fault = `${name} can't be restored from a snapshot, since ${reason}`;
+    if (!isPersistent || flags.etcd !== undefined || targets.length === 1) {
+      throw new BenchError("USAGE", `${fault}: ${isPersistent ? "install it" : "leave it out"}`);
+    }
+    warn(`${fault}, so it is left out`);
+    return false;
+  });
+  if (kept.some(({ isReference }) => isReference)) return kept;
+  return kept.map((target, i) => ({ ...target, isReference: i === 0 }));
+}
+
+/** Reads `--metrics` first, so that a wrong file costs no reading of a snapshot. @throws BenchError */
+export function replayPlanner({ flags, given }: CommandLine): (history: History) => ReplayPlan {
+  const path = flags.metrics ?? RECORDED_METRICS;
+  const traffic = trafficOf(readFileOf("metrics", path), path);
+  const isAssumed = flags.snapshot !== undefined && flags.metrics === undefined;
+  const trafficSource = isAssumed
+    ? "assumed from a Kubernetes cluster; --metrics FILE takes yours"
+    : "as its metrics count them";
+  // The short warm-up that suits plain puts would leave the code of transactions and watches cold.
+  const lengthOf = (name: keyof Flags) => numberOf(given, name) ?? (flags.quick ? 1 : 2);
+  const lengths = {
+    seconds: lengthOf("seconds"),
+    areSecondsGiven: given.seconds !== undefined,
+    warmupSeconds: lengthOf("warmup"),
+  };
+  const ratePerSecond = numberOf(flags, "rate");
+  return (history) => planReplay({ history, traffic, trafficSource, ...lengths, ratePerSecond });
+}

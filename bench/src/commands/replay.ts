@@ -1,0 +1,60 @@
+import { BenchError } from "../bench-error.js";
+import { rowAlone } from "../compare/settings.js";
+import { readHistory } from "../replay/history.js";
+import { withRecording } from "../replay/recording.js";
+import { formatBytes } from "../report/format.js";
+import type { CommandLine } from "./command-line.js";
+import { checkDisk, memberBytesOf } from "./disk-space.js";
+import { loadOptions, roundsOf, scratchOf, targetsOf } from "./flag-values.js";
+import { interleaved } from "./interleaving.js";
+import { measureAndReport } from "./measure.js";
+import { limitArgs, replayPlanner, restorable } from "./own-data.js";
+
+/** Replays a snapshot's history on etcd and each engine; returns the exit code. @throws BenchError */
+export function replay(line: CommandLine): Promise<number> {
+  const { snapshot } = line.flags;
+  if (snapshot !== undefined) return replayFile(line, snapshot);
+  return withRecording((path) => replayFile(line, path));
+}
+
+async function replayFile(line: CommandLine, path: string): Promise<number> {
+  const { flags } = line;
+  const [asked, rounds, plan] = [loadOptions(flags), roundsOf(flags), replayPlanner(line)];
+  const targets = restorable(await targetsOf(flags, "persistent"), flags);
+  const history = await readHistory(path);
+  if (history.steps.length === 0) {
+    const reason = history.revisions === 0 ? "it has none" : "its newest writes only delete keys";
+    throw new BenchError(
+      "USAGE",
+      `the history of --snapshot ${path} can't be replayed, since ${reason}. Save a snapshot ` +
+        "just before a compaction, or measure on this one's data with compare --snapshot",
+    );
+  }
+  const { rows, described } = plan(history);
+  const { storeBytes, records, meanStepBytes } = history;
+  const shape = { keyCount: records, keyBytes: 0, valueBytes: meanStepBytes };
+  const load = { ...asked, ...shape, ratePerSecond: undefined };
+  const directory = scratchOf(flags);
+  // The snapshot's private copy takes as much as a store.
+  await checkDisk(directory, storeBytes + memberBytesOf(load, storeBytes));
+  const footprint = { directory, servers: targets.length, load, storeBytes };
+  const source = flags.snapshot ? "A snapshot" : "The recording of a Kubernetes control plane";
+  return measureAndReport(line, {
+    kind: "replay",
+    load,
+    targets,
+    settings: await interleaved([{ members: 1, rows: rows(rowAlone) }], footprint),
+    snapshotPath: path,
+    watchesMemory: true,
+    // After a wrong reply the bench no longer knows what the server should hold.
+    dropsFailed: true,
+    moreArgs: limitArgs(history.stepBytesMax),
+    described: {
+      data: `${source}, ${formatBytes(storeBytes)} with its history`,
+      ...described,
+      rounds,
+      members: 1,
+      transport: flags.tls ? "TLS" : "plain text",
+    },
+  });
+}

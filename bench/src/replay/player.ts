@@ -1,0 +1,279 @@
+import { etcdserverpb, mvccpb } from "@kvorum/api";
+import { prefixEnd } from "@kvorum/base";
+import { nodeClock } from "@kvorum/base/node";
+import { BenchError } from "../bench-error.js";
+import { connectAll } from "../load/connect-all.js";
+import { type LoadResult, resultOf } from "../load/load-result.js";
+import { SLICE_MS, Tally } from "../load/tally.js";
+import { RpcClient } from "../workloads/rpc-client.js";
+import { awaitEvents, openWatch } from "../workloads/watching.js";
+import type { WorkloadContext } from "../workloads/workload.js";
+import { ExpectedStore, type Key, matches, type State, type Write } from "./expected-store.js";
+import { bytesOf, type History } from "./history.js";
+import { runInKeyOrder, type Task } from "./key-order.js";
+import { type Traffic, watchedPrefixes } from "./traffic.js";
+
+const CONNECTIONS = 4;
+/** A compaction follows each pass, but in a short history only after this many writes. */
+const COMPACTION_WRITES_MIN = 5_000;
+const LEASE_TTL_SECONDS = 30 * 24 * 3600;
+const ALL_KEYS = { key: Buffer.of(0), rangeEnd: Buffer.of(0), countOnly: true };
+
+/** What one run has counted so far. */
+interface Run {
+  readonly clients: readonly RpcClient[];
+  /** It has the errors of all kinds of calls. */
+  readonly tally: Tally;
+  readonly reads: Tally;
+  putBytes: number;
+  missingEvents: number;
+  /** When the last reply or event arrived. */
+  lastMs: number;
+}
+
+/** Plays a history to one restored server, pass after pass. Each run goes on where the last ended. */
+export class Player {
+  readonly #history: History;
+  readonly #readsPerWrite: number;
+  readonly #prefixes: readonly string[];
+  readonly #store: ExpectedStore;
+  #restoredKeys = 0;
+  #position = 0;
+  #revision = 0;
+  /** What the next compaction removes the history below; 0 if there is none to remove. */
+  #compactable = 0;
+
+  constructor(history: History, traffic: Traffic) {
+    this.#history = history;
+    this.#readsPerWrite = traffic.readsPerWrite;
+    this.#prefixes = watchedPrefixes(history, traffic);
+    this.#store = new ExpectedStore(history, this.#prefixes);
+  }
+
+  /** Grants the history's leases anew, and compacts what the snapshot brought along. */
+  setUp(context: WorkloadContext): Promise<LoadResult> {
+    const leases = new Set(this.#history.steps.flat().map(({ lease }) => lease));
+    leases.delete(0n);
+    return this.#each(
+      context,
+      [...leases],
+      async (client, lease) => {
+        this.#store.leases.set(lease, await client.grantLease(LEASE_TTL_SECONDS));
+      },
+      async (client) => {
+        const { header, count } = await client.range(ALL_KEYS);
+        [this.#restoredKeys, this.#revision] = [count, header!.revision];
+        await client.compact(this.#revision);
+      },
+    );
+  }
+
+  /** Makes `writes` transactions at the load's rate, or at full speed and with compactions. */
+  play(context: WorkloadContext, writes: number): Promise<LoadResult> {
+    const { ratePerSecond } = context.load;
+    const passWrites = this.#history.steps.length;
+    const turnWrites = passWrites * Math.ceil(COMPACTION_WRITES_MIN / passWrites);
+    return withRun(context, async (run) => {
+      const { tally, reads } = run;
+      await this.#watch(run);
+      context.onConnected?.();
+      let startMs = nodeClock.nowMs();
+      for (const one of [tally, reads]) one.measure(startMs, Number.POSITIVE_INFINITY);
+      const next = (dueMs: number | undefined): Task => this.#nextStep(run, dueMs);
+      for (let left = writes; ; ) {
+        const count = ratePerSecond === undefined ? Math.min(left, turnWrites) : left;
+        const compaction = ratePerSecond === undefined && this.#compact(run);
+        if (ratePerSecond === undefined) await this.#inPasses(next, count);
+        else await runInKeyOrder(next, { count, ratePerSecond });
+        await Promise.all([compaction, awaitEvents(tally, () => run.missingEvents)]);
+        left -= count;
+        if (left === 0 || tally.errorCount > 0) break;
+        // The time until the last event was noticed is the bench's, not the server's.
+        const pausedMs = nodeClock.nowMs() - run.lastMs + ((await context.yieldTurn?.()) ?? 0);
+        startMs += pausedMs;
+        tally.skip(pausedMs);
+      }
+      const time = { seconds: (run.lastMs - startMs) / 1000, untilMs: run.lastMs };
+      const figures = { ...(reads.total > 0 && { readP99Us: reads.latencies.summary().p99Us }) };
+      return { ...resultOf(tally, { ...time, unit: "writes", figures }), putBytes: run.putBytes };
+    });
+  }
+
+  /** Reads every key that was written or deleted, and counts all keys of the store. */
+  check(context: WorkloadContext): Promise<LoadResult> {
+    const keys = [...this.#store.keys.values()];
+    return this.#each(
+      context,
+      keys,
+      (client, key) => read(client, key, key.last),
+      async (client) => {
+        const { count } = await client.range(ALL_KEYS);
+        const expected = this.#restoredKeys + this.#store.addedKeys;
+        if (count !== expected) throw wrong(`the store holds ${count} keys, not ${expected}`);
+      },
+    );
+  }
+
+  /** Makes a timed call for each item, and then an untimed one. */
+  #each<Item>(
+    context: WorkloadContext,
+    items: readonly Item[],
+    call: (client: RpcClient, item: Item) => Promise<void>,
+    last: (client: RpcClient) => Promise<void>,
+  ): Promise<LoadResult> {
+    return withRun(context, async (run) => {
+      const { clients, tally } = run;
+      const startMs = nodeClock.nowMs();
+      tally.measure(startMs, Number.POSITIVE_INFINITY);
+      let i = 0;
+      const next = (): Task => {
+        const [client, item] = [clients[i % CONNECTIONS]!, items[i++]!];
+        return { keys: [], run: () => attempt(run, () => call(client, item), { tally }) };
+      };
+      await runInKeyOrder(next, { count: items.length });
+      const untilMs = nodeClock.nowMs();
+      await attempt(run, () => last(clients[0]!));
+      return resultOf(tally, { seconds: (untilMs - startMs) / 1000, untilMs, unit: "keys" });
+    });
+  }
+
+  /** Passes don't overlap at full speed, or their copies of a hot key would run side by side. */
+  async #inPasses(next: (dueMs: number | undefined) => Task, writes: number): Promise<void> {
+    const { length } = this.#history.steps;
+    for (const end = this.#position + writes; this.#position < end; ) {
+      const count = Math.min(end - this.#position, length - (this.#position % length));
+      await runInKeyOrder(next, { count });
+    }
+  }
+
+  async #watch(run: Run): Promise<void> {
+    this.#store.forgetPast();
+    const opened = this.#prefixes.map((prefix, i) => {
+      const [key, seen] = [Buffer.from(prefix, "latin1"), new Map<Key, State>()];
+      return openWatch(run.clients[i % CONNECTIONS]!.connection, {
+        key,
+        rangeEnd: prefixEnd(key),
+        watchers: 1,
+        prevKv: true,
+        sharesRevisions: true,
+        onEvent: ({ bytes, start, end }) => {
+          const event = mvccpb.Event.decode(bytes.subarray(start, end));
+          const fault = this.#store.eventFault(event, seen);
+          if (fault !== undefined) run.tally.error(fault);
+        },
+        onEvents: (count, { arrivedMs }) => {
+          run.missingEvents -= count;
+          run.lastMs = Math.max(run.lastMs, arrivedMs);
+        },
+        onFault: (fault) => run.tally.error(withoutDetails(fault)),
+      });
+    });
+    await Promise.all(opened);
+  }
+
+  /** Compacts as an API server does: up to the revision at which the previous compaction began. */
+  async #compact(run: Run): Promise<void> {
+    const revision = this.#compactable;
+    this.#compactable = this.#position === 0 ? 0 : this.#revision;
+    if (revision > 0) await attempt(run, () => run.clients[0]!.compact(revision));
+  }
+
+  /** The next transaction, behind its share of the reads, which go to the key that it guards. */
+  #nextStep(run: Run, dueMs: number | undefined): Task {
+    const { steps } = this.#history;
+    const position = this.#position++;
+    const step = steps[position % steps.length]!;
+    const pass = Math.floor(position / steps.length);
+    const writes = step.map((change) => this.#store.plan(change, pass));
+    const client = run.clients[position % CONNECTIONS]!;
+    const readsUpTo = (end: number): number => Math.floor(end * this.#readsPerWrite);
+    const reads = readsUpTo(position + 1) - readsUpTo(position);
+    const { key, before } = writes[0]!;
+    const write = async (): Promise<void> => {
+      const revision = await transact(client, writes);
+      run.tally.revision(revision);
+      this.#revision = Math.max(this.#revision, revision);
+      run.putBytes += bytesOf(step);
+      for (const { key } of writes) run.missingEvents += key.watchers;
+    };
+    return {
+      keys: writes.map(({ key }) => key),
+      async run() {
+        // At a fixed rate, the time for which the step has waited counts for each of its calls.
+        const lateMs = dueMs === undefined ? 0 : nodeClock.nowMs() - dueMs;
+        for (let i = 0; i < reads; i++) {
+          await attempt(run, () => read(client, key, before), { tally: run.reads, lateMs });
+        }
+        await attempt(run, write, { tally: run.tally, lateMs });
+      },
+    };
+  }
+}
+
+async function withRun<T>({ load }: WorkloadContext, work: (run: Run) => Promise<T>): Promise<T> {
+  const connections = await connectAll(load, CONNECTIONS);
+  const clients = connections.map((connection) => new RpcClient(connection));
+  const [tally, reads] = [new Tally(SLICE_MS), new Tally(Number.POSITIVE_INFINITY)];
+  const run = { clients, tally, reads, putBytes: 0, missingEvents: 0, lastMs: nodeClock.nowMs() };
+  return work(run).finally(() => {
+    for (const connection of connections) connection.close();
+  });
+}
+
+/** Makes a call, and counts its error, or in `tally` its latency. */
+async function attempt(
+  run: Run,
+  call: () => Promise<void>,
+  { tally, lateMs = 0 }: { tally?: Tally; lateMs?: number } = {},
+): Promise<void> {
+  const dueMs = nodeClock.nowMs() - lateMs;
+  try {
+    await call();
+    tally?.success(dueMs, nodeClock.nowMs());
+  } catch (error) {
+    if (!(error instanceof BenchError)) throw error;
+    run.tally.error(withoutDetails(error.message));
+  }
+  run.lastMs = nodeClock.nowMs();
+}
+
+/** Only etcd's fixed texts are kept of a status, since an engine's own could quote a key. */
+function withoutDetails(fault: string): string {
+  return fault.replace(/(status \d+): (?!etcdserver: [\w :,;]+$).*/s, "$1");
+}
+
+function wrong(message: string): BenchError {
+  return new BenchError("CHECK", message);
+}
+
+async function read(client: RpcClient, key: Key, state: State): Promise<void> {
+  const { kvs } = await client.range({ key: key.bytes });
+  if (kvs.length > 1 || !matches(kvs[0], key, state)) {
+    throw wrong("a read differs from the last write of its key");
+  }
+}
+
+/** Makes the writes, guarded by the first key's mod revision. Returns their revision. */
+async function transact(client: RpcClient, writes: readonly Write[]): Promise<number> {
+  const { PutRequest, DeleteRangeRequest } = etcdserverpb;
+  const success = writes.map(({ key: { bytes: key }, after: { value, lease } }) => ({
+    request: value
+      ? { $case: "requestPut" as const, value: PutRequest.fromPartial({ key, value, lease }) }
+      : { $case: "requestDeleteRange" as const, value: DeleteRangeRequest.fromPartial({ key }) },
+  }));
+  const { key, before } = writes[0]!;
+  const reply = await client.guarded(key.bytes, before.value ? before.revision : 0, success);
+  if (!reply.succeeded) throw wrong("a transaction did not succeed");
+  const revision = reply.header?.revision ?? 0;
+  for (const [i, { before, after }] of writes.entries()) {
+    after.revision ||= revision;
+    const response = reply.responses[i]?.response;
+    const isDone = after.value
+      ? response?.$case === "responsePut"
+      : response?.$case === "responseDeleteRange" && response.value.deleted === 1;
+    if (!isDone || after.revision !== revision || revision <= before.revision) {
+      throw wrong("a transaction's reply differs from its request");
+    }
+  }
+  return revision;
+}

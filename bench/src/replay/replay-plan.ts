@@ -1,0 +1,111 @@
+import { BenchError } from "../bench-error.js";
+import { STEADY } from "../compare/run-record.js";
+import type { Row } from "../compare/settings.js";
+import { awaitCommits } from "../load/await-commits.js";
+import { formatNumber, formatWhole } from "../report/format.js";
+import { ownServer, type Workload, type WorkloadContext } from "../workloads/workload.js";
+import type { History } from "./history.js";
+import { IN_FLIGHT_MAX } from "./key-order.js";
+import { Player } from "./player.js";
+import type { Traffic } from "./traffic.js";
+
+export interface ReplayOptions {
+  readonly history: History;
+  readonly traffic: Traffic;
+  /** Where the traffic comes from, worded to follow it: "as --metrics counts them". */
+  readonly trafficSource: string;
+  readonly seconds: number;
+  /** Unless the user has set them, a low fixed rate gets more. */
+  readonly areSecondsGiven: boolean;
+  readonly warmupSeconds: number;
+  readonly ratePerSecond: number | undefined;
+}
+
+export interface ReplayPlan {
+  /** They must follow one another on a server that has made no write since it was restored. */
+  rows(rowOf: (workload: Workload) => Row): Row[];
+  /** The options of the report. */
+  readonly described: { readonly steadyRate: number } & Record<string, string | number>;
+}
+
+/** The pace of a cluster of some hundred nodes. Large values get less. */
+const STEADY_MAX = { writes: 200, bytes: 10e6 };
+/** CPU time is counted in steps of 10 ms, which should be a small part of a run. */
+const STEADY_RUN = { writesMin: 400, secondsMax: 10 };
+/** What etcd does in a second on two cores, roughly. It turns seconds into equal work for all. */
+const SECOND = { writes: 10_000, serialCalls: 2_000, bytes: 30e6, messages: 25_000 };
+
+/** The runs of a replay: at full speed, at a fixed rate, and a check of the final values. */
+export function planReplay(options: ReplayOptions): ReplayPlan {
+  const { history, traffic, seconds } = options;
+  const { steps, meanStepBytes, parallelism } = history;
+  const changesPerWrite = steps.flat().length / steps.length;
+  const perSecond = Math.min(
+    SECOND.writes,
+    (SECOND.serialCalls * parallelism) / (1 + traffic.readsPerWrite),
+    SECOND.bytes / meanStepBytes,
+    SECOND.messages / (traffic.readsPerWrite + changesPerWrite * (1 + traffic.eventsPerChange)),
+  );
+  const passes = Math.round((perSecond * seconds) / steps.length);
+  const writes = passes > 0 ? passes * steps.length : Math.ceil(perSecond * seconds);
+  const steadyRate =
+    options.ratePerSecond ??
+    Math.ceil(Math.min(STEADY_MAX.writes, STEADY_MAX.bytes / meanStepBytes, perSecond / 3));
+  const steadySeconds = options.areSecondsGiven
+    ? seconds
+    : Math.max(seconds, Math.min(STEADY_RUN.secondsMax, STEADY_RUN.writesMin / steadyRate));
+  const players = new Map<string, Player>();
+  const playerOf = (context: WorkloadContext) => players.get(ownServer(context).dataDir)!;
+  const full: Workload = {
+    name: "replay",
+    title: `${formatWhole(writes)} writes of the history at full speed, with compactions`,
+    family: "At full speed",
+    isWrite: true,
+    async prepare(context) {
+      const player = new Player(history, traffic);
+      players.set(ownServer(context).dataDir, player);
+      const warmUp = () => player.play(context, Math.ceil(perSecond * options.warmupSeconds));
+      for (const step of [() => player.setUp(context), warmUp]) {
+        const errors = Object.keys((await step()).errors);
+        if (errors.length > 0) throw new BenchError("CHECK", errors.join("; "));
+      }
+      await awaitCommits(context.load);
+    },
+    run: (context) => playerOf(context).play(context, writes),
+  };
+  const steady: Workload = {
+    name: "replay-steady",
+    title: `the history at ${formatNumber(steadyRate)} writes a second`,
+    run: (context) => playerOf(context).play(context, Math.ceil(steadyRate * steadySeconds)),
+  };
+  const check: Workload = {
+    name: "replay-check",
+    title: "every key that the replay wrote, read back and compared",
+    family: "The final values",
+    run: (context) => playerOf(context).check(context),
+  };
+  return {
+    rows: (rowOf) => [
+      rowOf(full),
+      { ...rowOf(steady), family: STEADY, load: { ratePerSecond: steadyRate } },
+      rowOf(check),
+    ],
+    described: { ...describe(options), steadyRate, writesAtFullSpeed: writes },
+  };
+}
+
+function describe({ history, traffic, trafficSource }: ReplayOptions): Record<string, string> {
+  const { steps, revisions, parallelism, skippedDeletions } = history;
+  const replayed = new Set(steps.map(([change]) => change!.revision)).size;
+  const part = replayed < revisions ? `${formatWhole(replayed)} of its ` : "its ";
+  const skipped = `, without ${formatWhole(skippedDeletions)} deletions of keys that it no longer has`;
+  return {
+    history:
+      `${part}${formatWhole(revisions)} revisions${skippedDeletions > 0 ? skipped : ""}. Writes ` +
+      `of one key keep their order, which allows about ${formatNumber(Math.round(parallelism))} ` +
+      `at a time; the bench sends up to ${IN_FLIGHT_MAX}`,
+    traffic:
+      `${traffic.readsPerWrite.toFixed(2)} reads for each write, and ${traffic.watchers} watchers ` +
+      `with ${traffic.eventsPerChange.toFixed(2)} events for each change, ${trafficSource}`,
+  };
+}

@@ -1,0 +1,78 @@
+import { hasFaults } from "../../advise/advice.js";
+import { gainText } from "../../advise/gain-text.js";
+import { type Comparison, isEtcd } from "../../compare/run-record.js";
+import { replayNotes } from "../../replay/replay-notes.js";
+import { provenance, ratioNote } from "../conditions.js";
+import { figureLine, figuresOf, hasValues } from "../figure-cells.js";
+import { figureScreen, withDetails } from "../figure-screen.js";
+import { formatNumber } from "../format.js";
+import type { Kind } from "../kind.js";
+import { markdownTable } from "../markdown.js";
+import { figureTable } from "../page/figure-table.js";
+import { workloadSections } from "../page/workload-section.js";
+import {
+  type Paragraph,
+  paragraphsAsHtml,
+  paragraphsAsMarkdown,
+  paragraphsOnScreen,
+} from "../paragraphs.js";
+import * as q from "../quantities.js";
+import { wrap } from "../terminal.js";
+
+/** The report of `replay`. */
+export const REPLAY: Kind = {
+  title: "Kvorum: a history replayed",
+  screen: (report, width) => [
+    `${wrap(`${report.options.data}.`, { width })}\n`,
+    `${figureScreen(report, linesOf(report), { width })}\n`,
+    ...paragraphsOnScreen(textOf(report), width),
+  ],
+  markdown: (report) => [
+    `**${report.options.data}.** ${ratioNote(report)} ${provenance(report)}`,
+    markdownTable(report, withDetails(linesOf(report), " ")),
+    paragraphsAsMarkdown(textOf(report)),
+  ],
+  page(report) {
+    const content =
+      figureTable(report, withDetails(linesOf(report), " ")) + paragraphsAsHtml(textOf(report));
+    return [{ heading: `${report.options.data}`, content }, ...workloadSections(report)];
+  },
+};
+
+const FULL_SPEED = figuresOf([
+  ["replay", "write rate", q.RATE],
+  ["replay", "CPU per write", q.CPU],
+  ["replay", "p99 of writes", q.P99],
+  ["replay", "peak memory", q.PEAK_MEMORY],
+  ["replay", "disk", q.STORE],
+]);
+const FIXED_RATE = figuresOf([
+  ["replay-steady", "CPU per write", q.CPU],
+  ["replay-steady", "p99 of writes", q.P99],
+  ["replay-steady", "p99 of reads", q.microseconds("readP99Us")],
+  ["replay-steady", "memory", q.PEAK_MEMORY],
+]);
+
+function linesOf(report: Comparison) {
+  const rate = `at ${formatNumber(Number(report.options.steadyRate))} writes/s`;
+  return [...FULL_SPEED, ...FIXED_RATE]
+    .map((figure) => ({
+      ...figureLine(report, figure),
+      detail: figure.workload === "replay" ? "at full speed" : rate,
+    }))
+    .filter(hasValues);
+}
+
+function textOf(report: Comparison): Paragraph[] {
+  const clean = report.targets.filter(({ name }) => !hasFaults(report, name));
+  const etcd = clean.find(isEtcd)?.name;
+  const engines = etcd === undefined ? [] : clean.filter((target) => !isEtcd(target));
+  const others = [{ ...FULL_SPEED[0]!, label: "the highest write rate" }, FULL_SPEED.at(-1)!];
+  const gains = engines.map(
+    ({ name }): Paragraph => [
+      "Gain:",
+      gainText(report, { engine: name, etcd: etcd! }, { atLoad: FIXED_RATE, others }),
+    ],
+  );
+  return [...gains, ...replayNotes(report)];
+}
