@@ -1,3 +1,4 @@
+import { snapshotData } from "../advise/advice-data.js";
 import { BenchError } from "../bench-error.js";
 import { mayHoldKeys } from "../compare/endpoint.js";
 import { runEndpoints } from "../compare/run-endpoints.js";
@@ -10,11 +11,13 @@ import {
 } from "../workloads/catalogue.js";
 import type { Workload } from "../workloads/workload.js";
 import type { CommandLine } from "./command-line.js";
+import { checkDisk, memberBytesOf } from "./disk-space.js";
 import { roundTripOf, scratchOf, targetsOf } from "./flag-values.js";
 import type { Flags } from "./flags.js";
 import { warnOfIgnoredFlags } from "./ignored-flags.js";
 import { interleaved } from "./interleaving.js";
 import { measureAndReport, QUOTA_ARGS } from "./measure.js";
+import { limitArgs, restorable } from "./own-data.js";
 import { endpointsOf } from "./running-servers.js";
 import { type SweepPoint, settingAt, sweepOf } from "./sweep.js";
 import { warn } from "./warn.js";
@@ -29,25 +32,40 @@ export async function compare(line: CommandLine): Promise<number> {
   const planned = members.flatMap((count) => settingsOf([count], chosen(count)));
   warnOfIgnoredFlags(given, members.flatMap(chosen));
   const roundTripMs = roundTripOf(flags, members);
-  const targets = await targetsOf(flags);
+  const { snapshot } = flags;
+  const all = await targetsOf(flags, snapshot === undefined ? undefined : "persistent");
+  const targets = snapshot === undefined ? all : restorable(all, flags);
+  const data =
+    snapshot === undefined ? undefined : await snapshotData(snapshot, points[0]!.load.seed);
   const profileDir = flags["cpu-profile"];
   const settings: Setting[] = [];
-  for (const point of points) {
-    const { load } = point;
-    const storeBytes = load.keyCount * (load.keyBytes + load.valueBytes);
+  for (const { at, load: asked } of points) {
+    const load = { ...asked, ...data?.shape };
+    const storeBytes = data?.storeBytes ?? load.keyCount * (load.keyBytes + load.valueBytes);
+    // The snapshot's private copy takes as much as a store.
+    if (data)
+      await checkDisk(
+        scratchOf(flags),
+        storeBytes + Math.max(...members) * memberBytesOf(load, storeBytes),
+      );
     const footprint = { directory: scratchOf(flags), servers: targets.length, load, storeBytes };
     // A suspended server would have its pauses in its profile.
     const ordered = profileDir === undefined ? await interleaved(planned, footprint) : planned;
-    settings.push(...ordered.map((one) => settingAt(one, point)));
+    settings.push(...ordered.map((one) => settingAt(one, { load, ...(at && { at }) })));
   }
   return measureAndReport(line, {
     kind: "compare",
-    load: points[0]!.load,
+    load: { ...points[0]!.load, ...data?.shape },
     roundTripMs,
     profileDir,
     targets,
     settings,
     ...(points.length > 1 && { moreArgs: QUOTA_ARGS }),
+    ...(data && {
+      snapshotPath: snapshot,
+      data: data.dataset,
+      moreArgs: limitArgs(data.putBytesMax),
+    }),
   });
 }
 
@@ -91,6 +109,18 @@ function whyLeftOut(workload: Workload, isSpared: boolean): string | undefined {
 
 /** Those that the flags name, else those that suit the size. @throws BenchError "USAGE" */
 function workloadsOf(flags: Flags, points: readonly SweepPoint[], members = 1): Workload[] {
+  const chosen = namedOrUsual(flags, points, members);
+  if (flags.snapshot === undefined) return chosen;
+  const other = chosen.find(({ takesData }) => !takesData);
+  if (other !== undefined && flags.workloads !== undefined) {
+    const known = USUAL_WORKLOADS.filter(({ takesData }) => takesData).map(({ name }) => name);
+    const remedy = `with --snapshot there are ${known.join(", ")}, and the command replay`;
+    throw new BenchError("USAGE", `--workloads ${other.name} makes keys of its own: ${remedy}`);
+  }
+  return chosen.filter(({ takesData }) => takesData).map((one) => ({ ...one, needsFill: false }));
+}
+
+function namedOrUsual(flags: Flags, points: readonly SweepPoint[], members: number): Workload[] {
   if (points.length > 1) return findWorkloads((flags.workloads ?? "put,range").split(","));
   const all = USUAL_WORKLOADS.map((workload) => workload.name);
   const usual = flags.quick ? QUICK_WORKLOADS : members === 1 ? all : CLUSTER_WORKLOADS;

@@ -47,7 +47,9 @@ function describeLoad(options: Asked): Comparison["options"] {
     keys: each("keyCount"),
     keyBytes: each("keyBytes"),
     valueBytes: each("valueBytes"),
-    incompressibleShare: each("entropy"),
+    ...(options.snapshotPath === undefined
+      ? { incompressibleShare: each("entropy") }
+      : { data: "a snapshot; the sizes are the means of its writes" }),
     ...(load.isSequential && { keyOrder: "sequential" }),
     seed: each("seed"),
   };

@@ -18,6 +18,10 @@ export function snapshotDataset(profile: SnapshotProfile, seed: number): Dataset
   return {
     put: () => putOf(writes[prng.below(writes.length)]!),
     get: () => range(1),
+    inOrder() {
+      let next = 0;
+      return () => rangeOf(profile, { first: next++ % keys.length, span: 1 });
+    },
     page: () => range(Math.min(PAGE_KEYS, keys.length)),
     count: () => rangeOf(profile, { first: 0, span: keys.length, isCountOnly: true }),
   };

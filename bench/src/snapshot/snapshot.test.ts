@@ -5,16 +5,14 @@ import * as fs from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
-import { etcdserverpb, leasepb, mvccpb } from "@kvorum/api";
-import { writeBoltFileTo } from "@kvorum/backends/boltfile";
-import { nodeFileSystem } from "@kvorum/base/node";
-import { encodeRevisionKey } from "@kvorum/mvcc";
+import { etcdserverpb, leasepb } from "@kvorum/api";
 import { afterEach, beforeEach, expect, it, vi } from "vitest";
 import { compressedShare, compresses, generatedData, snapshotData } from "../advise/advice-data.js";
 import { runCommand } from "../commands/run-command.js";
 import type { Comparison } from "../compare/run-record.js";
 import { DEFAULT_LOAD } from "../load/load-options.js";
 import { profileSnapshot } from "./snapshot-profile.js";
+import { type Change, type Records, saveSnapshot, times } from "./test-snapshots.js";
 
 let directory: string;
 let file: string;
@@ -29,43 +27,7 @@ afterEach(() => {
   fs.rmSync(directory, { recursive: true });
 });
 
-/** A put, or without a value a deletion. */
-type Change = { key: string; value?: string; version?: number; lease?: bigint };
-type Records = Record<string, [key: Uint8Array, value: Uint8Array][]>;
-
-/** Writes a snapshot with one revision for each change. */
-async function save(changes: readonly Change[], others: Records = {}): Promise<void> {
-  const lives = new Map<string, { createRevision: number; version: number }>();
-  const key = changes.map(({ key, value, version, lease }, i): Records[string][number] => {
-    const place = Buffer.from(encodeRevisionKey(i + 2, 0));
-    const life = lives.get(key) ?? { createRevision: i + 2, version: 0 };
-    life.version = version ?? life.version + 1;
-    if (value === undefined) lives.delete(key);
-    else lives.set(key, life);
-    const put = value !== undefined && {
-      ...life,
-      modRevision: i + 2,
-      value: Buffer.from(value),
-      lease,
-    };
-    const record = mvccpb.KeyValue.fromPartial({ key: Buffer.from(key, "latin1"), ...put });
-    const bytes = mvccpb.KeyValue.encode(record).finish();
-    return [put ? place : Buffer.concat([place, Buffer.from("t")]), bytes];
-  });
-  const buckets: Records = { key, ...others };
-  async function* scan(bucket: string) {
-    const records = buckets[bucket] ?? [];
-    if (records.length > 0)
-      yield { keys: records.map(([k]) => k), values: records.map(([, v]) => v) };
-  }
-  const opened = await nodeFileSystem.open(file, "create");
-  await writeBoltFileTo({ scan }, opened);
-  await opened.close();
-  fs.appendFileSync(file, createHash("sha256").update(fs.readFileSync(file)).digest());
-}
-
-const times = (count: number, change: (i: number) => Change) =>
-  Array.from({ length: count }, (_, i) => change(i));
+const save = (changes: readonly Change[], others?: Records) => saveSnapshot(file, changes, others);
 
 async function writeShares() {
   const { writes, weighedBy, keys } = await profileSnapshot(file);
@@ -109,7 +71,7 @@ it("tries zstd only on data that it makes smaller", async () => {
 });
 
 const argsOf = (...more: string[]) => [
-  ...["advise", "--quick", "--snapshot", file, "--scratch-dir", scratch],
+  ...["advise", "--quick", "--no-etcd", "--snapshot", file, "--scratch-dir", scratch],
   ...["--json", join(directory, "report.json"), "--html", join(directory, "report.html"), ...more],
 ];
 const SHORT = ["--engines=lmdb", "--rounds=1", "--seconds=0.2", "--warmup=0", "--connections=2"];
@@ -186,6 +148,21 @@ it.each([1, 3])("advises on a snapshot with %d members, and shows none of it", a
   for (const text of [screen, json, html]) expect(text).not.toMatch(/secret/);
   expect(fs.readFileSync(file).equals(before)).toBe(true);
   expect(fs.readdirSync(scratch)).toEqual([]);
+});
+
+it("compares on a snapshot's keys and values, and shows none of them", async () => {
+  await save(times(30, (i) => ({ key: `/secret/${i}`, value: "secret".repeat(i) })));
+  const log = vi.spyOn(console, "log").mockImplementation(() => undefined);
+  const args = (workloads: string) => ["compare", ...argsOf(...SHORT, workloads).slice(1)];
+  await expect(runCommand(args("--workloads=put,mixed"))).rejects.toThrow(
+    /mixed makes keys of its/,
+  );
+  expect(await runCommand(args("--workloads=put-alone,range,snapshot-restore"))).toBe(0);
+  const json = fs.readFileSync(join(directory, "report.json"), "utf8");
+  const { runs, options } = JSON.parse(json) as Comparison;
+  expect(runs.map(({ workload }) => workload)).toEqual(["put-alone", "range", "snapshot-restore"]);
+  expect([options.keys, runs[1]!.result.figures.cacheHitRatio]).toEqual([30, 1]);
+  expect(json + log.mock.calls.join()).not.toMatch(/secret/);
 });
 
 it("keeps its copies private, and removes them after Ctrl-C", async () => {

@@ -1,3 +1,4 @@
+import { KeySpace } from "../load/key-space.js";
 import type { LoadOptions } from "../load/load-options.js";
 import type { Operation } from "../load/operation.js";
 import { createSource } from "../load/session.js";
@@ -12,6 +13,8 @@ export interface Dataset {
   put(): Operation;
   /** A linearizable read of one key. */
   get(): Operation;
+  /** Gives reads of all keys in their order. */
+  inOrder(): () => Operation;
   /** A range of `PAGE_KEYS` neighbouring keys, or of all if there are fewer. */
   page(): Operation;
   /** A count of all keys. */
@@ -27,7 +30,12 @@ export function generatedDataset(load: LoadOptions): Dataset {
   const get = rangeOperation({ ...read, span: 1 });
   const page = rangeOperation({ ...read, span: Math.min(PAGE_KEYS, keyCount) });
   const count = rangeOperation({ ...read, span: keyCount, isCountOnly: true });
-  return { put: () => put, get: () => get, page: () => page, count: () => count };
+  const inOrder = () => {
+    const keys = new KeySpace({ count: keyCount, keyBytes: load.keyBytes, isSequential: true });
+    const next = rangeOperation({ keys, prng: source.prng, span: 1, isSerializable: true });
+    return () => next;
+  };
+  return { inOrder, put: () => put, get: () => get, page: () => page, count: () => count };
 }
 
 /** The user's data if the run has some, else generated data. */

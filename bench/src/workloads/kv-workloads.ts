@@ -37,10 +37,11 @@ export const FILL: Workload = {
 const PRIMING = { puts: 20_000, bytes: 8e6 };
 
 /** A short fill for a new process, which starts its engine's threads and compiles its write path. */
-export async function prime({ load }: WorkloadContext): Promise<void> {
+export async function prime({ load, data }: WorkloadContext): Promise<void> {
   const byBytes = Math.ceil(PRIMING.bytes / (load.keyBytes + load.valueBytes));
   // Wrong replies are not reported here: the workload makes the same calls next.
-  await fill({ ...load, keyCount: Math.min(load.keyCount, PRIMING.puts, byBytes) });
+  if (data !== undefined) await runCount(load, data.put, Math.min(PRIMING.puts, byBytes));
+  else await fill({ ...load, keyCount: Math.min(load.keyCount, PRIMING.puts, byBytes) });
   await awaitCommits(load);
 }
 
@@ -105,9 +106,10 @@ function alone(workload: Workload, name: string, title: string): Workload {
     takesRate: false,
     takesStreams: false,
     connectionsMax: 1,
-    run: ({ load, server, yieldTurn }) =>
+    run: ({ load, server, data, yieldTurn }) =>
       workload.run({
         server,
+        data,
         yieldTurn,
         load: { ...load, connections: 1, streams: 1, ratePerSecond: undefined },
       }),
@@ -235,6 +237,7 @@ async function runWhole(
 const put: Workload = {
   name: "put",
   title: "put, until the engine has committed",
+  takesData: true,
   ...UNARY,
   ...WRITES,
   run: (context) => runLoad(context.load, datasetOf(context).put, context),
@@ -243,6 +246,7 @@ const put: Workload = {
 const rangeOne: Workload = {
   name: "range",
   title: "cached read of one key, linearizable",
+  takesData: true,
   ...UNARY,
   ...CACHED_READS,
   run: (context) => runLoad(context.load, datasetOf(context).get, context),
@@ -259,6 +263,7 @@ const rangeUncached: Workload = {
 const list: Workload = {
   name: "list",
   title: `pages of ${PAGE_KEYS} keys from anywhere in the store`,
+  takesData: true,
   ...READS,
   connectionsMax: WIDE_CONNECTIONS,
   async run(context) {

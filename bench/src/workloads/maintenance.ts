@@ -17,6 +17,7 @@ import { ownServer, type Workload, type WorkloadContext } from "./workload.js";
 export const RESTART: Workload = {
   name: "restart",
   title: "restart with all keys, to the first linearizable answer",
+  takesData: true,
   needsFill: true,
   needsControl: true,
   hasFixedConnections: true,
@@ -31,6 +32,7 @@ export const RESTART: Workload = {
 export const SNAPSHOT_SAVE: Workload = {
   name: "snapshot-save",
   title: "snapshot save: the whole store as etcd's file",
+  takesData: true,
   needsFill: true,
   hasFixedConnections: true,
   run: ({ load, onConnected }) =>
@@ -51,6 +53,7 @@ export const SNAPSHOT_SAVE: Workload = {
 export const SNAPSHOT_RESTORE: Workload = {
   name: "snapshot-restore",
   title: "snapshot restore: etcd's file into a data directory",
+  takesData: true,
   needsFill: true,
   needsControl: true,
   hasFixedConnections: true,
@@ -67,7 +70,7 @@ async function runRestore(context: WorkloadContext): Promise<LoadResult> {
       receiveSnapshot(connection, (part) => writeSync(file, part)),
     ).finally(() => closeSync(file));
     const { endpoint, restoreMs, stop } = await server.restore(path);
-    const errors = await countKeys({ load: { ...load, endpoints: [endpoint] }, server });
+    const errors = await countKeys({ ...context, load: { ...load, endpoints: [endpoint] } });
     await stop();
     return timedResult([restoreMs], { unit: "bytes", count, errors, figures: { restoreMs } });
   } finally {

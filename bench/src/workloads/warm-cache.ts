@@ -1,9 +1,8 @@
 import { nodeClock } from "@kvorum/base/node";
 import { awaitCommits } from "../load/await-commits.js";
-import { KeySpace } from "../load/key-space.js";
 import { readMetrics } from "../load/server-metrics.js";
-import { createSource, runWhile } from "../load/session.js";
-import { rangeOperation } from "./range-operation.js";
+import { runWhile } from "../load/session.js";
+import { datasetOf } from "./dataset.js";
 import type { WorkloadContext } from "./workload.js";
 
 /** More small records than the default cache holds. */
@@ -13,21 +12,20 @@ const WARM_MS_MAX = 5_000;
 const WIDTH = { connections: 4, streams: 50 };
 
 /** Reads every key once at each endpoint that has a cache of records. */
-export async function warmCache({ load }: WorkloadContext): Promise<void> {
+export async function warmCache({ load, data }: WorkloadContext): Promise<void> {
   await awaitCommits(load);
-  const { keyCount, keyBytes } = load;
   for (const endpoint of load.endpoints) {
     const metrics = await readMetrics(endpoint, load.tls);
     if (metrics("kvorum_cache_hits_total") === undefined) continue;
-    const keys = new KeySpace({ count: keyCount, keyBytes, isSequential: true });
-    const { prng } = createSource(load);
-    const read = rangeOperation({ keys, prng, span: 1, isSerializable: true });
     const untilMs = nodeClock.nowMs() + WARM_MS_MAX;
-    let left = Math.min(keyCount, KEYS_MAX);
+    let left = Math.min(load.keyCount, KEYS_MAX);
     // Wrong replies are not reported here: the workload reads the same keys next.
     await runWhile(
       { ...load, ...WIDTH, endpoints: [endpoint] },
-      { choose: () => read, goesOn: () => left-- > 0 && nodeClock.nowMs() < untilMs },
+      {
+        choose: datasetOf({ load, data }).inOrder(),
+        goesOn: () => left-- > 0 && nodeClock.nowMs() < untilMs,
+      },
     );
   }
 }
