@@ -49,7 +49,7 @@ async function largeOfObjects(line: CommandLine): Promise<number> {
   const sizeBytes = bytesOf(flags, "size");
   const load = loadOptions(flags);
   const quotaBytes = Math.max(QUOTA_BYTES, Math.round(QUOTA_PER_DATA_BYTE * sizeBytes));
-  const population = new Population(load.seed);
+  const population = await Population.load();
   const plan: Plan = {
     kind: "kubernetes",
     load,
@@ -57,7 +57,7 @@ async function largeOfObjects(line: CommandLine): Promise<number> {
     targets: await targetsOf(flags, "persistent"),
     moreArgs: ["--quota-backend-bytes", String(quotaBytes)],
     described: {
-      data: `${formatNumber(sizeBytes / 1e9)} GB of Kubernetes' objects`,
+      data: `${formatNumber(sizeBytes / 1e9)} GB of Kubernetes' recorded objects`,
       rounds: 1,
       connections: load.connections,
       streamsPerConnection: load.streams,

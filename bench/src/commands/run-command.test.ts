@@ -103,7 +103,7 @@ it("names the workloads of a comparison that ignore --rate", async () => {
   const { stderr } = await run(`compare ${NO_SERVERS} --rate 9 --members 1,3`);
   const ignoring = [
     "put-alone, range-alone, list, range-100k, range-stream, watch-1k, watch-10k, watch-latency",
-    "watch-slow, lease-keepalive, lock-contention, kubernetes, snapshot-save, snapshot-restore",
+    "watch-slow, lease-keepalive, lock-contention, snapshot-save, snapshot-restore",
     "restart, start",
   ];
   expect(stderr).toBe(`warning: --rate has no effect on ${ignoring.join(", ")}`);
@@ -114,7 +114,7 @@ it.each([
     "--streams 5",
     "--streams has no effect on put-alone, range-alone, range-10, list, range-100k, range-stream, " +
       "range-keys-only, range-count, watch-1k, watch-10k, watch-latency, lease-keepalive, " +
-      "lock-contention, kubernetes, snapshot-save, snapshot-restore, restart, start",
+      "lock-contention, snapshot-save, snapshot-restore, restart, start",
   ],
   ["--streams 5 --rate 9 --workloads put,range", "--streams has no effect on put, range"],
   [
@@ -124,16 +124,15 @@ it.each([
     "--connections has no effect above 1 on put-alone, range-alone",
   ],
   [
-    "--connections 500 --workloads put,range-10,watch-1k,watch-10k,lock-contention,kubernetes",
+    "--connections 500 --workloads put,range-10,watch-1k,watch-10k,lock-contention",
     "--connections has no effect above 4 on range-10",
     "--connections has no effect above 100 on watch-1k",
     "--connections has no effect above 10 on watch-10k",
     "--connections has no effect above 64 on lock-contention",
-    "--connections has no effect above 200 on kubernetes",
   ],
   [
-    "--processes 2 --workloads put,put-alone,watch-1k,kubernetes",
-    "--processes has no effect on put-alone, kubernetes",
+    "--processes 2 --workloads put,put-alone,watch-1k,lock-contention",
+    "--processes has no effect on put-alone, lock-contention",
   ],
   ["--processes 1 --connections 1 --workloads put-alone"],
   ["--streams 5 --connections 500 --workloads put,watch-slow,put-compacting"],

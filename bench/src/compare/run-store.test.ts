@@ -16,6 +16,7 @@ it("fills a store with a cluster's objects, reads, restarts and changes it", asy
   const phases = findPhases(names, 0.05, { isTimeLapse: true }).map(
     (phase) => shorter.find(({ name }) => name === phase.name) ?? phase,
   );
+  const population = await Population.load();
   const kept: number[] = [];
   const comparison = await runStore(
     {
@@ -32,7 +33,7 @@ it("fills a store with a cluster's objects, reads, restarts and changes it", asy
     },
     {
       phases,
-      share: () => ({ objects: new StoredObjects(new Population(1)), sizeBytes: 3e6 }),
+      share: () => ({ objects: new StoredObjects(population), sizeBytes: 3e6 }),
       keep: ({ runs }) => kept.push(runs.length),
     },
   );
@@ -56,6 +57,6 @@ it("fills a store with a cluster's objects, reads, restarts and changes it", asy
   expect(comparison.runs[6]!.result.figures.timesCopy).toBeGreaterThan(0);
   const [filled] = comparison.runs;
   expect(filled!.result.figures.dataBytes).toBeGreaterThan(3e6);
-  expect(renderText(comparison, undefined)).toMatch(/3 MB .*kvorum lmdb/);
+  expect(renderText(comparison, undefined)).toMatch(/3 MB\s+lmdb/);
   if (process.platform === "linux") expect(filled!.anonymousPeakBytes).toBeGreaterThan(1e6);
 }, 180_000);

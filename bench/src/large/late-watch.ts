@@ -41,11 +41,11 @@ async function runLateWatch(
   const lagMax = 2 * load.connections * load.streams;
   const goesOn = () => begun - watch.events > lagMax && begun < (1 + BACKLOGS_MAX) * backlog;
   const changes = await runObjectLoad({ load, choose, goesOn });
-  await watch.until(missed.count + changes.count);
+  const faults = await watch.until(missed.count + changes.count);
   const catchUpMs = nodeClock.nowMs() - startMs;
   return {
     ...changes,
-    errors: sumOfErrors(missed.errors, changes.errors, watch.faults),
+    errors: sumOfErrors(missed.errors, changes.errors, faults),
     figures: { catchUpMs, eventsPerSecond: watch.events / (catchUpMs / 1000) },
   };
 }

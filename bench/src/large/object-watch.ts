@@ -1,52 +1,40 @@
 import { nodeClock } from "@kvorum/base/node";
-import { LatencyHistogram } from "../load/latency-histogram.js";
+import { Tally } from "../load/tally.js";
 import { eventFault } from "../objects/object-events.js";
 import type { StoredObjects } from "../objects/stored-objects.js";
 import type { ClientConnection } from "../wire/connection.js";
-import { WatchCall } from "../workloads/watch-call.js";
+import { awaitEvents, openWatch } from "../workloads/watching.js";
 import { REGISTRY } from "./check-objects.js";
-
-/** A watch that is behind and gets nothing for so long has lost events. */
-const SILENCE_MS = 10_000;
-const LOOK_EVERY_MS = 5;
 
 /** A watch of all objects, which checks each event. */
 export class ObjectWatch {
-  readonly faults: Record<string, number> = {};
-  /** From the start of the nth change to the nth event: each change makes one. */
-  readonly latencies = new LatencyHistogram();
+  /** A latency runs from the start of the nth change to the nth event: each change makes one. */
+  readonly tally = new Tally(Number.POSITIVE_INFINITY);
+  /** How many have come. */
+  events = 0;
   readonly #objects: StoredObjects;
   readonly #begunMs: number[] = [];
-  #events = 0;
 
   constructor(objects: StoredObjects) {
     this.#objects = objects;
   }
 
-  /** How many have come. */
-  get events(): number {
-    return this.#events;
-  }
-
   /** @param startRevision that of the first change; 0 if it is still to come */
   open(connection: ClientConnection, startRevision = 0): Promise<void> {
-    return new Promise((onReady) => {
-      const call = new WatchCall({
-        ...REGISTRY,
-        watchers: 1,
-        prevKv: true,
-        startRevision,
-        onReady,
-        onEvent: (event) => this.#note(eventFault(this.#objects, event)),
-        onEvents: (count, { arrivedMs }) => this.#arrived(count, arrivedMs),
-        onFault: (fault) => {
-          this.#note(fault);
-          // A watch that was refused never gets ready.
-          onReady();
-        },
-      });
-      connection.start(call);
-      connection.flush();
+    return openWatch(connection, {
+      ...REGISTRY,
+      watchers: 1,
+      prevKv: true,
+      startRevision,
+      onEvent: (event) => {
+        const begunMs = this.#begunMs[this.events++];
+        const fault =
+          begunMs === undefined ? "an event of no change" : eventFault(this.#objects, event);
+        if (fault === undefined) this.tally.latencies.record(connection.arrivedMs - begunMs!);
+        else this.tally.error(fault);
+      },
+      onEvents: () => undefined,
+      onFault: (fault) => this.tally.error(fault),
     });
   }
 
@@ -54,25 +42,9 @@ export class ObjectWatch {
     this.#begunMs.push(nodeClock.nowMs());
   }
 
-  /** Resolves when so many events have come, or none comes any more. */
-  async until(events: number): Promise<void> {
-    for (let silentMs = 0; this.#events < events && silentMs < SILENCE_MS; ) {
-      const before = this.#events;
-      await new Promise<void>((resolve) => nodeClock.after(LOOK_EVERY_MS, resolve));
-      silentMs = this.#events === before ? silentMs + LOOK_EVERY_MS : 0;
-    }
-    if (this.#events < events) this.#note(`${this.#events} events have come of ${events} changes`);
-  }
-
-  #arrived(count: number, arrivedMs: number): void {
-    for (let i = 0; i < count; i++) {
-      const begunMs = this.#begunMs[this.#events++];
-      if (begunMs === undefined) this.#note("an event of no change");
-      else this.latencies.record(arrivedMs - begunMs);
-    }
-  }
-
-  #note(fault: string | undefined): void {
-    if (fault !== undefined) this.faults[fault] = (this.faults[fault] ?? 0) + 1;
+  /** Resolves to the errors when so many events have come, or none comes any more. */
+  async until(events: number): Promise<Record<string, number>> {
+    await awaitEvents(this.tally, () => events - this.events);
+    return Object.fromEntries(this.tally.errors);
   }
 }

@@ -24,7 +24,9 @@ export const RANGE: Phase = {
   title: "range of one pod, all over the store",
   run({ load, objects }) {
     const prng = createPrng(load.seed);
-    return runLoad(load, () => rangeObject(objects, Math.max(0, objects.pick(prng, "pods"))));
+    return runLoad(load, () =>
+      rangeObject(objects, Math.max(0, objects.pick(prng, objects.population.pods))),
+    );
   },
 };
 

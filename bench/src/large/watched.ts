@@ -27,11 +27,11 @@ async function runWatched(
   const { load, choose } = changesOf(context, 2, () => watch.changeBegins());
   const startMs = nodeClock.nowMs();
   const changes = await runObjectLoad({ load, choose, goesOn: forCalls(count) });
-  await watch.until(changes.count);
+  const faults = await watch.until(changes.count);
   return {
     ...changes,
     ratePerSecond: changes.count / ((nodeClock.nowMs() - startMs) / 1000),
-    errors: sumOfErrors(changes.errors, watch.faults),
-    figures: { eventP99Us: watch.latencies.summary().p99Us },
+    errors: sumOfErrors(changes.errors, faults),
+    figures: { eventP99Us: watch.tally.latencies.summary().p99Us },
   };
 }

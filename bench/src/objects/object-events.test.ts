@@ -4,18 +4,22 @@ import { eventFault } from "./object-events.js";
 import { Population } from "./population.js";
 import { StoredObjects } from "./stored-objects.js";
 
-const objects = new StoredObjects(new Population(1));
+const objects = new StoredObjects(
+  new Population([
+    { name: "/registry/pods/a", values: ["x", "yy", "zzz"].map((text) => Buffer.from(text)) },
+  ]),
+);
 for (const number of [objects.next(), objects.next()]) {
   for (let revision = 1; revision <= 3; revision++) objects.wasPut(number, revision);
 }
 
 function record(number: number, version: number, valueVersion = version) {
   const { population } = objects;
-  const writer = population.writerOf(number);
-  const [key, value] = [Buffer.alloc(writer.keyBytes), Buffer.alloc(writer.valueBytes)];
-  writer.writeKey(key, 0, population.stateOf(number, 0).code);
-  writer.writeValue(value, 0, population.stateOf(number, valueVersion));
-  return { key, value, version };
+  return {
+    key: population.keyOf(number),
+    value: population.valueAt(number, valueVersion),
+    version,
+  };
 }
 
 const deletion = { type: mvccpb.Event_EventType.DELETE, kv: { key: record(0, 1).key } };

@@ -4,7 +4,6 @@ import { fieldBytes, putFieldHead } from "../load/wire-write.js";
 import type { StoredObjects } from "./stored-objects.js";
 
 const scan = new ProtoScan();
-let expected: Buffer = Buffer.alloc(0);
 
 export interface Bytes {
   readonly bytes: Buffer;
@@ -41,18 +40,13 @@ export function readObject(
     else if (scan.field === 4) version = scan.varint;
     else if (scan.field === 5) [from, to] = [scan.start, scan.end];
   }
-  const number = population.numberAt(key, key.length);
+  const number = population.numberOf(key);
   const read = { number, key, version };
   if (number < 0 || number >= objects.created) return { ...read, fault: "an unknown object" };
   if (version < leastVersion) return { ...read, fault: "an object in an old version" };
-  const writer = population.writerOf(number);
-  const { keyHead, keyBytes } = writer;
-  if (key.length !== keyBytes || key.compare(keyHead, 0, keyHead.length, 0, keyHead.length) !== 0) {
+  if (!key.equals(population.keyOf(number)))
     return { ...read, fault: "an object under another key" };
-  }
-  if (expected.length < writer.valueBytes) expected = Buffer.allocUnsafe(2 * writer.valueBytes);
-  const length = writer.writeValue(expected, 0, population.stateOf(number, version));
-  const isRight = expected.compare(bytes, from, to, 0, length) === 0;
+  const isRight = population.valueAt(number, version).compare(bytes, from, to) === 0;
   return { ...read, fault: isRight ? undefined : "an object with another value than was put" };
 }
 
@@ -60,15 +54,15 @@ const reply = new ProtoScan();
 
 /** A linearizable range of one object: its value is compared byte by byte. */
 export function rangeObject(objects: StoredObjects, number: number): Operation {
-  const writer = objects.population.writerOf(number);
+  const key = objects.population.keyOf(number);
   const leastVersion = objects.versionOf(number);
   return {
     path: "/etcdserverpb.KV/Range",
     makesRevision: false,
-    requestBytesMax: fieldBytes(writer.keyBytes),
+    requestBytesMax: fieldBytes(key.length),
     write(into: Buffer, at: number): number {
-      const start = putFieldHead(into, at, 1, writer.keyBytes);
-      return writer.writeKey(into, start, objects.population.stateOf(number, 0).code);
+      const start = putFieldHead(into, at, 1, key.length);
+      return start + key.copy(into, start);
     },
     check(bytes: Buffer, start: number, end: number, state: CallState): string | undefined {
       state.revision = headerRevision(bytes, start, end);

@@ -10,8 +10,9 @@ interface Change {
   readonly number: number;
   /** What the key's mod revision must be; 0 for an object that is not there yet. */
   readonly revision: number;
+  readonly key: Buffer;
   /** Undefined deletes it. */
-  readonly version: number | undefined;
+  readonly value: Buffer | undefined;
 }
 
 /** `target = MOD` of a Compare; `result = EQUAL` is the default and left out. */
@@ -37,15 +38,15 @@ class ObjectWrite implements Operation {
     this.#changes = changes;
     this.requestBytesMax = changes.reduce(
       (sum, change) =>
-        sum + fieldBytes(this.#compareBytes(change)) + fieldBytes(this.#opBytes(change)),
+        sum + fieldBytes(compareBytes(change)) + fieldBytes(fieldBytes(requestBytes(change))),
       0,
     );
   }
 
   write(into: Buffer, from: number): number {
     let at = from;
-    for (const change of this.#changes) at = this.#writeCompare(into, at, change);
-    for (const change of this.#changes) at = this.#writeOp(into, at, change);
+    for (const change of this.#changes) at = writeCompare(into, at, change);
+    for (const change of this.#changes) at = writeOp(into, at, change);
     return at;
   }
 
@@ -53,53 +54,41 @@ class ObjectWrite implements Operation {
     state.revision = headerRevision(bytes, start, end);
     const fault = txnFault({ bytes, start, end }, this.#changes.length);
     if (fault !== undefined) return fault;
-    for (const { number, version } of this.#changes) {
-      if (version === undefined) this.#objects.wasDeleted(number, state.revision);
+    for (const { number, value } of this.#changes) {
+      if (value === undefined) this.#objects.wasDeleted(number, state.revision);
       else this.#objects.wasPut(number, state.revision);
     }
     return undefined;
   }
+}
 
-  #compareBytes({ number, revision }: Change): number {
-    const { keyBytes } = this.#objects.population.writerOf(number);
-    return COMPARE_MOD.length + fieldBytes(keyBytes) + 1 + varintSize(revision);
-  }
+function compareBytes({ key, revision }: Change): number {
+  return COMPARE_MOD.length + fieldBytes(key.length) + 1 + varintSize(revision);
+}
 
-  #writeCompare(into: Buffer, from: number, change: Change): number {
-    let at = putFieldHead(into, from, 1, this.#compareBytes(change));
-    at += COMPARE_MOD.copy(into, at);
-    at = this.#writeKey(into, at, { field: 3, number: change.number });
-    into[at] = 6 << 3;
-    return writeVarint(into, at + 1, change.revision);
-  }
+function writeCompare(into: Buffer, from: number, change: Change): number {
+  let at = putFieldHead(into, from, 1, compareBytes(change));
+  at += COMPARE_MOD.copy(into, at);
+  at = putField(into, at, 3, change.key);
+  into[at] = 6 << 3;
+  return writeVarint(into, at + 1, change.revision);
+}
 
-  #requestBytes({ number, version }: Change): number {
-    const { keyBytes, valueBytes } = this.#objects.population.writerOf(number);
-    return fieldBytes(keyBytes) + (version === undefined ? 0 : fieldBytes(valueBytes));
-  }
+function requestBytes({ key, value }: Change): number {
+  return fieldBytes(key.length) + (value === undefined ? 0 : fieldBytes(value.length));
+}
 
-  #opBytes(change: Change): number {
-    return fieldBytes(this.#requestBytes(change));
-  }
+function writeOp(into: Buffer, from: number, change: Change): number {
+  const { key, value } = change;
+  let at = putFieldHead(into, from, 2, fieldBytes(requestBytes(change)));
+  at = putFieldHead(into, at, value === undefined ? 3 : 2, requestBytes(change));
+  at = putField(into, at, 1, key);
+  return value === undefined ? at : putField(into, at, 2, value);
+}
 
-  #writeOp(into: Buffer, from: number, change: Change): number {
-    const { number, version } = change;
-    let at = putFieldHead(into, from, 2, this.#opBytes(change));
-    at = putFieldHead(into, at, version === undefined ? 3 : 2, this.#requestBytes(change));
-    at = this.#writeKey(into, at, { field: 1, number });
-    if (version === undefined) return at;
-    const { population } = this.#objects;
-    const writer = population.writerOf(number);
-    at = putFieldHead(into, at, 2, writer.valueBytes);
-    return writer.writeValue(into, at, population.stateOf(number, version));
-  }
-
-  #writeKey(into: Buffer, from: number, key: { field: number; number: number }): number {
-    const { population } = this.#objects;
-    const writer = population.writerOf(key.number);
-    const at = putFieldHead(into, from, key.field, writer.keyBytes);
-    return writer.writeKey(into, at, population.stateOf(key.number, 0).code);
-  }
+function putField(into: Buffer, from: number, field: number, bytes: Buffer): number {
+  const at = putFieldHead(into, from, field, bytes.length);
+  return at + bytes.copy(into, at);
 }
 
 /** Creates the next objects in one transaction: as many as have `bytes`, at least one. */
@@ -108,8 +97,9 @@ export function createObjects(objects: StoredObjects, bytes: number): Operation 
   let sum = 0;
   while (changes.length < OPERATIONS_MAX && (changes.length === 0 || sum < bytes)) {
     const number = objects.next();
-    changes.push({ number, revision: 0, version: 1 });
-    sum += objects.population.writerOf(number).valueBytes;
+    const value = objects.population.valueAt(number, 1);
+    changes.push({ number, revision: 0, key: objects.population.keyOf(number), value });
+    sum += value.length;
   }
   return new ObjectWrite(objects, changes);
 }
@@ -119,11 +109,14 @@ const OPERATIONS_MAX = 128;
 
 /** Puts the next state of an object. */
 export function updateObject(objects: StoredObjects, number: number): Operation {
-  const version = objects.versionOf(number) + 1;
-  return new ObjectWrite(objects, [{ number, revision: objects.take(number), version }]);
+  const key = objects.population.keyOf(number);
+  const value = objects.population.valueAt(number, objects.versionOf(number) + 1);
+  return new ObjectWrite(objects, [{ number, revision: objects.take(number), key, value }]);
 }
 
 export function deleteObject(objects: StoredObjects, number: number): Operation {
-  const revision = objects.take(number);
-  return new ObjectWrite(objects, [{ number, revision, version: undefined }]);
+  const key = objects.population.keyOf(number);
+  return new ObjectWrite(objects, [
+    { number, revision: objects.take(number), key, value: undefined },
+  ]);
 }

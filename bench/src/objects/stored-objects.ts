@@ -1,5 +1,5 @@
 import type { Prng } from "@kvorum/base";
-import { type Kind, OBJECTS_MAX, type Population } from "./population.js";
+import type { Population } from "./population.js";
 
 /** Objects that there is room for at first. */
 const FIRST_CAPACITY = 2 ** 16;
@@ -36,17 +36,16 @@ export class StoredObjects {
 
   /** The number of the next object, which its caller creates. */
   next(): number {
-    if (this.created === OBJECTS_MAX) throw new RangeError(`more than ${OBJECTS_MAX} objects`);
     if (this.created === this.#revisions.length) this.#grow();
-    this.createdBytes += this.#bytesOf(this.created);
+    this.createdBytes += this.population.bytesOf(this.created, 1);
     this.inHand++;
     return this.created++;
   }
 
-  /** An object that is there, and that no call is changing; -1 where none is found. */
-  pick(prng: Prng, kind: Kind): number {
+  /** A copy of one of `places` that is there, and that no call is changing; -1 if none is found. */
+  pick(prng: Prng, places: readonly number[]): number {
     for (let attempt = 0; attempt < ATTEMPTS; attempt++) {
-      const number = this.population.pick(kind, this.created, prng.below(2 ** 31));
+      const number = this.population.pick(places, this.created, prng);
       if (number >= 0 && this.#revisions[number]! > 0) return number;
     }
     return -1;
@@ -81,25 +80,20 @@ export class StoredObjects {
   wasPut(number: number, revision: number): void {
     this.inHand--;
     this.#revisions[number] = revision;
-    const bytes = this.#bytesOf(number);
+    const version = ++this.#versions[number]!;
+    const bytes = this.population.bytesOf(number, version);
     this.putBytes += bytes;
-    if (++this.#versions[number]! === 1) {
-      this.live++;
-      this.liveBytes += bytes;
-    }
+    this.liveBytes += bytes;
+    if (version === 1) this.live++;
+    else this.liveBytes -= this.population.bytesOf(number, version - 1);
     this.revision = Math.max(this.revision, revision);
   }
 
   wasDeleted(number: number, revision: number): void {
     this.inHand--;
     this.live--;
-    this.liveBytes -= this.#bytesOf(number);
+    this.liveBytes -= this.population.bytesOf(number, this.versionOf(number));
     this.revision = Math.max(this.revision, revision);
-  }
-
-  #bytesOf(number: number): number {
-    const { keyBytes, valueBytes } = this.population.writerOf(number);
-    return keyBytes + valueBytes;
   }
 
   #grow(): void {

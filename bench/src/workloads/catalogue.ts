@@ -1,7 +1,6 @@
 import { BenchError } from "../bench-error.js";
 import { YCSB_WORKLOADS } from "../ycsb/core-workloads.js";
 import { PUT_WHILE_COMPACTING, PUT_WHILE_DEFRAGMENTING } from "./disturbed-put.js";
-import { KUBERNETES } from "./kubernetes.js";
 import { KV_WORKLOADS, mixOf, WIDE_WORKLOADS } from "./kv-workloads.js";
 import { LEASE_KEEPALIVE } from "./lease-keepalive.js";
 import { LOCK_CONTENTION } from "./lock-contention.js";
@@ -22,7 +21,7 @@ export const USUAL_WORKLOADS: readonly Workload[] = [
     WATCH_LATENCY,
     WATCH_SLOW,
   ]),
-  ...family("Leases, locks, Kubernetes", [LEASE_KEEPALIVE, LOCK_CONTENTION, KUBERNETES]),
+  ...family("Leases and locks", [LEASE_KEEPALIVE, LOCK_CONTENTION]),
   ...family("Maintenance", [
     PUT_WHILE_COMPACTING,
     PUT_WHILE_DEFRAGMENTING,

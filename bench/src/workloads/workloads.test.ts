@@ -62,7 +62,6 @@ describe("against a node", () => {
     "watch-slow",
     "lease-keepalive",
     "lock-contention",
-    "kubernetes",
     "put-compacting",
     "put-defragmenting",
     "snapshot-save",

@@ -15,9 +15,9 @@ export const STORE_OF_OBJECTS = tableKind({
   opening: (report) =>
     `${report.options.data}, one server at a time. ${ratioNote(report)} ${provenance(report)}`,
   note:
-    "The store holds what an API server keeps: pods, nodes, leases, events and others, most of 1 to 20 " +
-    "kB, some of nearly 1 MB. Its changes are those of a running cluster, each an optimistic " +
-    "transaction; half of them renew leases. Memory is that of the process without pages of files, " +
+    "The store holds what an API server keeps: pods, nodes, leases, events and others. " +
+    "Its changes are those of a running cluster, each an optimistic " +
+    "transaction. Memory is that of the process without pages of files, " +
     "sampled every 50 ms. Disk is the data directory without the WAL, against the keys and values " +
     "that are there at that time. Latencies beside a snapshot, those of a compaction a minute, and all " +
     "others at a steady rate are counted from each call's intended start.",
