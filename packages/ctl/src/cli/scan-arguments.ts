@@ -71,7 +71,9 @@ export function scanArguments<Context>(
       if (!isGroup(entry)) verb = entry;
     } else {
       const isRangeEnd = separator === undefined && args.length === verb?.dataArgs;
-      if (isRangeEnd) refuseSwitchValue(verb!.flags, words.slice(i - 1, i + 1));
+      // The value of a global switch, as in `--insecure-transport false`, is hardly meant as data.
+      const switches = { ...tool.globals, ...(isRangeEnd && verb!.flags) };
+      if (separator === undefined) refuseSwitchValue(switches, words.slice(i - 1, i + 1));
       args.push(word);
     }
   }

@@ -38,6 +38,8 @@ test.each<[string, RunOptions, string]>([
   ["watch -i", { stdin: 'watch "my key\n' }, "a quotation mark is not closed"],
   ["watch -i", { stdin: "watch “my key”\n" }, "typographic quotation marks"],
   ["del k --prev-kv true", {}, "write --prev-kv=true"],
+  ["del k --insecure-transport false", {}, "write --insecure-transport=false"],
+  ["put k --insecure-transport false", {}, "write --insecure-transport=false"],
   ["del app/“my key”", {}, "typographic quotation marks don't group app/“my key”"],
   ["put ‘my key’", {}, "typographic quotation marks don't group"],
   ["get k --rev=010", {}, "the octal number for 8"],
