@@ -33,6 +33,7 @@ test.each([
   [["--backup-url", "file:///x", "--backup-key-file", "/no/key"], "/no/key can't be read"],
   [["--backup-url", "file:///x", "--backup-retention", "1s"], "such as 7d or 36h"],
   [["--backup-key-file", "key"], "--backup-key-file needs --backup-url"],
+  [["--backup-url", "file:///x", "--backup-key-file="], "--backup-key-file is empty"],
 ])("a start with %j fails", async (args, message) => {
   const node = await launchKvorum("lmdb", { args: [...args, "--log-level", "info"] });
   expect(await node.exited).toBe(1);

@@ -40,6 +40,11 @@ export function readBackupConfig(
     if (stray === undefined) return { kind: "ok", value: undefined };
     return { kind: "error", message: `--${stray} needs --backup-url: add that, or remove it` };
   }
+  // A script whose variable is not set gives `--backup-key-file=$KEY` this way.
+  if (values.isGiven("backup-key-file") && values.text("backup-key-file") === "") {
+    const remedy = "name the key's file, or remove the flag to back up in clear";
+    return { kind: "error", message: `--backup-key-file is empty: ${remedy}` };
+  }
   const retention = values.text("backup-retention");
   const retentionMs = parseDurationWithDays(retention) ?? 0;
   if (retentionMs < RETENTION_MS_MIN) {
