@@ -42,9 +42,21 @@ const openAndReset = (i: number): Buffer =>
     frame(FrameType.RST_STREAM, 0, 2 * i + 1, uint32(ErrorCode.CANCEL)),
   ]);
 
+const cancel = (id: number): Buffer => frame(FrameType.RST_STREAM, 0, id, uint32(ErrorCode.CANCEL));
+
+const openEcho = (id: number): Buffer =>
+  Buffer.concat([
+    headersFrame(id, requestFields("/test.Echo/Bidi")),
+    dataFrame(id, grpcMessage(Buffer.alloc(1))),
+  ]);
+
 describe("a flood ends its connection with ENHANCE_YOUR_CALM", () => {
   it.each<[name: string, flood: Buffer]>([
     ["rapid reset (CVE-2023-44487)", repeat(60, openAndReset)],
+    [
+      "rapid reset of streams that are answered at once",
+      repeat(60, (i) => Buffer.concat([openEcho(2 * i + 1), cancel(2 * i + 1)])),
+    ],
     [
       "resets provoked from the server (CVE-2025-8671)",
       repeat(60, (i) =>
@@ -119,10 +131,34 @@ describe("a flood ends its connection with ENHANCE_YOUR_CALM", () => {
     client.send(unaryRequest(201, UNARY, Buffer.alloc(1)));
     await client.trailers(201);
     clock.advance(100);
-    const cancel = uint32(ErrorCode.CANCEL);
-    client.send(repeat(100, (i) => frame(FrameType.RST_STREAM, 0, 2 * i + 1, cancel)));
+    client.send(repeat(100, (i) => cancel(2 * i + 1)));
     client.send(unaryRequest(203, UNARY, Buffer.alloc(1)));
     expect((await client.trailers(203)).get("grpc-status")).toBe("0");
+    client.close();
+  });
+
+  it("but streams that were answered may be closed at once", async () => {
+    const { client } = await start(BURST);
+    for (let id = 1; id < 400; id += 2) {
+      client.send(openEcho(id));
+      await client.waitFor((f) => f.type === FrameType.DATA && f.streamId === id);
+      client.send(cancel(id));
+    }
+    client.send(unaryRequest(401, UNARY, Buffer.alloc(1)));
+    expect((await client.trailers(401)).get("grpc-status")).toBe("0");
+    client.close();
+  });
+
+  it("but a client that waits for other responses is only slowed down", async () => {
+    const { client, clock } = await start({ ...BURST, resetsPerSecond: 100 });
+    const startMs = clock.nowMs();
+    for (let i = 0; i < 160; i += 2) {
+      client.send(openAndReset(i), unaryRequest(2 * i + 3, UNARY, Buffer.alloc(1)));
+      const trailers = client.trailers(2 * i + 3);
+      // Time passes only while the client waits.
+      while (!(await Promise.race([trailers, nextTurn()]))) clock.advance(5);
+    }
+    expect(clock.nowMs() - startMs).toBeGreaterThanOrEqual(300);
     client.close();
   });
 

@@ -64,12 +64,16 @@ export class Connection implements Reader {
   /** When the bytes being read arrived. */
   nowMs: number;
   lastAcceptedStreamId = STREAM_ID_MAX;
+  /** The newest stream when output was last written. Later ones have had no response. */
+  lastFlushedStreamId = 0;
   backlog: Backlog | undefined = undefined;
   #phase: "serving" | "draining" | "lingering" | "closed" = "serving";
   /** The drain's second GOAWAY is out; the connection ends with its last stream. */
   #refusesNew = false;
   #isScheduled = false;
   #isBlocked = false;
+  /** Runs while the output waits, to slow a client down. */
+  #delay: Timer | undefined;
   /** At most one of: handshake, settings acknowledgement, drain's ping, linger. */
   #timer: Timer | undefined;
 
@@ -133,6 +137,7 @@ export class Connection implements Reader {
   flush(mayPump: boolean): number {
     this.#isScheduled = false;
     if (this.#isBlocked || this.#phase === "lingering" || this.#phase === "closed") return 0;
+    if (this.#isDelayed()) return 0;
     const { sender } = this;
     // Resume these first, or queued replies that keep blocking the socket would starve them.
     if (mayPump && sender.queuedBytes > 0) sender.resumeWaiting();
@@ -141,11 +146,25 @@ export class Connection implements Reader {
     if (sender.queuedBytes > 0) this.pings.release();
     const socket = this.#socket;
     sender.output.flushTo(socket);
+    this.lastFlushedStreamId = this.#requests.lastStreamId;
     this.#isBlocked = socket.writableNeedDrain && socket.writableLength > 0;
     if (this.#isBlocked) return bytes;
     sender.resumeWaiting();
     if (sender.canProgress) this.wake();
     return bytes;
+  }
+
+  #isDelayed(): boolean {
+    if (this.#delay !== undefined) return true;
+    const { clock } = this.context;
+    // The time of the last read is cheaper to get than the present one.
+    const delayMs = this.guard.delayMs(this.nowMs) > 0 ? this.guard.delayMs(clock.nowMs()) : 0;
+    if (delayMs <= 0) return false;
+    this.#delay = clock.after(Math.ceil(delayMs), () => {
+      this.#delay = undefined;
+      this.wake();
+    });
+    return true;
   }
 
   // Called by `ReadScheduler`.
@@ -366,6 +385,7 @@ export class Connection implements Reader {
     this.#parser.stop();
     this.context.readScheduler.drop(this);
     this.#clearTimer();
+    this.#delay?.clear();
     this.keepalive.close();
     this.pings.close();
     this.#streamWindows.close();

@@ -22,7 +22,15 @@ class TokenBucket {
     this.#tokens--;
     return true;
   }
+
+  /** How long it takes until a share of the burst is there again; at most 0 if it is. */
+  msUntil(share: number, nowMs: number): number {
+    return (share * this.#burst - this.#tokens) / this.#perMs - (nowMs - this.#lastMs);
+  }
 }
+
+/** Below this share of its resets, a client gets its responses late. */
+const RESETS_RESERVE = 0.1;
 
 /**
  * Ends connections that keep the server busy with frames that cost their sender nothing. Pings have
@@ -42,6 +50,14 @@ export class FloodGuard {
   /** A stream was reset by the client, or by this end because of what the client did. */
   onReset(nowMs: number): void {
     if (!this.#resets.take(nowMs)) throw floodError("too many resets");
+  }
+
+  /**
+   * How long the connection's output should wait. That slows a client which waits for responses to
+   * the allowed rate of resets, so only one that doesn't uses up the reserve.
+   */
+  delayMs(nowMs: number): number {
+    return this.#resets.msUntil(RESETS_RESERVE, nowMs);
   }
 
   onSettings(nowMs: number): void {

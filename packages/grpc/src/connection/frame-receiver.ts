@@ -20,6 +20,7 @@ export interface FrameHost extends RequestHost {
   readonly keepalive: Keepalive;
   readonly pings: PingAnswers;
   readonly window: ConnectionWindow;
+  readonly lastFlushedStreamId: number;
   wake(): void;
   forget(stream: Stream, by: "end" | "reset"): void;
   onHandshake(): void;
@@ -198,11 +199,13 @@ export class FrameReceiver implements FrameSink {
       if ((streamId & 1) === 0) this.#requireNotIdle(streamId, "RST_STREAM");
       return;
     }
+    // A client that has had a response may close the stream at once, as after opening a watch.
+    const isAnswered = stream.headSent && streamId <= host.lastFlushedStreamId;
     stream.cancel();
     host.forget(stream, "reset");
     // Only rapid resets count: under overload, tens of thousands of deadlines pass together.
     const isRapid = ((host.nowMs - stream.openedMs) | 0) < host.context.limits.rapidResetMs;
-    if (isRapid) host.guard.onReset(host.nowMs);
+    if (isRapid && !isAnswered) host.guard.onReset(host.nowMs);
   }
 
   #requireNotIdle(streamId: number, name: string): void {
