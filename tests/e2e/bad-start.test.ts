@@ -222,11 +222,11 @@ test.each(["its beginning", "a snapshot"])(
     writeFileSync(received, "");
     const mixed = await launchKvorum("lmdb", { dataDir, args });
     onTestFinished(() => mixed.stop("SIGKILL"));
-    await expect.poll(mixed.log).toContain("know none of its members");
+    await expect.poll(mixed.log).toContain("is of another history than the WAL");
     expect([await mixed.exited, existsSync(received)]).toEqual([1, true]);
     const shorter = ["--wal-dir", join(dataDir, "member", "wal")];
     await expect(startKvorum("lmdb", { dataDir: other.dataDir, args: shorter })).rejects.toThrow(
-      "is this member's log",
+      "is of another history than the WAL",
     );
     const again = await startKvorum("lmdb", { dataDir });
     onTestFinished(() => again.stop());
