@@ -37,6 +37,10 @@ export function parseCommandLine(args: readonly string[]): CommandLine | undefin
   const isBare = args.length === 0 || /^-(?!h$|-help$|-version$)/.test(args[0]!);
   const words = isBare ? ["compare", ...args] : args;
   const verb = VERBS.find((known) => known === words[0])!;
+  // With --help, commander would print the general help for a command that is gone.
+  if (verb === undefined && !words[0]!.startsWith("-")) {
+    throw usage(`${words[0]} is no command; there are: ${VERBS.join(", ")}`);
+  }
   refuseRunningServer(verb, words);
   const given: Record<string, string | string[] | true> = {};
   const command = program.commands.find((one) => one.name() === verb);

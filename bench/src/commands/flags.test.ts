@@ -44,7 +44,7 @@ describe("the command line", () => {
 
   it.each([
     [["--nothing"], "unknown option '--nothing'"],
-    [["paint"], "unknown command 'paint'"],
+    [["paint", "--help"], "paint is no command; there are: compare"],
     [["compare", "put"], "too many arguments"],
     [["--json", "--quick"], "--json needs a value"],
     [["engines", "--rate", "5"], "unknown option '--rate'"],
