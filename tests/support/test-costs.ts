@@ -173,6 +173,7 @@ export const CPU_SECONDS: Readonly<Record<string, number>> = {
   "tests/e2e/bad-input.test.ts": 4,
   "tests/e2e/bad-start.test.ts": 18,
   "tests/e2e/check-engine.test.ts": 118,
+  "tests/e2e/client-helpers.test.ts": 4,
   "tests/e2e/client-mistakes.test.ts": 2,
   "tests/e2e/client-namespace.test.ts": 2,
   "tests/e2e/client-page.test.ts": 5,

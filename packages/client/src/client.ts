@@ -12,6 +12,7 @@ import type { Election } from "./concurrency/election.js";
 import type { Lock } from "./concurrency/lock.js";
 import type { SessionOptions } from "./concurrency/session.js";
 import { Diagnostics } from "./diagnostics.js";
+import type { FollowOptions, Listing } from "./kv/follow.js";
 import { ALL_KEYS } from "./kv/key-prefix.js";
 import { Keyspace } from "./kv/keyspace.js";
 import type { Kv } from "./kv/kv.js";
@@ -21,6 +22,7 @@ import { LeaseKeeper } from "./lease/lease-keeper.js";
 import { Maintenance } from "./maintenance.js";
 import { refuseIdleSecurity } from "./transport/idle-security.js";
 import { Transport } from "./transport/transport.js";
+import type { Change } from "./watch/change.js";
 import type { WatchOptions } from "./watch/watch.js";
 import { WatchHubs } from "./watch/watch-hubs.js";
 import type { Watcher } from "./watch/watcher.js";
@@ -68,6 +70,17 @@ export class Client {
   /** Watches a key or a range; see Watcher. */
   watch(key: Bytes, options: WatchOptions = {}): Watcher {
     return this.#keys.watch(key, options);
+  }
+
+  /**
+   * Yields a listing of all keys with a prefix, and then each change. Where a watch would fail
+   * because its revision is compacted or the history has changed, a new listing follows.
+   */
+  follow(
+    prefix: Bytes,
+    options: FollowOptions = {},
+  ): AsyncGenerator<Listing | Change, void, undefined> {
+    return this.#keys.follow(prefix, options);
   }
 
   /**

@@ -26,9 +26,11 @@ export {
   type TrafficResponse,
   type UsageResponse,
 } from "./diagnostics.js";
+export type { FollowOptions, Listing } from "./kv/follow.js";
 export { Keyspace } from "./kv/keyspace.js";
 export { Kv, readJson } from "./kv/kv.js";
 export type { Bytes, DeleteOptions, GetOptions, KeyRange, PutOptions } from "./kv/ops.js";
+export type { PagesOptions } from "./kv/pages.js";
 export {
   type Answers,
   type CompareSign,
@@ -43,6 +45,7 @@ export {
   type TxnOp,
   type TxnResult,
 } from "./kv/txn.js";
+export { DELETE, type Updated, type Updater } from "./kv/update.js";
 export { Lease } from "./lease/lease.js";
 export { LeaseKeepAlive } from "./lease/lease-keep-alive.js";
 export { Maintenance, type SnapshotChunk } from "./maintenance.js";

@@ -79,6 +79,12 @@ export const limits = {
   revokeTriesMax: 5,
   /** How long one call of a lock or a candidate is repeated at a busy member. Own figure. */
   overloadWaitMsMax: 60_000,
+  /** Keys of the first page of a prefix; as Kubernetes' pager. */
+  firstPageKeys: 500,
+  /** The size of keys and values up to which later pages grow. Own figure. */
+  pageBytes: 4 * 1024 * 1024,
+  /** The longest wait of an update after a conflict; it doubles from 1 ms. Own figure. */
+  conflictWaitMsMax: 250,
   /** TTL of the lease of a lock or a candidate; clientv3's defaultSessionTTL. */
   sessionTtlSeconds: 60,
 } as const;

@@ -4,9 +4,11 @@ import type { SessionOptions } from "../concurrency/session.js";
 import { Lease } from "../lease/lease.js";
 import type { LeaseKeeper } from "../lease/lease-keeper.js";
 import type { Transport } from "../transport/transport.js";
+import type { Change } from "../watch/change.js";
 import { Watch, type WatchOptions } from "../watch/watch.js";
 import type { WatchHubs } from "../watch/watch-hubs.js";
 import type { Watcher } from "../watch/watcher.js";
+import { type FollowOptions, follow, type Listing } from "./follow.js";
 import type { KeyPrefix } from "./key-prefix.js";
 import { Kv } from "./kv.js";
 import type { Bytes } from "./ops.js";
@@ -40,6 +42,14 @@ export class Keyspace {
   /** Watches a key or a range; see Watcher. */
   watch(key: Bytes, options: WatchOptions = {}): Watcher {
     return this.#watch.watch(key, options);
+  }
+
+  /** See Client.follow. */
+  follow(
+    prefix: Bytes,
+    options: FollowOptions = {},
+  ): AsyncGenerator<Listing | Change, void, undefined> {
+    return follow(this, prefix, options);
   }
 
   /** See Client.lock; the lock's name is relative to the prefix. */

@@ -22,8 +22,11 @@ import {
   type PutOptions,
   putRequest,
   rangeRequest,
+  toBytes,
 } from "./ops.js";
+import { type PagesOptions, pagesOf } from "./pages.js";
 import { isReadOnly, type Op, type Txn, type TxnResult, txnRequest, withResults } from "./txn.js";
+import { type Updated, type Updater, update } from "./update.js";
 
 const { KVDefinition } = etcdserverpb;
 const RANGE = method(KVDefinition, KVDefinition.methods.range);
@@ -41,6 +44,18 @@ export function readJson<Value = unknown>({ key, value }: KeyValue): Value {
     const text = `the value of ${goQuote(key)} is no JSON: ${messageOf(cause)}`;
     throw new ClientError("DATA_LOSS", text, { cause });
   }
+}
+
+function writeJson(value: unknown): string {
+  let text: string | undefined;
+  try {
+    text = JSON.stringify(value);
+  } catch (cause) {
+    const problem = `the value can't be encoded as JSON: ${messageOf(cause)}`;
+    throw new ClientError("INVALID_ARGUMENT", problem, { cause });
+  }
+  if (text !== undefined) return text;
+  throw new ClientError("INVALID_ARGUMENT", `JSON can't encode a value of type ${typeof value}`);
 }
 
 /** Keys and values. Calls fail with ClientError. The counterpart of clientv3's KV. */
@@ -87,6 +102,15 @@ export class Kv {
     }
   }
 
+  /**
+   * Reads all keys with a prefix in order, with a request for each page. All pages are of one
+   * revision, which their headers name. There is at least one.
+   * @throws ClientError with the refusal "compacted" if that revision is compacted meanwhile
+   */
+  pages(prefix: Bytes, options: PagesOptions = {}): AsyncGenerator<GetResponse, void, undefined> {
+    return pagesOf(this, prefix, options);
+  }
+
   async put(
     key: Bytes,
     value: Bytes,
@@ -105,25 +129,54 @@ export class Kv {
     value: unknown,
     options: PutOptions & CallOptions = {},
   ): Promise<PutResponse> {
-    let text: string | undefined;
-    try {
-      text = JSON.stringify(value);
-    } catch (cause) {
-      throw new ClientError(
-        "INVALID_ARGUMENT",
-        `the value can't be encoded as JSON: ${messageOf(cause)}`,
-        {
-          cause,
-        },
-      );
-    }
-    if (text === undefined) {
-      throw new ClientError(
-        "INVALID_ARGUMENT",
-        `JSON can't encode a value of type ${typeof value}`,
-      );
-    }
-    return this.put(key, text, options);
+    return this.put(key, writeJson(value), options);
+  }
+
+  /**
+   * Replaces a key's value by what `change` makes of it; see `updateAll`.
+   * @param change gets `undefined` if the key does not exist
+   */
+  update(
+    key: Bytes,
+    change: (value: Buffer | undefined) => Updated<Bytes> | Promise<Updated<Bytes>>,
+    options: CallOptions = {},
+  ): Promise<number> {
+    return this.updateAll([key], async ([value]) => [await change(value)], options);
+  }
+
+  /** As `update`, for a value in JSON. @throws ClientError as `getJson` and `putJson` */
+  updateJson<Value = unknown>(
+    key: Bytes,
+    change: (value: Value | undefined) => Updated<Value> | Promise<Updated<Value>>,
+    options: CallOptions = {},
+  ): Promise<number> {
+    return this.updateAllJson<Value>([key], async ([value]) => [await change(value)], options);
+  }
+
+  /**
+   * Reads the keys, and writes what `change` returns unless one of them has changed meanwhile. If
+   * one has, it begins again, so `change` may be called several times. Keys keep their leases.
+   * @param change returns a value for each key: `DELETE` deletes it, and `undefined` leaves it
+   * @param options `timeoutMs` holds for each request, and `signal` for the whole update
+   * @returns the revision at which the keys had the new values
+   * @throws what `change` throws, and nothing is written; ClientError, after which the write may
+   *   have been applied
+   */
+  updateAll(
+    keys: readonly Bytes[],
+    change: Updater<Buffer, Bytes>,
+    options: CallOptions = {},
+  ): Promise<number> {
+    return update(this, { keys, change, read: ({ value }) => value, write: toBytes }, options);
+  }
+
+  /** As `updateAll`, for values in JSON. */
+  updateAllJson<Value = unknown>(
+    keys: readonly Bytes[],
+    change: Updater<Value, Value>,
+    options: CallOptions = {},
+  ): Promise<number> {
+    return update(this, { keys, change, read: readJson<Value>, write: writeJson }, options);
   }
 
   /** @throws ClientError "OPTIONS" if `prefix` or `fromKey` would override `rangeEnd` */

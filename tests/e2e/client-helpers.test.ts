@@ -1,0 +1,109 @@
+import { Client, DELETE, op } from "@kvorum/client";
+import { afterAll, beforeAll, describe, expect, test } from "vitest";
+import { findEtcd, type ServerProcess, startEtcd, startKvorum } from "../support/processes.js";
+import { testUnless } from "../support/skip.js";
+
+/** `update`, `pages` and `follow` in a namespace, at a Kvorum node and at a real etcd. */
+
+const etcd = findEtcd();
+const needsEtcd = testUnless(
+  etcd === undefined ? "no etcd on PATH or in KVORUM_TEST_ETCD" : undefined,
+);
+
+describe.each([
+  { target: "kvorum", start: () => startKvorum("memory"), it: test },
+  { target: "etcd", start: () => startEtcd(etcd!), it: needsEtcd },
+])("at $target", ({ target, start, it }) => {
+  let node: ServerProcess | undefined;
+  let client: Client;
+
+  beforeAll(async () => {
+    if (target === "etcd" && etcd === undefined) return;
+    node = await start();
+    client = new Client({ endpoints: [node.endpoint] });
+  });
+  afterAll(async () => {
+    client?.close();
+    await node?.stop();
+  });
+
+  it("rival updates lose no change, also of several keys", async () => {
+    const { kv } = client.namespace("rivals/");
+    const rivals = Array.from({ length: 30 }, (_, i) =>
+      i % 2 === 0
+        ? kv.update("a", (old) => String(Number(old ?? 0) + 1))
+        : kv.updateAllJson<number>(["a", "b"], async ([a = 0, b = 0]) => [a + 1, b - 1]),
+    );
+    expect(new Set(await Promise.all(rivals)).size).toBe(30);
+    expect([await kv.getJson("a"), await client.kv.getJson("rivals/b")]).toEqual([30, -15]);
+  });
+
+  it("an update keeps the lease, and writes only what its function returns", async () => {
+    const { kv, lease } = client.namespace("kinds/");
+    const { ID } = await lease.grant(600);
+    await kv.put("k", "1", { lease: ID });
+    const revision = await kv.updateJson("k", () => null);
+    expect(await kv.update("k", () => undefined)).toBe(revision);
+    await expect(kv.update("k", () => Promise.reject(new Error("no")))).rejects.toThrow("no");
+    await expect(kv.updateAll(["k", "l"], () => ["x"])).rejects.toThrow("a list of 2 values");
+    const [pair] = (await kv.get("k")).kvs;
+    expect([`${pair!.value}`, pair!.lease, pair!.modRevision]).toEqual(["null", ID, revision]);
+    await kv.update("k", () => DELETE);
+    expect((await kv.get("k")).count).toBe(0);
+  });
+
+  it("a key that an update only reads guards it too, and its signal ends it", async () => {
+    const { kv } = client.namespace("guard/");
+    const stop = new AbortController();
+    let calls = 0;
+    const interfering = async () => {
+      if (++calls === 3) stop.abort();
+      await kv.put("read", "");
+      return [undefined, "x"];
+    };
+    const updating = kv.updateAll(["read", "written"], interfering, { signal: stop.signal });
+    await expect(updating).rejects.toMatchObject({ code: "CANCELLED" });
+    expect([calls, (await kv.get("written")).count]).toEqual([3, 0]);
+  });
+
+  it("pages are of one revision, grow, and stay within their prefix", async () => {
+    const { kv } = client.namespace("pages/");
+    const keys = Array.from({ length: 2_000 }, (_, i) => `k${String(i).padStart(4, "0")}`);
+    for (let i = 0; i < keys.length; i += 100) {
+      await kv.txn({ success: keys.slice(i, i + 100).map((key) => op.put(key, "v")) });
+    }
+    const { revision } = (await client.kv.put("pages0", "outside")).header;
+    const pages = [];
+    for await (const page of kv.pages("")) {
+      pages.push(page);
+      await kv.delete(keys.at(-pages.length)!);
+    }
+    expect(pages.map(({ kvs }) => kvs.length)).toEqual([500, 1_000, 500]);
+    expect(pages.flatMap(({ kvs }) => kvs.map(({ key }) => `${key}`))).toEqual(keys);
+    expect(pages.map(({ header }) => header.revision)).toEqual(new Array(3).fill(revision));
+    expect((await kv.pages("none").next()).value).toMatchObject({ kvs: [], more: false });
+    await expect(kv.pages("", { limit: 0 }).next()).rejects.toThrow("a whole number from 1");
+  });
+
+  it("follow lists again when the changes that it needs are compacted", async () => {
+    const space = client.namespace("follow/");
+    await space.kv.put("gone", "");
+    // These come between the first listing and its watch.
+    const { pages } = space.kv;
+    space.kv.pages = async function* (...args) {
+      space.kv.pages = pages;
+      yield* space.kv.pages(...args);
+      await space.kv.delete("gone");
+      await space.kv.compact((await space.kv.put("new", "")).header.revision);
+    };
+    const stop = new AbortController();
+    const seen: string[] = [];
+    for await (const change of space.follow("", { signal: stop.signal })) {
+      const keys = change.kind === "list" ? change.kvs.map(({ key }) => key) : change.key;
+      seen.push(`${change.kind} ${keys}`);
+      if (seen.length === 2) await space.kv.put("later", "");
+      if (seen.length === 3) stop.abort();
+    }
+    expect(seen).toEqual(["list gone", "list new", "put later"]);
+  });
+});
