@@ -230,7 +230,8 @@ etcd37.test(
     const file = `${copy}.snap`;
     fs.cpSync(dataDir, copy, { recursive: true });
     fs.rmSync(join(copy, "member", "snap", "db"));
-    await utl("snapshot", "save", file, "--data-dir", copy);
+    expect(await refusal(dataDir, [])).toContain("--data-dir COPY --accept-wal-loss");
+    await utl("snapshot", "save", file, "--data-dir", copy, "--accept-wal-loss");
     const { revision } = JSON.parse(await utl("snapshot", "status", file, "-w", "json"));
     expect(revision, "Kvorum's store has the later put").toBe(written.state.revision + 1);
 

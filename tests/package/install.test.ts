@@ -162,7 +162,7 @@ describe("the packed package", () => {
     });
     expect(
       files.filter((file) => /\.test\.|(?<!\.d)\.ts$|\.map$|\.html$/.test(file)).sort(),
-    ).toEqual(["dist/ui/index.html"]);
+    ).toEqual(["dist/ui/index.html", "examples/map-engine.ts"]);
     expect(readdirSync(join(folder, "node_modules"))).not.toContain("@kvorum");
   });
 

@@ -103,7 +103,8 @@ export async function refuseCopiedBack(fs: FileSystem, paths: DataDirPaths): Pro
     "copied back, and may lack writes that Kvorum has acknowledged. Replace this member if its " +
     `cluster has a quorum. To continue with etcd's files, remove ${paths.engineFile}; adoption then ` +
     "deletes Kvorum's store. To save that store first, copy the directory, remove member/snap/db " +
-    "from the copy, and run kvorumutl snapshot save FILE --data-dir COPY. Nothing was changed.";
+    "from the copy, and run kvorumutl snapshot save FILE --data-dir COPY --accept-wal-loss. " +
+    "Nothing was changed.";
   throw new StorageError("FOREIGN_DATA", message, { path: database });
 }
 
