@@ -5,6 +5,7 @@
 //   to etcd:    mark -> database onto snap/db -> remove engine.json and the store -> unmark
 //
 // The mark tells an interrupted switch from files that somebody copied back (storage/foreign-data.ts).
+
 import type { FileSystem } from "@kvorum/base";
 import type { DataDirPaths } from "../storage/data-dir-paths.js";
 import { type EngineFile, writeEngineFile } from "../storage/engine-file.js";
@@ -17,6 +18,7 @@ import {
 } from "../storage/foreign-data.js";
 import { readReceivedMarks, removeMark } from "../storage/received-marks.js";
 import { findLeftovers } from "../storage/unnamed-stores.js";
+import { removeHistoryMark } from "../storage/wal/history-mark.js";
 import { keepDatabase } from "./keep-database.js";
 
 /** A data directory whose lock the caller holds. */
@@ -40,6 +42,8 @@ export async function switchToKvorum(
     await fs.rename(database, etcdDatabasePath(dataDir));
     await fs.syncDirectory(dataDir.snapDirectory);
   }
+  // etcd's files may have been copied back over those of a member, and its store has no history.
+  await removeHistoryMark(fs, dataDir.walDirectory);
   await mark(locked);
   await writeEngineFile(fs, dataDir, store);
   await fs.syncDirectory(dataDir.memberDirectory);
