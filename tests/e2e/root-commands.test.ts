@@ -46,7 +46,7 @@ async function stoppedMember(backend: string, mode: number) {
   const { dataDir, walDir, home } = member;
   const server = await startEmbedded({ dataDir, backend, flags: { "wal-dir": walDir } });
   await server[Symbol.asyncDispose]();
-  for (const path of below(home)) fs.chownSync(path, USER.uid, USER.gid);
+  for (const path of below(home)) fs.lchownSync(path, USER.uid, USER.gid);
   return member;
 }
 
@@ -100,7 +100,7 @@ describe.each([
       };
       await expectKept(...convert, "leveldb", "--dry-run");
       await expectKept("defrag", "--data-dir", dataDir);
-      await expectKept("accept", "--data-dir", dataDir);
+      await expectKept("accept", ...flags);
       await expectKept("snapshot", "save", saved, ...flags);
       expect(fs.statSync(saved)).toMatchObject({ uid: 0, gid: process.getgid!() });
       await expectKept(...convert, "leveldb");

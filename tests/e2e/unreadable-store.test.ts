@@ -131,7 +131,7 @@ test("a member that serves on stays ready, and /readyz and its metrics say why",
 test("a past repair shows in /readyz?verbose and the metrics, without a record's bytes", async () => {
   await stop();
   rmSync(mark());
-  const reason = 'the record 726f6f74 of bucket "authUsers" is corrupt; some advice';
+  const reason = 'the record 726f6f74 of bucket "authUsers" is corrupt';
   const repair = { timeMs: 1_000_000, reason, source: "member 7", evidence: "/old" };
   writeFileSync(join(dataDir, "member", "repairs.json"), JSON.stringify([repair]));
   await start();
