@@ -370,6 +370,6 @@ function revived({ first, last }: Readonly<Record<"first" | "last", LogIndex>>):
   return new StorageError(
     "CORRUPT",
     `etcd has revived the replaced entries ${first} to ${last}, so it may have applied writes that ` +
-      "were never acknowledged. docs/operations/upgrading.md says what to do",
+      "were never acknowledged. docs/migration.md says what to do",
   );
 }
