@@ -36,7 +36,7 @@ const SERVER_LAYERS = [
   ["limits", "start-error", "admission"],
   ["timing", "config", "observe"],
   ["tls", "http", "v2", "cluster", "discovery", "storage", "history", "peer", "listen", "auth"],
-  ["member-options", "quota", "state", "apply", "consensus", "lease", "compaction"],
+  ["quota", "state", "apply", "member-options", "consensus", "lease", "compaction"],
   [
     "corruption",
     "membership",

@@ -1,26 +1,15 @@
 import type { DirectoryLock, Engine } from "@kvorum/backends";
-import type { Clock, FileSystem, Prng } from "@kvorum/base";
+import type { Prng } from "@kvorum/base";
 import type { TransportLimits } from "@kvorum/grpc";
-import type { CheckpointOptions } from "@kvorum/mvcc";
-import type { TokenSpec } from "./auth/tokens/token-spec.js";
 import type { AutoCompaction } from "./config/config.js";
 import type { InitialCluster } from "./config/initial-cluster.js";
 import type { NameLookup } from "./discovery/url-mismatch.js";
-import type { Logger } from "./observe/logger.js";
 import type { Metrics } from "./observe/metrics.js";
 import type { PeerClient } from "./peer/peer-client.js";
 import type { PeerTransport, PeerTransportOptions } from "./peer/peer-transport.js";
 import type { StreamTimeouts } from "./peer/stream/stream-timeouts.js";
+import type { StoreSettings } from "./state/store-settings.js";
 import type { DialTls } from "./tls/dial-tls.js";
-
-export interface CorruptionChecks {
-  /** Feature InitialCorruptCheck: before serving. */
-  readonly initial: boolean;
-  /** --corrupt-check-time; 0: never. */
-  readonly periodicMs: number;
-  /** --compact-hash-check-time; undefined: never. */
-  readonly compactHashMs: number | undefined;
-}
 
 /** What a member admits with its memory. None of it concerns entries, which must always apply. */
 export interface MemoryLimits {
@@ -39,7 +28,7 @@ export interface MemoryLimits {
 export type MemberTransport = Omit<PeerTransport, "addRemote">;
 
 /** A member's start options. Times are in milliseconds, sizes in bytes. */
-export interface MemberOptions {
+export interface MemberOptions extends StoreSettings {
   readonly name: string;
   readonly dataDir: string;
   /** Undefined: inside the data directory. */
@@ -73,8 +62,6 @@ export interface MemberOptions {
   /** Whether it may open more peer connections than descriptors are reserved for; absent: no. */
   readonly hasSpareDescriptors?: () => boolean;
 
-  readonly heartbeatIntervalMs: number;
-  readonly electionTimeoutMs: number;
   /** Whether the first election time-out after a start is cut short. */
   readonly initialElectionTickAdvance?: boolean;
   readonly preVote: boolean;
@@ -97,28 +84,12 @@ export interface MemberOptions {
   readonly defragmentAtStartBytes?: number;
   readonly requestBytesMax: number;
   readonly txnOpsMax: number;
-  readonly commitIntervalMs: number;
-  /** How long a commit may linger while a few writes keep arriving; absent: one interval. */
-  readonly commitDelayMsMax?: number;
-  readonly commitOpsMax: number;
-  readonly valueCacheBytes: number;
-  /** Memory budget for the ranges of one transaction; absent: only its reply is bounded. */
-  readonly txnListsBytesMax?: number;
-  /** Buffered bytes above which the store applies backpressure; absent: the store's default. */
-  readonly bufferedBytesPressure?: number;
   /** Bytes of queued requests above which more are refused; absent: 256 MiB. */
   readonly proposalsQueuedBytesMax?: number;
   /** The transport's bounds that differ from its defaults. */
   readonly transportLimits?: Partial<TransportLimits>;
   /** Absent: none. */
   readonly memoryLimits?: MemoryLimits;
-  readonly compactionBatchKeys: number;
-  readonly compactionSleepMs: number;
-  /** When the store's index is checkpointed; absent: the store's defaults. */
-  readonly indexCheckpoints?: Pick<
-    CheckpointOptions,
-    "sinceBytesMin" | "stopSinceBytesMin" | "lookIntervalMs"
-  >;
   /** --auto-compaction-mode and -retention; absent: off. */
   readonly autoCompaction?: AutoCompaction;
   /** --auto-repair: a start repairs a corrupt store; absent: it fails. */
@@ -130,19 +101,11 @@ export interface MemberOptions {
   readonly exitsForRepair?: boolean;
   /** --scrub-interval; 0 or absent: never. */
   readonly scrubIntervalMs?: number;
-  /** Comparisons of the members' data; absent: none. */
-  readonly corruptionChecks?: CorruptionChecks;
   /**
    * --downgrade-check-time: how often the leader checks whether a downgrade is done; 0 or absent:
    * never.
    */
   readonly downgradeCheckIntervalMs?: number;
-  /** Feature LeaseCheckpoint; absent: the remaining time of leases is never checkpointed. */
-  readonly leaseCheckpoints?: {
-    readonly intervalMs: number;
-    /** Feature LeaseCheckpointPersist: before cluster version 3.6, too. */
-    readonly persist: boolean;
-  };
   readonly watchProgressIntervalMs: number;
   readonly slowApplyMs: number;
   readonly slowRequestMs: number;
@@ -154,28 +117,10 @@ export interface MemberOptions {
     readonly timeoutMs: number;
   };
 
-  /** Absent: etcd's defaults. Whether authentication is on is recorded in the store. */
-  readonly auth?: {
-    /** --auth-token, --auth-token-ttl */
-    readonly tokens: TokenSpec;
-    readonly bcryptCost: number;
-    /**
-     * --client-cert-auth: a caller without a token is identified by its certificate's common name.
-     */
-    readonly takesCommonNames: boolean;
-  };
-
-  readonly clock: Clock;
-  readonly fs: FileSystem;
   /** True if `fs` is in memory and ends with the member, so nothing is kept for a next start. */
   readonly isEphemeral?: boolean;
   readonly prng: Prng;
-  readonly logger: Logger;
   readonly metrics: Metrics;
-  /** The node can't go on: the WAL or the engine failed. Called once; the host ends the process. */
-  readonly onFault: (error: unknown) => void;
   /** This member was permanently removed from its cluster: the host stops it and exits. */
   readonly onRemoved: () => void;
-  /** Aborts the long steps of opening the member. Ignored once it is open. */
-  readonly signal?: AbortSignal | undefined;
 }

@@ -1,5 +1,4 @@
 import type { DecodedProposal, raftinternalpb } from "@kvorum/api";
-import type { MemberOptions } from "../member-options.js";
 import type { Metrics } from "../observe/metrics.js";
 import type { OutcomeHistograms } from "../observe/server-histograms.js";
 import type { AppliedResponse } from "./applied-response.js";
@@ -19,7 +18,7 @@ export class ApplyMetrics {
   #slow = 0;
 
   constructor(
-    { metrics, slowApplyMs }: Pick<MemberOptions, "metrics" | "slowApplyMs">,
+    { metrics, slowApplyMs }: { readonly metrics: Metrics; readonly slowApplyMs: number },
     log: SlowApplies,
   ) {
     this.#metrics = metrics;

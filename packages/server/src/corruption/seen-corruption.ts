@@ -1,7 +1,7 @@
 import { dirname } from "node:path";
 import { messageOf, rethrowInvariant, withoutRemedy } from "@kvorum/base";
-import type { MemberOptions } from "../member-options.js";
 import { isCorruption } from "../state/is-corruption.js";
+import type { StoreSettings } from "../state/store-settings.js";
 import {
   type NoteLocation,
   removeCorruptionNote,
@@ -10,7 +10,7 @@ import {
 } from "../storage/corruption-note.js";
 
 export interface SeenCorruptionOptions
-  extends Pick<MemberOptions, "fs" | "clock" | "logger" | "onFault"> {
+  extends Pick<StoreSettings, "fs" | "clock" | "logger" | "onFault"> {
   /** The one in use; a leader's snapshot changes it. */
   readonly engineDirectory: () => string;
 }

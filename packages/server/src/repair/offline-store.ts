@@ -19,7 +19,8 @@ import { isStorageVersion } from "../membership/version-monitor.js";
 import type { Logger } from "../observe/logger.js";
 import { createServerHistograms } from "../observe/server-histograms.js";
 import { Quota } from "../quota.js";
-import { type OpenedStore, openStore, type StoreSettings } from "../state/open-store.js";
+import { type OpenedStore, openStore } from "../state/open-store.js";
+import type { StoreSettings } from "../state/store-settings.js";
 import {
   type Position,
   readPosition,

@@ -16,13 +16,13 @@ import {
 import { AuthStore } from "../auth/auth-store.js";
 import { authLimits } from "../auth/limits.js";
 import { openTokens } from "../auth/tokens/open-tokens.js";
-import type { MemberOptions } from "../member-options.js";
 import { storeTimings } from "../observe/store-timings.js";
 import { checkpointPath } from "../storage/data-dir-paths.js";
-import { minLeaseTtlSecondsOf, type RaftTiming } from "../timing.js";
+import { minLeaseTtlSecondsOf } from "../timing.js";
 import { Alarms } from "./alarms.js";
 import { engineMeter } from "./engine-meter.js";
 import { isCorruption } from "./is-corruption.js";
+import type { StoreSettings } from "./store-settings.js";
 
 const LOST_REVISIONS = `the store lacks revisions that were never compacted, and may have lost keys; ${REPAIR_MEMBER}`;
 
@@ -47,17 +47,6 @@ export interface OpenedStore {
 
 /** The part of an opened store that a snapshot replaces. */
 type Content = Pick<OpenedStore, "backend" | "engineDirectory" | "buffered" | "store" | "lessor">;
-
-/** The options of a member that concern its store. */
-export type StoreSettings = RaftTiming & {
-  readonly metrics: Pick<MemberOptions["metrics"], "histograms">;
-} & Pick<
-    MemberOptions,
-    | ("clock" | "fs" | "logger" | "onFault" | "signal" | "auth" | "leaseCheckpoints")
-    | ("commitIntervalMs" | "commitDelayMsMax" | "commitOpsMax" | "bufferedBytesPressure")
-    | ("valueCacheBytes" | "txnListsBytesMax" | "compactionBatchKeys" | "compactionSleepMs")
-    | ("corruptionChecks" | "indexCheckpoints")
-  >;
 
 export interface OpenStoreOptions {
   readonly options: StoreSettings;
