@@ -21,6 +21,7 @@ import { LeaseAuthority } from "../lease/lease-authority.js";
 import type { MemberOptions } from "../member-options.js";
 import { applyConfChange } from "../membership/apply-conf-change.js";
 import { PeerLink } from "../membership/peer-link.js";
+import { StoreDonor } from "../membership/store-donor.js";
 import { type MembershipParts, wireMembership } from "../membership/wire-membership.js";
 import { Quota } from "../quota.js";
 import { openOrRepair, type RepairHost } from "../repair/open-or-repair.js";
@@ -335,26 +336,32 @@ export class Member {
 
   #wirePeers(): PeerLink {
     const { options, disk, opened, cluster } = this.#parts;
-    return new PeerLink({
+    const common = {
       member: options,
       id: this.id,
       cluster,
       opened,
       context: installContext(options, disk.dataDir),
-      received: this.#received,
-      guard: this.#history.guard,
       consensus: () => this.consensus,
-      membership: () => this.#membership.membership,
-      storageVersion: () => this.maintenance.storageVersion(),
-      position: () => this.#parts.position.current,
-      history: () => this.#parts.history.build(),
-      corruption: () => this.corruption,
-      onRemoved: () => this.#removed(),
-      onCorruption: (error) => {
+      onCorruption: (error: Error) => {
         this.noticeCorruption(error);
         const reason = "this leader can't read its store to send it";
         this.#transfer.yieldLeadership(reason, { error: error.message }).catch(options.onFault);
       },
+    };
+    return new PeerLink({
+      ...common,
+      donor: new StoreDonor({
+        ...common,
+        position: () => this.#parts.position.current,
+        history: () => this.#parts.history.build(),
+        corruption: () => this.corruption,
+      }),
+      received: this.#received,
+      guard: this.#history.guard,
+      membership: () => this.#membership.membership,
+      storageVersion: () => this.maintenance.storageVersion(),
+      onRemoved: () => this.#removed(),
     });
   }
 

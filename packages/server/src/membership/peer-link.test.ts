@@ -23,6 +23,7 @@ test("a joining member keeps those it was told of while it replays older entries
       advertisePeerUrls: [],
     }),
     id: 3n,
+    donor: { stop: async () => {} },
     guard: { announce: () => "" },
     cluster: { id: 1n, isRemoved: (id: bigint) => removed.has(id) },
   } as unknown as PeerLinkOptions);

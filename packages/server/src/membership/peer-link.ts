@@ -2,6 +2,7 @@ import { setMaxListeners } from "node:events";
 import type { RequestListener } from "node:http";
 import { apiError } from "@kvorum/api";
 import { COMPRESSED_FORMAT_VERSION, type FastEngine } from "@kvorum/backends";
+import type { Coding } from "@kvorum/backends/recordstream";
 import { hexId, type MemberId } from "@kvorum/base";
 import { type Message, MessageType } from "@kvorum/raft";
 import type { Cluster } from "../cluster/cluster.js";
@@ -9,6 +10,7 @@ import type { ClusterMember } from "../cluster/cluster-member.js";
 import type { Consensus } from "../consensus/consensus.js";
 import type { Peers } from "../consensus/peers.js";
 import type { MemberOptions, MemberTransport } from "../member-options.js";
+import type { DonorResponse, RepairRequest } from "../peer/codec/repair-codec.js";
 import { KeptConnections } from "../peer/http/dialer.js";
 import type { Target } from "../peer/peer-client.js";
 import { PeerTransport } from "../peer/peer-transport.js";
@@ -19,11 +21,16 @@ import type { ReceivedStores } from "../state/received-stores.js";
 import type { HistoryGuard } from "./history-guard.js";
 import { PeerAnswers, type PeerAnswersOptions } from "./peer-answers.js";
 import { SnapshotExchange, type SnapshotExchangeOptions } from "./snapshot-exchange.js";
-import { StoreDonor, type StoreDonorOptions } from "./store-donor.js";
 
-export interface PeerLinkOptions
-  extends Omit<PeerAnswersOptions, "consensus" | "clock">,
-    Pick<StoreDonorOptions, "position" | "history" | "corruption"> {
+/** Sends this member's store to a peer that repairs its own. */
+export interface Donor {
+  /** Whether a transfer needs the Raft log to be kept. */
+  readonly needsLog: boolean;
+  respond(request: RepairRequest, coding: Coding): Promise<DonorResponse>;
+  stop(): Promise<void>;
+}
+
+export interface PeerLinkOptions extends Omit<PeerAnswersOptions, "consensus" | "clock"> {
   readonly member: MemberOptions;
   readonly id: MemberId;
   readonly cluster: Cluster;
@@ -31,6 +38,7 @@ export interface PeerLinkOptions
   readonly context: InstallContext;
   readonly received: ReceivedStores;
   readonly guard: HistoryGuard;
+  readonly donor: Donor;
   /** Wired after this: it sends through here. */
   readonly consensus: () => Consensus;
   /** The others say that this member was removed for good. */
@@ -47,7 +55,7 @@ export class PeerLink implements Peers {
   readonly #options: PeerLinkOptions;
   readonly #transport: MemberTransport;
   readonly #snapshots: SnapshotExchange;
-  readonly #donor: StoreDonor;
+  readonly #donor: Donor;
   /** Reused, because a leader keeps polling the members' versions. */
   readonly #kept = new KeptConnections();
   readonly #stopping = new AbortController();
@@ -102,7 +110,7 @@ export class PeerLink implements Peers {
     });
     this.handle = this.#transport.handle;
     this.#snapshots = new SnapshotExchange({ ...options, transport: this.#transport });
-    this.#donor = new StoreDonor(options);
+    this.#donor = options.donor;
   }
 
   send(all: readonly Message[]): void {

@@ -17,6 +17,7 @@ import { endWith } from "../storage/snapshot/end-with.js";
 import { holdStore } from "../storage/snapshot/hold-store.js";
 import { sendStore } from "../storage/snapshot/send-store.js";
 import { compareFingerprints } from "../storage/wal/fingerprints.js";
+import type { Donor } from "./peer-link.js";
 import { LOG_HOLD_MS } from "./snapshot-exchange.js";
 
 export interface StoreDonorOptions {
@@ -49,7 +50,7 @@ interface Transfer {
  * since a store is a function of committed entries. It sends records and never files, so that each
  * record's checksum and the store's digest are checked on the way out.
  */
-export class StoreDonor {
+export class StoreDonor implements Donor {
   readonly #options: StoreDonorOptions;
   /** By receiver. A new order ends the transfer before it. */
   readonly #transfers = new Map<MemberId, Transfer>();
