@@ -48,7 +48,7 @@ const SERVER_LAYERS = [
     "rpc",
     "diagnostics",
   ],
-  ["member", "backup", "salvage", "ui", "serve"],
+  ["backup", "salvage", "member", "ui", "serve"],
   ["embed", "released-options", "process", "main", "index"],
 ].flat();
 

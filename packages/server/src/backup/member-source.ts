@@ -6,7 +6,8 @@ import { buildName, thisBuild } from "@kvorum/base/node";
 import { checkedView, type Store } from "@kvorum/mvcc";
 import { type Entry, EntryType } from "@kvorum/raft";
 import type { MemberParts } from "../boot/open-member.js";
-import type { Member } from "../member/member.js";
+import type { Consensus } from "../consensus/consensus.js";
+import type { RevisionTimes } from "../diagnostics/history/revision-times.js";
 import { SEGMENT_BYTES } from "../storage/limits.js";
 import { readPosition } from "../storage/position.js";
 import { endWith } from "../storage/snapshot/end-with.js";
@@ -20,13 +21,30 @@ import { withoutSecrets } from "./without-secrets.js";
 
 const NO_DATA = new Uint8Array(0);
 
+/** What the backup uses of a running member. */
+export interface BackedUpMember {
+  readonly consensus: Consensus;
+  readonly revisionTimes: RevisionTimes;
+  noticeCorruption(error: unknown): void;
+  /** Sets the observer that is told of each entry before it is applied, and stops with the member. */
+  observe(create: (parts: MemberParts) => EntryObserver): void;
+}
+
+/** Follows a member's entries. */
+export interface EntryObserver {
+  /** Called just before each entry is applied. */
+  onEntry(entry: Entry): void;
+  /** Called when the member stops: after the last client's call, and while it may still lead. */
+  stop(): Promise<void>;
+}
+
 /**
  * A member as the archiver sees it. The write path only notes each entry's index and term: the
  * entries are read back from the WAL, which is also where they wait while the target is down.
  */
 export class MemberSource implements BackupSource {
   readonly rules: ApplyRules;
-  readonly #member: Member;
+  readonly #member: BackedUpMember;
   readonly #parts: MemberParts;
   readonly #backlogBytesMax: number;
   readonly #entries: AppliedEntries;
@@ -38,7 +56,7 @@ export class MemberSource implements BackupSource {
   #retainedFor = "";
   #basesOpened = 0;
 
-  constructor(member: Member, parts: MemberParts, backlogBytesMax: number) {
+  constructor(member: BackedUpMember, parts: MemberParts, backlogBytesMax: number) {
     const { options, disk } = parts;
     this.#member = member;
     this.#parts = parts;

@@ -4,13 +4,12 @@ import { goDuration, messageOf } from "@kvorum/base";
 import { nodeClock, nodeFileSystem } from "@kvorum/base/node";
 import type { MemberParts } from "../boot/open-member.js";
 import type { BackupConfig } from "../config/backup-config.js";
-import type { Member } from "../member/member.js";
 import type { Logger } from "../observe/logger.js";
 import type { MetricFamily, MetricType } from "../observe/metric-family.js";
 import type { RepairSource } from "../repair/source.js";
 import { StartError } from "../start-error.js";
 import { archiveSource } from "./archive-source.js";
-import { MemberSource } from "./member-source.js";
+import { type BackedUpMember, MemberSource } from "./member-source.js";
 
 /** Continuous backup of a node. */
 export interface NodeBackup {
@@ -18,7 +17,7 @@ export interface NodeBackup {
   /** The archive, for a start that repairs the member's store. */
   readonly repairSource: RepairSource;
   /** Call before the member applies its first entry. The backup then stops with the member. */
-  attach(member: Member): void;
+  attach(member: BackedUpMember): void;
 }
 
 /**

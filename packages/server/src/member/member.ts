@@ -1,13 +1,13 @@
 import type { RequestListener } from "node:http";
 import type { ClusterId, MemberId, Timer } from "@kvorum/base";
 import type { GrpcServer } from "@kvorum/grpc";
-import type { Entry } from "@kvorum/raft";
 import { ApplyLoop } from "../apply/apply-loop.js";
 import { ApplyMetrics } from "../apply/apply-metrics.js";
 import { applyPauses } from "../apply/apply-pauses.js";
 import { writtenKeys } from "../apply/written-keys.js";
 import { authLimits } from "../auth/limits.js";
 import { Passwords } from "../auth/passwords.js";
+import type { EntryObserver } from "../backup/member-source.js";
 import { closeMember, type MemberParts } from "../boot/open-member.js";
 import type { Cluster } from "../cluster/cluster.js";
 import { Consensus } from "../consensus/consensus.js";
@@ -47,14 +47,6 @@ import { type HistoryParts, wireHistory } from "./wire-history.js";
 import { type RaftParts, wireRaftNode } from "./wire-raft-node.js";
 import { type ScrubParts, wireScrubber } from "./wire-scrubber.js";
 import { type SnapshotParts, wireSnapshots } from "./wire-snapshots.js";
-
-/** Follows a member's entries. */
-export interface EntryObserver {
-  /** Called just before each entry is applied. */
-  onEntry(entry: Entry): void;
-  /** Called when the member stops: after the last client's call, and while it may still lead. */
-  stop(): Promise<void>;
-}
 
 /**
  * A running member: the composition root. Both data paths are wired here and nowhere else.
