@@ -1,13 +1,12 @@
 import type {
+  Coding,
   ExpectedRecords,
   PackedRecords,
   PagesLayout,
   PagesMemory,
   PagesRequest,
 } from "./packed-formats.js";
-import type { Backend, Engine, Op, OpenOptions, ScanBatch, View } from "./port.js";
-import type { Coding } from "./recordstream/codings.js";
-import type { Remains } from "./remains/remnant.js";
+import type { Backend, Bucket, Engine, Op, OpenOptions, ScanBatch, View } from "./port.js";
 
 /**
  * Optional fast paths of the built-in engines. They are not part of the port: an engine without
@@ -123,4 +122,21 @@ export interface FastView extends View {
    * `fileForm`.
    */
   files?(memory: PagesMemory): AsyncGenerator<Buffer, void, undefined>;
+}
+
+/**
+ * What a damaged store still has. The receiver may keep the bytes.
+ * - "record": an intact record.
+ * - "damaged": a record with a wrong checksum. Any byte of its key and its value may be wrong.
+ * - "gap": a place that can't be read, which may have held any number of records.
+ */
+export type Remnant =
+  | { readonly kind: "record" | "damaged"; readonly key: Uint8Array; readonly value: Uint8Array }
+  | { readonly kind: "gap" };
+
+/** A store that is read past its damage. Records may also be missing without a gap. */
+export interface Remains {
+  /** In key order. @throws BackendError for a failure that is no damage, such as EMFILE */
+  read(bucket: Bucket): AsyncIterable<Remnant> | Iterable<Remnant>;
+  close(): Promise<void> | void;
 }

@@ -13,6 +13,8 @@ export type {
   FastEngine,
   FastView,
   FillingStore,
+  Remains,
+  Remnant,
 } from "./fast-paths.js";
 export { checkedEngine, loadEngine } from "./load-engine.js";
 export { MemoryDisk } from "./memory/disk.js";
@@ -41,6 +43,5 @@ export {
   type View,
 } from "./port.js";
 export { openRemains } from "./remains/open-remains.js";
-export type { Remains, Remnant } from "./remains/remnant.js";
 export { packedOf } from "./scan/packed-batch.js";
 export { redactorOf, shownBackend } from "./secret-settings.js";

@@ -48,3 +48,9 @@ export interface PagesLayout {
   readonly rootPage: number;
   readonly pageCount: number;
 }
+
+/**
+ * How the blocks of a record stream are compressed; "none" is for a stream that stays in the process. With
+ * "+sealed", values that are stored compressed may be sent unchanged.
+ */
+export type Coding = `${"none" | "brotli" | "zstd"}${"" | "+sealed"}`;

@@ -1,11 +1,6 @@
 import { promisify } from "node:util";
 import * as zlib from "node:zlib";
-
-/**
- * How the blocks of a stream are compressed; "none" is for a stream that stays in the process. With
- * "+sealed", values that are stored compressed may be sent unchanged.
- */
-export type Coding = `${"none" | "brotli" | "zstd"}${"" | "+sealed"}`;
+import type { Coding } from "../packed-formats.js";
 
 export function allowsSealed(coding: Coding): boolean {
   return coding.endsWith("+sealed");

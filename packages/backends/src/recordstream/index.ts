@@ -1,5 +1,6 @@
 /** Writes and reads the stream in which members send a store's records to each other. */
-export { BEST_CODING, type Coding } from "./codings.js";
+export type { Coding } from "../packed-formats.js";
+export { BEST_CODING } from "./codings.js";
 export { RECORD_STREAM_FORM, type RecordBlock } from "./format.js";
 export { localSource } from "./local-source.js";
 export { type ByteSource, readBlocks } from "./read-blocks.js";

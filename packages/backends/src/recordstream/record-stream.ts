@@ -1,6 +1,6 @@
 import { ChunkMemory } from "../boltfile/chunk-memory.js";
 import type { FastView } from "../fast-paths.js";
-import type { Coding } from "./codings.js";
+import type { Coding } from "../packed-formats.js";
 import { writeBlocks } from "./write-blocks.js";
 
 /** The bytes of a stream, whose length nobody knows in advance. To be iterated once. */

@@ -3,10 +3,10 @@ import { crc32c } from "@kvorum/base/checksum";
 import type { ChunkMemory } from "../boltfile/chunk-memory.js";
 import { ChunkOutput } from "../boltfile/page-writer.js";
 import { BUCKET_IDS } from "../checksum/bucket-id.js";
-import type { PackedRecords } from "../packed-formats.js";
+import type { Coding, PackedRecords } from "../packed-formats.js";
 import { BUCKETS, type View } from "../port.js";
 import { packedOf } from "../scan/packed-batch.js";
-import { type Codec, type Coding, codecOf } from "./codings.js";
+import { type Codec, codecOf } from "./codings.js";
 import {
   BLOCK_HEADER_BYTES,
   type BlockHeader,

@@ -1,8 +1,7 @@
 import { toBackendError } from "../errors/backend-errors.js";
-import type { FastEngine } from "../fast-paths.js";
+import type { FastEngine, Remains, Remnant } from "../fast-paths.js";
 import type { Bucket, OpenOptions, ScanRange } from "../port.js";
 import { readAroundGaps } from "./read-around-gaps.js";
-import type { Remains, Remnant } from "./remnant.js";
 
 /**
  * Opens a store to read what is left of it. An engine without a reader for that is opened as usual,

@@ -1,6 +1,7 @@
 import { asBuffer, bytesToLatin1, compareBytes } from "@kvorum/base";
+import type { Remnant } from "../fast-paths.js";
 import type { Bucket, ScanRange } from "../port.js";
-import { GAP, type Remnant, requireDamage } from "./remnant.js";
+import { GAP, requireDamage } from "./remnant.js";
 
 type Scan = (bucket: Bucket, range: ScanRange) => AsyncIterable<Remnant> | Iterable<Remnant>;
 

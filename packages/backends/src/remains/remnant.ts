@@ -1,23 +1,7 @@
 import { CHECKSUM_BYTES, type StoredRecord, unseal } from "../checksum/record-checksum.js";
 import { namesEio } from "../errors/backend-errors.js";
-import { BackendError, type Bucket } from "../port.js";
-
-/**
- * What a damaged store still has. The receiver may keep the bytes.
- * - "record": an intact record.
- * - "damaged": a record with a wrong checksum. Any byte of its key and its value may be wrong.
- * - "gap": a place that can't be read, which may have held any number of records.
- */
-export type Remnant =
-  | { readonly kind: "record" | "damaged"; readonly key: Uint8Array; readonly value: Uint8Array }
-  | { readonly kind: "gap" };
-
-/** A store that is read past its damage. Records may also be missing without a gap. */
-export interface Remains {
-  /** In key order. @throws BackendError for a failure that is no damage, such as EMFILE */
-  read(bucket: Bucket): AsyncIterable<Remnant> | Iterable<Remnant>;
-  close(): Promise<void> | void;
-}
+import type { Remnant } from "../fast-paths.js";
+import { BackendError } from "../port.js";
 
 export const GAP: Remnant = { kind: "gap" };
 

@@ -1,7 +1,6 @@
 import type { SentError } from "../errors/sent-error.js";
-import type { ExpectedRecords, PagesLayout } from "../packed-formats.js";
+import type { Coding, ExpectedRecords, PagesLayout } from "../packed-formats.js";
 import type { Bucket } from "../port.js";
-import type { Coding } from "../recordstream/codings.js";
 
 type Expected = readonly ExpectedRecords[] | undefined;
 

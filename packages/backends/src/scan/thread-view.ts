@@ -1,8 +1,13 @@
 import type { FastBatch, FastView } from "../fast-paths.js";
 import type { Health } from "../lifecycle/health.js";
-import type { ExpectedRecords, PagesLayout, PagesMemory, PagesRequest } from "../packed-formats.js";
+import type {
+  Coding,
+  ExpectedRecords,
+  PagesLayout,
+  PagesMemory,
+  PagesRequest,
+} from "../packed-formats.js";
 import { BackendError, BUCKETS, type Bucket, type ScanRange } from "../port.js";
-import type { Coding } from "../recordstream/codings.js";
 import type { ScanThread } from "./scan-thread.js";
 import type { Verification } from "./verification.js";
 

@@ -1,7 +1,8 @@
 import { toBackendError } from "../errors/backend-errors.js";
+import type { Remains, Remnant } from "../fast-paths.js";
 import type { Bucket, ScanRange } from "../port.js";
 import { readAroundGaps } from "../remains/read-around-gaps.js";
-import { GAP, type Remains, type Remnant, remnantOf } from "../remains/remnant.js";
+import { GAP, remnantOf } from "../remains/remnant.js";
 import { loadSqlite } from "./library.js";
 
 /** Above every key: a revision begins with a zero, and the other keys with text or a lease's id. */

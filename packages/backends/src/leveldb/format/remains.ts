@@ -5,15 +5,10 @@ import { readFile } from "node:fs/promises";
 import { join } from "node:path";
 import { systemCode } from "@kvorum/base";
 import { missingFile } from "../../errors/missing-file.js";
+import type { Remains, Remnant } from "../../fast-paths.js";
 import { filesOf } from "../../os/directory.js";
 import type { Bucket } from "../../port.js";
-import {
-  GAP,
-  type Remains,
-  type Remnant,
-  remnantOf,
-  requireDamage,
-} from "../../remains/remnant.js";
+import { GAP, remnantOf, requireDamage } from "../../remains/remnant.js";
 import { storedRange } from "../key-codec.js";
 import { Levels } from "./levels.js";
 import { LogCursor, type LoggedVersion, readLogs } from "./log-cursor.js";

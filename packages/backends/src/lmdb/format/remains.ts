@@ -1,12 +1,7 @@
 import { closeSync, openSync } from "node:fs";
+import type { Remains, Remnant } from "../../fast-paths.js";
 import type { Bucket } from "../../port.js";
-import {
-  GAP,
-  type Remains,
-  type Remnant,
-  remnantOf,
-  requireDamage,
-} from "../../remains/remnant.js";
+import { GAP, remnantOf, requireDamage } from "../../remains/remnant.js";
 import { isLongKey, splitLong } from "../key-codec.js";
 import { leavesBytes, type RecordVisitor, TreeScan } from "./tree-scan.js";
 import { readTables, type Structure } from "./verify.js";

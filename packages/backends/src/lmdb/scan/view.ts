@@ -2,13 +2,13 @@ import { toBackendError } from "../../errors/backend-errors.js";
 import type { FastView } from "../../fast-paths.js";
 import type { Health } from "../../lifecycle/health.js";
 import type {
+  Coding,
   ExpectedRecords,
   PagesLayout,
   PagesMemory,
   PagesRequest,
 } from "../../packed-formats.js";
 import { BackendError, type Bucket, type ScanBatch, type ScanRange } from "../../port.js";
-import type { Coding } from "../../recordstream/codings.js";
 import type { ScanThread } from "../../scan/scan-thread.js";
 import { ThreadView } from "../../scan/thread-view.js";
 import type { Verification } from "../../scan/verification.js";
