@@ -2,7 +2,6 @@ import { redactorOf } from "@kvorum/backends";
 import { killGroup, Scratch, seedOf, startChild } from "@kvorum/backends/conformance";
 import { assert, goDuration, messageOf } from "@kvorum/base";
 import { nodeClock } from "@kvorum/base/node";
-import { badArguments } from "../../cli/ctl-error.js";
 import type { RuleInfo, RunnerInput, RunnerReport, RunnerResult } from "./runner.js";
 import { conclusionOf, type Outcome, type Verdict } from "./verdict.js";
 
@@ -43,6 +42,9 @@ export async function superviseChecks(options: CheckOptions): Promise<Verdict> {
   }
 }
 
+/** `only` names a rule that doesn't exist. */
+export class UnknownRuleError extends Error {}
+
 /** Rules that are checked at once. Each keeps about one core busy. */
 const RUNNERS = 2;
 
@@ -72,7 +74,9 @@ class Supervisor {
     const ids = loaded.rules.map(({ id }) => id);
     const unknown = only?.find((id) => !ids.includes(id));
     if (unknown !== undefined) {
-      throw badArguments(`--only ${unknown}: there is no such rule; choose from ${ids.join(", ")}`);
+      throw new UnknownRuleError(
+        `--only ${unknown}: there is no such rule; choose from ${ids.join(", ")}`,
+      );
     }
     const guard = loaded.rules[0]!;
     if (guardsData && !all.includes(guard)) this.#outcomes.set(guard, await this.#check(guard));

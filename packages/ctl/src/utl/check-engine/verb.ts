@@ -43,7 +43,7 @@ export const checkEngine = utlVerb({
     if (flags["step-timeout"] <= 0)
       throw badArguments("--step-timeout must be above 0, such as 5m");
     const format = formatOf(context, FORMATS);
-    const { superviseChecks } = await import("./supervisor.js");
+    const { superviseChecks, UnknownRuleError } = await import("./supervisor.js");
     const stop = interruption(io);
     let verdict: Verdict;
     try {
@@ -58,7 +58,9 @@ export const checkEngine = utlVerb({
       });
     } catch (cause) {
       if (cause === stop.signal.reason) throw new CtlError("interrupted", "context canceled");
-      throw cause instanceof CtlError ? cause : failure("error", cause);
+      throw cause instanceof UnknownRuleError
+        ? badArguments(cause.message)
+        : failure("error", cause);
     } finally {
       stop.release();
       if (io.stderr.isTerminal) showProgress(io, "");
