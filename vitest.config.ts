@@ -1,6 +1,7 @@
 import { existsSync } from "node:fs";
 import { fileURLToPath } from "node:url";
 import { defineConfig } from "vitest/config";
+import { WORKSPACE_ENTRIES } from "./scripts/package/workspace-entries.mjs";
 import { DEADLINE_MS } from "./tests/support/deadline.js";
 import { ListSkips } from "./tests/support/list-skips.js";
 import { SlowestFirst } from "./tests/support/slowest-first.js";
@@ -40,11 +41,10 @@ const skippedFiles = {
  */
 export default defineConfig({
   resolve: {
-    alias: [
-      { find: /^@kvorum\/([a-z]+)$/, replacement: `${here}packages/$1/src/index.ts` },
-      { find: "@kvorum/base/node", replacement: `${here}packages/base/src/node.ts` },
-      { find: /^@kvorum\/([a-z]+)\/(\w+)$/, replacement: `${here}packages/$1/src/$2/index.ts` },
-    ],
+    alias: [...WORKSPACE_ENTRIES].map(([name, source]) => ({
+      find: new RegExp(`^${name}$`),
+      replacement: `${here}${source}.ts`,
+    })),
   },
   test: {
     projects: [

@@ -4,6 +4,7 @@ import { join, relative } from "node:path";
 import { rolldown } from "rolldown";
 import { lineTable, WITH_MAPS } from "./line-tables.mjs";
 import { STAMP } from "./stamp.mjs";
+import { WORKSPACE_ENTRIES } from "./workspace-entries.mjs";
 
 /**
  * Finds `@kvorum/…` among the sources, or among declarations that are laid out as they are.
@@ -13,10 +14,8 @@ export function workspace(root, ending) {
   return {
     name: "workspace",
     resolveId(id) {
-      const [, name, part] = /^@kvorum\/([a-z]+)(?:\/([a-z0-9]+))?$/.exec(id) ?? [];
-      if (name === undefined) return null;
-      const entry = part === undefined ? "index" : part === "node" ? "node" : `${part}/index`;
-      return join(root, "packages", name, "src", `${entry}${ending}`);
+      const entry = WORKSPACE_ENTRIES.get(id);
+      return entry === undefined ? null : join(root, entry + ending);
     },
   };
 }
