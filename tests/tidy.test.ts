@@ -49,7 +49,7 @@ const SERVER_LAYERS = [
     "diagnostics",
   ],
   ["backup", "salvage", "member", "ui", "serve"],
-  ["embed", "released-options", "process", "main", "index"],
+  ["embed", "process", "main", "index"],
 ].flat();
 
 /** A file is split by concept. This limit only catches one that has grown to hold several. */

@@ -90,11 +90,6 @@ describe("texts in another encoding", () => {
     expect(outcome.stderr).toContain(text);
     expect(outcome.code).toBe(code);
   });
-
-  onLinux("the replacement character itself is one like any other", async () => {
-    const outcome = await runToEnd(["--name=b\ufffdro", "--election-timeout=10"]);
-    expect(outcome.stderr).toContain("--election-timeout[10ms] should be");
-  });
 });
 
 describe.each(sampleOf(["lmdb", "leveldb", "sqlite", "memory"]))(

@@ -75,7 +75,7 @@ describe.skipIf(reason !== undefined)("on a real S3 server", () => {
     await expect((await open({ endpoint })).create("a", BYTES)).rejects.toThrow("certificate");
     const caFile = `${certificates.ca}.txt`;
     const text = readFileSync(certificates.ca, "utf8").replaceAll("\n", "\r\n");
-    writeFileSync(caFile, `\ufeff${text}`, "utf16le");
+    writeFileSync(caFile, `\ufeff${text}`);
     expect(await (await open({ endpoint, caFile })).create("a", BYTES)).toBe("created");
   });
 });

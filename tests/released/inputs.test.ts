@@ -30,7 +30,6 @@ function shell(script: string) {
 
 test("a member serves with few descriptors and a typographic mark in its path", () => {
   expect(node.log()).toContain("may open 100 files (ulimit -n): raise it to 200");
-  expect(node.log()).toMatch(/looks pasted.*«prod»/);
 });
 
 test.each([
@@ -40,7 +39,7 @@ test.each([
 ])("%s stores its value", async (script, value) => {
   const { stdout, stderr } = await shell(`${script} >/dev/null; ctl get k --print-value-only`);
   expect(stdout).toBe(`${value}\n`);
-  expect(stderr).toMatch(/^Warning: .*typographic/);
+  expect(stderr).toBe("");
 });
 
 test("a pasted flag still never becomes the end of a range", async () => {
@@ -48,8 +47,7 @@ test("a pasted flag still never becomes the end of a range", async () => {
 });
 
 test("a tool takes a path with a typographic mark", async () => {
-  const { stderr } = await shell('ctl snapshot save s; "$1" snapshot restore s --data-dir=«copy»');
-  expect(stderr).toContain('Warning: --data-dir="«copy»"');
+  await shell('ctl snapshot save s; "$1" snapshot restore s --data-dir=«copy»');
   expect(existsSync(join(cwd, "«copy»", "member"))).toBe(true);
 });
 
@@ -64,8 +62,10 @@ test("an embedded member takes an empty dataDir for the default", async () => {
 });
 
 test("a password that was given in Latin-1 logs in", async () => {
+  // Earlier versions stored such a password with U+FFFD.
+  await shell("printf 'gr\\357\\277\\275n' | ctl user add root --interactive=false");
   const { stdout } = await shell(`
-    ctl user add root:gr\ufffdn; ctl auth enable; password=$(printf 'gr\\374n')
+    ctl auth enable; password=$(printf 'gr\\374n')
     ctl --user root --password="$password" put k v
     ctl --user "root:$password" auth disable`);
   expect(stdout).toContain("OK\nAuthentication Disabled\n");

@@ -141,18 +141,15 @@ it.each([
   expect(stderr).toBe(warnings.map((warning) => `warning: ${warning}`).join("\n"));
 });
 
-it.each(["utf8", "utf16le"] as const)(
-  "reads PEM in %s with a byte order mark",
-  async (encoding) => {
-    const directory = scratch();
-    await makeIdentity(directory);
-    const files = ["ca", "cert", "key"].map((name) => join(directory, `${name}.pem`));
-    const texts = files.map((file) => readFileSync(file, "utf8"));
-    for (const [i, file] of files.entries()) writeFileSync(file, `\ufeff${texts[i]}`, encoding);
-    const { ca, cert, key } = tlsOptions({ cacert: files[0], cert: files[1], key: files[2] })!;
-    expect([ca, cert, key].map(String)).toEqual(texts);
-  },
-);
+it("reads PEM with a byte order mark", async () => {
+  const directory = scratch();
+  await makeIdentity(directory);
+  const files = ["ca", "cert", "key"].map((name) => join(directory, `${name}.pem`));
+  const texts = files.map((file) => readFileSync(file, "utf8"));
+  for (const [i, file] of files.entries()) writeFileSync(file, `\ufeff${texts[i]}`);
+  const { ca, cert, key } = tlsOptions({ cacert: files[0], cert: files[1], key: files[2] })!;
+  expect([ca, cert, key].map(String)).toEqual(texts);
+});
 
 it("refuses a certificate or an authority that is no PEM", async () => {
   const file = join(scratch(), "text");

@@ -53,7 +53,6 @@ const TRAFFIC = { readsPerWrite: 1.5, eventsPerChange: 2, watchers: 20 };
 it.each([
   ["as it is served", Buffer.from(PAGE)],
   ["with a BOM and CRLF", Buffer.from(`\ufeff${PAGE.replaceAll("\n", "\r\n")}`)],
-  ["in UTF-16", Buffer.from(`\ufeff${PAGE}`, "utf16le")],
 ])("reads a metrics page %s", (_, page) => {
   expect(trafficOf(page, "page")).toEqual(TRAFFIC);
 });

@@ -1,3 +1,4 @@
+import { decodeText } from "@kvorum/base";
 import { BenchError } from "../bench-error.js";
 import type { History } from "./history.js";
 
@@ -18,12 +19,12 @@ const WATCHERS_MAX = 10_000;
  * @throws BenchError "USAGE"
  */
 export function trafficOf(file: Buffer, path: string): Traffic {
-  // PowerShell's ">" saves UTF-16.
-  const page = new TextDecoder(file[0] === 0xff ? "utf-16le" : "utf-8").decode(file);
   const refuse = (reason: string): never => {
     const remedy = "Save the page of a member that clients use: curl http://HOST:2379/metrics";
     throw new BenchError("USAGE", `--metrics ${path} ${reason}. ${remedy}`);
   };
+  const decoded = decodeText(file);
+  const page = decoded.kind === "text" ? decoded.text : refuse(decoded.message);
   const sum = (name: string, labels = ""): number => {
     const samples = page.matchAll(new RegExp(`^${name}(\\{.*\\})? +(\\S+)`, "gm"));
     const all = [...samples].map(([, own = "", value]) => (own.match(labels) ? Number(value) : 0));

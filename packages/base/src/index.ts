@@ -72,7 +72,7 @@ export {
 } from "./sim/memory-file-system.js";
 export { SimulatedClock } from "./sim/simulated-clock.js";
 export { systemCode } from "./system-code.js";
-export { type DecodedText, decodeText, markOf } from "./text/decode-text.js";
+export { type DecodedText, decodeText, hasLostBytes, withPlainDashes } from "./text/decode-text.js";
 export { editsBetween } from "./text/edits-between.js";
 export { goDuration } from "./text/go-duration.js";
 export { goQuote, runeSize } from "./text/go-quote.js";
@@ -87,7 +87,6 @@ export {
 } from "./text/parse-go.js";
 export { type ParsedTime, type ParseTimeOptions, parseTime } from "./text/parse-time.js";
 export { shellWord } from "./text/shell-word.js";
-export { hasTypographicQuotes, withPlainDashes } from "./text/typography.js";
 export {
   VARINT_BYTES_MAX,
   varintEnd,

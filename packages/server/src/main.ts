@@ -3,7 +3,6 @@ import { getHeapStatistics } from "node:v8";
 import { redactorOf } from "@kvorum/backends";
 import { messageOf, stackOf } from "@kvorum/base";
 import {
-  findReplacedText,
   ignoreDebugSignal,
   nodeClock,
   reportCrashesWithSourceLines,
@@ -53,7 +52,6 @@ async function main(): Promise<void> {
     argv: process.argv.slice(2),
     env: process.env,
     readFile: (path) => readFileSync(path),
-    replacedText: replacedText(),
     defaultHost: detectDefaultHost(),
     isCalledEtcd: programName() === "etcd",
     findLogProblem,
@@ -68,15 +66,6 @@ async function main(): Promise<void> {
   for (const stream of [process.stdout, process.stderr]) stream.on("error", () => {});
   leaveRemovedDirectory(parsed.config);
   await run(parsed);
-}
-
-/** What is left of a text in another encoding is not shown: it may be a password. */
-function replacedText(): string | undefined {
-  const argument = findReplacedText(process.argv.slice(2), "arguments");
-  if (argument >= 0) return `argument ${argument + 1}`;
-  const names = Object.keys(process.env).filter((name) => /^(ETCD|KVORUM)_/.test(name));
-  const pairs = names.map((name) => `${name}=${process.env[name]}`);
-  return names[findReplacedText(pairs, "environment")];
 }
 
 function answer(parsed: Exclude<ParseResult, { kind: "run" }>): void {

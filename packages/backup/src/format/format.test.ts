@@ -100,7 +100,6 @@ describe("a key file", () => {
   test.each([
     ["hex", `${hex}\n`],
     ["upper case with a BOM and CRLF", `\ufeff${hex.toUpperCase()}\r\n`],
-    ["UTF-16", Buffer.from(`\ufeff${hex}\r\n`, "utf16le")],
     ["base64", `${SECRET.toString("base64")}\n`],
   ])("may be %s", async (_, content) => {
     const sealed = seal("name", CONTENT, await read(content));

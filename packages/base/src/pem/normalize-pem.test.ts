@@ -60,5 +60,5 @@ test("a key that no label makes usable is named", () => {
     "-----BEGIN X-----\nb3BlbnNzaC1rZXktdjEA\n-----END X-----\n",
     "OPENSSH PRIVATE KEY",
   );
-  expect(read(ssh, "private key")).toContain("ssh-keygen");
+  expect(read(ssh, "private key")).toContain("no private key but OPENSSH PRIVATE KEY");
 });

@@ -30,13 +30,6 @@ test.each([
   expect(() => parseFlag("f", definition, text)).toThrow(message);
 });
 
-test("typographic quotation marks are part of a text, and of no other value", () => {
-  expect(() => parseFlag("endpoints", flag.strings("", []), "“h:1”")).toThrow(
-    /^invalid argument "“h:1”" for "--endpoints" flag: it is in typographic quotation marks/,
-  );
-  expect(parseFlag("password", flag.string(""), "“secret”")).toBe("“secret”");
-});
-
 test("integers are read in base 16, and in Go's base 0", () => {
   const hex = { base: 16, isSigned: true, bits: 64 } as const;
   expect(parseInteger("694d5765fc71500b", hex)).toBe(0x694d5765fc71500bn);

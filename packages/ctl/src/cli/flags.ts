@@ -1,10 +1,4 @@
-import {
-  goQuote,
-  hasTypographicQuotes,
-  parseGoBool,
-  parseGoDuration,
-  parseGoInteger,
-} from "@kvorum/base";
+import { goQuote, parseGoBool, parseGoDuration, parseGoInteger } from "@kvorum/base";
 import { CtlError } from "./ctl-error.js";
 
 type FlagType = "bool" | "string" | "int" | "uint" | "duration" | "strings";
@@ -58,28 +52,14 @@ export const flag = {
 
 /** The value that `text` means. @throws CtlError with pflag's text */
 export function parseFlag(name: string, { type, shorthand }: Flag<FlagValue>, text: string) {
-  const isPasted = type !== "string" && hasTypographicQuotes(text);
-  const result = isPasted ? { fault: PASTED_QUOTES } : READERS[type](text);
+  const result = READERS[type](text);
   if (typeof result !== "object" || !("fault" in result)) return result;
   const spelled = shorthand === undefined ? `--${name}` : `-${shorthand}, --${name}`;
   const what = `invalid argument ${goQuote(text)} for ${goQuote(spelled)} flag`;
   throw new CtlError("error", `${what}: ${result.fault}`);
 }
 
-/** Warnings for the texts in typographic quotation marks; `parseFlag` refuses other values in them. */
-export function pastedTexts(values: Iterable<readonly [string, FlagValue]>): string[] {
-  return [...values]
-    .filter(
-      ([name, value]) => hasTypographicQuotes(String(value)) && !MAY_HOLD_A_PASSWORD.test(name),
-    )
-    .map(([name, value]) => `--${name}=${goQuote(String(value))}: ${PASTED_QUOTES}`);
-}
-
 type Fault = { readonly fault: string };
-
-const MAY_HOLD_A_PASSWORD = /user|password|token/;
-const PASTED_QUOTES =
-  "it is in typographic quotation marks, which count as part of it: write plain ones";
 
 const READERS: Readonly<Record<FlagType, (text: string) => FlagValue | Fault>> = {
   bool: readBool,

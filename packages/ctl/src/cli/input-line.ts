@@ -8,28 +8,21 @@ export function readable(line: string): string {
 }
 
 const QUOTED = /"(?:[^"\\]|\\.)*"|'[^']*'/g;
-const TYPOGRAPHIC = /[\u201c-\u201f]|(?:^|[\s(])[\u2018\u201a\u201b]/;
 /** A word such as “a”, which is more likely a quoted a than a text in quotation marks. */
 const ENCLOSED = /(?:^|\s)[\u2018-\u201f]\S*[\u2018-\u201f](?:\s|$)/;
 
 /**
- * Looks for typographic quotation marks outside plain ones, as pasted from a web page or a word
- * processor. They don't group words, and become part of them.
- * @returns a warning if there are any within a word
- * @throws CtlError "invalidInput" if they were meant to quote
+ * Typographic quotation marks don't group words, so `del “my key”` would delete a range.
+ * @throws CtlError "invalidInput" if the line uses them to quote, outside plain ones
  */
-export function checkPastedQuotes(line: string): string | undefined {
+export function refusePastedQuotes(line: string): void {
   const text = readable(line);
-  // First, since QUOTED takes quadratic time where a quotation is never closed.
-  if (!/[\u2018-\u201f]/.test(text)) return undefined;
+  // This test comes first, since QUOTED takes quadratic time if a quotation is never closed.
+  if (!/[\u2018-\u201f]/.test(text)) return;
   const unquoted = text.replaceAll(QUOTED, " _");
-  if (!TYPOGRAPHIC.test(unquoted)) return undefined;
+  if (!ENCLOSED.test(unquoted) && !splitsPastedQuotation(unquoted.split(/\s+/))) return;
   const remedy = "write plain ones, or put plain ones around them";
-  const problem = `typographic quotation marks in ${text}: ${remedy}`;
-  if (ENCLOSED.test(unquoted) || splitsPastedQuotation(unquoted.split(/\s+/))) {
-    throw new CtlError("invalidInput", problem);
-  }
-  return problem;
+  throw new CtlError("invalidInput", `typographic quotation marks in ${text}: ${remedy}`);
 }
 
 /** Whether a typographic quotation opens in one word and is left to a later one to close. */

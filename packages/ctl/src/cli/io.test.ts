@@ -15,14 +15,13 @@ async function linesOf(bytes: Buffer, size: number): Promise<string[]> {
 }
 
 const TEXT = 'put ü "😀"\n\nget a\n';
+const NOT_UTF8 = "standard input is not UTF-8 text: save it as UTF-8";
 const LINES = ['put ü "😀"', "", "get a"];
 
 describe("lines of standard input", () => {
   test.each<[string, Buffer]>([
     ["UTF-8", Buffer.from(TEXT)],
     ["UTF-8 with a mark", Buffer.from(`\ufeff${TEXT}`)],
-    ["UTF-16LE", Buffer.from(`\ufeff${TEXT}`, "utf16le")],
-    ["UTF-16BE", Buffer.from(`\ufeff${TEXT}`, "utf16le").swap16()],
   ])("are read from %s, in pieces of any size", async (_, bytes) => {
     for (const size of [1, 2, 3, 5, 1000]) expect(await linesOf(bytes, size)).toEqual(LINES);
   });
@@ -44,18 +43,17 @@ describe("lines of standard input", () => {
     expect(await lines.next()).toEqual({ done: false, value: "" });
   });
 
-  test("of UTF-16 that does not say so are refused", async () => {
-    await expect(linesOf(Buffer.from(TEXT, "utf16le"), 1000)).rejects.toMatchObject({
-      code: "badArguments",
-      message: "standard input is UTF-16 without a byte order mark; give it as UTF-8",
-    });
+  test.each([TEXT, `\ufeff${TEXT}`, `\n${TEXT}`])("of %j in UTF-16 are refused", async (text) => {
+    for (const bytes of [Buffer.from(text, "utf16le"), Buffer.from(text, "utf16le").swap16()]) {
+      await expect(linesOf(bytes, 1000)).rejects.toMatchObject({
+        code: "badArguments",
+        message: NOT_UTF8,
+      });
+    }
   });
 });
 
 test("a text of standard input is decoded, or refused by its encoding", async () => {
-  const windows = Buffer.from("\ufeffgeheimnüß\r\n", "utf16le");
-  expect(inputText(windows)).toBe("geheimnüß\n");
-  expect(() => inputText(Buffer.from("nüß", "latin1"))).toThrow(
-    /^standard input is not UTF-8 .* 0xfc, "ü" in Windows-1252; save it as UTF-8$/,
-  );
+  expect(inputText(Buffer.from("\ufeffgeheimnüß\r\n"))).toBe("geheimnüß\n");
+  expect(() => inputText(Buffer.from("nüß", "latin1"))).toThrow(NOT_UTF8);
 });

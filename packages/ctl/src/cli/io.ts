@@ -43,7 +43,7 @@ export async function readAll(stdin: AsyncIterable<Uint8Array>): Promise<Buffer>
 
 /**
  * Bytes of standard input as the text that a person wrote.
- * @throws CtlError "badArguments" for another encoding than `decodeText` reads
+ * @throws CtlError "badArguments" unless they are UTF-8
  */
 export function inputText(bytes: Uint8Array): string {
   const decoded = decodeText(bytes);

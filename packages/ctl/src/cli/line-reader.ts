@@ -1,37 +1,44 @@
-import { inUtf8 } from "./in-utf8.js";
+import { badArguments } from "./ctl-error.js";
+
+/** A line begins with a byte order mark of UTF-16, or with a character that has a zero byte. */
+const UTF16 = /^(\xff\xfe|\xfe\xff|.?\0)/s;
 
 /**
  * Reads lines of standard input, one call at a time. Each character stands for one byte (Latin-1),
- * so bytes that are not UTF-8 stay as they are, except for a byte order mark and the UTF-16 that it
- * announces.
+ * so bytes that are not UTF-8 stay as they are. A byte order mark at the start is dropped.
  */
 export class LineReader {
   readonly #chunks: AsyncIterator<Uint8Array>;
   #rest = Buffer.alloc(0);
+  #isAtStart = true;
 
   constructor(stdin: AsyncIterable<Uint8Array>) {
-    this.#chunks = inUtf8(stdin);
+    this.#chunks = stdin[Symbol.asyncIterator]();
   }
 
   /**
    * The next line without its ending; undefined at the end. An unterminated last line is dropped
    * (Go's ReadString reports it as an error).
+   * @throws CtlError "badArguments" for UTF-16
    */
   async line(): Promise<string | undefined> {
     while (!this.#rest.includes(0x0a)) if (!(await this.#readMore())) return undefined;
     const end = this.#rest.indexOf(0x0a);
     const line = this.#rest.toString("latin1", 0, end);
     this.#rest = this.#rest.subarray(end + 1);
-    return line;
+    if (UTF16.test(line)) throw badArguments("standard input is not UTF-8 text: save it as UTF-8");
+    const text = this.#isAtStart ? line.replace(/^\xef\xbb\xbf/, "") : line;
+    this.#isAtStart = false;
+    return text;
   }
 
   /**
    * Skips blank lines, and returns what has come of the next one, terminated or not; undefined at
-   * the end. Ctrl-Z, the end-of-file mark of DOS, counts as blank.
+   * the end.
    */
   async nextText(): Promise<string | undefined> {
     do {
-      const rest = this.#rest.toString("latin1").replaceAll("\x1a", "");
+      const rest = this.#rest.toString("latin1");
       const text = /[^\t-\r ][^\r\n]*/.exec(rest)?.[0];
       if (text !== undefined) return text;
       this.#rest = Buffer.alloc(0);

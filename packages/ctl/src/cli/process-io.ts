@@ -119,7 +119,7 @@ function sink(stream: NodeJS.WriteStream & { readonly fd: number }): Sink {
   };
 }
 
-/** Several lines may come at once: pasted, or in UTF-16. */
+/** Several lines may come at once if they are pasted. */
 const typedAhead: string[] = [];
 
 async function askSecret(prompt: string): Promise<string> {

@@ -4,7 +4,7 @@ import { Command, CommanderError, Option } from "commander";
 import { complete } from "./complete.js";
 import { CtlError, ExitCode, failure } from "./ctl-error.js";
 import { ignoredVariables, readEnvironment, refuseContradictions } from "./environment.js";
-import { type Flags, type FlagValue, parseFlag, pastedTexts } from "./flags.js";
+import { type Flags, type FlagValue, parseFlag } from "./flags.js";
 import { flagHelp, usageHelp } from "./help.js";
 import type { Io } from "./io.js";
 import { logLine } from "./log-line.js";
@@ -168,12 +168,9 @@ function buildVerb<Context>(
     }
     refuseSurplus(verb, args);
     const globals = globalValues(tool, command, io);
-    const own = readFlags(command, verb.flags);
-    for (const text of [...scanned.warnings, ...pastedTexts([...globals.values, ...own])])
-      warn(io, text);
     const context = tool.createContext(io, globals);
     try {
-      const flags = Object.fromEntries(own);
+      const flags = Object.fromEntries(readFlags(command, verb.flags));
       await verb.run(context, { args, flags, separator: scanned.separator });
     } finally {
       tool.closeContext(context);

@@ -1,15 +1,11 @@
-import {
-  findReplacedText,
-  ignoreDebugSignal,
-  nodeClock,
-  reportCrashesWithSourceLines,
-} from "@kvorum/base/node";
+import { hasLostBytes } from "@kvorum/base";
+import { ignoreDebugSignal, nodeClock, reportCrashesWithSourceLines } from "@kvorum/base/node";
 import { ExitCode } from "./ctl-error.js";
 import { type ProcessOptions, processIo } from "./process-io.js";
 import { runTool, type Tool } from "./program.js";
 
 interface RunOptions extends ProcessOptions {
-  /** How the tool takes what is no UTF-8, if it does. */
+  /** Tells how to give the tool bytes that are not UTF-8, if it takes any. */
   readonly otherBytes?: string;
 }
 
@@ -20,7 +16,7 @@ export async function runProcess<Context>(tool: Tool<Context>, options: RunOptio
   reportCrashesWithSourceLines();
   const io = processIo(options);
   const words = process.argv.slice(2);
-  const replaced = findReplacedText(withoutLogin(words), "arguments");
+  const replaced = withoutLogin(words).findIndex(hasLostBytes);
   if (replaced < 0) {
     process.exitCode = await runTool(tool, words, io);
   } else {

@@ -16,7 +16,6 @@ export interface Scanned<Context> {
   readonly args: readonly string[];
   /** How many of `args` stand before a "--". */
   readonly separator: number | undefined;
-  readonly warnings: readonly string[];
 }
 
 interface Tool<Context> {
@@ -41,7 +40,6 @@ export function scanArguments<Context>(
   const path = [tool.name];
   const flags: string[] = [];
   const args: string[] = [];
-  const warnings: string[] = [];
   let entries: readonly Entry<Context>[] | undefined = tool.entries;
   let verb: Verb<Context> | undefined;
   let separator: number | undefined;
@@ -49,11 +47,11 @@ export function scanArguments<Context>(
     const word = words[i]!;
     const pasted = pastedFlag({ ...tool.globals, ...verb?.flags }, word);
     if (pasted !== undefined && separator === undefined) {
-      // Only what can't be meant as a flag passes, and never as the end of a range.
+      // A last key or value such as “—user” passes, since that flag would lack its value. The end of
+      // a range never does.
       const isData =
         pasted.needsValue && i === words.length - 1 && args.length < (verb?.dataArgs ?? 0);
       if (!isData) throw new CtlError("error", pasted.text);
-      warnings.push(pasted.text);
     }
     if (word === "--" && separator === undefined) {
       separator = args.length;
@@ -81,7 +79,7 @@ export function scanArguments<Context>(
   // Behind "--" the parser would take them for a verb, and run it.
   const asksHelp = flags.some((flag) => flag.startsWith("--help="));
   if (asksHelp && verb === undefined && entries !== undefined) args.length = 0;
-  return { path, verb, flags, args, separator, warnings };
+  return { path, verb, flags, args, separator };
 }
 
 /** As in Go a switch takes no further word, so `del k --prev-kv true` would delete up to "true". */

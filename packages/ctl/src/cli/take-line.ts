@@ -9,15 +9,14 @@ const RETRY_MS = 10;
 
 /**
  * Reads exactly one line from standard input, including its end: the rest may be for the script's
- * next command. Returns an empty buffer at the end of the input. UTF-16 input is read whole.
+ * next command. Returns an empty buffer at the end of the input.
  * @throws CtlError when it can't be read
  */
 export async function takeLine(): Promise<Buffer> {
   const bytes: number[] = [];
   for (let byte = await takeByte(); byte !== undefined; byte = await takeByte()) {
     bytes.push(byte);
-    // Both byte order marks begin with a byte that UTF-8 never has.
-    if (byte === NEWLINE && bytes[0]! < 0xfe) break;
+    if (byte === NEWLINE) break;
   }
   return Buffer.from(bytes);
 }

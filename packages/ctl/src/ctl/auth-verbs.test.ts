@@ -56,7 +56,7 @@ test("a password in another encoding is refused", async () => {
   const stdin = Buffer.from("geheimnüß", "latin1");
   expect(await ctl(["user", "add", "yan", "--interactive=false"], { stdin })).toMatchObject({
     code: 128,
-    err: expect.stringMatching(/^Error: standard input is not UTF-8 .*; save it as UTF-8\n$/),
+    err: expect.stringMatching(/^Error: standard input is not UTF-8 text: save it as UTF-8\n$/),
   });
 });
 

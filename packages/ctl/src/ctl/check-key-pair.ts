@@ -15,8 +15,8 @@ export interface PemFile {
 export function pemOf({ path, bytes }: PemFile, part: "certificate" | "key"): Buffer {
   const decoded = decodePem(bytes, part === "key" ? "private key" : part);
   if (decoded.kind === "pem") return decoded.bytes;
-  const reason = decoded.kind === "none" ? "" : `: ${path} ${decoded.message}`;
-  throw badArguments(`tls: failed to find any PEM data in ${part} input${reason}`);
+  const reason = `${path} ${decoded.message}`;
+  throw badArguments(`tls: failed to find any PEM data in ${part} input: ${reason}`);
 }
 
 /**

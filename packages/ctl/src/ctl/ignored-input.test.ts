@@ -56,7 +56,7 @@ test.each<[string, RunOptions, string]>([
   ["txn", { stdin: SHIFTED, openInput: "pipe" }, '"get k" stands behind'],
   ["txn", { stdin: SHIFTED, openInput: "terminal" }, '"get k" stands behind'],
   ["txn", { stdin: "\nput k v\n\n\n \r\nput k ü" }, '"put k ü" stands behind'],
-  ["txn", { stdin: Buffer.from("\ufeff\nput k \ud83d\n\n\n", "utf16le") }, "half a character"],
+  ["txn", { stdin: Buffer.from("\ufeff\nput k v\n\n\n", "utf16le") }, "is not UTF-8"],
   [PIPED, { stdin: "" }, "empty password"],
   [PIPED, { stdin: "\r\n" }, "empty password"],
   [PIPED, { stdin: "pw \n" }, "begins or ends with white space"],
@@ -99,7 +99,7 @@ test("what people often set, and quotation marks within a word, get no warning",
 });
 
 test.each<RunOptions>([
-  { stdin: "\n\n\n\n \t\r\n \x1a" },
+  { stdin: "\n\n\n\n \t\r\n " },
   { stdin: "\n\n\n", openInput: "pipe" },
   { stdin: "\n\n\nls\n", openInput: "terminal" },
 ])("txn with %j ends without a warning", async (options) => {

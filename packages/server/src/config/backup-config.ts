@@ -35,7 +35,7 @@ export function readBackupConfig(
 ): { readonly kind: "ok"; readonly value: BackupConfig | undefined } | ConfigProblem {
   const url = values.text("backup-url");
   if (url === "") {
-    // Its operator believes that there is a backup.
+    // Refuse, or the operator would think that backups are on.
     const stray = DEPENDENT_FLAGS.find((name) => values.differs(name));
     if (stray === undefined) return { kind: "ok", value: undefined };
     return { kind: "error", message: `--${stray} needs --backup-url: add that, or remove it` };

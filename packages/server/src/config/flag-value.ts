@@ -1,7 +1,6 @@
 import {
   assert,
   goQuote,
-  hasTypographicQuotes,
   parseGoBool,
   parseGoDuration,
   parseGoInteger,
@@ -40,19 +39,8 @@ export function isIntegerType(type: FlagType): boolean {
   return INTEGER_BOUNDS[type] !== undefined;
 }
 
-/** What to say of a value in typographic quotation marks, if it is. A secret may have them. */
-export function quotesProblem(flag: Flag, text: string): string | undefined {
-  if (flag.secret || !hasTypographicQuotes(text)) return undefined;
-  return "it is in typographic quotation marks, which count as part of it: write plain ones";
-}
-
 /** Reads `text` as the flag's type. The messages are those of Go's flag package and of etcd. */
 export function parseFlagValue(flag: Flag, text: string): FlagValueResult {
-  const parsed = parseByType(flag, text);
-  return parsed.kind === "ok" ? parsed : fail(quotesProblem(flag, text) ?? parsed.message);
-}
-
-function parseByType(flag: Flag, text: string): FlagValueResult {
   switch (flag.type) {
     case "string":
       return ok(text);

@@ -59,11 +59,6 @@ export interface FlagOptions {
   readonly secret?: boolean;
   /** Known to the configuration file alone: no flag, no environment name. */
   readonly fileOnly?: boolean;
-  /**
-   * An invalid value in the environment or the file only causes a warning: the first release did
-   * not know the flag, and starts whatever its value is.
-   */
-  readonly isLenient?: boolean;
 }
 
 export interface Flag<Name extends string = string>
@@ -106,7 +101,6 @@ function inSection(section: Section) {
     deprecated: options.deprecated,
     secret: options.secret ?? false,
     fileOnly: options.fileOnly ?? false,
-    isLenient: options.isLenient ?? false,
   });
 }
 
@@ -145,8 +139,8 @@ const table = [
   k("backup-s3-region", "string", "", "Region of the S3 bucket."),
   k("backup-s3-path-style", "bool", "false", "Use path-style S3 URLs, with the bucket in the path instead of the host name."),
   k("backup-s3-ca-file", "string", "", "CA file against which the S3 server's certificate is verified."),
-  k("enable-v2", "bool", "false", "Also serve etcd's v2 API under /v2/, from the same store.", { isLenient: true }),
-  k("enable-ui", "bool", "true", "Serve the web console under /ui/. Needs --enable-grpc-gateway.", { isLenient: true }),
+  k("enable-v2", "bool", "false", "Also serve etcd's v2 API under /v2/, from the same store."),
+  k("enable-ui", "bool", "true", "Serve the web console under /ui/. Needs --enable-grpc-gateway."),
 
   m("name", "string", "default", "Name of this member, unique in its cluster."),
   m("data-dir", "string", "", "Directory of the member's data (default: the name followed by .etcd)."),

@@ -33,18 +33,10 @@ describe("--enable-v2", () => {
     expect(isOn(parse(["--config-file=c"], { readFile }))).toBe(true);
   });
 
-  it("does not keep a node from starting by a value that once meant nothing", () => {
-    const readFile = () => Buffer.from('enable-v2: "on"');
-    const odd = [
-      parse([], { env: { ETCD_ENABLE_V2: "on" } }),
-      parse(["--config-file=c"], { readFile }),
-    ];
-    for (const result of odd) {
-      expect(result.kind).toBe("run");
-      expect(isOn(result)).toBe(false);
-      const notices = result.kind === "run" ? result.notices : [];
-      expect(notices.filter(({ message }) => message.startsWith("unrecognized"))).toHaveLength(1);
-    }
+  it("refuses a value that is no boolean, wherever it is given", () => {
+    const readFile = () => Buffer.from('enable-v2: "maybe"');
+    expect(parse(["--config-file=c"], { readFile }).kind).toBe("error");
+    expect(parse([], { env: { ETCD_ENABLE_V2: "on" } }).kind).toBe("error");
     expect(parse(["--enable-v2=on"]).kind).toBe("error");
   });
 });

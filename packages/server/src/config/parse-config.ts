@@ -1,4 +1,4 @@
-import { goQuote } from "@kvorum/base";
+import { goQuote, hasLostBytes } from "@kvorum/base";
 import type { Config, LoggingConfig, LogLevel } from "./config.js";
 import type { FlagValues } from "./flag-value.js";
 import { helpText, usageText } from "./help.js";
@@ -25,8 +25,6 @@ export interface ParseInput {
   readonly env: Environment;
   /** Reads the configuration file. @throws an error with Node's `code`, such as "ENOENT" */
   readonly readFile: (path: string) => Uint8Array;
-  /** Names an argument or variable that is no UTF-8, of which the process has lost bytes. */
-  readonly replacedText?: string | undefined;
   /** For `--version`. */
   readonly runtime?: Runtime;
   /** From `detectDefaultHost`: replaces the default advertise URLs of a 0.0.0.0 listener. */
@@ -91,12 +89,21 @@ export function parseConfig(input: ParseInput): ParseResult {
   if (values.bool("version")) {
     return { kind: "version", text: versionText(input.runtime ?? UNKNOWN_RUNTIME) };
   }
-  if (input.replacedText !== undefined) {
-    return failed(input, notices, `${input.replacedText} is not UTF-8: write it in UTF-8`);
+  const garbled = findLostBytes(input);
+  if (garbled !== undefined) {
+    return failed(input, notices, `${garbled} is not UTF-8: write it in UTF-8`);
   }
   const path = values.text("config-file") || input.env.ETCD_CONFIG_FILE || "";
   if (path === "") return fromCommandLine(input, { values, legacy, notices });
   return fromFile(input, path, values);
+}
+
+/** Names an argument or variable that is not UTF-8. Its text is not shown: it may be a password. */
+function findLostBytes({ argv, env }: ParseInput): string | undefined {
+  const argument = argv.findIndex(hasLostBytes);
+  if (argument >= 0) return `argument ${argument + 1}`;
+  const names = Object.keys(env).filter((name) => /^(ETCD|KVORUM)_/.test(name));
+  return names.find((name) => hasLostBytes(env[name] ?? ""));
 }
 
 function fromCommandLine(

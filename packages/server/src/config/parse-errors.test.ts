@@ -36,10 +36,6 @@ describe("usage errors end with status 2 and the usage", () => {
     [["--Data-Dir=x"], "flag provided but not defined: -Data-Dir; write --data-dir"],
     [["--data_dir", "x"], "flag provided but not defined: -data_dir; write --data-dir"],
     [["-–data-dir=x"], /-–data-dir; write --data-dir \(it begins with a typographic dash/],
-    [
-      ["--max-wals=“1”"],
-      /^invalid value "“1”" for flag -max-wals: it is in typographic quotation marks/,
-    ],
   ])("%j is told what was meant", (argv, message) => {
     const result = parse(argv);
     if (result.kind !== "error") throw new Error(`parsed: ${result.kind}`);
@@ -118,7 +114,7 @@ describe("texts that were changed on their way", () => {
   });
 
   it("an argument in another encoding is refused", () => {
-    const result = parse(["--name=b\ufffdro"], { replacedText: "argument 1" });
+    const result = parse(["--name=b\ufffdro"]);
     expect(verifyErrorOf(result)).toBe("argument 1 is not UTF-8: write it in UTF-8");
   });
 

@@ -7,7 +7,7 @@ import { configLimits } from "./limits.js";
 import { defaultLogging, readLogConfig } from "./log-config.js";
 import type { Notice } from "./notice.js";
 import { settleUrls } from "./settle-urls.js";
-import { pastedQuotes, replacedValues } from "./sources/ignored-input.js";
+import { replacedValues } from "./sources/ignored-input.js";
 import type { SettingSource } from "./sources/setting-source.js";
 import { unknownCipherSuite } from "./tls-names.js";
 import { findUnenforced } from "./unenforced-protections.js";
@@ -48,7 +48,6 @@ export function settleConfig(
   notices: Notice[],
 ): SettledConfig {
   // First, since it may explain a refusal below.
-  notices.push(...pastedQuotes(values));
   const read = readLogConfig(values);
   if (read.kind !== "ok") {
     const kind = read.kind === "panic" ? "panic" : "refused";

@@ -315,7 +315,7 @@ describe("files as other programs save them", () => {
     const keyFile = join(directory, "key.pem");
     const trustedCaFile = join(directory, "ca.pem");
     const text = (name: string) => readFileSync(tlsFile(name), "latin1");
-    writeFileSync(certFile, `\ufeff${text("server.pem")}`, "utf16le");
+    writeFileSync(certFile, `\ufeff${text("server.pem")}`);
     writeFileSync(keyFile, `\ufeff${text("server.key").replaceAll("\n", "\r\n")}`);
     writeFileSync(trustedCaFile, `Büro\n${text("ca.pem")}\x1a`, "latin1");
     const port = await serve({ ...SERVER_TLS, certFile, keyFile, trustedCaFile });

@@ -1,3 +1,4 @@
+import { hasLostBytes } from "@kvorum/base";
 import { badArguments } from "../../cli/ctl-error.js";
 import { flag } from "../../cli/flags.js";
 import { type Io, inputText, readAll } from "../../cli/io.js";
@@ -58,7 +59,7 @@ async function readPassword(name: string, io: Io, isInteractive: boolean): Promi
   const password = await io.askSecret(`Password of ${name}: `);
   if (password === "") throw badArguments("empty password");
   // The prompt replaces what is not UTF-8, so other passwords than the typed one would log in.
-  if (password.includes("\ufffd") || password.includes("\0")) {
+  if (hasLostBytes(password) || password.includes("\0")) {
     throw badArguments("the password is not UTF-8: give it in UTF-8");
   }
   const again = await io.askSecret(`Type password of ${name} again for confirmation: `);
@@ -70,7 +71,7 @@ async function readPassword(name: string, io: Io, isInteractive: boolean): Promi
 async function readPasswordLine(io: Io): Promise<string> {
   const text = inputText(await (io.takeLine?.() ?? readAll(io.stdin)));
   const [password = "", ...others] = text.split("\n");
-  // A lone CR, or UTF-16: what follows has been taken from the input, too.
+  // A lone CR ends a line too, but what follows it has already been taken from the input.
   if (others.join("").trim() !== "") throw badArguments("the password has several lines: give one");
   if (password !== password.trim()) {
     const remedy = "remove it, or use the prompt if it belongs to the password";

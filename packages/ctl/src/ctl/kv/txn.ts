@@ -5,7 +5,7 @@ import { type Bytes, type Comparison, type Op, op } from "@kvorum/client";
 import { badArguments, CtlError } from "../../cli/ctl-error.js";
 import { flag } from "../../cli/flags.js";
 import { splitWords } from "../../cli/go-words.js";
-import { checkPastedQuotes, readable } from "../../cli/input-line.js";
+import { readable, refusePastedQuotes } from "../../cli/input-line.js";
 import type { Io } from "../../cli/io.js";
 import { limits } from "../../cli/limits.js";
 import { LineReader } from "../../cli/line-reader.js";
@@ -97,8 +97,7 @@ async function* readBlock(lines: LineReader, io: Io): AsyncGenerator<string, voi
     // Not `trim`: it takes the last byte of "à" for a space.
     const line = raw.replaceAll(SPACES_AROUND, "");
     if (line === "") return;
-    const pasted = checkPastedQuotes(line);
-    if (pasted !== undefined) warn(io, pasted);
+    refusePastedQuotes(line);
     if (!isUtf8(Buffer.from(line, "latin1"))) warn(io, `${readable(line)}${RAW}`);
     yield line;
   }
@@ -125,7 +124,6 @@ async function readOp(line: string, io: Io): Promise<Op> {
   }
   const scanned = orInvalid(line, () => scanArguments(OPERATIONS, words));
   const args: Bytes[] = scanned.args.map((word) => Buffer.from(word, "latin1"));
-  for (const text of scanned.warnings) warn(io, text);
   orInvalid(line, () => scanned.verb && refuseSurplus(scanned.verb, args));
   if (scanned.verb === get) {
     const { key, options } = readGet(

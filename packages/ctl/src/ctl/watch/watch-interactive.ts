@@ -1,11 +1,10 @@
 import type { Client, Watcher } from "@kvorum/client";
 import { badArguments, CtlError } from "../../cli/ctl-error.js";
 import { splitWords } from "../../cli/go-words.js";
-import { checkPastedQuotes, readable } from "../../cli/input-line.js";
+import { readable, refusePastedQuotes } from "../../cli/input-line.js";
 import { readLines } from "../../cli/io.js";
 import { readFlags } from "../../cli/read-flags.js";
 import { scanArguments } from "../../cli/scan-arguments.js";
-import { warn } from "../../cli/warn.js";
 import type { CtlContext } from "../context.js";
 import { showWatch } from "./show-watch.js";
 import { splitWatch, startWatch, watchFlags } from "./watch-request.js";
@@ -39,8 +38,7 @@ export async function watchInteractively(
         stderr.write(`Invalid command ${readable(line)} (${words.fault})\n`);
         continue;
       }
-      const pasted = checkPastedQuotes(line);
-      if (pasted !== undefined) warn(context.io, pasted);
+      refusePastedQuotes(line);
       const [word] = words;
       if (word === undefined) {
         stderr.write(`Invalid command: ${readable(line)} (watch and progress supported)\n`);

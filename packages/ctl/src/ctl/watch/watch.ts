@@ -1,4 +1,4 @@
-import { findReplacedText } from "@kvorum/base/node";
+import { hasLostBytes } from "@kvorum/base";
 import { badArguments, CtlError } from "../../cli/ctl-error.js";
 import type { Io } from "../../cli/io.js";
 import { type CtlContext, ctlVerb } from "../context.js";
@@ -45,6 +45,6 @@ function environmentKeys({ io }: CtlContext): readonly string[] {
 function readVariable({ env }: Io, name: string): string {
   const variable = env[`ETCDCTL_${name}`] ? `ETCDCTL_${name}` : `KVORUMCTL_${name}`;
   const text = env[variable] ?? "";
-  if (findReplacedText([`${variable}=${text}`], "environment") < 0) return text;
+  if (!hasLostBytes(text)) return text;
   throw badArguments(`${variable} is not UTF-8: write other bytes as "\\xfc" with --interactive`);
 }

@@ -1,13 +1,6 @@
 import { createRequire } from "node:module";
-import { isDeepStrictEqual } from "node:util";
-import { decodeText, goQuote, utf8Text } from "@kvorum/base";
-import {
-  type FlagValue,
-  FlagValues,
-  isIntegerType,
-  parseFlagValue,
-  quotesProblem,
-} from "../flag-value.js";
+import { decodeText, goQuote } from "@kvorum/base";
+import { type FlagValue, FlagValues, isIntegerType, parseFlagValue } from "../flag-value.js";
 import { type Flag, type FlagName, flags } from "../flags.js";
 import { type LegacySetting, translatedFlags } from "../legacy/legacy-flags.js";
 import { type UnknownKey, type UnreadValue, unreadValues } from "./unread-values.js";
@@ -58,9 +51,11 @@ class FileProblem extends Error {
  */
 export function parseConfigFile(bytes: Uint8Array, path: string): ConfigFileResult {
   const decoded = decodeText(bytes);
+  if (decoded.kind === "error") {
+    return { kind: "error", message: `${path} ${decoded.message}`, plain: false };
+  }
+  const { text } = decoded;
   try {
-    const text =
-      decoded.kind === "text" ? decoded.text : withOddComments(bytes, `${path} ${decoded.message}`);
     const repeatedKeys: string[] = [];
     const document = toDocument(text, repeatedKeys);
     const values = readValues(document);
@@ -73,23 +68,6 @@ export function parseConfigFile(bytes: Uint8Array, path: string): ConfigFileResu
     if (!(error instanceof FileProblem)) throw error;
     return { kind: "error", message: error.message, plain: error.plain };
   }
-}
-
-/**
- * The text of a file that is UTF-8 but for its comments.
- * @throws FileProblem with `refusal` if it is no text, or the other bytes are in a key or a value
- */
-function withOddComments(bytes: Uint8Array, refusal: string): string {
-  const decoded = decodeText(Buffer.from(utf8Text(bytes)));
-  if (decoded.kind === "error") throw new FileProblem(refusal);
-  const documentWith = (letter: string) =>
-    toDocument(decoded.text.replaceAll("\ufffd", letter), []);
-  try {
-    if (isDeepStrictEqual(documentWith("a"), documentWith("b"))) return decoded.text;
-  } catch (error) {
-    if (!(error instanceof FileProblem)) throw error;
-  }
-  throw new FileProblem(refusal);
 }
 
 /** Behind a key's colon or before a key, where a space is meant: as copied from a web page. */
@@ -150,7 +128,7 @@ function readValues({ typed, written }: Document): FlagValues {
   for (const flag of rows.sort((left, right) => (left.yaml! < right.yaml! ? -1 : 1))) {
     const path = flag.yaml!.split(".");
     const found = find(typed, path);
-    if (found === undefined || found === null || isNonsense(flag, found)) continue;
+    if (found === undefined || found === null) continue;
     if (UNSET.get(flag.name) === found) continue;
     values.set(flag.name, toValue(flag, { found, written: find(written, path) }));
   }
@@ -180,15 +158,7 @@ const GROUPS: ReadonlySet<string> = new Set(
     return parts.slice(1).map((_, i) => parts.slice(0, i + 1).join("."));
   }),
 );
-const KEYS: ReadonlyMap<string, Flag> = new Map(
-  [...flags, ...translatedFlags].flatMap((flag) => (flag.yaml === null ? [] : [[flag.yaml, flag]])),
-);
-
-/** A wrong value that is reported as an unknown key, not as an error; see `isLenient`. */
-function isNonsense(flag: Flag, found: unknown): boolean {
-  if (!flag.isLenient || found === null) return false;
-  return typeof found === "object" || parseFlagValue(flag, String(found)).kind === "error";
-}
+const KEYS = new Set([...flags, ...translatedFlags].map(({ yaml }) => yaml));
 
 function unknownKeys(node: Json, group: readonly string[] = []): UnknownKey[] {
   return Object.entries(node).flatMap(([name, value]) => {
@@ -196,8 +166,7 @@ function unknownKeys(node: Json, group: readonly string[] = []): UnknownKey[] {
     // A dot stands for nesting only in the table, so "a.b: 1" is not read.
     if (name.includes(".")) return [{ keys, value }];
     const known = keys.join(".").toLowerCase();
-    const flag = KEYS.get(known);
-    if (flag !== undefined) return isNonsense(flag, value) ? [{ keys, value }] : [];
+    if (KEYS.has(known)) return [];
     if (!GROUPS.has(known)) return [{ keys, value }];
     return typeof value === "object" && value !== null ? unknownKeys(value as Json, keys) : [];
   });
@@ -242,7 +211,7 @@ function asOnCommandLine(flag: Flag, { found, written }: Given, typeName: string
   const parsed = parseFlagValue(flag, written);
   if (parsed.kind === "ok") return parsed.value;
   const wanted = { bool: "true or false", "time.Duration": "a duration such as 5s" }[typeName];
-  const remedy = quotesProblem(flag, written) ?? `write ${wanted ?? "a whole number in its range"}`;
+  const remedy = `write ${wanted ?? "a whole number in its range"}`;
   throw new FileProblem(`${problem.message} (${goQuote(written)}: ${remedy})`);
 }
 

@@ -63,11 +63,6 @@ export function applyEnvironment(values: FlagValues, env: Environment): Environm
         ignoredInput(NO_EFFECT, { "environment-variable": weaker, "used-instead": name }),
       );
     }
-    if (flag.isLenient && parseFlagValue(flag, env[name]!).kind === "error") {
-      const fields = { "environment-variable": name, remedy: "write true or false" };
-      notices.push(ignoredInput(UNRECOGNIZED, fields));
-      continue;
-    }
     problem = setFromEnvironment(values, flag, name, env[name]!, notices) ?? problem;
   }
   const shadowed = checkNames(env, { used, fromArguments, notices });

@@ -16,12 +16,6 @@ function parse({ flags, env = {}, file }: Given) {
 }
 
 test.each<[Given, object[]]>([
-  [{ flags: "--data-dir=/srv/«prod»" }, [{ flag: "data-dir", value: "/srv/«prod»" }]],
-  [{ env: { ETCD_INITIAL_CLUSTER_TOKEN: "“t”" } }, [{ flag: "initial-cluster-token" }]],
-  [{ flags: "--host-whitelist=“z,a”" }, [{ flag: "host-whitelist" }]],
-  [{ file: "name: “m1”" }, [{ flag: "name", value: "“m1”" }]],
-  [{ flags: "--discovery-password=“x" }, []],
-  [{ env: { KVORUM_ENABLE_UI: "off" } }, [{ remedy: "write true or false" }]],
   [
     { env: { KVORUM_BACKEND: "memory", ETCD_BACKEND: "sqlite" } },
     [{ "environment-variable": "ETCD_BACKEND", "used-instead": "KVORUM_BACKEND" }],

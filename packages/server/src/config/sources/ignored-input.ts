@@ -1,6 +1,5 @@
-import { type FlagValues, quotesProblem } from "../flag-value.js";
+import type { FlagValues } from "../flag-value.js";
 import { flags } from "../flags.js";
-import { shownValue } from "../hide-secrets.js";
 import { configLimits } from "../limits.js";
 import type { Notice } from "../notice.js";
 
@@ -19,18 +18,6 @@ export function replacedValues(values: FlagValues): Notice[] {
       "min-watch-progress-notify-interval": `${watchProgressNotifyMsMin}ms`,
     }),
   ];
-}
-
-/** Warnings for texts in typographic quotation marks. Values of other types are invalid in them. */
-export function pastedQuotes(values: FlagValues): Notice[] {
-  return flags.flatMap((flag) => {
-    if (!values.isGiven(flag.name)) return [];
-    const value = values.value(flag.name);
-    const [problem] = [value].flat().flatMap((part) => quotesProblem(flag, String(part)) ?? []);
-    if (problem === undefined) return [];
-    const shown = typeof value === "string" ? shownValue(flag, value) : value;
-    return ignoredInput("flag's value looks pasted", { flag: flag.name, value: shown, problem });
-  });
 }
 
 /** In a file a duration may lack its unit, and whoever writes 60 rarely means nanoseconds. */

@@ -33,10 +33,6 @@ test("a member is alone on free ports as long as nothing else is said", () => {
 test.each<[ProgramOptions, string]>([
   [{ listenClientUrl: "here" }, 'listenClientUrl can\'t be "here": URL scheme must be http, '],
   [{ listenClientUrl: "http://here:0" }, "expected IP in URL for binding (http://here:0)"],
-  [
-    { listenClientUrl: "“http://[::1]:1”" },
-    'listenClientUrl can\'t be "“http://[::1]:1”": it is in typographic quotation marks',
-  ],
   [{ flags: { "max-txn-ops": 0.5 } }, "max-txn-ops can't be 0.5: write a whole number from 0 on"],
   [{ flags: { "enable-v2": "yes" } }, 'enable-v2 can\'t be "yes": write true or false'],
   [{ flags: { "corrupt-check-time": 5 } }, "corrupt-check-time can't be 5: write a duration such "],

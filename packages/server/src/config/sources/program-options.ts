@@ -1,6 +1,6 @@
 import { warnOfMisuse } from "@kvorum/base/node";
 import type { Config } from "../config.js";
-import { type FlagValueResult, FlagValues, parseFlagValue, quotesProblem } from "../flag-value.js";
+import { type FlagValueResult, FlagValues, parseFlagValue } from "../flag-value.js";
 import { type Flag, type FlagName, type FlagType, findFlag, flagNamed } from "../flags.js";
 import { shownValue } from "../hide-secrets.js";
 import { settleConfig } from "../settle-config.js";
@@ -144,11 +144,7 @@ function flagValue(flag: Flag, setting: FlagSetting, written: string) {
   if (flag.name.endsWith("-file") && String(setting).includes("-----BEGIN "))
     throw new Error(`${written} holds PEM: write the path of a file`);
   const read = readSetting(flag, setting);
-  if (read.kind === "ok") {
-    const problem = quotesProblem(flag, String(setting));
-    if (problem !== undefined) warnOfMisuse(`${written} looks pasted: ${problem}`);
-    return read.value;
-  }
+  if (read.kind === "ok") return read.value;
   const choices = flag.choices.length > 0 ? `write one of ${flag.choices.join(", ")}` : undefined;
   const why = FORMS[flag.type] ?? choices ?? read.message;
   throw new Error(`${written} can't be ${JSON.stringify(shown(flag, setting))}: ${why}`);
