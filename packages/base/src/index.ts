@@ -78,7 +78,7 @@ export { goDuration } from "./text/go-duration.js";
 export { goQuote, runeSize } from "./text/go-quote.js";
 export { humanBytes } from "./text/human-bytes.js";
 export { isPeerUrl } from "./text/is-peer-url.js";
-export { namesProtection } from "./text/names-protection.js";
+export { namesProtection, unknownProtection } from "./text/names-protection.js";
 export {
   parseDurationWithDays,
   parseGoBool,

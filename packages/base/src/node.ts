@@ -1,11 +1,5 @@
 /** The real implementations of the ports, over Node. Nothing pure may import this entry. */
 
-export {
-  checkOptions,
-  type OptionKinds,
-  unknownProtection,
-  warnOfMisuse,
-} from "./node/check-options.js";
 export { nodeClock, TIMER_MS_MAX } from "./node/clock.js";
 export { ignoreDebugSignal } from "./node/debug-signal.js";
 export { nodeFileSystem } from "./node/file-system.js";
@@ -33,3 +27,4 @@ export { explainUntrusted } from "./node/tls/explain-untrusted.js";
 export { checkServerName, matchesHost, parseAltNames } from "./node/tls/server-name.js";
 export { systemTrustContext } from "./node/tls/system-trust.js";
 export { asTrustAnchors } from "./node/tls/trust-anchors.js";
+export { warnOfMisuse } from "./node/warn-of-misuse.js";

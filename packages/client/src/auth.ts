@@ -1,15 +1,7 @@
 import { authpb, etcdserverpb } from "@kvorum/api";
-import { checkOptions, warnOfMisuse } from "@kvorum/base/node";
-import { CALL_KINDS, type CallOptions } from "./client-options.js";
-import {
-  type Bytes,
-  type KeyRange,
-  keyRange,
-  oneOf,
-  RANGE_KINDS,
-  strictKeyRange,
-  wrongType,
-} from "./kv/ops.js";
+import { warnOfMisuse } from "@kvorum/base/node";
+import type { CallOptions } from "./client-options.js";
+import { type Bytes, type KeyRange, keyRange, oneOf, strictKeyRange, wrongType } from "./kv/ops.js";
 import {
   type AuthResponse,
   type AuthStatusResponse,
@@ -50,8 +42,6 @@ const PERMISSION_TYPES = {
   readwrite: authpb.Permission_Type.READWRITE,
 } as const;
 
-const PERMISSION_KINDS = { access: "other", key: "other", ...RANGE_KINDS } as const;
-
 /**
  * Manages users and roles, and turns authentication on and off. Calls fail with ClientError. The
  * counterpart of clientv3's Auth.
@@ -87,7 +77,6 @@ export class Auth {
     password: string | undefined,
     options: CallOptions = {},
   ): Promise<AuthResponse> {
-    checkOptions("userAdd", options, CALL_KINDS);
     requireText("a user's name", name);
     const noPassword = password === undefined;
     if (password === null) warnOfMisuse("userAdd takes null for the empty password: give a text");
@@ -169,7 +158,6 @@ export class Auth {
     options: CallOptions = {},
   ): Promise<AuthResponse> {
     const permType = oneOf("a permission's access", permission.access, PERMISSION_TYPES);
-    checkOptions("a permission", permission, PERMISSION_KINDS);
     const perm = { permType, ...strictKeyRange("grant", permission.key, permission) };
     const request = { name, perm };
     return received(await this.#transport.unary(ROLE_GRANT_PERMISSION, request, "write", options));
@@ -181,7 +169,6 @@ export class Auth {
     permission: { readonly key: Bytes } & KeyRange,
     options: CallOptions = {},
   ): Promise<AuthResponse> {
-    checkOptions("a permission", permission, PERMISSION_KINDS);
     const request = { role, ...keyRange(permission.key, permission) };
     return received(await this.#transport.unary(ROLE_REVOKE_PERMISSION, request, "write", options));
   }

@@ -1,5 +1,4 @@
 import type { Clock } from "@kvorum/base";
-import type { OptionKinds } from "@kvorum/base/node";
 
 /** Certificates and a key, in PEM format. */
 export interface TlsCertificates {
@@ -24,21 +23,10 @@ export interface TlsOptions extends TlsCertificates {
   readonly insecureSkipVerify?: boolean;
 }
 
-export const TLS_KINDS: OptionKinds<TlsOptions> = {
-  ca: "other",
-  cert: "other",
-  key: "other",
-  reload: "other",
-  serverName: "other",
-  insecureSkipVerify: "switch",
-};
-
 /** A user's name and password, or a token that was issued elsewhere (JWT). */
 export type AuthOptions =
   | { readonly username: string; readonly password: string }
   | { readonly token: string };
-
-export const AUTH_KINDS = { username: "other", password: "other", token: "other" } as const;
 
 export interface ClientOptions {
   /** `host:port`, `http(s)://host:port` or `unix(s)://path`; at least one. */
@@ -68,21 +56,6 @@ export interface ClientOptions {
   readonly clock?: Clock;
 }
 
-export const CLIENT_KINDS: OptionKinds<ClientOptions> = {
-  endpoints: "other",
-  tls: "other",
-  auth: "other",
-  dialTimeoutMs: "other",
-  requestTimeoutMs: "other",
-  keepaliveTimeMs: "other",
-  keepaliveTimeoutMs: "other",
-  sendBytesMax: "other",
-  receiveBytesMax: "other",
-  onWarning: "other",
-  caAdvice: "other",
-  clock: "other",
-};
-
 /** Options that every call accepts. */
 export interface CallOptions {
   /** Milliseconds until the call fails with "DEADLINE_EXCEEDED", retries included. */
@@ -91,15 +64,8 @@ export interface CallOptions {
   readonly signal?: AbortSignal | undefined;
 }
 
-export const CALL_KINDS: OptionKinds<CallOptions> = { timeoutMs: "other", signal: "other" };
-
 /** Options of a call that can be directed to a specific endpoint. */
 export interface EndpointCallOptions extends CallOptions {
   /** One of the client's endpoints, as given; undefined means any. */
   readonly endpoint?: string | undefined;
 }
-
-export const ENDPOINT_CALL_KINDS: OptionKinds<EndpointCallOptions> = {
-  endpoint: "other",
-  ...CALL_KINDS,
-};

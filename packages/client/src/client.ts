@@ -1,12 +1,5 @@
-import { checkOptions } from "@kvorum/base/node";
 import { Auth } from "./auth.js";
-import {
-  AUTH_KINDS,
-  type CallOptions,
-  CLIENT_KINDS,
-  type ClientOptions,
-  TLS_KINDS,
-} from "./client-options.js";
+import type { CallOptions, ClientOptions } from "./client-options.js";
 import { Cluster } from "./cluster.js";
 import type { Election } from "./concurrency/election.js";
 import type { Lock } from "./concurrency/lock.js";
@@ -50,9 +43,6 @@ export class Client {
   /** @throws ClientError "OPTIONS" */
   constructor(options: ClientOptions) {
     refuseIdleSecurity(options);
-    checkOptions("new Client", options, CLIENT_KINDS);
-    checkOptions("the client's tls", options.tls, TLS_KINDS);
-    checkOptions("the client's auth", options.auth, AUTH_KINDS);
     this.endpoints = options.endpoints;
     this.#transport = new Transport(options);
     this.#hub = new WatchHubs(this.#transport);

@@ -1,8 +1,7 @@
 import { etcdserverpb } from "@kvorum/api";
 import { isPeerUrl } from "@kvorum/base";
-import { checkOptions } from "@kvorum/base/node";
 import { ClientError } from "./client-error.js";
-import { CALL_KINDS, type CallOptions } from "./client-options.js";
+import type { CallOptions } from "./client-options.js";
 import {
   type MemberAddResponse,
   type MemberListResponse,
@@ -33,7 +32,6 @@ export class Cluster {
   async memberList(
     options: { readonly serializable?: boolean } & CallOptions = {},
   ): Promise<MemberListResponse> {
-    checkOptions("memberList", options, { serializable: "switch", ...CALL_KINDS });
     const request = { linearizable: !(options.serializable ?? false) };
     return received(await this.#transport.unary(MEMBER_LIST, request, "read", options));
   }
@@ -50,7 +48,6 @@ export class Cluster {
     if (Object(options).learner && options.isLearner === undefined) {
       throw new ClientError("OPTIONS", "memberAdd has no option learner: write isLearner");
     }
-    checkOptions("memberAdd", options, { isLearner: "switch", ...CALL_KINDS });
     const request = { peerURLs: [...peerUrls], isLearner: options.isLearner ?? false };
     return received(await this.#transport.unary(MEMBER_ADD, request, "write", options));
   }

@@ -1,10 +1,5 @@
 import { etcdserverpb } from "@kvorum/api";
-import { checkOptions } from "@kvorum/base/node";
-import {
-  type CallOptions,
-  ENDPOINT_CALL_KINDS,
-  type EndpointCallOptions,
-} from "./client-options.js";
+import type { CallOptions, EndpointCallOptions } from "./client-options.js";
 import {
   type AlarmMember,
   type AlarmResponse,
@@ -51,7 +46,6 @@ export class Maintenance {
 
   /** The state of the member at `options.endpoint`. */
   async status(options: EndpointCallOptions = {}): Promise<StatusResponse> {
-    checkOptions("status", options, ENDPOINT_CALL_KINDS);
     return received(await this.#transport.unary(STATUS, {}, "read", options));
   }
 
@@ -76,13 +70,11 @@ export class Maintenance {
 
   /** Returns the unused space of the member at `options.endpoint` to the file system. */
   async defragment(options: EndpointCallOptions = {}): Promise<DefragmentResponse> {
-    checkOptions("defragment", options, ENDPOINT_CALL_KINDS);
     return received(await this.#transport.unary(DEFRAGMENT, {}, "write", options));
   }
 
   /** Hashes the history of the member at `options.endpoint`, up to `revision` (0: the latest). */
   async hashKv(revision: number, options: EndpointCallOptions = {}): Promise<HashKvResponse> {
-    checkOptions("hashKv", options, ENDPOINT_CALL_KINDS);
     return received(await this.#transport.unary(HASH_KV, { revision }, "read", options));
   }
 
@@ -93,7 +85,6 @@ export class Maintenance {
   async *snapshot(
     options: EndpointCallOptions = {},
   ): AsyncGenerator<SnapshotChunk, void, undefined> {
-    checkOptions("snapshot", options, ENDPOINT_CALL_KINDS);
     for await (const chunk of this.#transport.responses(SNAPSHOT, {}, options)) {
       yield chunk as unknown as SnapshotChunk;
     }
@@ -101,7 +92,6 @@ export class Maintenance {
 
   /** Transfers leadership to `target`. The request must go to the current leader's endpoint. */
   async moveLeader(target: bigint, options: EndpointCallOptions = {}): Promise<MoveLeaderResponse> {
-    checkOptions("moveLeader", options, ENDPOINT_CALL_KINDS);
     const request = { targetID: target };
     return received(await this.#transport.unary(MOVE_LEADER, request, "write", options));
   }

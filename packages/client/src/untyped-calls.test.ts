@@ -49,42 +49,21 @@ beforeEach(() => {
 afterEach(() => vi.restoreAllMocks());
 
 const endpoints = ["127.0.0.1:1"];
-const signal = AbortSignal.abort();
 
 test.each<[string, () => unknown]>([
-  ['put ignores the option "ttl": it takes { lease,', () => op.put("k", "v", untyped({ ttl: 5 }))],
-  ["put ignores a bigint in place of its options", () => op.put("k", "v", untyped(7n))],
   ["put stores an empty value in place of undefined", () => op.put("k", untyped(undefined))],
-  ['get ignores order: "desc"', () => op.get("k", untyped({ order: "desc" }))],
-  ["prefix of get is of the type string", () => op.get("k", untyped({ prefix: "true" }))],
-  ['delete ignores the option "limit"', () => op.delete("k", untyped({ limit: 1 }))],
-  ['compare ignores the option "end"', () => compare.version("k", "=", 0, untyped({ end: "l" }))],
-  ['ignores the option "undo"', () => op.txn(untyped({ success: [], undo: [op.get("k")] }))],
-  [
-    'watch ignores the option "revision"',
-    () => client.watch("k", untyped({ revision: 1, signal })),
-  ],
-  ['campaign ignores the option "ttl"', () => client.lock("k", untyped({ ttl: 5, signal }))],
-  ["campaign ignores an AbortSignal", () => client.lock("k", untyped(signal))],
   ["null for the empty password", () => client.auth.userAdd("u", untyped(null))],
   ["dialTimeoutMs: NaN", () => new Client({ endpoints, dialTimeoutMs: Number.NaN }).close()],
   ["timeoutMs: NaN", () => client.lease.keepAliveOnce(7n, { timeoutMs: Number.NaN })],
-  ["defragment ignores a string", () => client.maintenance.defragment(untyped("a:1"))],
   ["of the type object is not renewed", () => client.lease.keepAlive(untyped({ ID: 1n })).stop()],
-  ['Client ignores the option "pool"', () => new Client(untyped({ endpoints, pool: 2 })).close()],
 ])("is warned of once: %s", async (text, call) => {
   // What the server lacks is refused; the warning comes before that.
   await Promise.allSettled([call(), call()]);
   expect(warnings).toEqual([expect.stringContaining(text)]);
 });
 
-test("options that are known, or not set, are not warned of", async () => {
-  await client.kv.get(
-    "k",
-    untyped({ prefix: true, order: "descend", limit: null, ttl: undefined }),
-  );
+test("a put that keeps its value is not warned of", () => {
   op.put("k", untyped(undefined), { ignoreValue: true });
-  op.delete("k", { prefix: true, rangeEnd: "" });
   expect(warnings).toEqual([]);
 });
 

@@ -264,17 +264,11 @@ test("workers of node:cluster don't share a port", () => {
   expect(run(file)).toBe("2\n");
 });
 
-test("an unknown option is warned of, and TLS that would have no effect is refused", async () => {
-  const warn = vi.spyOn(process, "emitWarning").mockImplementation(() => {});
-  onTestFinished(() => warn.mockRestore());
+test("TLS that would have no effect is refused", async () => {
   const options = { backend: "memory", dataDir: scratch(), flags: { "auto-tls": true } };
   await (await startEmbedded({ ...options, listenClientUrl: "https://127.0.0.1:0" })).stop();
-  expect(warn).not.toHaveBeenCalled();
   const misspelt = { ...options, listenClientUrls: "https://127.0.0.1:0" };
   await expect(startEmbedded(misspelt)).rejects.toThrow("auto-tls would have no effect");
-  expect(warn.mock.calls.map(([text]) => text)).toEqual([
-    expect.stringContaining('ignores the option "listenClientUrls"'),
-  ]);
   const misplaced = { backend: "memory", clientCertAuth: true };
   await expect(startEmbedded(misplaced)).rejects.toThrow('has no option "clientCertAuth"');
 });

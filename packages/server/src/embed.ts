@@ -1,14 +1,8 @@
 import { resolve } from "node:path";
 import { checkedEngine, type Engine, loadEngine, shownBackend } from "@kvorum/backends";
 import type { DeclaredCapabilities } from "@kvorum/backends/define";
-import { MemoryFileSystem, messageOf } from "@kvorum/base";
-import {
-  checkOptions,
-  mapStacks,
-  nodeClock,
-  type OptionKinds,
-  unknownProtection,
-} from "@kvorum/base/node";
+import { MemoryFileSystem, messageOf, unknownProtection } from "@kvorum/base";
+import { mapStacks, nodeClock } from "@kvorum/base/node";
 import type { Config, TlsConfig } from "./config/config.js";
 import type { FlagName } from "./config/flags.js";
 import { type ProgramOptions, readProgramOptions } from "./config/sources/program-options.js";
@@ -41,17 +35,6 @@ export interface EmbedEngineOptions extends Omit<EmbedOptions, "backend" | "prev
   readonly previousBackend?: string | Engine<DeclaredCapabilities>;
 }
 
-const OPTION_KINDS: OptionKinds<EmbedEngineOptions> = {
-  dataDir: "other",
-  backend: "other",
-  previousBackend: "other",
-  listenClientUrl: "other",
-  flags: "other",
-  onLogLine: "other",
-  onFault: "other",
-  signal: "other",
-};
-
 /** An etcd-compatible server inside this process. */
 export interface EmbeddedServer {
   /** "host:port" for clients. */
@@ -71,12 +54,11 @@ export interface EmbeddedServer {
 export async function startEmbedded(
   options: EmbedEngineOptions,
 ): Promise<EmbeddedServer & AsyncDisposable> {
-  const lost = unknownProtection(options, OPTION_KINDS);
+  const lost = unknownProtection(options, []);
   if (lost !== undefined) {
     const remedy = 'give it in flags, such as { "trusted-ca-file": "ca.pem" }';
     throw new Error(`startEmbedded has no option ${JSON.stringify(lost)}: ${remedy}`);
   }
-  checkOptions("startEmbedded", options, OPTION_KINDS);
   const { onLogLine, signal } = options;
   const { named, engines } = splitEngines(options);
   const { config, hasDataDir, commandLine } = readProgramOptions(named);

@@ -16,3 +16,10 @@ const WORDS = new RegExp(
 export function namesProtection(name: string): boolean {
   return WORDS.test(name);
 }
+
+/** Finds an option that is set and names a protection, but is not among the `known` ones. */
+export function unknownProtection(options: unknown, known: readonly string[]): string | undefined {
+  const isLost = ([name, value]: [string, unknown]) =>
+    Boolean(value) && !known.includes(name) && namesProtection(name);
+  return Object.entries(Object(options)).find(isLost)?.[0];
+}

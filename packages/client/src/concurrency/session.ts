@@ -1,4 +1,4 @@
-import { checkOptions, nodeClock, type OptionKinds } from "@kvorum/base/node";
+import { nodeClock } from "@kvorum/base/node";
 import { asClientError, type ClientError } from "../client-error.js";
 import type { Kv } from "../kv/kv.js";
 import type { Bytes } from "../kv/ops.js";
@@ -19,8 +19,6 @@ export interface SessionOptions {
   /** Aborts the wait. Has no effect once the lock or leadership has been acquired. */
   readonly signal?: AbortSignal | undefined;
 }
-
-const SESSION_KINDS: OptionKinds<SessionOptions> = { ttlSeconds: "other", signal: "other" };
 
 /** The parts of a client that locks and elections are made of. */
 export interface RecipeClient {
@@ -63,7 +61,6 @@ export class Session {
     options: SessionOptions,
     use: (session: Session, signal: AbortSignal) => Promise<Result>,
   ): Promise<Result> {
-    checkOptions("a lock or campaign", options, SESSION_KINDS);
     const { ttlSeconds, signal: given } = options;
     const ttl = ttlSeconds ?? limits.sessionTtlSeconds;
     const granted = await retryOnOverload(() => client.lease.grant(ttl, { signal: given }));

@@ -1,4 +1,3 @@
-import { checkOptions } from "@kvorum/base/node";
 import { ClientError, type RefusalName } from "../client-error.js";
 import type { KeyValue } from "../responses.js";
 import type { Change } from "../watch/change.js";
@@ -26,7 +25,6 @@ export async function* follow(
   prefix: Bytes,
   options: FollowOptions,
 ): AsyncGenerator<Listing | Change, void, undefined> {
-  checkOptions("follow", options, { signal: "other" });
   const { signal } = options;
   // Only the first listing has a deadline: later ones wait for a server, as the watch does.
   for (let patience = {}; !signal?.aborted; patience = { timeoutMs: Number.POSITIVE_INFINITY }) {

@@ -1,8 +1,7 @@
 import { etcdserverpb } from "@kvorum/api";
 import { goQuote, messageOf } from "@kvorum/base";
-import { checkOptions } from "@kvorum/base/node";
 import { ClientError } from "../client-error.js";
-import { CALL_KINDS, type CallOptions } from "../client-options.js";
+import type { CallOptions } from "../client-options.js";
 import {
   type CompactResponse,
   type DeleteResponse,
@@ -210,7 +209,6 @@ export class Kv {
     revision: number,
     options: { readonly physical?: boolean } & CallOptions = {},
   ): Promise<CompactResponse> {
-    checkOptions("compact", options, { physical: "switch", ...CALL_KINDS });
     const request = { revision, physical: options.physical ?? false };
     return received(await this.#transport.unary(COMPACT, request, "write", options));
   }

@@ -1,8 +1,7 @@
 import { etcdserverpb } from "@kvorum/api";
 import { prefixEnd, utf8 } from "@kvorum/base";
-import { checkOptions, type OptionKinds, warnOfMisuse } from "@kvorum/base/node";
+import { warnOfMisuse } from "@kvorum/base/node";
 import { ClientError } from "../client-error.js";
-import { CALL_KINDS, type CallOptions } from "../client-options.js";
 
 const { RangeRequest, PutRequest, DeleteRangeRequest } = etcdserverpb;
 const { RangeRequest_SortOrder, RangeRequest_SortTarget } = etcdserverpb;
@@ -19,12 +18,6 @@ export interface KeyRange {
   /** All keys greater than or equal to the given key. */
   readonly fromKey?: boolean | undefined;
 }
-
-export const RANGE_KINDS: OptionKinds<KeyRange> = {
-  prefix: "switch",
-  fromKey: "switch",
-  rangeEnd: "other",
-};
 
 export interface GetOptions extends KeyRange {
   /** Most keys to return; 0 means all. */
@@ -43,22 +36,6 @@ export interface GetOptions extends KeyRange {
   readonly maxCreateRevision?: number;
 }
 
-const GET_KINDS: OptionKinds<GetOptions & CallOptions> = {
-  ...RANGE_KINDS,
-  limit: "other",
-  revision: "other",
-  order: ["none", "ascend", "descend"],
-  sortBy: ["key", "version", "create", "mod", "value"],
-  serializable: "switch",
-  keysOnly: "switch",
-  countOnly: "switch",
-  minModRevision: "other",
-  maxModRevision: "other",
-  minCreateRevision: "other",
-  maxCreateRevision: "other",
-  ...CALL_KINDS,
-};
-
 export interface PutOptions {
   /** The lease to attach the key to; 0n for none. */
   readonly lease?: bigint;
@@ -70,24 +47,10 @@ export interface PutOptions {
   readonly ignoreLease?: boolean;
 }
 
-const PUT_KINDS: OptionKinds<PutOptions & CallOptions> = {
-  lease: "other",
-  prevKv: "switch",
-  ignoreValue: "switch",
-  ignoreLease: "switch",
-  ...CALL_KINDS,
-};
-
 export interface DeleteOptions extends KeyRange {
   /** Return the pairs that were deleted. */
   readonly prevKv?: boolean;
 }
-
-const DELETE_KINDS: OptionKinds<DeleteOptions & CallOptions> = {
-  ...RANGE_KINDS,
-  prevKv: "switch",
-  ...CALL_KINDS,
-};
 
 const ORDERS = {
   none: RangeRequest_SortOrder.NONE,
@@ -163,7 +126,6 @@ export function strictKeyRange(verb: "delete" | "grant", key: Bytes, range: KeyR
 }
 
 export function rangeRequest(key: Bytes, options: GetOptions): etcdserverpb.RangeRequest {
-  checkOptions("get", options, GET_KINDS);
   const ascendsByKey = options.order === "ascend" && (options.sortBy ?? "key") === "key";
   return RangeRequest.create({
     ...keyRange(key, options),
@@ -183,7 +145,6 @@ export function rangeRequest(key: Bytes, options: GetOptions): etcdserverpb.Rang
 }
 
 export function putRequest(key: Bytes, value: Bytes, options: PutOptions): etcdserverpb.PutRequest {
-  checkOptions("put", options, PUT_KINDS);
   if ((value === undefined || value === null) && !options.ignoreValue) {
     warnOfMisuse(`put stores an empty value in place of ${value}: give a text or a Buffer`);
   }
@@ -198,7 +159,6 @@ export function putRequest(key: Bytes, value: Bytes, options: PutOptions): etcds
 }
 
 export function deleteRequest(key: Bytes, options: DeleteOptions): etcdserverpb.DeleteRangeRequest {
-  checkOptions("delete", options, DELETE_KINDS);
   const range = strictKeyRange("delete", key, options);
   return DeleteRangeRequest.create({ ...range, prevKv: options.prevKv ?? false });
 }

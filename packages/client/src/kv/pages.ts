@@ -1,6 +1,5 @@
-import { checkOptions, type OptionKinds } from "@kvorum/base/node";
 import { ClientError } from "../client-error.js";
-import { CALL_KINDS, type CallOptions } from "../client-options.js";
+import type { CallOptions } from "../client-options.js";
 import { limits } from "../limits.js";
 import type { GetResponse } from "../responses.js";
 import type { Kv } from "./kv.js";
@@ -11,20 +10,12 @@ export interface PagesOptions extends Pick<GetOptions, "revision" | "keysOnly">,
   readonly limit?: number;
 }
 
-const PAGES_KINDS: OptionKinds<PagesOptions> = {
-  revision: "other",
-  keysOnly: "switch",
-  limit: "other",
-  ...CALL_KINDS,
-};
-
 /** See `Kv.pages`. */
 export async function* pagesOf(
   kv: Kv,
   prefix: Bytes,
   options: PagesOptions,
 ): AsyncGenerator<GetResponse, void, undefined> {
-  checkOptions("pages", options, PAGES_KINDS);
   let { limit = limits.firstPageKeys, revision = 0 } = options;
   if (!Number.isSafeInteger(limit) || limit < 1) {
     throw new ClientError("OPTIONS", `a page's limit is ${limit}: give a whole number from 1`);

@@ -1,5 +1,4 @@
 import { etcdserverpb } from "@kvorum/api";
-import { checkOptions, type OptionKinds } from "@kvorum/base/node";
 import { ClientError } from "../client-error.js";
 import {
   type DeleteResponse,
@@ -18,7 +17,6 @@ import {
   oneOf,
   type PutOptions,
   putRequest,
-  RANGE_KINDS,
   rangeRequest,
   toBytes,
 } from "./ops.js";
@@ -64,8 +62,6 @@ export interface Txn<
   readonly success?: Success;
   readonly failure?: Failure;
 }
-
-const TXN_KINDS: OptionKinds<Txn> = { compare: "other", success: "other", failure: "other" };
 
 /** The answers to a list of requests, each with its type. */
 export type Answers<Ops extends readonly Op[]> = {
@@ -126,7 +122,6 @@ export function txnRequest(txn: Txn) {
   const { compare = [], success = [], failure = [] } = txn;
   if (txn.compare === undefined) refuseMisplaced(txn, "targetUnion");
   if (txn.success === undefined && txn.failure === undefined) refuseMisplaced(txn, "request");
-  checkOptions("a transaction", txn, TXN_KINDS);
   const comparisons = [...compare];
   const wrong = comparisons.findIndex((it) => it?.result === undefined || it.target === undefined);
   if (wrong >= 0) {
@@ -136,10 +131,12 @@ export function txnRequest(txn: Txn) {
   return { compare: comparisons, success: [...success], failure: [...failure] };
 }
 
+const PARTS = ["compare", "success", "failure"];
+
 /** @param mark the field that identifies a condition or a request */
 function refuseMisplaced(txn: Txn, mark: "targetUnion" | "request"): void {
   for (const [name, value] of Object.entries(txn)) {
-    if (name in TXN_KINDS || [value].flat()[0]?.[mark] === undefined) continue;
+    if (PARTS.includes(name) || [value].flat()[0]?.[mark] === undefined) continue;
     const wrong = Array.isArray(txn) ? "is no list" : `has no part ${JSON.stringify(name)}`;
     const text = `a transaction ${wrong}: write { compare: […], success: […], failure: […] }`;
     throw new ClientError("INVALID_ARGUMENT", text);
@@ -169,7 +166,6 @@ function comparison(
   targetUnion: Comparison["targetUnion"],
   range: KeyRange,
 ): Comparison {
-  checkOptions("compare", range, RANGE_KINDS);
   const result = oneOf("a comparison's sign", sign, SIGNS);
   return { result, target, targetUnion, ...keyRange(key, range) };
 }

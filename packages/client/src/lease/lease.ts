@@ -1,7 +1,7 @@
 import { etcdserverpb } from "@kvorum/api";
-import { checkOptions, warnOfMisuse } from "@kvorum/base/node";
+import { warnOfMisuse } from "@kvorum/base/node";
 import { ClientError, canceledError } from "../client-error.js";
-import { CALL_KINDS, type CallOptions } from "../client-options.js";
+import type { CallOptions } from "../client-options.js";
 import type { KeyPrefix } from "../kv/key-prefix.js";
 import { millisecondsOrNone } from "../milliseconds.js";
 import {
@@ -42,7 +42,6 @@ export class Lease {
     ttlSeconds: number,
     options: { readonly id?: bigint } & CallOptions = {},
   ): Promise<LeaseGrantResponse> {
-    checkOptions("grant", options, { id: "other", ...CALL_KINDS });
     const request = { TTL: ttlSeconds, ID: options.id ?? 0n };
     // Safe to retry without an id: a duplicate lease has no keys and just expires.
     const safety = request.ID === 0n ? "read" : "write";
@@ -59,7 +58,6 @@ export class Lease {
     id: bigint,
     options: { readonly keys?: boolean } & CallOptions = {},
   ): Promise<LeaseTimeToLiveResponse> {
-    checkOptions("timeToLive", options, { keys: "switch", ...CALL_KINDS });
     const request = { ID: id, keys: options.keys ?? false };
     const response = received(await this.#transport.unary(TIME_TO_LIVE, request, "read", options));
     const own = response.keys.filter((key) => this.#keys.has(key));
@@ -76,7 +74,6 @@ export class Lease {
    *   lease counts as lost
    */
   keepAlive(id: bigint, options: { readonly ttlSeconds?: number } = {}): LeaseKeepAlive {
-    checkOptions("keepAlive", options, { ttlSeconds: "other" });
     const leftMs = (options.ttlSeconds ?? Number.POSITIVE_INFINITY) * 1_000;
     return new LeaseKeepAlive(this.#keeper, renewedId(id), leftMs);
   }

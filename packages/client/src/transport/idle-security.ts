@@ -1,11 +1,10 @@
-import { unknownProtection } from "@kvorum/base/node";
+import { unknownProtection } from "@kvorum/base";
 import { ClientError } from "../client-error.js";
-import { CLIENT_KINDS, type ClientOptions, TLS_KINDS } from "../client-options.js";
+import type { ClientOptions, TlsOptions } from "../client-options.js";
 import { parseEndpoint } from "./endpoint.js";
 
 /**
- * Refuses options of TLS and authentication that would have no effect. Other unknown options only
- * get a warning.
+ * Refuses options of TLS and authentication that would have no effect.
  * @throws ClientError "OPTIONS"
  */
 export function refuseIdleSecurity(options: ClientOptions): void {
@@ -14,16 +13,25 @@ export function refuseIdleSecurity(options: ClientOptions): void {
 }
 
 function topLevelProblem(options: ClientOptions): string | undefined {
-  const name = unknownProtection(options, CLIENT_KINDS);
+  const name = unknownProtection(options, ["tls", "auth"]);
   const remedy = "write tls: { ca, cert, key } or auth: { username, password }";
   return name && `the client has no option ${JSON.stringify(name)}: ${remedy}`;
 }
 
+const TLS_OPTIONS: readonly string[] = [
+  "ca",
+  "cert",
+  "key",
+  "reload",
+  "serverName",
+  "insecureSkipVerify",
+] satisfies (keyof TlsOptions)[];
+
 function tlsProblem({ tls, endpoints }: ClientOptions): string | undefined {
   if (!tls) return undefined;
-  const takes = `it takes { ${Object.keys(TLS_KINDS).join(", ")} }`;
+  const takes = `it takes { ${TLS_OPTIONS.join(", ")} }`;
   if (typeof tls === "string" || ArrayBuffer.isView(tls)) return `tls is no object: ${takes}`;
-  const isUnknown = ([name, value]: [string, unknown]) => value && !Object.hasOwn(TLS_KINDS, name);
+  const isUnknown = ([name, value]: [string, unknown]) => value && !TLS_OPTIONS.includes(name);
   const [unknown] = Object.entries(tls).find(isUnknown) ?? [];
   if (unknown !== undefined) return `tls has no option ${JSON.stringify(unknown)}: ${takes}`;
   // The target leaves out a password that the URL may have.

@@ -1,8 +1,7 @@
 import { etcdserverpb } from "@kvorum/api";
 import { lastingCopy } from "@kvorum/base";
-import { checkOptions, type OptionKinds } from "@kvorum/base/node";
 import type { KeyPrefix } from "../kv/key-prefix.js";
-import { type Bytes, type KeyRange, keyRange, RANGE_KINDS } from "../kv/ops.js";
+import { type Bytes, type KeyRange, keyRange } from "../kv/ops.js";
 import type { WatchHubs } from "./watch-hubs.js";
 import type { Watcher } from "./watcher.js";
 
@@ -23,16 +22,6 @@ export interface WatchOptions extends KeyRange {
   readonly signal?: AbortSignal | undefined;
 }
 
-const WATCH_KINDS: OptionKinds<WatchOptions> = {
-  ...RANGE_KINDS,
-  startRevision: "other",
-  prevKv: "switch",
-  progressNotify: "switch",
-  without: "other",
-  fragment: "switch",
-  signal: "other",
-};
-
 const FILTERS = {
   put: WatchCreateRequest_FilterType.NOPUT,
   delete: WatchCreateRequest_FilterType.NODELETE,
@@ -50,7 +39,6 @@ export class Watch {
 
   /** Begins a watch; the server is asked at once, errors show when the watcher is iterated. */
   watch(key: Bytes, options: WatchOptions = {}): Watcher {
-    checkOptions("watch", options, WATCH_KINDS);
     const range = this.#keys.range(keyRange(key, options));
     const request = WatchCreateRequest.create({
       key: lastingCopy(range.key),
