@@ -20,6 +20,9 @@ test.each([
   ["d7d3420", "lmdb", 1],
   ["d7d3420", "leveldb", 1],
   ["d7d3420", "sqlite", 2],
+  ["4279cb6", "lmdb", 1],
+  ["4279cb6", "leveldb", 1],
+  ["4279cb6", "sqlite", 2],
 ])("a directory of %s opens whole with %s, at version %i", async (commit, backend, version) => {
   const [engine] = backend.split("?");
   const name = fileURLToPath(new URL(`${commit}-${engine}`, import.meta.url));
