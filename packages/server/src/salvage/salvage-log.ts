@@ -1,4 +1,4 @@
-import type { ClusterId, LogIndex, MemberId } from "@kvorum/base";
+import { type ClusterId, type LogIndex, type MemberId, withoutRemedy } from "@kvorum/base";
 import { type Entry, EntryType } from "@kvorum/raft";
 import { entriesToApply } from "../backup/stopped-log.js";
 import { startFor } from "../boot/take-up-received.js";
@@ -32,7 +32,7 @@ export async function readSalvageLog(
   let damage: string | undefined;
   const onCorruption = (error: unknown): undefined => {
     if (!isWalDamage(error)) throw error;
-    damage ??= error.message.split("; ")[0];
+    damage ??= withoutRemedy(error);
   };
   const read = async () => {
     const { snapshots } =

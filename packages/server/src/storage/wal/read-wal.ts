@@ -227,8 +227,9 @@ function withoutGap(
     if (previous === undefined || previous.sequence + 1 === segment.sequence) continue;
     const message =
       `wal: file sequence numbers do not increase continuously in ${directory}: ` +
-      `${segment.name} follows ${previous.name}; put the missing segments back`;
-    const error = new StorageError("CORRUPT", message, { path: directory });
+      `${segment.name} follows ${previous.name}`;
+    const remedy = "put the missing segments back";
+    const error = new StorageError("CORRUPT", message, { path: directory, remedy });
     if (onCorruption === undefined) throw error;
     onCorruption(error);
     return segments.slice(0, i);

@@ -72,14 +72,14 @@ export async function scanSegments(options: ScanOptions): Promise<ScanEnd> {
   return end;
 }
 
-/**  */
+/** The error for corruption at an offset of a WAL segment. */
 export function corruptLog(
   what: string,
   place: { readonly path: string; readonly offsetBytes: number; readonly cause?: unknown },
 ): StorageError {
   const advice = `the WAL is corrupt in a way that a power loss does not explain; ${REPLACE_MEMBER}`;
-  const message = `${place.path} at offset ${place.offsetBytes}: ${what}; ${advice}. ${SALVAGE_MEMBER}`;
-  return new StorageError("CORRUPT", message, place);
+  const message = `${place.path} at offset ${place.offsetBytes}: ${what}`;
+  return new StorageError("CORRUPT", message, { ...place, remedy: `${advice}. ${SALVAGE_MEMBER}` });
 }
 
 class SegmentScan {
