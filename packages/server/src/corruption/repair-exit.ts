@@ -3,12 +3,20 @@ import { type MemberId, messageOf, pause, rethrowInvariant } from "@kvorum/base"
 import type { MemberOptions } from "../member-options.js";
 import type { SeenCorruption } from "./seen-corruption.js";
 
+/**
+ * A running member's answer when it is asked for its store.
+ * - "donor": it can send its store.
+ * - "corrupt": it knows that its own store is corrupt.
+ * - "other": it can't send its store for another reason.
+ */
+export type DonorAnswer = "donor" | "corrupt" | "other";
+
 /** What the other members say when asked for a store. */
 export interface Donors {
   /** Some member can donate, and the next start would go through with the repair. */
   readonly isRepairable: boolean;
-  /** "other": it runs, but can't donate for another reason. One that did not respond is absent. */
-  readonly answers: ReadonlyMap<MemberId, "donor" | "corrupt" | "other">;
+  /** A member that did not respond has no entry. */
+  readonly answers: ReadonlyMap<MemberId, DonorAnswer>;
 }
 
 export interface RepairExitOptions {

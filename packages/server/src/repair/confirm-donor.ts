@@ -1,22 +1,16 @@
 import type { MemberId } from "@kvorum/base";
 import type { MemberParts } from "../boot/open-member.js";
+import type { DonorAnswer, Donors } from "../corruption/repair-exit.js";
 import { readRepairs } from "../storage/repair-history.js";
 import { askDonors, type DonorVerdict } from "./donors.js";
 import { MemberWal } from "./member-wal.js";
 import { findRepairLoop } from "./repair-limit.js";
 
-export interface DonorCheck {
-  /** Whether the next start would repair this member at once. */
-  readonly isRepairable: boolean;
-  /** Has only the members that responded. "corrupt": it knows that its own store is. */
-  readonly answers: ReadonlyMap<MemberId, "donor" | "corrupt" | "other">;
-}
-
 /**
  * Asks the peers of a running member whether they could repair it. Nothing is sent or changed.
  * @throws StorageError if the WAL can't be read
  */
-export async function confirmDonor(parts: MemberParts, signal?: AbortSignal): Promise<DonorCheck> {
+export async function confirmDonor(parts: MemberParts, signal?: AbortSignal): Promise<Donors> {
   const { options: member, disk, opened, cluster } = parts;
   const { fs, clock } = member;
   const { dataDir } = disk;
@@ -24,7 +18,7 @@ export async function confirmDonor(parts: MemberParts, signal?: AbortSignal): Pr
   const peers = cluster.members().filter(({ id }) => id !== wal.memberId);
   const urls = peers.flatMap(({ peerUrls }) => peerUrls);
   const verdicts = await askDonors({ member, wal, signal }, urls, { isHurried: false });
-  const answers = new Map<MemberId, "donor" | "corrupt" | "other">();
+  const answers = new Map<MemberId, DonorAnswer>();
   for (const { id, peerUrls } of peers) {
     const own = verdicts.filter(({ url, isReachable }) => isReachable && peerUrls.includes(url));
     if (own.length > 0) answers.set(id, answerOf(own));
@@ -39,7 +33,7 @@ export async function confirmDonor(parts: MemberParts, signal?: AbortSignal): Pr
   return { isRepairable, answers };
 }
 
-function answerOf(verdicts: readonly DonorVerdict[]): "donor" | "corrupt" | "other" {
+function answerOf(verdicts: readonly DonorVerdict[]): DonorAnswer {
   if (verdicts.some(({ refusal }) => refusal === undefined)) return "donor";
   const isCorrupt = verdicts.some(
     ({ response }) => response?.kind === "refusal" && response.why === "corrupt",

@@ -153,8 +153,14 @@ async function removeUnusedStores(context: RepairContext): Promise<void> {
   }
 }
 
-/** Named like a received snapshot, so that any release removes it if the repair is cut off. */
+/** The arrival number in the directory name of a repaired store. Its value has no meaning. */
+const REPAIR_ARRIVAL = 0xe0;
+/** Taken instead if the store in use has that name, from an earlier repair at the same index. */
+const SPARE_REPAIR_ARRIVAL = 0xe1;
+
+/** Names the store like a received snapshot, so that any release removes it after a failed repair. */
 function newStoreName({ dataDir }: InstallContext, index: LogIndex): string {
-  const name = receivedName(index, 0xe0);
-  return name === basename(dataDir.engineDirectory) ? receivedName(index, 0xe1) : name;
+  const name = receivedName(index, REPAIR_ARRIVAL);
+  const isInUse = name === basename(dataDir.engineDirectory);
+  return isInUse ? receivedName(index, SPARE_REPAIR_ARRIVAL) : name;
 }
