@@ -115,7 +115,7 @@ export const ISOLATED = [
   "packages/backends/src/os/directory-lock.refusal.test.ts",
   "packages/backends/src/lmdb/environment.test.ts",
   "packages/backends/src/lmdb/commit/exit-gate.test.ts",
-  "packages/backends/src/lmdb/format/page-set.test.ts",
+  "packages/backends/src/lmdb/format/tree-walk.test.ts",
   "packages/backends/src/lmdb/commit/start-commits.test.ts",
   "packages/backends/src/sqlite/commit/checkpoints.test.ts",
   "packages/backends/src/sqlite/commit/wal.test.ts",

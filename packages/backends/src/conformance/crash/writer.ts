@@ -1,15 +1,19 @@
 // The process that crashes; see `Round`.
+import fs from "node:fs";
+import { syncBuiltinESMExports } from "node:module";
 import { messageOf } from "@kvorum/base";
 import { nodeClock } from "@kvorum/base/node";
 import { loadEngine } from "../../load-engine.js";
 import type { Backend, Engine } from "../../port.js";
 import { openPowerSwitch } from "../disk/power-disk.js";
 import { childInput, report } from "../process/child.js";
-import { interceptFileCalls } from "./file-calls.js";
 import { type Commits, type Round, type Step, type WriterReport, writtenBytesOf } from "./round.js";
 import { findState, nextCommit, type State } from "./workload.js";
 
 const COMMITS_IN_FLIGHT = 3;
+/** The functions of node:fs that change a file. */
+const CHANGES_FILES =
+  /^(appendFile|copyFile|f?(data)?sync|f?truncate|link|rename|rm|unlink|write(File|v)?)(Sync)?$/;
 const STEP_NAMES = {
   defragment: "a defragmentation",
   "keep defragmenting": "a defragmentation",
@@ -94,6 +98,28 @@ async function commit(commits: Commits): Promise<void> {
 
 async function defragmentForever(): Promise<void> {
   for (;;) await store.defragment(() => {});
+}
+
+/**
+ * Calls `before` ahead of each call to node:fs in this thread that changes a file. A kill from
+ * outside hardly ever lands between two such calls, for example a removal and a rename. This
+ * patches Node's own modules, so it is only for a process that is about to be killed.
+ */
+async function interceptFileCalls(before: () => void): Promise<void> {
+  const handle = await fs.promises.open(process.execPath);
+  await handle.close();
+  for (const owner of [fs, fs.promises, Object.getPrototypeOf(handle)]) {
+    for (const name of Object.getOwnPropertyNames(owner)) {
+      if (!CHANGES_FILES.test(name)) continue;
+      owner[name] = new Proxy(owner[name], {
+        apply(target, self, args) {
+          before();
+          return Reflect.apply(target, self, args);
+        },
+      });
+    }
+  }
+  syncBuiltinESMExports();
 }
 
 function orReportNoCut<Result>(work: () => Result): Result | undefined {

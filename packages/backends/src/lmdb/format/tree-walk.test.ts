@@ -3,7 +3,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { expect, onTestFinished, test } from "vitest";
 import { engine } from "../engine.js";
-import { PageSet } from "./page-set.js";
+import { PageSet } from "./tree-walk.js";
 import { readTables } from "./verify.js";
 
 test("each page is new once", () => {
