@@ -5,14 +5,14 @@ import { collectNow } from "./context.js";
 import type { Model } from "./model.js";
 
 /**
- * Assertions for people who write an engine: a failure says in a few lines what was expected of the
- * engine and what it did, however long the bytes are.
+ * Assertions for the authors of engines. A failure says in a few lines what was expected and what
+ * the engine did, however long the keys and values are.
  */
 
 /** The key and the value of a record as text, one character a byte, which sorts as the bytes do. */
 export type TextRecord = readonly [key: string, value: string];
 
-/** @param what was asked for, such as "the value of a key" */
+/** @param what names the bytes in a failure's message, such as "the value of a key" */
 export function assertBytes(
   found: Uint8Array | undefined,
   expected: Uint8Array,
@@ -34,7 +34,7 @@ function assertText(found: string, expected: string, what: string): void {
   );
 }
 
-/** @param what was read, such as "a scan of bucket key" */
+/** @param what names the records in a failure's message, such as "a scan of bucket key" */
 export function assertRecords(
   found: readonly TextRecord[],
   expected: readonly TextRecord[],
@@ -58,7 +58,7 @@ export function assertRecords(
   );
 }
 
-/** As `assertRecords`, whatever the values are. */
+/** As `assertRecords`, but compares only the keys. */
 export function assertKeys(
   found: readonly TextRecord[],
   expected: readonly string[],
@@ -73,7 +73,7 @@ export function assertKeys(
 
 /**
  * Asserts that scans and `get` find exactly the model's records.
- * @param what was read, such as "the reopened store"
+ * @param what names the store in a failure's message, such as "the reopened store"
  */
 export async function assertHolds(store: Backend, model: Model, what: string): Promise<void> {
   for (const bucket of BUCKETS) {
@@ -91,8 +91,8 @@ export async function assertHolds(store: Backend, model: Model, what: string): P
 }
 
 /**
- * Asserts that a call, or what it promises, ends with a `BackendError`.
- * @param what is asked for, as a sentence that goes on with "must be refused"
+ * Asserts that `run` throws or rejects with a `BackendError`.
+ * @param what names the call. A failure's message continues it with "must be refused".
  */
 export async function assertRefused(
   what: string,
@@ -113,12 +113,12 @@ export async function assertRefused(
   }
 }
 
-/** What a put leaves. */
+/** The record that a put stores. */
 export function textRecord({ key, value }: Op): TextRecord {
   return [bytesToLatin1(key), bytesToLatin1(value!)];
 }
 
-/** The same for files that have the same purpose, such as "000012.log" and "000015.log". */
+/** Replaces each number with "N", so that names like "000012.log" and "000015.log" become equal. */
 export function withoutNumbers(text: string): string {
   return text.replace(/[\da-f]*\d[\da-f]*/gi, "N");
 }
@@ -129,7 +129,7 @@ function firstLine(error: unknown): string {
 
 const SHOWN_BYTES = 24;
 
-/** Some bytes as hex, from the first that matters on. */
+/** Formats a few bytes as hex for a message, starting at the offset `from`. */
 function shown(text: string, from = 0): string {
   if (text === "") return "nothing (0 bytes)";
   const part = text.slice(from, from + SHOWN_BYTES);

@@ -152,7 +152,7 @@ export function testOrder(context: ConformanceContext): void {
     });
     const watch = async () => {
       for (; !isSettled; await yieldToEvents()) {
-        // The commit may land between two reads, but no read may then go back behind it.
+        // The commit may land between two reads. Once a read has seen it, all later reads must.
         const seen = [0, count - 1, 0].map(isNew);
         assert.ok(`${seen}` === `${seen.toSorted()}`, "get shows only some records of a commit");
       }

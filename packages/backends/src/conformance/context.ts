@@ -16,14 +16,19 @@ import {
 } from "../port.js";
 import { Scratch } from "./process/scratch.js";
 
-/** Something that a member relies on: one line of a verdict, decided by one or more checks. */
+/**
+ * A property of an engine that a member relies on. One or more checks decide each rule, and the
+ * verdict has a line for it.
+ */
 export interface Rule {
   readonly id: string;
-  /** What holds if the rule is passed. */
+  /** States the property, for the verdict. */
   readonly text: string;
-  /** What usually breaks it. */
+  /** The bug that usually breaks this rule, for the message of a failure. */
   readonly likelyCause: string;
-  /** If it fails, no other rule is checked: that would be unsafe, or only repeat the failure. */
+  /**
+   * If this rule fails, no others are checked. They would be unsafe, or only repeat the failure.
+   */
   readonly isPrecondition?: boolean;
   /** Registers the rule's checks. */
   define(context: ConformanceContext): void;
@@ -31,15 +36,15 @@ export interface Rule {
 
 export interface Check {
   readonly name: string;
-  /** It starts processes or mounts file systems, and takes many seconds. */
+  /** Whether the check starts processes or mounts file systems, and so takes many seconds. */
   readonly isSlow: boolean;
-  /** @throws Skipped; anything else is a failure */
+  /** @throws Skipped if the check proved nothing. Any other error means that it failed. */
   run(): Promise<void>;
 }
 
 /** Ends a check that has proved nothing. Its message is the reason. */
 export class Skipped extends Error {
-  /** The check applies to the engine, so a verdict without it is incomplete. */
+  /** True if the check applies to the engine but could not run. The verdict is then incomplete. */
   readonly isGap: boolean;
 
   constructor(reason: string, { isGap }: { readonly isGap: boolean }) {
@@ -48,7 +53,7 @@ export class Skipped extends Error {
   }
 }
 
-/** A failure whose cause is known better than by its rule's `likelyCause`. */
+/** A failure that names its own likely cause, which replaces the rule's `likelyCause`. */
 export class Violation extends Error {
   readonly likelyCause: string;
 
@@ -61,11 +66,14 @@ export class Violation extends Error {
 export interface ContextOptions {
   readonly engine: string | Engine;
   readonly seed: number;
-  /** A directory that the caller cleans up, however this process ends. Default: temporary ones. */
+  /**
+   * Where the checks create their directories. The caller removes it, even if this process crashes.
+   * Default: the system's temporary directory.
+   */
   readonly scratch?: string;
   /** Called between the steps of a long check, so that it is not taken for a hang. */
   readonly onProgress?: () => void;
-  /** Receives what `note` is given. */
+  /** Receives the text of each `ConformanceContext.note`. */
   readonly onNote?: (note: string) => void;
 }
 
@@ -75,7 +83,10 @@ export function seedOf(given: number | undefined): number {
   return Number.isSafeInteger(seed) ? seed : Math.floor(Math.random() * 2 ** 31);
 }
 
-/** @param directory does not exist yet; the check may also use paths that begin with it */
+/**
+ * The code of a check.
+ * @param directory does not exist yet. The check may also use paths that have it as a prefix.
+ */
 type Body = (engine: Engine, directory: string) => Promise<void>;
 
 /** How long a failed check waits for its stores to close; a broken engine may never close them. */
@@ -93,7 +104,7 @@ export class ConformanceContext {
     this.seed = options.seed;
   }
 
-  /** Why no further check may run, if that is so. */
+  /** Why no further check may run; undefined while they may. */
   get stopReason(): string | undefined {
     return this.#stopReason;
   }
@@ -107,7 +118,10 @@ export class ConformanceContext {
     return typeof this.#options.engine === "string";
   }
 
-  /** What a child process can load. Skips the running check if there is no such thing. */
+  /**
+   * The engine's name or path, by which a child process can load it. Skips the running check if the
+   * engine was given as an object.
+   */
   loadable(): string {
     const { engine } = this.#options;
     return typeof engine === "string"
@@ -157,12 +171,15 @@ export class ConformanceContext {
     this.#options.onNote?.(text);
   }
 
-  /** Ends the running check, because there is nothing that it could prove about this engine. */
+  /** Skips the running check because it doesn't apply to this engine. */
   skip(reason: string): never {
     throw new Skipped(reason, { isGap: false });
   }
 
-  /** Ends the running check, which applies to this engine, because something is missing for it. */
+  /**
+   * Skips the running check although it applies to this engine, for example for lack of root. The
+   * verdict is then incomplete.
+   */
   cannotCheck(reason: string): never {
     throw new Skipped(reason, { isGap: true });
   }
@@ -182,7 +199,7 @@ export class ConformanceContext {
       await body(this.#guarded(engine, stores), join(parent, "store"));
       await closeAll();
     } catch (error) {
-      // The first error is the one to report.
+      // Errors from closing the stores are ignored, so that the check's own error is reported.
       let timer: Timer | undefined;
       await new Promise((resolve) => {
         timer = nodeClock.after(CLOSE_AFTER_FAILURE_MS, () => resolve(undefined));
@@ -196,9 +213,9 @@ export class ConformanceContext {
   }
 
   /**
-   * The engine as a check gets it. A new store that has records may be somebody's database, which
-   * the engine opens whatever the directory is, so nothing more is written after that.
-   * @param stores receives the latest store of each directory
+   * Wraps the engine so that `open` fails if a new store already has records. Such an engine may
+   * ignore the directory and open somebody's real database, so all further checks are stopped.
+   * @param stores receives the store that was last opened in each directory
    */
   #guarded(engine: Engine, stores: Map<string, Backend>): Engine {
     const open: Engine["open"] = async (options) => {
@@ -226,7 +243,7 @@ async function firstBucketWithRecords(store: Backend): Promise<Bucket | undefine
   }
 }
 
-/** All records of a range, as text, one character a byte. */
+/** Reads all records of a range as text, with one character for each byte. */
 export async function collect(
   view: View,
   bucket: Bucket,
@@ -240,7 +257,7 @@ export async function collect(
   return records;
 }
 
-/** As `collect`, on a view of its own. */
+/** As `collect`, but opens and closes a view itself. */
 export async function collectNow(
   store: Backend,
   bucket: Bucket,

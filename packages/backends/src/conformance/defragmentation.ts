@@ -90,7 +90,7 @@ export function testDefragmentation(context: ConformanceContext): void {
     const store = await engine.open({ directory });
     const empty = store.stat();
     const ops: Op[] = [];
-    // Larger values might take a whole page each, which a store's size estimate leaves out.
+    // The values are small. A larger one might take a whole page, which size estimates leave out.
     for (let i = 0; i < RECORDS; i++) {
       ops.push({ bucket: "key", key: revisionKey(i, 0), value: noise(500, i) });
     }
@@ -138,7 +138,7 @@ export function testDefragmentation(context: ConformanceContext): void {
     );
     assert.ok(closing !== undefined, "no progress was reported");
     await closing;
-    // A small store may be done with its first step.
+    // A small store may finish in its first step, so the defragmentation need not fail.
     if (failure !== undefined)
       assert.equal(failure instanceof BackendError && failure.code, "CLOSED");
     const another = () => store.defragment(() => {});

@@ -6,9 +6,14 @@ import type { Backend, Engine } from "../port.js";
 import { type ConformanceContext, collectNow, Violation } from "./context.js";
 import { generation, noise, revisionKey } from "./model.js";
 
-/** Repeats of a use between two counts. A leak adds a descriptor for at least every other one. */
+/**
+ * How often an operation is repeated between two counts of the descriptors. It leaks if the count
+ * grows by at least half this number.
+ */
 const REPEATS = 4;
-/** Counts in a row that must each show a leak; caches and pools stop growing. */
+/**
+ * How many rounds in a row must show growth. A cache or a pool stops growing, but a leak doesn't.
+ */
 const ROUNDS = 3;
 /** An engine may close a file a little later, in the background. */
 const SETTLE_MS = 1_000;
@@ -57,7 +62,7 @@ export function testDescriptors(context: ConformanceContext): void {
     context.skipUnlessPersistent(engine);
     if (process.platform !== "linux") context.cannotCheck("this needs Linux, to list descriptors");
     const subject: Subject = { engine, directory, store: await engine.open({ directory }) };
-    // More records than one batch of a scan has.
+    // These are more records than fit in one batch of a scan.
     await subject.store.commit(generation(0, 10_000));
     const parent = realpathSync(dirname(directory));
     // Node closes a forgotten FileHandle when it collects it, which would hide the leak.
@@ -92,13 +97,17 @@ export function testDescriptors(context: ConformanceContext): void {
   });
 }
 
-/** @returns how many descriptors were added, unless their number has stopped growing */
+/**
+ * Repeats `use`.
+ * @returns how many descriptors it leaked; undefined if their number stopped growing
+ */
 async function leakOf(use: () => Promise<unknown>, count: () => number) {
   const first = count();
   for (let round = 0; round < ROUNDS; round++) {
     const limit = count() + REPEATS / 2;
     for (let i = 0; i < REPEATS; i++) await use();
-    // Only before a verdict is the engine given time, since garbage collection gets it too.
+    // Only the last round waits for files to close in the background. Waiting also gives the
+    // garbage collector time, which may hide a leak.
     const patienceMs = round === ROUNDS - 1 ? SETTLE_MS : 0;
     for (let waitedMs = 0; count() >= limit && waitedMs < patienceMs; waitedMs += POLL_MS) {
       await new Promise<void>((resolve) => nodeClock.after(POLL_MS, resolve));
@@ -108,7 +117,10 @@ async function leakOf(use: () => Promise<unknown>, count: () => number) {
   return count() - first;
 }
 
-/** What this process has open, less one descriptor for each file of the store, which may grow. */
+/**
+ * Lists the paths of this process's descriptors. The first descriptor of each existing file in
+ * `directory` is left out, because a growing store may rightly open more files.
+ */
 function surplusDescriptors(directory: string): string[] {
   const seen = new Set<string>();
   return readdirSync("/proc/self/fd").flatMap((fd) => {

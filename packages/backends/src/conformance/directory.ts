@@ -31,8 +31,9 @@ export function testRename(context: ConformanceContext): void {
 }
 
 /**
- * Ends the running check unless a store's files are all of it. Otherwise cutting their power, or
- * corrupting them, would prove nothing. A copy of the directory must keep the data of its moment.
+ * Skips the running check unless the store keeps all of its data in its directory. Otherwise a
+ * power cut or a corrupt file there would prove nothing. The test copies the directory, changes the
+ * original, and expects the old data in the copy.
  */
 export async function requireDataInDirectory(
   context: ConformanceContext,

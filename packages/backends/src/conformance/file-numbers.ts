@@ -2,13 +2,15 @@ import { readdirSync } from "node:fs";
 import { join } from "node:path";
 import { systemCode } from "@kvorum/base";
 
-/** A name with more numbers than this is taken for a random one. */
+/** A file name with more numbers than this is assumed to be random, and is ignored. */
 const NUMBERS_MAX = 3;
 
 /**
- * Follows the numbers in the names of a store's files. Sorted as text, 10.log comes before 9.log,
- * which shows only if the store is opened while it has both. Names that differ only in one number
- * form a series; numbers that are padded with zeros sort well, and are left out.
+ * Tracks the numbers in the names of a store's files, to catch an engine that sorts them as text.
+ * As text, 10.log comes before 9.log. That bug shows only if the store is opened while it has both.
+ *
+ * Names that differ only in one number form a series. Zero-padded numbers sort correctly, so they
+ * are ignored.
  */
 export class FileNumbers {
   /** Whether a series now has numbers of different lengths. */
@@ -39,7 +41,9 @@ export class FileNumbers {
     return hasRisen;
   }
 
-  /** Whether a series has risen since the last call, and is not past ten yet. */
+  /**
+   * Whether some series has got a new highest number since the last call, and that is at most 10.
+   */
   takeIsRisingToTen(): boolean {
     const isRising = [...this.#risen].some((series) => this.#highest.get(series)! <= 10);
     this.#risen.clear();
@@ -54,7 +58,7 @@ function numbersOf(name: string): (readonly [series: string, digits: string])[] 
   return numbers.flatMap((digits, i) => (/^0./.test(digits) ? [] : [[`${i} ${pattern}`, digits]]));
 }
 
-/** The relative paths of all entries. The engine is running, and may remove a directory meanwhile. */
+/** Lists the relative paths of all entries. The running engine may remove a directory meanwhile. */
 function namesIn(directory: string): string[] {
   try {
     return readdirSync(directory, { withFileTypes: true }).flatMap((entry) => {

@@ -14,10 +14,10 @@ import { noise, revisionKey } from "./model.js";
 
 const NAME = "the files that another member gets are the store of one moment";
 const DAMAGE_NAME = "damage to a file does not reach another member";
-/** The largest files are corrupted: those of small and of large values, if they are separate. */
+/** How many of the largest files are corrupted. Some engines keep small and large values apart. */
 const DAMAGED_FILES = 2;
 
-/** Tests for engines that have a `fileForm`. */
+/** Checks the engines that can send their store to another member as files (`fileForm`). */
 export function testFiles(context: ConformanceContext): void {
   context.test(NAME, async (engine: FastEngine, directory) => {
     if (engine.fileForm === undefined) return context.skip("the engine has no fileForm");
@@ -68,7 +68,10 @@ export function testFiles(context: ConformanceContext): void {
   });
 }
 
-/** False if the sender reported corruption. */
+/**
+ * Copies a store as it would be sent.
+ * @returns false if the sender reported corruption
+ */
 async function sendUnlessDamaged(
   engine: FastEngine,
   { from, to }: { readonly from: string; readonly to: string },
@@ -101,7 +104,7 @@ async function saveFiles(view: FastView, directory: string): Promise<void> {
   }
 }
 
-/** Small values and large ones, which some engines keep apart. */
+/** A commit with both small and large values, which some engines keep in separate files. */
 function generation(number: number): Op[] {
   return Array.from({ length: 500 }, (_, i) => {
     const value = Buffer.alloc(i % 2 === 0 ? 50 : 5_000, `${number} ${i} `);

@@ -23,7 +23,7 @@ export function testNewStore(context: ConformanceContext): void {
     const first = await engine.open({ directory });
     await first.commit([RECORD]);
     try {
-      // The context fails this if the second store has the record.
+      // The context's wrapper of `open` fails if the second store has the first one's record.
       await engine.open({ directory: `${directory}-second` });
     } finally {
       await first.commit([DELETION]);
@@ -49,7 +49,7 @@ export function testFirstCommit(context: ConformanceContext): void {
   });
 }
 
-/** Why a read may miss a commit that has settled. */
+/** The likely cause when a read misses a commit that has already resolved. */
 export function staleCauseOf(engine: Engine): string {
   if ((engine as Partial<DefinedEngine>).definition?.module === undefined) {
     return "the write resolves too early, or get reads from an old read transaction or cache";

@@ -18,7 +18,9 @@ const LIVE_BYTES = (RECORDS / 2) * VALUE_BYTES;
 interface Shortage {
   readonly what: string;
   readonly freeBytes: number;
-  /** Another program takes the space only after the engine has found enough of it. */
+  /**
+   * Whether the disk fills up only after the engine has checked the free space and found enough.
+   */
   readonly isLate: boolean;
 }
 
@@ -68,7 +70,10 @@ export function testFullDefragmentation(context: ConformanceContext): void {
   });
 }
 
-/** @returns the defragmentation's error, if any. The disk has space again. */
+/**
+ * Defragments the store during a shortage of space, and then enlarges the disk again.
+ * @returns the defragmentation's error, if any
+ */
 async function defragmentWith(
   { freeBytes, isLate }: Shortage,
   { store, directory, disk }: { store: Backend; directory: string; disk: SmallDisk },
@@ -79,8 +84,8 @@ async function defragmentWith(
     if (!isTaken) disk.fillUpTo(freeBytes);
     isTaken = true;
   };
-  // The moment is exact if the engine asks Node for the free space, as defineEngine does. Any other
-  // engine is raced from its first change of a file on.
+  // If the engine asks Node for the free space, as `defineEngine` does, the disk fills up right
+  // after that call. Otherwise it fills up when the engine first changes a file, which is a race.
   const watcher = fs.watch(directory, take);
   const { statfs } = fs.promises;
   fs.promises.statfs = new Proxy(statfs, {

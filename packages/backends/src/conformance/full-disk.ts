@@ -17,7 +17,7 @@ export function testFullDisk(context: ConformanceContext): void {
   testOnDisk(context, name, (engine, disk) => fillAndReopen(context, engine, disk));
 }
 
-/** Ends the running check unless this process may expect to mount a file system. */
+/** Skips the running check unless this process is root on Linux, and so can mount a file system. */
 export function requireMounts(context: ConformanceContext): void {
   if (process.platform !== "linux") context.cannotCheck("this needs Linux, to mount a file system");
   if (process.geteuid?.() !== 0) context.cannotCheck("this needs root, to mount a file system");
@@ -39,7 +39,8 @@ export function testOnDisk(
     } catch (error) {
       context.cannotCheck(`no file system can be mounted here: ${messageOf(error).trim()}`);
     }
-    // lmdb-js rejects promises of its own with a failed commit. A member ends then in any case.
+    // When a commit fails, lmdb-js also rejects internal promises that nobody handles. That is only
+    // noted, because a failed commit ends a member anyway.
     const onRejection = (reason: unknown): void => {
       context.note(
         `a rejected promise is left unhandled, which ends a member: ${messageOf(reason)}`,
@@ -79,7 +80,7 @@ async function fillAndReopen(context: ConformanceContext, engine: Engine, disk: 
 
   disk.enlarge();
   store = await engine.open({ directory });
-  // The failed commit is whole or absent.
+  // The failed commit may be in the store or not, but never in part.
   if (store.get("key", revisionKey(settled + 1, 0)) !== undefined) settled++;
   const expected = Array.from({ length: settled }, (_, i) => commitOps(i + 1).map(textRecord));
   assertRecords(await collectNow(store, "key"), expected.flat(), "the store, opened again");

@@ -1,4 +1,5 @@
-// Programs get only test-engine.ts, as `kvorum/engine/conformance`. The rest is for kvorumutl.
+// Users' programs can import only test-engine.ts, as `kvorum/engine/conformance`. The other exports
+// are for kvorumutl.
 export { ConformanceContext, type Rule, Skipped, seedOf, Violation } from "./context.js";
 export { FILE_SYSTEMS, type FileSystemName, LoopDisk } from "./disk/loop-disk.js";
 export { PowerDisk } from "./disk/power-disk.js";

@@ -7,27 +7,31 @@ import { FileNumbers } from "./file-numbers.js";
 import { noise, revisionKey } from "./model.js";
 
 /**
- * The commits between two opens, and the kilobytes that each puts. Engines rotate and merge after a
- * number of bytes, of commits or of files; an open usually adds a file. The first records end up in
- * older files than their deletions.
+ * The phases of the workload. Each gives a number of commits and the kilobytes that each commit
+ * puts, and ends with a reopen. The phases vary because an engine may rotate and merge after a
+ * number of bytes, of commits or of files, and an open usually adds a file. Early records thus end
+ * up in older files than their deletions.
  */
-const LIVES: readonly (readonly [commits: number, kilobytes: number])[] = [
+const PHASES: readonly (readonly [commits: number, kilobytes: number])[] = [
   [12, 500],
   [140, 500],
   ...Array.from({ length: 8 }, () => [4, 100] as const),
   [1_050, 2],
   [30, 500],
 ];
-/** Beyond this, a commit deletes about as many records as it puts. */
+/** Once the store has this many records, a commit deletes about as many as it puts. */
 const LIVE_RECORDS = 3_000;
-/** Like the applied index, this record is always overwritten, so any two files disagree on it. */
+/**
+ * The number of the record that every commit overwrites, like a member's applied index. Any two
+ * files therefore disagree on its value.
+ */
 const IN_EACH_COMMIT = 3;
 const BUCKETS_USED: readonly Bucket[] = ["key", "lease"];
 
-/** `LIVES` is repeated at most so often, which takes files of up to 90 MB past ten. */
+/** The most repetitions of `PHASES`. They write enough for more than ten files of 90 MB. */
 const REPEATS_MAX = 9;
 const DEFRAGMENTATIONS_MAX = 12;
-/** The most opens that are added because the store has files like 9.log and 10.log. */
+/** The most extra reopens that are made while the store has files like 9.log and 10.log. */
 const ADDED_OPENS_MAX = 8;
 
 export function testMerges(context: ConformanceContext): void {
@@ -36,8 +40,9 @@ export function testMerges(context: ConformanceContext): void {
     context.skipUnlessPersistent(engine);
     const open = () => engine.open({ directory });
     const store = new ChurnedStore(context, { open, store: await open(), directory });
-    for (const [commits, kilobytes] of LIVES) {
-      // Only at first: an open view may keep an engine from merging or from reusing space.
+    for (const [commits, kilobytes] of PHASES) {
+      // The view stays open only for the first third of the phase, because an open view may keep an
+      // engine from merging or from reusing space.
       await store.keepView();
       for (let i = 1; i <= commits; i++) {
         await store.commit(kilobytes);
@@ -45,13 +50,13 @@ export function testMerges(context: ConformanceContext): void {
       }
       await store.reopen();
     }
-    // An engine with large files needs more commits to rotate past ten of them.
+    // An engine with large files needs more commits before its file numbers pass ten.
     for (let round = 0; round < REPEATS_MAX && store.numbers.takeIsRisingToTen(); round++) {
-      for (const [commits, kilobytes] of LIVES) {
+      for (const [commits, kilobytes] of PHASES) {
         for (let i = 0; i < commits; i++) await store.commit(kilobytes);
       }
     }
-    // Another engine begins a new file only when it is defragmented.
+    // Some engines begin a new file only when they are defragmented.
     for (let round = 0; round < DEFRAGMENTATIONS_MAX; round++) {
       await store.defragment();
       await store.commit(2);
@@ -66,7 +71,10 @@ interface OpenedStore {
   readonly directory: string;
 }
 
-/** A store under churn, which is compared with what it must hold after each step. */
+/**
+ * Applies the workload to a store, and compares the store with the expected records after each
+ * step.
+ */
 class ChurnedStore {
   readonly numbers: FileNumbers;
   readonly #context: ConformanceContext;
@@ -89,7 +97,8 @@ class ChurnedStore {
     await this.#store.commit(this.#churn.nextCommit(kilobytes));
     this.#churn.checkSomeGets(this.#store);
     this.#context.noteProgress();
-    // A new file may be empty until the next commit, and a merge may soon remove the one before it.
+    // The store is reopened when a new file appears, because a merge may soon remove the previous
+    // file. It is reopened after the next commit too, because the new file may be empty until then.
     const hasNewFile = this.numbers.look();
     const isDue = (hasNewFile || this.#hadNewFile) && this.numbers.hasMixedLengths;
     this.#hadNewFile = hasNewFile;
@@ -101,7 +110,7 @@ class ChurnedStore {
     this.#kept = { view: await this.#store.view(), records: new Map(records), commits };
   }
 
-  /** Closes the kept view, if there is one. */
+  /** Checks that the kept view still shows its old records, and closes it. There may be none. */
   async checkKeptView(): Promise<void> {
     if (this.#kept === undefined) return;
     const { view, records, commits } = this.#kept;
@@ -128,10 +137,13 @@ class ChurnedStore {
   }
 }
 
-/** The version and size of each value, by its record's number. */
+/** Maps a record's number to the seed and the length of its current value. */
 type Records = Map<number, { readonly seed: number; readonly bytes: number }>;
 
-/** Like a member: revisions are put once and deleted later, and leases are also overwritten. */
+/**
+ * Generates commits like a member's. A revision is put once and deleted later; a lease may also be
+ * overwritten.
+ */
 class Churn {
   readonly records: Records = new Map();
   commits = 0;
@@ -155,7 +167,7 @@ class Churn {
     for (let i = 0; i < kilobytes / 2; i++) {
       const at = prng.below(Math.max(1, live.length));
       const old = live[at];
-      // The first records of all are never touched, so that a merge must carry them along.
+      // The oldest records are never changed, so every merge must carry them along.
       const mayChange = old !== undefined && old > LIVE_RECORDS / 20;
       if (mayChange && locationOf(old).bucket === "lease" && prng.below(2) === 0) {
         put(old);
@@ -191,7 +203,7 @@ function locationOf(number: number): { readonly bucket: Bucket; readonly key: Bu
   return { bucket: BUCKETS_USED[number % 4 === 3 ? 1 : 0]!, key: revisionKey(number, 0) };
 }
 
-/** Closes the view. */
+/** Asserts that the view has exactly these records, and closes it. */
 async function assertView(view: View, records: Records, what: string): Promise<void> {
   const missing = new Set(records.keys());
   for (const bucket of BUCKETS_USED) {

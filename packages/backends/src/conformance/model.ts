@@ -32,7 +32,7 @@ export class Model {
     return this.#bucket(bucket).get(bytesToLatin1(key));
   }
 
-  /** The records of a range in order; text sorts as the bytes do. */
+  /** The records of a range, in key order. Latin-1 strings sort as their bytes do. */
   scan(bucket: Bucket, range: ScanRange = {}): [key: string, value: string][] {
     const start = range.start && bytesToLatin1(range.start);
     const end = range.end && bytesToLatin1(range.end);
@@ -55,8 +55,8 @@ export class Model {
 }
 
 /**
- * One commit with every kind of record that engines get wrong. Each generation overwrites some of
- * the keys of the one before it, deletes others, and leaves the rest alone.
+ * One commit with every kind of record that engines get wrong. `number` is its generation. Each
+ * generation overwrites some keys of the previous one, deletes others, and leaves the rest alone.
  */
 export function mixedOps(number: number): Op[] {
   const keys = [
@@ -79,7 +79,10 @@ export function mixedOps(number: number): Op[] {
   return ops;
 }
 
-/** Puts of the same `count` keys, whose values tell the generation. */
+/**
+ * Puts `count` keys. All generations use the same keys, and each fills the values with its
+ * `number`.
+ */
 export function generation(number: number, count: number): Op[] {
   return Array.from({ length: count }, (_, i) => {
     return { bucket: "key", key: revisionKey(i, 0), value: valueOfGeneration(number) };
@@ -90,7 +93,7 @@ export function valueOfGeneration(number: number): Buffer {
   return Buffer.alloc(50, number);
 }
 
-/** The key of a revision: main (8, BE), '_', sub (8, BE). */
+/** The key of a revision: `main` in 8 big-endian bytes, then "_", then `sub` in 8 more. */
 export function revisionKey(main: number, sub: number): Buffer {
   const key = Buffer.alloc(17);
   key.writeBigUInt64BE(BigInt(main), 0);
@@ -115,7 +118,9 @@ const RANDOM_BITS = 21;
 const RANDOM_BYTES = 1 << RANDOM_BITS;
 let random: Buffer | undefined;
 
-/** By xorshift32 (George Marsaglia), because each process that is killed makes them anew. */
+/**
+ * Uses xorshift32 (George Marsaglia). It is fast, and gives the same bytes in every child process.
+ */
 function randomBytes(length: number): Buffer {
   const words = new Int32Array(length / 4);
   let word = length;

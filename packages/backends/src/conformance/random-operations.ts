@@ -6,13 +6,16 @@ import { type ConformanceContext, collect, collectNow } from "./context.js";
 import { Model, noise } from "./model.js";
 
 const OPERATIONS = 100_000;
-/** Each commit waits for the medium. */
+/** The most operations in a commit. Commits are large because each waits for the disk. */
 const COMMIT_OPS = 4_000;
 const VIEWS_MAX = 3;
-/** After so many operations the store is closed and opened. */
+/** The store is reopened after every so many operations. */
 const REOPENED_OPS = 40_000;
 
-/** Random operations on few keys, so that they collide; compared with the model all along. */
+/**
+ * Runs random operations, and compares the store with the model throughout. There are few keys, so
+ * that operations collide.
+ */
 export function testRandomOperations(context: ConformanceContext): void {
   context.test("100,000 random operations agree with the model", async (engine, directory) => {
     console.log(`conformance: KVORUM_SEED=${context.seed} (${engine.name})`);
@@ -26,7 +29,7 @@ export function testRandomOperations(context: ConformanceContext): void {
       const isReopened = (done % REOPENED_OPS) + ops.length >= REOPENED_OPS;
       done += ops.length;
       const committed = store.commit(ops);
-      // Both take their time while the store waits for the medium.
+      // These two run while the store waits for the disk, which saves time.
       model.apply(ops);
       next = randomOps(prng);
       await committed;
@@ -54,7 +57,7 @@ export function testRandomOperations(context: ConformanceContext): void {
   });
 }
 
-/** A commit's. */
+/** The operations of one commit. */
 function randomOps(prng: Prng): Op[] {
   const ops: Op[] = [];
   const count = 1 + prng.below(COMMIT_OPS);
@@ -98,7 +101,7 @@ async function checkViews(
   }
 }
 
-/** One of some thousand keys; now and then a long one, most of those with a common head. */
+/** Picks one of a few thousand short keys. One key in 100 is long, and those share a prefix. */
 function randomKey(prng: Prng): Buffer {
   if (prng.below(100) === 0) {
     const length = 1_000 + prng.below(60);

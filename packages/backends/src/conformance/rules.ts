@@ -21,7 +21,9 @@ import { testKilledMerges, testKilledOpen } from "./trace/kills.js";
 import { testDirectorySync, testSyncs } from "./trace/syncs.js";
 import { testViews } from "./views.js";
 
-/** The rules of port.ts. Simple ones come first, so the first failure is the nearest to its cause. */
+/**
+ * The rules of port.ts. Simple rules come first, so the first failure points closest to the bug.
+ */
 export const PORT_RULES: readonly Rule[] = [
   {
     id: "new-store",

@@ -87,7 +87,7 @@ export function testScans(context: ConformanceContext): void {
   context.testStore("records of all sizes come whole, in bounded batches", async (store) => {
     const prng = createPrng(context.seed);
     const values: Buffer[] = [];
-    // Long stretches of one size, jumps, and large ones among small ones.
+    // The sizes come in long runs with jumps between them, and with large values among small ones.
     for (const bytesMax of [0, 60, 2_000, 10, 90_000, 300, 1_500_000, 40]) {
       const count = 1 + prng.below(bytesMax > 10_000 ? 20 : 3_000);
       for (let i = 0; i < count; i++) {
@@ -173,7 +173,7 @@ function assertBounded({ keys, values }: ScanBatch): void {
   let bytes = 0;
   for (let i = 0; i < keys.length; i++) {
     assert.ok(bytes <= SCAN_BATCH_BYTES_MAX, "a batch goes on after its limit");
-    // About: an engine need not count its keys.
+    // The limit is approximate: an engine need not count the bytes of its keys.
     bytes += values[i]!.length;
   }
 }

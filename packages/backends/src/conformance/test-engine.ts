@@ -18,7 +18,7 @@ export interface ConformanceOptions {
   readonly seed?: number;
 }
 
-/** What vitest and node:test pass to a test, and Mocha has as `this`. */
+/** The test context. vitest and node:test pass it as an argument, and Mocha as `this`. */
 interface RunnerContext {
   skip?(reason: string): void;
 }
@@ -45,7 +45,8 @@ export function testEngine(options: ConformanceOptions): void {
 }
 
 function asTest({ name, run }: Check): () => Promise<void> {
-  // No named parameter: Jest and Mocha would take it for a `done` callback, and wait for its call.
+  // The function declares no parameter. Jest and Mocha would take one for a `done` callback, and
+  // wait for it to be called.
   return async function (this: RunnerContext | undefined) {
     try {
       await run();

@@ -13,22 +13,26 @@ import {
   writtenBytesOf,
 } from "./round.js";
 
-/** When the last step is interrupted. Default: not at all; the process is killed right after it. */
+/** Says when the writer crashes. By default it is killed right after its last step. */
 export interface CrashPoint {
-  /** Before this call to node:fs. */
+  /** Kill it before this call to node:fs of the last step, counted from 1. */
   readonly call?: number;
-  /** When it has done this fraction of what it cost before. */
+  /** Kill it once the last step has done this fraction of the work that an earlier run measured. */
   readonly progress?: { readonly fraction: number; readonly of: Cost };
-  /** Right after it, by cutting the power of this `PowerDisk`. */
+  /** Cut the power of the `PowerDisk` in this directory right after the last step. */
   readonly powerDisk?: string;
 }
 
-/** With fewer bytes than this, a step's writes are not this process's, and time is the only scale. */
+/**
+ * The fewest written bytes by which a step's progress is measured. If a step writes less, another
+ * process may be doing its writes, so elapsed time is used instead.
+ */
 export const MEASURABLE_BYTES = 16 << 10;
 
 /**
- * A store that a series of child processes write to. Each one first checks what the crash of the
- * one before has left, so recovery is always followed by more writes, and never by a clean close.
+ * A store that a series of child processes write to, each until it crashes. Each child first checks
+ * what the previous crash has left, and then writes more. So the store is written to after each
+ * recovery, with no clean close in between.
  */
 export class CrashingStore {
   readonly ledger = new Ledger();
@@ -42,7 +46,8 @@ export class CrashingStore {
   }
 
   /**
-   * @param what names the crash in a failure, as in "a kill during a commit"
+   * Starts a child that checks the store, takes the steps, and crashes at `point`.
+   * @param what names the crash in a failure's message, such as "a kill during a commit"
    * @returns the cost of the last step, or undefined if the crash interrupted it
    */
   async crash(
@@ -100,8 +105,9 @@ export class CrashingStore {
 }
 
 /**
- * Measures a step that begins now, as a fraction of its earlier cost. Written bytes find the middle
- * of a commit however loaded the machine is, and however long the engine prepares its writes.
+ * Returns a function that measures the progress of a step that begins now, as a fraction of its
+ * earlier cost. It counts written bytes where it can. Unlike time, they find the middle of a commit
+ * however loaded the machine is, and however long the engine prepares its writes.
  */
 function progressOf(child: Child, cost: Cost, startBytes: number): () => number {
   const startMs = nodeClock.nowMs();

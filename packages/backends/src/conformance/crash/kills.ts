@@ -3,30 +3,31 @@ import type { ConformanceContext } from "../context.js";
 import { CrashingStore, MEASURABLE_BYTES } from "./crashing-store.js";
 import type { Commits, Step } from "./round.js";
 
-/** What a member commits under a light load. */
+/** A commit like those of a member under a light load. */
 export const USUAL: Commits = { puts: 200, valueBytes: 300, deletes: true, setsIndex: true };
-/** Records that stay, so that a defragmentation has something to copy. */
+/** A commit of 3 MB that deletes nothing, so that a defragmentation has something to copy. */
 export const BALLAST: Commits = { puts: 3_000, valueBytes: 1_000 };
 
 /**
  * A member's commits usually end at 10,000 operations or 8 MiB, but a revision is never split, and
- * one request may delete any number of keys. These have 120,000 operations, and 36 MiB.
+ * one request may delete any number of keys. So one of these commits has 120,000 operations, and
+ * the other has 36 MiB.
  */
 const MANY_OPERATIONS: Commits = { ...USUAL, puts: 60_000, valueBytes: 20 };
 const MANY_BYTES: Commits = { ...USUAL, puts: 24, valueBytes: 1_572_864 };
 
-/** Further kills, each earlier than the last, if none has come before its step was done. */
+/** If every kill came after its step had ended, up to this many more are tried, each earlier. */
 const RETRIES_MAX = 5;
 
 interface Plan {
   readonly what: string;
-  /** The first round takes these before `steps`. */
+  /** The steps that only the first child takes, before `steps`. */
   readonly setup: readonly Step[];
-  /** Each round takes these, and is killed during the last. */
+  /** The steps that each child takes. It is killed during the last one. */
   readonly steps: readonly Step[];
-  /** Kills that are spread over the step's progress. */
+  /** The number of kills that are spread over the last step's progress. */
   readonly kills: number;
-  /** Kills between the step's calls to node:fs, if it makes any. */
+  /** The most kills between the last step's calls to node:fs, if it makes any. */
   readonly callKillsMax: number;
 }
 
@@ -62,7 +63,7 @@ export function testAtomicity(context: ConformanceContext): void {
     return { what, setup: [commit], steps: [commit], kills: 3, callKillsMax: 1 };
   };
   define(context, "a kill leaves all of a commit's operations or none", [
-    // It is over too soon for a kill from outside.
+    // A small commit ends too soon for the parent to kill it, so the child kills itself.
     { ...plan("a small commit", USUAL), kills: 0, callKillsMax: 3 },
     plan("a commit of 120,000 operations", MANY_OPERATIONS),
   ]);
@@ -101,17 +102,18 @@ async function killDuring(context: ConformanceContext, directory: string, plan: 
     const progress = { fraction, of: cost };
     if ((await store.crash(`a kill during ${what}`, steps, { progress })) === undefined) hits++;
   };
-  // The last is near the end, to catch an engine that splits off only a small remainder.
+  // The last kill is near the step's end, to catch an engine that splits a small remainder off a
+  // commit.
   for (let i = 1; i <= kills; i++) await killAt((i - 0.1 - 0.25 * prng.float()) / kills);
   for (const call of callsToCrashAt(cost.calls).slice(0, callKillsMax)) {
     if ((await store.crash(`a kill during ${what}`, steps, { call })) === undefined) hits++;
   }
   for (let i = 1; kills > 0 && hits === 0 && i <= RETRIES_MAX; i++) await killAt(0.3 / 2 ** i);
-  // A step that runs to its end once more must not pick up what the killed ones have left.
+  // The steps run once more to their end. They must not pick up the leftovers of the killed runs.
   if (hits > 0) await store.crash(`kills during ${what}, and a complete one`, steps);
   await store.verify();
   if (kills === 0 || hits > 0) return;
-  // LMDB, for one, reuses free pages, so a wrapper of it may leave out `compact`.
+  // An engine that reuses free pages, as LMDB does, may have no `compact` function.
   if (steps.at(-1) === "defragment" && cost.writtenBytes < MEASURABLE_BYTES) {
     context.skip("a defragmentation writes nothing");
   }
@@ -119,8 +121,9 @@ async function killDuring(context: ConformanceContext, directory: string, plan: 
 }
 
 /**
- * The most telling first: the middle lies between the parts of a split commit, and files are
- * swapped in the last calls. Before the first call nothing has happened.
+ * Orders the calls to crash before, the most revealing first. The middle call comes first, because
+ * it lies between the parts of a split commit. The others follow from the last one backwards,
+ * because files are swapped at the end. Call 1 is left out, since nothing has changed before it.
  */
 function callsToCrashAt(calls: number): number[] {
   const fromLast = Array.from({ length: calls }, (_, i) => calls - i);

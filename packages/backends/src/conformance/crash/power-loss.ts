@@ -14,8 +14,8 @@ const ONE_PUT: Commits = { puts: 1, valueBytes: 8 };
 const LARGE: Commits = { ...USUAL, puts: 12_000, valueBytes: 1_000, deletes: false };
 
 /**
- * The power is cut the moment that the last step is done. Each kind of commit needs a cut of its
- * own, because a later commit's sync would cover for it.
+ * The power is cut as soon as the last step is done. Each kind of commit needs its own cut, because
+ * the sync of a later commit would hide a missing one.
  */
 const CUT_AFTER: readonly (readonly [what: string, steps: readonly Step[]])[] = [
   ["a store's first commit", [BALLAST]],
@@ -49,7 +49,9 @@ export function testPowerLoss(context: ConformanceContext): void {
       await requireDataInDirectory(context, engine, directory);
       const powerDisk = `${directory}-disk`;
       const disk = makeDisk(context, powerDisk);
-      /** A failure of the disk is not the engine's. */
+      /**
+       * Runs an operation on the disk. If it fails, the engine is not to blame, so the check skips.
+       */
       const onDisk = (work: () => void): void => {
         try {
           work();
@@ -80,7 +82,9 @@ export function testPowerLoss(context: ConformanceContext): void {
   );
 }
 
-/** A disk of the first file system on which a cut is seen to lose data that was not synced. */
+/**
+ * Makes a `PowerDisk` with the first file system on which a test cut really loses unsynced data.
+ */
 function makeDisk(context: ConformanceContext, directory: string): PowerDisk {
   const reasons: string[] = [];
   for (const fileSystem of FILE_SYSTEMS) {

@@ -1,4 +1,4 @@
-// What `CrashingStore` and its child, writer.ts, tell each other.
+// The messages between `CrashingStore` and its child process, writer.ts.
 import { existsSync, readFileSync } from "node:fs";
 import { type Child, type ChildOptions, startChild } from "../process/child.js";
 import { EMPTY, type Shape, type State } from "./workload.js";
@@ -16,24 +16,30 @@ export type Step =
   | "reopen"
   | "close";
 
-/** One life of the child: it checks the store, takes the steps, and crashes in or after the last. */
+/**
+ * The input of one child process. The child checks that the store is in one of the `allowed`
+ * states, takes the steps, and crashes during or after the last one.
+ */
 export interface Round {
   readonly backend: string;
   readonly directory: string;
   readonly allowed: readonly State[];
   readonly firstCommit: number;
   readonly steps: readonly Step[];
-  /** The child kills itself before this call to node:fs of its last step, counted from 1. */
+  /** The child kills itself before this call to node:fs, counted from 1 within its last step. */
   readonly crashAtCall?: number | undefined;
   /** The `PowerDisk` whose power the child cuts as soon as its last step is done. */
   readonly powerDisk?: string | undefined;
-  /** The child stops itself, by SIGSTOP, as each step ends. */
+  /** Whether the child stops itself with SIGSTOP after each step. */
   readonly stopsAfterSteps?: boolean;
-  /** The child goes on after a defragmentation that fails, as a member does. */
+  /** Whether the child continues after a failed defragmentation, as a member does. */
   readonly survivesDefragmentation?: boolean;
 }
 
-/** What a step took. Each is a scale on which to choose the moment of a crash. */
+/**
+ * What a step took: written bytes, time, and calls to node:fs. Later runs of the step use these to
+ * choose the moment of a crash.
+ */
 export interface Cost {
   readonly writtenBytes: number;
   readonly ms: number;
@@ -56,9 +62,12 @@ export function startWriter(
   return startChild(script, { ...options, input });
 }
 
-/** What a store may hold, by the reports of the children that wrote to it. */
+/** Tracks which states a store may be in, from the reports of the children that wrote to it. */
 export class Ledger {
-  /** The state after the last acknowledged commit, and after each one in flight. */
+  /**
+   * The state after the last acknowledged commit, followed by the state after each commit in
+   * flight.
+   */
   allowed: State[] = [EMPTY];
   nextCommit = 1;
 
@@ -75,8 +84,8 @@ export class Ledger {
 }
 
 /**
- * A measure of how much a process has written, by calls or through a memory map; always 0 where
- * the system doesn't tell. Source: proc_pid_io(5).
+ * A measure of how much a process has written, through system calls or a memory map. Some bytes
+ * count twice. It is 0 on a system without /proc. Source: proc_pid_io(5).
  */
 export function writtenBytesOf(pid: number): number {
   const path = `/proc/${pid}/io`;

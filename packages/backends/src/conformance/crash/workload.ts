@@ -1,5 +1,5 @@
-// What a crashing process writes. A commit's records follow from its number, so a few numbers
-// describe a whole store, and tell exactly which records must exist after a crash.
+// The records that a crashing process writes. A commit's records are derived from its number. So a
+// few numbers describe a whole store, and tell exactly which records must exist after a crash.
 import assert from "node:assert/strict";
 import { asBuffer } from "@kvorum/base";
 import type { Backend, Bucket, Op } from "../../port.js";
@@ -10,9 +10,13 @@ import { noise, revisionKey } from "../model.js";
 export interface Shape {
   readonly puts: number;
   readonly valueBytes: number;
-  /** It deletes the newest records that are left of an earlier commit. */
+  /**
+   * Whether the commit also deletes the records of the newest earlier commit that still has any.
+   */
   readonly deletes?: boolean;
-  /** It overwrites one key with its own number, as a member does with the applied index. */
+  /**
+   * Whether the commit overwrites one key with its number, as a member does with its applied index.
+   */
   readonly setsIndex?: boolean;
 }
 
@@ -23,9 +27,10 @@ interface Records {
   readonly valueBytes: number;
 }
 
+/** Describes the whole content of a store. */
 export interface State {
   readonly records: readonly Records[];
-  /** 0 if no commit has set it. */
+  /** The number of the last commit with `setsIndex`; 0 if there was none. */
   readonly index: number;
 }
 
@@ -56,14 +61,14 @@ export function nextCommit(
 }
 
 /**
- * Asserts that the store is exactly in one of the states, and returns that.
- * @param allowed the state after the last acknowledged commit, and after each one in flight
+ * Asserts that the store's content equals one of the allowed states, and returns that state.
+ * @param allowed see `Ledger.allowed`
  */
 export async function findState(store: Backend, allowed: readonly State[]): Promise<State> {
   const known = new Map(allowed.flatMap(({ records }) => records.map((one) => [one.commit, one])));
   const counts = await countRecords(store, known);
   const index = Number(Buffer.from(store.get("meta", INDEX_KEY) ?? []).toString());
-  // The commits that are as every state has them would only lengthen the message.
+  // A commit on which the store and all allowed states agree is left out of the message.
   const isAgreed = (commit: number) =>
     allowed.every(({ records }) =>
       records.some((one) => one.commit === commit && one.count === counts.get(commit)),
@@ -90,7 +95,7 @@ export async function findState(store: Backend, allowed: readonly State[]): Prom
   );
 }
 
-/** How many records of each commit the store has. Their values are checked on the way. */
+/** Counts the store's records by commit, and checks their values on the way. */
 async function countRecords(
   store: Backend,
   known: ReadonlyMap<number, Records>,
@@ -120,7 +125,10 @@ function describe(counts: readonly (readonly [commit: number, count: number])[],
   return [...parts, index === 0 ? "no index" : `the index of commit ${index}`].join(", ");
 }
 
-/** A member's commits span buckets, so an engine with a transaction for each must be caught. */
+/**
+ * Spreads a commit over two buckets, as a member does. This catches an engine that uses one
+ * transaction per bucket.
+ */
 function bucketOf(i: number): Bucket {
   return i % 4 === 3 ? "lease" : "key";
 }

@@ -1,4 +1,4 @@
-// The process that crashes; see `Round`.
+// The child process that writes to a store and then crashes. Its input is a `Round`.
 import fs from "node:fs";
 import { syncBuiltinESMExports } from "node:module";
 import { messageOf } from "@kvorum/base";
@@ -28,7 +28,10 @@ let engine: Engine;
 let store: Backend;
 let state: State;
 let commitNumber = round.firstCommit;
-/** Calls to node:fs in the last step; undefined before it, and while a report is written. */
+/**
+ * Counts the last step's calls to node:fs. It is undefined outside that step, and while a report is
+ * written, so that those calls don't count.
+ */
 let calls: number | undefined;
 
 // A writer that hangs must not outlive a test runner that has given up on it.
@@ -55,7 +58,7 @@ async function run(): Promise<void> {
   const made = calls;
   calls = undefined;
   if (cutPower) {
-    // At once, before a sync that the engine has not waited for can finish.
+    // The power is cut at once, before a sync that the engine did not await can finish.
     say({ kind: "crashing" });
     orReportNoCut(cutPower);
   }

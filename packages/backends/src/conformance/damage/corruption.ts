@@ -9,26 +9,27 @@ import { commitsOf, type Finding, inspect } from "./inspect.js";
 import type { InspectorInput } from "./inspector.js";
 
 const DAMAGED_BYTES = 64;
-/** Where each file is corrupted, as fractions of its data. */
-const PLACES = [0.2, 0.5, 0.8];
+/** Where each file is corrupted, as fractions of its non-zero data. */
+const FRACTIONS = [0.2, 0.5, 0.8];
 
 /** A copy of the store that the kit has damaged. */
 interface Damaged {
   readonly directory: string;
-  /** As in "with data.log removed". */
+  /** Describes the corruption for a message, such as "without data.log". */
   readonly what: string;
 }
 
 /**
- * Flips bytes in each file of a store and opens it. The engine should report "CORRUPT", but it fails
- * only if a member would serve wrong data: the member's digest notices what is merely lost.
+ * Flips bytes in each file of a store, and opens the store. The engine should report "CORRUPT". The
+ * check fails only if a member would serve wrong data, because the member's digest detects records
+ * that are merely lost.
  */
 export function testCorruption(context: ConformanceContext): void {
   context.test("damage to a file is reported, never passed on", async (engine, directory) => {
     const commits = 12;
     const copies: Damaged[] = [];
     for (const { name, chunks } of await build(context, engine, directory, commits)) {
-      const positions = PLACES.map((place) => chunks[Math.floor(place * chunks.length)]);
+      const positions = FRACTIONS.map((fraction) => chunks[Math.floor(fraction * chunks.length)]);
       for (const position of new Set(positions)) {
         if (position === undefined) continue;
         const copy = `${directory}-${copies.length}`;
@@ -58,7 +59,8 @@ export function testMissingFile(context: ConformanceContext): void {
       const findings = await inspectAll(context, engine, copies, commits);
       for (const [i, { name, chunks, otherChunks }] of files.entries()) {
         const { kind } = findings[i]!;
-        // Only if most records were in other files is their loss of the engine's own making.
+        // Losing the removed file's own records is unavoidable. The engine is to blame only if most
+        // records were in other files, and it ignores or removes those.
         if (!["empty", "older", "noticed"].includes(kind) || otherChunks < 2 * chunks.length)
           continue;
         const isDestroyed = countChunks(await filesOf(copies[i]!.directory)) < otherChunks / 4;
@@ -78,7 +80,7 @@ export function testMissingFile(context: ConformanceContext): void {
   );
 }
 
-/** Fails for wrong data, and makes one note for each other kind of weakness. */
+/** Fails if a finding is wrong data. Records one note for each other kind of weakness. */
 function judge(context: ConformanceContext, copies: readonly Damaged[], findings: Finding[]) {
   const noted = new Set<string>();
   for (const [i, finding] of findings.entries()) {
@@ -107,8 +109,8 @@ function noteOf(finding: Finding): string | undefined {
 }
 
 /**
- * Makes the store, and chooses the files to damage: of many that are named alike, the first, the
- * middle and the last one.
+ * Fills a store with `count` commits, and returns the files to corrupt. Among files whose names
+ * differ only in numbers, it picks the first, the middle and the last one.
  */
 async function build(
   context: ConformanceContext,
@@ -122,7 +124,7 @@ async function build(
   let made = 0;
   for (const ops of commitsOf(count)) {
     await store.commit(ops);
-    // An open moves a log's records into other files.
+    // Reopening makes many engines move the records of their log into other files.
     if (++made !== 50) continue;
     await store.close();
     store = await engine.open({ directory });
@@ -140,7 +142,7 @@ async function build(
 
 interface DataFile {
   readonly name: string;
-  /** The offsets of its chunks that hold data. */
+  /** The offsets of the file's chunks that are not all zeros. */
   readonly chunks: readonly number[];
 }
 
@@ -158,7 +160,7 @@ function countChunks(files: readonly DataFile[]): number {
   return files.reduce((sum, { chunks }) => sum + chunks.length, 0);
 }
 
-/** Damage to the zeros of a preallocated file would prove nothing. */
+/** Finds the chunks that are not all zeros. Corrupting preallocated space would prove nothing. */
 function chunksWithData(bytes: Buffer): number[] {
   const zeros = Buffer.alloc(DAMAGED_BYTES);
   const offsets: number[] = [];
@@ -169,7 +171,10 @@ function chunksWithData(bytes: Buffer): number[] {
   return offsets;
 }
 
-/** In a child process, and in another after each crash; here only if no child can load the engine. */
+/**
+ * Inspects the copies in a child process, and starts a new child after each crash. An engine that
+ * was given as an object is inspected in this process, because no child can load it.
+ */
 async function inspectAll(
   context: ConformanceContext,
   engine: Engine,

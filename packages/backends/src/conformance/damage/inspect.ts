@@ -1,4 +1,5 @@
-// The store that the kit damages, and what a member would make of it afterwards.
+// Defines the content of the store that the kit corrupts. Then reads the corrupt store, and says
+// what a member would do with it.
 import { AssertionError } from "node:assert";
 import { bytesToLatin1, latin1ToBytes, messageOf } from "@kvorum/base";
 import { CONSISTENT_INDEX_BYTES, CONSISTENT_INDEX_KEY, StoreDigest } from "../../digest/index.js";
@@ -13,14 +14,16 @@ export type Finding =
   | { readonly kind: "older" | "empty" }
   /** Records are lost in a way that the digest, or a read of a revision, notices. */
   | { readonly kind: "noticed" }
-  /** An error that is not "CORRUPT", and a crash, end a member, but may not start a repair. */
+  /**
+   * An error other than "CORRUPT", or a crash. Either ends a member, but may not start a repair.
+   */
   | { readonly kind: "error" | "crash"; readonly message: string }
   /** A member would serve wrong data. */
   | { readonly kind: "wrong"; readonly message: string };
 
 const FILLED: readonly Bucket[] = ["key", "lease", "authUsers"];
 
-/** Commits of 150 kB, each with its number and the store's digest, as a member's have. */
+/** Commits of 150 kB. Like a member's, each also stores its index and the store's digest. */
 export function* commitsOf(count: number): Generator<Op[]> {
   const digest = new StoreDigest();
   for (let commit = 1; commit <= count; commit++) {
@@ -36,7 +39,7 @@ export function* commitsOf(count: number): Generator<Op[]> {
   }
 }
 
-/** Opens and reads a damaged store that had this many commits. */
+/** Opens and reads a corrupt store that had `count` commits. */
 export async function inspect(engine: Engine, directory: string, count: number): Promise<Finding> {
   try {
     const store = await engine.open({ directory });
@@ -61,7 +64,8 @@ async function inspectStore(store: Backend, count: number): Promise<Finding> {
       scans.set(bucket, await collectNow(store, bucket));
     }
   } catch (error) {
-    // A member that starts from an index checkpoint reads records before a scan has.
+    // `get` must not return wrong values even if a scan fails. A member that starts from an index
+    // checkpoint calls it before any scan.
     checkGets(store, modelOf(count), { mayLack: FILLED });
     throw error;
   }
@@ -82,12 +86,18 @@ async function inspectStore(store: Backend, count: number): Promise<Finding> {
   for (const [bucket, records] of scans) {
     assertRecords(records, model.scan(bucket), `a scan of bucket "${bucket}" that threw nothing`);
   }
-  // A member knows each revision from its index, but not each lease or user.
+  // A member's key index lists every revision, so it notices a missing one. It would not notice a
+  // missing lease or user.
   if (!checkGets(store, model, { mayLack: ["key"] })) return { kind: "noticed" };
   return { kind: commits === count ? "intact" : "older" };
 }
 
-/** @returns whether each record was found; what `get` throws is thrown after the last one */
+/**
+ * Reads each of the model's records with `get`, and asserts its value. If `get` throws, the other
+ * records are still checked, and the first error is thrown at the end.
+ * @param mayLack the buckets in which a missing record is no failure
+ * @returns whether all records were found
+ */
 function checkGets(store: Backend, model: Model, { mayLack }: { mayLack: readonly Bucket[] }) {
   let isComplete = true;
   let failure: unknown;

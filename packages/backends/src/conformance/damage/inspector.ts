@@ -1,5 +1,5 @@
-// The process that opens damaged stores, since a library may crash on one. It reports a `Finding`
-// for each, in order.
+// The child process that opens corrupt stores, since a library may crash on one. It reports a
+// `Finding` for each store, in order.
 import { loadEngine } from "../../load-engine.js";
 import { childInput, report } from "../process/child.js";
 import { inspect } from "./inspect.js";

@@ -3,7 +3,10 @@ import { mkdirSync, rmSync, truncateSync, writeFileSync } from "node:fs";
 import { resolve } from "node:path";
 import { mountOf } from "./mounts.js";
 
-/** A real file system in a file: engines write past any simulated one. It needs Linux and root. */
+/**
+ * A real file system in an image file. Native engines would bypass a simulated one. It needs Linux
+ * and root.
+ */
 export class LoopDisk {
   readonly #directory: string;
   readonly #fileSystem: FileSystemName;
@@ -11,8 +14,8 @@ export class LoopDisk {
   #isMounted = false;
 
   /**
-   * @param directory is made, and is the disk until `remove`; the image is a file beside it
-   * @param sizeBytes sparse: it takes what is written
+   * @param directory the mount point, which is created. The image file lies beside it.
+   * @param sizeBytes the disk's size. The image is sparse, so only written data takes space.
    */
   constructor(directory: string, fileSystem: FileSystemName, sizeBytes = DISK_BYTES_MIN) {
     this.#directory = directory;
@@ -31,11 +34,12 @@ export class LoopDisk {
     }
   }
 
-  /** No process may use the disk. */
+  /** Unmounts the disk and mounts it again. No process may be using it. */
   mountAgain(): void {
     run("umount", this.#directory);
     this.#isMounted = false;
-    // Another mount namespace may hold the old file system, which would be mounted as it is.
+    // Another mount namespace may still hold the old file system. A mount would then reuse it
+    // instead of reading the image, so this waits until the loop device is released.
     const whileHeld = 'while [ -n "$(losetup -j "$0")" ]; do sleep 0.1; done';
     run("timeout", "60", "sh", "-c", whileHeld, this.#image);
     this.#mount();
@@ -52,7 +56,7 @@ export class LoopDisk {
   }
 }
 
-/** Whether an open file is on a loop device that is backed by the image of this `LoopDisk`. */
+/** Whether the open file `fd` is on the `LoopDisk` that is mounted at `directory`. */
 export function isOnLoopDisk(fd: number, directory: string): boolean {
   const source = mountOf(fd)?.source;
   const devices = run("losetup", "-j", imageOf(directory)).split("\n");
@@ -63,12 +67,15 @@ function imageOf(directory: string): string {
   return `${resolve(directory)}.image`;
 }
 
-/** Source: mkfs.xfs refuses less. */
+/** Source: mkfs.xfs refuses a smaller disk. */
 const DISK_BYTES_MIN = 300 << 20;
 
-/** A sync on ext4 or XFS takes earlier changes of names along; one on btrfs mostly does not. */
+/**
+ * The options of mkfs and mount. On ext4 and XFS, a sync also makes earlier directory changes
+ * durable. On btrfs it mostly does not.
+ */
 const OPTIONS = {
-  // Without `noauto_da_alloc` ext4 makes up for a missing sync before a rename.
+  // Without `noauto_da_alloc`, ext4 would hide a missing sync before a rename.
   ext4: {
     make: ["-N", "4096", "-m", "0", "-b", "4096", "-J", "size=16", "-E", "lazy_journal_init=1"],
     mount: "loop,noauto_da_alloc,noinit_itable",

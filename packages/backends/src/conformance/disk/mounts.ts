@@ -9,7 +9,9 @@ export interface Mount {
 
 const MOUNT_INFO = "/proc/self/mountinfo";
 
-/** This process's mounts; none except on Linux. Source: proc_pid_mountinfo(5). */
+/**
+ * Lists this process's mounts. The list is empty except on Linux. Source: proc_pid_mountinfo(5).
+ */
 export function readMounts(): Mount[] {
   if (!existsSync(MOUNT_INFO)) return [];
   const lines = readFileSync(MOUNT_INFO, "utf8").trimEnd().split("\n");

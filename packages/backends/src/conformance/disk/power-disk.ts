@@ -9,12 +9,16 @@ const PAGE_BYTES = 4096;
 const RANGES_OF_FILE_MAX = 8;
 
 /**
- * The file system stops at once, and writes neither its journal nor data. Source: fs/ext4/ext4.h of
- * Linux. XFS has the same numbers, and so has btrfs in recent kernels.
+ * The ioctl that stops a file system at once, and its flag to write neither the journal nor data.
+ * XFS uses the same numbers, and so does btrfs in recent kernels.
+ * Source: fs/ext4/ext4.h of Linux.
  */
 const SHUTDOWN = 0x8004587d;
 const NO_LOG_FLUSH = 2;
-/** Source: linux/fs.h. Writes pages and waits for them, as the system may at any time by itself. */
+/**
+ * The flags of sync_file_range that write pages back and wait, as the kernel may do at any time.
+ * Source: linux/fs.h.
+ */
 const SYNC_FILE_RANGE_WRITE_AND_WAIT = 7;
 
 /** A real file system whose power can be cut. */
@@ -22,15 +26,17 @@ export class PowerDisk {
   readonly #directory: string;
   readonly #disk: LoopDisk;
 
-  /** @param directory is made, and is the disk until `remove` */
+  /** @param directory the mount point, which is created */
   constructor(directory: string, fileSystem: FileSystemName) {
     this.#directory = directory;
     this.#disk = new LoopDisk(directory, fileSystem, IMAGE_BYTES);
   }
 
   /**
-   * What was not synced is lost. No process may use the disk.
-   * @param prng may draw some pages and files that the system had written by itself
+   * Cuts the power, which loses all unsynced data, and mounts the disk again. No process may be
+   * using the disk.
+   * @param prng if given, half of the cuts first write back some random pages and files, as the
+   *   kernel might have done by itself
    */
   cutPower(prng?: Prng): void {
     if (prng?.below(2) === 0) writeSomeBack(this.#directory, prng);
@@ -49,8 +55,9 @@ export class PowerDisk {
 }
 
 /**
- * Opens a `PowerDisk`, also in another process, and returns a function that cuts its power without
- * any delay. The file system is verified through the very descriptor that will shut it down.
+ * Returns a function that cuts the power of the `PowerDisk` at `directory` without delay. Any
+ * process may call this. For safety, it checks that the very descriptor that will get the shutdown
+ * is on that disk.
  * @throws Error if `directory` is on any other file system
  */
 export function openPowerSwitch(directory: string): () => void {
@@ -83,7 +90,7 @@ function writeSomeBack(directory: string, prng: Prng): void {
       if (draw < 4) return;
       const pages = Math.ceil(fs.fstatSync(fd).size / PAGE_BYTES);
       for (let left = pages && prng.below(RANGES_OF_FILE_MAX); left > 0; left--) {
-        // More often near the end, where most files change.
+        // Pages near the end are chosen more often, because most files change there.
         const first = pages - 1 - Math.floor(prng.float() ** 3 * pages);
         const bytes = (1 + prng.below(pages - first)) * PAGE_BYTES;
         check(

@@ -1,5 +1,6 @@
-// A child process that gets its input as JSON on stdin, and reports in lines of JSON on descriptor
-// 3. Reports are written synchronously, so those before a crash arrive; an engine may use stdout.
+// Starts a child process that reads its input as JSON from stdin, and writes reports as lines of
+// JSON to descriptor 3. Reports don't use stdout, because an engine may print there. They are
+// written synchronously, so a crash loses none.
 import { spawn } from "node:child_process";
 import { once } from "node:events";
 import { readFileSync, writeSync } from "node:fs";
@@ -19,7 +20,9 @@ const UNSETTLED = 13;
 export interface Child {
   readonly pid: number;
   kill(): void;
-  /** Resolves after the last report, with how the process ended and the end of its stderr. */
+  /**
+   * Resolves after the last report. The text says how the process ended, and ends with its stderr.
+   */
   readonly ended: Promise<string>;
   /** The tracer's lines, if there is one. */
   readonly trace: Interface | undefined;
@@ -30,13 +33,15 @@ export interface ChildOptions<Report> {
   readonly onReport: (report: Report) => void;
   /** The child leads a process group, so that `killGroup` also ends what it starts. */
   readonly leadsGroup?: boolean;
-  /** A command that runs the child, and writes to `TRACE`. */
+  /**
+   * A command such as strace that runs the child, and writes its output to the descriptor `TRACE`.
+   */
   readonly tracer?: readonly string[];
-  /** Added to this process's variables. */
+  /** Environment variables that the child gets in addition to this process's. */
   readonly env?: Readonly<Record<string, string>>;
 }
 
-/** @param script a built file, even when this runs from source: a child can't run TypeScript */
+/** @param script a compiled file under dist/, because a child process can't run TypeScript */
 export function startChild<Report>(script: URL, options: ChildOptions<Report>): Child {
   const [program, ...args] = [...(options.tracer ?? []), process.execPath, fileURLToPath(script)];
   const child = spawn(program!, args, {
@@ -60,12 +65,15 @@ export function startChild<Report>(script: URL, options: ChildOptions<Report>): 
     },
   );
   const traced = child.stdio[TRACE] as Readable | null;
-  // A tracer that nobody reads any more must still be able to finish.
+  // Once nobody reads the trace, it is drained, so that the tracer doesn't block on a full pipe.
   const trace = traced ? createInterface(traced).on("close", () => traced.resume()) : undefined;
   return { pid: child.pid!, kill: () => void child.kill("SIGKILL"), ended, trace };
 }
 
-/** A child's first call. The input may hold an engine's password, so no signal opens a debugger. */
+/**
+ * Reads the child's input; a child calls it first. It also disables the signal that opens Node's
+ * debugger, because the input may hold an engine's password.
+ */
 export function childInput<Input>(): Input {
   ignoreDebugSignal();
   return JSON.parse(readFileSync(0, "utf8"));
@@ -77,7 +85,7 @@ export function report<Report>(message: Report): void {
 
 /** Kills what is left of the process group that `pid` leads, or led. */
 export function killGroup(pid: number): void {
-  // As a group, 0 would be this process's own, and 1 every process.
+  // kill(2) would take 0 for this process's own group, and -1 for every process.
   if (!(pid > 1)) return;
   try {
     process.kill(process.platform === "win32" ? pid : -pid, "SIGKILL");

@@ -14,7 +14,7 @@ const ATTEMPTS = 300;
 const RETRY_MS = 100;
 
 ignoreDebugSignal();
-// A service manager signals every process at once. This one ends when its owner has.
+// A service manager signals every process at once. The janitor must outlive its owner to clean up.
 for (const signal of ["SIGINT", "SIGTERM", "SIGHUP"]) process.on(signal, () => {});
 // The owner may be gone before it has read the path; the directory must still be removed.
 process.stdout.on("error", () => {});

@@ -22,13 +22,13 @@ export class Scratch {
   /** @throws Error if no directory can be made in `parent` */
   static async create(parent: string): Promise<Scratch> {
     const script = new URL("../../../dist/conformance/process/janitor.js", import.meta.url);
-    // In a session of its own, it gets no Ctrl-C or hangup from the terminal.
+    // The janitor gets its own session, so a Ctrl-C or a hangup from the terminal doesn't reach it.
     const janitor = spawn(process.execPath, [fileURLToPath(script), await realpath(parent)], {
       stdio: ["pipe", "pipe", "inherit"],
       detached: true,
     });
     const exit = once(janitor, "exit");
-    // If the janitor is gone, `remove` says so.
+    // A write error means that the janitor is gone, which `remove` reports.
     janitor.stdin.on("error", () => {});
     for await (const line of createInterface(janitor.stdout)) {
       const { path, error } = JSON.parse(line) as { path?: string; error?: string };
@@ -39,8 +39,8 @@ export class Scratch {
   }
 
   /**
-   * Has the process group that `pid` leads killed before the directory is removed.
-   * @returns a function to call once the group is gone, since its id may be used again
+   * Tells the janitor to kill the process group that `pid` leads before it removes the directory.
+   * @returns a function that cancels this. Call it once the group is gone, since ids are reused.
    */
   guardGroup(pid: number): () => void {
     this.#janitor.stdin!.write(`guard ${pid}\n`);

@@ -3,33 +3,45 @@ import { join } from "node:path";
 import type { DiskModel, Inode } from "./disk-model.js";
 
 /**
- * What a crash loses. Each is a state that POSIX allows, as in ALICE (Pillai et al., OSDI 2014).
- * Bytes that were overwritten in place are never lost, since their old content is not known.
+ * What a simulated crash loses. Each choice gives a state that POSIX allows, as in ALICE (Pillai et
+ * al., OSDI 2014). A lost overwrite can't be simulated, because the trace doesn't have the old
+ * bytes.
  *
- * - nothing: a kill.
- * - data: the appended bytes that were not synced.
- * - names: those, and all changes of a directory since its last sync.
- * - new names: the same, except that removals have reached the disk.
- * - dropped: the appended bytes whose sync failed.
+ * - "nothing": the process is killed, and the files stay as they are.
+ * - "data": a power cut loses the appended bytes that were not synced.
+ * - "names": as "data", and each directory also reverts to the entries of its last sync.
+ * - "new names": as "names", except that removed files stay removed.
+ * - "dropped": only the appended bytes whose sync failed are lost.
  */
 export type Loss = "nothing" | "data" | "names" | "new names" | "dropped";
 
-/** How much of a file's preallocated space is searched for data that no traced call wrote. */
+/**
+ * How many bytes after a file's last traced write are searched for writes that the trace missed.
+ */
 const PROBE_BYTES = 4_096;
 
-/** Copies of a stopped process's store, as a crash at that moment could leave it. */
+/**
+ * Makes crash images. An image is a copy of the store's directory as a crash at this moment could
+ * leave it. The traced process must be stopped while an image is made.
+ */
 export class CrashImages {
-  /** The files that, at some stop, were not as the trace has them. They may or may not be durable. */
+  /**
+   * The files that differed from the disk model at some stop. The trace missed changes to them, so
+   * it can't tell whether they are durable.
+   */
   readonly unexplained = new Set<string>();
   readonly #model: DiskModel;
-  /** The files are kept open, because a power cut may bring back a removed one. */
+  /** A descriptor for each file seen so far, because a power cut may bring back a removed file. */
   readonly #held = new Map<Inode, number>();
 
   constructor(model: DiskModel) {
     this.#model = model;
   }
 
-  /** Call this at each stop of the process. */
+  /**
+   * Opens the store's new files, and compares all files with the disk model. Call it each time the
+   * process stops.
+   */
   holdFiles(): void {
     const now = this.#list("nothing");
     for (const [name, inode] of now) {
@@ -44,7 +56,9 @@ export class CrashImages {
     for (const name of this.#namesOnDisk()) if (!now.has(name)) this.unexplained.add(name);
   }
 
-  /** How such an image differs from the store, in words; empty if it does not. */
+  /**
+   * Describes how an image with this loss would differ from the store, one phrase for each file.
+   */
   differences(loss: Loss): string[] {
     const [now, image] = [this.#list("nothing"), this.#list(loss)];
     return [...new Set([...now.keys(), ...image.keys()])].flatMap((name) => {
@@ -56,7 +70,10 @@ export class CrashImages {
     });
   }
 
-  /** @returns false if the trace does not explain the files well enough to make this image */
+  /**
+   * Writes the image for `loss` into the new directory `target`.
+   * @returns false if the image can't be made, because the trace missed changes to the files
+   */
   write(loss: Loss, target: string): boolean {
     const { directory } = this.#model;
     if (loss === "nothing") {
@@ -71,7 +88,8 @@ export class CrashImages {
       const path = join(target, name);
       if (inode.entries) fs.mkdirSync(path);
       else if (!this.#held.has(inode)) return false;
-      // An engine may shrink a file that it has removed, which no file system would bring back.
+      // The engine may have truncated this file after removing it. No crash would bring back the
+      // truncated file, so the image would be unfair.
       else if (inode !== now.get(name) && !this.#isExplained(inode)) return false;
       else this.#copy(inode, path, loss);
     }
@@ -94,9 +112,10 @@ export class CrashImages {
     }
   }
 
+  /** The byte ranges of a file that this kind of crash loses. */
   #lostRanges(inode: Inode, loss: Loss): Inode["dropped"] {
     if (loss === "nothing" || !this.#isExplained(inode)) return [];
-    // What a failed sync has dropped may have been written again through the map.
+    // The engine may have rewritten the dropped bytes through its memory map, unseen by the trace.
     if (loss === "dropped" && inode.isMapped) return [];
     const { dropped, syncedEnd, writtenEnd } = inode;
     return (loss === "dropped" ? dropped : [{ start: syncedEnd, end: writtenEnd }])
@@ -104,7 +123,10 @@ export class CrashImages {
       .filter(({ start, end }) => start < end);
   }
 
-  /** False if the file has another size than the trace gives it, or data after its last write. */
+  /**
+   * Whether the real file agrees with the disk model: it has the same size, and only zeros follow
+   * its last traced write.
+   */
   #isExplained(inode: Inode): boolean {
     const fd = this.#held.get(inode);
     if (fd === undefined || fs.fstatSync(fd).size !== inode.sizeBytes) return false;
@@ -120,12 +142,12 @@ export class CrashImages {
     return found.filter((name) => !fs.lstatSync(join(directory, name)).isSocket());
   }
 
-  /** The image's files and directories by their relative paths, each after its parent. */
+  /** Lists the files and directories of an image by relative path, each after its parent. */
   #list(loss: Loss, parent = this.#model.root, prefix = ""): Map<string, Inode> {
     const { entries = new Map<string, Inode>(), syncedEntries } = parent;
     const listed = new Map<string, Inode>();
     for (const [name, inode] of loss.endsWith("names") ? syncedEntries : entries) {
-      // A rename is atomic: while its new name is lost, the file keeps the old one.
+      // A rename is atomic: if the crash loses the new name, the file keeps its old one.
       const isRemoved = !entries.has(name) && !this.#hasNewName(parent, inode);
       if (loss === "new names" && isRemoved) continue;
       listed.set(prefix + name, inode);

@@ -2,21 +2,33 @@ import * as fs from "node:fs";
 import { basename, dirname, join, relative, resolve } from "node:path";
 import { type Call, pathOf, type Result, SYNC_CALLS, textOf, WRITE_CALLS } from "./strace.js";
 
-/** A file or a directory. Times are counts of `DiskModel.now`. */
+/** The model of one file or directory. Fields that end in `At` are values of `DiskModel.now`. */
 export class Inode {
-  /** A directory's entries now, and at its last sync. */
+  /**
+   * A directory's current entries; undefined for a file. `syncedEntries` are those that its last
+   * sync made durable.
+   */
   entries: Map<string, Inode> | undefined;
   syncedEntries = new Map<string, Inode>();
   syncedAt = 0;
   /** The size that `truncate` or `fallocate` gave it. */
   allocatedBytes = 0;
-  /** Where the furthest write ends, now and at the last sync. What lies between was zeros. */
+  /**
+   * The offset at which the furthest write ends. `syncedEnd` is that offset as of the last sync.
+   * The bytes between the two were appended since then, so a power cut may lose them.
+   */
   writtenEnd = 0;
   syncedEnd = 0;
-  /** What a sync failed to write. Linux marks such pages clean, so no later sync writes them. */
+  /**
+   * The byte ranges that a failed sync did not write. Linux marks their pages clean, so no later
+   * sync writes them.
+   */
   dropped: { readonly start: number; readonly end: number }[] = [];
   writtenAt = 0;
-  /** Writes through a memory map can't be seen, so all of such a file counts as written. */
+  /**
+   * Whether the file has a writable memory map. strace can't see writes through a map, so the whole
+   * file then counts as written.
+   */
   isMapped = false;
   readonly descriptors = new Map<number, { readonly flags: string; offset: number }>();
 
@@ -33,23 +45,32 @@ const IS_SYNC = new RegExp(`^(${SYNC_CALLS}|sync(fs)?)$`);
 const IS_WRITE = new RegExp(`^(${WRITE_CALLS})$`);
 
 /**
- * What of a store's directory is durable, according to the traced calls and POSIX: a file's data
- * once the file is synced, and its name once its directory is. In doubt, a change counts as durable.
+ * Follows the traced system calls, and tracks which parts of a store's directory are durable.
+ *
+ * The rules are those of POSIX. A file's data is durable once the file is synced. Its name is
+ * durable once its directory is synced. Where the trace leaves doubt, a change counts as durable,
+ * so that a correct engine never fails.
  */
 export class DiskModel {
   readonly directory: string;
   readonly root = new Inode({ isDirectory: true });
-  /** Rises with each call. */
+  /** A logical clock. It advances when a call begins, and when it ends. */
   now = 0;
-  /** When the newest write was made that a sync has covered since. */
+  /** The time of the newest write that is durable. */
   syncedWriteAt = 0;
-  /** When the last write was made, synced or not. */
+  /** The time of the newest write, durable or not. */
   writtenAt = 0;
-  /** The calls that changed or synced a file, such as "rename of merge.log". The reader clears it. */
+  /**
+   * The calls that changed or synced a file, such as "rename of merge.log". `TracedWriter` clears
+   * the set at each stop.
+   */
   readonly changes = new Set<string>();
   readonly #inodes = new Set([this.root]);
 
-  /** @param directory a real path. What it holds already counts as durable. */
+  /**
+   * @param directory an absolute path without symbolic links. Files that exist already count as
+   *   durable.
+   */
   constructor(directory: string) {
     this.directory = directory;
     if (!fs.existsSync(directory)) return;
@@ -62,12 +83,15 @@ export class DiskModel {
     for (const inode of this.#inodes) this.#beginSync(inode)();
   }
 
-  /** @returns what to call when it has ended */
+  /**
+   * Records the start of a system call.
+   * @returns a function to call with the call's result
+   */
   onCall(call: Call): (result: Result) => void {
     this.now++;
     const { name, args } = call;
     const path = pathOf(args[name.startsWith("mmap") ? 4 : 0] ?? "");
-    // Now, because another thread may rename the file before the call ends.
+    // The file is looked up now, because another thread may rename it before the call ends.
     const inode = this.find(path);
     const finishSync = IS_SYNC.test(name) ? this.#beginSyncCall(name, path) : undefined;
     const writtenEnd = inode?.writtenEnd ?? 0;
@@ -98,7 +122,10 @@ export class DiskModel {
     return names.reduce<Inode | undefined>((inode, name) => inode?.entries?.get(name), this.root);
   }
 
-  /** @returns the path that the call changed */
+  /**
+   * Applies a successful call other than a sync to the model.
+   * @returns the path that the call changed, if any
+   */
   #apply({ name, args }: Call, result: Result, inode: Inode | undefined): string | undefined {
     const [from, to] = pathsOf(args);
     if (/^(open|creat)/.test(name)) {
@@ -109,7 +136,8 @@ export class DiskModel {
       if (/^(rename|unlink|rmdir)/.test(name)) this.#unlink(from);
       if (name.startsWith("mkdir")) this.#link(from, new Inode({ isDirectory: true }));
       if (name.startsWith("truncate") && named) truncate(named, Number(args[1]));
-      // A file that comes from outside the store has no writes here, so it shows as unexplained.
+      // A file that is moved in from outside the store has no traced writes. `CrashImages` will
+      // report it as unexplained.
       if (to !== undefined) this.#link(to, named ?? new Inode({ isDirectory: false }));
       return from;
     }
@@ -147,7 +175,8 @@ export class DiskModel {
     inode.writtenEnd = Math.max(inode.writtenEnd, end);
     inode.dropped = inode.dropped.filter((range) => range.end <= start || range.start >= end);
     this.writtenAt = this.now;
-    // The flags of a duplicated descriptor are not known.
+    // A write through O_SYNC or O_DSYNC is durable at once. The flags of a duplicated descriptor
+    // are not traced, so it counts as synchronous if any descriptor of the file is.
     if (descriptor === undefined ? hasSyncedDescriptor(inode) : IS_SYNCED.test(flags)) {
       inode.syncedEnd = Math.max(inode.syncedEnd, end);
       this.syncedWriteAt = this.now;
@@ -158,7 +187,8 @@ export class DiskModel {
     const inode = this.find(path);
     let covered = inode === undefined ? [] : [inode];
     if (name === "msync") covered = [...this.#inodes].filter(({ isMapped }) => isMapped);
-    // A file of the store that is not known may be any of them, in the middle of a rename.
+    // sync and syncfs cover all files. So does the sync of a store file that the model doesn't
+    // know: a rename may be in flight, so it could be any of them.
     if (name.startsWith("sync") || (path && !inode && this.isInside(path))) {
       covered = [...this.#inodes];
     }
@@ -168,7 +198,10 @@ export class DiskModel {
     };
   }
 
-  /** A sync covers only what was done before it began. */
+  /**
+   * Records the start of a sync, which covers only the changes made before it began.
+   * @returns a function to call if the sync succeeds
+   */
   #beginSync(inode: Inode): () => void {
     const { writtenEnd } = inode;
     const writtenAt = inode.isMapped ? this.now : inode.writtenAt;
@@ -177,7 +210,7 @@ export class DiskModel {
     return () => {
       inode.syncedEnd = Math.max(inode.syncedEnd, Math.min(writtenEnd, inode.writtenEnd));
       this.syncedWriteAt = Math.max(this.syncedWriteAt, writtenAt);
-      // Two syncs may end in another order than they began.
+      // Two syncs may end out of order. The older one must not undo the newer one.
       if (begunAt < inode.syncedAt) return;
       inode.syncedAt = begunAt;
       inode.syncedEntries = entries;
@@ -207,7 +240,10 @@ function truncate(inode: Inode, bytes: number): void {
   inode.dropped = inode.dropped.filter(({ start }) => start < bytes);
 }
 
-/** The paths that a call names. A relative one starts at the descriptor before it, if any. */
+/**
+ * The paths among a call's arguments. A relative path is resolved against the directory descriptor
+ * that precedes it, as in openat.
+ */
 function pathsOf(args: readonly string[]): string[] {
   return args.flatMap((arg, i) => {
     return arg.startsWith('"') ? [resolve(pathOf(args[i - 1] ?? "") ?? "", textOf(arg))] : [];

@@ -7,7 +7,7 @@ import { SHORT_HISTORY, STEPS_AFTER_ERROR } from "./history.js";
 import { type Call, pathOf, SYNC_CALLS } from "./strace.js";
 import { TracedWriter, testTraced } from "./traced-writer.js";
 
-/** Each takes a process. */
+/** Each trial starts a process, so their number is limited. */
 const TRIALS_MAX = 8;
 
 const IS_SYNC = new RegExp(`^(${SYNC_CALLS})$`);
@@ -15,15 +15,16 @@ const IGNORED =
   "the error of a sync is ignored, or the sync is retried. Linux drops the pages that it could " +
   "not write, so a second sync succeeds without them: throw the error";
 
-/** One of the syncs that the engine makes. */
+/** A sync call that a trial makes fail: call `number` of the system call `name` in its thread. */
 interface Target {
   readonly name: string;
   readonly number: number;
-  /** The same for all syncs that have the same purpose. */
+  /** Identifies the sync's purpose: the step, the call, and the file's name without its numbers. */
   readonly kind: string;
   readonly step: number;
 }
 
+/** Makes one sync of each kind fail with EIO, and checks that no acknowledged commit is lost. */
 export function testFailedSync(context: ConformanceContext): void {
   testTraced(context, "a trace with a failed sync: no commit is lost", async (engine, path) => {
     const { targets, ofEachCommit } = await rehearse(context, engine, path);
@@ -37,7 +38,11 @@ export function testFailedSync(context: ConformanceContext): void {
   });
 }
 
-/** Finds the engine's kinds of sync, and for each a call that strace can single out. */
+/**
+ * Runs the workload without failures, to learn which kinds of sync the engine makes.
+ * @returns `targets`, one call of each kind that strace can make fail, and `ofEachCommit`, the
+ *   kinds that every commit makes
+ */
 async function rehearse(context: ConformanceContext, engine: Engine, directory: string) {
   const writer = new TracedWriter(context, engine, directory);
   const counts = new Map<string, number>();
@@ -49,7 +54,8 @@ async function rehearse(context: ConformanceContext, engine: Engine, directory: 
     if (!IS_SYNC.test(name)) return;
     const number = (counts.get(`${thread} ${name}`) ?? 0) + 1;
     counts.set(`${thread} ${name}`, number);
-    // If another thread has reached this number before, its call would fail instead.
+    // strace counts calls per thread. If another thread has reached this number earlier, that
+    // thread's call would fail instead of this one.
     const isFirst = number > (highest.get(name) ?? 0);
     if (isFirst) highest.set(name, number);
     const kind = kindOf(writer, call);
@@ -62,7 +68,8 @@ async function rehearse(context: ConformanceContext, engine: Engine, directory: 
   const commits = SHORT_HISTORY.filter((step) => typeof step === "object").length;
   const ofEachCommit = [...stepsOf].filter(([, { size }]) => size >= commits).map(([kind]) => kind);
   const prng = createPrng(context.seed);
-  // A member opens its store seldom, so those syncs come last.
+  // The syncs of every commit are tried first. A member seldom opens its store, so the syncs of an
+  // open come last.
   const rankOf = ({ kind }: Target) =>
     ofEachCommit.includes(kind) ? 0 : (kind.includes("open") ? 2 : 1) + prng.float();
   const ranked = [...targets.values()].map((target) => ({ target, rank: rankOf(target) }));
@@ -71,9 +78,10 @@ async function rehearse(context: ConformanceContext, engine: Engine, directory: 
 }
 
 /**
- * A sync that each commit makes must fail its commit. Another one may be of a checkpoint or a merge
- * that the engine can give up, so only its consequences are judged.
- * @returns whether a sync failed; a thread in the background may not get as far as it did before
+ * Runs the workload, and makes the target sync fail. If every commit makes this kind of sync, the
+ * commit must fail too. Any other sync may belong to a checkpoint or a merge that the engine can
+ * abandon, so the check only requires that no acknowledged commit is lost.
+ * @returns whether a sync failed. A background thread may not get as far as in the rehearsal.
  */
 async function failSync(writer: TracedWriter, target: Target, ofEachCommit: readonly string[]) {
   let failed: { text: string; loss: Loss; isOfCommit: boolean } | undefined;
@@ -113,7 +121,7 @@ async function failSync(writer: TracedWriter, target: Target, ofEachCommit: read
   return true;
 }
 
-/** Undefined for a sync outside the store. */
+/** The `Target.kind` of a sync call; undefined for a sync outside the store. */
 function kindOf({ model, step }: TracedWriter, { name, args }: Call): string | undefined {
   const path = name === "msync" ? model.directory : pathOf(args[0]!);
   if (path === undefined || !model.isInside(path)) return undefined;

@@ -6,12 +6,13 @@ import { SHORT_HISTORY, STEPS_AFTER_ERROR } from "./history.js";
 import { type Call, pathOf } from "./strace.js";
 import { TracedWriter, testTraced } from "./traced-writer.js";
 
-/** Each takes a process. */
+/** Each trial starts a process, so their number is limited. */
 const TRIALS_MAX = 4;
 
 /**
- * Makes the first write to a new file fail, and no other. On a disk that stays full, the failure
- * of a later write would hide that the engine has ignored this one.
+ * Makes the first write to a new file fail with ENOSPC, and lets all later writes succeed. A disk
+ * that stays full would not do: a later write would fail too, and hide that the engine ignored the
+ * first error.
  */
 export function testFailedWrite(context: ConformanceContext): void {
   testTraced(context, "a trace with a failed write: no commit is lost", async (engine, path) => {
@@ -32,7 +33,10 @@ export function testFailedWrite(context: ConformanceContext): void {
   });
 }
 
-/** Finds a file of each kind that the engine begins to write while it is open. */
+/**
+ * Runs the workload without failures, to find one file of each kind that the engine first writes to
+ * after it has opened the store.
+ */
 async function rehearse(context: ConformanceContext, engine: Engine, directory: string) {
   const writer = new TracedWriter(context, engine, directory);
   const written = new Set<string>();

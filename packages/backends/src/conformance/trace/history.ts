@@ -1,6 +1,6 @@
 import type { Commits, Step } from "../crash/round.js";
 
-/** A commit that replaces the records of the one before it, so that the store stays small. */
+/** A commit of this size that also deletes the newest earlier records, so the store stays small. */
 export function replacing(kilobytes: number): Commits {
   const puts = Math.min(kilobytes * 2, 200);
   return { puts, valueBytes: (kilobytes * 1_000) / puts, deletes: true, setsIndex: true };
@@ -10,12 +10,13 @@ export function repeated(count: number, ...steps: Step[]): Step[] {
   return Array.from({ length: count }, () => steps).flat();
 }
 
-/** Records that stay, so that every file of the store has some. */
+/** A small commit that deletes nothing. It gives every file of the store some live records. */
 export const KEPT: Commits = { puts: 20, valueBytes: 500, setsIndex: true };
 
 /**
- * A store's life, with commits one at a time. Its 42 MB between two opens make an engine rotate and
- * merge its files by itself: LevelDB does so after 4 MiB, and Kvorum's RocksDB after 32 MiB.
+ * The workload of the traced checks. Its commits run one at a time. It writes 42 MB between two
+ * opens, so that an engine rotates and merges its files by itself: LevelDB does so after 4 MiB, and
+ * Kvorum's RocksDB after 32 MiB.
  */
 export const HISTORY: readonly Step[] = [
   ...repeated(2, KEPT, replacing(1), replacing(1)),
@@ -31,7 +32,7 @@ export const HISTORY: readonly Step[] = [
   "close",
 ];
 
-/** The same with 13 MB, for checks that repeat it for each call that they make fail. */
+/** A workload of 13 MB, for the checks that run it again for each call that they make fail. */
 export const SHORT_HISTORY: readonly Step[] = [
   ...repeated(12, KEPT),
   "defragment",
@@ -41,5 +42,5 @@ export const SHORT_HISTORY: readonly Step[] = [
   ...repeated(2, KEPT),
 ];
 
-/** How long a writer goes on after a failed call, if the engine lets it. */
+/** How many more steps the writer takes after a failed call, if the engine lets it continue. */
 export const STEPS_AFTER_ERROR = 3;

@@ -8,7 +8,10 @@ import { HISTORY } from "./history.js";
 import { NAME_CALLS, WRITE_CALLS } from "./strace.js";
 import { TracedWriter, testTraced } from "./traced-writer.js";
 
-/** Recovery has most to do after these: a torn write, and a defragmentation's leftovers. */
+/**
+ * The steps that are killed before a recovery is traced. They leave recovery the most work: the
+ * leftovers of a defragmentation, and a torn write.
+ */
 const INTERRUPTED: readonly (readonly [what: string, steps: readonly Step[]])[] = [
   ["a defragmentation", [{ ...BALLAST, puts: 1_000 }, "defragment"]],
   ["a commit", [USUAL, { ...USUAL, puts: 6, valueBytes: 1_000_000 }]],
@@ -20,7 +23,7 @@ export function testKilledOpen(context: ConformanceContext): void {
     killAtEachChange(new TracedWriter(context, engine, directory), {
       steps: ["close"],
       stopsAfter,
-      isUsed: true,
+      commitsAfterCrash: true,
     }),
   );
 
@@ -30,7 +33,7 @@ export function testKilledOpen(context: ConformanceContext): void {
       const cost = (await store.crash(`a kill right after ${what}`, steps))!;
       await store.crash(`a kill during ${what}`, steps, { progress: { fraction: 0.4, of: cost } });
       const writer = new TracedWriter(context, engine, `${directory}-${i}`, store.ledger);
-      await killAtEachChange(writer, { steps: ["close"], stopsAfter, isUsed: false });
+      await killAtEachChange(writer, { steps: ["close"], stopsAfter, commitsAfterCrash: false });
     }
   });
 }
@@ -39,26 +42,32 @@ export function testKilledMerges(context: ConformanceContext): void {
   testTraced(context, "a trace of 42 MB of commits: no kill loses one", (engine, directory) => {
     const writer = new TracedWriter(context, engine, directory);
     const steps = HISTORY.slice(0, HISTORY.indexOf("reopen"));
-    return killAtEachChange(writer, { steps, stopsAfter: NAME_CALLS, isUsed: false });
+    return killAtEachChange(writer, { steps, stopsAfter: NAME_CALLS, commitsAfterCrash: false });
   });
 }
 
 interface Kills {
   readonly steps: readonly Step[];
+  /** See `Tampering.stopsAfter`. */
   readonly stopsAfter: string;
-  readonly isUsed: boolean;
+  /** Whether each crash image must also accept a new commit, and keep it when it is reopened. */
+  readonly commitsAfterCrash: boolean;
 }
 
-/** The open is killed if the steps only close the store, and otherwise the steps are. */
+/**
+ * Simulates a kill at each kind of file change, and checks the store that it would leave. If the
+ * first step is "close", the kills fall within the open and that close. Otherwise they fall within
+ * the steps, and plain writes are skipped.
+ */
 function killAtEachChange(writer: TracedWriter, kills: Kills): Promise<void> {
-  const isOfOpen = kills.steps[0] === "close";
+  const killsOpen = kills.steps[0] === "close";
   const counts = new Map<string, number>();
   const onStop = async (): Promise<void> => {
     const { change, step } = writer;
     if (change === "" || change.startsWith("sync")) return;
-    if (!isOfOpen && (step.number === 0 || change.startsWith("write"))) return;
-    // The first and the second of a kind are tried: a merge that has removed one of its inputs
-    // leaves another state than one that has removed two.
+    if (!killsOpen && (step.number === 0 || change.startsWith("write"))) return;
+    // The first and the second change of each kind are tried. A merge that has removed one of its
+    // input files leaves a different state than one that has removed two.
     const kind = `${step.name}: ${withoutNumbers(change)}`;
     counts.set(kind, (counts.get(kind) ?? 0) + 1);
     if (!writer.isNew([counts.get(kind) === 1 ? kind : `${kind} again`])) return;

@@ -13,42 +13,58 @@ export interface Call {
 }
 
 export interface Result {
-  /** Negative if the call failed. */
+  /** The call's return value. It is negative if the call failed. */
   readonly value: number;
-  /** The file that a returned descriptor is open on. */
+  /** If the call returned a descriptor, the path of its file. */
   readonly path: string | undefined;
+  /** Whether strace made the call fail. */
   readonly isInjected: boolean;
 }
 
 export interface TraceListener {
-  /** @returns what to call when it has ended */
+  /**
+   * Called when a system call begins.
+   * @returns a function that is called with the call's result
+   */
   onCall(call: Call): (result: Result) => Promise<void> | undefined;
-  /** Every thread is stopped, and all of their calls were seen. They go on when this resolves. */
+  /**
+   * Called when every thread has stopped and all of their calls have been reported. The threads
+   * resume when the promise resolves.
+   */
   onStop(): Promise<void>;
 }
 
+/** The stops and failures that strace injects into the traced process. */
 export interface Tampering {
-  /** The calls after which the process stops, as a regular expression of their names. */
+  /** The process stops after each call whose name matches this regular expression. */
   readonly stopsAfter?: string;
-  /** This call fails with EIO. strace counts the calls of each name in each thread, from 1. */
+  /**
+   * The call that fails with EIO. strace numbers the calls from 1, separately for each name and
+   * each thread.
+   */
   readonly fails?: { readonly name: string; readonly number: number };
-  /** The first write to this file fails with ENOSPC. The trace then shows no other file. */
+  /** The first write to this path fails with ENOSPC. The trace then shows no other file. */
   readonly fullAt?: string;
 }
 
 export const SYNC_CALLS = "f(data)?sync|msync";
-/** A listener gets the calls that copy from another descriptor as plain writes. */
+/**
+ * The calls that write to a file. A listener sees those that copy between files as plain writes.
+ */
 export const WRITE_CALLS = "p?writev?(64|2)?|copy_file_range|splice|sendfile(64)?";
 /** The calls that can create, truncate, rename or remove a file. */
 export const NAME_CALLS = "(open|rename|link|unlink|mkdir)(at2?)?|creat|rmdir|f?truncate(64)?";
 const OTHER_CALLS = "lseek|fallocate|mmap2?|sync(fs)?";
 
-/** The words to put before a command. With -D, the command stays its parent's direct child. */
+/**
+ * The strace command line to put before the traced command. With -D, the traced command remains a
+ * direct child of this process.
+ */
 export function straceCommand({ stopsAfter, fails, fullAt }: Tampering): string[] {
   const calls = (...names: string[]) => `/^(${names.join("|")})$`;
   return [
     ...["strace", "-D", "-f", "-q", "-y", "-xx", "-s", "16", "-e", "signal=SIGSTOP"],
-    // strace can't open the socket that Node makes for a pipe by its path.
+    // The output goes through `cat`. Node's pipes are sockets, which strace can't open by a path.
     ...["-o", `|exec cat >&${TRACE}`],
     ...["-e", `trace=${calls(SYNC_CALLS, WRITE_CALLS, NAME_CALLS, OTHER_CALLS)}`],
     ...(stopsAfter ? ["-e", `inject=${calls(stopsAfter)}:signal=SIGSTOP`] : []),
@@ -60,7 +76,7 @@ export function straceCommand({ stopsAfter, fails, fullAt }: Tampering): string[
 /** Ends the running check unless strace is installed and allowed to trace. */
 export function requireStrace(context: ConformanceContext): void {
   if (process.platform !== "linux") context.cannotCheck("this needs Linux and strace");
-  // Without -D, since only then does strace's own failure show in the exit code.
+  // The probe runs without -D, because only then does the exit code show strace's own failure.
   const args = straceCommand({ stopsAfter: "syncfs" }).filter((word) => word !== "-D");
   const { error, status, stderr } = spawnSync(args[0]!, [...args.slice(1), "true"], {
     stdio: ["ignore", "ignore", "pipe", "ignore", "pipe"],
@@ -72,8 +88,9 @@ export function requireStrace(context: ConformanceContext): void {
 }
 
 /**
- * Passes a trace to the listener until the process `pid` ends, and then kills what that started.
- * strace prints a call's end before the thread goes on, so a cause always precedes its effect.
+ * Passes a trace to the listener until the process `pid` ends, and then kills the processes that it
+ * started. strace prints a call's result before the thread continues, so in the trace a cause
+ * always precedes its effect.
  */
 export async function followTrace(
   lines: AsyncIterable<string>,
@@ -106,7 +123,10 @@ export async function followTrace(
   }
 }
 
-/** `fs.copyFile` and `cp` write by these calls. Source: copy_file_range(2), splice(2), sendfile(2). */
+/**
+ * Builds a `Call`, and rewrites a copy between descriptors as a write to its destination.
+ * `fs.copyFile` and `cp` use such calls. Source: copy_file_range(2), splice(2), sendfile(2).
+ */
 function callOf(thread: number, name: string, args: readonly string[]): Call {
   if (name.startsWith("sendfile")) return { thread, name: "write", args: args.slice(0, 1) };
   if (name !== "copy_file_range" && name !== "splice") return { thread, name, args };
@@ -115,17 +135,20 @@ function callOf(thread: number, name: string, args: readonly string[]): Call {
   return { thread, name: "pwrite64", args: [args[2]!, offset] };
 }
 
-/** The text of a string argument. */
+/** Decodes a string argument, which strace prints as hex escapes. */
 export function textOf(arg: string): string {
   return Buffer.from(/(\\x\w\w)+/.exec(arg)?.[0].replaceAll("\\x", "") ?? "", "hex").toString();
 }
 
-/** The file of a descriptor, unless it was removed. */
+/** The path that strace prints after a descriptor; undefined if the file has been removed. */
 export function pathOf(arg: string): string | undefined {
   return /^\w*<(\\x\w\w)+>(?!\(deleted\))/.test(arg) ? textOf(arg) : undefined;
 }
 
-/** The traced processes; an engine may keep its store in a process of its own. */
+/**
+ * Tracks the traced processes and their threads. There may be several processes, because an engine
+ * may run its store in a child.
+ */
 class Tracees {
   readonly #threads = new Set<number>();
   readonly #processes = new Set<number>();
@@ -145,7 +168,10 @@ class Tracees {
     if (pid !== undefined) this.#processes.add(Number(pid));
   }
 
-  /** Once a thread has stopped, stops the other processes. @returns whether all have stopped */
+  /**
+   * Once any thread has stopped, stops the other processes too.
+   * @returns whether all threads have stopped
+   */
   stopAll(): boolean {
     if (this.#stopped.size === 0) return false;
     for (const pid of this.#processes) {

@@ -7,7 +7,7 @@ import { type TracedRun, TracedWriter, testTraced, UNSEEN } from "./traced-write
 
 const ONE_PUT: Step = { puts: 0, valueBytes: 0, setsIndex: true };
 
-/** Over 1,024 commits of each kind that an engine might take for unimportant. */
+/** More than 1,024 tiny commits, of the kinds for which an engine might skip the sync. */
 const MANY_COMMITS: readonly Step[] = [
   ...repeated(260, replacing(1), { puts: 0, valueBytes: 0, deletes: true }, ONE_PUT, ONE_PUT),
   "keep a view",
@@ -39,8 +39,9 @@ export function testDirectorySync(context: ConformanceContext): void {
   testTraced(context, "a trace shows that all needed names are synced", (engine, directory) => {
     const writer = new TracedWriter(context, engine, directory);
     return cutPower(context, writer, {
-      // Journaling file systems keep a directory's changes in order, and LevelDB relies on that
-      // within its own steps. So removals overtake new names only once a step has ended.
+      // Journaling file systems keep a directory's changes in order, and LevelDB relies on that in
+      // the middle of an operation. So "new names", which keeps a removal but loses an earlier new
+      // name, is tried only after a step has ended.
       losses: () => (writer.step.isDone ? ["names", "new names"] : ["names"]),
       control: "data",
       likelyCause:
@@ -51,22 +52,26 @@ export function testDirectorySync(context: ConformanceContext): void {
 }
 
 interface Cuts extends Pick<TracedRun, "onReport"> {
+  /** The kinds of loss to simulate at the current stop. */
   losses(): readonly Loss[];
-  /** A smaller loss. If the store doesn't survive that either, the fault is another rule's. */
+  /** A milder loss. If the store doesn't survive that either, another rule reports the fault. */
   readonly control: Loss;
   readonly likelyCause: string;
 }
 
-/** An unsynced file fails nothing by itself: the store may not need it, or not yet. */
+/**
+ * Simulates power cuts throughout the workload, and opens what each would leave. An unsynced file
+ * alone is no failure, because the store may not need it yet.
+ */
 async function cutPower(context: ConformanceContext, writer: TracedWriter, cuts: Cuts) {
   const { images, model } = writer;
   const onStop = async (): Promise<void> => {
-    const occasion = occasionOf(writer);
-    if (occasion === undefined) return;
+    const crashPoint = crashPointOf(writer);
+    if (crashPoint === undefined) return;
     for (const loss of cuts.losses()) {
       const known = images.differences(cuts.control);
       const lost = images.differences(loss).filter((text) => !known.includes(text));
-      if (!writer.isNew(lost.map((text) => `${loss}: ${occasion}: ${text}`))) continue;
+      if (!writer.isNew(lost.map((text) => `${loss}: ${crashPoint}: ${text}`))) continue;
       const wrong = await writer.crash(loss);
       if (wrong === undefined) continue;
       if ((await writer.crash(cuts.control)) !== undefined) {
@@ -82,8 +87,12 @@ async function cutPower(context: ConformanceContext, writer: TracedWriter, cuts:
   writer.requireExplained();
 }
 
-/** Defined where the store may have begun to rely on something that is not durable yet. */
-function occasionOf({ step, change }: TracedWriter): string | undefined {
+/**
+ * Names the current stop if it is worth a simulated power cut; otherwise returns undefined. The end
+ * of a step, a rename, a removal, a truncation and a sync are worth one, because the store may then
+ * rely on something that is not durable yet.
+ */
+function crashPointOf({ step, change }: TracedWriter): string | undefined {
   // Before its first commit, a store has nothing to lose.
   if (step.number === 0) return undefined;
   if (step.isDone) return step.name;
@@ -91,7 +100,10 @@ function occasionOf({ step, change }: TracedWriter): string | undefined {
   return change.startsWith("sync") ? "sync" : undefined;
 }
 
-/** No commit can be durable unless something is written and then synced while it is in flight. */
+/**
+ * Returns a listener that checks each acknowledged commit: the engine must have written something,
+ * and synced it, while the commit was in flight. Otherwise the commit can't be durable.
+ */
 function syncWatcher(
   context: ConformanceContext,
   { model }: TracedWriter,
@@ -103,7 +115,7 @@ function syncWatcher(
     if (kind !== "acknowledged") return;
     const since = begunAt[count++]!;
     if (model.syncedWriteAt > since) return;
-    // An engine that begins so may write through io_uring, or to a memory map.
+    // If even the first commit shows no write, the engine may use io_uring or a memory map.
     if (count === 1 && model.writtenAt < since) context.cannotCheck(UNSEEN);
     const seen = model.writtenAt < since ? "nothing was written" : "no write of it was synced";
     throw new Violation(`commit ${count} was acknowledged, though ${seen}`, {

@@ -23,19 +23,21 @@ import {
 
 export interface TracedRun extends Tampering {
   readonly steps: readonly Step[];
-  /** The process also stops as each step ends, and this is called at each stop. */
+  /** Called at each stop of the process. If it is set, the process also stops after each step. */
   onStop?(): Promise<void>;
-  /** Called in the order of the trace. */
+  /** Called with each of the writer's reports, in order with the traced calls. */
   onReport?(report: WriterReport): void;
   onResult?(call: Call, result: Result): void;
 }
 
-/** Images of one run. Each costs a copy, an open and a scan of the store. */
+/** The most crash images of one run. Each costs a copy, an open and a scan of the store. */
 const IMAGES_MAX = 60;
 
 export const UNSEEN = "the engine changes its files in a way that strace does not show";
 
-/** Registers a check that traces the engine. It gets a store's directory, which doesn't exist. */
+/**
+ * Registers a check that traces the engine. `body` gets a store directory that doesn't exist yet.
+ */
 export function testTraced(
   context: ConformanceContext,
   name: string,
@@ -51,16 +53,20 @@ export function testTraced(
 }
 
 /**
- * One life of the writer under strace. The process is not killed to see what a crash leaves: it is
- * stopped, and a copy of its store is opened here. So one life yields many crashes, as in
- * CrashMonkey (Mohan et al., OSDI 2018).
+ * Runs the writer process (crash/writer.ts) once under strace, and simulates crashes along the way.
+ * The process is not killed for a crash. It is stopped, its store is copied as the crash would
+ * leave it, and this process opens the copy. So one run tests many crashes, as in CrashMonkey
+ * (Mohan et al., OSDI 2018).
  */
 export class TracedWriter {
   readonly model: DiskModel;
   readonly images: CrashImages;
-  /** What the writer is doing, such as "a commit", and how many steps it has begun. */
+  /** The writer's current step, such as "a commit". Steps count from 1, and the open is step 0. */
   step = { name: "the first open", number: 0, isDone: false };
-  /** The weightiest change since the stop before this one, such as "rename of merge.log". */
+  /**
+   * The last file change since the previous stop, such as "rename of merge.log". It is a write or a
+   * sync only if nothing else has changed.
+   */
   change = "";
   readonly #context: ConformanceContext;
   readonly #engine: Engine;
@@ -69,7 +75,7 @@ export class TracedWriter {
   #imagesMade = 0;
   #imagesMissed = 0;
 
-  /** @param ledger what earlier writers have left in the directory */
+  /** @param ledger the states that earlier writers may have left in the directory */
   constructor(context: ConformanceContext, engine: Engine, directory: string, ledger?: Ledger) {
     this.#context = context;
     this.#engine = engine;
@@ -79,26 +85,30 @@ export class TracedWriter {
     this.images = new CrashImages(this.model);
   }
 
-  /** Where the writer is, as in "a kill ...". */
+  /** Describes the current moment for a message. It completes a phrase such as "after a kill". */
   get moment(): string {
     const { name, isDone } = this.step;
     return isDone ? `right after ${name}` : `during ${name}, after ${this.change}`;
   }
 
-  /** @throws AssertionError if the writer fails, unless a call was made to fail */
+  /**
+   * Runs the writer to its end.
+   * @throws AssertionError if the writer fails although no failure was injected
+   */
   async run(run: TracedRun): Promise<void> {
     const round: Round = {
       ...this.#ledger.round(this.#context.loadable(), this.model.directory, run.steps),
       stopsAfterSteps: run.onStop !== undefined,
       survivesDefragmentation: (run.fails ?? run.fullAt) !== undefined,
     };
-    // The trace tells when each report was made; its content comes by another pipe.
+    // The reports arrive through their own pipe. The trace shows the write of each, which tells
+    // where it belongs among the other calls.
     const reports: WriterReport[] = [];
     let onArrival = () => {};
     const child = startWriter(round, {
       tracer: straceCommand(run),
-      // With one thread for Node's file calls, their numbers are the same in each run. No call
-      // through io_uring could be seen.
+      // With a single thread for Node's file calls, strace numbers them the same in each run.
+      // io_uring is off, because strace can't see its operations.
       env: { UV_THREADPOOL_SIZE: "1", UV_USE_IO_URING: "0" },
       onReport(report) {
         reports.push(report);
@@ -149,8 +159,8 @@ export class TracedWriter {
   }
 
   /**
-   * Whether a crash in one of these situations is worth an image. Those that differ only in the
-   * numbers in file names are alike, and only the first is tried.
+   * Records these descriptions of a crash, and returns whether the crash is worth an image. It is
+   * if one of them is new, and `IMAGES_MAX` is not reached. Numbers in file names are ignored.
    */
   isNew(situations: readonly string[]): boolean {
     const known = this.#situations.size;
@@ -159,17 +169,17 @@ export class TracedWriter {
   }
 
   /**
-   * Opens what a crash with this loss would leave now.
-   * @param isUsed also commits to it, and opens it again
-   * @returns what is wrong with it, if anything
+   * Simulates a crash now: makes an image with this loss, opens it, and checks its records.
+   * @param commitsAfterCrash also commits to the image, and then reopens it
+   * @returns what is wrong with the image; undefined if nothing is, or if no image could be made
    */
-  async crash(loss: Loss, { isUsed = false } = {}): Promise<string | undefined> {
+  async crash(loss: Loss, { commitsAfterCrash = false } = {}): Promise<string | undefined> {
     if (!existsSync(this.model.directory)) return undefined;
     const directory = `${this.model.directory}-image-${this.#imagesMade++}`;
     if (!this.images.write(loss, directory)) this.#imagesMissed++;
     else {
       try {
-        await this.#verify(directory, { isUsed });
+        await this.#verify(directory, { commitsAfterCrash });
       } catch (error) {
         return messageOf(error);
       }
@@ -179,18 +189,24 @@ export class TracedWriter {
     return undefined;
   }
 
-  /** Ends the running check if the images may have kept data that a power cut would lose. */
+  /**
+   * Ends the running check as "not checked" if the trace has missed file changes. The images may
+   * then have kept data that a power cut would lose.
+   */
   requireExplained(): void {
     const names = [...this.images.unexplained].slice(0, 4).join(", ");
     if (names) this.#context.cannotCheck(`${UNSEEN}, so the trace does not explain ${names}`);
     if (2 * this.#imagesMissed > this.#imagesMade) this.#context.cannotCheck(UNSEEN);
   }
 
-  async #verify(directory: string, { isUsed }: { readonly isUsed: boolean }): Promise<void> {
+  async #verify(
+    directory: string,
+    { commitsAfterCrash }: { readonly commitsAfterCrash: boolean },
+  ): Promise<void> {
     let store = await this.#engine.open({ directory });
     try {
       const state = await findState(store, this.#ledger.allowed);
-      if (!isUsed) return;
+      if (!commitsAfterCrash) return;
       const next = nextCommit(state, { puts: 4, valueBytes: 10 }, this.#ledger.nextCommit);
       await store.commit(next.ops);
       await store.close();

@@ -5,7 +5,10 @@ import { createPrng, type Prng } from "@kvorum/base";
 import type { Client } from "@kvorum/client";
 import { runKvorumutl, TrialMember } from "./trial-member.js";
 
-/** What an operator does with a member. The keys and HashKV must be the same after each step. */
+/**
+ * The rules that run a real member on the engine, and do what an operator would. The member's keys
+ * and its HashKV must survive each operation.
+ */
 export const MEMBER_RULES: readonly Rule[] = [
   {
     id: "member-kill",
@@ -117,12 +120,14 @@ const WRITES_EACH = 20;
 const KEYS_EACH = 12;
 const PREFIX = "check/";
 
-/** Concurrent writers, each with keys of its own, and what a member must hold after their writes. */
+/**
+ * Runs concurrent writers, each on its own keys, and tracks what the member must hold afterwards.
+ */
 class Load {
   readonly #context: ConformanceContext;
   readonly #prng: Prng;
   readonly #values = new Map<string, Buffer>();
-  /** Keys whose last write was in flight at a kill. */
+  /** The keys whose last write was in flight at a kill. Their values are not checked. */
   readonly #unknown = new Set<string>();
   #hashed = { revision: 0, hash: 0 };
 
@@ -131,7 +136,10 @@ class Load {
     this.#prng = createPrng(context.seed);
   }
 
-  /** Puts and deletes, and notes the HashKV afterwards. @returns the revision */
+  /**
+   * Puts and deletes keys, and then records the member's HashKV.
+   * @returns the member's revision
+   */
   async write(client: Client): Promise<number> {
     await eachWriter(async (writer) => {
       for (let i = 0; i < WRITES_EACH; i++) await this.#writeOne(client, writer);

@@ -1,5 +1,5 @@
-// The process that loads the engine and checks one rule. An engine may crash or hang it, so it tells
-// the supervisor of each step. The supervisor kills it once it has reported its result.
+// The child process that loads the engine and checks one rule. The engine may crash or hang it, so
+// it reports each step to the supervisor. The supervisor kills it after it has reported its result.
 
 import { BackendError, loadEngine, redactorOf, shownBackend } from "@kvorum/backends";
 import {
@@ -28,13 +28,13 @@ export type RuleInfo = Omit<Rule, "define">;
 
 export type RunnerResult =
   | { readonly kind: "rules"; readonly engine: string; readonly rules: readonly RuleInfo[] }
-  /** The rule is passed or not checked. */
+  /** The rule has passed, or was not checked. */
   | { readonly kind: "outcome"; readonly outcome: Outcome }
   | {
       readonly kind: "failure";
       readonly check: string;
       readonly reason: string;
-      /** Set if what was seen tells more than the rule's usual cause. */
+      /** Replaces the rule's usual cause, if the failure points to a more specific one. */
       readonly likelyCause: string | undefined;
       readonly stopReason: string | undefined;
     };
@@ -81,7 +81,10 @@ async function checkRule(rule: Rule): Promise<Outcome> {
   return notes.size === 0 ? outcome : { ...outcome, notes: [...notes] };
 }
 
-/** A rule's usual cause explains wrong results, not an error that the engine threw. */
+/**
+ * The likely cause of a failure; undefined to use the rule's own. A rule's cause explains wrong
+ * results, so it doesn't fit an error that the engine threw.
+ */
 function causeOf(error: unknown): string | undefined {
   if (error instanceof Violation) return error.likelyCause;
   if (!(error instanceof BackendError)) return undefined;
@@ -90,7 +93,10 @@ function causeOf(error: unknown): string | undefined {
     : "a valid call fails with the error above";
 }
 
-/** A bug in the engine's code, unlike a broken rule, is found by its stack. */
+/**
+ * The error's message. For a programming error such as a TypeError, it adds the top stack frames,
+ * which locate the bug in the engine's code.
+ */
 function reasonOf(error: unknown): string {
   for (let cause = error; cause instanceof Error; cause = cause.cause) {
     if (!["TypeError", "RangeError", "ReferenceError"].includes(cause.name)) continue;

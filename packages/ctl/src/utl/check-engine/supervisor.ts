@@ -6,7 +6,7 @@ import type { RuleInfo, RunnerInput, RunnerReport, RunnerResult } from "./runner
 import { conclusionOf, type Outcome, type Verdict } from "./verdict.js";
 
 export interface CheckOptions {
-  /** What `--backend` takes. */
+  /** The engine, as `--backend` would name it. */
   readonly backend: string;
   readonly seed: number | undefined;
   readonly scratchDir: string;
@@ -14,19 +14,20 @@ export interface CheckOptions {
   /** The ids of the rules to check. Default: all. */
   readonly only?: readonly string[];
   /**
-   * Checks first that a new store is empty, even if `only` leaves that rule out: the engine may
-   * open somebody's database. The verdict then has that rule only if it fails.
+   * Checks first that a new store is empty, even if `only` leaves that rule out. A faulty engine
+   * might otherwise write to somebody's real database. The verdict lists that rule only if it
+   * fails.
    */
   readonly guardsData?: boolean;
   readonly signal?: AbortSignal;
-  /** Called as each rule begins, which is counted from 1. */
+  /** Called as each rule begins. `number` counts from 1. */
   readonly onRule?: (id: string, number: number, count: number) => void;
 }
 
 /**
- * Checks an engine in other processes, so that its crashes and hangs become failed rules. All that
- * they started or mounted is gone when this settles.
- * @throws Error if the engine can't be loaded; the signal's reason if that aborts
+ * Checks an engine in child processes, so that a crash or a hang becomes a failed rule. When the
+ * promise settles, all their processes and mounts are gone.
+ * @throws Error if the engine can't be loaded; the signal's reason if it is aborted
  */
 export async function superviseChecks(options: CheckOptions): Promise<Verdict> {
   const scratch = await Scratch.create(options.scratchDir).catch((cause: unknown) => {
@@ -45,7 +46,7 @@ export async function superviseChecks(options: CheckOptions): Promise<Verdict> {
 /** `only` names a rule that doesn't exist. */
 export class UnknownRuleError extends Error {}
 
-/** Rules that are checked at once. Each keeps about one core busy. */
+/** How many rules are checked in parallel. Each keeps about one core busy. */
 const RUNNERS = 2;
 
 const HANG_CAUSE = "a call never returns; on a slow machine, raise --step-timeout";
@@ -56,7 +57,7 @@ class Supervisor {
   readonly #scratch: Scratch;
   readonly #seed: number;
   readonly #outcomes = new Map<RuleInfo, Outcome>();
-  /** Why no further rule is checked, if that is so. */
+  /** Why no further rule is checked; undefined while checking goes on. */
   #stopReason: string | undefined;
 
   constructor(options: CheckOptions, scratch: Scratch) {
@@ -113,7 +114,7 @@ class Supervisor {
     return { status: "failed", check, reason, likelyCause: result.likelyCause ?? likelyCause };
   }
 
-  /** Runs a runner until it reports its result, crashes or hangs, and kills all that it started. */
+  /** Runs runner.ts until it reports a result, crashes or hangs. Then kills its process group. */
   async #runRunner(rule: string | undefined): Promise<RunnerResult> {
     const { backend, stepTimeoutMs, signal } = this.#options;
     signal?.throwIfAborted();

@@ -17,7 +17,7 @@ const segments = (...mutant: Parameters<typeof bitcask>): Mutant => {
 
 const WITH_FS: Edit = ['from "node:crypto";', 'from "node:crypto"; import fs from "node:fs";'];
 
-// These texts are in the Bitcask example.
+// The mutants replace these texts of the Bitcask example.
 const APPEND = "await this.#file.appendFile(frame);";
 const SYNC = `${APPEND}\n      await this.#file.datasync();`;
 const SWAP = "await rename(mergePath, path);\n          await syncDirectory(directory);";
@@ -25,7 +25,7 @@ const OPEN = "let log = await Log.open(path);";
 const CLOSE = "close: () => log.close(),";
 const afterAppend = (code: string): Edit => [SYNC, `${APPEND} ${code}`];
 
-// These are in the engine with segments.
+// The mutants replace these texts of the example engine with segments.
 const COMMIT = "await this.file.appendFile(frame);\n    await this.file.datasync();";
 const OUTPUT = "await writeFile(this.path(output), encode(kept), { flush: true });";
 const MANIFEST = 'await writeFile(this.path("manifest.new"), manifest, { flush: true });';
@@ -67,7 +67,7 @@ const CLOSE_BOTH = "fs.closeSync(source); fs.closeSync(target)";
 const UNSYNCED = /commit \d+ was acknowledged, though no write of it was synced/;
 const ACKNOWLEDGED = /failed with EIO during a commit, and it was acknowledged/;
 
-/** The first mutant of each rule is its cheapest, and runs in every CI. */
+/** The first mutant of each rule is the cheapest one, and every CI run tests it. */
 export const FILE_MUTANTS: readonly Mutant[] = [
   bitcask(
     "syncs",
@@ -388,7 +388,9 @@ export const FILE_MUTANTS: readonly Mutant[] = [
   ),
 ];
 
-/** Files that the trace does not explain: the rule is not checked. */
+/**
+ * Mutants whose file changes the trace can't explain. Their rule must come out as "not checked".
+ */
 export const UNEXPLAINED: readonly Mutant[] = [
   ...["syncs", "failed-sync", "directory-sync"].map((rule) =>
     segments(
@@ -419,7 +421,7 @@ export const UNEXPLAINED: readonly Mutant[] = [
 export const SYNCED_COPY = outputBy(`await fs.promises.copyFile(from, to);
   const copy = await open(to); await copy.sync().finally(() => copy.close())`);
 
-/** Weaknesses with which a member's data is safe: the rule passes, with a note. */
+/** Mutants with a weakness that leaves a member's data safe. Their rule passes, with a note. */
 export const NOTED: readonly Mutant[] = [
   bitcask("corruption", "corruption is taken for the end of the log", /silently older/, [
     "this.#hasFrameAfter(this.sizeBytes, size)",

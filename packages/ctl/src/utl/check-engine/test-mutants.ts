@@ -3,15 +3,15 @@ import { createRequire } from "node:module";
 import { join } from "node:path";
 import { pathToFileURL } from "node:url";
 
-/** A bug that is planted in a sound engine, and the rule that must catch it. */
+/** A bug that is planted in a correct engine, and the rule that must catch it. */
 export interface Mutant {
   readonly bug: string;
   /** The engine's path from the repository's root. Default: the Bitcask example. */
   readonly engine?: string;
   readonly rule: string;
-  /** Each text occurs once in the example, and is replaced. */
+  /** The replacements that plant the bug. Each old text must occur exactly once in the engine. */
   readonly edits: readonly (readonly [text: string, replacement: string])[];
-  /** What the failure must say, if the rule alone doesn't prove enough. */
+  /** What the failure's message must say, if a failure of the rule alone doesn't prove enough. */
   readonly says?: RegExp;
 }
 
@@ -325,7 +325,7 @@ export function writeMutant(
   return path;
 }
 
-/** A mutant lies in a temporary directory, where no package can be found by its name. */
+/** A mutant lies in a temporary directory, where Node can't resolve a package by its name. */
 function locationOf(name: string): string {
   const api = new URL("../../../../backends/dist/define/index.js", import.meta.url);
   if (name.includes("kvorum")) return api.href;

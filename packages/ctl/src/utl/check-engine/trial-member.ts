@@ -8,7 +8,7 @@ const LOOPBACK = "http://127.0.0.1:0";
 const STDERR_KEPT_CHARACTERS = 20_000;
 const SHOWN_CHARACTERS = 600;
 
-/** A real member in a process of its own, and a client of it. */
+/** A real member in its own process, and a client that is connected to it. */
 export class TrialMember {
   readonly client: Client;
   readonly #program: Program;
@@ -18,12 +18,12 @@ export class TrialMember {
     this.client = client;
   }
 
-  /** Starts a member, and kills it when `use` is done, unless that has stopped it. */
+  /** Starts a member and calls `use`. Afterwards it kills the member, if that still runs. */
   static async run<Result>(
     { backend, dataDir }: { readonly backend: string; readonly dataDir: string },
     use: (member: TrialMember) => Promise<Result>,
   ): Promise<Result> {
-    // Not at the top: the runners of all other rules would load gRPC for nothing.
+    // The client is imported here, so that the runners of the other rules don't load gRPC.
     const { Client } = await import("@kvorum/client");
     const program = start(new URL("../../../../server/bin/kvorum.js", import.meta.url), [
       `--backend=${backend}`,
@@ -31,7 +31,7 @@ export class TrialMember {
       `--listen-client-urls=${LOOPBACK}`,
       `--advertise-client-urls=${LOOPBACK}`,
       `--listen-peer-urls=${LOOPBACK}`,
-      // Neither a replay of the WAL nor a repair may cover for what the engine has lost.
+      // These flags keep a WAL replay or a repair from hiding what the engine has lost.
       "--snapshot-count=20",
       "--auto-repair=false",
       "--log-level=error",
@@ -65,7 +65,7 @@ export class TrialMember {
   }
 }
 
-/** Runs another verb of this tool as an operator would. */
+/** Runs kvorumutl in a child process, and asserts that it succeeds. */
 export async function runKvorumutl(...args: string[]): Promise<void> {
   const program = start(new URL("../../../bin/kvorumutl.js", import.meta.url), args);
   program.child.stdout!.resume();
@@ -75,13 +75,14 @@ export async function runKvorumutl(...args: string[]): Promise<void> {
 
 interface Program {
   readonly child: ChildProcess;
-  /** The exit code, or the signal. */
+  /** Resolves with the exit code, or with the name of the signal that ended the process. */
   readonly exit: Promise<number | string>;
   lastError(): string;
 }
 
 function start(executable: URL, args: readonly string[]): Program {
-  // These variables may configure a real member, with its WAL directory, its peers or its backup.
+  // These variables are not passed on. They may name a real member's WAL directory, peers or
+  // backup.
   const inherited = Object.entries(process.env).filter(
     ([name]) => !/^(ETCD_|KVORUM_|NOTIFY_SOCKET$)/.test(name),
   );
@@ -97,14 +98,16 @@ function start(executable: URL, args: readonly string[]): Program {
   return { child, exit, lastError: () => lastErrorIn(stderr) };
 }
 
-/** The last line of a log, or only the first line of its `error` if it is a member's JSON. */
+/**
+ * Returns the last line of a log. If that is JSON with an `error`, returns the error's first line.
+ */
 function lastErrorIn(log: string): string {
   const line = log.trim().split("\n").at(-1)!;
   const error = /"error":"((?:[^"\\]|\\[^n])*)/.exec(line)?.[1]?.replaceAll('\\"', '"');
   return (error ?? line).slice(0, SHOWN_CHARACTERS);
 }
 
-/** The banner names the port that the system has chosen. */
+/** Reads the member's client URL from its banner, since the system has chosen the port. */
 function endpointOf({ child, exit, lastError }: Program): Promise<string> {
   return new Promise((resolve, reject) => {
     let output = "";

@@ -73,7 +73,10 @@ export const checkEngine = utlVerb({
   },
 });
 
-/** Like `io.interrupted`, but a closed terminal also waits for the cleanup, except under nohup. */
+/**
+ * A signal like `io.interrupted` that SIGHUP also aborts, so that closing the terminal still cleans
+ * up. Under nohup, SIGHUP stays ignored.
+ */
 export function interruption(io: Io): { readonly signal: AbortSignal; release(): void } {
   const controller = new AbortController();
   const abort = () => controller.abort();

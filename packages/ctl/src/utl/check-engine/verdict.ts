@@ -1,9 +1,9 @@
-/** What `-w json` prints. */
+/** The result of `check-engine`. `-w json` prints it as it is. */
 export interface Verdict {
-  /** As it was given, without secrets. */
+  /** The engine as the user named it, without secrets. */
   readonly engine: string;
   readonly seed: number;
-  /** "incomplete": no rule failed, but one that applies could not be checked on this machine. */
+  /** "incomplete" means that no rule failed, but one that applies could not be checked here. */
   readonly verdict: "passed" | "failed" | "incomplete";
   readonly rules: readonly RuleResult[];
   /** The rules that `--only` named. The verdict says nothing of the others. */
