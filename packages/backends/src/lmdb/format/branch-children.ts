@@ -1,5 +1,5 @@
 export interface KeyRange {
-  /** Inclusive and exclusive; undefined means no bound. */
+  /** `start` is inclusive and `end` is exclusive. Undefined means no bound. */
   readonly start: Buffer | undefined;
   readonly end: Buffer | undefined;
 }
@@ -10,14 +10,15 @@ export interface Bounds {
   readonly high: Buffer | undefined;
 }
 
-/** A page below a branch. */
+/** A child page of a branch page, with the bounds that the branch gives its keys. */
 export interface Child extends Bounds {
   readonly number: number;
 }
 
 /**
- * The children that can hold keys of a range.
- * @param margin extra children on each side: a corrupt branch key shows only in a neighbour
+ * Selects the children that can hold keys of a range.
+ * @param margin how many extra children to include on each side. If a branch's key is corrupt, a
+ *   wanted record may lie in a neighbouring child, and only reading that child reveals it.
  */
 export function childrenOf(
   { start, end }: KeyRange,

@@ -25,13 +25,14 @@ import { readTables, verifyRange } from "./verify.js";
 
 export interface ViewParameters {
   readonly file: string;
-  /** Its tables are known to be whole. */
+  /** Whether all tables of the file have passed the tree walk of verify.ts. */
   readonly isVerified: boolean;
 }
 
 /**
- * A view in the scanning thread, of the trees that were newest in the file when it was made. The
- * store opened a read transaction first and keeps it open, so LMDB reuses none of their pages.
+ * A view that reads the data file directly, in the scanning thread. It shows the trees that were
+ * newest when it was created. The store opens a read transaction first and keeps it open, so LMDB
+ * reuses none of their pages.
  */
 export class FileView implements ServedView {
   readonly #file: string;
@@ -77,7 +78,8 @@ export class FileView implements ServedView {
       transaction: this.#transaction,
       readAhead: this.#readAhead,
     };
-    // Other scans wait for the check of the whole table, see `Verification`.
+    // A scan from a key to the end verifies its own range. All other scans have waited until the
+    // whole table was verified; see `Verification`.
     const isTail = range.start !== undefined && range.end === undefined;
     if (isTail && !this.#isVerified) verifyRange(options, tree, stored);
     for (const _ of new TreeScan(options, tree, stored, collector).run()) {
@@ -92,7 +94,10 @@ export class FileView implements ServedView {
   }
 }
 
-/** The stored keys that can hold a range; undefined when there are none. */
+/**
+ * Translates a range of keys into the range of stored keys that covers it. The two differ for long
+ * keys, which are stored as a prefix and a hash. Returns undefined if the range is empty.
+ */
 export function storedRange({
   start,
   end,
@@ -110,7 +115,7 @@ interface FullPair {
   readonly value: Uint8Array;
 }
 
-/** Packs records into batches that are checked against the checksums of the records. */
+/** Packs the scanned records into batches, and has each record's checksum verified. */
 class Collector {
   readonly #file: string;
   readonly #bucket: Bucket;
@@ -118,7 +123,10 @@ class Collector {
   readonly #checksum: RunChecksum;
   readonly #builder: CheckedBuilder;
   #full: PackedRecords[] = [];
-  /** Keys that share a long head come in the order of their hashes: they are sorted first. */
+  /**
+   * Long keys with the same prefix. LMDB orders them by their hashes, so they are collected here
+   * and sorted before they join a batch.
+   */
   #group: FullPair[] = [];
 
   constructor(options: {
@@ -169,7 +177,7 @@ class Collector {
     this.#flush();
   }
 
-  /** The batches that are full. */
+  /** Removes and returns the batches that are full. */
   ready(): readonly PackedRecords[] {
     if (this.#full.length === 0) return NONE;
     const full = this.#full;
@@ -182,11 +190,14 @@ class Collector {
     if (!this.#builder.empty) this.#full.push(this.#builder.take());
   }
 
-  /** The checksum covers the full key, which is stored in the value, so split that first. */
+  /**
+   * Adds a record with a long key. Its full key is stored in the value, and the checksum covers
+   * that key, so the key is extracted first.
+   */
   #long(stored: Buffer, value: Buffer): void {
     const key = splitLong(value)?.key ?? stored;
     const pair = splitLong(this.#unseal(key, value));
-    // The order of heads was compared as they are stored.
+    // The scan has checked the order of the stored prefixes, so the full key must have that prefix.
     const head = stored.subarray(0, HEAD_BYTES);
     if (pair === undefined || compareBytes(headOf(pair.key), head) !== 0) throw this.#corrupt(key);
     const [first] = this.#group;

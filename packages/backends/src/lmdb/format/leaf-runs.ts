@@ -9,7 +9,7 @@ import { type HintedFile, pagesFrom, type ReadAhead } from "../../prefetch/read-
 import { BIG_DATA, HEADER_BYTES, NODE_BYTES } from "./page-format.js";
 
 export interface LeafFile extends HintedFile {
-  /** Without it each page that is not in memory is waited for by itself. */
+  /** Prefetches pages. Without it, each page that is not cached costs its own wait for the disk. */
   readonly readAhead?: ReadAhead | undefined;
 }
 
@@ -18,12 +18,13 @@ interface Leaf {
 }
 
 /**
- * Yields the leaves below a branch, in runs that are contiguous in the file and read in one go.
+ * Groups the leaves below a branch into runs. A run is contiguous in the file, so the caller can
+ * read it with one call.
  *
  * LMDB writes each changed page to any free page. After a few compactions file order no longer
  * matches key order, and the OS's own read-ahead is useless. This function then prefetches the next
  * pages, if reads are going to the disk.
- * @param wanted what the caller reads: the leaves alone, or their large values as well
+ * @param wanted "leaves" if the caller reads only the leaves, "values" if also their large values
  * @throws errors of reading the file; never for corruption, which the caller must detect
  */
 export function* leafRuns<Of extends Leaf>(
@@ -45,10 +46,11 @@ export function* leafRuns<Of extends Leaf>(
   for (let from = 0, to = 0; from < runs.length; from = to) {
     const pages: number[] = [];
     while (to < runs.length && pages.length < LMDB_VALUES_AHEAD_PAGES) {
-      for (const leaf of runs[to++]!) if (isRead(file, leaf, page)) addLargeValues(page, pages);
+      for (const leaf of runs[to++]!) if (readPage(file, leaf, page)) addLargeValues(page, pages);
     }
-    // These come while the caller works on those before, which have left the disk's queue by then.
-    if (before !== undefined) isRead(file, { number: before.lastPage }, page);
+    // The kernel fetches this group's values while the caller processes the previous group. Reading
+    // the previous group's last page first makes sure that its requests have left the disk's queue.
+    if (before !== undefined) readPage(file, { number: before.lastPage }, page);
     readAhead.advisePages(file, pages);
     yield* before?.runs ?? [];
     before = { runs: runs.slice(from, to), lastPage: pages.at(-1) ?? 0 };
@@ -67,13 +69,20 @@ function runsOf<Of extends Leaf>(leaves: readonly Of[]): Of[][] {
   return runs;
 }
 
-function isRead({ descriptor, pageBytes }: HintedFile, { number }: Leaf, into: Buffer): boolean {
+/**
+ * Reads a page into a buffer.
+ * @returns false if the page does not lie within the file
+ */
+function readPage({ descriptor, pageBytes }: HintedFile, { number }: Leaf, into: Buffer): boolean {
   const position = number * pageBytes;
   if (!Number.isSafeInteger(position)) return false;
   return readSync(descriptor, into, 0, pageBytes, position) === pageBytes;
 }
 
-/** The leaf is not checked yet, and may hold any bytes. */
+/**
+ * Appends the numbers of the overflow pages that a leaf refers to. The leaf has not been verified
+ * yet, so every offset is checked.
+ */
 function addLargeValues(leaf: Buffer, pages: number[]): void {
   const offsetsEnd = Math.min(HEADER_BYTES + leaf.readUInt16LE(20), leaf.length - 1);
   for (let at = HEADER_BYTES; at < offsetsEnd && pages.length < READ_AHEAD_PAGES_MAX; at += 2) {

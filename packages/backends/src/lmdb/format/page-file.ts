@@ -1,6 +1,6 @@
 import { fstatSync, readSync } from "node:fs";
 
-/** Where a page stands in memory. */
+/** The location of a page in memory. */
 export interface PageAt {
   readonly bytes: Buffer;
   /** Position of the page in `bytes`. */
@@ -10,15 +10,15 @@ export interface PageAt {
 /**
  * Reads only the requested pages of a file.
  *
- * Rejected: reading a 1 MiB window around them. Compactions scatter a tree's leaves, so each leaf
- * needed its own window: 32 s for a cached file of 870 MB.
+ * Reading a 1 MiB window around each page was rejected. Compactions scatter a tree's leaves, so
+ * each leaf needed its own window, and a cached file of 870 MB took 32 s.
  */
 export class PageFile {
   readonly sizeBytes: number;
   readonly #descriptor: number;
   readonly #pageBytes: number;
   #bytes = Buffer.alloc(0);
-  /** The pages in `#bytes`. */
+  /** `#bytes` holds the pages [#first, #end). */
   #first = 0;
   #end = 0;
 
@@ -29,8 +29,8 @@ export class PageFile {
   }
 
   /**
-   * A page that lies within the file; valid until the next call.
-   * @param runEnd the pages before this one are wanted next, and are read with it
+   * Returns a page, which must lie within the file. Its bytes are valid until the next call.
+   * @param runEnd the pages [number, runEnd) are read together, because the caller needs them next
    */
   page(number: number, runEnd = number + 1): PageAt {
     if (number < this.#first || number >= this.#end) this.#read(number, runEnd);

@@ -3,18 +3,18 @@ import { REPAIR_MEMBER } from "@kvorum/base";
 import { otherFormat } from "../../errors/other-format.js";
 import { BackendError } from "../../port.js";
 
-/** What a tree says of itself. */
+/** The record that describes a B+tree: its root, its depth and its counts. LMDB calls it MDB_db. */
 export interface Tree {
   readonly depth: number;
   readonly branchPages: number;
   readonly leafPages: number;
   readonly overflowPages: number;
   readonly entries: number;
-  /** Undefined when empty. */
+  /** The root's page number; undefined if the tree is empty. */
   readonly root: number | undefined;
 }
 
-/** What the newer one of the two meta pages says. */
+/** The content of the newer of the file's two meta pages. */
 export interface Meta {
   /** The meta page's offset in the file. */
   readonly position: number;
@@ -25,22 +25,27 @@ export interface Meta {
   readonly main: Tree;
 }
 
-/** The header of a page, before what the page holds. */
+/** The size of the header at the start of each page. */
 export const HEADER_BYTES = 24;
+/** The size of a node's header. A node is a record in a leaf, or a child's entry in a branch. */
 export const NODE_BYTES = 8;
+/** The stored size of a `Tree`. */
 export const TREE_BYTES = 48;
 export const BRANCH = 0x01;
 export const LEAF = 0x02;
 export const OVERFLOW = 0x04;
+/** The mask of the page flags that give a page's kind. */
 export const KIND = BRANCH | LEAF | OVERFLOW | 0x08 | 0x20 | 0x40;
+/** A node's flag: its value is in overflow pages. Source: F_BIGDATA in mdb.c. */
 export const BIG_DATA = 0x01;
+/** A node's flag: its value is the `Tree` of a named table. Source: F_SUBDATA in mdb.c. */
 export const TABLE = 0x02;
 
 const MAGIC = 0xbeefc0de;
 const DATA_VERSION = 2;
 const META_BYTES = 168;
 const PAGE_BYTES_AT = 48;
-/** The header of a page in LMDB's releases, which have another version. */
+/** The size of a page header in LMDB's releases, whose data format has another version. */
 const RELEASED_HEADER_BYTES = 16;
 
 /**
@@ -51,9 +56,9 @@ const RELEASED_HEADER_BYTES = 16;
  *     tree = page size, in the free tree (4) | flags (2) | depth (2) | branch pages (8)
  *       | leaf pages (8) | overflow pages (8) | entries (8) | root (8)
  *
- * All little-endian. Source: mdb.c of lmdb-js 3, which is LMDB's development branch. The pages are
- * reread until two reads agree, because LMDB may be writing the older one.
- * @throws BackendError "CORRUPT", and "ENGINE" when both are of another version
+ * All numbers are little-endian. Source: mdb.c of lmdb-js 3, which is LMDB's development branch.
+ * The pages are reread until two reads agree, because LMDB may be writing the older one.
+ * @throws BackendError "CORRUPT", and "ENGINE" if both pages have another format version
  */
 export function newestMeta(path: string, descriptor: number): Meta {
   for (let previous: Buffer | undefined; ; ) {
@@ -66,16 +71,16 @@ export function newestMeta(path: string, descriptor: number): Meta {
   }
 }
 
-/** If only one meta page has another version, it is corrupt rather than of another format. */
+/**
+ * Throws if both meta pages have another format version. If only one has, it is corrupt instead.
+ */
 function refuseOtherVersion(path: string, first: Buffer, second: Buffer): void {
   const version = versionOf(first);
   if (version === undefined || version === DATA_VERSION || version !== versionOf(second)) return;
   throw otherFormat(path, "lmdb", `it has version ${version} of LMDB's data format`);
 }
 
-/**
- * The version of the data format in the first page of a file; undefined when it is no meta page.
- */
+/** Reads the format version from a file's first page; undefined if that is not a meta page. */
 export function versionOfFile(path: string): number | undefined {
   const descriptor = openSync(path, "r");
   try {
@@ -85,7 +90,7 @@ export function versionOfFile(path: string): number | undefined {
   }
 }
 
-/** Undefined when it is no meta page. */
+/** The format version in a meta page; undefined if the bytes are not a meta page. */
 function versionOf(meta: Buffer): number | undefined {
   const at = [HEADER_BYTES, RELEASED_HEADER_BYTES].find((at) => meta.readUInt32LE(at) === MAGIC);
   return at === undefined ? undefined : meta.readUInt32LE(at + 4) & 0xffff;
@@ -125,7 +130,7 @@ function readMeta(path: string, bytes: Buffer, position: number): Meta {
   };
 }
 
-/** A tree's record, in a meta page or as the value under a table's name. */
+/** Decodes a `Tree`, which is stored in a meta page or as the value of a table's name. */
 export function readTree(bytes: Buffer, at: number): Tree {
   const root = bytes.readBigUInt64LE(at + 40);
   return {

@@ -9,9 +9,9 @@ import { BIG_DATA, BRANCH, HEADER_BYTES, KIND, LEAF, NODE_BYTES } from "./page-f
 import { readTables } from "./verify.js";
 
 /**
- * Prefetches records of the revisions bucket from the file's current tree. The caller must be the
- * committer, or hold a read transaction.
- * @throws BackendError "CORRUPT" if the roots are corrupt
+ * Prefetches the pages of these keys of the bucket "key", by the file's current tree. The caller
+ * must be the thread that commits, or hold a read transaction, so that those pages are not reused.
+ * @throws BackendError "CORRUPT" if a meta page or the list of tables is corrupt
  */
 export function prefetchRecords(
   by: ReadAhead,
@@ -35,7 +35,10 @@ function isLeaf(page: Buffer): boolean {
   return (page.readUInt16LE(18) & KIND) === LEAF;
 }
 
-/** A deletion reads the first page of a large value, for how many there are. */
+/**
+ * The pages that a lookup of `key` reads after this one: a branch's child, or the overflow pages of
+ * a large value. A deletion reads only the first overflow page, which holds their count.
+ */
 function nextPages(page: Buffer, key: Buffer, purpose: Purpose): readonly number[] {
   const kind = page.readUInt16LE(18) & KIND;
   if (kind !== BRANCH && kind !== LEAF) return [];
@@ -49,7 +52,10 @@ function nextPages(page: Buffer, key: Buffer, purpose: Purpose): readonly number
   return pagesFrom(page.readUIntLE(keyEnd, 6), purpose === "read" ? count : 1);
 }
 
-/** Returns the node's offset. The first node matches any key, since in a branch it has no key. */
+/**
+ * Finds the last node whose key is at most `key`, and returns its offset; undefined if the page is
+ * corrupt. The first node matches any key, because in a branch it has none.
+ */
 function lastNodeUpTo(page: Buffer, key: Buffer): number | undefined {
   const nodeAt = (i: number): number => HEADER_BYTES + page.readUInt16LE(HEADER_BYTES + 2 * i);
   const count = page.readUInt16LE(20) >> 1;

@@ -3,9 +3,9 @@ import { leavesBytes, type RecordVisitor, TreeScan } from "./tree-scan.js";
 import type { Structure } from "./verify.js";
 
 /**
- * Finds records without LMDB, checking each page on the path. It is for tables that are not yet
- * verified, and so not written to. Corruption may still hide a record, so only a hit can be
- * trusted.
+ * Looks up records without LMDB, and checks each page on the way. It serves the tables that are not
+ * verified yet, to which nothing is written. Corruption may still hide a record, so a hit can be
+ * trusted, but a miss can't.
  */
 export class RecordFinder {
   readonly #path: string;
@@ -19,7 +19,7 @@ export class RecordFinder {
   }
 
   /**
-   * The stored value, valid until the next call.
+   * Returns the stored value, which is valid until the next call.
    * @throws BackendError "CORRUPT"
    */
   find(table: string, key: Buffer): Buffer | undefined {

@@ -7,8 +7,8 @@ import { leavesBytes, type RecordVisitor, TreeScan } from "./tree-scan.js";
 import { readTables, type Structure } from "./verify.js";
 
 /**
- * Reads a data file without LMDB, and leaves out the pages that are corrupt.
- * @throws BackendError "CORRUPT" if the meta pages or the list of tables are
+ * Reads a data file for a salvage, without LMDB. Corrupt pages are skipped, and reported as gaps.
+ * @throws BackendError "CORRUPT" if a meta page or the list of tables is corrupt
  */
 export function remainsOfFile(file: string): Remains {
   const descriptor = openSync(file, "r");

@@ -1,6 +1,9 @@
 import { verifyRoots, verifyTables } from "./verify.js";
 
-/** All trees of a data file in one go. @throws BackendError "CORRUPT" */
+/**
+ * Verifies all trees of a data file without pausing.
+ * @throws BackendError "CORRUPT"
+ */
 export function verifyDataFile(path: string): void {
   const structure = verifyRoots(path);
   if (structure === undefined) return;

@@ -17,37 +17,47 @@ import {
 } from "./page-format.js";
 import { isLaterThan, nodeBytesOf, nodeCount, padded } from "./page-header.js";
 
-/** Its descriptor is open for reading as long as the scan lasts. */
+/** The file to scan. Its descriptor must stay open for reading until the scan ends. */
 export interface TreeScanOptions extends LeafFile {
   readonly path: string;
-  /** The one that wrote the tree, or a later one. */
+  /**
+   * The transaction that wrote the tree, or a later one. A page that claims to be newer is corrupt.
+   */
   readonly transaction: bigint;
-  /** Nothing is concluded from a missing record, so the pages beside the range are not read. */
+  /**
+   * Set it if the caller doesn't rely on a record's absence. The scan then skips the pages next to
+   * the range, which it would read to detect a corrupt branch key.
+   */
   readonly mayMiss?: boolean;
-  /** For a salvage: takes the error of a page below a branch, and the scan goes on with the next. */
+  /** For a salvage: receives the error of each corrupt child page, and the scan skips that page. */
   readonly onError?: (error: unknown) => void;
 }
 
-/** Where a record stands in `bytes`; both are valid until the next record. */
+/**
+ * Receives the records of a scan. The buffers that it gets are valid only until the next record.
+ */
 export interface RecordVisitor {
-  /** Memory of `leavesBytes`, to read leaf pages to; asked for whenever others were visited. */
+  /**
+   * The buffer into which the scan reads leaf pages, of at least `leavesBytes`. The scan asks for
+   * it before each read, so the visitor may replace it.
+   */
   readonly window: Buffer;
-  /** It holds enough: the scan should yield before the next record. */
+  /** Whether the visitor holds enough records. The scan then yields before the next one. */
   readonly isFull: boolean;
-  /** The value follows the key. */
+  /** Receives a record that lies within its leaf. The key ends at `valueStart`. */
   inline(bytes: Buffer, keyStart: number, valueStart: number, valueEnd: number): void;
-  /** A value of overflow pages. */
+  /** Receives a record whose value is stored in overflow pages. */
   large(key: Buffer, value: Buffer): void;
 }
 
 /**
- * Reads one tree's records in key order straight from the file, a whole run of leaf pages per call.
- * Going through LMDB costs several times more per record. The caller keeps a transaction open that
- * pins the pages.
+ * Reads one tree's records in key order straight from the file, a whole run of leaf pages at a
+ * time. Reading through LMDB costs several times more per record. LMDB also reads through a memory
+ * map, which counts towards the memory of the process. The caller must keep a transaction open, so
+ * that LMDB doesn't reuse the pages.
  *
- * It checks the pages' headers, the bounds and counts of records, key order, and that keys lie
- * where the branches say. LMDB itself trusts its pages, and reads them through a memory map, which
- * counts towards the memory of the process.
+ * LMDB trusts its pages, but this scan doesn't. It checks page headers, the bounds and counts of
+ * records, the order of keys, and that each key lies within the bounds that its branch gives.
  */
 export class TreeScan {
   readonly #options: TreeScanOptions;
@@ -60,7 +70,7 @@ export class TreeScan {
   #leaves: Buffer;
   /** The same memory as a DataView, since a `Buffer` validates its arguments on each call. */
   #numbers: DataView;
-  /** Memory for one large value after the other. */
+  /** The buffer for large values, which is reused for each. */
   #value = Buffer.alloc(0);
 
   constructor(options: TreeScanOptions, tree: Tree, range: KeyRange, visitor: RecordVisitor) {
@@ -76,15 +86,16 @@ export class TreeScan {
   }
 
   /**
-   * Visits all records; yields after each run of leaf pages, 256 KiB at the most, and when the
-   * visitor is full, so that the caller can stop and go on.
+   * Visits all records of the range. It yields after each run of leaf pages (at most 256 KiB) and
+   * whenever the visitor is full, so that the caller can pause the scan.
    */
   *run(): Generator<void, void> {
     const root = this.#root;
     const bounds = { low: undefined, high: undefined };
     if (root !== undefined && this.#depth > 1) yield* this.#branch(root, 1, bounds);
     else if (root !== undefined) yield* this.#leafRun([{ number: root, ...bounds }]);
-    // A corrupt reference may lead to an older copy of its page, which looks intact.
+    // A corrupt reference may lead to an older copy of a page, which looks intact. So a full scan
+    // also compares the number of records.
     const isAll = this.#range.start === undefined && this.#range.end === undefined;
     const isCounted = isAll && this.#options.onError === undefined;
     if (isCounted && this.#entriesLeft !== 0)
@@ -95,7 +106,8 @@ export class TreeScan {
     const page = Buffer.allocUnsafe(this.#options.pageBytes);
     this.#read(page, number, 1);
     const children = this.#children(page, number, bounds);
-    if (this.#options.onError !== undefined) return yield* this.#eachApart(children, level + 1);
+    if (this.#options.onError !== undefined)
+      return yield* this.#visitSkippingCorrupt(children, level + 1);
     if (level + 1 < this.#depth) {
       for (const child of children) yield* this.#branch(child.number, level + 1, child);
       return;
@@ -104,7 +116,7 @@ export class TreeScan {
     for (const run of leafRuns(this.#options, children, wanted)) yield* this.#leafRun(run);
   }
 
-  *#eachApart(pages: readonly Child[], level: number): Generator<void, void> {
+  *#visitSkippingCorrupt(pages: readonly Child[], level: number): Generator<void, void> {
     for (const page of pages) {
       try {
         yield* level < this.#depth ? this.#branch(page.number, level, page) : this.#leafRun([page]);
@@ -122,7 +134,7 @@ export class TreeScan {
       const at = (leaf.number - first) * this.#options.pageBytes;
       for (let next = this.#leaf(at, leaf, 0); next !== undefined; ) {
         yield;
-        // The window has gone with a batch.
+        // The visitor may have handed its window on with a batch, so the leaves are read again.
         this.#readLeaves(first, leaves.length);
         next = this.#leaf(at, leaf, next);
       }
@@ -130,7 +142,7 @@ export class TreeScan {
     yield;
   }
 
-  /** The children to visit for the range. */
+  /** Checks a branch page, and returns the children that the scan must visit. */
   #children(page: Buffer, number: number, bounds: Bounds): readonly Child[] {
     const count = this.#checkHeader(page, 0, { number, kind: BRANCH });
     if (count < 2) throw this.#corrupt(number, "a branch");
@@ -146,10 +158,10 @@ export class TreeScan {
       keys.push(page.subarray(keyStart, keyEnd));
       nodeBytes += padded(keyEnd - node);
     }
-    this.#account(number, { bytes: page, at: 0 }, nodeBytes);
+    this.#checkNodeBytes(number, { bytes: page, at: 0 }, nodeBytes);
     const children: Child[] = [];
     for (let i = 0; i < count; i++) {
-      // The first key of a branch says nothing: its child has all that is less than the second.
+      // A branch's first key is unused. Its first child holds all keys below the second key.
       const low = i === 0 ? bounds.low : keys[i];
       const high = i + 1 < count ? keys[i + 1] : bounds.high;
       if (low && high && compareBytes(low, high) >= 0) throw this.#corrupt(number, ORDER);
@@ -159,8 +171,8 @@ export class TreeScan {
   }
 
   /**
-   * Visits the page at `at` of `#leaves`, from its record number `from` on.
-   * @returns where to go on, if the visitor is full before the end
+   * Checks the leaf at the offset `at` of `#leaves`, and visits its records from number `from` on.
+   * @returns the number of the next record, if the visitor became full before the leaf's end
    */
   #leaf(at: number, { number, low, high }: Child, from: number): number | undefined {
     const bytes = this.#leaves;
@@ -197,7 +209,7 @@ export class TreeScan {
       if (flags === 0) this.#visitor.inline(bytes, keyStart, keyEnd, keyEnd + dataBytes);
       else this.#large(number, bytes.subarray(keyStart, keyEnd), { bytes, keyEnd, dataBytes });
     }
-    this.#account(number, { bytes, at }, nodeBytes);
+    this.#checkNodeBytes(number, { bytes, at }, nodeBytes);
     this.#entriesLeft -= count;
     if (high !== undefined && previous >= 0) {
       const lastStart = previous + NODE_BYTES;
@@ -208,8 +220,9 @@ export class TreeScan {
   }
 
   /**
-   * Whether the key of the record at `node` of `#leaves` is above that of the one at `previous`. By
-   * hand, because keys are short and a native call costs more than the comparison.
+   * Whether the key of the node at `node` is greater than that of the node at `previous`. Both are
+   * offsets in `#leaves`. It compares in JavaScript, because for short keys a native call costs
+   * more.
    */
   #rises(previous: number, node: number): boolean {
     const bytes = this.#leaves;
@@ -242,13 +255,16 @@ export class TreeScan {
       bytes.readBigUInt64LE(0) === BigInt(first) &&
       (bytes.readUInt16LE(18) & KIND) === OVERFLOW &&
       !isLaterThan({ bytes, at: 0 }, this.#options.transaction) &&
-      // LMDB frees as many pages as this says.
+      // A wrong count here would make LMDB free the wrong pages when the record is deleted.
       bytes.readUInt32LE(20) === heldPages;
     if (!isWhole) throw this.#corrupt(first, "a large record");
     this.#visitor.large(key, bytes.subarray(HEADER_BYTES, HEADER_BYTES + at.dataBytes));
   }
 
-  /** The number of records or children. */
+  /**
+   * Checks a page's header.
+   * @returns the number of its records or children
+   */
   #checkHeader(
     bytes: Buffer,
     at: number,
@@ -260,7 +276,7 @@ export class TreeScan {
     return count;
   }
 
-  #account(number: number, page: PageAt, nodeBytes: number): void {
+  #checkNodeBytes(number: number, page: PageAt, nodeBytes: number): void {
     if (nodeBytes !== nodeBytesOf(page, this.#options.pageBytes))
       throw this.#corrupt(number, "a page");
   }
@@ -292,7 +308,7 @@ export class TreeScan {
 const ORDER = "the order of keys";
 const PAGE_NUMBER_MAX = 2 ** 40;
 
-/** What is read of leaf pages in one go. */
+/** The most bytes of leaf pages that one read takes. */
 export function leavesBytes(pageBytes: number): number {
   return LMDB_RUN_PAGES_MAX * pageBytes;
 }
@@ -301,9 +317,7 @@ function viewOf(bytes: Buffer): DataView {
   return new DataView(bytes.buffer, bytes.byteOffset, bytes.length);
 }
 
-/**
- * Below, at or above 0 as the key at [start, end) is below, equal to or above `key`. By hand, too.
- */
+/** Compares the key at [start, end) with `key`, like `Buffer.compare` but without a native call. */
 function compareKey(bytes: Buffer, start: number, end: number, key: Buffer): number {
   const common = Math.min(end - start, key.length);
   for (let i = 0; i < common; i++) {

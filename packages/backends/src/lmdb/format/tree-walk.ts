@@ -16,7 +16,7 @@ import {
 import { nodeBytesOf, nodeCount, padded } from "./page-header.js";
 import type { TreeScanOptions } from "./tree-scan.js";
 
-/** A table that a record of the main tree names. */
+/** A named table. The main tree has one record for each. */
 export interface Table {
   readonly name: string;
   readonly tree: Tree;
@@ -43,14 +43,14 @@ export class TreeWalk {
   #tables: Table[] = [];
   #depth = 0;
   #hasIntegerKeys = false;
-  /** Set where only a part of the tree is walked. */
+  /** Set while only a range of the tree is walked. */
   #range: KeyRange | undefined;
 
   constructor(options: TreeWalkOptions) {
     this.#options = options;
     const { descriptor, pageBytes, lastPage } = options;
     this.#file = new PageFile(descriptor, pageBytes);
-    // A file may be shorter than its last page says, when its last pages are free.
+    // The file may end before `lastPage` if its last pages are free, so its size is the limit.
     this.#pages = Math.floor(this.#file.sizeBytes / pageBytes);
     if (lastPage > 2 ** 40) throw this.#corrupt(0, "the number of pages");
   }
@@ -64,14 +64,16 @@ export class TreeWalk {
     }
   }
 
-  /** Checks the pages of a range, without the tree's counts. */
+  /** Checks only the pages of a range. The tree's counts can't be compared then. */
   range(tree: Tree, range: KeyRange): void {
     this.#range = range;
     this.tree(tree);
     this.#range = undefined;
   }
 
-  /** As `tree`, with a pause after each hundred pages or so. One tree at a time. */
+  /**
+   * As `tree`, but yields after about every hundred pages. Only one tree may be walked at a time.
+   */
   *steps(
     tree: Tree,
     options: { readonly hasIntegerKeys?: boolean } = {},
@@ -95,7 +97,7 @@ export class TreeWalk {
   }
 
   *#branchPage(branch: Child, level: number): Generator<void, void> {
-    // A tree that doesn't end is found here at the latest.
+    // This limit on the depth ends the walk even if the branches are corrupt.
     if (level >= this.#depth) throw this.#corrupt(branch.number, "a branch");
     const all = this.#branch(branch);
     const children = this.#range === undefined ? all : childrenOf(this.#range, all, 1);
@@ -156,12 +158,12 @@ export class TreeWalk {
       if (flags & BIG_DATA) this.#overflow(number, bytes, data, dataBytes);
       if (flags & TABLE) {
         if (dataBytes !== TREE_BYTES) throw this.#corrupt(number, "the record of a table");
-        // lmdb-js stores the zero byte that ends a name.
+        // lmdb-js stores a table's name with a terminating zero byte.
         const name = bytes.latin1Slice(keyStart, data).replace("\0", "");
         this.#tables.push({ name, tree: readTree(bytes, data) });
       }
     }
-    this.#account(number, { bytes, at }, nodeBytes);
+    this.#checkNodeBytes(number, { bytes, at }, nodeBytes);
   }
 
   #branch({ number, ...bounds }: Child): Child[] {
@@ -179,13 +181,13 @@ export class TreeWalk {
       if (keyEnd > end) throw this.#corrupt(number, "a branch");
       nodeBytes += padded(keyEnd - node);
       numbers.push(bytes.readUInt32LE(node) + bytes.readUInt16LE(node + 4) * 2 ** 32);
-      // A copy, because the memory is used for other pages below.
+      // The key is copied, because the buffer is reused for the child pages.
       keys.push(Buffer.from(bytes.subarray(keyStart, keyEnd)));
     }
     if (count < 2) throw this.#corrupt(number, "a branch");
-    this.#account(number, page, nodeBytes);
+    this.#checkNodeBytes(number, page, nodeBytes);
     return numbers.map((child, i) => {
-      // The first key of a branch says nothing: its child has all that is less than the second.
+      // A branch's first key is unused. Its first child holds all keys below the second key.
       const low = i === 0 ? bounds.low : keys[i];
       const high = i + 1 < count ? keys[i + 1] : bounds.high;
       if (!this.#hasIntegerKeys && low && high && low.compare(high) >= 0) {
@@ -195,7 +197,7 @@ export class TreeWalk {
     });
   }
 
-  #account(number: number, page: PageAt, nodeBytes: number): void {
+  #checkNodeBytes(number: number, page: PageAt, nodeBytes: number): void {
     if (nodeBytes !== nodeBytesOf(page, this.#options.pageBytes))
       throw this.#corrupt(number, "a page");
   }
@@ -203,7 +205,7 @@ export class TreeWalk {
   #overflow(number: number, bytes: Buffer, data: number, dataBytes: number): void {
     const first = Number(bytes.readBigUInt64LE(data));
     const pages = Number(bytes.readBigUInt64LE(data + 16));
-    // More than it takes when the record was put twice in a commit, first with a longer value.
+    // A value may hold more pages than it needs, if one commit first put a longer value there.
     const least = Math.ceil((dataBytes + HEADER_BYTES) / this.#options.pageBytes);
     if (pages < least) throw this.#corrupt(number, "a large record");
     this.#found.overflowPages += pages;
@@ -252,17 +254,17 @@ function isBelowOrUnbounded(
   return bound === undefined || isBelow(bytes, start, end, bound);
 }
 
-/** Pages of one part, a bit each. */
+/** How many pages one bitmap covers. */
 const PART_PAGES = 1 << 15;
 
 /**
- * A set of page numbers that allocates memory only for the parts of the file it has pages in. Most
- * walks see one page, and a bitmap for a whole 100 GB file would cost them 5 ms.
+ * A set of page numbers. It allocates bitmaps only for the parts of the file that it has pages in.
+ * Most walks see one page, and a bitmap for a whole 100 GB file would cost them 5 ms.
  */
 export class PageSet {
   readonly #parts = new Map<number, Uint8Array>();
 
-  /** @returns false when it had the page already */
+  /** @returns false if the page was already in the set */
   add(page: number): boolean {
     const number = Math.floor(page / PART_PAGES);
     let part = this.#parts.get(number);

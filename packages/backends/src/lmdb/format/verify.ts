@@ -8,7 +8,7 @@ import { type Table, TreeWalk } from "./tree-walk.js";
 /** The trees of a data file at one moment. */
 export interface Structure {
   readonly meta: Meta;
-  /** One a bucket. */
+  /** Each bucket is one table. */
   readonly tables: readonly Table[];
 }
 
@@ -20,8 +20,8 @@ export interface Structure {
  * they are read.
  *
  * This function checks the free tree and the main tree, which LMDB uses when it opens a file. It
- * also checks all small tables, since that is faster than asking a thread. Returns the tables left
- * for `verifyTables`; undefined if there are none.
+ * also checks all small tables, since that is faster than asking a thread. It returns the tables
+ * that are left for `verifyTables`, or undefined if there are none.
  * @throws BackendError "CORRUPT"
  */
 export function verifyRoots(path: string): Structure | undefined {
@@ -36,8 +36,8 @@ export function verifyRoots(path: string): Structure | undefined {
 }
 
 /**
- * The trees at this moment, for a reader whose transaction pins them or older ones. Checks of the
- * main tree what reading it needs.
+ * Reads the current meta page and the list of tables, and checks the main tree that holds the list.
+ * The caller must hold a read transaction that is at least as old, so that no page is reused.
  * @throws BackendError "CORRUPT"
  */
 export function readTables(path: string, descriptor: number): Structure {
@@ -47,8 +47,8 @@ export function readTables(path: string, descriptor: number): Structure {
 }
 
 /**
- * Walks the trees of `tables`, which nobody may change meanwhile; yields after each hundred pages
- * or so and hands over the name of a table when it is whole.
+ * Verifies the trees of `tables`, which must not change meanwhile. It yields undefined after about
+ * every hundred pages, and a table's name once that table has passed.
  * @throws BackendError "CORRUPT"
  */
 export function* verifyTables(
@@ -69,8 +69,8 @@ export function* verifyTables(
 }
 
 /**
- * Verifies that corruption hides no record of a range. So a start that reads only the newest
- * records need not wait for the full tree walk.
+ * Verifies that corruption hides no record of a range. With this, a start that reads only the
+ * newest records need not wait for the walk of the whole tree.
  * @throws BackendError "CORRUPT"
  */
 export function verifyRange(source: TreeScanOptions, tree: Tree, range: KeyRange): void {
@@ -78,7 +78,7 @@ export function verifyRange(source: TreeScanOptions, tree: Tree, range: KeyRange
   new TreeWalk(options).range(tree, range);
 }
 
-/** Tables of so many leaf pages are checked within a millisecond. */
+/** A table with at most this many leaf pages is checked within a millisecond. */
 const SMALL_TABLE_PAGES = 64;
 
 function withFile<T>(path: string, use: (descriptor: number, meta: Meta) => T): T | undefined {
