@@ -7,8 +7,8 @@ import { checkInitially } from "./initial-check.js";
 import { askPeerHashes } from "./peer-hashes.js";
 
 /**
- * Feature InitialCorruptCheck, on a member that has been started before.
- * @throws Error when another member has different data
+ * Runs etcd's InitialCorruptCheck, if that feature is on and the member has been started before.
+ * @throws Error if another member has different data
  */
 export async function checkBeforeServing(
   options: MemberOptions,

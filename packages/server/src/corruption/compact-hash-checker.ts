@@ -5,15 +5,15 @@ import type { AskPeerHashes, PeerHash } from "./peer-hashes.js";
 
 export interface CompactHashCheckerOptions {
   readonly id: MemberId;
-  /** Those that are still known, in any order. */
+  /** The hashes of the recent compactions that this member still remembers, in any order. */
   readonly compactionHashes: () => readonly RevisionHash[];
   readonly askPeers: AskPeerHashes;
-  /** 0 means the whole cluster. */
+  /** Raises the CORRUPT alarm for a member. The id 0 means the whole cluster. */
   readonly raiseAlarm: (id: MemberId) => void;
   readonly logger: Logger;
 }
 
-/** For the alarm when nobody can tell which members are wrong. */
+/** The alarm names this id if there is no majority to tell which members are wrong. */
 const WHOLE_CLUSTER: MemberId = 0n;
 
 /**
@@ -24,7 +24,7 @@ const WHOLE_CLUSTER: MemberId = 0n;
  */
 export class CompactHashChecker {
   readonly #options: CompactHashCheckerOptions;
-  /** The newest compaction that all members agreed on; what is older needs no look. */
+  /** The newest compaction on which all members agreed. Older ones need no check. */
   #agreedRevision: MainRevision = 0;
 
   constructor(options: CompactHashCheckerOptions) {
@@ -46,7 +46,10 @@ export class CompactHashChecker {
     logger.info("finished compaction hash check", { "number-of-hashes-checked": checked });
   }
 
-  /** Whether older compactions need no look: all members agree, or an alarm was raised. */
+  /**
+   * Compares the hashes of one compaction.
+   * @returns whether older compactions can be skipped: all members agree, or an alarm was raised
+   */
   #settles(own: RevisionHash, peers: readonly PeerHash[]): boolean {
     const { id, logger } = this.#options;
     const membersByHash = new Map<number, MemberId[]>([[own.hash, [id]]]);

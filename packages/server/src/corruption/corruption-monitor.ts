@@ -28,7 +28,9 @@ export interface CorruptionMonitorOptions {
 export class CorruptionMonitor {
   readonly #options: CorruptionMonitorOptions;
   readonly #timers: Timer[] = [];
-  /** Ends the open questions and a running hash, which the store would wait for before it closes. */
+  /**
+   * Aborts the requests to peers and a running hash. The store would wait for the hash to close.
+   */
   readonly #stopping = new AbortController();
   readonly #caller = waiterOf(this.#stopping.signal);
 
@@ -36,7 +38,7 @@ export class CorruptionMonitor {
     this.#options = options;
     const { id, member, opened } = options;
     const { signal } = this.#stopping;
-    // There is a question for each member.
+    // Each request to a peer adds a listener, so a large cluster would exceed Node's limit.
     setMaxListeners(0, signal);
     const askPeers: AskPeerHashes = (revision, patience) =>
       options.askPeers(revision, { ...patience, signal });

@@ -10,13 +10,17 @@ export interface DivergenceWatchOptions {
   readonly logger: Logger;
   readonly cluster: Cluster;
   readonly applied: Pick<AppliedHistory, "samples">;
-  /** Asks all members for their sums now. */
+  /**
+   * Asks all members at once for their samples: checksums of what they wrote up to some entries.
+   */
   readonly probe: () => void;
-  /** A quorum of voters has the same sum against this member's. Called once. */
+  /** Called once, when a quorum of voters agree on a checksum that differs from this member's. */
   readonly onOutvoted: (error: StorageError) => void;
 }
 
-/** Finds members that have written other records than this one for the same entries. */
+/**
+ * Detects members that wrote different records than this one when they applied the same entries.
+ */
 export class DivergenceWatch {
   readonly #options: DivergenceWatchOptions;
   readonly #samples = new Map<MemberId, readonly historypb.Sample[]>();
@@ -27,12 +31,15 @@ export class DivergenceWatch {
     this.#options = options;
   }
 
-  /** How many members that respond have other sums than this one. */
+  /** How many of the members that respond have different checksums than this one. */
   get differingCount(): number {
     return this.#options.cluster.members().filter(({ id }) => this.#differing.has(id)).length;
   }
 
-  /** @param theirs undefined if the member is silent, or has no sums that can be compared */
+  /**
+   * Compares a member's samples with this member's.
+   * @param theirs undefined if the member did not respond, or has no comparable samples
+   */
   heard(id: MemberId, theirs: readonly historypb.Sample[] = []): void {
     const { logger, applied, probe } = this.#options;
     const ours = applied.samples();

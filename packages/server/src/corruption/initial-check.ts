@@ -10,7 +10,7 @@ export interface InitialCheckOptions {
   readonly compactRevision: MainRevision;
   readonly hashKv: (revision: MainRevision) => Promise<Hashes>;
   readonly askPeers: AskPeerHashes;
-  /** Only for the log. */
+  /** It is only logged; `askPeers` applies the timeout. */
   readonly timeoutMs: number;
   readonly logger: Logger;
 }
@@ -20,7 +20,7 @@ export interface InitialCheckOptions {
  * member that has the same compact revision. Members that don't answer are skipped.
  *
  * Hashing reads the whole store, so the local hash is computed only if another member has returned
- * one. This spares a sole member, and one whose peers can't hash the store within the time-out.
+ * one. That saves the work for a sole member, and for one whose peers time out.
  * Source: etcd's corruptionChecker.InitialCheck, which makes its own hash first.
  * @throws Error when another member has different data
  */

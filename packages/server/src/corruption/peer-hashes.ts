@@ -7,15 +7,15 @@ import type { HashKvReply, PeerClient } from "../peer/peer-client.js";
 export interface PeerHash {
   readonly id: MemberId;
   readonly peerUrls: readonly string[];
-  /** "failed" also when it didn't answer at all. */
+  /** Its kind is also "failed" if the member did not respond at all. */
   readonly reply: HashKvReply;
 }
 
-/** How long the others may take. */
+/** Limits how long the other members may take to respond. */
 export interface Patience {
-  /** On top of the usual time-out. */
+  /** Time that is added to the usual timeout. */
   readonly extraMs?: number;
-  /** Makes the open questions fail. */
+  /** Aborts the requests in flight, whose replies are then "failed". */
   readonly signal?: AbortSignal | undefined;
 }
 
@@ -31,7 +31,7 @@ export function askPeerHashes(options: {
   readonly clusterId: ClusterId;
   readonly members: () => readonly ClusterMember[];
   readonly peerClient: Pick<PeerClient, "hashKv">;
-  /** For each URL. */
+  /** The timeout of the request to each URL. */
   readonly timeoutMs: number;
   readonly logger: Logger;
 }): AskPeerHashes {

@@ -8,10 +8,13 @@ type Revisions = Pick<Hashes, "currentRevision" | "compactRevision">;
 export interface PeriodicCheckOptions {
   readonly id: MemberId;
   readonly hashKv: (revision: MainRevision) => Promise<Hashes>;
-  /** Where the store stands now. */
+  /** The store's current revision and compact revision. */
   readonly revisions: () => Revisions;
   readonly askPeers: AskPeerHashes;
-  /** Resolves when this member has applied all that was committed before. @throws ApiError */
+  /**
+   * Resolves when this member has applied all entries committed before the call.
+   * @throws ApiError
+   */
   readonly catchUp: () => Promise<void>;
   readonly raiseAlarm: (id: MemberId) => void;
   readonly logger: Logger;
@@ -19,16 +22,16 @@ export interface PeriodicCheckOptions {
 }
 
 /**
- * A follower gets this many times as long as the leader's hash took: its engine or disk may be slower.
- * etcd gives it only the request time-out, and so never compares a large store.
+ * A follower may take this many times as long to hash as the leader did, since its engine or disk
+ * may be slower. etcd allows only the request timeout, and so never compares a large store.
  */
 const PATIENCE_FACTOR = 4;
 
 /**
  * --corrupt-check-time: the leader compares its data with each follower's, and raises the CORRUPT
- * alarm for the first that is inconsistent. Their revisions are judged after a linearizable read, so
- * that a follower is never blamed because the leader was behind. A store that has not changed by then
- * is hashed again.
+ * alarm for the first that is inconsistent. The leader compares revisions only after a linearizable
+ * read, so that it never blames a follower because it was behind itself. If its own store has not
+ * changed by then, it hashes that again, and expects the same hash.
  * Source: etcd's corruptionChecker.PeriodicCheck, which also makes a second hash it can't compare.
  * @throws ApiError | BackendError when this member could not make its own hashes
  */

@@ -13,7 +13,7 @@ export type DonorAnswer = "donor" | "corrupt" | "other";
 
 /** What the other members say when asked for a store. */
 export interface Donors {
-  /** Some member can donate, and the next start would go through with the repair. */
+  /** Whether some member can donate its store, and the next start would carry out the repair. */
   readonly isRepairable: boolean;
   /** A member that did not respond has no entry. */
   readonly answers: ReadonlyMap<MemberId, DonorAnswer>;
@@ -25,7 +25,7 @@ export interface RepairExitOptions {
   readonly corruption: Pick<SeenCorruption, "error">;
   readonly voters: () => readonly MemberId[];
   readonly isConnected: (id: MemberId) => boolean;
-  /** Resolves with the answers so far once `signal` is aborted. */
+  /** Asks the other members. If `signal` is aborted, it resolves with the answers that it has. */
   readonly askDonors: (signal: AbortSignal) => Promise<Donors>;
   /** Transfers leadership, if this member has it. */
   readonly handOver: () => Promise<void>;
@@ -33,20 +33,24 @@ export interface RepairExitOptions {
 
 /** How long the other members have to respond. */
 const ASK_MS_MAX = 5_000;
-/** The answers allow an exit for this long after the question. The same on all members. */
+/**
+ * For how long after the request the answers permit an exit. All members must use the same value.
+ */
 const ANSWERS_VALID_MS = 10_000;
-/** The wait before the first question. It exceeds `ANSWERS_VALID_MS`; see `RepairExit`. */
+/** The wait before the first request. It must exceed `ANSWERS_VALID_MS`; see `RepairExit`. */
 const FIRST_WAIT_MS = 12_000;
 const RETRY_MS = 60_000;
 
 /**
- * Ends a member whose corruption no request has needed yet, so that its next start repairs it. It
- * does so only if the repair has a source and the other voters keep a quorum.
+ * Ends a member that is still serving with a corrupt store, so that its next start repairs the
+ * store. It does so only if the repair has a source, and the other voters keep a quorum.
  *
- * Corrupt members leave in the order of their ids: each counts on those with higher ids to stay, and
- * never on those with lower ones. So whoever has the highest id among those that leave has counted a
- * quorum that stays. A member may also find its own corruption just after it was counted as intact.
- * It then waits until that answer has expired, and sees who has left.
+ * Several members may be corrupt at once, and must not all exit. So when a member counts the voters
+ * that will stay, it counts a corrupt one only if that has a higher id. Of the members that exit,
+ * the one with the highest id has then counted only voters that really stay.
+ *
+ * A member may also find its own corruption just after it has told another that it is intact. So it
+ * first waits until that answer has expired, and then sees which members have left.
  */
 export class RepairExit {
   readonly #options: RepairExitOptions;
@@ -57,7 +61,9 @@ export class RepairExit {
     this.#options = options;
   }
 
-  /** Keeps trying for as long as the store is corrupt. Idempotent. */
+  /**
+   * Starts trying to exit, and keeps trying while the store is corrupt. Further calls do nothing.
+   */
   begin(): void {
     if (this.#options.member.exitsForRepair !== true) return;
     this.#running ??= this.#run().finally(() => {

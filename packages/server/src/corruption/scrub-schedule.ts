@@ -9,18 +9,19 @@ export interface ScrubSchedule {
   readonly wallMs: number;
 }
 
-/** A missed scrub is made up for after this long, times the member's position in the cluster. */
+/** After a start, a missed scrub runs after this delay times the member's rank by id, from 1. */
 const CATCH_UP_STEP_MS = 120_000;
 
-/** The fraction of the interval that passes between two scrubs at least. */
+/** The shortest gap between two scrubs, as a fraction of the interval. */
 const GAP_FRACTION_MIN = 0.1;
 
 /**
  * The delay of the first scrub after a start.
  *
  * Each member has a slot in every interval of the wall clock, so a restart postpones nothing. The
- * slots are evenly spaced in the order of the members' ids. The wall clock only picks a delay, which
- * then runs on the monotonic clock: a wrong one can spoil the spacing, but never stops the scrubs.
+ * slots are evenly spaced in the order of the members' ids. The wall clock is used only to compute
+ * a delay, which then runs on the monotonic clock. So a wrong wall clock can spoil the spacing, but
+ * can't stop the scrubs.
  * @param lastSuccessMs on the wall clock; undefined if no scrub has passed yet
  */
 export function firstScrubDelayMs(
@@ -43,7 +44,7 @@ export function nextScrubDelayMs(schedule: ScrubSchedule): number {
   return delayMs < GAP_FRACTION_MIN * intervalMs ? delayMs + intervalMs : delayMs;
 }
 
-/** Above 0, and at most one interval. */
+/** The time until this member's next slot. It is above 0, and at most one interval. */
 function slotDelayMsOf(schedule: ScrubSchedule): number {
   const { intervalMs, members, wallMs, id } = schedule;
   // The lowest id shifts all slots, so that clusters on shared disks don't all scrub at midnight.

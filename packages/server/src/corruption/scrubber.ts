@@ -18,10 +18,10 @@ export interface ScrubberOptions {
   readonly onConfirmed: (stopping: AbortSignal) => Promise<void>;
 }
 
-/** Pause time per unit of reading time, as for the other background scans. */
+/** A scrub pauses this many times as long as it has read, like the other background scans. */
 const PAUSE_FACTOR = 9;
 
-/** The wait before a scrub checks a first sign of corruption, so that a passing EIO can pass. */
+/** The wait before a scrub checks a first sign of corruption, so that a transient EIO can end. */
 const RECHECK_MS = 5_000;
 
 /** The wait after a scrub has failed for another reason, such as a lack of file descriptors. */
@@ -47,7 +47,7 @@ export class Scrubber {
     this.#pacer = new Pacer("background_scan", options.member.clock);
   }
 
-  /** On the wall clock, across restarts; undefined if no scrub has passed yet. */
+  /** The wall-clock time of the last successful scrub, even before a restart; undefined if none. */
   get lastSuccessMs(): number | undefined {
     return this.#lastSuccessMs;
   }
@@ -70,7 +70,9 @@ export class Scrubber {
     await this.#running;
   }
 
-  /** Does nothing during a scrub, which schedules the next one itself. */
+  /**
+   * Schedules the next scrub. It does nothing while one runs, since that schedules its successor.
+   */
   #scheduleIn(delayMs: number | undefined): void {
     this.#timer?.clear();
     if (delayMs === undefined || this.#running || this.#stopping.signal.aborted) return;
@@ -82,7 +84,10 @@ export class Scrubber {
     });
   }
 
-  /** @returns the delay of the next scrub; undefined for none */
+  /**
+   * Runs one scrub.
+   * @returns the delay until the next one; undefined if none is due
+   */
   async #run(): Promise<number | undefined> {
     const { opened, corruption, member, onConfirmed } = this.#options;
     const { clock, logger } = member;
@@ -140,7 +145,7 @@ export class Scrubber {
     return intervalMs ? { intervalMs, id, members: members(), wallMs: clock.wallMs() } : undefined;
   }
 
-  /** A file that is torn or unreadable only brings the next scrub forward. */
+  /** A torn or unreadable file is ignored, which only makes the next scrub come earlier. */
   async #readLastSuccess(): Promise<number | undefined> {
     const { fs, logger } = this.#options.member;
     try {

@@ -11,16 +11,19 @@ import {
 
 export interface SeenCorruptionOptions
   extends Pick<StoreSettings, "fs" | "clock" | "logger" | "onFault"> {
-  /** The one in use; a leader's snapshot changes it. */
+  /** The directory of the store in use. It changes when a leader's snapshot is installed. */
   readonly engineDirectory: () => string;
 }
 
-/** The corruption that a running member has met in its store, and the note for its next start. */
+/**
+ * Remembers the corruption that a running member has found in its store. It also writes the
+ * corruption note, a file that tells the next start about it.
+ */
 export class SeenCorruption {
   readonly #options: SeenCorruptionOptions;
   #seen: { readonly error: Error; readonly directory: string; isNoted: boolean } | undefined;
   #isDiverged = false;
-  /** The changes of the note that are in flight; they run in order. */
+  /** The writes and removals of the note that are in flight. They run in order. */
   #writing: Promise<void> | undefined;
   #listener: (() => void) | undefined;
 
@@ -38,7 +41,7 @@ export class SeenCorruption {
     this.#listener = listener;
   }
 
-  /** Takes the error of a read that no request depends on, and ignores it unless it is corruption. */
+  /** Records the error of a background read if it is corruption. The member keeps serving. */
   notice(error: unknown): void {
     if (!isCorruption(error)) return;
     const isFirst = this.error === undefined;
@@ -49,7 +52,7 @@ export class SeenCorruption {
     this.#listener?.();
   }
 
-  /** Ends the member by `onFault`, after writing the note if the error is corruption. */
+  /** Ends the member through `onFault`. If the error is corruption, the note is written first. */
   fault(error: unknown): void {
     if (isCorruption(error)) this.#note(error);
     const { onFault } = this.#options;
@@ -57,7 +60,10 @@ export class SeenCorruption {
     else void this.#writing.then(() => onFault(error));
   }
 
-  /** Ends the member, with a note that makes its next start take another member's store. */
+  /**
+   * Ends a member whose data differs from a quorum's. The note makes its next start fetch another
+   * member's store.
+   */
   outvoted(error: Error): void {
     this.#isDiverged = true;
     this.#seen = undefined;
@@ -65,13 +71,18 @@ export class SeenCorruption {
     this.fault(error);
   }
 
-  /** The whole store has passed a check that began after the error. */
+  /**
+   * Forgets the corruption. Call it when a check that began after the error has passed the whole
+   * store.
+   */
   clear(): void {
     this.#seen = undefined;
     this.#enqueue(() => removeCorruptionNote(this.#location()));
   }
 
-  /** Call it before the data directory is unlocked. */
+  /**
+   * Resolves when no change of the note is in flight. Await it before unlocking the data directory.
+   */
   async settled(): Promise<void> {
     await this.#writing;
   }
@@ -90,7 +101,8 @@ export class SeenCorruption {
     };
     const location = this.#location();
     try {
-      // Synchronous where possible: a failed store must not serve while its note is written.
+      // The note is written synchronously if possible, so that a failed store serves nothing
+      // meanwhile.
       seen.isNoted = this.#writing === undefined && writeCorruptionNoteSync(location, note);
     } catch (cause) {
       this.#failed(cause);
@@ -113,7 +125,7 @@ export class SeenCorruption {
     this.#writing = writing;
   }
 
-  /** Only logged, since the corruption is the error that the operator must see. */
+  /** A failure to update the note is only logged. The corruption is what the operator must see. */
   #failed(error: unknown): void {
     rethrowInvariant(error);
     this.#options.logger.warn("failed to update the corruption note", { error: messageOf(error) });

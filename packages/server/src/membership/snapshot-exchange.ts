@@ -35,20 +35,23 @@ export interface SnapshotExchangeOptions {
     PeerTransport,
     "sendSnapshot" | "snapshotForm" | "snapshotCoding" | "answersSinceMs"
   >;
-  /** Wired after this. */
+  /** A function, because the consensus is created after this object. */
   readonly consensus: () => Consensus;
-  /** A snapshot has failed on damage in this member's store, as each later one will. */
+  /**
+   * Called if a snapshot fails because this member's store is corrupt. Later ones would fail too.
+   */
   readonly onCorruption: (error: Error) => void;
 }
 
 /**
- * After a snapshot has arrived, its receiver still needs the entries that follow it. Compacting
- * them at once would force another snapshot. Source: etcd releaseDelayAfterSnapshot.
+ * How long the Raft log is kept after a snapshot has arrived. The receiver still needs the entries
+ * that follow it, and compacting them at once would force another snapshot.
+ * Source: etcd's releaseDelayAfterSnapshot.
  */
 export const LOG_HOLD_MS = 30_000;
 
 /**
- * How long a receiver may take to acknowledge a snapshot. After that, the log is held as if it had.
+ * How long a receiver may take to acknowledge a snapshot. After that it is treated as if it had.
  * Source: an older release installs the snapshot first, which takes a minute on a busy machine.
  */
 const INSTALL_MS_MAX = 600_000;
@@ -58,7 +61,7 @@ const SNAPSHOTS_SPOOLED_MAX = 1_000_000;
 
 interface Receiver {
   readonly index: LogIndex;
-  /** In which it was sent. */
+  /** The term in which the snapshot was sent. */
   readonly term: Term;
   readonly form: SnapshotForm;
   untilMs: number;
@@ -75,7 +78,10 @@ export class SnapshotExchange {
   #logHeldUntilMs = 0;
   /** The last snapshot sent to each member, until that member has reached its index. */
   readonly #receivers = new Map<MemberId, Receiver>();
-  /** Members whose last snapshot failed as files. Records demand less, so they are tried next. */
+  /**
+   * The members whose last snapshot was sent as files, and failed. Their next one is sent as
+   * records, which have fewer requirements.
+   */
   readonly #failedWithFiles = new Set<MemberId>();
 
   constructor(options: SnapshotExchangeOptions) {
@@ -95,12 +101,15 @@ export class SnapshotExchange {
     return this.#inFlight > 0 || this.#receivers.size > 0 || nowMs < this.#logHeldUntilMs;
   }
 
-  /** False while a member's snapshot is being sent or installed, and while the next is put off. */
+  /**
+   * Whether a member's next snapshot is about to be taken, should it need one. False while its
+   * snapshot is being sent or installed, and while a retry is delayed.
+   */
   isAheadFor(id: MemberId): boolean {
     return !this.#receivers.has(id) && !this.#retries.isPausing(id);
   }
 
-  /** Completes a MsgSnap with the store as it is now and streams both. */
+  /** Adds the store's current state to a MsgSnap, and streams both to the follower. */
   send(message: Message): void {
     this.#inFlight++;
     this.#retries.began(message.to);
@@ -115,7 +124,9 @@ export class SnapshotExchange {
     });
   }
 
-  /** What came of a snapshot that was sent. Raft is told only within that snapshot's term. */
+  /**
+   * Records whether a sent snapshot arrived. Raft is told only if the term has not changed since.
+   */
   report({ to, term }: Pick<Message, "to" | "term">, arrived: boolean): void {
     const { member, consensus } = this.#options;
     this.#inFlight--;
@@ -140,14 +151,14 @@ export class SnapshotExchange {
     member.logger.info("pausing before the next snapshot", fields);
   }
 
-  /** Once the transport has stopped. */
+  /** Call it after the transport has stopped. */
   stop(): void {
     this.#retries.stop();
   }
 
   /**
-   * A leader's db file; resolves when it is durable.
-   * @throws Error once its term has ended; StorageError "NO_SPACE"
+   * Receives a leader's bbolt file, and resolves when that is durable.
+   * @throws Error if the snapshot's term has ended; StorageError "NO_SPACE"
    */
   async receiveDatabase(message: Message, db: AsyncIterable<Buffer>): Promise<void> {
     const { context, member } = this.#options;
@@ -165,8 +176,8 @@ export class SnapshotExchange {
   }
 
   /**
-   * A leader's records or files; resolves when they are durable in a store of their own.
-   * @throws Error once their term has ended; StorageError "NO_SPACE"
+   * Receives a leader's records or files into a new store, and resolves when that is durable.
+   * @throws Error if the snapshot's term has ended; StorageError "NO_SPACE"
    */
   async receiveStore(message: Message, { form, source }: ArrivingStore): Promise<void> {
     const { received, member, context } = this.#options;
@@ -187,7 +198,7 @@ export class SnapshotExchange {
     if (node.pendingSnapshotIndex !== indexOf(message)) this.drop(message);
   }
 
-  /** Nobody needs what was received with this message. */
+  /** Discards the store that was received with this message. */
   drop(message: Message): void {
     const { received, member, consensus } = this.#options;
     const index = indexOf(message);
@@ -239,7 +250,10 @@ export class SnapshotExchange {
     });
   }
 
-  /** A spool that stays only takes space, and the next start removes it. */
+  /**
+   * Ends the stream, which removes its spool file. A failure is only logged: a leftover file just
+   * takes space, and the next start removes it.
+   */
   #endSending(chunks: AsyncGenerator<Buffer, void>, index: LogIndex): void {
     chunks.return().catch((error: unknown) => {
       rethrowInvariant(error);
@@ -267,15 +281,19 @@ export class SnapshotExchange {
   }
 
   /**
-   * Raft would ignore a snapshot of an earlier term, once all of it is stored. It also ignores one
-   * whose index it has, but that one must arrive: raft's answer tells the leader so.
+   * Ends a transfer from an earlier term, since Raft would ignore the snapshot after all of it was
+   * stored. Raft also ignores a snapshot whose index it already has. That transfer must finish,
+   * though, because Raft's response is how the leader learns of it.
    */
   #refuseOutdated({ term }: Message): void {
     if (term >= this.#options.consensus().node.term) return;
     throw new Error(`term ${term} has ended; the leader of the next sends its own store`);
   }
 
-  /** The store as it is now, and the form in which it goes. A checkpoint is held for files alone. */
+  /**
+   * Takes a view of the store, and chooses the format in which to send it. The index checkpoint is
+   * held only if the store is to be sent as files.
+   */
   async #hold(to: MemberId): Promise<{ readonly held: HeldStore; readonly form: SnapshotForm }> {
     const { opened, context, transport } = this.#options;
     const { buffered, backend, engineDirectory } = opened;
@@ -284,11 +302,14 @@ export class SnapshotExchange {
     const held = await holdStore({
       fs: context.fs,
       engineDirectory: wantsFiles ? engineDirectory : undefined,
-      // Entries that wrote nothing still advance the position, and only a commit stores it. A view
-      // of the buffered store would not commit, and would be older than what the core asked for.
-      // The view may include entries that arrive meanwhile, so the member's own are held back
-      // (`HeldProposals`): a joining etcd waits for the entry with its name, and never serves if
-      // that entry is in a snapshot above index 5,000 and no other entry follows.
+      // The buffer is flushed first. Entries that wrote nothing still advance the applied position,
+      // and only a commit stores that. A view of the buffered store would not commit, so it could
+      // be older than the index that Raft asked for.
+      //
+      // The view may include entries that arrive during the flush, so `HeldProposals` holds back
+      // the receiver's own proposals. A joining etcd waits for the entry that publishes its name.
+      // It never serves if that entry is inside a snapshot above index 5,000 and no other entry
+      // follows.
       takeView: () =>
         checkedView(buffered.sizes, async () => {
           await buffered.flush();
@@ -300,7 +321,10 @@ export class SnapshotExchange {
     return { held, form: transport.snapshotForm(to) === "database" ? "database" : "records" };
   }
 
-  /** Forgets receivers that reached their snapshot's index; holds the log for them a while. */
+  /**
+   * Forgets the receivers that have reached their snapshot's index, or have run out of time. The
+   * Raft log is then kept for another `LOG_HOLD_MS`.
+   */
   #dismissReceivers(nowMs: number): void {
     if (this.#receivers.size === 0) return;
     const { progress } = this.#options.consensus().node.status();

@@ -4,20 +4,23 @@ export interface SnapshotRetriesOptions {
   readonly clock: Clock;
   /** Since when the member has been reachable; undefined while it is not. */
   readonly answersSinceMs: (id: MemberId) => number | undefined;
-  /** The member may be sent its next snapshot. */
+  /** Called when the member may be sent its next snapshot. */
   readonly onDue: (id: MemberId) => void;
 }
 
-/** Failures further apart than this are not a series. Source: a few tries with a 20 GB store. */
+/**
+ * The longest pause. Failures that are further apart start a new series.
+ * Source: the time of a few tries with a 20 GB store.
+ */
 const PAUSE_MS_MAX = 300_000;
 
-/** How often a pause looks whether its member has started again. */
-const LOOK_MS = 1_000;
+/** How often a pause checks whether its member has restarted. */
+const POLL_MS = 1_000;
 
-/** The snapshots for one member since the last that arrived. */
+/** The tries to send one member a snapshot, since the last one that arrived. */
 interface Series {
   failures: number;
-  /** When the last try began, or the pause behind it ended. */
+  /** When the last try began, or when the pause after it ended. */
   sinceMs: number;
   pause: Timer | undefined;
 }
@@ -38,7 +41,9 @@ export class SnapshotRetries {
     this.#options = options;
   }
 
-  /** A snapshot was started. This can happen during a pause, if this member was re-elected. */
+  /**
+   * Records the start of a snapshot. That can happen during a pause, if this member was re-elected.
+   */
   began(id: MemberId): void {
     const nowMs = this.#options.clock.nowMs();
     const before = this.#series.get(id);
@@ -68,7 +73,10 @@ export class SnapshotRetries {
     this.#series.delete(id);
   }
 
-  /** @returns the milliseconds after which `onDue` is called at the latest */
+  /**
+   * Records a failure, and begins the pause.
+   * @returns the most milliseconds until `onDue` is called
+   */
   failed(id: MemberId): number {
     const { clock, answersSinceMs, onDue } = this.#options;
     const series = this.#series.get(id);
@@ -84,7 +92,7 @@ export class SnapshotRetries {
       const sinceMs = answersSinceMs(id);
       const isBack = sinceMs !== undefined && sinceMs !== failedSinceMs;
       if (leftMs > 0 && !isBack) {
-        series.pause = clock.after(Math.min(leftMs, LOOK_MS), look);
+        series.pause = clock.after(Math.min(leftMs, POLL_MS), look);
         return;
       }
       series.sinceMs = clock.nowMs();

@@ -26,7 +26,7 @@ export interface StoreDonorOptions {
   readonly cluster: Cluster;
   readonly opened: OpenedStore;
   readonly context: InstallContext;
-  /** Wired after this. */
+  /** A function, because the consensus is created after this object. */
   readonly consensus: () => Consensus;
   /** The last applied entry. */
   readonly position: () => Position;
@@ -36,7 +36,10 @@ export interface StoreDonorOptions {
   readonly onCorruption: (error: Error) => void;
 }
 
-/** Each request reads WAL segments. Source: one for each other member of a cluster of five. */
+/**
+ * Limits concurrent requests, because each reads WAL segments.
+ * Source: one for each other member of a cluster of five.
+ */
 const REQUESTS_IN_FLIGHT_MAX = 4;
 
 interface Transfer {
@@ -46,13 +49,16 @@ interface Transfer {
 }
 
 /**
- * Sends this member's store to a member that repairs its own. It needs no leader and no quorum,
- * since a store is a function of committed entries. It sends records and never files, so that each
- * record's checksum and the store's digest are checked on the way out.
+ * Sends this member's store to a member that is repairing its own. That needs no leader and no
+ * quorum, because a store holds only the results of committed entries. It always sends records
+ * rather than files, so that each record's checksum and the store's digest are verified as they are
+ * read.
  */
 export class StoreDonor implements Donor {
   readonly #options: StoreDonorOptions;
-  /** By receiver. A new order ends the transfer before it. */
+  /**
+   * The running transfer to each member. A new request for the store aborts that member's old one.
+   */
   readonly #transfers = new Map<MemberId, Transfer>();
   #requestsInFlight = 0;
   #logHeldUntilMs = 0;
@@ -62,12 +68,15 @@ export class StoreDonor implements Donor {
     this.#options = options;
   }
 
-  /** Whether a receiver is about to need the entries that follow the store that it gets. */
+  /** Whether a receiver will soon need the log entries that follow the store that it was sent. */
   get needsLog(): boolean {
     return this.#transfers.size > 0 || this.#options.member.clock.nowMs() < this.#logHeldUntilMs;
   }
 
-  /** Responds before an ordered store is sent. */
+  /**
+   * Answers a member that looks for a donor. If the request has a ticket, this also starts to send
+   * the store, and responds without waiting for the transfer.
+   */
   async respond(request: RepairRequest, coding: Coding): Promise<DonorResponse> {
     const { id: donor, opened, context, position, consensus, history: applied } = this.#options;
     const { from, fingerprints, ticket } = request;
@@ -87,7 +96,7 @@ export class StoreDonor implements Donor {
     return { kind: "offer", donor, applied: applied(), index, term, sizeBytes, history, leader };
   }
 
-  /** Resolves when no view is read any more. */
+  /** Aborts all transfers, and resolves when they no longer read the store. */
   async stop(): Promise<void> {
     this.#isStopped = true;
     const transfers = [...this.#transfers.values()];
@@ -103,7 +112,8 @@ export class StoreDonor implements Donor {
     if (corruption() !== undefined) return { why: "corrupt", reason: "its own store is corrupt" };
     const other = (reason: string) => ({ why: "other", reason }) as const;
     if (cluster.member(from) === undefined) return other(`it knows no member ${hexId(from)}`);
-    // The alarm need not name the member that is wrong, unless that one's corruption is proven.
+    // A CORRUPT alarm may name the wrong member, so this member's own store may be the bad one. An
+    // alarm that names the requester is no obstacle, because its corruption is proven.
     const isInDoubt = opened.alarms
       .list()
       .some(({ alarm, memberID }) => alarm === etcdserverpb.AlarmType.CORRUPT && memberID !== from);
@@ -185,7 +195,7 @@ interface Order {
   readonly coding: Coding;
 }
 
-/** Raft never sees it: it only carries the store's position and members. */
+/** The message that carries a donated store's position and members. Raft never sees it. */
 const EMPTY_SNAPSHOT_MESSAGE: Message = {
   type: MessageType.Snap,
   to: 0n,

@@ -1,8 +1,8 @@
 // Applies the WAL to a new store before it becomes the member's.
 //
-// A running member would apply these entries faster than it compacts, and without the
-// defragmentations that the old store had. It could then fill its disk after the switch, or exceed
-// its quota and raise NOSPACE for the whole cluster.
+// The member could apply these entries after its start, but it would apply them faster than it
+// compacts, and without the defragmentations that the old store had. It could then fill its disk,
+// or exceed its quota and raise NOSPACE for the whole cluster.
 import { type Backend, BackendError } from "@kvorum/backends";
 import type { LogIndex } from "@kvorum/base";
 import { historyOf } from "../boot/open-history.js";
@@ -22,9 +22,11 @@ export function catchUpTarget(
   { wal, settings }: RepairContext,
   { head, placement }: Pick<NewStore, "head" | "placement">,
 ): Position {
-  // A start must see restored data as they are, to compare them with the WAL's origin.
+  // A store beyond the WAL has no entries to apply. A newly restored store must stay unchanged,
+  // because the start compares it with the origin that the WAL records.
   if (placement === "beyond" || head.term === FOUNDING_TERM) return head;
-  // Whether a learner was added or refused depends on --max-learners.
+  // Whether a learner was added or refused depends on --max-learners. Without the member's settings
+  // that is unknown, so the replay stops before such an entry.
   const undecided = settings ? undefined : wal.nextLearnerAddition(head.index);
   const index = Math.min(wal.hardState.commit, (undecided ?? Number.POSITIVE_INFINITY) - 1);
   return index > head.index ? { index, term: wal.termAt(index)! } : head;
@@ -55,7 +57,7 @@ export async function catchUp(
     const { compactRevision } = store;
     await applyEntries(context, store, { first: position.index + 1, last });
     const { sizeBytes, sizeInUseBytes } = (await store.committed()).stat();
-    // Not every engine can tell what a compaction has left unused.
+    // Some engines can't report the space that a compaction has freed, so any compaction counts.
     const isSparse =
       store.compactRevision !== compactRevision ||
       sizeBytes - sizeInUseBytes > sizeBytes * replayLimits.unusedShareMax;
@@ -86,7 +88,9 @@ async function applyEntries(
   }
 }
 
-/** A store within the quota will do as it is, if the disk has no space for its copy. */
+/**
+ * Defragments the new store. A lack of disk space is only a warning if the store fits its quota.
+ */
 async function defragment({ settings, signal, warn }: RepairContext, backend: Backend) {
   const maySkipPauses = () => true;
   try {

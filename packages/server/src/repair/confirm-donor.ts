@@ -7,7 +7,8 @@ import { MemberWal } from "./member-wal.js";
 import { findRepairLoop } from "./repair-limit.js";
 
 /**
- * Asks the peers of a running member whether they could repair it. Nothing is sent or changed.
+ * Asks the peers of a running member whether they could repair it. No store is transferred, and
+ * nothing is changed.
  * @throws StorageError if the WAL can't be read
  */
 export async function confirmDonor(parts: MemberParts, signal?: AbortSignal): Promise<Donors> {

@@ -15,22 +15,30 @@ export interface Asker {
   readonly member: MemberOptions;
   readonly wal: MemberWal;
   readonly signal: AbortSignal | undefined;
-  /** The WAL itself may be another member's, so only a donor with its history will do. */
+  /**
+   * Accepts only a donor that is proven to share the WAL's history. It is set when the store and
+   * the WAL disagree on their history, since the WAL may then be the one that doesn't belong here.
+   */
   readonly needsProof?: boolean;
 }
 
-/** What came of asking one URL: an offer that fits the WAL, or else `refusal`. */
+/**
+ * The result of asking one URL. Unless `refusal` is set, `response` is an offer that fits the WAL.
+ */
 export interface DonorVerdict {
   readonly url: string;
   readonly response: DonorResponse | undefined;
   readonly refusal: RepairError | undefined;
-  /** Whether anything has responded there, if only with an error. */
+  /** Whether anything responded at the URL, even with an error. */
   readonly isReachable: boolean;
-  /** Whether the offer is proven to be of the WAL's history. */
+  /** Whether the donor is proven to share the WAL's history. */
   readonly isProven?: boolean;
 }
 
-/** The other members by the WAL. An uncommitted entry adds one, but removes none. */
+/**
+ * The other members' peer URLs, according to the WAL. An uncommitted entry counts if it adds a
+ * member, but not if it removes one.
+ */
 export function peersOf(wal: MemberWal): Map<MemberId, readonly string[]> {
   const members = [...wal.membersAt(wal.hardState.commit), ...wal.membersAt(wal.lastIndex)];
   const others = members.filter(([id]) => id !== wal.memberId);
@@ -38,8 +46,8 @@ export function peersOf(wal: MemberWal): Map<MemberId, readonly string[]> {
 }
 
 /**
- * Asks all URLs at once.
- * @param isHurried once there is a donor, those that stay silent for a second are left out
+ * Asks all URLs in parallel.
+ * @param isHurried stops waiting for the others one second after the first donor has responded
  */
 export async function askDonors(
   asker: Asker,
@@ -61,7 +69,10 @@ export async function askDonors(
   return verdicts.sort((left, right) => urls.indexOf(left.url) - urls.indexOf(right.url));
 }
 
-/** @param ticket orders the store */
+/**
+ * Asks one URL whether it can donate a store.
+ * @param ticket if given, also asks it to send the store, labelled with this ticket
+ */
 export async function askDonor(asker: Asker, url: string, ticket?: string): Promise<DonorVerdict> {
   const { member, wal, signal } = asker;
   const { memberId, clusterId } = wal;
@@ -81,16 +92,22 @@ export async function askDonor(asker: Asker, url: string, ticket?: string): Prom
   }
 }
 
-/** @returns whether the donor is proven to have the WAL's history. @throws RepairError */
+/**
+ * Checks that a donor's offer fits the WAL.
+ * @returns whether the donor is proven to share the WAL's history
+ * @throws RepairError if the donor can't be used
+ */
 function checkResponse({ wal, needsProof }: Asker, response: DonorResponse): boolean {
-  // First, since a member of another history may well have removed this one.
+  // The history is checked first. A member of another history may well have removed this one, and
+  // its refusal would hide the real cause.
   const isProven = provesHistory(wal, response.applied);
   if (response.kind === "refusal") {
     const code = response.why === "removed" ? "UNSUITABLE" : "UNAVAILABLE";
     throw new RepairError(code, response.reason);
   }
   placePosition(wal, response);
-  // Raft would take the snapshot of that donor's leader just as well.
+  // An unproven donor will do if it has a leader, since Raft would accept that leader's snapshot
+  // too.
   if (isProven || (response.leader !== 0n && !needsProof)) return isProven;
   const unproven = "nothing proves that it has the history of this member's WAL";
   if (needsProof) throw new RepairError("UNSUITABLE", unproven);

@@ -7,15 +7,15 @@ export interface FetchOptions {
   /** What an operator can do if no source has a store. */
   readonly remedy: string;
   /**
-   * Called after each round without a store.
-   * @param isNews the reason has changed, or was last called news a minute ago
+   * Called after each round in which no source had a store.
+   * @param isNews true if the reason has changed, and otherwise once a minute
    */
   readonly onWait: (why: string, round: { readonly isNews: boolean }) => void;
 }
 
 /**
  * Tries the sources in order, round after round, until one has a store or none ever will.
- * @throws RepairError "REFUSED" with what each source has said; the reason of the signal
+ * @throws RepairError "REFUSED" with each source's error; the signal's reason if it is aborted
  */
 export async function fetchStore(
   context: RepairContext,
@@ -48,7 +48,8 @@ export async function fetchStore(
     const isNews = why !== told.why || clock.nowMs() - told.atMs >= repairLimits.reminderMs;
     if (isNews) told = { why, atMs: clock.nowMs() };
     onWait(why, { isNews });
-    // A question costs little, but a transfer costs the donor a scan of its whole store.
+    // Only failed transfers back off. Asking is cheap, but a transfer scans the donor's whole
+    // store.
     if (hasTransferred) retryMs = Math.min(2 * retryMs, repairLimits.retryMsMax);
     await pause(clock, hasTransferred ? retryMs : repairLimits.retryMs, signal);
     signal?.throwIfAborted();

@@ -1,25 +1,33 @@
 /** Limits and intervals of the repair of a member's store. */
 export const repairLimits = {
-  /** Opens that confirm a library's report. Each may meet only one of several failing reads. */
+  /**
+   * How often a store is reopened to confirm that its library reports corruption. A transient error
+   * may hit several reads, and each open may run into only one of them.
+   */
   reopensMax: 4,
   reopenPauseMs: 250,
-  /** The open of a large store may fail only after minutes, so only the first one begins later. */
+  /**
+   * No reopen begins later than this after the first failure. A large store may take minutes to open.
+   */
   reopeningMsMax: 10_000,
   /** A start refuses another repair after this many within `windowMs`: that disk is failing. */
   repairsMax: 2,
   windowMs: 24 * 3_600_000,
-  /** Between two rounds over the sources. It doubles after each transfer that fails. */
+  /** The pause between two rounds over the sources. It doubles after each failed transfer. */
   retryMs: 500,
   retryMsMax: 60_000,
   /** How often the log repeats why a member waits for a source. */
   reminderMs: 60_000,
   /** How often the log reports a transfer's progress. */
   progressMs: 5_000,
-  /** From a donor's consent to the head of its store. Source: two of `handshakeTimeoutMs`. */
+  /**
+   * How long a donor may take from agreeing to send its store until the first bytes arrive.
+   * Source: twice `handshakeTimeoutMs`.
+   */
   arrivalMs: 20_000,
 } as const;
 
-/** Limits of the replay of entries into a store without a member. */
+/** Limits for replaying entries into a store while no member runs on it. */
 export const replayLimits = {
   /** WAL bytes that are read at a time. */
   readBytesMax: 4 * 1024 * 1024,
@@ -27,10 +35,12 @@ export const replayLimits = {
   unusedShareMax: 1 / 16,
   /** Replay reads a value only to compare it, so a large cache would be wasted. */
   cacheBytes: 8 * 1024 * 1024,
-  /** Nobody waits for a response, so replay needs no buffer for bursts. */
+  /** Replay has no clients whose bursts it must absorb, so a small write buffer will do. */
   bufferBytes: 16 * 1024 * 1024,
-  /** Replay yields to the event loop this often, so that commits and compactions go on. */
+  /**
+   * Replay yields to the event loop after this many entries, so that commits and compactions run.
+   */
   entriesPerTurn: 2_000,
-  /** A stopped member's flags are unknown. Source: the defaults of the flags. */
+  /** The rules for a stopped member, whose flags are unknown. Source: the defaults of the flags. */
   defaultRules: { minLeaseTtlSeconds: 2, persistsLeaseCheckpoints: false },
 } as const;

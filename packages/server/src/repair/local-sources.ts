@@ -1,4 +1,4 @@
-// The sources within a member's own data directory.
+// The sources of a repair that lie within the member's own data directory.
 import { basename, join } from "node:path";
 import { checkStore } from "@kvorum/mvcc";
 import { readStoreHead } from "../consensus/log/complete-snapshot.js";
@@ -25,8 +25,9 @@ export const ownWal: RepairSource = {
 };
 
 /**
- * A complete store that an interrupted repair or a leader has left, if it is intact and fits the
- * WAL. Whoever marked it has vouched for its history.
+ * Finds a complete store that an interrupted repair or a leader's snapshot has left behind. The
+ * store must be intact and fit the WAL. Its history needs no proof, because it was accepted before
+ * it was marked as complete.
  */
 export async function findMarkedStore(context: RepairContext): Promise<NewStore | undefined> {
   const { fs, dataDir, warn } = context;

@@ -35,12 +35,14 @@ interface Log {
   readonly history: History;
 }
 
-/** What a member's WAL says about the stores that it can continue from. */
+/** A summary of a member's WAL, from which a repair decides which stores the WAL can continue. */
 export class MemberWal {
   readonly memberId: MemberId;
   readonly clusterId: ClusterId;
   readonly hardState: HardState;
-  /** The oldest snapshot record from which the log has no gap. No older store will do. */
+  /**
+   * The oldest snapshot record after which the log has no gap. A store must be at least this new.
+   */
   readonly base: WalSnapshot;
   /** The committed snapshot records from `base` on, ascending. */
   readonly snapshots: readonly WalSnapshot[];
@@ -88,20 +90,22 @@ export class MemberWal {
       .map((entry) => ({ ...entry, data: Uint8Array.from(entry.data) }));
   }
 
-  /** Whether an empty store and the log make the member whole. */
+  /**
+   * Whether the log has all entries from index 1 on, so that it can rebuild the store from nothing.
+   */
   get isComplete(): boolean {
     return this.base.index === 0;
   }
 
-  /** Undefined before `base` and after `lastIndex`. */
+  /** The term of an entry; undefined before `base` and after `lastIndex`. */
   termAt(index: LogIndex): Term | undefined {
     if (index > this.lastIndex) return undefined;
     return this.#terms.findLast((begin) => begin.index <= index)?.term;
   }
 
   /**
-   * The members after the entry at `index`. It may include one whose addition was refused as it
-   * was applied, since the log has that entry all the same.
+   * The members after the entry at `index`. The result may include a member whose addition was
+   * refused when it was applied, because the log doesn't record the refusal.
    */
   membersAt(index: LogIndex): Map<MemberId, WalMember> {
     const start = this.snapshots.findLast((record) => record.index <= index) ?? this.base;
@@ -146,13 +150,16 @@ export class MemberWal {
     const confChanges = new Map(this.#confChanges.map((entry) => [entry.index, entry]));
     for (let next = first; next <= last; ) {
       for (const entry of await reader.read({ first: next, last, termAt, bytesMax })) {
-        // The reader may return an entry that a conf change of --force-new-cluster has replaced.
+        // --force-new-cluster replaces entries with conf changes, and the reader may return the old
+        // ones.
         yield confChanges.get(next++) ?? entry;
       }
     }
   }
 
-  /** Whether the committed entries or the newest .snap file have removed this member. */
+  /**
+   * Whether the committed entries or the newest .snap file say that the member `id` was removed.
+   */
   isRemoved(id: MemberId): boolean {
     const { commit } = this.hardState;
     if (this.removed.includes(id)) return true;
@@ -162,30 +169,37 @@ export class MemberWal {
   }
 }
 
-/** The committed snapshot records that a start could begin from, ascending, and the history. */
+/**
+ * Reads the committed snapshot records that a start could begin from, in ascending order. Also
+ * returns the history that the WAL has saved.
+ */
 async function readRecords(options: ReadMemberWalOptions) {
   const { fs, dataDir, isNewestOnly = false } = options;
   const readNewest = () => readOutline(fs, dataDir.walDirectory, Number.MAX_SAFE_INTEGER);
   const { snapshots: found, history: saved } = isNewestOnly
     ? await readNewest()
     : await readOutline(fs, dataDir.walDirectory).catch((error: unknown) => {
-        // Corruption in segments that only await their purge keeps no member from starting.
+        // The corruption may be in old segments that await their purge. A start doesn't read those.
         if (!(error instanceof StorageError) || error.code !== "CORRUPT") throw error;
         return readNewest();
       });
-  // If two records have one index, the earlier was never committed.
+  // If two records have the same index, the earlier one was never committed.
   const records = [...new Map(found.map((record) => [record.index, record])).values()];
   records.sort((left, right) => left.index - right.index);
   if (records.length === 0) {
     const path = dataDir.walDirectory;
     throw new StorageError("NOT_FOUND", `the WAL in ${path} has no snapshot record`, { path });
   }
-  // The log of a restore begins at index 1, like any other, but has none of the restored data.
+  // Records before a restore are dropped. A restored log begins at index 1 like any other, but its
+  // entries don't contain the restored data.
   const restored = records.findLastIndex(({ term }) => term === FOUNDING_TERM);
   return { records: records.slice(isNewestOnly ? -1 : Math.max(0, restored)), saved };
 }
 
-/** Bisects the records: if the log has no gap after one, it has none after the later ones. */
+/**
+ * Reads the log from the oldest record after which it has no gap. A binary search finds that
+ * record, because a log without a gap after one record has none after the later ones.
+ */
 async function readLongestLog(
   { fs, dataDir }: ReadMemberWalOptions,
   records: readonly WalSnapshot[],
@@ -217,7 +231,10 @@ async function readLongestLog(
   return longest ?? (await read(records.at(-1)!));
 }
 
-/** The .snap files stay in the data directory, so they also tell a --wal-dir of another member. */
+/**
+ * Reads the members from the newest .snap file that the WAL records. The .snap files always stay in
+ * the data directory, so this also detects a --wal-dir that belongs to another member.
+ */
 async function readSnapMembership(
   { fs, dataDir }: ReadMemberWalOptions,
   records: readonly WalSnapshot[],

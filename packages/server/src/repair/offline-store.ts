@@ -38,7 +38,7 @@ export interface OfflineStoreOptions {
   readonly engine: Engine;
   readonly fs: FileSystem;
   readonly clock: Clock;
-  /** Created for the engine's files, and removed when the store is closed. */
+  /** The directory for the engine's files. It is created, and by default removed by `close`. */
   readonly directory: string;
   /** For `applyLogged`: the base's history, and the last entry that is known to be committed. */
   readonly logged?: { readonly history: AppliedHistory; readonly commit: LogIndex };
@@ -48,17 +48,25 @@ export interface OfflineStoreOptions {
   readonly hasCheckpoint?: boolean;
 }
 
-/** What replay needs of a base's manifest. */
+/**
+ * The parts of a backup's manifest that replay needs. The base is the store that replay starts
+ * from.
+ */
 interface Base {
   readonly mark: { readonly index: LogIndex };
   readonly rules: Omit<Manifest["rules"], "release">;
 }
 
 const ignore = (): void => {};
-/** Replay would repeat the members' log lines about users and compactions. */
+/**
+ * Replay logs nothing. It would only repeat what the members logged about users and compactions.
+ */
 const NO_LOG: Logger = { debug: ignore, info: ignore, warn: ignore, error: ignore, fatal: ignore };
 
-/** What `digest` compares beside the keys. A restore replaces the members, so they are left out. */
+/**
+ * The buckets that `digest` hashes besides the keys. It omits the members, which a restore
+ * replaces.
+ */
 const COMPARED: Readonly<Record<string, Bucket>> = {
   leases: "lease",
   users: "authUsers",
@@ -67,7 +75,7 @@ const COMPARED: Readonly<Record<string, Bucket>> = {
   alarms: "alarm",
 };
 
-/** The requests that move the auth revision. */
+/** The requests that advance the auth revision. */
 const USER_CHANGES = [
   "authDisable",
   "authUserAdd",
@@ -82,9 +90,9 @@ const USER_CHANGES = [
 ] as const;
 
 /**
- * A member's store and applier without the member, for replay. The quota is off, because it only
- * ever decided a response; the NOSPACE alarms in the log are obeyed. No lease expires, because
- * expiry is a leader's job.
+ * A store and an applier without a running member, for replaying entries. The quota is off, because
+ * it only affects responses; the NOSPACE alarms in the log still apply. Leases don't expire,
+ * because expiry is the leader's job, and is in the log.
  */
 export class OfflineStore implements Replica {
   readonly #options: OfflineStoreOptions;
@@ -93,7 +101,10 @@ export class OfflineStore implements Replica {
   readonly #cluster: Cluster;
   readonly #position: { index: LogIndex; term: Term };
 
-  /** Loads a base. @throws errors of the content and of the engine */
+  /**
+   * Creates a store from a backup's base.
+   * @throws errors of `content` and of the engine
+   */
   static async open(
     options: OfflineStoreOptions,
     manifest: Base,
@@ -116,7 +127,7 @@ export class OfflineStore implements Replica {
     }
   }
 
-  /** Takes over an engine that has the base already, and is open in `options.directory`. */
+  /** Takes over a store that already holds the base, and is open in `options.directory`. */
   static async over(
     options: OfflineStoreOptions,
     manifest: Base,
@@ -185,7 +196,8 @@ export class OfflineStore implements Replica {
     this.#position.index = index;
     if (entry.length === 0) return undefined;
     try {
-      // Without waiting, history would pile up faster than it is compacted.
+      // Replay waits for each compaction. Otherwise old revisions would pile up faster than they
+      // go.
       if (this.#applier.apply(decodeProposal(entry), index, false).kind === "compaction") {
         return this.#compactionsDone();
       }
@@ -198,7 +210,7 @@ export class OfflineStore implements Replica {
     return endsTurn ? turn(this.#options.clock) : undefined;
   }
 
-  /** Applies an entry of a WAL, which unlike the archive has terms and membership changes. */
+  /** Applies a WAL entry. Unlike an archived one, it has a term, and may change the membership. */
   applyLogged(entry: Entry): Promise<void> | undefined {
     const { type, term, index, data } = entry;
     this.#options.logged?.history.applying(entry, this.revision);
@@ -251,9 +263,10 @@ export class OfflineStore implements Replica {
   }
 
   /**
-   * Makes this a member's store, and commits it. Replay sets neither the term nor the members.
-   * @param membership undefined keeps that of the base
-   * @returns what the store then stands for
+   * Sets the position and the members, which `apply` doesn't maintain, and commits. A member can
+   * then start from the store.
+   * @param membership undefined keeps the base's members
+   * @returns the store's position and members
    */
   async finish(
     position: Position,
@@ -317,7 +330,7 @@ function settingsOf({ fs, clock }: OfflineStoreOptions, { rules }: Base): StoreS
   };
 }
 
-/** A read is a view of a part, unless it spans several. */
+/** Adapts chunks to a `ByteSource`. A read copies only if it spans several chunks. */
 function byteSourceOf(parts: AsyncIterator<Buffer>): ByteSource {
   let unread: Buffer = Buffer.alloc(0);
   return {

@@ -1,5 +1,6 @@
-// Repair as a step of the start: open, and if the store is corrupt or lost, replace it and open
-// again. Until it has a store the member runs no Raft and serves nobody, so to its cluster it is down.
+// Repairs a store during the member's start. If opening shows that the store is corrupt or lost, it
+// is replaced and opened again. Meanwhile the member runs no Raft and serves no clients, so its
+// cluster sees it as down.
 import { goDuration, humanBytes, messageOf, shellWord, withoutRemedy } from "@kvorum/base";
 import { openMemberDataDir } from "../boot/open-disk.js";
 import { type MemberParts, openMember } from "../boot/open-member.js";
@@ -22,13 +23,13 @@ import { findRepairLoop } from "./repair-limit.js";
 import { beginRepair, isSameRepair, switchStore } from "./replace-store.js";
 import type { RepairContext, RepairSource } from "./source.js";
 
-/** What the host of a member adds to a repair. */
+/** What the program that hosts a member supplies for a repair. */
 export interface RepairHost {
   /** Peer URLs from the configuration, for peers whose URLs the WAL doesn't have. */
   readonly peerUrls?: readonly string[];
   /** The member's backup archive. */
   readonly archive?: RepairSource | undefined;
-  /** Called with a repair when it begins and as it goes on, and with undefined at its end. */
+  /** Called when a repair begins, then periodically, and with undefined when it ends. */
   readonly onRepair?: (repair: RunningRepair | undefined) => void;
 }
 
@@ -37,13 +38,13 @@ export interface RunningRepair {
   readonly reason: string;
   /** What the repair is doing, or waits for. */
   readonly status: string;
-  /** The peer port must pass donated stores to it. */
+  /** The host must pass the stores that arrive at the peer port to this function. */
   readonly inbox: DonationInbox;
 }
 
 /**
  * As `openMember`, but with `autoRepair` a store that is proven corrupt or lost is replaced first.
- * While a source may yet turn up, it waits for one, as a member waits for a quorum.
+ * It waits for as long as a source may still appear, just as a member waits for a quorum.
  * @throws as `openMember`; RepairError "REFUSED", whose cause is the store's error
  */
 export function openOrRepair(options: MemberOptions, host: RepairHost): Promise<MemberParts> {
@@ -66,7 +67,10 @@ export async function withRepair<Result>(
   }
 }
 
-/** The operator may not know what takes the space. */
+/**
+ * Adds the paths of the stores that earlier repairs have kept to a "NO_SPACE" error. The operator
+ * may not know that they take space.
+ */
 async function namingOldStores({ fs, dataDir }: MemberOptions, cause: unknown): Promise<unknown> {
   const paths = await listOldStores({ fs, dataDir: dataDirPaths(dataDir) });
   if (paths.length === 0) return cause;
@@ -105,7 +109,7 @@ interface StartRepairOptions {
   readonly damage: Error;
 }
 
-/** One repair of a start, and what it tells the log and the host. */
+/** Runs one repair during a start, and reports its progress to the server log and the host. */
 class StartRepair {
   readonly #parts: StartRepairOptions;
   readonly #reason: string;
@@ -185,7 +189,7 @@ class StartRepair {
     const repairs = await readRepairs({ fs, dataDir });
     const earlier = repairs.filter((each) => !isSameRepair(each, { evidence }));
     const loop = findRepairLoop(earlier, { nowMs, ...dataDir });
-    // A start has always rebuilt a deleted store from a complete WAL, however often.
+    // The limit on repairs doesn't apply to a deleted store that a complete WAL can rebuild.
     const isRebuild = wal.isComplete && (await fs.stat(dataDir.engineDirectory)) === undefined;
     if (loop !== undefined && !isRebuild) throw new RepairError("REFUSED", loop);
     const onProgress = (doneBytes: number, totalBytes: number): void => {

@@ -33,7 +33,10 @@ export async function openWalForRepair(
   );
 }
 
-/** The old store's index, if it is readable and the WAL's: a new store would hide that it is ahead. */
+/**
+ * Reads the old store's applied index; 0 if that store is unreadable or has another history. An
+ * index past the WAL's end shows that the WAL has lost entries, which a new store would hide.
+ */
 async function readAppliedIndex(context: InstallContext, wal: MemberWal): Promise<number> {
   const { fs, engine, dataDir, warn } = context;
   const { engineDirectory: directory } = dataDir;

@@ -21,7 +21,7 @@ import { RepairError } from "./repair-error.js";
 import { buildNewStore } from "./replace-store.js";
 import type { NewStore, RepairContext, RepairSource } from "./source.js";
 
-/** The store that was ordered, until it begins to arrive. */
+/** A request for a donor's store. It exists until the store begins to arrive. */
 interface Order {
   readonly ticket: string;
   /** Resolves when the store is durable. */
@@ -29,7 +29,7 @@ interface Order {
 }
 
 export interface PeerSourceOptions {
-  /** Those in --initial-cluster, for peers whose URLs the WAL doesn't have. */
+  /** The URLs in --initial-cluster, for peers whose URLs the WAL doesn't have. */
   readonly configuredUrls: readonly string[];
   /** As `Asker.needsProof`. */
   readonly needsProof: boolean;
@@ -57,7 +57,9 @@ export class PeerSource implements RepairSource {
     this.#options = options;
   }
 
-  /** For the peer port. */
+  /**
+   * Receives the stores that arrive at the peer port, and accepts only the one that was requested.
+   */
   readonly inbox: DonationInbox = async (donation) => {
     const order = this.#order;
     if (order?.ticket !== donation.ticket) throw new Error("this store was not ordered");
@@ -82,12 +84,13 @@ export class PeerSource implements RepairSource {
       } catch (error) {
         rethrowInvariant(error);
         signal?.throwIfAborted();
-        // No other donor's store would fit either.
+        // The disk is full, so no other donor's store would fit either.
         if ((error as Partial<StorageError>).code === "NO_SPACE") throw error;
         refusals.set(donor.url, refusalOf(error));
       }
     }
-    // An outdated --initial-cluster must not keep the member waiting.
+    // Only the URLs that the WAL names are worth waiting for, unless it lacks some. An outdated
+    // --initial-cluster must not keep the member waiting.
     const awaited = peers.some((each) => each.length === 0) ? urls : peers.flat();
     const answered = verdicts.filter(({ response }) => response !== undefined);
     const codes = [...awaited, ...answered.map(({ url }) => url)].map(
@@ -102,7 +105,7 @@ export class PeerSource implements RepairSource {
     throw new RepairError(mayPass ? "UNAVAILABLE" : "UNSUITABLE", text);
   }
 
-  /** Ends only when nothing is being built any more. */
+  /** Requests a donor's store and builds it. It never settles while a build is still running. */
   async #transfer(context: RepairContext, asker: Asker, donor: Donor): Promise<NewStore> {
     const { member, signal } = asker;
     const ticket = [0, 1].map(() => hex16(member.prng.below(2 ** 32))).join("");
@@ -129,8 +132,8 @@ export class PeerSource implements RepairSource {
 }
 
 /**
- * Proven donors come first. Then the leader does, because it keeps the entries that follow its
- * store for the receiver.
+ * Orders the donors. Those with a proven history come first. Among equals the leader comes first,
+ * because it keeps the entries that follow its store for the receiver, and then the newest store.
  */
 function bestFirst(verdicts: readonly DonorVerdict[]): Donor[] {
   const donors = verdicts.flatMap(({ url, response: offer, refusal, isProven = false }) =>
@@ -141,7 +144,9 @@ function bestFirst(verdicts: readonly DonorVerdict[]): Donor[] {
   return donors.sort((a, b) => Number(b.isProven) - Number(a.isProven) || rank(b) - rank(a));
 }
 
-/** Whether the voters are a quorum without this member and without those that are being repaired. */
+/**
+ * Whether the other voters form a quorum, not counting those that are being repaired themselves.
+ */
 function canElectWithout(
   wal: MemberWal,
   refusals: ReadonlyMap<string, RepairError | undefined>,

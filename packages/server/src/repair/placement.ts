@@ -6,7 +6,7 @@ import { FOUNDING_TERM } from "../storage/wal/records.js";
 import type { MemberWal } from "./member-wal.js";
 import { RepairError } from "./repair-error.js";
 
-/** What a store stands for: the last entry that it has applied, and the members after it. */
+/** A store's position: the last entry that it has applied, and the members after that entry. */
 export interface StoreHead extends SnapMembership {
   readonly index: LogIndex;
   readonly term: Term;
@@ -16,14 +16,14 @@ export interface StoreHead extends SnapMembership {
 /**
  * How a store and the WAL fit together.
  * - "within": the store is at an entry of the log, which is replayed from there.
- * - "beyond": it is past the log's end, or has committed other entries than the log's uncommitted
- *   tail. It replaces the log, as a leader's snapshot would.
+ * - "beyond": the store is past the log's end, or has applied entries that differ from the log's
+ *   uncommitted tail. The store replaces the log, as a leader's snapshot would.
  */
 export type Placement = "within" | "beyond";
 
 /**
- * Decides whether the member can go on from a store. Passing does not prove a common history; see
- * `provesHistory`.
+ * Decides whether the member can continue from a store. Success does not prove that the store
+ * shares the WAL's history; see `provesHistory`.
  * @throws RepairError "UNSUITABLE" for a store of another history; "UNAVAILABLE" if only a later
  *   store will do
  */
@@ -42,7 +42,8 @@ export function placeStore(wal: MemberWal, head: StoreHead): Placement {
   if (head.removed.includes(wal.memberId)) {
     throw new RepairError("UNSUITABLE", "this member was removed from the store's cluster");
   }
-  // etcd's --force-new-cluster keeps the term, so only its removals tell its entries from others.
+  // etcd's --force-new-cluster keeps the term. Only the members that it removed show that the
+  // histories differ.
   const expected = placement === "within" ? wal.membersAt(head.index) : undefined;
   const stranger = head.members.find(({ id }) =>
     expected ? !expected.has(id) : wal.isRemoved(id),
@@ -61,9 +62,9 @@ export function placeStore(wal: MemberWal, head: StoreHead): Placement {
 }
 
 /**
- * Whether a store's history is known to be the WAL's.
- * @param history undefined if the store has none
- * @throws RepairError "UNSUITABLE" if it is known to be another
+ * Whether a store is known to share the WAL's history. False means that it is unknown.
+ * @param history undefined if the store records none
+ * @throws RepairError "UNSUITABLE" if the histories are known to differ
  */
 export function provesHistory(wal: MemberWal, history: History | undefined): boolean {
   if (history === undefined) return false;
@@ -98,7 +99,10 @@ export function placePosition(
   return "beyond";
 }
 
-/** Nothing is committed without a sole voter, unless its log goes on to add another. */
+/**
+ * Whether this member is the only voter, both at the commit index and at the log's end. If so, no
+ * entry can have been committed without it.
+ */
 function isSoleVoter(wal: MemberWal): boolean {
   return [wal.hardState.commit, wal.lastIndex].every((index) => {
     const voters = [...wal.membersAt(index)].filter(([, { isVoter }]) => isVoter);
@@ -106,7 +110,7 @@ function isSoleVoter(wal: MemberWal): boolean {
   });
 }
 
-/** @param evidence what shows it */
+/** @param evidence the fact that shows that the histories differ */
 function otherHistory(evidence: string): RepairError {
   const what = "the store is of another history, as from before a restore or --force-new-cluster";
   return new RepairError("UNSUITABLE", `${what}: ${evidence}`);

@@ -7,9 +7,11 @@ import { filesOfStore } from "../storage/unnamed-stores.js";
 import { repairLimits } from "./limits.js";
 
 /**
- * Calls `open`, and throws an error that blames the store only if it recurs. A library may report
- * a passing EIO as corruption: SQLite does for a read, and LevelDB ignores a failed listing and
- * then misses its files. Source: unixRead in os_unix.c, DBImpl::Recover in db_impl.cc.
+ * Calls `open`. If it fails with an error that blames the store, it is called again, and the error
+ * is thrown only if it recurs. The reason is that a library may report a transient EIO as
+ * corruption. SQLite does so for a failed read. LevelDB ignores a failed directory listing, and
+ * then reports its files as missing.
+ * Source: unixRead in os_unix.c, DBImpl::Recover in db_impl.cc.
  */
 export async function confirmingDamage<Opened>(
   { fs, clock, logger, signal, engine }: MemberOptions,
@@ -30,26 +32,34 @@ export async function confirmingDamage<Opened>(
   }
 }
 
+/** How many times the error must recur before it is believed. */
 async function reopensToConfirm(fs: FileSystem, error: Error): Promise<number> {
   if (error instanceof StorageError) {
-    // No failed read explains another history or a missing store. It may explain an outdated one.
+    // A transient read error can't make a store look missing, or of another history. It can make a
+    // store look outdated.
     const isCertain =
       needsPeer(error) ||
       error.path === undefined ||
       (await filesOfStore(fs, error.path)).length === 0;
     return isCertain ? 0 : 1;
   }
-  // A checksum or the digest was compared with data that were read. A library's word says less.
+  // A wrong checksum or digest is strong evidence, because the data was read successfully. A
+  // library's own report of corruption is weaker.
   const isCompared = !(error instanceof BackendError) || error.message.includes("wrong checksum");
   return isCompared ? 1 : repairLimits.reopensMax;
 }
 
-/** Whether the WAL may be the cause. Then neither it nor the archive, its copy, is a source. */
+/**
+ * Whether only a peer can be the source of the repair. That is so if the WAL may have caused the
+ * damage, because the backup archive is a copy of the WAL.
+ */
 export function needsPeer(damage: Error): boolean {
   return damage instanceof StorageError && ["OTHER_HISTORY", "DIVERGED"].includes(damage.code);
 }
 
-/** Whether the error of a start blames the store. An IO error doesn't: it may pass. */
+/**
+ * Whether a start's error shows that the store is corrupt or lost. An IO error may be transient.
+ */
 export function blamesStore(error: unknown): error is Error {
   if (error instanceof StorageError) return error.isStoreLost;
   return isCorruption(error) && !(error instanceof BackendError && error.code === "IO");

@@ -15,9 +15,12 @@ import type { Plan, PlanContext, RepairContext } from "./source.js";
 export interface RepairDataDirOptions
   extends Pick<MemberOptions, "fs" | "clock" | "dataDir" | "walDir" | "lockDirectory" | "signal">,
     Pick<RepairContext, "warn" | "onProgress"> {
-  /** The directory's engine. */
+  /** The engine that the data directory uses. */
   readonly engine: Engine;
-  /** Checks the source. Undefined: the member's own WAL, which must be complete. */
+  /**
+   * Checks the source, and plans the repair. If undefined, the source is the member's own WAL,
+   * which must be complete.
+   */
   readonly plan: ((context: PlanContext) => Promise<Plan>) | undefined;
   readonly isDryRun: boolean;
 }
@@ -32,8 +35,8 @@ export interface RepairReport extends Omit<Plan, "build"> {
 const BY_COMMAND = "an operator has replaced the store with kvorumutl repair";
 
 /**
- * Puts another store under a stopped member's WAL, whether or not its own is corrupt. If it throws,
- * the member still has its old store, or its next start finishes the repair.
+ * Replaces a stopped member's store and keeps its WAL. The old store need not be corrupt. If this
+ * throws, either the member still has its old store, or its next start finishes the repair.
  * @throws RepairError; StorageError; errors of the source and of the engine
  */
 export async function repairDataDir(options: RepairDataDirOptions): Promise<RepairReport> {

@@ -1,7 +1,7 @@
 export type RepairErrorCode =
   | "UNAVAILABLE" // the source has no suitable store now, but may have one later
-  | "LEADERLESS" // as "UNAVAILABLE", but it takes a leader to vouch for the donor
-  | "UNSUITABLE" // the source never will
+  | "LEADERLESS" // the donor's history is unproven, so it can be used only once it has a leader
+  | "UNSUITABLE" // the source will never have a suitable store
   | "REFUSED"; // the member was not repaired; the message says why and what to do
 
 export class RepairError extends Error {

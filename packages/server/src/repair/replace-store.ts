@@ -1,11 +1,13 @@
-// Puts a new store under a member's own WAL.
+// Replaces a member's store, and keeps its WAL. The steps are:
 //
 //   note -> build, apply the WAL, mark -> list the repair -> [.snap file, WAL record, hard state]
 //        -> move the old store aside -> switch engine.json -> remove the mark and the note
 //
-// After a crash before the switch, the next start repairs again, and takes the marked store if
-// there is one. The WAL changes only for a store beyond it, and only as for a leader's snapshot; the
-// next start then takes the store up like one.
+// The mark is a file that says that the new store is complete. After a crash before the switch, the
+// next start repairs again, and reuses the marked store if there is one.
+//
+// The steps in brackets run only for a store that is beyond the WAL. They change the WAL just as a
+// leader's snapshot would, and the next start treats the store as such a snapshot.
 import { basename } from "node:path";
 import type { Backend } from "@kvorum/backends";
 import { cleanUpAfter, type LogIndex } from "@kvorum/base";
@@ -45,9 +47,9 @@ export async function beginRepair(
 }
 
 /**
- * Builds a store that `placeStore` has accepted, applies the WAL to it, and marks it. First it frees
- * the space of other unused stores, and of the previous repair's evidence. Nothing of the new store
- * stays if it fails.
+ * Builds a store that `placeStore` has accepted, applies the WAL to it, and marks it as complete.
+ * To free space, it first removes unused stores, including the one that the previous repair has
+ * kept. If it fails, it removes the new store.
  * @param open creates the store in a directory that doesn't exist yet
  */
 export async function buildNewStore(
@@ -62,7 +64,7 @@ export async function buildNewStore(
   const built = await buildStore(context, name, {
     index: head.index,
     open: (directory) => open(directory).catch(throwFault),
-    // A donor may have been replaced since its offer.
+    // The history is checked again, because the donor may have been replaced since its offer.
     check: (backend) => provesHistory(context.wal, readStoredHistory(backend.get.bind(backend))),
   });
   try {
@@ -78,7 +80,9 @@ export async function buildNewStore(
   return { ...store, head: { ...head, index, term }, name };
 }
 
-/** A replay says only that its store has failed. The cause tells why, such as a full disk. */
+/**
+ * Rethrows the cause of a replay's "CLOSED" error, because only that says why, such as a full disk.
+ */
 function throwFault(error: unknown): never {
   throw error instanceof MvccError && error.code === "CLOSED" ? (error.cause ?? error) : error;
 }
@@ -90,7 +94,7 @@ export interface SwitchOptions {
 }
 
 /**
- * Makes the new store the member's.
+ * Switches the member to the new store, and moves the old one aside.
  * @returns where the old store is now; undefined if there was none
  */
 export async function switchStore(
@@ -111,12 +115,18 @@ export async function switchStore(
   return kept;
 }
 
-/** A repair that was interrupted may be listed already. The data directory may have moved since. */
+/**
+ * Whether two records are of the same repair, as when an interrupted repair is already listed. Only
+ * the directories' names are compared, because the data directory may have moved since.
+ */
 export function isSameRepair(...pair: readonly { readonly evidence: string }[]): boolean {
   return new Set(pair.map(({ evidence }) => basename(evidence))).size === 1;
 }
 
-/** The vote stays, unless the term rises: in that term this member has not voted. */
+/**
+ * Records the new store in the WAL as a snapshot. The member's vote is kept, unless the store has a
+ * higher term, in which the member has not voted.
+ */
 async function recordSnapshot(
   { fs, dataDir, wal: { snapshots } }: RepairContext,
   { head }: NewStore,

@@ -1,4 +1,4 @@
-// Tells the operator of a member that serves on with corruption what a restart would come to.
+// Tells the operator of a member that is serving with a corrupt store what a restart would do.
 import { messageOf, rethrowInvariant } from "@kvorum/base";
 import type { MemberParts } from "../boot/open-member.js";
 import { acceptCommand } from "../storage/accept-command.js";
@@ -52,7 +52,7 @@ async function findSource(
     return ask(AbortSignal.any([signal, late.signal])).finally(() => timer.clear());
   };
   const { answers } = await inTime((asking) => confirmDonor(parts, asking));
-  // Reading the whole WAL takes longer than asking.
+  // The peers are tried first, because asking them is faster than reading the whole WAL.
   if ([...answers.values()].includes("donor")) return "its peers";
   const place = { fs: parts.options.fs, dataDir: parts.disk.dataDir };
   const wal = await MemberWal.read(place);

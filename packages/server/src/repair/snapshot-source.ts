@@ -16,7 +16,10 @@ export interface SnapshotSourceOptions {
   readonly path: string;
   /** For a database that was copied from etcd's data directory, and so has no hash. */
   readonly skipHashCheck: boolean;
-  /** Takes a file whose history can't be shown to be the WAL's. One that contradicts it never is. */
+  /**
+   * Accepts a file whose history can't be proven to be the WAL's. A file that contradicts the WAL
+   * is refused even so.
+   */
   readonly isForced: boolean;
 }
 

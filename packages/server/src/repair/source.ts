@@ -10,7 +10,7 @@ export interface RepairContext extends InstallContext {
   readonly clock: Clock;
   /** The member's settings; absent for a tool, which doesn't know them. */
   readonly settings?: MemberOptions;
-  /** Where the old store is moved to. */
+  /** The path to which the old store is moved. It is kept there as evidence. */
   readonly evidence: string;
   readonly signal: AbortSignal | undefined;
   /** Called as a store is built. `totalBytes` is an estimate. */
@@ -21,16 +21,16 @@ export interface RepairContext extends InstallContext {
 export interface NewStore {
   /** The name of its directory within the member's directory. */
   readonly name: string;
-  /** If the WAL was applied to the store, only the index and the term have moved. */
+  /** If the WAL was applied to the store, only `index` and `term` were updated here. */
   readonly head: StoreHead;
   readonly placement: Placement;
-  /** For the log, such as "member 8e9e05c52164694d". */
+  /** Names the source in the server log, such as "member 8e9e05c52164694d". */
   readonly source: string;
-  /** Only a leader has vouched for its history. */
+  /** The store's history could not be proven. It was accepted because its donor has a leader. */
   readonly isUnproven?: boolean;
 }
 
-/** What it takes to check a source. Nothing may be changed with it. */
+/** What is needed to check a source. A check must not change anything. */
 export type PlanContext = Pick<RepairContext, "fs" | "dataDir" | "wal" | "signal">;
 
 /** A source that was checked against the WAL, and whose store is yet to be built. */
@@ -39,18 +39,26 @@ export interface Plan {
   readonly index: LogIndex;
   /** As `NewStore.source`. */
   readonly source: string;
-  /** Sentences for the operator: what shows the store's history, and what only `build` checks. */
+  /**
+   * Two sentences for the operator. `checked` says what is known of the store's history.
+   * `unchecked` says what only `build` would check.
+   */
   readonly checked: string;
   readonly unchecked: string;
   build(context: RepairContext): Promise<NewStore>;
 }
 
-/** Somewhere to get a store from. It must make sure that the store shares the WAL's history. */
+/**
+ * A place to get a store from. Each source must make sure that its store shares the WAL's history.
+ */
 export interface RepairSource {
-  /** For the list of what was tried, such as "its peers". */
+  /** Names the source in the list of what was tried, such as "its peers". */
   readonly name: string;
-  /** @throws RepairError "UNSUITABLE" if no later try can succeed; any other error if one may */
+  /**
+   * Builds a new store from this source.
+   * @throws RepairError "UNSUITABLE" if no later try can succeed; any other error if one may
+   */
   fetch(context: RepairContext): Promise<NewStore>;
-  /** Throws as `fetch` would if it has no store, and builds none. */
+  /** Throws what `fetch` would throw if the source has no suitable store. It builds nothing. */
   readonly check?: (context: PlanContext) => Promise<unknown>;
 }
