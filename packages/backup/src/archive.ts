@@ -25,8 +25,8 @@ export interface ArchiveOptions {
   /** Aborts the calls in flight, and fails later ones. */
   readonly signal?: AbortSignal | undefined;
   /**
-   * If given, reads and listings are retried after a transient failure, and this is told of each
-   * wait. An archiver needs none: it repeats whole jobs.
+   * If given, reads and listings are retried after a transient failure, and this is called before
+   * each wait. The archiver doesn't set it, because it repeats whole jobs instead.
    */
   readonly onRetry?: ((error: TargetError, delayMs: number) => void) | undefined;
 }
@@ -35,13 +35,17 @@ export interface ListedSegment extends ListedObject {
   readonly first: LogIndex;
 }
 
-/** What desktops, file servers and copy tools leave in folders: .DS_Store, Thumbs.db, @eaDir. */
+/**
+ * Matches the files that desktops, file servers and copy tools leave in folders, such as .DS_Store,
+ * Thumbs.db and @eaDir. Listings ignore them.
+ */
 const CLUTTER =
   /(^|\/)([.@#][^/]*|thumbs\.db|desktop\.ini|lost\+found|icon\r|[^/]*(_\$folder\$|:zone\.identifier))\/?$/i;
 
 /**
- * Reads and writes an archive's objects. Every call has a timeout. A BackupError blames an object;
- * any other error is the target's, or the signal's reason.
+ * Reads and writes the objects of a backup archive; format/names.ts defines their kinds. Every call
+ * to the target has a timeout. A BackupError means that an object is at fault. Any other error
+ * comes from the target, or is the signal's reason.
  */
 export class Archive {
   readonly url: string;
@@ -50,7 +54,8 @@ export class Archive {
   constructor(options: ArchiveOptions) {
     this.url = options.target.url;
     this.#options = options;
-    // Each call in flight listens, and the limits bound their number.
+    // Each call in flight adds a listener. `backupLimits` bounds their number, so Node need not
+    // warn.
     if (options.signal !== undefined) setMaxListeners(0, options.signal);
   }
 
@@ -67,7 +72,11 @@ export class Archive {
     return seal(name, { header, body }, this.#options.key);
   }
 
-  /** @returns false if the name is taken by other bytes; equal ones are from an earlier attempt */
+  /**
+   * Creates an object.
+   * @returns false if the name already holds different bytes. Equal bytes count as success, because
+   *   they come from an earlier attempt.
+   */
   async create(name: string, sealed: Buffer): Promise<boolean> {
     const { target } = this.#options;
     if ((await this.#call((signal) => target.create(name, sealed, signal))) === "created") {
@@ -102,12 +111,12 @@ export class Archive {
     return this.#call((signal) => this.#options.target.remove(name, signal));
   }
 
-  /** Undefined if there is no such object. */
+  /** The object's size in bytes; undefined if there is no such object. */
   sizeOf(name: string): Promise<number | undefined> {
     return this.#retry(() => this.#call((signal) => this.#options.target.sizeOf(name, signal)));
   }
 
-  /** The time by the target's clock; undefined if it tells none that could be recorded. */
+  /** The time by the target's clock; undefined if the target reports no valid time. */
   async readClock(): Promise<number | undefined> {
     const timeMs = await this.#call((signal) => this.#options.target.readClock(signal));
     return isTime(timeMs) ? timeMs : undefined;
@@ -124,8 +133,8 @@ export class Archive {
   }
 
   /**
-   * Each window with the index of its oldest retained base, ordered by name. The index is undefined
-   * if the window has a folder, but no marker.
+   * Maps each window to the index of its oldest retained base, in the order of the windows' names.
+   * The index is undefined if the window has a folder, but no marker.
    */
   async windows(): Promise<Map<string, LogIndex | undefined>> {
     const windows = new Map<string, LogIndex | undefined>();
@@ -163,10 +172,14 @@ export class Archive {
     }
   }
 
-  /** The last segment that begins by `index`. Looks back in growing steps, to list few names. */
+  /**
+   * Finds the last segment that begins at or before `index`. It searches ever wider ranges of
+   * names, so that it usually lists only a few.
+   */
   async segmentAt(window: string, index: LogIndex): Promise<ListedSegment | undefined> {
     const limit = segmentName(window, index);
-    // These prefixes of "log/00000000/0012/3456" cover 10^2 to 10^5, 10^8 and all indexes.
+    // These prefixes of a name like "log/00000000/0012/3456" cover 10^2, 10^3, 10^4, 10^5 and 10^8
+    // indexes, and then all.
     for (const dropped of [2, 3, 4, 6, 9, 18]) {
       const found = await this.#lastUnder(limit.slice(0, -dropped), limit);
       if (found !== undefined) return found;
@@ -189,7 +202,7 @@ export class Archive {
     return undefined;
   }
 
-  /** One level of names, sorted here, since some S3 servers list in another order. */
+  /** Lists one folder level. It sorts the names itself, since some S3 servers use another order. */
   #level(prefix: string): Promise<ListedObject[]> {
     return this.#retry(() => this.#listLevel(prefix));
   }
@@ -202,7 +215,8 @@ export class Archive {
     for (;;) {
       const next = await this.#call(() => objects.next(), controller).catch(blame(prefix));
       if (next.done) break;
-      // An object with the folder's own name would be listed as its subfolder, without end.
+      // An object with the folder's own name would look like a subfolder, and cause endless
+      // recursion.
       if (next.value.name === prefix && prefix.endsWith("/")) continue;
       const end = next.value.name.indexOf("/", prefix.length) + 1;
       const object = end === 0 ? next.value : { name: next.value.name.slice(0, end), sizeBytes: 0 };
@@ -262,7 +276,10 @@ function asSegment(object: ListedObject): ListedSegment | undefined {
   return parsed?.kind === "segment" ? { ...object, first: parsed.first } : undefined;
 }
 
-/** For `catch`: an object that the target won't read is that object's problem, not an outage. */
+/**
+ * For `catch`: turns the target's refusal to read an object into a BackupError about that object,
+ * so that it isn't taken for an outage.
+ */
 function blame(object: string): (cause: unknown) => never {
   return (cause) => {
     if (!(cause instanceof TargetError) || cause.code !== "UNREADABLE") throw cause;

@@ -8,7 +8,7 @@ export type BackupErrorCode =
   | "DIVERGED" // replay gives another state than the cluster had
   | "UNRESTORABLE"; // the archive doesn't hold what was asked for
 
-/** The archive, not its target, is at fault: a retry gives the same result. */
+/** A problem with the archive's content, rather than with its target. A retry would fail again. */
 export class BackupError extends Error {
   override readonly name = "BackupError";
   readonly code: BackupErrorCode;
@@ -33,12 +33,14 @@ export class BackupError extends Error {
   }
 }
 
-/** @param problem follows the object's name: "is missing" */
+/** @param problem completes a sentence that begins with the object's name, such as "is missing" */
 export function objectError(code: BackupErrorCode, object: string, problem: string): BackupError {
   return new BackupError(code, `object ${object} ${problem}`, { object });
 }
 
-/** The object may well be intact, but this reader can't get at it. */
+/**
+ * Whether the object may be intact, and this reader only lacks the key or the access to read it.
+ */
 export function isAccessProblem({ code }: BackupError): boolean {
   return code === "KEY" || code === "UNREADABLE";
 }

@@ -2,15 +2,20 @@ const MIB = 1024 * 1024;
 const MINUTE_MS = 60_000;
 
 export const backupLimits = {
-  /** Time between two uploads. With the upload's own duration, it is what a disaster can lose. */
+  /**
+   * The time between two uploads. A disaster loses at most this, plus the duration of an upload.
+   */
   shipIntervalMs: 1_000,
   /** A segment ends once it has this many bytes of entries. A few copies are in memory at once. */
   segmentBytes: 6 * MIB,
   /** A part of a base ends once it has this many compressed bytes. */
   partBytes: 4 * MIB,
-  /** How often a follower asks the archive how far it goes, while it has newer entries. */
+  /** How often a follower checks where the archive ends, while it has newer entries than that. */
   followIntervalMs: 10_000,
-  /** A hung network mount never answers. Source: above the S3 target's own timeout. */
+  /**
+   * The timeout of a call to the target, since a hung network mount never responds.
+   * Source: longer than the S3 target's own timeout.
+   */
   callTimeoutMs: 90_000,
   /** How long a stopping leader tries to upload its last entries. */
   stopTimeoutMs: 2_000,
@@ -20,29 +25,51 @@ export const backupLimits = {
    * Source: about a million small entries, or 20 s of replay.
    */
   replayBytesMin: 256 * MIB,
-  /** What a segment counts for beside its entries, since each costs a round trip to restore. */
+  /**
+   * The cost that each segment adds to a replay beyond its entries, since it takes a round trip.
+   */
   segmentCostBytes: 64 * 1024,
   /** A base is also due after this time or half the retention, if anything was written. */
   baseAgeMsMax: 24 * 60 * MINUTE_MS,
-  /** Pause after a failed base, which has cost a scan of the store. */
+  /** The pause after a failed base. It is long because each try scans the store. */
   baseRetryMs: 10_000,
   retentionIntervalMsMax: 10 * MINUTE_MS,
 
-  /** How many ages of bases a segment passes on. Any other base counts as old as the next one. */
+  /**
+   * The most base ages in a segment's header. A base that is left out gets the next newer one's
+   * age.
+   */
   segmentAgesMax: 16,
-  /** How often retention repeats that it keeps what has expired by the wall clock. */
+  /**
+   * How often retention repeats its warning that it keeps bases that only the wall clock has
+   * expired.
+   */
   holdLogIntervalMs: 24 * 60 * MINUTE_MS,
-  /** The most that one tick adds to a member's uptime. */
+  /** The most that one tick adds to a member's uptime, in case the monotonic clock leaps. */
   tickMsMax: MINUTE_MS,
-  /** The uptime that a crash of an idle member can lose. */
+  /**
+   * How often the state file is saved while idle. A crash loses at most this much recorded uptime.
+   */
   stateSaveIntervalMs: MINUTE_MS,
-  /** Times that run backwards by more are a clock step. Source: a revision's may be 1.5 s late. */
+  /**
+   * If times run backwards by more than this, the clock was set back.
+   * Source: a revision's recorded time may be up to 1.5 s late.
+   */
   clockStepMsMin: 2_000,
-  /** A base's time is read after the store's flush, and a reader has another machine's clock. */
+  /**
+   * Differences up to this are not taken for a wrong clock. A base's time is read only after the
+   * store's flush, and a reader uses another machine's clock.
+   */
   clockSkewMsMax: MINUTE_MS,
-  /** How far from its time a restore looks for the jump that a clock step may have undone. */
+  /**
+   * How far around the requested time a restore searches for a forward jump of the clock, if it has
+   * found a step back; see `checkClock`.
+   */
   gapSearchMs: 60 * MINUTE_MS,
-  /** How many segments `list` reads to find clock steps: some ten seconds on S3. */
+  /**
+   * The most segments that `backup list` reads to find clock steps. That takes about ten seconds on
+   * S3.
+   */
   listedSegmentsMax: 5_000,
 
   /** A reader's first wait after a transient failure. It doubles up to the second value. */
@@ -55,16 +82,22 @@ export const backupLimits = {
   refusedRemovalsMax: 256,
   /** How often an idle leader checks that the target still has its last object. */
   headCheckIntervalMs: 10_000,
-  /** The time between two audits grows from this to retention's interval, since listings cost. */
+  /**
+   * The first interval between audits. It grows to retention's interval, because listings are
+   * costly.
+   */
   auditIntervalMsMin: 5_000,
   /** How often a reader starts over because retention has removed what it was reading. */
   readAttemptsMax: 5,
 
-  /** Marks of unshipped entries in memory. Beyond this, every second one is dropped. */
+  /**
+   * The most marks of unshipped entries that are kept in memory. Beyond it, every other one is
+   * dropped.
+   */
   marksMax: 50_000,
   /** Objects that are read or removed concurrently, to hide the target's latency. */
   requestsInFlight: 16,
-  /** Bound on the stored bytes of prefetched objects, unless there is only one. */
+  /** Limits the stored size of all prefetched objects. A single object may be larger. */
   prefetchBytes: 16 * MIB,
   /** An unchanged error is logged again after this time. */
   errorLogIntervalMs: MINUTE_MS,

@@ -16,18 +16,19 @@ export interface Segment {
   readonly body: Buffer;
 }
 
-/** Bounds what a segment's header can make the reader allocate at once. */
+/** Limits how much memory a segment's header can make the reader allocate at once. */
 const CHUNK_BYTES_MAX = 32 * 1024 * 1024;
 
 /**
- * Identifies a history. A proposal holds an id made of its member, that member's start time and a
- * counter. So two logs with the same proposal at the same index are equal up to there.
+ * Hashes an entry. The hash identifies the whole log up to that entry: each proposal has a unique
+ * id, made of its member, that member's start time and a counter. So two logs with the same
+ * proposal at the same index are equal up to there.
  */
 export function fingerprintOf(entry: Uint8Array): string {
   return createHash("sha256").update(entry).digest("hex").slice(0, 32);
 }
 
-/** Uncompressed. The result is a copy, so the entries' memory can be freed. */
+/** Packs entries into an uncompressed body. The result is a copy, so the entries may be freed. */
 export function packEntries(entries: readonly Uint8Array[]): Buffer {
   const packed = Buffer.allocUnsafe(
     entries.reduce((sum, { length }) => sum + varintSize(length) + length, 0),
@@ -41,13 +42,16 @@ export function packEntries(entries: readonly Uint8Array[]): Buffer {
   return packed;
 }
 
-/** Runs in Node's thread pool. */
+/** Compresses a packed body in Node's thread pool. */
 export function compressEntries(packed: Buffer): Promise<Buffer> {
   const params = { [constants.BROTLI_PARAM_QUALITY]: 1, [constants.BROTLI_PARAM_LGWIN]: 20 };
   return promisify(brotliCompress)(packed, { params, chunkSize: chunkSizeFor(packed.length) });
 }
 
-/** @returns views of one buffer. @throws BackupError "ALTERED" */
+/**
+ * Decompresses and checks a segment's entries. They are views of one buffer.
+ * @throws BackupError "ALTERED"
+ */
 export async function entriesOf({ name, first, header, body }: Segment): Promise<Buffer[]> {
   const invalid = () => objectError("ALTERED", name, "does not hold the entries that it declares");
   const { entriesBytes } = header;
@@ -71,7 +75,9 @@ export async function entriesOf({ name, first, header, body }: Segment): Promise
   return entries;
 }
 
-/** All output in one chunk: each further one is a trip to the thread pool, and a copy. */
+/**
+ * A chunk size that fits all output. Each further chunk costs a trip to the thread pool and a copy.
+ */
 function chunkSizeFor(bytes: number): number {
   return Math.min(CHUNK_BYTES_MAX, bytes + (bytes >>> 8) + 1024);
 }

@@ -7,12 +7,12 @@
  *
  *     payload = header's length (4) | header in JSON | body
  *
- * The first line is authenticated too, so an object is valid only under its own name. Each object
- * has its own key, derived from the salt by HKDF, so the nonce can be constant. The checksum tells
- * corruption from a wrong key.
+ * The bytes of the first line are authenticated too, so an object is valid only under its own name.
+ * Each object has its own key, derived from the salt by HKDF, so the nonce can be constant. The
+ * checksum distinguishes corruption from a wrong key.
  *
- * Both run synchronously, at about a millisecond a megabyte. Web Crypto would use the thread pool,
- * but copies its input on the event loop first, and takes several of its turns.
+ * Hashing and encryption run synchronously, at about a millisecond per megabyte. Web Crypto would
+ * use the thread pool, but it first copies its input on the event loop, and needs several turns.
  */
 import { createCipheriv, createDecipheriv, createHash, hkdfSync, randomBytes } from "node:crypto";
 import { asBuffer, freeMemory, utf8 } from "@kvorum/base";
@@ -66,7 +66,7 @@ export function unseal(
   if (key === undefined) {
     if (isEncrypted) throw objectError("KEY", name, "is encrypted: give --backup-key-file");
   } else {
-    // Otherwise anybody who can write to the target could substitute an object.
+    // A plain object is refused, or anybody who can write to the target could substitute one.
     if (!isEncrypted) throw objectError("KEY", name, "is not encrypted, but a key was given");
     const plain = decrypt(key, bytes.subarray(0, headBytes), payload);
     if (!plain) throw objectError("KEY", name, "was encrypted with another key, or is forged");

@@ -8,25 +8,34 @@ export interface AppliedState {
   readonly authRevision: number;
 }
 
-/** The writer had reached this state by `timeMs`. Replay must reach the same. */
+/**
+ * A state that the writer had reached by `timeMs`. Replay checks that it reaches the same state.
+ */
 export interface Mark extends AppliedState {
   readonly timeMs: number;
 }
 
-/** The time of the revisions after the previous run's, up to this one; null if it is unknown. */
+/**
+ * A run of revisions that share a time. It begins after the previous run, and ends with
+ * `lastRevision`. The time is null if it is unknown.
+ */
 export type TimeRun = readonly [lastRevision: MainRevision, timeMs: number | null];
 
-/** Members had run for at least so long since they saw the base at this index. */
+/**
+ * A lower bound of a base's age: how long members have run since they saw the base at this index.
+ */
 export type BaseAge = readonly [index: LogIndex, ageMs: number];
 
-/** The target's clock, read after the times of an object and before its upload. */
+/**
+ * A reading of the target's clock. It is taken after the times in an object, and before its upload.
+ */
 export interface TargetClock {
   readonly timeMs: number;
-  /** How far it was ahead of the writer's at least; negative if it was behind. */
+  /** The least by which the target's clock was ahead of the writer's; negative if it was behind. */
   readonly skewMs: number;
 }
 
-/** What decides an entry's effect, beside the entry and the state. */
+/** What an entry's effect depends on, besides the entry and the state. Replay must use the same. */
 export interface ApplyRules {
   /** The build of Kvorum: "1.2.3 (commit 1a2b3c4)". Builds of 0.1.0 wrote the version alone. */
   readonly release: string;
@@ -36,13 +45,13 @@ export interface ApplyRules {
 
 export interface Manifest {
   readonly mark: Mark;
-  /** The `fingerprintOf` the entry at `mark.index`. */
+  /** The fingerprint of the entry at `mark.index`; see `fingerprintOf`. */
   readonly fingerprint: string;
   readonly rules: ApplyRules;
   readonly parts: number;
-  /** The sum of the parts' bodies. */
+  /** The total size of the parts' bodies. */
   readonly sizeBytes: number;
-  /** Absent up to 0.3.0, and if the target doesn't tell the time. */
+  /** Absent in archives of releases up to 0.3.0, and if the target doesn't report its time. */
   readonly targetClock?: TargetClock | undefined;
 }
 
@@ -54,11 +63,20 @@ export interface SegmentHeader {
   readonly fingerprint: string;
   /** The size of the body after decompression. */
   readonly entriesBytes: number;
-  /** Ascending, and never empty: a segment without a mark of its own repeats the previous one. */
+  /**
+   * In ascending order, and never empty. A segment without a mark of its own repeats the previous
+   * one.
+   */
   readonly marks: readonly Mark[];
-  /** The revisions after the previous segment's last mark, at least up to this segment's last. */
+  /**
+   * The times of the revisions after the previous segment's last mark, at least up to this
+   * segment's last mark.
+   */
   readonly times: readonly TimeRun[];
-  /** The index of the newest complete base, and the cost of replay from there to `last`. */
+  /**
+   * The index of the newest complete base. `replayBytes` is the cost of replay from there to
+   * `last`.
+   */
   readonly base: LogIndex;
   readonly replayBytes: number;
   /**
@@ -66,16 +84,20 @@ export interface SegmentHeader {
    * steps there. Releases up to 0.2.0 neither write nor read it.
    */
   readonly steadyFrom?: LogIndex;
-  /** The bases' ages, for members that have not seen them pass. Absent up to 0.3.0. */
+  /**
+   * The bases' ages, for members that were not running when those were taken. Absent up to 0.3.0.
+   */
   readonly ages?: readonly BaseAge[];
-  /** As in a manifest. Its skew is the one from before these entries, if that was larger. */
+  /**
+   * As in a manifest. If the skew was larger before these entries were written, it has that skew.
+   */
   readonly targetClock?: TargetClock | undefined;
 }
 
 type Check = (value: unknown) => boolean;
 
 export const isCount: Check = (value) => Number.isSafeInteger(value) && (value as number) >= 0;
-/** The bound is that of `Date`. */
+/** The upper bound is the largest time that `Date` can hold. */
 export const isTime: Check = (value) => isCount(value) && (value as number) <= 8.64e15;
 const isText: Check = (value) => typeof value === "string";
 const isRun: Check = (run) =>
@@ -118,7 +140,7 @@ export function isSegmentHeader(value: unknown): value is SegmentHeader {
   });
 }
 
-/** Other fields are ignored, so that a later release can add some. */
+/** Checks the listed fields. Other fields are ignored, so that a later release can add some. */
 function has<Shape>(value: unknown, checks: Record<keyof Shape, Check>): boolean {
   if (typeof value !== "object" || value === null) return false;
   return Object.entries<Check>(checks).every(([name, check]) => check(Reflect.get(value, name)));

@@ -2,7 +2,7 @@ import { createSecretKey, type KeyObject } from "node:crypto";
 import { decodeText, type FileSystem, messageOf } from "@kvorum/base";
 import { BackupError } from "../backup-error.js";
 
-/** The secret from which each object's key is derived. Printing it doesn't show it. */
+/** The secret from which each object's key is derived. Logging a `KeyObject` doesn't reveal it. */
 export type BackupKey = KeyObject;
 
 const HEX = /^[0-9a-f]{64}$/i;
@@ -10,7 +10,8 @@ const BASE64 = /^[\w+/-]{43}=?$/;
 const REMEDY = "make one with: openssl rand -hex 32";
 
 /**
- * Reads 32 bytes written as hex or base64. Passphrases are refused: nothing slows down guessing.
+ * Reads 32 bytes written as hex or base64. A passphrase is refused, because the key derivation is
+ * fast and would make guessing cheap.
  * @throws BackupError "KEY", which never quotes the file's content
  */
 export async function readKeyFile(fs: FileSystem, path: string): Promise<BackupKey> {

@@ -1,5 +1,16 @@
 /**
- * The names of an archive's objects. Numbers have 16 digits, so that names sort by them.
+ * The names of an archive's objects, and the terms that this package uses:
+ *
+ * - The target is the directory or the S3 bucket that holds the archive.
+ * - A base is a full copy of the store. It consists of parts, and of a manifest that is written
+ *   last.
+ * - A segment holds consecutive entries of the Raft log. A restore replays them onto a base.
+ * - A mark records the index and the revision that the cluster had reached at some time.
+ * - A timeline is the backup of one cluster's history.
+ * - A window is a part of a timeline without a gap: bases, and all entries since the first of them.
+ * - A marker names the oldest base of a window that retention has kept.
+ *
+ * Numbers in names have 16 digits, so that names sort in numeric order.
  *
  *     windows/WINDOW-INDEX                   marker: the window is restorable from the base at INDEX
  *     WINDOW/bases/INDEX-REVISION-TIME       manifest of a base
@@ -13,7 +24,7 @@ import { randomBytes } from "node:crypto";
 import type { LogIndex, MainRevision } from "@kvorum/base";
 import { isCount, isTime } from "./headers.js";
 
-/** What a base's name says. */
+/** Identifies a base. Its name consists of these numbers. */
 export interface BaseId {
   readonly index: LogIndex;
   readonly revision: MainRevision;
@@ -36,7 +47,7 @@ const BASE_NAME = new RegExp(String.raw`^${WINDOW}/(?:bases/${BASE}|parts/${BASE
 const SEGMENT_NAME = new RegExp(String.raw`^${WINDOW}/log/(\d{8}/\d{4}/\d{4})$`);
 const WINDOW_NAME = new RegExp(`^${WINDOW}$`);
 
-/** Undefined for a name that no archiver writes. */
+/** Parses an object's name; undefined if no archiver writes such a name. */
 export function parseName(name: string): ObjectName | undefined {
   const parsed = matchName(name);
   return parsed !== undefined && hasValidNumbers(parsed) ? parsed : undefined;

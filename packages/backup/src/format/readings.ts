@@ -2,17 +2,18 @@ import type { LogIndex, MainRevision } from "@kvorum/base";
 import { backupLimits } from "../limits.js";
 import type { SegmentHeader } from "./headers.js";
 
-/** What a writer's clock showed at a revision. Marks and the names of bases are readings too. */
+/** A reading of the writer's clock at a revision. A `Mark` and a `BaseId` are readings too. */
 export interface Reading {
   readonly revision: MainRevision;
   readonly timeMs: number;
-  /** Absent for the time of a revision. */
+  /** Set for marks and bases, and absent for the time of a revision. */
   readonly index?: LogIndex;
 }
 
 /**
- * A segment's known times and its marks, in the order of their revisions.
- * @param previous the reading before; what the segment repeats up to there is left out
+ * Lists a segment's known revision times and its marks, in the order of their revisions.
+ * @param previous the last reading before this segment. Readings that the segment repeats up to
+ *   there are left out.
  */
 export function readingsOf(
   {

@@ -10,10 +10,12 @@ import type { Goal } from "./replay.js";
 import { type Dating, timeText } from "./resolve-time.js";
 
 /**
- * Resolves a time by the leader's clock and, if the writers saw it differ, by the target's too.
- * Nothing says which of them was right, so both must lead to the same revision.
- * @returns what both clocks lead to: a plan, or the reason why there is none
- * @throws BackupError "UNRESTORABLE" that names each clock's revision
+ * Plans a restore to a time. The archive's times come from the leader's clock. If the writers saw
+ * that differ from the target's clock, the restore is planned by both. Nothing tells which clock
+ * was right, so both must lead to the same revision.
+ * @param planBy plans the restore with the times that `dating` gives
+ * @returns the plan on which both clocks agree, or the error if neither has one
+ * @throws BackupError "UNRESTORABLE" that names each clock's revision, if they disagree
  */
 export async function byBothClocks<Plan extends { readonly goal: Goal }>(
   wanted: {
@@ -25,7 +27,8 @@ export async function byBothClocks<Plan extends { readonly goal: Goal }>(
 ): Promise<Plan | BackupError> {
   const bases = await clocksOfBases(wanted.archive, wanted.windows);
   let largestMs = 0;
-  // A small skew refuses nothing. It only leaves out what either clock puts after the time.
+  // A small skew doesn't make a time ambiguous. The later of the two clocks' times is used, so the
+  // result has no write that either clock puts after the requested time.
   const byLeader: Dating["of"] = (timeMs, { skewMs } = { timeMs, skewMs: 0 }) => {
     if (Math.abs(skewMs) > Math.abs(largestMs)) largestMs = skewMs;
     return isSmall(skewMs) ? timeMs + Math.max(0, skewMs) : timeMs;
@@ -41,7 +44,7 @@ export async function byBothClocks<Plan extends { readonly goal: Goal }>(
   if (isSmall(largestMs)) return first;
   const second = await planBy({
     of: byTarget,
-    // Without its manifest, a base may be of any later time.
+    // Without its manifest a base's skew is unknown, so the base counts as too late.
     ofBase: (base) =>
       bases.has(base) ? byTarget(base.timeMs, bases.get(base)) : Number.POSITIVE_INFINITY,
   }).catch(asBackupError);
@@ -66,7 +69,10 @@ function isSmall(skewMs: number): boolean {
   return Math.abs(skewMs) <= backupLimits.clockStepMsMin;
 }
 
-/** Lacks the bases whose manifests can't be read. A restore that needs one of them names it. */
+/**
+ * Reads the target's clock from each base's manifest. A base whose manifest can't be read is left
+ * out; a restore that needs it reports the problem.
+ */
 async function clocksOfBases(archive: Archive, windows: readonly Window[]) {
   async function* listed() {
     for (const { name, bases } of windows) {

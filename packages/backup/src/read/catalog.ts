@@ -8,7 +8,10 @@ import { type ClockReport, findClockSteps } from "./clock-steps.js";
 import { despiteRetention } from "./despite-retention.js";
 import { checkParts, missingSegment, segmentAfter } from "./read-objects.js";
 
-/** A stretch of one timeline without a gap: bases, and the log from the first of them on. */
+/**
+ * A part of a timeline without a gap: bases (full copies of the store), and the log since the
+ * first.
+ */
 export interface Window {
   readonly name: string;
   readonly timeline: string;
@@ -42,8 +45,8 @@ export interface WindowSummary {
 }
 
 /**
- * Lists markers, folders and manifests, but no segments.
- * @param timeline only this one
+ * Lists the archive's windows and their bases. It doesn't list all segments.
+ * @param timeline if given, other timelines are left out
  * @throws BackupError "UNRESTORABLE" if there is nothing to restore
  */
 export async function readCatalog(archive: Archive, timeline?: string): Promise<Catalog> {
@@ -65,7 +68,10 @@ export async function readCatalog(archive: Archive, timeline?: string): Promise<
   throw new BackupError("UNRESTORABLE", `${archive.url} ${lack}`);
 }
 
-/** @returns undefined if the window's first base was never completed */
+/**
+ * Lists a window's bases.
+ * @returns undefined if its first base was never completed
+ */
 export async function readWindow(
   archive: Archive,
   name: string,
@@ -74,7 +80,7 @@ export async function readWindow(
   const window = { name, timeline: timelineOf(name), from };
   try {
     const bases = await archive.bases(name, from ?? 0);
-    // The marker moves, and the log begins, only after the first base.
+    // A moved marker or a segment shows that the first base was once complete, even if it is gone.
     const isFinished = bases.length > 0 || (from ?? 0) > firstIndexOf(name);
     if (isFinished) return { ...window, bases };
     if ((await archive.lastSegment(name)) === undefined) return undefined;
@@ -91,7 +97,8 @@ export function listArchive(archive: Archive, timeline?: string): Promise<Listin
     const summaries: WindowSummary[] = [];
     for (const window of windows) summaries.push(await summarize(archive, window));
     const scan = { archive, segmentsMax: backupLimits.listedSegmentsMax };
-    // With the wrong key, or in cold storage, each segment would be asked for in vain.
+    // Windows with a wrong key or in cold storage are skipped, since each of their reads would
+    // fail.
     const readable = windows.filter((_, i) => !isDenied(summaries[i]!));
     return { summaries, unfinished, ...(await findClockSteps(readable, scan)) };
   };
@@ -120,7 +127,10 @@ export async function summarize(archive: Archive, window: Window): Promise<Windo
   }
 }
 
-/** A window's last entry, and the last mark up to it. @throws BackupError */
+/**
+ * Finds a window's last entry, and the last mark at or before it.
+ * @throws BackupError
+ */
 export async function readEnd(
   archive: Archive,
   window: Window,
@@ -130,7 +140,7 @@ export async function readEnd(
   if (base === undefined) throw lostFirstBase(window);
   const listed = await archive.lastSegment(name);
   let header: SegmentHeader | undefined = listed && (await archive.readSegment(listed)).header;
-  // Some servers list a new object late.
+  // Some servers list a new object late, so further segments are tried by name.
   for (;;) {
     const next = await segmentAfter(archive, name, header?.last ?? base.index);
     if (next === undefined) break;
@@ -143,7 +153,10 @@ export async function readEnd(
   return { index: base.index, mark: (await archive.readManifest(name, base)).mark };
 }
 
-/** Retention moves the marker before it removes a base, so this is not its work. */
+/**
+ * Returns an error if the base that the marker names is missing. Retention can't be the cause,
+ * because it moves the marker before it removes a base.
+ */
 export function lostFirstBase(window: Window): BackupError | undefined {
   const { from, bases } = window;
   if (bases.length > 0 && (from === undefined || bases[0]!.index === from)) return undefined;

@@ -3,9 +3,9 @@ import type { Reading } from "../format/readings.js";
 import { backupLimits } from "../limits.js";
 import type { Window } from "./catalog.js";
 import {
+  type BaseInterval,
   clockStepText,
   type ScanOptions,
-  type Stretch,
   stepAt,
   stepsIn,
   TimeScan,
@@ -13,11 +13,12 @@ import {
 import { timeText } from "./resolve-time.js";
 
 /**
- * Refuses a time that a wrong clock has made ambiguous.
+ * Refuses a restore to a time that a wrong clock has made ambiguous.
  *
- * A step back doesn't say which side of it is wrong. Either the clock had jumped ahead before, or it
- * jumps ahead later, and such a jump looks like an idle gap at least as long as the step. So all from
- * the nearest such gap before the step to the nearest one after it is in doubt.
+ * If the recorded times step back, the clock was wrong on one side of the step, but nothing tells
+ * which. Either it had jumped ahead earlier, or it is now behind and jumps ahead later. In the
+ * archive, such a jump looks like an idle gap that is at least as long as the step. So all times
+ * are in doubt from the nearest such gap before the step to the nearest one after it.
  *
  *     ahead:   10:00 -gap-> 11:00 .. 11:05 -step-> 10:05
  *     behind:                        10:00 -step->  9:00 .. 9:05 -gap-> 10:05
@@ -31,16 +32,18 @@ export async function checkClock(
   windows: readonly Window[],
   timeMs: number,
 ): Promise<string | undefined> {
-  const isWithin = ({ base, next }: Stretch, marginMs: number) =>
+  const isWithin = ({ base, next }: BaseInterval, marginMs: number) =>
     base.timeMs - marginMs <= timeMs && (next === undefined || timeMs <= next.timeMs + marginMs);
   const scan = async (depthNearby: "steps" | "all"): Promise<Reading[]> => {
-    // A clock that is further ahead makes a base due, and so shows in the names.
-    const depthOf = (stretch: Stretch) => {
-      if (isWithin(stretch, backupLimits.gapSearchMs)) return depthNearby;
-      return isWithin(stretch, backupLimits.baseAgeMsMax) ? "steps" : "name";
+    // Intervals far from the requested time are not read. A clock that jumps further ahead makes a
+    // new base due, so the bases' names show that jump.
+    const depthOf = (interval: BaseInterval) => {
+      if (isWithin(interval, backupLimits.gapSearchMs)) return depthNearby;
+      return isWithin(interval, backupLimits.baseAgeMsMax) ? "steps" : "name";
     };
     const readings = await new TimeScan({ ...options, depthOf }).run(windows);
-    // If the writer's clock is still ahead, only the reader's shows the step.
+    // If the writer's clock is still ahead, the archive has no step yet. The reader's clock adds
+    // it.
     const [last, nowMs] = [readings.at(-1), options.archive.wallMs()];
     const isAhead = last !== undefined && last.timeMs > nowMs + backupLimits.clockSkewMsMax;
     if (isAhead && timeMs <= nowMs) readings.push({ revision: last.revision, timeMs: nowMs });
@@ -71,7 +74,7 @@ export async function checkClock(
   throw new BackupError("UNRESTORABLE", message);
 }
 
-/** The readings and the times that the step before `readings[at]` puts in doubt. */
+/** Finds the range of readings and of times that the step back to `readings[at]` puts in doubt. */
 function doubtAround(readings: readonly Reading[], at: number) {
   const timeAt = (i: number) => readings[i]!.timeMs;
   const stepMs = timeAt(at - 1) - timeAt(at);
@@ -80,7 +83,8 @@ function doubtAround(readings: readonly Reading[], at: number) {
   const endsGap = (i: number) => i > 0 && timeAt(i) - timeAt(i - 1) >= gapMsMin;
   const before = readings.findLastIndex((_, i) => i < at && endsGap(i));
   const after = readings.findIndex((_, i) => i > at && endsGap(i));
-  // The jump is larger than the step by any idle time at the step. The rest of a gap was idle.
+  // The jump may exceed the step, because idle time at the step hides some of it. If a gap is
+  // longer than the largest such jump, the rest of it was idle time.
   const jumpMsMax = 2 * stepMs + clockStepMsMin;
   const aheadFromMs =
     before < 0 ? timeAt(at) : Math.max(timeAt(before - 1), timeAt(before) - jumpMsMax);

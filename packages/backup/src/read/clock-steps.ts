@@ -8,15 +8,17 @@ import { prefetch } from "./read-objects.js";
 import type { Progress } from "./replay.js";
 import { timeText } from "./resolve-time.js";
 
-/** Two consecutive times of a timeline that run backwards. One of them is from a wrong clock. */
+/**
+ * Two consecutive readings of a timeline whose times run backwards. One comes from a wrong clock.
+ */
 export interface ClockStep {
   readonly timeline: string;
   readonly from: Reading;
   readonly to: Reading;
 }
 
-/** The log from a base up to the next one of its window, or to the window's end. */
-export interface Stretch {
+/** The log from one base to the next base of its window, or to the window's end. */
+export interface BaseInterval {
   readonly window: string;
   readonly base: BaseId;
   readonly next: BaseId | undefined;
@@ -24,8 +26,13 @@ export interface Stretch {
 
 export interface ScanOptions {
   readonly archive: Archive;
-  /** How much of a stretch is read: its base's name, what may hold a clock step, or all. */
-  readonly depthOf?: (stretch: Stretch) => "name" | "steps" | "all";
+  /**
+   * How much of an interval to read. The default is "steps".
+   * - "name": only the time in its base's name.
+   * - "steps": its segments too, unless their headers rule out a clock step.
+   * - "all": all its segments.
+   */
+  readonly depthOf?: (interval: BaseInterval) => "name" | "steps" | "all";
   readonly segmentsMax?: number;
   readonly onProgress?: ((progress: Progress) => void) | undefined;
 }
@@ -51,7 +58,7 @@ export async function findClockSteps(
   return { clockSteps, partlySearched };
 }
 
-/** The positions of the readings that are earlier than their predecessors. */
+/** The positions of the readings at which the time steps back. */
 export function stepsIn(readings: readonly Reading[]): number[] {
   return readings.flatMap((to, i) => (i > 0 && runsBackwards(readings[i - 1]!, to) ? [i] : []));
 }
@@ -69,15 +76,15 @@ export function clockStepText({ timeline, from, to }: ClockStep): string {
 }
 
 /**
- * Collects one timeline's readings. Where a segment vouches for the times before it, only that one
- * is read. A corrupt or missing segment has no readings: `verify` names it, and so does a restore
- * that needs it.
+ * Collects the clock readings of one timeline. If a segment's `steadyFrom` rules out a step in the
+ * segments before it, those are not read. A corrupt or missing segment is skipped: `verify` reports
+ * it, and so does a restore that needs it.
  */
 export class TimeScan {
   isCutShort = false;
   readonly #options: ScanOptions;
   #segments = 0;
-  /** The log is known to have no step from this index up to the current stretch's end. */
+  /** The log is known to have no step from this index up to the end of the current interval. */
   #steadyFrom = Number.POSITIVE_INFINITY;
 
   constructor(options: ScanOptions) {
@@ -86,33 +93,34 @@ export class TimeScan {
 
   /** @returns the readings, oldest revision first */
   async run(windows: readonly Window[]): Promise<Reading[]> {
-    const stretches = windows.flatMap(({ name, bases }) =>
-      bases.map((base, i): Stretch => ({ window: name, base, next: bases[i + 1] })),
+    const intervals = windows.flatMap(({ name, bases }) =>
+      bases.map((base, i): BaseInterval => ({ window: name, base, next: bases[i + 1] })),
     );
-    const found = new Map<Stretch, Reading[]>();
-    for (const stretch of stretches.toReversed()) {
-      found.set(stretch, await this.#read(stretch).catch((error) => skip(error) ?? []));
-      this.#options.onProgress?.({ step: "times", done: found.size, total: stretches.length });
+    const found = new Map<BaseInterval, Reading[]>();
+    for (const interval of intervals.toReversed()) {
+      found.set(interval, await this.#read(interval).catch((error) => skip(error) ?? []));
+      this.#options.onProgress?.({ step: "times", done: found.size, total: intervals.length });
     }
     const readings: Reading[] = [];
-    for (const stretch of stretches) {
-      const log = found.get(stretch)!;
-      // A slow flush makes a base's time later than that of the next writes.
-      const lateMs = stretch.base.timeMs - (log[0] ?? stretch.base).timeMs;
-      if (lateMs <= 0 || lateMs > backupLimits.clockSkewMsMax) readings.push(stretch.base);
+    for (const interval of intervals) {
+      const log = found.get(interval)!;
+      // A base's time is read after the store's flush, so it may be a little later than that of the
+      // next writes. Such a base is left out, since it would look like a step.
+      const lateMs = interval.base.timeMs - (log[0] ?? interval.base).timeMs;
+      if (lateMs <= 0 || lateMs > backupLimits.clockSkewMsMax) readings.push(interval.base);
       for (const reading of log) readings.push(reading);
     }
     return readings;
   }
 
-  async #read(stretch: Stretch): Promise<Reading[]> {
+  async #read(interval: BaseInterval): Promise<Reading[]> {
     const { archive, depthOf } = this.#options;
-    const { window, base, next } = stretch;
+    const { window, base, next } = interval;
     if (next === undefined) this.#steadyFrom = Number.POSITIVE_INFINITY;
     const isReversed = next !== undefined && runsBackwards(base, next);
-    const depth = isReversed ? "all" : (depthOf?.(stretch) ?? "steps");
+    const depth = isReversed ? "all" : (depthOf?.(interval) ?? "steps");
     if (depth === "name" || this.isCutShort) return [];
-    if (depth === "all") return this.#readAll(stretch);
+    if (depth === "all") return this.#readAll(interval);
     if (this.#steadyFrom < base.index) return [];
     const listed = await (next
       ? archive.segmentAt(window, next.index)
@@ -120,22 +128,22 @@ export class TimeScan {
     const last = listed && (await archive.readSegment(listed).catch(skip));
     this.#steadyFrom = last?.header.steadyFrom ?? Number.POSITIVE_INFINITY;
     const isSteady = last !== undefined && this.#steadyFrom <= base.index;
-    return isSteady ? within(stretch, readingsOf(last)) : this.#readAll(stretch);
+    return isSteady ? within(interval, readingsOf(last)) : this.#readAll(interval);
   }
 
-  async #readAll(stretch: Stretch): Promise<Reading[]> {
+  async #readAll(interval: BaseInterval): Promise<Reading[]> {
     const { archive } = this.#options;
     const readings: Reading[] = [];
     const read = (listed: ListedSegment) => archive.readSegment(listed);
-    for await (const [, reading] of prefetch(this.#list(stretch), read)) {
+    for await (const [, reading] of prefetch(this.#list(interval), read)) {
       const segment = await reading.catch(skip);
       const own = segment === undefined ? [] : readingsOf(segment, readings.at(-1));
-      for (const each of within(stretch, own)) readings.push(each);
+      for (const each of within(interval, own)) readings.push(each);
     }
     return readings;
   }
 
-  async *#list({ window, base, next }: Stretch): AsyncGenerator<ListedSegment, void> {
+  async *#list({ window, base, next }: BaseInterval): AsyncGenerator<ListedSegment, void> {
     const { archive, segmentsMax = Number.POSITIVE_INFINITY } = this.#options;
     const start = await archive.segmentAt(window, base.index + 1);
     for await (const listed of archive.segments(window, start ? start.first - 1 : base.index)) {
@@ -147,8 +155,10 @@ export class TimeScan {
   }
 }
 
-/** A segment may begin before a base and end after it. */
-function within({ base, next }: Stretch, readings: readonly Reading[]): Reading[] {
+/**
+ * Keeps the readings that lie in the interval. A segment may begin before a base and end after it.
+ */
+function within({ base, next }: BaseInterval, readings: readonly Reading[]): Reading[] {
   const isAfter = ({ index, revision }: Reading, other: BaseId) =>
     index === undefined ? revision > other.revision : index > other.index;
   return readings.filter((each) => isAfter(each, base) && !(next && isAfter(each, next)));

@@ -3,9 +3,11 @@ import { asBackupError, BackupError } from "../backup-error.js";
 import { backupLimits } from "../limits.js";
 
 /**
- * Runs `read` again if it has met a problem while retention was at work, since an object that
- * expired meanwhile looks like a lost one. Retention moves a marker before it removes anything.
- * @param isFinal whether a result stands whatever retention did; `discard` frees any other
+ * Runs `read`, and repeats it if it met a problem while retention was removing objects. To a
+ * reader, an object that has just expired looks like a lost one. Retention moves a marker before it
+ * removes anything, so unchanged markers show that the problem is real.
+ * @param results `isFinal` says whether a result is valid whatever retention did. `discard` frees a
+ *   result that is not returned.
  */
 export async function despiteRetention<Result>(
   archive: Archive,
@@ -34,6 +36,7 @@ export async function despiteRetention<Result>(
   throw outrun(archive);
 }
 
+/** The error for a reader that retention has overtaken at each attempt. */
 export function outrun(archive: Archive): BackupError {
   const message =
     `${archive.url} expires faster than it can be read: ` +

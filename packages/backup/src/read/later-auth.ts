@@ -11,7 +11,7 @@ import { timeText } from "./resolve-time.js";
 export interface RestoredPosition {
   readonly archive: Archive;
   readonly window: Window;
-  /** Whether the timeline goes on in a later window. */
+  /** Whether the timeline continues in a later window, after a gap. */
   readonly endsInGap: boolean;
   readonly replica: Replica;
   /** The last entry that the replica has applied. */
@@ -19,9 +19,10 @@ export interface RestoredPosition {
 }
 
 /**
- * A warning if users, roles or the auth switch changed between the restored state and the next
- * revision. Such changes have no revision, and the archive only knows a time by which they were
- * made, which may be long after them. So the operator may well expect them in the result.
+ * Returns a warning if users or roles changed, or authentication was enabled, between the restored
+ * state and the next revision. The operator may expect these changes in the result. They have no
+ * revision of their own, and the archive knows only a time by which they had been made, which may
+ * be much later.
  */
 export async function laterAuthWarning(position: RestoredPosition): Promise<string | undefined> {
   const { archive, window, endsInGap, replica } = position;
@@ -46,7 +47,10 @@ export async function laterAuthWarning(position: RestoredPosition): Promise<stri
   return changes.warning() ?? (endsInGap ? `${unknown}: the backup has a gap there` : undefined);
 }
 
-/** Tells from the entries' kinds and the marks, without applying anything, what came first. */
+/**
+ * Finds the auth changes that precede the next revision. It uses only the entries' kinds and the
+ * marks, and applies nothing.
+ */
 class AuthChanges {
   readonly #replica: Replica;
   /** The effects of the entries since the last mark. */
@@ -62,11 +66,15 @@ class AuthChanges {
     if (effect !== "other") this.#pending.push(effect);
   }
 
-  /** @returns whether the mark is at or after the next revision */
+  /**
+   * Judges the entries since the previous mark.
+   * @returns whether this mark has reached the next revision, so that the search can end
+   */
   isSettledBy({ revision, authRevision, timeMs }: Mark): boolean {
     let revisions = revision - this.#replica.revision;
     const isSettled = revisions > 0;
-    // At the latest, the last entries that can make a revision made these.
+    // It is unknown which entries made the mark's new revisions, since a write may change nothing.
+    // The latest possible ones are assumed, so that no earlier auth change is missed.
     while (revisions > 0 && this.#pending.length > 0) {
       if (this.#pending.pop() === "revision") revisions--;
     }

@@ -4,9 +4,9 @@ import { entriesOf, fingerprintOf } from "../format/entries.js";
 import { readLog } from "./read-objects.js";
 
 /**
- * The first proposal of a window's log at `index` or later. A WAL that has the same one shares the
- * window's history up to there.
- * @returns undefined if the log ends before
+ * Finds the first proposal at `index` or later in a window's log. A WAL that has the same proposal
+ * shares the window's history up to there.
+ * @returns undefined if the log ends before one
  * @throws BackupError
  */
 export async function proposalFrom(

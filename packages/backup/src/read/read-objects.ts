@@ -7,8 +7,8 @@ import { parseName, partName, segmentName } from "../format/names.js";
 import { backupLimits } from "../limits.js";
 
 /**
- * The segments with the entries after `index`, in order and without a hole. They may overlap.
- * @throws BackupError only when the reader gets to the object concerned
+ * Yields the segments that hold the entries after `index`, in order. They may overlap.
+ * @throws BackupError for a missing or corrupt segment, but only when the reader reaches it
  */
 export async function* readLog(
   archive: Archive,
@@ -19,7 +19,7 @@ export async function* readLog(
   const listed = archive.segments(window, start === undefined ? index : start.first - 1);
   let end: LogIndex | undefined;
   const reached = () => Math.max(index, end ?? 0);
-  // A listing is no snapshot: it may lack a segment that was written meanwhile.
+  // A listing may miss a segment that was written meanwhile, so gaps are tried by name.
   async function* unlisted(before: LogIndex): AsyncGenerator<Segment, void> {
     while (reached() + 1 < before) {
       const segment = await segmentAfter(archive, window, end ?? index);
@@ -50,7 +50,10 @@ export function segmentAfter(
   return archive.readSegment({ name: segmentName(window, first), first }).catch(ignoreMissing);
 }
 
-/** @param after the last entry before the hole */
+/**
+ * The error for a gap in the log.
+ * @param after the last entry before the gap
+ */
 export function missingSegment(window: string, after: LogIndex): BackupError {
   return objectError("MISSING", segmentName(window, after + 1), "is missing");
 }
@@ -59,7 +62,8 @@ export function missingSegment(window: string, after: LogIndex): BackupError {
 export async function checkParts(archive: Archive, window: string, base: Manifest): Promise<void> {
   const { mark, parts, sizeBytes } = base;
   const folder = partName(window, mark, 0).replace(/\d+$/, "");
-  // The count is only the manifest's claim, so nothing is allocated by it. All names are as long.
+  // The parts' names are not collected, because a corrupt manifest could claim any count. All names
+  // have the same length, so each part's envelope has the same size.
   const expectedBytes = sizeBytes + parts * archive.seal(partName(window, mark, 0), {}).length;
   let listedBytes = 0;
   for await (const { name, sizeBytes } of archive.list(folder)) {
@@ -67,7 +71,7 @@ export async function checkParts(archive: Archive, window: string, base: Manifes
     if (isPart) listedBytes += sizeBytes;
   }
   if (listedBytes === expectedBytes) return;
-  // A listing may be stale, so only the objects themselves can show a loss.
+  // A listing may be stale, so each part is looked up before a loss is reported.
   let foundBytes = 0;
   for (let part = 0; part < parts; part++) {
     const name = partName(window, mark, part);
@@ -94,7 +98,7 @@ export async function* readParts(
   }
 }
 
-/** Each item with the promise of its load, in order. */
+/** Yields each item with the promise of its load, in order. Later items are loaded in advance. */
 export async function* prefetch<Item extends { readonly sizeBytes: number }, Loaded>(
   items: AsyncIterable<Item>,
   load: (item: Item) => Promise<Loaded>,
@@ -104,7 +108,8 @@ export async function* prefetch<Item extends { readonly sizeBytes: number }, Loa
   try {
     for await (const item of items) {
       const loading = load(item);
-      // The reader meets a failure when it gets there, or never if it stops earlier.
+      // The consumer sees a failure when it awaits the promise. It may stop before that, so the
+      // rejection must not count as unhandled.
       loading.catch(() => {});
       queue.push([item, loading]);
       bytes += item.sizeBytes;

@@ -7,13 +7,16 @@ import { type BaseId, manifestName, segmentName } from "../format/names.js";
 import { readLog, readParts } from "./read-objects.js";
 import type { OpenReplica, Replica } from "./replica.js";
 
-/** Replay stops at the first entry after which both are reached. */
+/** Replay stops at the first entry after which it has reached both this revision and this index. */
 export interface Goal {
   readonly revision: MainRevision;
   readonly index: LogIndex;
 }
 
-/** Bytes of a base, revisions of the log, or bases whose log was searched for clock steps. */
+/**
+ * The progress of a step. "base" counts bytes, "replay" counts revisions, and "times" counts the
+ * bases whose log was searched for clock steps.
+ */
 export interface Progress {
   readonly step: "base" | "replay" | "times";
   readonly done: number;
@@ -26,11 +29,14 @@ export interface ReplayOptions<Opened extends Replica> {
   readonly onProgress?: (progress: Progress) => void;
 }
 
-/** A base with the log applied to it, checked against the fingerprints and marks on the way. */
+/**
+ * Loads a base (a full copy of the store) into a replica, and applies the archived log to it. On
+ * the way it checks the segments' fingerprints, and that the state matches each mark.
+ */
 export class Replay<Opened extends Replica = Replica> {
   readonly replica: Opened;
   readonly base: Manifest;
-  /** The bases that the segments have named. */
+  /** The indexes of the bases that the replayed segments refer to. */
   readonly namedBases = new Set<LogIndex>();
   readonly #options: ReplayOptions<Opened>;
   readonly #window: string;
@@ -97,7 +103,8 @@ export class Replay<Opened extends Replica = Replica> {
   }
 
   /**
-   * @param lastRevision the expected revision at the goal, for the progress
+   * Applies entries until the goal is reached.
+   * @param lastRevision the expected revision at the goal, for progress reports
    * @throws BackupError, also if the log ends before the goal
    */
   async run(goal: Goal, lastRevision: MainRevision): Promise<void> {
@@ -144,7 +151,7 @@ export class Replay<Opened extends Replica = Replica> {
         throw new BackupError("DIVERGED", message, { object: name });
       }
       this.#checkedRevision = mark.revision;
-      // A mark dates the changes that have no revision, such as those of users.
+      // Changes without a revision, such as those of users, get the time of the mark after them.
       if (!hasMoved) [this.#timeMs, isRevisionLast] = [mark.timeMs, false];
     }
     if (isRevisionLast) {
@@ -162,7 +169,10 @@ function differenceOf(replica: Replica, expected: AppliedState): string | undefi
   return `gives ${actual} at entry ${expected.index}, where the cluster had ${wanted}`;
 }
 
-/** Builds of 0.1.0 recorded no commit, and only one of their releases has backups. */
+/**
+ * Names the build that wrote a base. Builds of 0.1.0 recorded no commit, but only this one of them
+ * could write backups.
+ */
 function buildOf({ release }: ApplyRules): string {
   return release === "0.1.0" ? "0.1.0 (commit 06e4540)" : release;
 }

@@ -1,10 +1,10 @@
 import type { LogIndex, MainRevision } from "@kvorum/base";
 import type { Manifest } from "../format/headers.js";
 
-/** What an entry may do, unless it is refused: make a revision, change users or roles, and so on. */
+/** What an entry may do if it succeeds: make a revision, change users or roles, or enable auth. */
 export type EntryEffect = "revision" | "users" | "authEnable" | "other";
 
-/** The port to an offline store, into which an archive is replayed. No lease expires in it. */
+/** The interface of the offline store into which an archive is replayed. No lease expires in it. */
 export interface Replica {
   readonly revision: MainRevision;
   readonly authRevision: number;
@@ -14,17 +14,21 @@ export interface Replica {
    */
   apply(entry: Uint8Array, index: LogIndex): Promise<void> | undefined;
   /**
-   * Judges an entry without applying it. "users" is whatever moves the auth revision, as disabling
-   * authentication does. Enabling doesn't, and counts only while authentication is off.
+   * Classifies an entry without applying it. "users" is any request that advances the auth
+   * revision, which includes disabling authentication. Enabling it doesn't advance that revision;
+   * it is "authEnable" while authentication is off, and otherwise "other".
    */
   effectOf(entry: Uint8Array): EntryEffect;
-  /** A hash of each part of the replicated state, by a name for messages, such as "keys". */
+  /**
+   * A hash of each part of the replicated state. The keys name the parts in messages, such as
+   * "keys".
+   */
   digest(): Promise<Readonly<Record<string, string>>>;
   /** Discards the store. */
   close(): Promise<void>;
 }
 
-/** Loads a base. Errors of `content` are passed on unchanged, and nothing is left behind then. */
+/** Creates a replica from a base. If `content` throws, it cleans up and rethrows that error. */
 export type OpenReplica<Opened extends Replica = Replica> = (
   manifest: Manifest,
   content: AsyncIterable<Buffer>,

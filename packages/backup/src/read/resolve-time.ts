@@ -7,8 +7,8 @@ import { missingSegment, readLog } from "./read-objects.js";
 import type { Goal } from "./replay.js";
 
 /**
- * The last state that the cluster had at `timeMs`. Reads the segments from `base` on, up to the
- * first revision that is later. A clock may have stepped back, so there is no bisection.
+ * Finds the state that the cluster had at `timeMs`. It reads the segments from `base` on, until it
+ * meets a later revision. A binary search would not do, because a clock may have stepped back.
  * @throws BackupError if the archive ends before that time, or can't tell which state it was
  */
 export async function resolveTime(
@@ -48,7 +48,8 @@ export async function resolveTime(
   } catch (error) {
     throw withRestorable(asBackupError(error), revision);
   }
-  // A later base shows that nothing else was written, but only if the log leads up to it.
+  // If the log has no later time, a later base can show that the cluster was idle. That holds only
+  // if the log reaches that base.
   const later = window.bases.find(
     (other) => other.index >= base.index && dating.ofBase(other) >= timeMs,
   );
@@ -69,13 +70,16 @@ export async function resolveTime(
   throw withRestorable(new BackupError("UNRESTORABLE", message), revision);
 }
 
-/** Turns recorded times into those of one clock. */
+/** Converts the archive's recorded times to those of one clock: the leader's or the target's. */
 export interface Dating {
   of(timeMs: number, targetClock: TargetClock | undefined): number;
   ofBase(base: BaseId): number;
 }
 
-/** @param revision the last one before the problem that can be restored */
+/**
+ * Adds to an error what can still be restored.
+ * @param revision the last restorable revision before the problem; undefined if there is none
+ */
 export function withRestorable(error: BackupError, revision: number | undefined): BackupError {
   const { code, message, object } = error;
   const rest =

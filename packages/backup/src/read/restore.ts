@@ -11,7 +11,10 @@ import { type Goal, Replay, type ReplayOptions } from "./replay.js";
 import type { Replica } from "./replica.js";
 import { resolveTime, timeText, withRestorable } from "./resolve-time.js";
 
-/** A revision means the moment at which it was written, before later changes of leases and users. */
+/**
+ * The state to restore. For a revision, it is the state right after that revision was written,
+ * without any later changes of leases and users.
+ */
 export type RestorePoint =
   | { readonly kind: "newest" }
   | { readonly kind: "revision"; readonly revision: MainRevision }
@@ -40,7 +43,9 @@ interface Start {
 }
 
 interface Plan {
-  /** Each leads to the goal. The best comes first, and the others stand in if it is corrupt. */
+  /**
+   * The bases from which the goal can be reached, best first. The next is used if one is corrupt.
+   */
   readonly starts: readonly Start[];
   readonly goal: Goal;
   readonly lastRevision: MainRevision;
@@ -53,7 +58,7 @@ interface Plan {
 export async function restore<Opened extends Replica>(
   options: RestoreOptions<Opened>,
 ): Promise<Restored<Opened>> {
-  // Only the last attempt's warnings are true.
+  // Warnings are held back, because only those of the last attempt apply.
   let warnings: string[] = [];
   const attempt = () => {
     warnings = [];
@@ -74,7 +79,8 @@ async function restoreOnce<Opened extends Replica>(
 ): Promise<Restored<Opened>> {
   const { archive, point, onWarning } = options;
   const { windows, unfinished } = await readCatalog(archive, options.timeline);
-  // The newest may be another cluster's, or that of a member that restarted without its data.
+  // The user must choose among several timelines. The newest may be another cluster's, or that of a
+  // member that restarted without its data.
   if (windows[0]!.timeline !== windows.at(-1)!.timeline) throw await ambiguous(archive, windows);
   for (const name of unfinished.filter((other) => other > windows.at(-1)!.name)) {
     onWarning(`the cluster may have gone on after this backup: ${name} has no complete base`);
@@ -85,7 +91,7 @@ async function restoreOnce<Opened extends Replica>(
     : planRevision(archive, windows, revision));
   const { replay, window, base } = await follow(options, plan);
   const { replica, timeMs, index } = replay;
-  // A new store's auth revision is 1.
+  // An auth revision of 1 means that users and roles have never changed, so no warning is needed.
   if (base.revision === revision && replica.authRevision > 1) {
     const when = timeText(base.timeMs);
     onWarning(`users, roles and authentication are as of ${when}, when a base had this revision`);
@@ -136,7 +142,8 @@ async function planRevision(
     const error = new BackupError("UNRESTORABLE", `revision ${revision} is ${where}`);
     throw withRestorable((next && lostFirstBase(next)) ?? error, end.mark.revision);
   }
-  // A base at this very revision may hold later changes of leases and users, so it comes last.
+  // A base at exactly this revision may hold later changes of leases and users, so it is tried
+  // last.
   const all = windows.flatMap((each) => startsIn(each, each.bases));
   const before = all.findLast(({ base }) => base.revision < revision)?.window;
   const older = all.filter((start) => start.window === before && start.base.revision < revision);
@@ -169,7 +176,7 @@ async function planTime(
     const goal = await resolveTime(archive, { window, base: bases[0]! }, { timeMs, dating });
     return { starts: startsIn(window, bases), goal, lastRevision: goal.revision };
   });
-  // A clock step explains a refusal better, so it comes first.
+  // The clock is checked before the plan's error is thrown, since a clock step explains more.
   const warning = await checkClock(options, windows, timeMs);
   if (warning !== undefined) onWarning(warning);
   if (plan instanceof BackupError) throw plan;

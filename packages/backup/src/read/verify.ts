@@ -10,11 +10,11 @@ import { Replay, type ReplayOptions } from "./replay.js";
 import type { Replica } from "./replica.js";
 
 export interface VerifyOptions extends ReplayOptions<Replica> {
-  /** Only this one. */
+  /** If given, only this timeline is verified. */
   readonly timeline?: string | undefined;
 }
 
-/** Revisions that replay has reached, both inclusive. */
+/** A range of revisions that replay has reached. Both ends are inclusive. */
 export interface VerifiedRange {
   readonly timeline: string;
   readonly firstRevision: MainRevision;
@@ -25,18 +25,22 @@ export interface VerifyReport {
   readonly ranges: VerifiedRange[];
   /** Empty if the archive is intact. One for each object at fault. */
   readonly problems: BackupError[];
-  /** How many bases were compared with the replay from the base before. */
+  /** How many bases were compared with the result of replaying from the previous base. */
   comparedBases: number;
   readonly unfinished: readonly string[];
-  /** Windows of which retention removed all that was checked. What they hold now is unchecked. */
+  /**
+   * The windows in which retention has meanwhile removed all that was checked. What they hold now
+   * is unchecked.
+   */
   readonly expired: string[];
-  /** They make a restore to a time ambiguous, but no revision less restorable. */
+  /** Clock steps make a restore to a time ambiguous. They don't affect a restore to a revision. */
   readonly clockSteps: readonly ClockStep[];
 }
 
 /**
  * Replays every window from its first base to its end, and compares the state with each later base.
- * After a problem it goes on from the next base. What expires meanwhile is left out of the report.
+ * After a problem it continues from the next base. Whatever expires meanwhile is left out of the
+ * report.
  */
 export async function verifyArchive(options: VerifyOptions): Promise<VerifyReport> {
   const first = await verifyOnce(options);
@@ -68,7 +72,7 @@ async function verifyOnce(options: VerifyOptions): Promise<VerifyReport> {
     const now = await archive.windows();
     const from = now.has(window.name) ? now.get(window.name) : RETIRED;
     const isLast = window === windows.findLast((other) => other.timeline === window.timeline);
-    // A window that a later one has replaced needs no verdict.
+    // A window that retention has removed in favour of a later one is not reported as expired.
     if (!check.addTo(report, from) && (from !== RETIRED || isLast))
       report.expired.push(window.name);
   }
@@ -85,7 +89,7 @@ class WindowCheck {
   readonly #archive: Archive;
   readonly #window: Window;
   readonly #ranges: VerifiedRange[] = [];
-  /** Each with the index of the base in whose stretch it was met. */
+  /** Each problem, with the index of the last base before it. */
   readonly #problems: { readonly problem: BackupError; readonly base: LogIndex }[] = [];
   #comparedBases = 0;
   readonly #namedBases = new Set<LogIndex>();
@@ -109,7 +113,8 @@ class WindowCheck {
     const end = await despiteRetention(this.#archive, findEnd, { isFinal: () => true }).catch(
       this.#note,
     );
-    // With the wrong key, or in cold storage, every object would be named.
+    // If both the marker and the end are inaccessible, the key is wrong or the window is in cold
+    // storage. Going on would only report every object.
     if (this.#problems.filter(({ problem }) => isAccessProblem(problem)).length === 2) return;
     try {
       for (const [i, base] of bases.entries()) {
@@ -130,8 +135,9 @@ class WindowCheck {
   }
 
   /**
-   * @param from where the window's marker is now
-   * @returns false if all bases that were checked have expired meanwhile
+   * Adds the results to the report, except those about objects that have expired meanwhile.
+   * @param from the index at which the window's marker is now
+   * @returns false if all bases that were checked have expired
    */
   addTo(report: Findings, from: LogIndex | undefined): boolean {
     const hasMoved = from !== undefined && from !== this.#window.from;
@@ -164,7 +170,7 @@ class WindowCheck {
       if (differing.length === 0) return;
       const problem = `differs from the replay of the base before it, in: ${differing.join(", ")}`;
       this.#note(objectError("DIVERGED", manifestName(this.#window.name, mark), problem));
-      // Nothing says where in between the replay went wrong.
+      // It is unknown where between the two bases the replay went wrong, so none of it is verified.
       this.#ranges.at(-1)!.lastRevision = replayed.base.mark.revision;
     }
     const { timeline } = this.#window;
@@ -188,7 +194,7 @@ class WindowCheck {
     await replay.replica.close();
   }
 
-  /** Names the further problems in a stretch that can't be replayed. */
+  /** Reads the segments that replay could not reach, to report any further problems among them. */
   async #checkSegments(after: LogIndex, upTo: LogIndex): Promise<void> {
     const { name } = this.#window;
     let end: LogIndex | undefined;
@@ -202,7 +208,10 @@ class WindowCheck {
     }
   }
 
-  /** Lists the bases again, since a running cluster may have added one that a segment names. */
+  /**
+   * Reports foreign names, and bases that are referred to but missing. It lists the window again,
+   * since a running cluster may have added a base that a segment refers to.
+   */
   async #checkNames(): Promise<void> {
     const { name: window, from = 0 } = this.#window;
     const present = new Set<LogIndex>();

@@ -16,7 +16,7 @@ export function parseBackupUrl(given: string): BackupUrl {
   const text = given.trim();
   const [, scheme = "", rest = ""] = /^([a-z][a-z0-9+.-]*):(.*)$/is.exec(text) ?? [];
   const isFile = scheme.toLowerCase() === "file";
-  // A secret key may contain "/", so a password can't be told from a path. Neither is repeated.
+  // A secret key may contain "/", so a password can't be told from a path. The error omits the URL.
   if (!isFile && /^\/\/[^/]*(:.*)?@/s.test(rest)) {
     const remedy = "set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY instead";
     throw new TargetError("INVALID", `a backup URL must not hold credentials: ${remedy}`);

@@ -16,16 +16,16 @@ import { nodeClock, nodeFileSystem } from "@kvorum/base/node";
 import type { ListedObject, ListOptions, Target } from "./target.js";
 import { TargetError } from "./target-error.js";
 
-/** Holds objects while they are written. It is not listed. */
+/** The folder for objects that are still being written. Listings leave it out. */
 const PARTIAL = ".partial";
 const PARTIAL_NAME = /^[0-9a-f-]{36}$/;
 /** A partial file this old was left by a crash. */
 const PARTIAL_AGE_MS_MAX = 24 * 3_600_000;
 /** What `link` fails with on file systems without hard links, such as SMB and FUSE mounts. */
 const NO_LINKS = ["EPERM", "ENOTSUP", "EOPNOTSUPP", "ENOSYS"];
-/** What `rmdir` fails with for a folder that must stay, such as a link or a mount point. */
+/** The errors of `rmdir` for a folder that must stay, such as a link or a mount point. */
 const STAYS = ["ENOTEMPTY", "EEXIST", "ENOENT", "ENOTDIR", "EBUSY"];
-/** What a network mount fails with while its server is away. */
+/** The errors of a network mount while its server is unreachable. */
 const TRANSIENT = /^E(IO|STALE|AGAIN|INTR|BUSY|TIMEDOUT|NOTCONN|REMOTEIO|CONN\w+|HOST\w+|NET\w+)$/;
 
 /**
@@ -36,17 +36,20 @@ export class FileTarget implements Target {
   readonly url: string;
   readonly #root: string;
   /**
-   * One call at a time. A call to a hung network mount blocks one of libuv's threads, which the WAL
-   * needs too.
+   * Allows one call at a time. A call to a hung network mount blocks one of libuv's few threads,
+   * which the WAL needs too.
    */
   readonly #calls = new Semaphore("backup_files", 1, nodeClock);
-  /** Once true, a missing root is an unmounted volume: it is neither empty nor created again. */
+  /**
+   * Once the root has been seen, its absence means an unmounted volume. That is an error, rather
+   * than an empty archive or a directory to create.
+   */
   #hasSeenRoot = false;
-  /** Once true, a root that is no mount point is the empty directory below an unmounted volume. */
+  /** Once the root has been a mount point, it must stay one. Otherwise its volume was unmounted. */
   #hasSeenMount = false;
   #device: number | undefined;
   #hasSwept = false;
-  /** Its path is known to be durable. */
+  /** The directory of the last object. Its path is known to be durable. */
   #lastDirectory: string | undefined;
 
   constructor({ url, directory }: { readonly url: string; readonly directory: string }) {
@@ -62,7 +65,7 @@ export class FileTarget implements Target {
         return await this.#write(bytes, { partial, path });
       } catch (error) {
         if (systemCode(error) !== "EXDEV") throw error;
-        // The object's folder has been moved to another disk.
+        // The object's folder is on another file system, so the temporary file must be there too.
         return this.#write(bytes, { partial: join(dirname(path), `.${randomUUID()}`), path });
       }
     });
@@ -101,7 +104,7 @@ export class FileTarget implements Target {
         ? undefined
         : await this.#call(what, signal, () => unlessMissing(stat(path)));
       if (found?.isFile()) yield { name, sizeBytes: found.size };
-      // A broken link counts as a folder, so that only a reader who needs it fails.
+      // A broken link is listed as a folder, so that only a reader who needs its content fails.
       else if (found?.isDirectory() ?? !entry.isFile()) yield { name: `${name}/`, sizeBytes: 0 };
     }
   }
@@ -117,7 +120,7 @@ export class FileTarget implements Target {
     });
   }
 
-  /** A file server dates a new file by its own clock. */
+  /** Returns a new file's modification time, which a file server sets by its own clock. */
   readClock(signal?: AbortSignal): Promise<number> {
     return this.#call("write a temporary file", signal, async () => {
       const partial = await this.#newPartial();
@@ -158,14 +161,18 @@ export class FileTarget implements Target {
     const isNew = (await unlessMissing(stat(directory))) === undefined;
     if (isNew) await nodeFileSystem.makeDirectory(directory);
     const result = await linkUnlessExists(partial, path);
-    // Also if it exists: its writer may have crashed before the sync.
+    // The directory is synced even if the object existed: its writer may have crashed before
+    // syncing.
     if (isNew || directory !== this.#lastDirectory) await syncNames(nodeFileSystem, directory);
     else await nodeFileSystem.syncDirectory(directory);
     this.#lastDirectory = directory;
     return result;
   }
 
-  /** What lies behind a broken link is unknown, so it must not pass for absent. */
+  /**
+   * Confirms that a path is absent. It throws if the path leads through a broken link, because what
+   * lies behind that link is unknown.
+   */
   async #absent(path: string): Promise<undefined> {
     for (let at = path; at.length >= this.#root.length; at = dirname(at)) {
       const found = await unlessMissing(lstat(at));
@@ -185,7 +192,8 @@ export class FileTarget implements Target {
     }
     this.#hasSeenRoot = true;
     if (root.dev === this.#device) return;
-    // Not with `join`: the parent of a link's target is wanted.
+    // `join` would drop the last name. The kernel's ".." gives the parent of a link's target
+    // instead.
     const isMount = root.dev !== (await stat(`${this.#root}/..`)).dev;
     if (this.#hasSeenMount && !isMount) throw new Error("its volume is unmounted; mount it again");
     this.#hasSeenMount = isMount;
@@ -208,7 +216,10 @@ export class FileTarget implements Target {
     return join(this.#root, name);
   }
 
-  /** Rejects as soon as `signal` aborts. A job that has begun keeps its slot until it ends. */
+  /**
+   * Runs a job once no other runs. It rejects as soon as `signal` is aborted, but a job that has
+   * begun keeps its slot until it ends.
+   */
   #call<Result>(
     what: string,
     signal: AbortSignal | undefined,
@@ -218,7 +229,7 @@ export class FileTarget implements Target {
       signal?.throwIfAborted();
       const fail = (cause: unknown): void => {
         const message = `${this.url}: cannot ${what}: ${messageOf(cause)}`;
-        // An error without a code is this class's own, about a volume that has gone.
+        // An error without a code comes from `#findRoot`, and a missing volume may come back.
         const isTransient = TRANSIENT.test(systemCode(cause) ?? "EAGAIN");
         reject(new TargetError(codeOf(what, cause), message, { cause, isTransient }));
       };

@@ -4,7 +4,8 @@ import type { S3Options, Target } from "./target.js";
 import { TargetError } from "./target-error.js";
 
 /**
- * Doesn't contact the target, so a member can start while it is down.
+ * Creates the target for a backup URL. It doesn't contact the target, so a member can start while
+ * that is down.
  * @throws TargetError "INVALID" for a malformed URL or endpoint, an unusable CA file, or an
  *   option that would have no effect
  */
@@ -14,12 +15,12 @@ export async function openTarget(url: string, s3: S3Options = {}): Promise<Targe
     refuseS3Options(parsed.url, s3);
     return new FileTarget(parsed);
   }
-  // The SDK takes time and memory to load.
+  // The AWS SDK is imported only here, because it takes time and memory to load.
   const { openS3Target } = await import("./s3-target.js");
   return openS3Target(parsed, s3);
 }
 
-/** Whoever gives them believes that the backup is on another machine. */
+/** Refuses S3 options with a file URL. The operator would believe that the backup goes to S3. */
 function refuseS3Options(url: string, s3: S3Options): void {
   const { endpoint, region, usesPathStyle, caFile } = s3;
   const given = { endpoint, region, "path-style": usesPathStyle, "ca-file": caFile };

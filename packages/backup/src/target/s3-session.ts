@@ -21,7 +21,7 @@ import { TargetError } from "./target-error.js";
 const CONNECT_TIMEOUT_MS = 5_000;
 /** Source: TLSHandshakeTimeout of Go's default transport. */
 const HANDSHAKE_TIMEOUT_MS = 10_000;
-/** For one call with the SDK's retries: an object of 8 MB then needs 1 Mbit/s. */
+/** The limit for one call, including the SDK's retries. An object of 8 MB then needs 1 Mbit/s. */
 const CALL_TIMEOUT_MS = 60_000;
 /** Compatible servers rarely have regions, but a signature needs one. */
 const DEFAULT_REGION = "us-east-1";
@@ -30,7 +30,7 @@ const NO_VERSION_WARNING = "AWS_SDK_JS_NODE_VERSION_SUPPORT_WARNING_DISABLED";
 
 export type S3Call<Result> = (client: S3Client, abortSignal: AbortSignal) => Promise<Result>;
 
-/** Continues "cannot" in an error. */
+/** What a call does. An error's message puts it after "cannot". */
 type Action = "list" | `${"read" | "write" | "find" | "remove"} ${string}`;
 
 interface Bucket {
@@ -38,14 +38,20 @@ interface Bucket {
   readonly bucket: string;
 }
 
-/** Makes the calls to one bucket: with a deadline, current credentials and errors fit for a log. */
+/**
+ * Makes the calls to one bucket. It adds a deadline, renews credentials, and keeps secrets out of
+ * errors.
+ */
 export class S3Session {
   readonly #bucket: Bucket;
   #config: S3ClientConfig;
   #client: S3Client;
-  /** Whether the region is from AWS's settings, which may be meant for AWS and not this server. */
+  /** Whether the region comes from AWS's own settings, and so may not be meant for this server. */
   #isRegionGuessed: boolean;
-  /** Until a call has succeeded, a server that can't be reached is taken for a wrong endpoint. */
+  /**
+   * Until a call has succeeded, an unreachable server counts as a wrong endpoint, and is not
+   * retried.
+   */
   #hasConnected = false;
 
   /** @throws TargetError "INVALID" */
@@ -66,10 +72,10 @@ export class S3Session {
       // Several compatible servers reject the SDK's default checksums. Objects carry their own.
       requestChecksumCalculation: "WHEN_REQUIRED",
       responseChecksumValidation: "WHEN_REQUIRED",
-      // It would cost a round trip for each large object.
+      // "Expect: 100-continue" would cost a round trip for each large object.
       expectContinueHeader: false,
       requestHandler: { connectionTimeout: CONNECT_TIMEOUT_MS, httpsAgent },
-      // Reaches the credential providers, which otherwise read each file once per process.
+      // The SDK passes this to its credential providers, which otherwise read each file only once.
       ignoreCache: true,
     } as const;
     const isRegionGuessed = endpoint !== undefined && !named && region !== DEFAULT_REGION;
@@ -79,14 +85,14 @@ export class S3Session {
   private constructor(bucket: Bucket, config: S3ClientConfig, isRegionGuessed: boolean) {
     this.#bucket = bucket;
     this.#client = new S3Client(config);
-    // Later clients share the connections, so replacing one ends no call in flight.
+    // Later clients share this one's connections, so replacing a client aborts no call in flight.
     this.#config = { ...config, requestHandler: this.#client.config.requestHandler };
     this.#isRegionGuessed = isRegionGuessed;
   }
 
   /**
-   * The SDK's own timeouts end with the response's headers, and its signal doesn't end the search
-   * for credentials. This deadline covers all of it.
+   * Runs a job with a deadline. The SDK's own timeouts end when the response's headers arrive, and
+   * its abort signal doesn't end the search for credentials. This deadline covers both.
    * @throws TargetError, or the signal's reason
    */
   async call<Result>(
@@ -101,7 +107,7 @@ export class S3Session {
     );
     const abort = (): void => call.abort();
     const timer = nodeClock.after(CALL_TIMEOUT_MS, () => {
-      // The old client would wait for the same search for credentials again.
+      // The client is replaced, because the old one would wait for the same hung credential search.
       this.#client = new S3Client(this.#config);
       abort();
     });
@@ -125,7 +131,7 @@ export class S3Session {
     this.#client.destroy();
   }
 
-  /** Tries once more if other credentials or another region may help. */
+  /** Runs the job, and retries it once if other credentials or another region may help. */
   async #attempt<Result>(what: Action, job: S3Call<Result>, signal: AbortSignal): Promise<Result> {
     const used = this.#client;
     let refusal: unknown;
@@ -151,8 +157,10 @@ export class S3Session {
   }
 
   /**
-   * A client keeps credentials without an expiry for good, but agents renew those in files.
-   * @returns a client with other credentials than `used`, if there are any now
+   * Reloads the credentials. A client caches those without an expiry forever, but an agent may have
+   * renewed them in a file.
+   * @returns a client whose credentials differ from those of `used`; undefined if they are
+   *   unchanged
    */
   async #renew(used: S3Client): Promise<S3Client | undefined> {
     if (this.#client !== used) return this.#client;
@@ -163,13 +171,16 @@ export class S3Session {
     return client;
   }
 
-  /** Without a cause: the SDK's errors hold the access key and the signed request. */
+  /**
+   * Converts an SDK error to a TargetError. It sets no `cause`, because the SDK's errors hold the
+   * access key and the signed request.
+   */
   async #explain(what: Action, error: unknown, client: S3Client): Promise<TargetError> {
     const status = statusOf(error);
     const name = nameOf(error);
     let text = messageOf(error) || (systemCode(error) ?? name);
     if (status !== undefined) {
-      // A server may quote the request.
+      // A server may quote the request, so secrets are removed from its message.
       for (const secret of await secretsOf(client)) text = text.replaceAll(secret, "[hidden]");
       text = `${name} (HTTP ${status}): ${text.replaceAll(/\p{Cc}+/gu, " ").slice(0, 300)}`;
     }
@@ -188,10 +199,10 @@ export class S3Session {
     return this.#failure(what, text, { code: codeOf(what, error), isTransient });
   }
 
-  /** A wrong name, key or certificate must fail at once. */
+  /** Whether a retry may succeed. A wrong name, key or certificate must fail at once. */
   #isTransient(error: unknown): boolean {
     const status = statusOf(error);
-    // A body that can't be parsed comes with the status of success.
+    // No response came, or its body could not be parsed, in which case the status says success.
     if (status === undefined || status < 300) {
       return this.#hasConnected || /^(ECONNRESET|EPIPE|EAI_AGAIN)$/.test(systemCode(error) ?? "");
     }
@@ -219,7 +230,7 @@ function nameOf(error: unknown): string {
 function codeOf(what: Action, error: unknown): TargetError["code"] {
   const name = nameOf(error);
   if (what.startsWith("read ") && /^(InvalidObjectState$|AccessDenied$|KMS\.)/.test(name)) {
-    // KMS also fails for a moment, and with its own names.
+    // KMS also has transient errors, whose names have the same prefix.
     const isPassing = /Throttl|Unavailable|Internal|Timeout/.test(name);
     return isPassing ? "UNAVAILABLE" : "UNREADABLE";
   }
@@ -227,7 +238,10 @@ function codeOf(what: Action, error: unknown): TargetError["code"] {
   return isFull && what.startsWith("write ") ? "FULL" : "UNAVAILABLE";
 }
 
-/** Servers name a stale key in many ways, so the status decides. */
+/**
+ * Whether stale credentials may be the cause. Servers name that error in many ways, so the HTTP
+ * status decides.
+ */
 function mayBeCredentials(error: unknown): boolean {
   return [400, 401, 403].includes(statusOf(error) ?? 0) && nameOf(error) !== "InvalidObjectState";
 }
@@ -236,7 +250,10 @@ function isWrongRegion(error: unknown): boolean {
   return /^(AuthorizationHeaderMalformed|InvalidRegion)/.test(nameOf(error));
 }
 
-/** Empty if there are no credentials, as while their file is rewritten. The call's error stands. */
+/**
+ * The client's secrets. The list is empty if they can't be loaded, as while their file is being
+ * rewritten. That error is dropped, so that the call's own is reported.
+ */
 function secretsOf(client: S3Client): Promise<string[]> {
   return client.config.credentials().then(
     ({ sessionToken = "", secretAccessKey, accessKeyId }) =>
@@ -254,9 +271,9 @@ function regionOfProfile(): Promise<string> {
   )();
 }
 
-/** The SDK's own agent, with a deadline for the handshake. */
+/** An agent like the SDK's own, but with a deadline for the handshake. */
 function agentFor(ca: Buffer | undefined): Agent {
-  // NODE_TLS_REJECT_UNAUTHORIZED=0 must not put a CA file out of force.
+  // With a CA file, certificates are checked even under NODE_TLS_REJECT_UNAUTHORIZED=0.
   const trust = ca ? { ca, rejectUnauthorized: true } : { secureContext: systemTrustContext() };
   const agent = new Agent({ keepAlive: true, maxSockets: 50, ...trust });
   const connect = agent.createConnection.bind(agent);
@@ -287,7 +304,7 @@ function checkEndpoint(endpoint: string): void {
   throw new TargetError("INVALID", message);
 }
 
-/** Without an endpoint of its own, the SDK takes one from these variables. */
+/** Refuses an http:// endpoint. If none is given, the SDK takes it from these variables. */
 function requireTls(endpoint: string | undefined): void {
   const { AWS_ENDPOINT_URL_S3, AWS_ENDPOINT_URL } = process.env;
   if (!/^http:/i.test(endpoint || AWS_ENDPOINT_URL_S3 || AWS_ENDPOINT_URL || "")) return;

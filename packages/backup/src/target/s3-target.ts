@@ -27,7 +27,10 @@ class S3Target implements Target {
   readonly #session: S3Session;
   /** False once the server has said that it has no conditional writes. */
   #hasConditions = true;
-  /** `readClock` asks for this object, so that it doesn't add to the bucket's count of errors. */
+  /**
+   * The last object written. `readClock` requests it, because requests for a missing object would
+   * raise the bucket's error metrics.
+   */
   #lastName = "clock";
 
   constructor({ url, bucket, prefix }: S3Url, session: S3Session) {
@@ -55,7 +58,8 @@ class S3Target implements Target {
           await client.send(put, { abortSignal });
           return "created";
         } catch (error) {
-          // A 409 is a concurrent write that may still fail, so it doesn't mean that the object exists.
+          // Only 412 means that the object exists. A 409 reports a concurrent write, which may
+          // still fail.
           if (statusOf(error) === 412) return "exists";
           if (statusOf(error) === 501 && "IfNoneMatch" in condition) return "unsupported";
           throw error;
@@ -74,7 +78,7 @@ class S3Target implements Target {
         const { Body } = await client.send(get, { abortSignal });
         return (await Body?.transformToByteArray()) ?? new Uint8Array();
       } catch (error) {
-        // By name, since a missing bucket has the same status.
+        // The error's name decides, since a missing bucket has the same HTTP status.
         if (error instanceof S3ServiceException && error.name === "NoSuchKey") return undefined;
         throw error;
       }
@@ -91,7 +95,8 @@ class S3Target implements Target {
       }),
     );
     if (head === undefined) return undefined;
-    // A response to HEAD may lack the length, and its refusal has no body that says why.
+    // A response to HEAD may lack the length, and a refused HEAD has no body that says why. In both
+    // cases a GET follows.
     return head.ContentLength ?? (await this.read(name, signal))?.length;
   }
 
@@ -107,11 +112,12 @@ class S3Target implements Target {
         if (!Key.endsWith("/")) yield { name: Key.slice(this.#prefix.length), sizeBytes: Size };
       }
       for (const { Prefix = "" } of page.CommonPrefixes ?? []) {
-        // A folder that held itself would be walked without end.
+        // A folder that is listed as its own child would cause endless recursion.
         if (Prefix.length <= query.Prefix.length) continue;
         yield { name: Prefix.slice(this.#prefix.length), sizeBytes: 0 };
       }
-      // S3 may send status 200 with any body, and the SDK reads an empty one as an empty page.
+      // Only an explicit false ends the listing. S3 may send status 200 with any body, and the SDK
+      // reads an empty body as an empty page.
       if (page.IsTruncated === false) return;
       if (!page.NextContinuationToken || page.NextContinuationToken === token) {
         const message = `${this.url}: the listing is incomplete`;
@@ -128,7 +134,7 @@ class S3Target implements Target {
     );
   }
 
-  /** Every response has a Date header, also a refusal, so the object need not exist. */
+  /** Reads the Date header of a response. Even an error has one, so the object need not exist. */
   async readClock(signal?: AbortSignal): Promise<number | undefined> {
     const command = new HeadObjectCommand(this.#objectOf(this.#lastName));
     let date: string | undefined;
@@ -138,7 +144,8 @@ class S3Target implements Target {
         date = (result.response as S3ServiceException["$response"])?.headers.date;
         return result;
       },
-      // Innermost, so that it sees the response before a refusal is thrown.
+      // This is the innermost middleware, so it sees the response before the SDK throws for an
+      // error.
       { step: "deserialize", priority: "low" },
     );
     await this.#session.call("find the time", signal, (client, abortSignal) =>

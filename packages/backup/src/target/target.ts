@@ -17,15 +17,16 @@ export interface Target {
   /** @returns the object's size in bytes; undefined if there is no such object */
   sizeOf(name: string, signal?: AbortSignal): Promise<number | undefined>;
   /**
-   * The objects and folders whose names begin with the prefix and have no "/" after it, except the
-   * one that ends a folder's name. Any order is allowed, and so are a folder's objects in its place.
+   * Lists one level: the objects and folders whose names begin with the prefix, and have no further
+   * "/". A folder's name ends with "/". Any order is allowed, and a target may list a folder's
+   * objects instead of the folder.
    */
   list(options: ListOptions): AsyncIterable<ListedObject>;
-  /** Succeeds if there is no such object, too. */
+  /** Removes an object. It also succeeds if there is no such object. */
   remove(name: string, signal?: AbortSignal): Promise<void>;
   /**
    * The target's own time at some moment of this call, in Unix milliseconds. It may be rounded down
-   * to a second. Only writers may ask.
+   * to a second. Only the archive's writer may call it, since it may need write access.
    * @returns undefined if the target doesn't tell it
    */
   readClock(signal?: AbortSignal): Promise<number | undefined>;

@@ -3,7 +3,7 @@ import { expect, test } from "vitest";
 import { Archive } from "../archive.js";
 import type { Target } from "./target.js";
 
-/** At every depth and in order, as the archive lists them. */
+/** Lists the names at every depth and in order, as `Archive.list` does. */
 export async function namesIn(
   target: Target,
   { prefix, after }: { readonly prefix: string; readonly after?: string },
@@ -14,7 +14,10 @@ export async function namesIn(
   return names;
 }
 
-/** What the archive expects of every target. @param open gives an empty one */
+/**
+ * Registers the tests that every target must pass.
+ * @param open creates an empty target
+ */
 export function testTarget(open: () => Promise<Target>): void {
   test("an object is created once, read, and removed", async () => {
     const target = await open();

@@ -17,9 +17,12 @@ export interface ArchiverOptions extends StateFileOptions {
   readonly source: BackupSource;
 }
 
-/** The work of one role. Aborted when the member gains or loses leadership, or its window ends. */
+/**
+ * The state of one period as leader or as follower. It is aborted when the member gains or loses
+ * leadership, or when its window ends.
+ */
 interface Session {
-  /** Undefined for a follower. */
+  /** The term in which this member leads; undefined for a follower. */
   readonly term: Term | undefined;
   readonly controller: AbortController;
   writer?: WindowWriter;
@@ -32,9 +35,14 @@ interface Session {
 }
 
 /**
- * Runs on every member, once a second. The leader finds the end of its cluster's timeline and
- * appends to it, or begins a window with a base. A follower only looks how far the archive goes, so
- * that it keeps the entries it would need as the next leader. No failure here reaches the member.
+ * Runs the continuous backup on a member, with a tick every second. format/names.ts defines the
+ * terms.
+ *
+ * The leader finds the end of its cluster's timeline, and appends segments to it. If it can't
+ * continue that timeline, it begins a new window with a base. A follower only checks where the
+ * archive ends, so that it keeps the entries that it would need as the next leader.
+ *
+ * A failure of the backup never affects the member.
  */
 export class Archiver {
   readonly status: BackupStatus;
@@ -46,11 +54,11 @@ export class Archiver {
   #session = newSession(undefined);
   /** The archive's end, as last seen. */
   #head: Head | undefined;
-  /** Set when this member's window must end, until the next one has its base. */
+  /** Why the current window had to end. It is set until the next window has its first base. */
   #gapReason: string | undefined;
-  /** The timeline that this member has begun, while that has no base yet. */
+  /** The new timeline that this member has named, until that has a base. Retries reuse the name. */
   #begun: string | undefined;
-  /** By the wall clock. No base that began earlier is still being uploaded. */
+  /** A wall-clock time. Any unfinished base that began before it is no longer being uploaded. */
   #abandonedBeforeMs = 0;
   #logJob: Promise<void> | undefined;
   #maintenanceJob: Promise<void> | undefined;
@@ -74,7 +82,7 @@ export class Archiver {
     return this.#session.term !== undefined;
   }
 
-  /** A leader first uploads its last entries, unless the target takes too long. */
+  /** Stops the backup. A leader first uploads its last entries, for up to `stopTimeoutMs`. */
   async stop(): Promise<void> {
     this.#timer.clear();
     const session = this.#session;
@@ -92,7 +100,7 @@ export class Archiver {
     await this.#state.flush();
   }
 
-  /** Resolves when the log's job has ended, if it is running. A base may still wait for the log. */
+  /** Resolves when the running upload of segments has ended. A base may still be in progress. */
   async shipped(): Promise<void> {
     await this.#logJob;
   }
@@ -106,7 +114,7 @@ export class Archiver {
     const { source, clock } = this.#options;
     this.#mark();
     this.#state.tick();
-    // After a step back, the base in flight must not look abandoned.
+    // If the wall clock steps back, the base in flight must not look abandoned.
     this.#abandonedBeforeMs = Math.min(this.#abandonedBeforeMs, clock.wallMs());
     const term = source.leaderTerm();
     if (term !== this.#session.term) {
@@ -116,7 +124,7 @@ export class Archiver {
     }
     const session = this.#session;
     const { writer } = session;
-    // Also during a long upload, or the WAL would outgrow its bound.
+    // This runs even during a long upload. Otherwise the WAL could outgrow its limit.
     this.#retaining ??= this.#retain().finally(() => {
       this.#retaining = undefined;
     });
@@ -130,7 +138,7 @@ export class Archiver {
         this.#maintenanceJob = undefined;
       });
     }
-    // It needs no writer and waits for no upload, since on a full target they wait for it.
+    // Retention needs no writer, and waits for no upload. On a full target, they depend on it.
     const { timeline } = session;
     if (timeline !== undefined && clock.nowMs() >= session.retentionDueMs) {
       this.#retentionJob ??= this.#runRetention(session, timeline).finally(() => {
@@ -235,14 +243,18 @@ export class Archiver {
       logger.info("continuing the backup", { timeline: timelineOf(window), index });
       return { head: located.head, isNew: false };
     }
-    // To a leader that was deposed meanwhile, its successor's uploads look like another history.
+    // Leadership is confirmed again before a new window begins. To a leader that was deposed
+    // meanwhile, its successor's uploads look like another history.
     await source.catchUp(session.controller.signal);
     if (source.leaderTerm() !== session.term) session.controller.abort();
     session.controller.signal.throwIfAborted();
     return { head: await this.#beginWindow(session, located), isNew: true };
   }
 
-  /** After a gap the timeline goes on only if it is known to be this cluster's. */
+  /**
+   * Uploads the first base of a new window. After a gap, the window continues the old timeline only
+   * if that is known to be this cluster's. Otherwise a new timeline begins.
+   */
   async #beginWindow(session: Session, located: Located): Promise<Head> {
     const { clock, logger } = this.#options;
     const context = this.#contextOf(session);
@@ -250,7 +262,7 @@ export class Archiver {
     const old = located.kind === "found" ? timelineOf(located.head.window) : undefined;
     const previous = located.kind === "gap" ? located.timeline : old;
     let timeline = previous === known ? known : undefined;
-    // On a full target the base can't be written until retention has made space.
+    // Retention may begin now, because on a full target the base needs the space that it frees.
     session.timeline = timeline;
     if (timeline === undefined) this.status.retained(undefined);
     timeline ??= this.#begun ??= newTimeline(clock.wallMs());
@@ -287,7 +299,8 @@ export class Archiver {
   }
 
   #reached(head: Head): void {
-    // A new base may supersede older ones, and changes the advice for a full target.
+    // Retention runs at once after a new base, which may make older ones removable. Its result also
+    // decides the advice for a full target.
     if (head.base.mark.index !== this.#head?.base.mark.index) this.#session.retentionDueMs = 0;
     this.#head = head;
     this.#state.reached(head);

@@ -6,17 +6,20 @@ import { checkParts, missingSegment, readLog } from "../read/read-objects.js";
 import type { Head } from "./locate.js";
 
 /**
- * Checks that the target still has what a restore of a window's newest state needs: the newest base
- * and the log from there on. It compares names and sizes with what it knows, and reads the segments
- * only if they differ, or are an earlier leader's.
+ * Checks that the target still has what a restore of the newest state needs: the window's newest
+ * base, and the log from there on. It compares the listed names and sizes with those that it knows.
+ * It reads the segments only if these differ, or if an earlier leader wrote them.
  */
 export class Audit {
   readonly #archive: Archive;
-  /** The size of each segment, by its first index. Together they have no hole after `#from`. */
+  /**
+   * The size of each known segment, by its first index. They cover the log after `#from` without a
+   * gap.
+   */
   readonly #segments = new Map<LogIndex, number>();
   #from: LogIndex;
 
-  /** @param from where this writer's own segments begin */
+  /** @param from the index after which this writer's own segments begin */
   constructor(archive: Archive, from: LogIndex) {
     this.#archive = archive;
     this.#from = from;
@@ -26,7 +29,10 @@ export class Audit {
     this.#segments.set(segment.first, segment.sizeBytes);
   }
 
-  /** @returns what is lost, if anything */
+  /**
+   * Runs one audit.
+   * @returns a description of what is lost; undefined if nothing is
+   */
   async run(head: Head): Promise<string | undefined> {
     const { window, base } = head;
     try {
@@ -49,7 +55,7 @@ export class Audit {
       if (first > index) break;
       listed.set(first, sizeBytes);
     }
-    // The segment with the base's next entry is the first that matters.
+    // Segments before the one that holds the base's next entry are not needed.
     const known = [...this.#segments.keys()].filter((first) => first <= index);
     const needed = known.reduce(
       (last, first) => (first <= from + 1 ? Math.max(last, first) : last),

@@ -12,14 +12,17 @@ export interface Ages {
 export interface Expiry {
   /** The bases that are older than the retention. */
   readonly expired: ReadonlySet<BaseId>;
-  /** Set if the wall clock alone would remove more, and won't be confirmed soon. */
+  /**
+   * Set if a base has expired by the wall clock, but is kept for a good while yet because members
+   * have not run long enough. It is used for a warning.
+   */
   readonly hold: { readonly base: BaseId; readonly remainingMs: number } | undefined;
 }
 
 /**
- * Decides which bases are older than the retention. The wall clock can only veto, since a clock that
- * is ahead looks like a long pause, and the target's clock may be the same one. So a base's age is
- * the time for which members have run since they saw it.
+ * Decides which bases are older than the retention. A base's age is the time for which members have
+ * run since they saw it. The wall clock can keep a base longer, but can't expire it: a clock that
+ * is ahead looks just like a long pause, and the target's clock may be wrong in the same way.
  *
  * @param bases all of a timeline, oldest first
  */
@@ -29,7 +32,8 @@ export function judgeExpiry(bases: readonly BaseId[], ages: Ages): Expiry {
   let hold: Expiry["hold"];
   for (const base of bases.toReversed()) {
     const wallAgeMs = wallMs - base.timeMs;
-    // A time in the future is not believable, so it doesn't veto.
+    // The wall clock keeps a recent base, unless the base's time lies in the future and so is
+    // wrong.
     if (wallAgeMs >= 0 && wallAgeMs < retentionMs) continue;
     const remainingMs = retentionMs - ages.observedAgeMs(base.index);
     if (remainingMs <= 0) expired.add(base);

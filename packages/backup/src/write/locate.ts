@@ -8,28 +8,33 @@ import { type Reading, readingsOf } from "../format/readings.js";
 import { lostFirstBase, readWindow, type Window } from "../read/catalog.js";
 import type { BackupSource } from "./source.js";
 
-/** The end of a window, with all that a writer needs to continue it. */
+/** The end of a window, with everything that a writer needs to append to it. */
 export interface Head {
   readonly window: string;
   readonly index: LogIndex;
   readonly fingerprint: string;
   /** The last mark up to `index`. */
   readonly mark: Mark;
-  /** The last time up to `index`, and the index since which times have not run backwards. */
+  /**
+   * The last clock reading up to `index`. Times have not run backwards since the index
+   * `steadyFrom`.
+   */
   readonly reading: Reading;
   readonly steadyFrom: LogIndex;
   /** The skew of the target's clock before the entries after `index` were written. */
   readonly skewMs: number;
-  /** The newest base, and the cost of replay from there. */
+  /** The newest base. `replayBytes` is the cost of replay from there. */
   readonly base: Manifest;
   readonly replayBytes: number;
-  /** What the segment that was found here says of the bases. */
+  /** The bases' ages, if this head was read from a segment that has them. */
   readonly ages?: readonly BaseAge[] | undefined;
-  /** The object that ends at `index`: a segment or a manifest, with its size if this member wrote it. */
+  /**
+   * The segment or manifest that ends at `index`. Its size is known only if this member wrote it.
+   */
   readonly object: { readonly name: string; readonly sizeBytes?: number };
 }
 
-/** An end of the archive that a member has seen in its own log. */
+/** An end of the archive that a member has once matched with its own log. */
 export interface ProvenEnd {
   readonly timeline: string;
   readonly index: LogIndex;
@@ -47,23 +52,27 @@ export interface LocateOptions {
   readonly source: BackupSource;
   /** The timeline that was this cluster's when the member last looked. */
   readonly known: string | undefined;
-  /** Stands in for an entry that has left the WAL. */
+  /** The last proven end. It replaces the comparison with the WAL if that entry has been purged. */
   readonly proven?: ProvenEnd | undefined;
-  /** Accepts the known timeline without reading the member's log. Not for a writer. */
+  /**
+   * Accepts the known timeline without comparing it with the member's log. Only a follower sets it.
+   */
   readonly trustsKnown: boolean;
   /** Timelines of other histories. This call skips them, and adds those that it finds. */
   readonly foreign: Set<string>;
 }
 
 /**
- * Finds this cluster's timeline: the one whose last entry is in the member's own log. Members need
- * no agreement on an id, and neither equal cluster ids nor a rolled-back directory can mislead them.
+ * Finds this cluster's timeline, which is the one whose last entry is also in the member's own log.
+ * So the members need not agree on an id for it. Another cluster with the same cluster id can't
+ * mislead them, and neither can a data directory that was rolled back.
  */
 export async function locate(options: LocateOptions): Promise<Located> {
   const { archive, known, foreign } = options;
   const seen = new Set<string>();
   let gap: Located | undefined;
-  // The windows that a restore sees: it takes the last, so only that may be continued.
+  // The newest windows come first. A restore takes a timeline's last, so only that may be
+  // continued.
   const windows = [...(await archive.windows())].reverse();
   for (const [window, from] of windows) {
     const timeline = timelineOf(window);
@@ -80,7 +89,10 @@ export async function locate(options: LocateOptions): Promise<Located> {
   return gap ?? { kind: "none" };
 }
 
-/** @returns undefined for a window whose first base was never completed */
+/**
+ * Decides whether this member can continue a window.
+ * @returns undefined if the window's first base was never completed
+ */
 async function examine(
   { archive, source, known, proven, trustsKnown, foreign }: LocateOptions,
   name: string,
@@ -95,7 +107,8 @@ async function examine(
     head = await readHead(archive, window, applied);
   } catch (error) {
     if (!(error instanceof BackupError)) throw error;
-    // Another cluster on this URL may well have another key, and an old one be in cold storage.
+    // An unreadable timeline is ignored unless it is the known one. It may be another cluster's
+    // with another key, or an old one in cold storage.
     if (timeline !== known && isAccessProblem(error)) return { kind: "none" };
     return { kind: "gap", timeline, reason: error.message };
   }
@@ -107,7 +120,8 @@ async function examine(
     return { kind: "gap", timeline, reason: `entry ${head.index} is no longer in the WAL` };
   }
   const fingerprint = entry === undefined ? proven?.fingerprint : fingerprintOf(entry);
-  // The members that were left behind may have gone on differently, and the timeline stays theirs.
+  // After --force-new-cluster the timeline counts as foreign too. The members that were left behind
+  // may have continued differently, and it stays theirs.
   if (fingerprint !== head.fingerprint || source.isForcedAfter?.(head.index)) {
     foreign.add(timeline);
     return { kind: "none" };
@@ -116,7 +130,10 @@ async function examine(
   return { kind: "gap", timeline, reason: `the segments after entry ${head.index} are missing` };
 }
 
-/** Ignores segments that begin after `applied`, so another cluster's long log isn't listed. */
+/**
+ * Reads a window's end. Segments that begin after `applied` are ignored, so that another cluster's
+ * long log is not listed.
+ */
 async function readHead(archive: Archive, found: Window, applied: LogIndex): Promise<Head> {
   const { name: window, bases } = found;
   const newest = bases.at(-1);
@@ -126,7 +143,8 @@ async function readHead(archive: Archive, found: Window, applied: LogIndex): Pro
   if (listed === undefined) return headOfBase(window, base);
   const segment = await archive.readSegment(listed);
   const { header } = segment;
-  // The segment may predate the newest base, or name one that was lost and must be replaced.
+  // If the segment predates the newest base, the cost of replay starts at 0. If it refers to a
+  // newer base, that base was lost, and a huge cost makes the next one due at once.
   let replayBytes = header.base === newest.index ? header.replayBytes : 0;
   if (header.base > newest.index) replayBytes = 2 ** 50;
   const { last: index, fingerprint, steadyFrom = index, ages } = header;

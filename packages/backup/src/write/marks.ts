@@ -2,7 +2,10 @@ import type { LogIndex, MainRevision } from "@kvorum/base";
 import type { Mark, TimeRun } from "../format/headers.js";
 import { backupLimits } from "../limits.js";
 
-/** The states that a member has passed, about one a second, and that aren't archived yet. */
+/**
+ * The marks of the entries that are not archived yet. A mark records the member's applied state and
+ * the time, about once a second.
+ */
 export class Marks {
   #marks: Mark[] = [];
   readonly #addedMs = new WeakMap<Mark, number>();
@@ -20,7 +23,7 @@ export class Marks {
     return this.oldest === undefined ? 0 : nowMs - this.#addedMs.get(this.oldest)!;
   }
 
-  /** Ignored unless the index has moved. */
+  /** Adds a mark, unless its index is no higher than the newest one's. */
   add(mark: Mark, nowMs: number): void {
     if (mark.index <= (this.newest?.index ?? 0)) return;
     if (this.#marks.length >= backupLimits.marksMax) {
@@ -45,8 +48,8 @@ export class Marks {
 }
 
 /**
- * The times of the revisions `first` to `last`. A run is found by bisection, since thousands of
- * revisions may share a time.
+ * Groups the revisions `first` to `last` into runs that share a time. It finds a run's end by
+ * binary search, since thousands of revisions may share one.
  */
 export function timeRuns(
   { first, last }: { readonly first: MainRevision; readonly last: MainRevision },

@@ -6,9 +6,10 @@ import type { TargetClock } from "../format/headers.js";
 const RESOLUTION_MS = 1_000;
 
 /**
- * Compares this member's clock with the target's. The target reads its clock at some moment of the
- * call, so only what lies outside the call counts: a slow target doesn't pass for a slow clock.
- * @returns undefined if the target doesn't tell the time
+ * Compares this member's clock with the target's. The target reads its clock at an unknown moment
+ * of the call, so the skew is known only within a range. The value nearest to zero is returned, so
+ * that a slow response isn't taken for a wrong clock.
+ * @returns undefined if the target doesn't report its time
  */
 export async function readTargetClock(
   archive: Archive,

@@ -15,7 +15,7 @@ import { checkParts, readParts } from "../read/read-objects.js";
 import { type Ages, type Expiry, judgeExpiry } from "./expiry.js";
 
 export interface RetentionOptions extends Ages {
-  /** Proven to be this cluster's. */
+  /** The timeline to clean up. The caller must have proven that it is this cluster's. */
   readonly timeline: string;
   /** An upload of a base that began before this time will not be completed. */
   readonly abandonedBeforeMs: number;
@@ -25,15 +25,19 @@ export interface RetentionResult {
   readonly removed: number;
   readonly keptBases: number;
   readonly hold: Expiry["hold"];
-  /** Why something that has expired is still there, or a marker isn't. */
+  /**
+   * The first error that kept an expired object from being removed, or a marker from being written.
+   */
   readonly problem: Error | undefined;
 }
 
 /**
- * Removes what no restore within the retention needs: all before the last intact base that has
- * expired. Touches only one timeline, and only names that an archiver writes. An interrupted run leaves
- * the archive valid, and the next one finishes it. A listing may lack any name, so only what it has
- * is a reason to remove something.
+ * Removes the objects that no restore within the retention period needs. The newest intact base
+ * that has expired is kept, since the period begins after it, and everything before it is removed.
+ *
+ * It touches only one timeline, and only names that an archiver writes. An interrupted run leaves
+ * the archive valid, and the next run finishes the work. A listing may omit any name, so a name's
+ * absence is never a reason to remove something.
  */
 export function applyRetention(
   archive: Archive,
@@ -87,7 +91,10 @@ class RetentionRun {
     return { removed: this.#removed, keptBases, hold, problem: this.#problem };
   }
 
-  /** A base that takes over from older ones is read first: a restore may still be using those. */
+  /**
+   * Picks the newest expired base that is intact. It reads the whole base first, because the older
+   * ones are about to be removed, and would be a restore's only fallback.
+   */
   async #firstToKeep(
     window: string,
     expired: readonly BaseId[],
@@ -116,7 +123,7 @@ class RetentionRun {
     const { from, first, bases } = kept;
     const nameOf = (base: BaseId) => manifestName(window, base);
     const complete = new Set(bases.map(nameOf));
-    // By name, since a base that replaces a corrupt one may have its index.
+    // Names are compared, because a base that replaces a corrupt one may have the same index.
     const replaced = new Set([...complete].filter((name) => first && name < nameOf(first)));
     const isExpired = (base: BaseId) => base.index < from || replaced.has(nameOf(base));
     for (const base of await archive.bases(window, 0)) if (isExpired(base)) yield nameOf(base);
@@ -133,7 +140,8 @@ class RetentionRun {
         else complete.add(nameOf(base));
       }
     }
-    // Only the next segment's name says where one ends, so the last one always stays.
+    // Only the next segment's name tells where a segment ends. So the last one that begins early
+    // enough is always kept.
     let previous: string | undefined;
     for await (const segment of archive.segments(window, 0)) {
       if (segment.first > from + 1) break;
@@ -149,7 +157,10 @@ class RetentionRun {
     }
   }
 
-  /** Readers skip a retired window. That marker goes last, so that a later run finds what is left. */
+  /**
+   * Removes a whole window. It first writes a RETIRED marker, so that readers skip the window. That
+   * marker is removed last, so that a later run finds any leftovers.
+   */
   async #removeWindow(window: string): Promise<void> {
     const archive = this.#archive;
     const retired = markerName(window, RETIRED);
@@ -166,8 +177,9 @@ class RetentionRun {
   }
 
   /**
-   * The marker comes first, since it tells readers that the objects have expired. A full target
-   * refuses even a marker, which is then tried again after each batch of removals.
+   * Writes a marker, and then removes the objects. The marker comes first, since it tells readers
+   * that they have expired. A full target refuses even a marker, so a failed write is retried after
+   * each batch of removals.
    * @returns whether the marker was written
    */
   async #moveMarker(
@@ -205,7 +217,10 @@ class RetentionRun {
     return this.#refused >= backupLimits.refusedRemovalsMax;
   }
 
-  /** An object that is locked must not keep the others. */
+  /**
+   * Removes one object. A failure is only recorded, so that a locked object doesn't block the
+   * others.
+   */
   async #remove(name: string): Promise<void> {
     try {
       await this.#archive.remove(name);

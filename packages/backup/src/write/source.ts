@@ -2,8 +2,9 @@ import type { LogIndex, MainRevision, Term } from "@kvorum/base";
 import type { AppliedState, ApplyRules } from "../format/headers.js";
 
 /**
- * The port to a member. Its states are those right after a proposal: the empty entries behind the
- * last one don't count, since they neither change the store nor identify a history.
+ * What the archiver needs from a member. Each state that it reports is the one right after a
+ * proposal. Empty entries after the last proposal are ignored, since they neither change the store
+ * nor identify a history.
  */
 export interface BackupSource {
   readonly rules: ApplyRules;
@@ -11,7 +12,9 @@ export interface BackupSource {
   applied(): AppliedState | undefined;
   /** Undefined unless this member leads. */
   leaderTerm(): Term | undefined;
-  /** Resolves when this member has applied all that the cluster had committed at the call. */
+  /**
+   * Resolves when this member has applied all entries that were committed at the time of the call.
+   */
   catchUp(signal: AbortSignal): Promise<void>;
   /**
    * The data of one or more applied entries from `first` on, without secrets. The caller owns
@@ -19,9 +22,9 @@ export interface BackupSource {
    * @returns undefined if the member doesn't have entry `first` any more
    */
   read(first: LogIndex, last: LogIndex): Promise<readonly Uint8Array[] | undefined>;
-  /** Whether --force-new-cluster has left the cluster of the entry at `index`, which was just read. */
+  /** Whether --force-new-cluster was used after the entry at `index`. Read that entry first. */
   isForcedAfter?(index: LogIndex): boolean;
-  /** Asks the member to keep its entries from `index` on, as far as its bound allows. */
+  /** Asks the member to keep its WAL from `index` on, as far as its limit on the backlog allows. */
   retain(index: LogIndex): Promise<void>;
   timeOf(revision: MainRevision): number | undefined;
   storeBytes(): number;

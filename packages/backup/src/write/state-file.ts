@@ -14,12 +14,15 @@ import type { Head, ProvenEnd } from "./locate.js";
 import type { BackupLogger } from "./source.js";
 
 export interface StateFileOptions {
-  /** Undefined: the state lasts only as long as the process. */
+  /** Where the state is saved. If undefined, it lasts only as long as the process. */
   readonly stateFile?:
     | {
         readonly fs: FileSystem;
         readonly path: string;
-        /** A member that begins a new WAL may have found the file of another history. */
+        /**
+         * Discards an existing file. Set it for a new WAL, since the file may be of another
+         * history.
+         */
         readonly isStale: boolean;
       }
     | undefined;
@@ -32,21 +35,26 @@ interface State {
   end: ProvenEnd | undefined;
   /** How long the member has run, over all its starts, by the monotonic clock. */
   uptimeMs: number;
-  /** The uptime at which each base was first seen; negative if before the first start. Ascending. */
+  /**
+   * The member's uptime when each base was first seen, in ascending order. It is negative if other
+   * members saw the base before this one first started.
+   */
   bases: (readonly [index: LogIndex, uptimeMs: number])[];
 }
 
 /**
- * What a member has seen of the archive, kept across restarts: the proof of which timeline is its
- * own, and the ages of the bases by a clock that can't be set.
+ * Keeps what a member knows of the archive across restarts: the proof of which timeline is its own,
+ * and the ages of the bases. Ages are measured in uptime, which nobody can set wrongly.
  *
- * The file is a line of JSON after its checksum. It changes with each segment, so it is overwritten
- * in place and never synced. An old or lost state only makes retention keep more.
+ * The file has a line with a checksum, and a line of JSON. It changes with each segment, so it is
+ * overwritten in place and never synced. An old or lost state only makes retention keep more.
  */
 export class StateFile {
   readonly #options: StateFileOptions;
   readonly #state: State = { end: undefined, uptimeMs: 0, bases: [] };
-  /** Never rejects. Wait for it before the first use of `end` or `reached`. */
+  /**
+   * Resolves once the file is read, and never rejects. Await it before using `end` or `reached`.
+   */
   readonly loaded: Promise<void>;
   #lastTickMs: number;
   #saveDueMs = 0;
@@ -63,7 +71,9 @@ export class StateFile {
     return this.#state.end;
   }
 
-  /** For a segment's header: evenly spread, and always with the oldest. */
+  /**
+   * The bases' ages for a segment's header. It is an evenly spread sample that includes the oldest.
+   */
   get ages(): BaseAge[] {
     const { bases, uptimeMs } = this.#state;
     const stride = Math.ceil(bases.length / backupLimits.segmentAgesMax);
@@ -72,7 +82,7 @@ export class StateFile {
       .map(([index, seenMs]) => [index, Math.floor(uptimeMs - seenMs)]);
   }
 
-  /** The cluster has been at or beyond this base's index for at least so long. */
+  /** A lower bound of the time since the cluster reached this base's index. */
   observedAgeMs(index: LogIndex): number {
     const { bases, uptimeMs } = this.#state;
     return uptimeMs - (bases.find(([seen]) => seen >= index)?.[1] ?? uptimeMs);
@@ -90,7 +100,7 @@ export class StateFile {
     void this.#saveIfDue();
   }
 
-  /** Call about once a second. */
+  /** Advances the uptime, and saves the state if that is due. Call it about once a second. */
   tick(): void {
     const { clock, retentionMs } = this.#options;
     const state = this.#state;
@@ -109,7 +119,10 @@ export class StateFile {
     await this.#saveIfDue();
   }
 
-  /** Each age is a lower bound, also for the bases before its own, so the highest one counts. */
+  /**
+   * Merges reported ages into the state. Each age is a lower bound for its base and for all older
+   * ones, so the highest age wins.
+   */
   #learn(ages: readonly BaseAge[]): void {
     const state = this.#state;
     const told = ages.map(([index, ageMs]) => [index, state.uptimeMs - ageMs] as const);
@@ -157,7 +170,9 @@ export class StateFile {
   }
 }
 
-/** Another format needs another prefix, so that each release ignores a file that it can't read. */
+/**
+ * The prefix names the format. Change it with the format, so that other releases ignore the file.
+ */
 function checksumOf(json: string): string {
   return createHash("sha256").update(`format 1 ${json}`).digest("hex");
 }

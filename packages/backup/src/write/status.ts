@@ -4,7 +4,9 @@ import { TargetError } from "../target/target-error.js";
 import type { RetentionResult } from "./retention.js";
 import type { BackupLogger } from "./source.js";
 
-/** The archiver's concurrent jobs: the log, audits with bases, and retention. */
+/**
+ * The archiver's concurrent jobs. "log" uploads segments, and "maintenance" audits and takes bases.
+ */
 type Job = "log" | "maintenance" | "retention";
 
 interface Failure {
@@ -12,7 +14,7 @@ interface Failure {
   readonly loggedMs: number;
 }
 
-/** What the archiver reports to metrics and the log. */
+/** What the archiver reports to the metrics and the server log. */
 export class BackupStatus {
   /** The newest archived revision, and the time of the newest base; 0 while unknown or lost. */
   revision: MainRevision = 0;
@@ -33,7 +35,10 @@ export class BackupStatus {
     this.#logger = logger;
   }
 
-  /** Undefined unless a job's last attempt failed, or a loss is not made up for yet. */
+  /**
+   * The error of a job whose last attempt failed, or a loss that is not repaired yet; else
+   * undefined.
+   */
   get lastError(): string | undefined {
     const failure = this.#failures.get("log") ?? this.#failures.get("maintenance");
     if (failure !== undefined) return this.#messageOf(failure.error);
@@ -41,13 +46,15 @@ export class BackupStatus {
     return this.#loss ?? (ofRetention && this.#messageOf(ofRetention.error));
   }
 
-  /** This revision can be restored, so any loss is made up for. */
+  /** Records that this revision can be restored, which also ends any earlier loss. */
   archived(revision: MainRevision): void {
     this.revision = revision;
     this.#loss = undefined;
   }
 
-  /** What was reported as archived may not be restorable. */
+  /**
+   * Records that the target has lost objects, so revisions reported earlier may not be restorable.
+   */
   lost(reason: string): void {
     this.errors++;
     this.revision = 0;
@@ -61,7 +68,10 @@ export class BackupStatus {
     this.#logger.warn(message, fields);
   }
 
-  /** @param result undefined if the leader has no timeline to which retention may be applied */
+  /**
+   * Records the result of retention.
+   * @param result undefined if the leader has no timeline to which retention may be applied
+   */
   retained(result: RetentionResult | undefined): void {
     this.#keptBases = result?.keptBases;
     const nowMs = this.#clock.nowMs();
@@ -94,7 +104,7 @@ export class BackupStatus {
     if (this.#failures.delete(job)) this.#logger.info("backup works again", { job });
   }
 
-  /** The leader's jobs are no longer this member's. */
+  /** Clears the state of the leader's jobs, when this member's leadership changes. */
   forgetLeadership(): void {
     this.#failures.delete("maintenance");
     this.#failures.delete("retention");
@@ -102,7 +112,10 @@ export class BackupStatus {
     this.#keptBases = undefined;
   }
 
-  /** A shorter retention is advised only if there is a base that it would remove. */
+  /**
+   * The error's message, with a remedy if the target is full. A shorter retention is advised only
+   * if there is a base that it would remove.
+   */
   #messageOf(error: unknown): string {
     if (!(error instanceof TargetError) || error.code !== "FULL") return messageOf(error);
     const remedy =

@@ -16,9 +16,14 @@ export interface BaseUpload {
   readonly clock: Clock;
   readonly status: BackupStatus;
   readonly logger: BackupLogger;
-  /** The newest base so far. One that replaces it at the same index must sort after it. */
+  /**
+   * The newest base so far. A new base at the same index gets a later time, so that it sorts after
+   * it.
+   */
   readonly after?: BaseId;
-  /** The log's last time. A base never has an earlier one, or a clock step could hide in it. */
+  /**
+   * The log's last time. The base's time is never earlier, because that could hide a clock step.
+   */
   readonly notBeforeMs?: number;
   /** Called once the base's index is known. @returns the window that it goes into */
   readonly windowFor: (index: LogIndex) => Promise<string>;
@@ -26,7 +31,10 @@ export interface BaseUpload {
   readonly beforeManifest?: (index: LogIndex) => Promise<void>;
 }
 
-/** Uploads a copy of the store in parts. The manifest comes last, and makes it a base. */
+/**
+ * Uploads a base: a full copy of the store, in parts. The manifest is written last, and only then
+ * does the base count as complete.
+ */
 export async function uploadBase(
   upload: BaseUpload,
 ): Promise<{ readonly window: string; readonly manifest: Manifest }> {
@@ -60,7 +68,7 @@ export async function uploadBase(
     const fingerprint = fingerprintOf(entry);
     manifest = { mark, fingerprint, rules, parts: names.length, sizeBytes, targetClock };
   } catch (error) {
-    // Repeated failures, as on a nearly full target, must not pile up parts.
+    // The uploaded parts are removed, so that repeated failures don't fill up the target.
     throw await cleanUpAfter(error, async () => {
       for (const name of names) await archive.remove(name);
     });

@@ -17,7 +17,7 @@ import type { BackupStatus } from "./status.js";
 import { uploadBase } from "./upload-base.js";
 
 export interface WindowWriterOptions {
-  /** Bound to `signal`. */
+  /** Its calls are aborted by `signal`. */
   readonly archive: Archive;
   readonly signal: AbortSignal;
   readonly source: BackupSource;
@@ -32,11 +32,11 @@ export interface WindowWriterOptions {
 
 /** Why a writer can't go on. */
 export type Interruption =
-  /** Another writer has taken the next name, or begun a later window. */
+  /** Another writer has created the next segment, or has begun a later window. */
   | { readonly kind: "conflict" }
-  /** The archive ends earlier than it did, so its end must be located again. */
+  /** The target has lost the last object, so the archive's end must be located again. */
   | { readonly kind: "rollback"; readonly reason: string }
-  /** The window has to end. */
+  /** The WAL no longer has the next entries, so the window must end. */
   | { readonly kind: "gap"; readonly reason: string };
 
 interface SealedSegment {
@@ -48,11 +48,13 @@ interface SealedSegment {
 }
 
 /**
- * Appends to one window during one term: segments, and now and then a base.
+ * Appends segments, and now and then a base, to one window during one term. format/names.ts defines
+ * these terms.
  *
- * A segment's name depends only on its predecessor, so of two writers only one can create it. Two
- * rules keep the log whole even on a server that overwrites: a retry sends the same bytes, and a
- * writer's first segment has a single proposal, so a deposed leader's late upload covers it.
+ * A segment is named after its first index, so if two writers race, only one can create it. Some S3
+ * servers overwrite instead, and two rules keep the log free of gaps even then. A retry sends the
+ * same bytes. And a writer's first segment holds only one proposal, so if a deposed leader's late
+ * upload overwrites it, that upload has the same entries, and maybe more.
  */
 export class WindowWriter {
   readonly #options: WindowWriterOptions;
@@ -64,10 +66,10 @@ export class WindowWriter {
   #auditDueMs = 0;
   #headCheckDueMs = 0;
   #isRestorable: boolean;
-  /** What the audit has found lost, until a new base makes up for it. */
+  /** What the audit has found to be lost. It is set until a new base replaces the lost data. */
   #loss: string | undefined;
   #interruption: Interruption | undefined;
-  /** Tells a base that waits for the log to look again. */
+  /** Wakes a base that is waiting for the log to reach its index. */
   #wake: (() => void) | undefined;
 
   /** @param isNew whether this member has just written the head's base */
@@ -84,7 +86,10 @@ export class WindowWriter {
     return this.#head;
   }
 
-  /** False until an earlier leader's objects are audited, and from a loss until the next base. */
+  /**
+   * Whether the head is known to be restorable. False until an earlier leader's objects are
+   * audited, and from a loss until the next base.
+   */
   get isRestorable(): boolean {
     return this.#isRestorable;
   }
@@ -94,7 +99,10 @@ export class WindowWriter {
     return this.#interruption;
   }
 
-  /** Uploads one segment, with entries up to `last` at most. */
+  /**
+   * Uploads one segment, which ends at `last` or earlier.
+   * @returns why the writer must stop, if so
+   */
   async ship(last: LogIndex): Promise<Interruption | undefined> {
     const { archive, status } = this.#options;
     const rollback = await this.#checkHead();
@@ -137,7 +145,10 @@ export class WindowWriter {
     if (this.#interruption === undefined && this.#isBaseDue()) await this.#takeBase();
   }
 
-  /** A volume that was away, or a target that was rolled back, accepts the next segment too. */
+  /**
+   * Checks that the target still has the last object. A target that was rolled back or swapped
+   * would accept the next segment without an error, and leave a gap.
+   */
   async #checkHead(): Promise<Interruption | undefined> {
     const { archive, clock } = this.#options;
     const { name, sizeBytes } = this.#head.object;
@@ -148,7 +159,10 @@ export class WindowWriter {
     return { kind: "rollback", reason: `object ${name} ${problem}` };
   }
 
-  /** A restore takes a timeline's last window, from its marker on. */
+  /**
+   * Checks that a restore would use this writer's base: its window must be the timeline's last, and
+   * the marker must not be past the base. Also replaces a lost marker.
+   */
   async #checkWindows(): Promise<Interruption | undefined> {
     const { archive, logger } = this.#options;
     const { window, base } = this.#head;
@@ -160,8 +174,9 @@ export class WindowWriter {
     const from = windows.get(window);
     if (from !== undefined) return from > base.mark.index ? { kind: "conflict" } : undefined;
     const [first] = await archive.bases(window, 0);
-    // A marker expires all before it, and the listing may lack older bases. So retention, which
-    // knows what has expired, replaces the marker of any base but the window's first.
+    // A marker declares all earlier bases expired, and the listing may have omitted some. So the
+    // marker is replaced here only for the window's very first base. Otherwise that is left to
+    // retention, which knows what has expired.
     if (first?.index !== firstIndexOf(window)) return undefined;
     await archive.writeMarker(window, first.index);
     logger.warn("replaced a lost marker of the backup", { window });
@@ -192,7 +207,7 @@ export class WindowWriter {
     let index = head.index;
     let fingerprint: string | undefined;
     const bytesMax = this.#isFirstSegment ? 0 : backupLimits.segmentBytes;
-    // A segment ends with a proposal, since only that has a fingerprint of its own.
+    // A segment must end with a proposal, since an empty entry has no unique fingerprint.
     do {
       const entries = await source.read(index + 1, entriesBytes < bytesMax ? last : index + 1);
       if (entries === undefined) return undefined;
@@ -237,7 +252,10 @@ export class WindowWriter {
     return { name, header, costBytes, bytes, clock: { reading, steadyFrom, skewMs } };
   }
 
-  /** A clock may be set right while entries wait, so its old skew counts until they are shipped. */
+  /**
+   * Reads the target's clock for a segment. The member's clock may have been corrected while the
+   * entries waited, so an earlier, larger skew is reported until all of them are shipped.
+   */
   async #compareClocks({ isCaughtUp }: { readonly isCaughtUp: boolean }) {
     const oldMs = this.#head.skewMs;
     const now = await readTargetClock(this.#options.archive, this.#options.clock);
@@ -256,7 +274,7 @@ export class WindowWriter {
     return (
       replayBytes >= Math.max(backupLimits.replayBytesMin, source.storeBytes()) ||
       ageMs >= baseIntervalMs(retentionMs) ||
-      // A base from the future would put off the next one.
+      // A base whose time lies in the future would otherwise delay the next one.
       wallAgeMs < -backupLimits.clockSkewMsMax ||
       !isDeepStrictEqual(base.rules, source.rules)
     );
@@ -270,7 +288,8 @@ export class WindowWriter {
       after: base.mark,
       notBeforeMs: (marks.newest ?? reading).timeMs,
       windowFor: async () => window,
-      // Then a base beyond the end of the log proves that segments are missing.
+      // The manifest waits until the log has reached the base. So if a reader finds a base beyond
+      // the log's end, it knows that segments are missing.
       beforeManifest: async (index) => {
         while (this.#head.index < index) {
           signal.throwIfAborted();
@@ -281,11 +300,12 @@ export class WindowWriter {
       },
     });
     const replayBytes = this.#head.replayBytes - coveredBytes;
-    // Without a segment the old manifest ends the window, and retention is going to remove it.
+    // If no segment follows the old base, the head's object is its manifest. Retention will remove
+    // that, so the new manifest takes its place.
     const endsWithBase = this.#head.object.name === manifestName(window, base.mark);
     const object = endsWithBase ? { name: manifestName(window, manifest.mark) } : this.#head.object;
     this.#head = { ...this.#head, base: manifest, replayBytes, object };
-    // The audit, not the upload, says whether the loss is made up for.
+    // An audit runs next. Only that can confirm that the loss is repaired.
     this.#loss = undefined;
     this.#auditDueMs = 0;
   }

@@ -15,10 +15,12 @@ import { memberBackupLimits } from "./limits.js";
 /**
  * Reads applied entries back from the WAL, as far back as its files go.
  *
- * The WAL also holds entries that a leader has replaced, and only the terms tell them apart. The
- * Raft core forgets terms when it compacts, so this class notes them as entries are applied, and
- * scans the WAL once for those from before the member's start. It notes conf changes too, since
- * etcd's --force-new-cluster gives them the term of the entries that they replace.
+ * The WAL also holds entries that a leader later replaced, and only their terms tell them from the
+ * applied ones. The Raft core forgets terms when it compacts its log. So this class records the
+ * terms as entries are applied, and scans the WAL for those from before the member's start.
+ *
+ * It also records conf changes, because etcd's --force-new-cluster gives them the same term as the
+ * entries that they replace.
  */
 export class AppliedEntries {
   readonly #fs: FileSystem;
@@ -26,12 +28,15 @@ export class AppliedEntries {
   readonly #reader: EntryReader;
   /** Where each term begins, ascending. Entries before the first are unknown. */
   #terms: Position[] = [];
-  /** Those among the entries whose terms are known. */
+  /** The conf changes among the entries whose terms are known. */
   readonly #confChanges = new Map<LogIndex, Entry>();
   #lastIndex: LogIndex = 0;
-  /** A moving average. */
+  /** A moving average of the entries' size. */
   #entryBytes = 1024;
-  /** False once a leader's snapshot is known to lie before `#terms`. */
+  /**
+   * Whether the WAL may have usable entries before `#terms`. False once a leader's snapshot is
+   * known to precede them.
+   */
   #hasEarlier = true;
 
   constructor(wal: { readonly fs: FileSystem; readonly directory: string }) {
@@ -59,7 +64,8 @@ export class AppliedEntries {
     const terms = this.#terms;
     if (termIn(terms, first) === undefined) return undefined;
     const termAt = (index: LogIndex) => termIn(terms, index);
-    // A read allocates this much, and a segment is preallocated, so it must fit what is wanted.
+    // A read allocates `bytesMax`, and fills it even past the last entry, since WAL segments are
+    // preallocated. So the size is estimated from the number of wanted entries.
     const expectedBytes = Math.ceil(2 * (last - first + 1) * this.#entryBytes);
     const bytesMax = Math.min(memberBackupLimits.readBytesMax, expectedBytes);
     try {
@@ -73,7 +79,9 @@ export class AppliedEntries {
     }
   }
 
-  /** Whether --force-new-cluster has written an entry after `index`, which must have been read. */
+  /**
+   * Whether --force-new-cluster has written an entry after `index`. Call `read` for `index` first.
+   */
   isForcedAfter(index: LogIndex): boolean {
     return [...this.#confChanges.values()].some(
       (each) => each.index > index && isForcedChange(each),
@@ -90,7 +98,8 @@ export class AppliedEntries {
       const path = join(this.#directory, name);
       const reader = await FrameReader.open(this.#fs, path, { reusesMemory: true });
       if (!(await scan.read(reader).finally(() => reader.close()))) continue;
-      // A snapshot or another scan may have come meanwhile.
+      // A snapshot or another scan may have changed the terms meanwhile. This result is then
+      // outdated.
       if (this.#terms[0] !== known) return;
       this.#terms = [...scan.terms, ...this.#terms];
       for (const entry of scan.confChanges) this.#confChanges.set(entry.index, entry);
@@ -100,7 +109,10 @@ export class AppliedEntries {
   }
 }
 
-/** Replays the WAL's overwrites up to a committed entry. The log before that entry is then final. */
+/**
+ * Scans the WAL up to a known committed entry, and applies its overwrites on the way. At that entry
+ * the log before it is final, so the terms that were collected are those of the applied entries.
+ */
 class TermScan {
   terms: Position[] = [];
   readonly confChanges: Entry[] = [];
@@ -115,7 +127,10 @@ class TermScan {
     this.#endChange = endChange;
   }
 
-  /** @returns whether the end was in this segment */
+  /**
+   * Scans one segment.
+   * @returns whether it has reached the committed entry
+   */
   async read(reader: FrameReader): Promise<boolean> {
     for (let status = reader.peek(); ; status = reader.peek()) {
       if (status === "refill") await reader.refill();
@@ -142,7 +157,10 @@ class TermScan {
     return false;
   }
 
-  /** A snapshot that the log doesn't lead to came from a leader, and voids the entries before it. */
+  /**
+   * A snapshot that doesn't match the log came from a leader, and invalidates the entries before
+   * it.
+   */
   #snapshot({ index, term }: Position): void {
     const logged = termIn(this.terms, index);
     if (logged === undefined || (logged === term && index <= this.#lastIndex)) return;
@@ -157,7 +175,7 @@ function termIn(terms: readonly Position[], index: LogIndex): Term | undefined {
   return undefined;
 }
 
-/** The data are a view of a large buffer, which may be reused. */
+/** Copies an entry, whose data is a view of a large buffer that may be reused. */
 function copyOf(entry: Entry): Entry {
   return { ...entry, data: Uint8Array.from(entry.data) };
 }

@@ -1,8 +1,9 @@
 // The backup archive as the source of a repair.
 //
-// A base at an entry of the WAL is a store like any other. An older base is replayed until the WAL
-// can take over. Its term and its members then come from the WAL and a .snap file, because the
-// archive has no terms, and has membership changes as empty entries.
+// A base is a full copy of the store. If the WAL has the base's last entry, the base is used as it
+// is. An older base is first brought forward with the archived log, until the WAL can take over.
+// Its term and its members then come from the WAL and a .snap file, because the archive records no
+// terms, and stores membership changes as empty entries.
 import {
   type Archive,
   BackupError,
@@ -29,7 +30,7 @@ interface Start {
   readonly window: string;
   readonly base: BaseId;
   readonly index: LogIndex;
-  /** The members at `index`; undefined if that is the base's own. */
+  /** The members at `index`; undefined if the base is at that index, and so has them itself. */
   readonly membership: SnapMembership | undefined;
 }
 
@@ -45,7 +46,7 @@ export function archiveSource(archive: Archive): RepairSource {
 
 /**
  * Finds the newest base that the WAL can continue from. If it proves corrupt while the store is
- * built, the next older one stands in.
+ * built, the next older one is used.
  * @throws RepairError "UNSUITABLE"; errors of the target
  */
 export async function planFromArchive(archive: Archive, context: PlanContext): Promise<Plan> {
@@ -74,7 +75,10 @@ export async function planFromArchive(archive: Archive, context: PlanContext): P
   };
 }
 
-/** The usable bases of all timelines, best first. Why others are not goes into `problems`. */
+/**
+ * Yields the usable bases of all timelines, newest first. Adds to `problems` why others are
+ * unusable.
+ */
 async function* findStarts(
   archive: Archive,
   context: PlanContext,
@@ -117,7 +121,10 @@ async function examine(
   return { window, base, index, membership };
 }
 
-/** Ids, indexes and terms repeat after a restore, so only a common proposal shows the history. */
+/**
+ * Throws unless the WAL has this proposal. Cluster ids, indexes and terms can all repeat after a
+ * restore, so only a common proposal proves that the archive shares the WAL's history.
+ */
 async function requireInWal(
   { fs, dataDir, wal }: PlanContext,
   window: string,
@@ -133,7 +140,10 @@ async function requireInWal(
   throw new RepairError("UNSUITABLE", `${window} has other entries than the WAL: another history`);
 }
 
-/** The oldest .snap file within the WAL, and the first index from which its members hold. */
+/**
+ * Reads the members from the oldest .snap file within the WAL, and finds the first index at which
+ * they are valid.
+ */
 async function firstKnownMembership({ fs, dataDir, wal }: PlanContext) {
   const snaps = new SnapStore({ fs, directory: dataDir.snapDirectory });
   const snapshot = await snaps.loadOldest(wal.snapshots);
@@ -194,7 +204,10 @@ function sourceName({ url }: Archive): string {
   return `the backup at ${url}`;
 }
 
-/** Errors of the archive's content rule out one base. Others, such as its target's, are thrown on. */
+/**
+ * The message of an error in the archive's content, which rules out only one base. Any other error,
+ * such as the target's, is rethrown.
+ */
 function problemOf(error: unknown): string {
   if (error instanceof BackupError || error instanceof RepairError) return error.message;
   throw error;

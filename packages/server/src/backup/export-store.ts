@@ -9,7 +9,7 @@ import { StorageError } from "../storage/storage-error.js";
 import { type ReplayedStore, type ReplayOptions, withReplayedStore } from "./replayed-store.js";
 
 export interface ExportOptions extends ReplayOptions {
-  /** Takes the snapshot file; what it has not read when it settles is dropped. */
+  /** Consumes the snapshot file. Whatever it has not read when it settles is discarded. */
   readonly take: (snapshot: BoltStream) => Promise<void>;
 }
 
@@ -36,7 +36,7 @@ export function exportStore(options: ExportOptions): Promise<ExportReport> {
   });
 }
 
-/** This command is how an operator saves what is left of a sole member. */
+/** Points to the salvage, since an operator may be trying to save a sole member's last data. */
 function withSalvageAdvice(damage: Error, { dataDir, walDir }: ExportOptions): StorageError {
   const accept = acceptCommand(dataDirPaths(dataDir, walDir));
   const message = `${withoutRemedy(damage)}. To save what is left, first run ${accept}`;

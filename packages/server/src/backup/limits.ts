@@ -2,12 +2,16 @@ const MIB = 1024 * 1024;
 
 export const memberBackupLimits = {
   /**
-   * WAL bytes parsed in one turn of the event loop: up to 10 ms for small entries. A read takes four
-   * turns, and a busy member appends a megabyte in each, so smaller reads would fall behind.
+   * The WAL bytes that are parsed in one turn of the event loop, which takes up to 10 ms for small
+   * entries. Smaller reads would fall behind: a read takes four turns, and a busy member appends a
+   * megabyte in each.
    */
   readBytesMax: 4 * MIB,
-  /** With less free space the WAL keeps nothing for the backup: a full disk ends the member. */
+  /**
+   * With less free space, the WAL keeps no backlog for the backup, since a full disk ends the
+   * member.
+   */
   freeBytesMin: 512 * MIB,
-  /** The backlog of a member whose WAL is in memory. */
+  /** The limit on the backlog of a member whose WAL is in memory. */
   ephemeralBacklogBytesMax: 64 * MIB,
 } as const;

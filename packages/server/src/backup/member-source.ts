@@ -39,8 +39,8 @@ export interface EntryObserver {
 }
 
 /**
- * A member as the archiver sees it. The write path only notes each entry's index and term: the
- * entries are read back from the WAL, which is also where they wait while the target is down.
+ * Connects the archiver to a running member. The write path only records each entry's index and
+ * term. The entries are read back from the WAL later, and wait there while the target is down.
  */
 export class MemberSource implements BackupSource {
   readonly rules: ApplyRules;
@@ -49,9 +49,11 @@ export class MemberSource implements BackupSource {
   readonly #backlogBytesMax: number;
   readonly #entries: AppliedEntries;
   #lastProposal: LogIndex = 0;
-  /** The store that it was applied to. A leader's snapshot replaces the store. */
+  /** The store to which `#lastProposal` was applied. A leader's snapshot replaces the store. */
   #store: Store | undefined;
-  /** The states since a base asked for its view, until the view's index is known. */
+  /**
+   * Collects the applied states while a base waits for its view. One of them is the view's state.
+   */
   #passed: AppliedState[] | undefined;
   #retainedFor = "";
   #basesOpened = 0;
@@ -148,7 +150,8 @@ export class MemberSource implements BackupSource {
       view = await checkedView(buffered.sizes, () => buffered.view());
       const index = await indexOf(view);
       this.#notePassed(passed);
-      // The engine's index is older if the last entries changed nothing, and so weren't committed.
+      // The view's index is older than all these states if the last entries changed nothing, and so
+      // were not committed. The first state then has the same data.
       state = passed.findLast((each) => each.index <= index) ?? passed[0];
       if (state === undefined || opened.store !== store) {
         throw new Error("a leader's snapshot has replaced the store");
@@ -163,7 +166,7 @@ export class MemberSource implements BackupSource {
     const held = { view, checkpoint: new Map(), close: () => view.close() };
     const spool = { fs, path: join(disk.dataDir.snapDirectory, `tmp-base${++this.#basesOpened}`) };
     const sending = { spool, clock, sizeBytes: this.storeBytes() };
-    // Brotli, since the archive must be readable with any Node.
+    // The archive uses Brotli, because every version of Node can read it.
     const { chunks, memory } = sendStore(held, { ...sending, form: "records", coding: "brotli" });
     const requests = () => store.currentRevision + store.counters.ranges;
     const watched = endWith(chunks, async (failure) => this.#member.noticeCorruption(failure));
@@ -185,7 +188,7 @@ function isProposal({ type, data }: Entry): boolean {
   return type === EntryType.Normal && data.length > 0;
 }
 
-/** The last entry whose effects the view has. */
+/** The index of the last entry that was applied to the view's data. */
 async function indexOf(view: View): Promise<LogIndex> {
   const meta: (readonly [Uint8Array, Uint8Array])[] = [];
   for await (const { keys, values } of view.scan("meta")) {

@@ -21,7 +21,8 @@ export interface NodeBackup {
 }
 
 /**
- * Checks the URL and reads the files, but doesn't contact the target: it may be down at a start.
+ * Checks the backup URL, and reads the key and CA files. It doesn't contact the target, so the
+ * member can start while that is down.
  * @throws StartError
  */
 export async function openBackup(config: BackupConfig, logger: Logger): Promise<NodeBackup> {

@@ -1,4 +1,4 @@
-// A stopped member's store with its WAL applied, on a copy.
+// Applies a stopped member's WAL to a copy of its store.
 import { randomUUID } from "node:crypto";
 import { join } from "node:path";
 import type { Backend } from "@kvorum/backends";
@@ -24,27 +24,28 @@ import { readStoppedLog, type StoppedLog } from "./stopped-log.js";
 
 export interface ReplayOptions extends StoppedStoreLocation {
   readonly clock: Clock;
-  /** Where the copy is made; the member's snap/ when absent. */
+  /** The directory in which the copy is made. Default: the member's snap/. */
   readonly workDir?: string | undefined;
   readonly signal?: AbortSignal | undefined;
   /**
-   * Called for each reason why entries are or may be lost, such as a missing or corrupt WAL. It
-   * throws to refuse; otherwise the entries before the loss are applied.
+   * Called for each reason why entries are or may be lost, such as a missing or corrupt WAL. It may
+   * throw to refuse. If it returns, the entries before the loss are applied.
    */
   readonly onLoss: (reason: StorageError) => void;
 }
 
 export interface ReplayedStore {
-  /** For reading only: it is the member's own store if the WAL adds nothing. */
+  /** Don't write to it: if the WAL adds nothing, it is the member's own store. */
   readonly backend: Backend;
-  /** The last entry whose effect it has. */
+  /** The last entry that was applied to it. */
   readonly index: LogIndex;
   /** The entries after this one may never have been acknowledged. */
   readonly commit: LogIndex;
 }
 
 /**
- * Keeps members out for the time of `work`, and removes the copy afterwards. The WAL is only read.
+ * Calls `work` with a store that has all entries of the member's WAL, and removes that copy
+ * afterwards. The data directory is locked meanwhile. The WAL is only read.
  * @throws StorageError "OTHER_HISTORY" | "EXISTS" for another store's WAL; MvccError "LOST" if the
  *   store differs from its digest; as `withStoppedStore`, `onLoss` and `signal`
  */
@@ -53,7 +54,8 @@ export function withReplayedStore<Result>(
   work: (store: ReplayedStore) => Promise<Result>,
 ): Promise<Result> {
   const { fs, warn = () => {}, onLoss } = options;
-  // What `onLoss` throws must not be taken for another loss, so it is called outside the reads.
+  // Losses are collected, and `onLoss` is called after the reads. An error that it throws could
+  // otherwise be taken for another loss.
   const losses: StorageError[] = [];
   const note = (error: unknown): undefined => {
     if (!(error instanceof StorageError) || !LOSSES.includes(error.code)) throw error;
@@ -79,7 +81,8 @@ export function withReplayedStore<Result>(
     await refuseOtherLog(dataDir, own, found);
     await refuseOtherHistory(context, own, outline.history && decodeHistory(outline.history));
     const received = await receivedToTakeUp(context, found).catch((error: unknown) => {
-      // The entries of a restored member make no sense without the restored data.
+      // With an empty store this is no mere loss: a restored member's entries need the restored
+      // data.
       if (position.index === 0) throw error;
       return note(error);
     });
@@ -89,7 +92,7 @@ export function withReplayedStore<Result>(
 
 const LOSSES: readonly StorageError["code"][] = ["NOT_FOUND", "CORRUPT", "SNAPSHOT_MISMATCH", "IO"];
 
-/** Opens a leader's snapshot that the member has logged, and not installed. */
+/** Opens a leader's snapshot that the member has recorded in its WAL, but has not installed yet. */
 async function withReceived<Result>(
   context: InstallContext,
   index: LogIndex,

@@ -16,17 +16,21 @@ import { collectWal, type WalContent, type WalOutline } from "../storage/wal/rea
 import type { WalSnapshot } from "../storage/wal/records.js";
 import { memberBackupLimits } from "./limits.js";
 
-/** What a WAL has beyond a store. */
+/** The entries that a WAL has beyond a store's position. */
 export interface StoppedLog {
   /** The last entry that the WAL or the store knows to be committed. */
   readonly commit: LogIndex;
   readonly lastIndex: LogIndex;
   readonly history: History;
-  /** The committed entries after the store's, and then the tail as `keepTail` has it. */
+  /**
+   * The committed entries after the store's position, and then the uncommitted ones; see
+   * `keepTail`.
+   */
   entries(): AsyncIterable<Entry>;
 }
 
 /**
+ * Reads what the WAL adds to a store.
  * @param onCorruption as for `readWal`
  * @throws StorageError "OTHER_HISTORY" | "EXISTS" for another store's WAL; as `collectWal`
  */
@@ -43,7 +47,8 @@ export async function readStoppedLog(
   const collected = await collectWal({
     ...place,
     snapshot,
-    // The data may exceed the memory, so they are read again as they are applied.
+    // The entries' data may not fit in memory, so it is skipped now, and read again when it is
+    // applied.
     loading: { applied: Number.MAX_SAFE_INTEGER, bytesMax: 0 },
     onEntry: (entry) => builder.append(entry),
     onCorruption,
@@ -63,8 +68,9 @@ export async function readStoppedLog(
 }
 
 /**
- * The entries after an index with their data: the committed ones, and the tail as `keepTail` has it.
- * @param log has the entry that follows `after`, unless it ends before; no data need be loaded
+ * Yields the entries after the index `after`, with their data: first the committed ones, and then
+ * the uncommitted ones as `keepTail` returns them.
+ * @param log must include the entry that follows `after`, if there is one. It need not hold data.
  */
 export async function* entriesToApply(
   place: { readonly fs: FileSystem; readonly directory: string },

@@ -6,9 +6,10 @@ const WRITE_TAGS = [ProposalField.put, ProposalField.deleteRange, ProposalField.
 );
 
 /**
- * An entry's data as it is archived; its effect on the store is the same. A login holds enough to
- * rebuild a live token, and an etcd member logs a password that a client sent needlessly. The
- * result depends on the entry alone, since members compare it.
+ * Removes secrets from an entry before it is archived, without changing its effect on the store. A
+ * login holds enough to rebuild a live token. And an etcd member logs a plain password even where
+ * it isn't needed. The result must depend on the entry alone, since members compare its
+ * fingerprint.
  */
 export function withoutSecrets(data: Uint8Array): Uint8Array {
   if (WRITE_TAGS.includes(data[0]!)) return data;
