@@ -5,18 +5,19 @@ import type { Entry } from "@kvorum/raft";
 import type { Position } from "../storage/position.js";
 import { type History, HistoryBuilder, type Origin } from "./history.js";
 
-/** Two members can compare their sums while they are up to about 2^22 entries apart. */
+/** With this many samples, two members can compare sums while up to about 2^22 entries apart. */
 const SAMPLES = 24;
 
 /**
- * The history of a member's store, as entries are applied to it.
+ * Tracks the history of a member's store as entries are applied. That includes the sum: a checksum
+ * of the records written in the current term, which members compare to detect divergence.
  *
- * It also keeps the sum after the last index that ends in one zero bit, in two, and so on. So
- * members that are n entries apart share a sample that is at most 4 n entries old, and no member
- * needs to ask for a certain index.
+ * It keeps samples of the sum at recent indexes. Sample k is taken at the latest index that ends in
+ * exactly k zero bits. So two members that are n entries apart share a sample that is at most 4n
+ * entries old, and neither has to ask for a particular index.
  */
 export class AppliedHistory {
-  /** For the store, which extends it. It begins anew with each term. */
+  /** The store adds each record that it writes to this sum. It restarts at 0 with each term. */
   readonly sum: RecordSum = { value: 0 };
   readonly #clock: Clock;
   #builder: HistoryBuilder;
@@ -39,7 +40,10 @@ export class AppliedHistory {
     return this.#builder.open?.term ?? 0;
   }
 
-  /** Call it between entries only. @param committed as for `HistoryBuilder.build` */
+  /**
+   * Returns a copy of the history. Don't call it while an entry is being applied.
+   * @param committed as for `HistoryBuilder.build`
+   */
   build(committed?: LogIndex): History {
     this.#closeEntry();
     return this.#builder.build(committed);
@@ -56,7 +60,10 @@ export class AppliedHistory {
     ];
   }
 
-  /** Call it just before the entry is applied. @param revision the store's, before the entry */
+  /**
+   * Call it just before an entry is applied.
+   * @param revision the store's revision before the entry
+   */
   applying(entry: Entry, revision: MainRevision): void {
     this.#closeEntry();
     if (!this.#builder.append(entry)) return;
@@ -67,7 +74,10 @@ export class AppliedHistory {
     Object.assign(open, { sum: 0, revision, beganMs: Math.floor(this.#clock.wallMs()) });
   }
 
-  /** A leader's snapshot replaces the store. @param theirs the history in it; etcd's has none */
+  /**
+   * Call it when a leader's snapshot replaces the store.
+   * @param theirs the history in the snapshot; undefined for etcd's, which has none
+   */
   replace(position: Position, theirs: History | undefined): void {
     const { origin } = this.#builder;
     if (theirs !== undefined) this.#builder = new HistoryBuilder(theirs);
@@ -79,21 +89,23 @@ export class AppliedHistory {
     this.#hasNews = true;
   }
 
-  /** Takes the origin, unless it is known already. */
+  /** Sets the origin, unless it is already known. */
   learnOrigin(origin: Origin | undefined): void {
     if (origin === undefined || this.#builder.origin !== undefined) return;
     this.#builder.origin = origin;
     this.#hasNews = true;
   }
 
-  /** Whether it has gained an epoch, a first proposal or its origin since the last call. */
+  /**
+   * Whether the history has gained an epoch, a first proposal or its origin since the last call.
+   */
   takeNews(): boolean {
     const hasNews = this.#hasNews;
     this.#hasNews = false;
     return hasNews;
   }
 
-  /** Notes the sum after the last entry. */
+  /** Records the sum after the last applied entry, in its epoch and in its sample. */
   #closeEntry(): void {
     const { open } = this.#builder;
     if (open?.sum === undefined) return;

@@ -3,8 +3,9 @@ import { FOUNDING_TERM } from "../storage/wal/records.js";
 import type { Epoch, History, Origin } from "./history.js";
 
 /**
- * - "same": the committed entries of one side are the first entries of the other.
- * - "other": no cluster can have had both. `difference` says what differs, and since when.
+ * - "same": the committed entries of one side are a prefix of the other's entries.
+ * - "other": the two can't both come from one cluster's log. `difference` says what differs, and
+ *   since when.
  * - "unknown": the two have too little in common to tell.
  */
 export type Comparison =
@@ -41,14 +42,18 @@ function* forksOf(ours: History, theirs: History): Generator<LogIndex> {
     const committedTo = Math.min(epoch.last, ours.index);
     for (const other of theirs.epochs) {
       if (other.term === epoch.term) yield* forksWithin(epoch, other);
-      // Terms never fall along a log. Only committed entries count, since others may be replaced.
+      // Terms never fall along a log, so their later term can't begin at an index at which we have
+      // an earlier one. Only committed entries count, since others may still be replaced.
       const overlaps = epoch.first <= committedTo && other.first <= committedTo;
       if (other.term > epoch.term && overlaps && other.first <= theirs.index) yield other.first;
     }
   }
 }
 
-/** One leader has written all entries of a term, so this holds for uncommitted ones too. */
+/**
+ * The indexes at which two epochs of the same term disagree. One leader writes all entries of a
+ * term, so even uncommitted entries must agree.
+ */
 function* forksWithin(ours: Epoch, theirs: Epoch): Generator<LogIndex> {
   if (!ours.isWhole) return;
   if (theirs.first < ours.first) yield theirs.first;
@@ -59,8 +64,9 @@ function* forksWithin(ours: Epoch, theirs: Epoch): Generator<LogIndex> {
 }
 
 /**
- * Given that nothing contradicts: walks back from the last committed entry of `behind`, over
- * entries that `ahead` has too, until a proposal or the origin vouches for all before it.
+ * Whether `behind` is proven to be a prefix of `ahead`, given that they don't contradict each
+ * other. It walks back from the last committed entry of `behind`, through terms that both have. A
+ * common proposal, or the origin, proves that everything before it is equal.
  */
 function isPrefix(behind: History, ahead: History): boolean {
   let end = behind.index;
@@ -69,7 +75,7 @@ function isPrefix(behind: History, ahead: History): boolean {
     if (epoch.term === FOUNDING_TERM) return Boolean(behind.origin && ahead.origin);
     const twin = ahead.epochs.find(({ term }) => term === epoch.term);
     if (twin === undefined || twin.last < end || !epoch.isWhole || !twin.isWhole) return false;
-    // The entries of --force-new-cluster have no id.
+    // The entries of --force-new-cluster have no id, so they prove nothing.
     if (epoch.proposalId !== 0n && epoch.proposalIndex <= end) return true;
     end = epoch.first - 1;
   }
@@ -89,7 +95,7 @@ function had({ name, history }: Side, index: LogIndex): string {
 }
 
 function since(epoch: Epoch | undefined, verb: string): string {
-  // A peer may send any number, and a date ends far below the safe integers.
+  // A peer may send a number that is too large for a `Date`. `toJSON` then returns null.
   const time = new Date(epoch?.beganMs || Number.NaN).toJSON();
   return time === null ? "" : ` (${verb} ${time})`;
 }

@@ -3,13 +3,17 @@ import type { LogIndex, MemberId } from "@kvorum/base";
 
 type Samples = readonly historypb.Sample[];
 
-/** The first entry after which two members are known to have different sums. */
+/**
+ * The lowest sampled index at which two members have different sums; undefined if there is none.
+ */
 export function firstDifference(ours: Samples, theirs: Samples): LogIndex | undefined {
   const differing = ours.filter(({ index, sum }) => (sumAt(theirs, index) ?? sum) !== sum);
   return differing.length === 0 ? undefined : Math.min(...differing.map(({ index }) => index));
 }
 
-/** The first entry after which at least `quorum` members share a sum that is not ours. */
+/**
+ * Finds the lowest sampled index at which at least `quorum` members agree on a sum other than ours.
+ */
 export function findOutvote(
   ours: Samples,
   others: ReadonlyMap<MemberId, Samples>,

@@ -1,5 +1,11 @@
-// Raft assumes that an index and a term name one entry. Restores and copies break that, but each
-// needs an election before it serves. So the terms and their first proposals name a history.
+// A history is a short summary of a Raft log. It tells whether two stores or WALs come from the
+// same log.
+//
+// Raft assumes that an index and a term identify one entry. Restores and copied data directories
+// break that, because their logs reuse the same indexes and terms. But each needs an election
+// before it serves, and each proposal has a unique id. So a history lists the terms, called epochs,
+// with the id of the first proposal in each. Its origin describes the data that the cluster began
+// with.
 //
 //   origin | term 1 | term 2          | term 3     |  ...  | term 9         |
 //          |        | ^ first proposal| ^ proposal |  gap  |   index ^      | uncommitted
@@ -17,33 +23,40 @@ export type Origin = historypb.Origin;
 /** The origin of a cluster that was founded without data. */
 export const EMPTY_ORIGIN: Origin = { revision: 1, hash: 0n };
 
-/** The newest epochs that are kept, with the first that has a proposal. They take 1.3 kB. */
+/**
+ * The most epochs in a history: the newest ones, and the first with a proposal. They take 1.3 kB.
+ */
 const EPOCHS_MAX = 32;
 
-/** A history that follows a log, entry by entry. */
+/** Builds the history of a log, entry by entry. */
 export class HistoryBuilder {
   origin: Origin | undefined;
   #epochs: Epoch[];
   #index: LogIndex;
 
-  /** @param known what is known so far; it is copied */
+  /** @param known the history so far, which is copied */
   constructor(known?: History) {
     this.origin = known?.origin;
     this.#epochs = (known?.epochs ?? []).map((epoch) => ({ ...epoch }));
     this.#index = this.#epochs.at(-1)?.last ?? 0;
   }
 
-  /** The last entry. */
+  /** The index of the last entry. */
   get index(): LogIndex {
     return this.#index;
   }
 
-  /** The newest epoch. Its owner may set the fields that entries don't tell. */
+  /**
+   * The newest epoch. The caller may set the fields that don't come from entries, such as `sum`.
+   */
   get open(): Epoch | undefined {
     return this.#epochs.at(-1);
   }
 
-  /** A copy. @param committed the entries after it may yet be replaced */
+  /**
+   * Returns a copy of the history.
+   * @param committed the commit index; later entries may be replaced
+   */
   build(committed: LogIndex = this.#index): History {
     const epochs = this.#epochs.map((epoch) => ({ ...epoch }));
     return { index: Math.min(committed, this.#index), origin: this.origin, epochs };
@@ -51,12 +64,12 @@ export class HistoryBuilder {
 
   /**
    * Adds the next entry, or replaces the entries from its index on.
-   * @returns whether it has begun an epoch, or is its first proposal
+   * @returns whether the entry begins an epoch, or is its epoch's first proposal
    */
   append(entry: Entry): boolean {
     const { index, term, data } = entry;
     if (index <= this.#index) this.cutTo(index - 1);
-    // A restored member never reads its first entries, since its snapshot covers them.
+    // Only a cluster that began empty reads entry 1. A restored member's snapshot covers it.
     if (index === 1) this.origin ??= EMPTY_ORIGIN;
     const epoch = this.#reach(entry, (this.open?.last ?? 0) === index - 1);
     const awaitsProposal = epoch.isWhole && epoch.proposalIndex === 0 && term > FOUNDING_TERM;
@@ -66,7 +79,7 @@ export class HistoryBuilder {
     return true;
   }
 
-  /** Goes back or forth to a snapshot's position. Entries that it passes remain unknown. */
+  /** Moves back or forward to a snapshot's position. The entries that it skips remain unknown. */
   moveTo(position: Position): void {
     this.cutTo(position.index);
     if (position.index > (this.open?.last ?? 0)) this.#reach(position, false);
@@ -83,12 +96,15 @@ export class HistoryBuilder {
     if (open.proposalIndex > index) Object.assign(open, { proposalIndex: 0, proposalId: 0n });
   }
 
-  /** For a history that is taken from elsewhere than the store whose records the sums cover. */
+  /** Drops the sums. They are valid only together with the store whose records they cover. */
   forgetSums(): void {
     for (const epoch of this.#epochs) epoch.sum = undefined;
   }
 
-  /** @param follows no entry is unknown between the last one and this one */
+  /**
+   * Extends the history up to a position.
+   * @param follows whether the position directly follows the last known entry
+   */
   #reach({ index, term }: Position, follows: boolean): Epoch {
     const { open } = this;
     this.#index = index;
@@ -117,15 +133,18 @@ export function decodeHistory(bytes: Uint8Array): History {
   return decodeStored("history", () => historypb.History.decode(bytes));
 }
 
-/** For a history from the network. @throws Error if it is missing, or too long to compare */
+/**
+ * Checks a history from the network.
+ * @throws Error if it is missing, or too long to compare
+ */
 export function requireShort(history: History | undefined): History {
   if (history !== undefined && history.epochs.length <= 2 * EPOCHS_MAX) return history;
   throw new Error(`a history with ${history?.epochs.length ?? "no"} epochs`);
 }
 
 /**
- * Begins the history of a WAL, to which its entries after `start` are to be appended.
- * @param saved as the WAL has last saved it
+ * Starts to rebuild a WAL's history. The caller then appends the WAL's entries after `start`.
+ * @param saved the history that the WAL has last saved
  */
 export function historyFrom(saved: Uint8Array | undefined, start: Position): HistoryBuilder {
   const builder = new HistoryBuilder(saved && decodeHistory(saved));
@@ -135,14 +154,15 @@ export function historyFrom(saved: Uint8Array | undefined, start: Position): His
 }
 
 /**
- * The history that a store has committed with its position; undefined if it has none.
+ * Reads the history that a store has saved with its position; undefined if it has no current one.
  * @throws MvccError "LOST"
  */
 export function readStoredHistory(get: Get): History | undefined {
   const bytes = readHistoryBytes(get);
   const history = bytes && decodeHistory(bytes);
-  // etcd 3.4 moves the index, but leaves the term as it is.
-  // The index of an export's history is lower, if it has entries that may be uncommitted.
+  // The history is stale unless it ends at the store's index. Comparing terms would not do, because
+  // etcd 3.4 advances the index without the term. The last epoch gives the end, because
+  // `history.index` is lower in an export with entries that may be uncommitted.
   return (history?.epochs.at(-1)?.last ?? history?.index) === readPosition(get).index
     ? history
     : undefined;

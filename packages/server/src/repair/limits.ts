@@ -7,7 +7,8 @@ export const repairLimits = {
   reopensMax: 4,
   reopenPauseMs: 250,
   /**
-   * No reopen begins later than this after the first failure. A large store may take minutes to open.
+   * No reopen begins later than this after the first failure, because opening a large store may
+   * take minutes.
    */
   reopeningMsMax: 10_000,
   /** A start refuses another repair after this many within `windowMs`: that disk is failing. */

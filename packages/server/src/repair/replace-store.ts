@@ -168,7 +168,7 @@ const REPAIR_ARRIVAL = 0xe0;
 /** Taken instead if the store in use has that name, from an earlier repair at the same index. */
 const SPARE_REPAIR_ARRIVAL = 0xe1;
 
-/** Names the store like a received snapshot, so that any release removes it after a failed repair. */
+/** Names the store like a received snapshot, which any release removes if it is left unfinished. */
 function newStoreName({ dataDir }: InstallContext, index: LogIndex): string {
   const name = receivedName(index, REPAIR_ARRIVAL);
   const isInUse = name === basename(dataDir.engineDirectory);

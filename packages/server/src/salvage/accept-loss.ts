@@ -13,11 +13,13 @@ import { SALVAGE_REASON, type Salvage } from "./salvage.js";
 import { readSalvageLog, type SalvageLog } from "./salvage-log.js";
 import { switchHistory } from "./switch-history.js";
 
-/** For a member whose own is lost. Source: the default of --initial-advertise-peer-urls. */
+/**
+ * The peer URL of a member whose own is lost. Source: the default of --initial-advertise-peer-urls.
+ */
 const DEFAULT_PEER_URL = "http://localhost:2380";
 
 /**
- * Makes the member the only one of a new history, which begins with what is left.
+ * Starts a new history from the data that is left, with this member as the cluster's only one.
  * @returns the path of the old data directory; undefined if the loss was not approved
  */
 export async function acceptLoss(
@@ -38,7 +40,8 @@ export async function acceptLoss(
     id: log.ids?.clusterId ?? clusterId([self.id]),
   };
   const inUse = basename(dataDir.engineDirectory);
-  // Named like a received snapshot, so that a start removes it if the salvage is cut off.
+  // The name is like a received snapshot's, so that a start removes the store if the salvage is
+  // interrupted. The two numbers only keep it apart from the store in use.
   const newStore = receivedName(1, inUse === receivedName(1, 0xe2) ? 0xe3 : 0xe2);
   const replacement = base === own ? undefined : base.name;
   const evidence = await withNewHistory(member, { store, log, cluster }, async (losses, view) => {
@@ -51,7 +54,10 @@ export async function acceptLoss(
   return evidence && switchHistory(member, { newStore, cluster, evidence });
 }
 
-/** The WAL knows the newer peer URLs, and the store the names. */
+/**
+ * Finds this member's record, and counts the other members. The peer URLs come from the WAL if
+ * possible, since it is newer. The name comes from the store.
+ */
 function findMembers(
   { wal }: Salvage,
   { store, log }: { readonly store: CompletedStore; readonly log: SalvageLog },

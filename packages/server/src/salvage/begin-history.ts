@@ -1,10 +1,10 @@
-// A salvage with a loss. The store is no longer what the log's entries make, so it founds a new
-// history, as a restore does:
+// Salvages a store that has lost data. The store no longer equals the result of its log, so it
+// starts a new history, as a restore does:
 //
 //   what is left, with stand-ins --> apply the WAL --> drop the stand-ins, raise the revision
 //
-// A stand-in has the revisions and the version of a lost record, so that the WAL's transactions find
-// what they were written for.
+// A stand-in is a placeholder for a lost record, with the same revisions and version. It makes the
+// WAL's transactions compare as they originally did.
 import { randomBytes, randomUUID } from "node:crypto";
 import { join } from "node:path";
 import { authpb, leasepb } from "@kvorum/api";
@@ -44,21 +44,27 @@ import { type Records, recordsIn, surveyStore } from "./survey.js";
 export interface Losses extends LostRevisions {
   /** The keys whose newest record is lost. */
   readonly dropped: readonly { readonly key: Uint8Array; readonly revision: number }[];
-  /** The other buckets that have lost records, with the keys that their damaged records read as. */
+  /** The other buckets that have lost records. `keys` are those of the corrupt records, as read. */
   readonly buckets: readonly { readonly bucket: Bucket; readonly keys: readonly Uint8Array[] }[];
-  /** Lost leases that keys name, which are granted again. */
+  /** The lost leases that keys still refer to. They are granted again, with this TTL. */
   readonly leases: { readonly ids: readonly bigint[]; readonly ttlSeconds: number };
   readonly log: Pick<SalvageLog, "gap" | "damage" | "count">;
   readonly isAuthenticationAssumed: boolean;
-  /** Set if the user root was lost. */
+  /** The new password of the user root, if that user was lost. */
   readonly rootPassword: string | undefined;
-  /** The new history's first. All before it are compacted. */
+  /** The first revision of the new history. All earlier ones are compacted. */
   readonly revision: number;
 }
 
-/** No client may have seen a revision of the new history. Source: etcd's advice for a restore. */
+/**
+ * How far the revision is raised, so that no client has seen a revision of the new history.
+ * Source: etcd's advice for a restore.
+ */
 const BUMP = 1_000_000_000;
-/** A lost lease's TTL is unknown. A short one could expire between two renewals, with its keys. */
+/**
+ * The TTL of a lost lease, whose real one is unknown. It is long, because a short one could expire
+ * between two renewals, and delete its keys.
+ */
 const LEASE_TTL_SECONDS = 3_600;
 
 interface Parts {
@@ -67,7 +73,10 @@ interface Parts {
   readonly cluster: NewCluster;
 }
 
-/** Works on a copy, which is removed when `use` has settled. */
+/**
+ * Builds the new history's content in a temporary store, and passes it to `use`. The temporary
+ * store is removed when `use` has settled.
+ */
 export async function withNewHistory<Result>(
   context: InstallContext & { readonly clock: Clock },
   { store, log, cluster }: Parts,
@@ -96,7 +105,7 @@ export async function withNewHistory<Result>(
     const backend = await copy.committed();
     const user = backend.get("authUsers", utf8(ROOT));
     const isRootNew = root && user && equalBytes(authpb.User.decode(user).password, root.hash);
-    // Each lost entry may have been a revision.
+    // Each lost entry may have made a revision.
     const latest = copy.revision + (log.gap ? log.gap.last - log.gap.first + 1 : 0);
     const { dropped, content } = await foundingContent(backend, { standIn, cluster, latest });
     const losses: Losses = {
@@ -119,7 +128,7 @@ export async function withNewHistory<Result>(
   }
 }
 
-/** Without its lease a key would never expire. */
+/** Grants again each lease that a key refers to, but that is lost. The key would never expire. */
 function grantLostLeases(leases: Records, { newest }: Chains): bigint[] {
   const ids: bigint[] = [];
   for (const { lease: ID } of newest.values()) {
@@ -153,7 +162,8 @@ async function* withStandIns(
     else continue;
     main = revisionKeyMain(remnant.key);
   }
-  // The WAL's entries must get the revisions that they had, since later ones compare them.
+  // If the last revisions are lost, an empty record restores the store's revision. The WAL's
+  // entries must get their original revisions, since later transactions compare them.
   if (main < lastMain)
     yield { kind: "record", key: encodeRevisionKey(lastMain, 0), value: new Uint8Array(0) };
 }
@@ -169,15 +179,17 @@ async function foundingContent(
   const lost = new Map<string, number>();
   for await (const { value } of readAll(backend, "key")) {
     const name = reader.read(value).keyText();
-    // A put with ignore_value copies a stand-in.
+    // A key is lost if its newest value is a stand-in's. A put with ignore_value copies that value.
     if (equalBytes(reader.value(), standIn)) lost.set(name, lost.get(name) ?? reader.modRevision);
     else lost.delete(name);
   }
   const buckets = new Map([...copy.buckets].map(([name, { records }]) => [name, records]));
-  // A CORRUPT alarm would refuse all requests, and NOSPACE comes back if it is still due.
+  // The old members and alarms are dropped. A CORRUPT alarm would refuse all requests, and NOSPACE
+  // is raised again if it still applies.
   for (const name of ["members", "members_removed", "alarm"] as const) buckets.get(name)!.clear();
   buckets.get("meta")!.delete("confState");
-  // Tokens name this revision, and those of the old history must not outlive lost changes.
+  // The auth revision is raised too, which invalidates old tokens. A lost change may have revoked
+  // their rights.
   const auth = buckets.get("auth")!;
   const authRevision = storedNumber(auth.get("authRevision"), "auth/authRevision");
   auth.set("authRevision", bigintToBytes(BigInt(authRevision + BUMP)));

@@ -1,5 +1,6 @@
-// A revision is the same in all stores of a history, but they end and were compacted at different
-// revisions. So a store is given only the records that it must have had.
+// Fills the holes in the revisions of one store, the base, with records from other stores of its
+// history. A revision's record is the same in all of them. But they end at different revisions, and
+// were compacted at different ones, so the base gets only records that it must have had.
 import type { Remnant } from "@kvorum/backends";
 import { StoreDigest } from "@kvorum/backends/digest";
 import { bytesToLatin1, compareBytes } from "@kvorum/base";
@@ -9,27 +10,31 @@ import type { Survey } from "./survey.js";
 
 export interface CompletedRevisions {
   readonly isWhole: boolean;
-  /** How many more records the digest counts; undefined without a digest. */
+  /** How many records are still missing according to the digest; undefined without a digest. */
   readonly missingRevisions: number | undefined;
-  /** One for each record that was taken. */
+  /** For each record that was taken, the store that it came from. */
   readonly givers: readonly Survey[];
-  /** In order, with the gaps, and with the damaged records that nobody has replaced. */
+  /**
+   * Yields the records in order, including the gaps and the corrupt records that were not replaced.
+   */
   revisions(): AsyncIterable<Remnant>;
 }
 
-/** A record that the base lacks. */
+/** A record that another store has, and that the base lacks. */
 interface Offer {
-  /** Its key, with one character a byte. */
+  /** Its revision key as text, with one character for each byte. */
   readonly id: string;
   readonly main: number;
   readonly sub: number;
   readonly bytes: number;
   readonly giver: Survey;
-  /** It lies between two records of the base that have damage between them. */
+  /** Whether the base has a gap or a corrupt record where this one would be. */
   readonly isInGap: boolean;
 }
 
-/** @throws (while iterating `revisions`) StorageError "IO" if the stores read differently then */
+/**
+ * @throws StorageError "IO" from `revisions`, if a store's content differs when it is read again
+ */
 export async function completeRevisions(
   base: Survey,
   others: readonly Survey[],
@@ -40,10 +45,11 @@ export async function completeRevisions(
   const isSure = (offer: Offer): boolean => {
     if (own.damaged.has(offer.id)) return true;
     const giver = tallies.get(offer.giver)!;
-    // A compaction leaves no trace of a deleted key, so the giver must know all deletions before it.
+    // The base may have compacted this record away, and a compaction leaves no trace of a deleted
+    // key. So the record is safe only from a complete store that has all deletions up to there.
     if (offer.main <= base.compactRevision)
       return giver.isWhole() && giver.lastMain >= base.compactRevision;
-    // The WAL is applied from the base's index on, so nothing may come from later entries.
+    // The WAL will be applied from the base's index on, so no record may come from a later entry.
     const isEarlier = (offer.giver.position?.index ?? Infinity) <= (base.position?.index ?? 0);
     return isEarlier || offer.main <= own.lastMain;
   };
@@ -71,9 +77,10 @@ export async function completeRevisions(
 }
 
 /**
- * Reads all stores once.
- * @param tallies the base's comes first
- * @returns the offers after the base's compaction, and those that it would have kept
+ * Reads all stores once, and collects the records that the base lacks.
+ * @param tallies one for each store, with the base's first
+ * @returns `later`, the offers after the base's compaction or for a corrupt record, and
+ *   `compacted`, the earlier ones that the compaction would have kept
  */
 async function collectOffers(tallies: ReadonlyMap<Survey, Tally>) {
   const stores = [...tallies.keys()];
@@ -100,7 +107,7 @@ async function collectOffers(tallies: ReadonlyMap<Survey, Tally>) {
   return { later, compacted: [...newest.values()] };
 }
 
-/** What was read of one store's revisions. */
+/** Sums up the revisions that were read from one store. */
 class Tally {
   /** The keys of the damaged records. */
   readonly damaged = new Set<string>();
@@ -108,7 +115,7 @@ class Tally {
   readonly #store: Survey;
   readonly #found = new StoreDigest();
   #hasGap = false;
-  /** As `lastMain`, with the damaged records. */
+  /** The last main revision that was read. Unlike `lastMain`, it also counts corrupt records. */
   #seenMain = 1;
 
   constructor(store: Survey) {
@@ -136,7 +143,7 @@ class Tally {
     return digest;
   }
 
-  /** Whether these offers make up for all that it has lost. */
+  /** Whether the store has all of its revisions, once these offers are added. */
   isWhole(offers: readonly Offer[] = []): boolean {
     const { digest, hasIndex } = this.#store;
     if (digest) return digest.differenceOf(this.digestWith(offers), "key") === undefined;
@@ -146,8 +153,8 @@ class Tally {
 }
 
 /**
- * Each record once, in order, from the first store that has it. Damage comes right after the record
- * that precedes it in its store.
+ * Merges the stores' revisions in order. Each record is yielded once, from the first store that has
+ * it. A gap or a corrupt record is yielded right after the record that precedes it in its store.
  */
 async function* merged(
   stores: readonly Survey[],

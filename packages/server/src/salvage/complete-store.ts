@@ -1,5 +1,5 @@
-// Adds to a damaged store what other stores of its history still have. Its digest says whether that
-// is all.
+// Completes a corrupt store with the records that other stores of its history still have. The
+// store's digest tells whether anything is still missing.
 import type { Bucket } from "@kvorum/backends";
 import { StoreDigest } from "@kvorum/backends/digest";
 import { latin1ToBytes } from "@kvorum/base";
@@ -11,7 +11,7 @@ export interface CompletedStore extends Content, Pick<CompletedRevisions, "missi
   readonly base: Survey;
   /** The buckets that may still differ from what the store had. */
   readonly incomplete: readonly Bucket[];
-  /** The number of records that each of the other stores has given, by its name. */
+  /** How many records came from each of the other stores, by the store's name. */
   readonly taken: ReadonlyMap<string, number>;
 }
 
@@ -37,8 +37,9 @@ export async function completeStore(
 }
 
 /**
- * Unlike a revision, such a record changes, so another store's may be older or newer. It is taken
- * only if the digest then fits.
+ * Lists possible contents of a bucket other than "key". Unlike a revision, its records change, so
+ * another store's may be older or newer. The caller takes a candidate only if it matches the
+ * digest.
  */
 function candidatesFor(bucket: Bucket, base: Survey, others: readonly Survey[]) {
   const { records: own, damaged } = base.buckets.get(bucket)!;
@@ -51,7 +52,8 @@ function candidatesFor(bucket: Bucket, base: Survey, others: readonly Survey[]) 
       [...named, ...own],
       [...theirs, ...own],
     ];
-    // The digest leaves out the record that carries it, so it would accept another store's index.
+    // Another store's "meta" is never taken whole. The digest doesn't cover the record with the
+    // applied index, so it would accept the wrong index.
     if (bucket !== "meta") mixes.push(theirs);
     for (const records of mixes) candidates.push({ records: new Map(records), giver });
   }

@@ -14,7 +14,7 @@ import { type Records, remnantsOf } from "./survey.js";
 /** What a salvage puts into a store. */
 export interface Content {
   readonly buckets: ReadonlyMap<Bucket, Records>;
-  /** Reads the stores again with each call. */
+  /** Yields the records of the bucket "key". Each call reads the stores again. */
   revisions(): ReturnType<Remains["read"]>;
 }
 

@@ -9,9 +9,14 @@ import type { SalvageLog } from "./salvage-log.js";
 import type { Records } from "./survey.js";
 
 export interface KeptAuthentication {
-  /** The store did not say that authentication is on, but it may have been. */
+  /**
+   * True if the salvage has turned authentication on, because it may have been on before the loss.
+   */
   readonly isAssumed: boolean;
-  /** Set if the user root was lost, without whom nobody could manage the cluster. */
+  /**
+   * The new password of the user root, if that was lost. Without root nobody can manage the
+   * cluster.
+   */
   readonly root: { readonly password: string; readonly hash: Uint8Array } | undefined;
 }
 
@@ -41,7 +46,10 @@ export async function keepAuthentication(
   return { isAssumed, root: { password, hash } };
 }
 
-/** An entry names its user only while authentication is on. */
+/**
+ * Finds the WAL's first sign of authentication: "enable", or "user" for an entry that names a user
+ * or logs one in, which happens only while authentication is on.
+ */
 async function firstSignIn(log: SalvageLog): Promise<"user" | "enable" | undefined> {
   for await (const { data } of log.entries()) {
     if (data.length === 0) continue;

@@ -1,4 +1,4 @@
-// A salvage without a loss is a repair: the member keeps its WAL, and its place in the cluster.
+// A salvage without a loss works like a repair: the member keeps its WAL, and stays in its cluster.
 import { checkStore, INDEX_ENDING } from "@kvorum/mvcc";
 import { refuseOtherHistory } from "../boot/check-history.js";
 import { readStoreHead } from "../consensus/log/complete-snapshot.js";
@@ -20,7 +20,10 @@ import type { Survey } from "./survey.js";
 /** Its WAL has lost no entry. */
 type Member = Salvage & { readonly wal: MemberWal };
 
-/** Whether the engine accepts a store that has all its records, and the WAL continues it. */
+/**
+ * Whether a store with all its records needs no repair: it opens, passes its check, and fits the
+ * WAL.
+ */
 export async function isIntact(member: Member, { position }: Survey): Promise<boolean> {
   const { engine, dataDir, warn, wal } = member;
   if (position === undefined || wal.termAt(position.index) !== position.term) return false;
@@ -40,7 +43,10 @@ export async function isIntact(member: Member, { position }: Survey): Promise<bo
   }
 }
 
-/** Removes what else could make a start refuse an intact store. */
+/**
+ * Removes the index checkpoint and the corruption note. Either could make a start refuse an intact
+ * store.
+ */
 export async function clearSuspicion({ fs, dataDir }: Salvage): Promise<void> {
   const checkpoint = checkpointPath(dataDir.engineDirectory) + INDEX_ENDING;
   if ((await fs.stat(checkpoint)) !== undefined) await fs.remove(checkpoint);
@@ -48,7 +54,10 @@ export async function clearSuspicion({ fs, dataDir }: Salvage): Promise<void> {
   await fs.syncDirectory(dataDir.memberDirectory);
 }
 
-/** @returns undefined if the WAL can't continue from this store */
+/**
+ * Makes a completed store the source of a repair.
+ * @returns undefined if the WAL can't continue it
+ */
 export async function sourceOf(
   store: CompletedStore,
   wal: MemberWal,
@@ -71,7 +80,10 @@ export async function sourceOf(
   };
 }
 
-/** @returns where the old store is kept */
+/**
+ * Repairs the member if that is approved.
+ * @returns where the old store is kept
+ */
 export async function repairWith(
   member: Member,
   source: RepairSource,

@@ -1,10 +1,10 @@
-// Finds out which keys the lost revisions were of. Each put has its key's create revision and version,
-// so a key's records form a chain:
+// Works out which keys the lost revisions belonged to. Each put stores its key's create revision
+// and version, so a key's records form a chain:
 //
 //   version 1 --> (lost) --> version 3 --> damaged, reads as version 4
 //                 superseded               the key's newest is lost
 //
-// A damaged record is believed only if it fits its chain, since any of its bytes may be wrong.
+// Any byte of a damaged record may be wrong, so it is believed only if it fits its chain.
 import type { Remnant } from "@kvorum/backends";
 import { bytesToLatin1 } from "@kvorum/base";
 import {
@@ -24,22 +24,25 @@ export interface RevisionRange {
 }
 
 export interface LostRevisions {
-  /** The number of lost records that an intact one of their key is known to follow. */
+  /**
+   * The number of lost records that don't affect current values, since their key has a later
+   * record.
+   */
   readonly superseded: number;
-  /** Where records are lost whose keys are unknown; empty if there are none. */
+  /** The ranges that may have lost records of unknown keys; empty if there are none. */
   readonly unknown: readonly RevisionRange[];
 }
 
 /** A key's record without its value. */
 export interface Head {
-  /** With one character a byte. */
+  /** The key as text, with one character for each byte. */
   readonly name: string;
   readonly main: number;
   readonly createRevision: number;
   /** 0 for a tombstone. */
   readonly version: number;
   readonly lease: bigint;
-  /** Its key in the store, if it is damaged. */
+  /** If the record is damaged, its revision key. */
   readonly damagedId?: string;
 }
 
@@ -56,7 +59,7 @@ export async function followChains(store: CompletedStore): Promise<Chains> {
   return follower.finish(store);
 }
 
-/** Where at least `count` records are missing. */
+/** A range of revisions in which at least `count` records are missing. */
 type Hole = RevisionRange & { readonly count: number };
 
 const ANYWHERE: RevisionRange = { first: 1, last: undefined };
@@ -67,13 +70,13 @@ class ChainFollower {
   readonly #newest = new Map<string, Head>();
   /** Where records are or may be missing. */
   readonly #holes: Hole[] = [];
-  /** Lost revisions that a later record names as its key's creation. */
+  /** The lost revisions at which a key was created, according to a later record of that key. */
   readonly #creations = new Set<number>();
   #last = { main: 1, sub: 0 };
   #hasGap = false;
-  /** Damaged records that are believed. */
+  /** The number of damaged records that are believed. */
   #named = 0;
-  /** Records that the chains show to be missing, at least. */
+  /** The least number of records that are missing according to the chains' versions. */
   #skipped = 0;
   /** The main revisions that damaged records claim to have. */
   readonly #claimed = new Set<number>();
@@ -125,7 +128,10 @@ class ChainFollower {
     };
   }
 
-  /** @param missing the number of lost records, without the damaged ones that are believed */
+  /**
+   * Finds the ranges that may have lost records of unknown keys.
+   * @param missing the number of lost records, not counting the damaged ones that are believed
+   */
   #unknown(lastMain: number, missing: number | undefined): RevisionRange[] {
     const holes = [...this.#holes];
     const { main, sub } = this.#last;
@@ -137,11 +143,12 @@ class ChainFollower {
     const isKnown = ({ first, last, count }: Hole) =>
       count === 0 || (count === 1 && first === last && this.#creations.has(first));
     const unknown = isExact ? holes.filter((hole) => !isKnown(hole)) : holes;
-    // A record leaves no hole if it was the last of its revision, or among compacted revisions.
+    // Unless the holes account for every lost record, the rest may be anywhere. A record leaves no
+    // hole if it was the last of its revision, or lay among the compacted revisions.
     return isExact && unknown.length > 0 ? unknown : [...unknown, ANYWHERE];
   }
 
-  /** Notes the hole between the last record and this one. */
+  /** Advances to the next record, and notes a hole if records are missing before it. */
   #moveTo(next: { readonly main: number; readonly sub: number }): void {
     const last = this.#last;
     const from = Math.max(last.main, this.#compactRevision);
@@ -150,7 +157,7 @@ class ChainFollower {
     if (count > 0 || this.#hasGap) {
       const end = next.sub > 0 ? next.main : next.main - 1;
       const after = this.#hasGap ? last.main : from;
-      // A revision with several records may have had more.
+      // If the last revision had several records, the gap may have held more of them.
       const first = last.sub > 0 && this.#hasGap ? after : Math.min(after + 1, end);
       this.#holes.push({ first, last: end, count });
     }
@@ -158,24 +165,27 @@ class ChainFollower {
     this.#hasGap = false;
   }
 
-  /** How many records of its key must lie between the two, at least. */
+  /** The least number of records of this key that are missing between `previous` and `head`. */
   #skippedBefore(head: Head, previous: Head | undefined): number {
     const isLive = previous !== undefined && previous.version > 0;
     if (head.main <= this.#compactRevision) return 0;
     if (head.version === 0) return isLive ? 0 : 1;
     if (isLive && previous.createRevision === head.createRevision) {
       const between = head.version - previous.version - 1;
-      // A compaction that is under way may have removed them.
+      // An unfinished compaction may have removed all but the last of them.
       return previous.main <= this.#compactRevision ? Math.min(between, 1) : between;
     }
     const isKept = head.createRevision > this.#compactRevision;
     return Number(isLive) + (isKept ? head.version - 1 : Math.min(head.version - 1, 1));
   }
 
-  /** @returns undefined for a damaged record that does not fit */
+  /**
+   * Decodes a record.
+   * @returns undefined for a damaged record that doesn't fit its position or chain
+   */
   #believed({ kind, key, value }: Extract<Remnant, { key: unknown }>): Head | undefined {
     if (kind === "record") return this.#headOf(key, value);
-    // A tombstone is nothing but its key, so nothing could confirm that.
+    // A damaged tombstone is never believed, because it has no fields that could confirm its key.
     if (key.length !== REVISION_KEY_BYTES) return undefined;
     let head: Head;
     try {

@@ -38,7 +38,8 @@ export async function openStores(
   const realPath = async (path: string) => ((await fs.stat(path)) && fs.realPath?.(path)) ?? path;
   const seen = new Set([await realPath(dataDir.path)]);
   for (const path of sources) {
-    // A list of all members' directories may name this one, whose lock is held already.
+    // A list of all members' directories may include this one, which is already locked. It is
+    // skipped.
     if (seen.size === seen.add(await realPath(path)).size) continue;
     const isDirectory = (await fs.stat(path))?.isDirectory;
     const source = await (isDirectory ? openMember : openSnapshot)(options, path, onHeld);
@@ -63,7 +64,10 @@ export function unreadableStore(cause: Error): StorageError {
   return new StorageError("NOT_FOUND", `${what}. ${remedy}`, { cause });
 }
 
-/** A built-in engine gets its recorded settings. @throws StorageError "NOT_FOUND" | "WRONG_ENGINE" */
+/**
+ * Loads a data directory's engine. A built-in one gets the settings that the directory records.
+ * @throws StorageError "NOT_FOUND" | "WRONG_ENGINE"
+ */
 export async function engineIn({ fs, loadEngine }: SalvageOptions, dataDir: string) {
   const paths = dataDirPaths(dataDir);
   const stored = (await engineOf(fs, dataDir)) && (await readEngineFile(fs, paths));
@@ -76,7 +80,8 @@ export async function engineIn({ fs, loadEngine }: SalvageOptions, dataDir: stri
 }
 
 /**
- * The store is open only while it is read, so that the engine can open it in between.
+ * Surveys a store from its files. They are open only while they are read, so that the engine can
+ * open the store in between.
  * @throws StorageError "NOT_FOUND" or BackendError "CORRUPT" if nothing of it can be read
  */
 async function surveyFiles(
@@ -86,7 +91,8 @@ async function surveyFiles(
 ): Promise<Survey> {
   const empty = new StorageError("NOT_FOUND", `there is no store in ${directory}`);
   const files = await filesOfStore(fs, directory);
-  // An engine would create one there. A module may keep its data in another place.
+  // A built-in engine would create a store in an empty directory. An engine module is still tried,
+  // because it may keep its data elsewhere.
   if (isEngineName(engine.name) && files.length === 0) throw empty;
   const stats = await Promise.all(files.map((file) => fs.stat(join(directory, file))));
   const totalBytes = stats.reduce((sum, stat) => sum + (stat?.sizeBytes ?? 0), 0);
@@ -96,7 +102,7 @@ async function surveyFiles(
     try {
       for await (const remnant of remains.read("key")) {
         if (remnant.kind === "record") doneBytes += remnant.value.length;
-        // An engine may compress its records.
+        // The total is raised if needed, since an engine may compress its records.
         if (++count % PROGRESS_RECORDS === 0)
           onProgress?.(doneBytes, Math.max(doneBytes, totalBytes));
         yield remnant;
@@ -117,7 +123,8 @@ const PROGRESS_RECORDS = 1_024;
 
 async function openMember(options: SalvageOptions, path: string, onHeld: OnHeld): Promise<Survey> {
   const { lock = lockDirectory } = options;
-  // Read before the lock is taken, which creates its directory, and again under it.
+  // The directory is checked before it is locked, since locking would create it, and again
+  // afterwards.
   await engineIn(options, path);
   const held = await lock(dataDirPaths(path).memberDirectory);
   onHeld(() => held.release());
@@ -140,8 +147,9 @@ async function openSnapshot({ fs }: SalvageOptions, path: string, onHeld: OnHeld
 }
 
 /**
- * Whether a store is known to be of the history of the member's WAL, or else of its store.
- * @throws StorageError "OTHER_HISTORY" if it is known to be of another
+ * Whether a store is known to share the member's history. That is the WAL's history or, without a
+ * WAL, that of the member's own store.
+ * @throws StorageError "OTHER_HISTORY" if the histories are known to differ
  */
 function isOfHistory(
   { name, history, position }: Survey,

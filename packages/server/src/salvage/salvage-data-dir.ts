@@ -1,4 +1,5 @@
-// Makes the most of a stopped member's damaged store, its WAL, and other stores of its history.
+// Recovers as much as possible from a stopped member's corrupt store, its WAL, and other stores of
+// its history. There are three outcomes:
 //
 //   the store is intact                                  --> nothing changes
 //   some store can be completed, and the WAL reaches it  --> a repair: the history goes on
@@ -16,7 +17,8 @@ import { isWalDamage } from "./salvage-log.js";
 import { finishSwitch } from "./switch-history.js";
 
 /**
- * If it throws, or the process ends, the member is as it was, or a start or another call finishes.
+ * Salvages a member. After an error or a crash, either the member is unchanged, or the next start
+ * or call finishes the salvage.
  * @returns where the old store is kept, if it was replaced
  * @throws StorageError, also if no store can be read; errors of the engines and of `approve`
  */
@@ -47,7 +49,9 @@ export async function salvageDataDir(options: SalvageOptions): Promise<string | 
   }
 }
 
-/** A forgotten flag must not cost the writes that are only in the WAL. */
+/**
+ * A missing WAL is refused, so that a forgotten --wal-dir doesn't lose the writes that only it has.
+ */
 function noWal(path: string): StorageError {
   const remedy =
     "Name the WAL's directory with --wal-dir. If the WAL is lost, name the directory for the new one";

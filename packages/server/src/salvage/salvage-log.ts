@@ -8,21 +8,28 @@ import type { Position } from "../storage/position.js";
 import { StorageError } from "../storage/storage-error.js";
 import { collectWal, readOutline } from "../storage/wal/read-wal.js";
 
-/** What a WAL has after a store that it need not reach. */
+/** The entries that a WAL has after a store's position. The WAL may have a gap before them. */
 export interface SalvageLog {
   /** Undefined if nothing of the WAL is readable. */
   readonly ids: { readonly memberId: MemberId; readonly clusterId: ClusterId } | undefined;
-  /** The entries after the store's that the WAL no longer has; undefined if it has them all. */
+  /**
+   * The entries after the store's position that the WAL no longer has; undefined if it has them
+   * all.
+   */
   readonly gap: { readonly first: LogIndex; readonly last: LogIndex } | undefined;
   /** Why the WAL may lack entries at its end. */
   readonly damage: string | undefined;
   /** The number of `entries`. */
   readonly count: number;
-  /** Those that are no membership changes. */
+  /** Yields the entries, except for membership changes. */
   entries(): AsyncIterable<Entry>;
 }
 
-/** @param wal undefined if it is corrupt or missing; what precedes the corruption is read then */
+/**
+ * Reads what is left of the WAL after a store's position.
+ * @param known `wal` is undefined if the WAL is corrupt or missing. The entries before the
+ *   corruption are read then.
+ */
 export async function readSalvageLog(
   { fs, dataDir }: InstallContext,
   known: { readonly wal: MemberWal | undefined; readonly position: Position | undefined },
@@ -47,7 +54,8 @@ export async function readSalvageLog(
   const log = await read().catch(onCorruption);
   const none = { ids: log?.metadata, gap: undefined, count: 0, async *entries() {} };
   if (log === undefined) return { ...none, damage };
-  // An entry that is applied twice could bring a deleted key back.
+  // Without the store's position no entry is applied. Applying one twice could revive a deleted
+  // key.
   if (known.position === undefined)
     return { ...none, damage: "the store no longer says which of its entries it has" };
   const { snapshot, metadata, hardState } = log;
@@ -72,7 +80,7 @@ export async function readSalvageLog(
   };
 }
 
-/** An IO error is none, since it may pass. */
+/** Whether an error shows that the WAL is corrupt or missing. An IO error may be transient. */
 export function isWalDamage(error: unknown): error is StorageError {
   const codes: readonly StorageError["code"][] = ["NOT_FOUND", "CORRUPT", "SNAPSHOT_MISMATCH"];
   return error instanceof StorageError && codes.includes(error.code);

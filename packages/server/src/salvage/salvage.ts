@@ -9,9 +9,9 @@ export interface SalvageOptions extends StoppedStoreLocation {
   readonly clock: Clock;
   /** Snapshot files, and data directories of stopped members. */
   readonly sources: readonly string[];
-  /** Takes a source although nothing proves that it is of the member's history. */
+  /** Accepts a source even if nothing proves that it shares the member's history. */
   readonly isForced: boolean;
-  /** Called once, before the member's data change. They stay as they are unless it returns true. */
+  /** Called once, before anything is changed. The salvage proceeds only if it returns true. */
   readonly approve: (report: SalvageReport) => boolean;
   /** Called as a store is read, with the bytes so far and the size of its files. */
   readonly onProgress?: (doneBytes: number, totalBytes: number) => void;
@@ -19,30 +19,30 @@ export interface SalvageOptions extends StoppedStoreLocation {
 
 export type SalvageReport =
   | { readonly kind: "intact" }
-  /** An earlier salvage has only its last steps left. */
+  /** An earlier salvage was interrupted, and only its last steps remain. */
   | { readonly kind: "interrupted" }
-  /** Nothing is lost, and the member stays as it is in its cluster. */
+  /** Nothing is lost, and the member remains in its cluster. */
   | ({ readonly kind: "repair" } & Origins)
-  /** The member founds a new history, which its `otherMembers` are not part of. */
+  /** Data is lost. The member starts a new history, without its `otherMembers`. */
   | ({ readonly kind: "loss"; readonly losses: Losses; readonly otherMembers: number } & Origins);
 
 /** Where the new store's records come from. */
 export interface Origins {
-  /** The source that stands in for the member's store; undefined if none does. */
+  /** The source that replaces the member's store; undefined if its own store is used. */
   readonly replacement: string | undefined;
   /** The number of records that were added from each store, by its path. */
   readonly taken: ReadonlyMap<string, number>;
 }
 
-/** A locked member, and what is readable of it and its sources. */
+/** A member whose data directory is locked, and what can be read of it and of the other sources. */
 export interface Salvage extends InstallContext, Pick<SalvageOptions, "clock" | "approve"> {
   /** Undefined if it is corrupt or missing. */
   readonly wal: MemberWal | undefined;
-  /** Undefined if nothing of it can be read. */
+  /** The member's own store; undefined if nothing of it can be read. */
   readonly own: Survey | undefined;
   /** `own`, and then the sources. */
   readonly stores: readonly Survey[];
 }
 
-/** For the corruption note, if the member has left none. */
+/** The reason in the corruption note, if the member has not written a note itself. */
 export const SALVAGE_REASON = "an operator has salvaged the store with kvorumutl accept";

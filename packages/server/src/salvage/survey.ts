@@ -5,29 +5,35 @@ import { decodeMetaRevision, FINISHED_COMPACT_KEY, SCHEDULED_COMPACT_KEY } from 
 import { decodeHistory, type History, readStoredHistory } from "../history/history.js";
 import { type Get, type Position, readHistoryBytes, readPosition } from "../storage/position.js";
 
-/** A store that may be damaged, with all that is readable of its small buckets. */
+/**
+ * A store that may be corrupt. Its small buckets, which are all but "key", are held in memory as
+ * far as they are readable.
+ */
 export interface Survey {
-  /** The path that the operator knows it by. */
+  /** The store's path, for messages. */
   readonly name: string;
   readonly buckets: ReadonlyMap<Bucket, SmallBucket>;
-  /** Undefined if the records that tell it are lost. */
+  /** The last applied entry; undefined if the records that hold it are lost. */
   readonly position: Position | undefined;
   readonly history: History | undefined;
   /** Undefined in a snapshot, in a store of Kvorum 0.2.0, and if its record is lost. */
   readonly digest: StoreDigest | undefined;
-  /** Whether it has the record that would carry the digest. Without it, nothing proves it whole. */
+  /**
+   * Whether the store has the record with its applied index, which also holds the digest. Without
+   * it, nothing can prove that the store is complete.
+   */
   readonly hasIndex: boolean;
-  /** The last compaction that was begun; 0 for none. */
+  /** The revision of the last compaction that was begun; 0 if there was none. */
   readonly compactRevision: number;
   revisions(): ReturnType<Remains["read"]>;
 }
 
-/** Values by their keys, with one character a byte. */
+/** Maps keys to values. A key is text, with one character for each byte. */
 export type Records = Map<string, Uint8Array>;
 
 export interface SmallBucket {
   readonly records: Records;
-  /** The keys that records with a wrong checksum have. */
+  /** The keys of the records whose checksum is wrong. */
   readonly damaged: ReadonlySet<string>;
   readonly hasDamage: boolean;
 }
@@ -40,7 +46,7 @@ export async function surveyStore(name: string, read: Remains["read"]): Promise<
   const get: Get = (bucket, key) => buckets.get(bucket)!.records.get(bytesToLatin1(key));
   const index = get("meta", CONSISTENT_INDEX_KEY);
   const recorded = readHistoryBytes(get);
-  // The history repeats the position.
+  // The history also records the position, so it is the fallback if the index's record is lost.
   const history = index ? readStoredHistory(get) : recorded && decodeHistory(recorded);
   const epoch = history?.epochs.at(-1);
   const compactions = [SCHEDULED_COMPACT_KEY, FINISHED_COMPACT_KEY].map((key) =>

@@ -3,8 +3,9 @@
 //   build the store -> copy the WAL aside -> write member/salvaging
 //     -> write the new WAL -> switch engine.json -> move the old store aside -> remove that file
 //
-// Before the file exists, the member is as it was. While it exists nothing else opens the directory,
-// and every later step can be repeated. What is put aside is a data directory of its own.
+// Until member/salvaging exists, the member is unchanged. While it exists, only a salvage may open
+// the directory, and every later step can be repeated. The old files that are moved aside form a
+// complete data directory.
 import { basename, join } from "node:path";
 import { type FileSystem, syncNames } from "@kvorum/base";
 import { memberFromJson, memberToJson } from "../cluster/cluster-member.js";
@@ -24,16 +25,20 @@ interface Switch {
   readonly aside: string;
   /** Whether the member has a --wal-dir. */
   readonly isWalApart: boolean;
-  /** In decimal. */
+  /** The new cluster's id, in decimal. */
   readonly clusterId: string;
-  /** As `memberToJson` writes it. */
+  /** The new cluster's only member, as `memberToJson` writes it. */
   readonly member: string;
 }
 
-/** These describe the old history, and a start would take some for the new one's. */
+/**
+ * These files describe the old history. They are removed, or a start would apply some to the new
+ * one.
+ */
 const OLD_FILES = ["revision-times", "backup-state", "last-scrub", "unchecked"];
 
 /**
+ * Switches the member to the new history.
  * @param newStore the name of a complete and closed store beside the one in use
  * @param evidence as `beginRepair` returns it
  * @returns the path of the old data directory
@@ -44,10 +49,11 @@ export async function switchHistory(
 ): Promise<string> {
   const { fs, dataDir } = context;
   const { newStore, cluster, evidence } = parts;
-  // The next repair would remove a directory with its own prefix.
+  // The directory gets another prefix than a repair's old store, or the next repair would remove
+  // it.
   const aside = basename(evidence).replace(/^[a-z]+/, "salvaged");
   const old = dataDirPaths(join(dataDir.memberDirectory, aside));
-  // An attempt that was cut off may have copied a part.
+  // An interrupted attempt may have left a partial copy.
   if ((await fs.stat(old.path)) !== undefined) await fs.remove(old.path, { recursive: true });
   await copyFiles(fs, { from: dataDir.walDirectory, to: old.walDirectory, ending: ".wal" });
   await copyFiles(fs, { from: dataDir.snapDirectory, to: old.snapDirectory, ending: ".snap" });
@@ -93,12 +99,12 @@ async function takeLastSteps({ fs, dataDir }: InstallContext, planned: Switch): 
   await dataDir.useEngineDirectory(planned.newStore);
   const old = dataDirPaths(join(memberDirectory, planned.aside));
   const directory = join(memberDirectory, planned.oldStore);
-  // A link or a mount stays where it is.
+  // A store behind a link, or on its own mount, is not moved.
   if ((await fs.stat(directory)) !== undefined && !(await fs.isElsewhere?.(directory))) {
     await fs.rename(directory, join(old.memberDirectory, planned.oldStore));
     await fs.syncDirectory(old.memberDirectory);
   }
-  // Only its index checkpoint is left.
+  // This removes the old store's index checkpoint, which is all that is left here.
   await removeStore({ fs, directory });
   await removeCorruptionNote({ fs, dataDir });
   await fs.syncDirectory(memberDirectory);
