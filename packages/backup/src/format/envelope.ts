@@ -33,6 +33,7 @@ export interface Content<Header> {
   readonly body: Buffer;
 }
 
+/** Wraps an object in its envelope, and encrypts it if there is a key. */
 export function seal(
   name: string,
   { header, body }: { readonly header: object; readonly body: readonly Uint8Array[] },

@@ -204,6 +204,7 @@ function tooEarly(windows: readonly Window[], point: string): BackupError {
   return new BackupError("MISSING", `${message}: ${lost.message}`, { object: lost.object });
 }
 
+/** Carries out a plan: tries its bases in order, until a replay from one reaches the goal. */
 async function follow<Opened extends Replica>(
   options: RestoreOptions<Opened>,
   { starts, goal, lastRevision }: Plan,

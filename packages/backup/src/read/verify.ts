@@ -84,6 +84,7 @@ async function verifyOnce(options: VerifyOptions): Promise<VerifyReport> {
 
 type Findings = Omit<VerifyReport, "clockSteps">;
 
+/** Verifies one window. */
 class WindowCheck {
   readonly #options: VerifyOptions;
   readonly #archive: Archive;

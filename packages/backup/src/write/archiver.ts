@@ -147,6 +147,7 @@ export class Archiver {
     }
   }
 
+  /** Records the member's applied state and the time, unless that state is already archived. */
   #mark(): void {
     const { source, clock } = this.#options;
     const state = source.applied();
@@ -234,6 +235,9 @@ export class Archiver {
     this.#endSession(session.term);
   }
 
+  /**
+   * Finds where a new leader continues the archive. If it can't continue, it begins a new window.
+   */
   async #takeOver(session: Session): Promise<{ head: Head; isNew: boolean }> {
     const { source, logger } = this.#options;
     await source.catchUp(session.controller.signal);

@@ -115,6 +115,7 @@ class RetentionRun {
     return undefined;
   }
 
+  /** Yields the names of a window's objects that are not needed from the index `kept.from` on. */
   async *#expired(
     window: string,
     kept: { from: LogIndex; first: BaseId | undefined; bases: readonly BaseId[] },

@@ -88,6 +88,7 @@ export class StateFile {
     return uptimeMs - (bases.find(([seen]) => seen >= index)?.[1] ?? uptimeMs);
   }
 
+  /** Records the archive's end, and the ages of the bases that it reports. */
   reached({ window, index, fingerprint, base, ages = [] }: Head): void {
     const state = this.#state;
     const timeline = timelineOf(window);

@@ -199,6 +199,10 @@ export class WindowWriter {
     this.#isRestorable = loss === undefined;
   }
 
+  /**
+   * Builds the next segment.
+   * @returns undefined if the WAL no longer has its entries
+   */
   async #cut(last: LogIndex): Promise<SealedSegment | undefined> {
     const { archive, source, marks } = this.#options;
     const head = this.#head;

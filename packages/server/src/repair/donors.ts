@@ -114,6 +114,7 @@ function checkResponse({ wal, needsProof }: Asker, response: DonorResponse): boo
   throw new RepairError("LEADERLESS", `${unproven}, and it has no leader`);
 }
 
+/** Converts the error of a request to a donor into a RepairError that says whether to retry. */
 export function refusalOf(error: unknown): RepairError {
   if (error instanceof RepairError) return error;
   const status = error instanceof PeerError ? error.status : 0;

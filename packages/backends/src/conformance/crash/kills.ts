@@ -19,6 +19,7 @@ const MANY_BYTES: Commits = { ...USUAL, puts: 24, valueBytes: 1_572_864 };
 /** If every kill came after its step had ended, up to this many more are tried, each earlier. */
 const RETRIES_MAX = 5;
 
+/** A series of kills of one store. */
 interface Plan {
   readonly what: string;
   /** The steps that only the first child takes, before `steps`. */
@@ -92,6 +93,10 @@ function define(context: ConformanceContext, name: string, plans: readonly Plan[
   });
 }
 
+/**
+ * Runs the steps once to measure them, and then kills further runs at various points. Each child
+ * checks what the previous kill has left.
+ */
 async function killDuring(context: ConformanceContext, directory: string, plan: Plan) {
   const { what, setup, steps, kills, callKillsMax } = plan;
   const prng = createPrng(context.seed);

@@ -8,6 +8,7 @@ import { assertBytes, assertRecords, type TextRecord } from "../assertions.js";
 import { collectNow } from "../context.js";
 import { Model, noise, revisionKey } from "../model.js";
 
+/** What reading a corrupt store has shown. */
 export type Finding =
   | { readonly kind: "intact" | "reported" }
   /** The store is as an earlier commit left it, or empty. A member replays its WAL or repairs. */

@@ -30,6 +30,7 @@ export class Inode {
    * file then counts as written.
    */
   isMapped = false;
+  /** The flags and the file offset of each descriptor that was opened on this file. */
   readonly descriptors = new Map<number, { readonly flags: string; offset: number }>();
 
   constructor({ isDirectory }: { readonly isDirectory: boolean }) {
@@ -112,6 +113,7 @@ export class DiskModel {
     return `${path}/`.startsWith(`${this.directory}/`);
   }
 
+  /** A path relative to the store's directory, for messages. */
   nameOf(path: string): string {
     return relative(this.directory, path) || "the directory";
   }

@@ -17,6 +17,9 @@ const INTERRUPTED: readonly (readonly [what: string, steps: readonly Step[]])[] 
   ["a commit", [USUAL, { ...USUAL, puts: 6, valueBytes: 1_000_000 }]],
 ];
 
+/**
+ * Checks kills while the engine creates a store, and while it recovers one from an earlier kill.
+ */
 export function testKilledOpen(context: ConformanceContext): void {
   const stopsAfter = `${NAME_CALLS}|${WRITE_CALLS}`;
   testTraced(context, "a trace of creation: each kill leaves a usable store", (engine, directory) =>
@@ -38,6 +41,7 @@ export function testKilledOpen(context: ConformanceContext): void {
   });
 }
 
+/** Checks kills while the engine rotates or merges its files under a load of commits. */
 export function testKilledMerges(context: ConformanceContext): void {
   testTraced(context, "a trace of 42 MB of commits: no kill loses one", (engine, directory) => {
     const writer = new TracedWriter(context, engine, directory);

@@ -16,6 +16,10 @@ const MANY_COMMITS: readonly Step[] = [
   ...repeated(10, KEPT),
 ];
 
+/**
+ * Checks that each commit is synced before it is acknowledged, and that the store survives the loss
+ * of all unsynced data at any moment.
+ */
 export function testSyncs(context: ConformanceContext): void {
   testTraced(context, "a trace shows a sync for each commit", async (engine, directory) => {
     const writer = new TracedWriter(context, engine, directory);
@@ -35,6 +39,7 @@ export function testSyncs(context: ConformanceContext): void {
   });
 }
 
+/** Checks that the store survives the loss of all unsynced directory changes at any moment. */
 export function testDirectorySync(context: ConformanceContext): void {
   testTraced(context, "a trace shows that all needed names are synced", (engine, directory) => {
     const writer = new TracedWriter(context, engine, directory);
@@ -51,6 +56,7 @@ export function testDirectorySync(context: ConformanceContext): void {
   });
 }
 
+/** Says which power cuts `cutPower` simulates. */
 interface Cuts extends Pick<TracedRun, "onReport"> {
   /** The kinds of loss to simulate at the current stop. */
   losses(): readonly Loss[];

@@ -21,6 +21,7 @@ import {
   textOf,
 } from "./strace.js";
 
+/** What the writer does in one run, and the callbacks that observe it. */
 export interface TracedRun extends Tampering {
   readonly steps: readonly Step[];
   /** Called at each stop of the process. If it is set, the process also stops after each step. */
@@ -33,6 +34,7 @@ export interface TracedRun extends Tampering {
 /** The most crash images of one run. Each costs a copy, an open and a scan of the store. */
 const IMAGES_MAX = 60;
 
+/** The reason to skip a check when the trace doesn't account for the engine's files. */
 export const UNSEEN = "the engine changes its files in a way that strace does not show";
 
 /**
@@ -228,6 +230,7 @@ export class TracedWriter {
   }
 }
 
+/** Whether a traced call is the writer sending a report to this process. */
 function isReport({ thread, name, args }: Call, pid: number): boolean {
   const isWrite = thread === pid && name === "write" && args[0]!.startsWith(`${REPORTS}<`);
   return isWrite && textOf(args[1]!).startsWith('{"kind"');

@@ -276,6 +276,7 @@ export class TreeScan {
     return count;
   }
 
+  /** Checks that the sizes of a page's nodes add up to what its header says. */
   #checkNodeBytes(number: number, page: PageAt, nodeBytes: number): void {
     if (nodeBytes !== nodeBytesOf(page, this.#options.pageBytes))
       throw this.#corrupt(number, "a page");

@@ -197,6 +197,7 @@ export class TreeWalk {
     });
   }
 
+  /** Checks that the sizes of a page's nodes add up to what its header says. */
   #checkNodeBytes(number: number, page: PageAt, nodeBytes: number): void {
     if (nodeBytes !== nodeBytesOf(page, this.#options.pageBytes))
       throw this.#corrupt(number, "a page");
@@ -223,6 +224,7 @@ export class TreeWalk {
     if (bytes.compare(bytes, keyStart, keyEnd, start, end) >= 0) throw this.#outside(number);
   }
 
+  /** Checks that these pages lie within the file, and that no other reference leads to them. */
   #visit(first: number, pages: number): void {
     if (first < 2 || first + pages > this.#pages) {
       throw this.#corrupt(first, "a reference to a page outside the file");
