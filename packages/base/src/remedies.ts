@@ -3,7 +3,8 @@ export const REPAIR_MEMBER = "repair or replace this member (docs/operations/rep
 
 /** The remedy for a lost or corrupt WAL, which alone has the member's votes and acknowledgements. */
 export const REPLACE_MEMBER =
-  "replace this member, or restore the whole cluster from a snapshot (docs/operations.md)";
+  "replace this member, or restore the whole cluster from a snapshot " +
+  "(docs/operations/backup-and-recovery.md)";
 
 /** Follows `REPLACE_MEMBER` where the store may be newer than any snapshot. */
 export const SALVAGE_MEMBER =
