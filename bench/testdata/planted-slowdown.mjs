@@ -1,4 +1,4 @@
-// A planted slowdown, to calibrate the bench: docs/bench.md has the command. Preloaded into every
+// A planted slowdown, to calibrate the bench: ../README.md has the command. Preloaded into every
 // process, it slows the members that have `--backend lmdb?values=plain`, which is the same engine as
 // `lmdb`. Their event loop wastes a share of its busy time, so the rates that it limits fall by
 // about that share.

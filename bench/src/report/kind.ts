@@ -8,8 +8,11 @@ export interface Kind {
   readonly title: string;
   /** Paragraphs for a terminal. @param width characters of a line, where that is known */
   screen(report: Comparison, width: number | undefined): string[];
-  /** Paragraphs for a Markdown page. */
-  markdown(report: Comparison): string[];
+  /**
+   * Paragraphs for a Markdown page.
+   * @param above the report before it on that page, whose conditions it need not repeat
+   */
+  markdown(report: Comparison, above?: Comparison): string[];
   /** All figures as a Markdown table, where `markdown` selects some for the manual. */
   fullTable?(report: Comparison): string;
   page(report: Comparison): Part[];

@@ -31,7 +31,10 @@ function screenRatio(ratio: Ratio): string {
 /** Reports for a page of the manual. Those of the same measurement become one table. */
 export function renderMarkdown(reports: readonly Comparison[]): string {
   return joinReports(reports)
-    .flatMap((report) => [...kindOf(report).markdown(report), ...faultText(report)])
+    .flatMap((report, at, all) => [
+      ...kindOf(report).markdown(report, all[at - 1]),
+      ...faultText(report),
+    ])
     .join("\n\n");
 }
 

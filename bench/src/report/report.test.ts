@@ -261,6 +261,18 @@ describe("the report", () => {
     expect(renderMarkdown([wrong])).toContain("no rate counts: kvorum lmdb: put: odd (7 times)");
   });
 
+  it("states the conditions of several tables once, unless they differ", () => {
+    const other = (options: object) => ({
+      ...SLOWING,
+      options: { ...SLOWING.options, ...options },
+    });
+    const shared = renderMarkdown([SLOWING, other({ keys: 7 })]);
+    expect(shared.match(/Measured on/g)).toHaveLength(1);
+    expect(shared).toContain("on 7 keys. Otherwise as above.");
+    const apart = renderMarkdown([SLOWING, other({ valueBytes: 7 })]);
+    expect(apart.match(/Measured on/g)).toHaveLength(2);
+  });
+
   it("makes one table of reports of the same measurement", () => {
     const first = comparison([run("etcd", 0, 100), run("kvorum lmdb", 0, 200)]);
     const second = comparison([run("etcd", 0, 300), run("kvorum lmdb", 0, 1200)]);

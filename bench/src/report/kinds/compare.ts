@@ -1,5 +1,5 @@
 import type { Comparison } from "../../compare/run-record.js";
-import { isOpenLoop, provenance, ratioNote } from "../conditions.js";
+import { isOpenLoop, provenance, ratioNote, referenceName, roundsRun } from "../conditions.js";
 import { engineSummary } from "../engine-summary.js";
 import { type Figure, type FigureRow, figureLine, figuresOf, hasValues } from "../figure-cells.js";
 import { formatPercent, formatWhole } from "../format.js";
@@ -22,10 +22,11 @@ export const COMPARE: Kind = {
     ...engineSummary(report, width),
   ],
   fullTable,
-  markdown(report) {
+  markdown(report, above) {
     if (isOpenLoop(report)) {
       const rate = formatWhole(/[\d.]+/.exec(String(report.options.loop)));
-      return section(report, `Latency at ${rate} requests a second, in an open loop`, LATENCIES);
+      const opening = `Latency at ${rate} requests a second, in an open loop`;
+      return section(report, { opening, figures: LATENCIES, above });
     }
     return Object.entries({
       "Requests (or events) a second of one member": ONE_MEMBER,
@@ -34,7 +35,9 @@ export const COMPARE: Kind = {
       .filter(([, rows]) =>
         rows.some((row) => report.runs.some((r) => r.workload === row.workload)),
       )
-      .flatMap(([opening, rows]) => section(report, opening, rows));
+      .flatMap(([opening, figures], at) =>
+        section(report, { opening, figures, above: at === 0 ? above : report }),
+      );
   },
   page: (report) => [...sweepPlots(report), glance(report), ...workloadSections(report)],
   charted: figuresOf([
@@ -90,20 +93,39 @@ const LATENCIES = Object.entries({
   { workload, label: `${label}, p99`, ...P99 },
 ]);
 
-function section(report: Comparison, opening: string, figures: readonly Figure[]): string[] {
-  const { options } = report;
-  const tls = options.transport === "TLS" ? "TLS, " : "";
+interface Section {
+  readonly opening: string;
+  readonly figures: readonly Figure[];
+  /** The report of the table before this one. */
+  readonly above: Comparison | undefined;
+}
+
+/** A table with its caption, which refers to the caption above if the conditions are the same. */
+function section(report: Comparison, { opening, figures, above }: Section): string[] {
+  const { secondsPerRun, keys } = report.options;
   const lines = figures
     .map((figure) => figureLine(report, { ...figure, label: withHitRatio(report, figure) }))
     .filter(hasValues);
+  const isAsAbove =
+    above !== undefined &&
+    conditions(above) === conditions(report) &&
+    referenceName(above) === referenceName(report) &&
+    Math.min(roundsRun(above), roundsRun(report)) > 1;
   return [
-    `${opening}. ${roundsText(report)}, ${options.secondsPerRun} s each; ${tls}` +
-      `${options.keyBytes}-byte keys, ${options.valueBytes}-byte values, ` +
-      `${formatWhole(options.keys)} keys, ${options.connections} connections with ` +
-      `${options.streamsPerConnection} streams each. ${ratioNote(report)} ${provenance(report)}`,
+    `${opening}. ${roundsText(report)}, ${secondsPerRun} s each, on ${formatWhole(keys)} keys. ` +
+      (isAsAbove ? "Otherwise as above." : `${conditions(report)} ${ratioNote(report)}`),
     markdownTable(report, lines, "work"),
     ...behindText(lines),
   ];
+}
+
+function conditions(report: Comparison): string {
+  const { transport, keyBytes, valueBytes, connections, streamsPerConnection } = report.options;
+  return (
+    `The load has ${keyBytes}-byte keys, ${valueBytes}-byte values, and ${connections} ` +
+    `${transport === "TLS" ? "TLS " : ""}connections with ${streamsPerConnection} streams each. ` +
+    provenance(report)
+  );
 }
 
 /** The label of a rate, with the engines' cache hit ratios where they were measured. */
