@@ -77,6 +77,14 @@ test("writes by gRPC, JSON, v2, locks and elections are logged with their client
   expect(statSync(path).mode & 0o777).toBe(0o600);
 });
 
+test("v2 changes that come at once each get a line with their client", async () => {
+  const { server, url, lines } = await start();
+  const put = (at: number) => fetch(`${url}/v2/keys/${at}?value=x`, { method: "PUT" });
+  await Promise.all(Array.from({ length: 20 }, (_, at) => put(at)));
+  await server.stop();
+  expect(lines()).toMatchObject(Array(20).fill({ address, via: "v2/PUT" }));
+});
+
 test("an expired lease names its keys", async () => {
   const { clientAs, lines } = await start({ "heartbeat-interval": 10, "election-timeout": 100 });
   const { kv, lease } = clientAs();

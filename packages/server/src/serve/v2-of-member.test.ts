@@ -1,5 +1,4 @@
 import { setTimeout as delay } from "node:timers/promises";
-import { apiError } from "@kvorum/api";
 import { MemoryFileSystem } from "@kvorum/base";
 import { nodeClock } from "@kvorum/base/node";
 import { afterEach, beforeEach, expect, onTestFinished, test } from "vitest";
@@ -42,8 +41,8 @@ async function writerWith(own: Partial<V2Access>) {
     replica.stop();
   });
   await replica.loaded();
-  return (path: string, query = "value=x", giveUp = new AbortController()) =>
-    changes.make(readKeyRequest({ method: "PUT", path }, new Form([query]), 0), giveUp);
+  return (path: string, query = "value=x", client = { cancelled: false }) =>
+    changes.make(readKeyRequest({ method: "PUT", path }, new Form([query]), 0), client);
 }
 
 test("changes that wait are not made once their client has gone, or their time", async () => {
@@ -54,9 +53,9 @@ test("changes that wait are not made once their client has gone, or their time",
     return access.txn(request);
   };
   const put = await writerWith({ txn, requestTimeoutMs: 30 });
-  const gone = new AbortController();
-  const answers = Promise.allSettled([put("/first"), put("/gone", "", gone), put("/late")]);
-  gone.abort(apiError("contextCanceled"));
+  const gone = { cancelled: false };
+  const answers = Promise.allSettled([put("/key"), put("/gone", "", gone), put("/key")]);
+  gone.cancelled = true;
   expect((await answers).slice(1)).toMatchObject([
     { reason: { message: "context canceled" } },
     { reason: { message: "etcdserver: request timed out" } },
@@ -66,14 +65,29 @@ test("changes that wait are not made once their client has gone, or their time",
 
 test("once clients give up in the queue, a retry need not wait behind all older changes", async () => {
   const put = await writerWith({});
-  const gone = new AbortController();
-  const first = Promise.allSettled([put("/first"), put("/gone", "", gone)]);
-  const older = Array.from({ length: 10 }, (_, i) => put(`/older${i}`));
-  gone.abort(apiError("contextCanceled"));
-  const retry = await put("/retry");
+  const gone = { cancelled: false };
+  const first = Promise.allSettled([put("/key"), put("/gone", "", gone)]);
+  // Changes of one key can't share a transaction.
+  const older = Array.from({ length: 10 }, () => put("/key"));
+  gone.cancelled = true;
+  const retry = await put("/key");
   const indexes = (await Promise.all(older)).map(({ node }) => node.modifiedIndex!);
   expect(indexes.filter((index) => index < retry.node.modifiedIndex!)).toHaveLength(1);
   await first;
+});
+
+test("a batch that a client leaves is dropped by the member, and written without it", async () => {
+  const leaving = { cancelled: false };
+  const txn: V2Access["txn"] = (request, waiter) => {
+    leaving.cancelled = true;
+    return access.txn(request, waiter);
+  };
+  const put = await writerWith({ txn });
+  expect(await Promise.allSettled([put("/a"), put("/b", "", leaving), put("/c")])).toMatchObject([
+    { value: { node: { modifiedIndex: 1 } } },
+    { reason: { message: "context canceled" } },
+    { value: { node: { modifiedIndex: 2 } } },
+  ]);
 });
 
 test("a far member has its changes and refusals while a near one writes all the time", async () => {

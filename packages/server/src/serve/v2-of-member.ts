@@ -36,7 +36,7 @@ export function accessTo(member: Member, config: Config): V2Access {
   return { ...accessAs(own, member, config), observe };
 }
 
-function accessAs(caller: Caller, member: Member, { raft }: Config): V2Access {
+function accessAs(caller: Caller, member: Member, config: Config): V2Access {
   const { local, consensus, store } = member;
   const { MemberAddRequest, MemberListRequest, MemberRemoveRequest, MemberUpdateRequest } =
     etcdserverpb;
@@ -46,9 +46,12 @@ function accessAs(caller: Caller, member: Member, { raft }: Config): V2Access {
   return {
     memberId: member.id,
     clusterId: hexId(member.clusterId),
-    requestTimeoutMs: raft.requestTimeoutMs,
+    requestTimeoutMs: config.raft.requestTimeoutMs,
+    txnOpsMax: config.limits.txnOpsMax,
+    requestBytesMax: config.limits.requestBytesMax,
+    isAudited: config.diagnostics.audit !== undefined,
     range: (request) => local.range(caller, request),
-    txn: (request, signal) => local.txn(signal ? { ...caller, signal } : caller, request),
+    txn: (request, waiter) => local.txn(waiter ? { ...caller, waiter } : caller, request),
     async members(options = { linearizable: false }) {
       const request = MemberListRequest.encode(options).finish();
       return (await askForMembers("MemberList", request)).members;

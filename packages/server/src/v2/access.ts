@@ -1,5 +1,5 @@
 import type { etcdserverpb } from "@kvorum/api";
-import type { MemberId } from "@kvorum/base";
+import type { MemberId, Waiter } from "@kvorum/base";
 import type { Exchange } from "./exchange.js";
 
 /** What the v2 API needs of a member: what any client of the v3 API can ask for. */
@@ -8,10 +8,16 @@ export interface V2Access {
   /** As hexadecimal digits. */
   readonly clusterId: string;
   readonly requestTimeoutMs: number;
+  /** --max-txn-ops */
+  readonly txnOpsMax: number;
+  /** --max-request-bytes */
+  readonly requestBytesMax: number;
+  /** Whether the audit log records each transaction with its client. */
+  readonly isAudited: boolean;
   /** All of these reject with an ApiError. */
   range(request: Partial<etcdserverpb.RangeRequest>): Promise<etcdserverpb.RangeResponse>;
-  /** @param signal cancels the txn, unless a leader already has it; its reason is an ApiError */
-  txn(request: etcdserverpb.TxnRequest, signal?: AbortSignal): Promise<etcdserverpb.TxnResponse>;
+  /** @param waiter once it is cancelled, the txn is dropped, unless a leader already has it */
+  txn(request: etcdserverpb.TxnRequest, waiter?: Waiter): Promise<etcdserverpb.TxnResponse>;
   /** As this member knows them; `linearizable`: with every change that was acknowledged. */
   members(options?: { readonly linearizable: boolean }): Promise<readonly etcdserverpb.Member[]>;
   addMember(peerUrls: readonly string[]): Promise<etcdserverpb.Member>;

@@ -60,20 +60,20 @@ const pathsOf = (length: number) => Array.from({ length }, (_, at) => `/${at}`);
 const options = { timeout: TEST_TIMEOUT_MS };
 
 test("keys that are due share a transaction, and each has its event", options, async () => {
-  const keys = pathsOf(2 * v2Limits.expiriesMax + 1);
+  const keys = pathsOf(2 * v2Limits.batchChangesMax + 1);
   expect(await expire(keys)).toEqual({ keys, writes: 3 });
 });
 
 test("the keys of a directory that has expired get no event", options, async () => {
   expect(await expire(["/d/early", "/d", "/d/late", "/e"])).toEqual({
     keys: ["/d/early", "/d", "/e"],
-    writes: 2,
+    writes: 1,
   });
 });
 
 test("long values expire a few at a time", options, async () => {
   const keys = pathsOf(4);
-  const value = "x".repeat(v2Limits.expiryCharactersMax / 2);
+  const value = "x".repeat(v2Limits.batchBytesMax * 0.4);
   expect(await expire(keys, { value })).toEqual({ keys, writes: 2 });
 });
 

@@ -1,17 +1,16 @@
-import { ApiError, apiError } from "@kvorum/api";
-import { type Clock, Semaphore, type Timer, waiterOf } from "@kvorum/base";
+import { ApiError, apiError, apiErrorName } from "@kvorum/api";
+import { type Clock, Semaphore, type Timer, type Waiter } from "@kvorum/base";
 import type { Logger } from "../observe/logger.js";
 import type { V2Access } from "./access.js";
-import { charactersOf, type V2Event } from "./event.js";
+import { Batch, type BatchLimits } from "./batch.js";
+import type { V2Event } from "./event.js";
 import { Fairness } from "./fairness.js";
-import { type Basis, decideChange, decideExpiry } from "./key-change.js";
+import { type Basis, decideChange, decideExpiry, targetOf } from "./key-change.js";
 import type { KeyRequest } from "./key-request.js";
 import { v2Limits } from "./limits.js";
-import { INDEX, indexOf, txnOf } from "./records.js";
+import { INDEX, indexOf } from "./records.js";
 import type { Replica } from "./replica.js";
 import { V2Error } from "./v2-error.js";
-
-const INVALID_ARGUMENT = 3;
 
 export interface ChangesOptions {
   readonly access: V2Access;
@@ -22,17 +21,43 @@ export interface ChangesOptions {
   readonly keysBytesMax?: number | undefined;
 }
 
+/** A client's change, from its arrival until it is answered. */
+interface Change {
+  readonly request: KeyRequest;
+  /** Writes in the client's name. */
+  readonly access: V2Access;
+  readonly client: Waiter;
+  /** Cancelled once the client has disconnected, or the request has timed out. */
+  readonly waiter: Waiter;
+  readonly resolve: (event: V2Event) => void;
+  readonly reject: (error: unknown) => void;
+}
+
+/** How a batch is to be written. */
+interface Write {
+  readonly access: V2Access;
+  /** Once it is cancelled, the transaction is dropped, unless a leader already has it. */
+  readonly waiter?: Waiter;
+  /** A refusal holds only if the replica was up to date. */
+  readonly hasRefusals?: boolean;
+}
+
 /**
- * Makes changes one at a time. Each is computed from this member's replica and written as one
- * transaction, which succeeds only if no other change came first; otherwise it is computed again.
- * So the changes of all members are totally ordered by their indexes. Expiries that are due
- * together share a transaction, each with its own index and event.
+ * Writes this member's changes, one transaction at a time. A transaction is computed from the
+ * replica, and succeeds only if no other came first; otherwise it is computed again. So the changes
+ * of all members are totally ordered by their indexes.
+ *
+ * The change that holds the mutex takes along those in the queue that are independent of it and of
+ * each other. Expiries that are due together share a transaction, too.
  */
 export class Changes {
   readonly #options: ChangesOptions;
+  readonly #limits: BatchLimits;
   readonly #expiry: Timer;
   readonly #fairness: Fairness;
   readonly #mutex: Semaphore;
+  /** The changes in the mutex's queue, oldest first, each with the function that removes it. */
+  readonly #queued = new Map<Change, () => void>();
   #expired = 0;
   #isExpiring = false;
   /** Why the last removal failed, as it was logged. */
@@ -41,6 +66,9 @@ export class Changes {
 
   constructor(options: ChangesOptions) {
     this.#options = options;
+    const { access, keysBytesMax = Number.POSITIVE_INFINITY } = options;
+    const { txnOpsMax, requestBytesMax } = access;
+    this.#limits = { txnOpsMax, requestBytesMax, keysBytesMax };
     this.#mutex = new Semaphore("v2_changes", 1, options.clock);
     this.#fairness = new Fairness(options.replica);
     this.#expiry = options.clock.every(v2Limits.expiryCheckMs, () => {
@@ -59,36 +87,109 @@ export class Changes {
   }
 
   /**
-   * @param giveUp aborted by the caller if its client disconnects, and here on timeout: a late
-   *   change would undo whatever the client did next
+   * @param client cancelled once it has disconnected. Its change is then dropped, as after a
+   *   timeout, since a late change would undo whatever the client did next.
    * @param access writes in the client's name
    * @returns the event, once this member's reads reflect it. @throws V2Error | ApiError
    */
-  async make(
-    request: KeyRequest,
-    giveUp: AbortController,
-    access = this.#options.access,
-  ): Promise<V2Event> {
+  async make(request: KeyRequest, client: Waiter, access = this.#options.access): Promise<V2Event> {
     if (this.#mutex.queueLength >= v2Limits.changesWaitingMax) throw apiError("tooManyRequests");
     const { clock } = this.#options;
-    const timer = clock.after(access.requestTimeoutMs, () => giveUp.abort(apiError("timeout")));
+    const deadlineMs = clock.nowMs() + access.requestTimeoutMs;
+    const waiter = {
+      get cancelled() {
+        return client.cancelled || clock.nowMs() >= deadlineMs;
+      },
+    };
+    return new Promise((resolve, reject) => {
+      const change = { request, access, client, waiter, resolve, reject };
+      const begin = (hasMutex: boolean): void => {
+        this.#queued.delete(change);
+        if (hasMutex) void this.#takeTurn(change);
+        else reject(cancellationOf(change));
+      };
+      if (this.#mutex.tryAcquire()) begin(true);
+      else this.#queued.set(change, this.#mutex.enqueue(begin, waiter));
+    });
+  }
+
+  /** Answers `first`, which holds the mutex, and the queued changes that can go with it. */
+  async #takeTurn(first: Change): Promise<void> {
+    let outcomes = new Map<Change, V2Event | V2Error>();
     try {
-      const decide = (basis: Basis) => [this.#fitting(basis, decideChange(basis, request))];
-      const { signal } = giveUp;
-      const events = await this.#mutex.run(
-        () => this.#commit(decide, signal, access),
-        waiterOf(signal),
-      );
-      if (events === undefined) throw signal.reason;
-      return events[0]!;
+      await this.#fairness.yieldTurn();
+      const candidates = this.#candidatesWith(first);
+      await this.#commit((batch) => {
+        outcomes = this.#decide(batch, candidates);
+        return this.#writeOf(outcomes);
+      });
+      for (const [change, outcome] of outcomes) {
+        this.#dequeue(change);
+        if (outcome instanceof V2Error) change.reject(outcome);
+        else change.resolve(outcome);
+      }
+      if (!outcomes.has(first)) first.reject(cancellationOf(first));
+    } catch (error) {
+      // A refused change had no part in the transaction. It stays queued, and is decided again.
+      for (const change of new Set([first, ...writersOf(outcomes)])) {
+        this.#dequeue(change);
+        const isCancelled = error instanceof ApiError && change.waiter.cancelled;
+        change.reject(isCancelled ? cancellationOf(change) : error);
+      }
     } finally {
-      timer.clear();
+      this.#mutex.release();
     }
+  }
+
+  /** An audit line names one client, so with the audit log each change has its own transaction. */
+  #candidatesWith(first: Change): Change[] {
+    const candidates = [first];
+    if (this.#options.access.isAudited) return candidates;
+    for (const change of this.#queued.keys()) {
+      if (candidates.push(change) >= v2Limits.batchChangesMax) break;
+    }
+    return candidates;
+  }
+
+  #dequeue(change: Change): void {
+    this.#queued.get(change)?.();
+    this.#queued.delete(change);
+  }
+
+  /** Fills the batch. A candidate that gets no outcome has to wait for a later turn. */
+  #decide(batch: Batch, candidates: readonly Change[]): Map<Change, V2Event | V2Error> {
+    const outcomes = new Map<Change, V2Event | V2Error>();
+    for (const change of candidates) {
+      const { basis } = batch;
+      if (change.waiter.cancelled || batch.affects(targetOf(basis, change.request))) continue;
+      try {
+        const event = this.#fitting(basis, decideChange(basis, change.request));
+        if (!batch.add(event)) break;
+        outcomes.set(change, event);
+      } catch (error) {
+        if (!(error instanceof V2Error)) throw error;
+        outcomes.set(change, error);
+      }
+    }
+    return outcomes;
+  }
+
+  #writeOf(outcomes: ReadonlyMap<Change, V2Event | V2Error>): Write {
+    const writers = writersOf(outcomes);
+    return {
+      access: writers.length === 1 ? writers[0]!.access : this.#options.access,
+      waiter: {
+        get cancelled() {
+          return writers.some(({ waiter }) => waiter.cancelled);
+        },
+      },
+      hasRefusals: writers.length < outcomes.size,
+    };
   }
 
   /** The keys are on the heap, and a member with too many could not start again. @throws V2Error */
   #fitting({ tree, index }: Basis, event: V2Event): V2Event {
-    const { keysBytesMax = Number.POSITIVE_INFINITY } = this.#options;
+    const { keysBytesMax } = this.#limits;
     const { node, prevNode } = event;
     const adds =
       prevNode === undefined || (node.value ?? "").length > (prevNode.value ?? "").length;
@@ -97,34 +198,35 @@ export class Changes {
     throw new V2Error(300, reason, index);
   }
 
-  /** @param decide returns no event if there is nothing to do */
-  async #commit(
-    decide: (basis: Basis) => V2Event[],
-    signal?: AbortSignal,
-    access = this.#options.access,
-  ): Promise<V2Event[]> {
+  /**
+   * @param fill is called again with a new batch whenever the last one was not written
+   * @returns the events that were written, once the replica has them
+   */
+  async #commit(fill: (batch: Batch) => Write): Promise<readonly V2Event[]> {
     const { replica, clock } = this.#options;
-    await this.#fairness.yieldTurn();
-    // From the second attempt on the replica is at least as new as the request.
-    for (let attempt = 1; ; attempt++) {
+    // From the second attempt on the replica is at least as new as the requests.
+    for (let attempt = 1; ; ) {
       if (this.#isStopped) throw apiError("stopped");
-      signal?.throwIfAborted();
       const { basis } = replica;
-      let events: V2Event[];
-      try {
-        events = decide(basis);
-      } catch (error) {
-        // The request may be valid after a change that this member has not seen yet.
-        const isFinal = !(error instanceof V2Error) || attempt > 1;
-        if (isFinal || (await replica.confirm(basis.index))) throw error;
+      const batch = new Batch(basis, this.#limits);
+      const { access, waiter, hasRefusals } = fill(batch);
+      const { events } = batch;
+      if (events.length === 0) {
+        // A refused request may be valid after a change that this member has not seen yet.
+        if (!hasRefusals || attempt++ > 1 || (await replica.confirm(basis.index))) return events;
         continue;
       }
-      if (events.length === 0) return events;
-      const txn = txnOf(basis.index, basis.tree, events);
       const sentMs = clock.nowMs();
-      const { succeeded, responses } = await access.txn(this.#fairness.added(txn, attempt), signal);
+      const response = await access
+        .txn(this.#fairness.added(batch.txn, attempt), waiter)
+        .catch((error: unknown) => {
+          if (!waiter?.cancelled || !wasDropped(error)) throw error;
+        });
+      // One client has gone. The changes of the others are written without it.
+      if (response === undefined) continue;
+      const { succeeded, responses } = response;
       if (succeeded) {
-        const index = basis.index + events.length;
+        const { index } = batch.basis;
         this.#fairness.made({ index, tookMs: clock.nowMs() - sentMs }, responses);
         await replica.reached(index);
         return events;
@@ -135,6 +237,7 @@ export class Changes {
         throw new V2Error(300, `the key ${INDEX} of the v3 store holds no index`);
       }
       await replica.catchUp(basis.index, current);
+      attempt++;
     }
   }
 
@@ -142,7 +245,7 @@ export class Changes {
   async #expire(): Promise<void> {
     this.#isExpiring = true;
     try {
-      await this.#removeExpired(v2Limits.expiriesMax);
+      while (await this.#mutex.run(() => this.#removeInTurn()));
     } catch (error) {
       if (!(error instanceof ApiError || error instanceof V2Error)) throw error;
       // It is tried again, and later ones wait behind it.
@@ -155,50 +258,56 @@ export class Changes {
     }
   }
 
-  /** @param count the most in one transaction */
-  async #removeExpired(count: number): Promise<void> {
-    try {
-      while (await this.#mutex.run(() => this.#removeInTurn(count)));
-    } catch (error) {
-      // A low --max-txn-ops or --max-request-bytes may still admit a smaller transaction.
-      const isTooLarge = error instanceof ApiError && error.code === INVALID_ARGUMENT;
-      if (!isTooLarge || count === 1) throw error;
-      await this.#removeExpired(Math.ceil(count / 2));
-    }
-  }
-
   /**
    * While more is due, a turn has a transaction for each change that waits, since each of those may
    * leave something to expire; `expiryWritesMax` at most.
    * @returns whether it ended with a removal
    */
-  async #removeInTurn(count: number): Promise<boolean> {
+  async #removeInTurn(): Promise<boolean> {
     for (let left = Math.min(this.#mutex.queueLength, v2Limits.expiryWritesMax - 1); ; left--) {
-      const events = await this.#commit((basis) => this.#nextExpiries(basis, count));
+      let isFull = false;
+      await this.#fairness.yieldTurn();
+      const events = await this.#commit((batch) => {
+        isFull = this.#addExpiries(batch);
+        return { access: this.#options.access };
+      });
       if (events.length === 0) return false;
       this.#expired += events.length;
       this.#refusal = undefined;
-      if (left <= 0 || (events.length < count && !endsWrite(events))) return true;
+      if (left <= 0 || !isFull) return true;
     }
   }
 
-  /** The leader removes expired nodes at once; followers remove any that it leaves behind. */
-  #nextExpiries(basis: Basis, count: number): V2Event[] {
+  /**
+   * The leader removes expired nodes at once; followers remove any that it leaves behind.
+   * @returns whether more may be due than the batch could take
+   */
+  #addExpiries(batch: Batch): boolean {
     const { access, replica } = this.#options;
     const { leader, isAuthEnabled } = access.standing();
-    if (!replica.isLoaded || isAuthEnabled || leader === 0n) return [];
+    if (!replica.isLoaded || isAuthEnabled || leader === 0n) return false;
     const graceMs = leader === access.memberId ? 0 : v2Limits.expiryGraceMs;
-    const events: V2Event[] = [];
-    for (const node of basis.tree.expiredAt(basis.nowMs - graceMs, count)) {
-      events.push(decideExpiry({ ...basis, index: basis.index + events.length }, node));
-      if (endsWrite(events)) break;
+    const { tree, nowMs } = batch.basis;
+    const due = tree.expiredAt(nowMs - graceMs, v2Limits.batchChangesMax);
+    for (const node of due) {
+      // A directory takes its keys with it, and those must get no event afterwards.
+      if (batch.writesParentOf(node.path)) continue;
+      if (!batch.add(decideExpiry(batch.basis, node))) return true;
     }
-    return events;
+    return due.length === v2Limits.batchChangesMax;
   }
 }
 
-/** A directory takes its keys with it, and those must get no event afterwards. */
-function endsWrite(expiries: readonly V2Event[]): boolean {
-  const characters = expiries.reduce((sum, event) => sum + charactersOf(event), 0);
-  return expiries.at(-1)!.prevNode?.dir === true || characters >= v2Limits.expiryCharactersMax;
+function writersOf(outcomes: ReadonlyMap<Change, V2Event | V2Error>): Change[] {
+  return [...outcomes.keys()].filter((change) => !(outcomes.get(change) instanceof V2Error));
+}
+
+function cancellationOf({ client }: Change): ApiError {
+  return apiError(client.cancelled ? "contextCanceled" : "timeout");
+}
+
+/** Whether a transaction is certain never to be applied. After other errors it still may be. */
+function wasDropped(error: unknown): boolean {
+  const name = error instanceof ApiError ? apiErrorName(error.message) : undefined;
+  return name === "canceled" || name === "proposalDropped";
 }

@@ -1,76 +1,10 @@
 import type { etcdserverpb } from "@kvorum/api";
-import { SimulatedClock, utf8, utf8Text } from "@kvorum/base";
 import { expect, test } from "vitest";
-import { recordingLogger } from "../observe/testing/recording-logger.js";
-import type { PutWatch, V2Access } from "./access.js";
-import { Changes } from "./changes.js";
+import type { Changes } from "./changes.js";
 import { Fairness } from "./fairness.js";
 import type { KeyRequest } from "./key-request.js";
 import { v2Limits } from "./limits.js";
-import { EVENTS, INDEX } from "./records.js";
-import { Replica } from "./replica.js";
-
-/** Members that are all one round trip apart, with a model of the v3 store. */
-class FarCluster {
-  readonly clock = new SimulatedClock();
-  readonly #roundTripMs: number;
-  readonly #records = new Map<string, { value: Uint8Array; modRevision: number }>();
-  readonly #watches: PutWatch["take"][] = [];
-  #revision = 0;
-
-  constructor(roundTripMs: number) {
-    this.#roundTripMs = roundTripMs;
-  }
-
-  /** A follower's proposals reach the log half a round trip later, and so does word of a commit. */
-  member(role: "leader" | "follower"): Changes {
-    const { clock } = this;
-    const oneWayMs = role === "leader" ? 0 : this.#roundTripMs / 2;
-    const appliedMs = this.#roundTripMs + oneWayMs;
-    const sleep = (ms: number) => new Promise<void>((resolve) => clock.after(ms, resolve));
-    const access = {
-      requestTimeoutMs: 7_000,
-      memberId: role === "leader" ? 1n : 2n,
-      standing: () => ({ isAuthEnabled: false, leader: 1n }),
-      range: async () => ({ header: { revision: 1 }, kvs: [], more: false }),
-      watchPuts: ({ take }: PutWatch) => {
-        this.#watches.push((value) => clock.after(appliedMs, () => take(value)));
-        return new Promise(() => {});
-      },
-      txn: async (txn: etcdserverpb.TxnRequest) => {
-        await sleep(oneWayMs);
-        const response = this.#apply(txn);
-        await sleep(appliedMs);
-        return response;
-      },
-    } as unknown as V2Access;
-    const options = { access, clock, logger: recordingLogger(() => {}) };
-    return new Changes({ ...options, replica: new Replica(options) });
-  }
-
-  #apply({ compare, success, failure }: etcdserverpb.TxnRequest) {
-    const index = this.#records.get(INDEX)?.value ?? utf8("0");
-    const expected = compare[0]!.targetUnion!;
-    const succeeded =
-      utf8Text(index) === (expected.$case === "value" ? utf8Text(expected.value) : "0");
-    const modRevision = ++this.#revision;
-    const responses = (succeeded ? success : failure).map(({ request }) => {
-      if (request === undefined || request.$case === "requestTxn") return {};
-      const key = utf8Text(request.value.key);
-      if (request.$case === "requestDeleteRange") this.#records.delete(key);
-      if (request.$case === "requestPut") {
-        const { value } = request.value;
-        this.#records.set(key, { value, modRevision });
-        if (key.startsWith(EVENTS)) for (const take of this.#watches) take(value);
-      }
-      const kvs = this.#records.has(key) ? [this.#records.get(key)] : [];
-      return request.$case === "requestRange"
-        ? { response: { $case: "responseRange", value: { kvs } } }
-        : {};
-    });
-    return { succeeded, responses };
-  }
-}
+import { CONNECTED, FarCluster } from "./testing/far-cluster.js";
 
 const SET = {
   method: "PUT",
@@ -81,7 +15,7 @@ const SET = {
 } as KeyRequest;
 
 async function write(changes: Changes, count: number): Promise<void> {
-  for (let made = 0; made < count; made++) await changes.make(SET, new AbortController());
+  for (let made = 0; made < count; made++) await changes.make(SET, CONNECTED);
 }
 
 test.each([100, 200, 400])("a follower %i ms from a busy leader gets its turns", async (ms) => {
@@ -103,7 +37,7 @@ test("expiry keeps pace with writers that each leave a directory behind", async 
   const writers = Array.from({ length: 8 }, async (_, writer) => {
     while (!isOver) {
       const lasting = { path: `/${writer}-${made}`, dir: true, expirationMs: clock.wallMs() + 100 };
-      await leader.make({ ...SET, ...lasting }, new AbortController());
+      await leader.make({ ...SET, ...lasting }, CONNECTED);
       made++;
     }
   });

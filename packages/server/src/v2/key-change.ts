@@ -28,13 +28,15 @@ export function decideChange(basis: Basis, request: Change): V2Event {
   if (method === "DELETE") {
     return compares ? compareAndDelete(basis, request) : remove(basis, request);
   }
-  if (method === "POST") {
-    const name = String(basis.index + 1).padStart(20, "0");
-    return create(basis, { ...request, path: `${request.path}/${name}` });
-  }
+  if (method === "POST") return create(basis, { ...request, path: targetOf(basis, request) });
   if (prevExist === false) return create(basis, request);
   if (compares) return compareAndSwap(basis, request);
   return prevExist ? update(basis, request) : set(basis, request);
+}
+
+/** The path that a change writes. A POST adds a key to a directory, and names it by its index. */
+export function targetOf({ index }: Basis, { method, path }: Change): string {
+  return method === "POST" ? `${path}/${String(index + 1).padStart(20, "0")}` : path;
 }
 
 /** The event that takes away a node whose time has come. */

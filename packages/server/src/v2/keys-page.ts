@@ -1,6 +1,6 @@
-import { ApiError, apiError } from "@kvorum/api";
+import { ApiError } from "@kvorum/api";
 import { type Clock, lastingCopy, utf8 } from "@kvorum/base";
-import { WorkQueue } from "../admission/work-queue.js";
+import { type Waiter, WorkQueue } from "../admission/work-queue.js";
 import { writeApart } from "../http/write-apart.js";
 import type { V2Access } from "./access.js";
 import type { Changes } from "./changes.js";
@@ -47,10 +47,6 @@ export class KeysPage {
     if (!admitMethods(exchange, ["HEAD", "GET", "PUT", "POST", "DELETE"])) return;
     const { access, replica, changes, stats } = this.#options;
     exchange.response.setHeader("X-Etcd-Cluster-ID", access.clusterId);
-    const giveUp = new AbortController();
-    if (exchange.method !== "GET") {
-      exchange.response.on("close", () => giveUp.abort(apiError("contextCanceled")));
-    }
     let request: KeyRequest | undefined;
     try {
       request = await this.#read(exchange);
@@ -59,8 +55,10 @@ export class KeysPage {
       if (exchange.response.destroyed) return;
       if (request.wait) this.#watch(exchange, request);
       else if (READS.includes(request.method)) await this.#get(exchange, request);
-      else
-        this.#answer(exchange, request, await changes.make(request, giveUp, exchange.call?.access));
+      else {
+        const event = await changes.make(request, waiterOf(exchange), exchange.call?.access);
+        this.#answer(exchange, request, event);
+      }
     } catch (error) {
       if (request !== undefined) stats.failed(request);
       refuse(exchange, error);
@@ -86,17 +84,11 @@ export class KeysPage {
   async #get(exchange: Exchange, request: KeyRequest): Promise<void> {
     const { replica } = this.#options;
     if (request.method === "GET" && request.quorum) await replica.confirm(replica.basis.index);
-    const call = {
-      peer: exchange.request.socket,
-      get cancelled() {
-        return exchange.response.destroyed;
-      },
-    };
     const answer = () => {
       this.#requireAuthOff();
       this.#answer(exchange, request, readKey(replica.basis, request));
     };
-    await this.#workQueue.run(call, answer);
+    await this.#workQueue.run(waiterOf(exchange), answer);
   }
 
   #answer(exchange: Exchange, request: KeyRequest, event: V2Event): void {
@@ -154,6 +146,16 @@ export class KeysPage {
     response.setHeader("X-Raft-Index", String(committedIndex));
     response.setHeader("X-Raft-Term", String(term));
   }
+}
+
+/** It is cancelled once the client has disconnected. */
+function waiterOf({ request, response }: Exchange): Waiter {
+  return {
+    peer: request.socket,
+    get cancelled() {
+      return response.destroyed;
+    },
+  };
 }
 
 function lineOf({ action, node, prevNode }: Partial<V2Event>): string {

@@ -5,6 +5,10 @@ export const v2Limits = {
   historyCharactersMax: 16_000_000,
   /** Changes from this member's clients that may be queued; more are refused. */
   changesWaitingMax: 10_000,
+  /** Changes or expiries in one transaction. Source: each takes three of its 128 operations. */
+  batchChangesMax: 40,
+  /** Bytes of a transaction with more than one of them. Source: a choice. */
+  batchBytesMax: 256 * 1024,
   /** Attempts of a change before its member asks the others to yield. */
   quietAttempts: 2,
   /**
@@ -30,11 +34,7 @@ export const v2Limits = {
   expiryCheckMs: 500,
   /** How long a follower leaves the removal of expired keys to the leader. */
   expiryGraceMs: 2_000,
-  /** Expiries in one transaction. Source: each takes three of its 128 operations. */
-  expiriesMax: 40,
-  /** Characters of keys and values after which it takes no more. Source: a choice. */
-  expiryCharactersMax: 100_000,
-  /** Such transactions in one turn. Source: a choice; at 20 ms each, changes wait 0.6 s more. */
+  /** Batches of expiries in one turn. Source: a choice; at 20 ms each, changes wait 0.6 s more. */
   expiryWritesMax: 32,
   /** Bytes of events that a slow client of a stream may have waiting; more end it. */
   unsentBytesMax: 16 * 1024 * 1024,

@@ -2,7 +2,7 @@ import { etcdserverpb, type mvccpb } from "@kvorum/api";
 import { prefixEnd, utf8, utf8Text } from "@kvorum/base";
 import type { V2Event } from "./event.js";
 import { v2Limits } from "./limits.js";
-import { effectsOf, Tree, type V2Node } from "./tree.js";
+import { type Effects, Tree, type V2Node } from "./tree.js";
 
 /**
  * How the v2 API's content is laid out in the v3 store:
@@ -32,19 +32,15 @@ interface NodeRecord {
 
 /**
  * A transaction that makes changes or, if another change came first, reads the current index.
- * @param events with the indexes after `index`, in order; none may depend on an earlier one
+ * @param index the index of the last change, before and after these
  */
 export function txnOf(
-  index: number,
-  tree: Tree,
-  events: readonly V2Event[],
+  index: { readonly before: number; readonly after: number },
+  operations: readonly etcdserverpb.RequestOp[],
 ): etcdserverpb.TxnRequest {
   return {
-    compare: [isAt(index)],
-    success: [
-      putOf(INDEX, String(index + events.length)),
-      ...events.flatMap((event) => operationsOf(tree, event)),
-    ],
+    compare: [isAt(index.before)],
+    success: [putOf(INDEX, String(index.after)), ...operations],
     failure: [rangeOf({ key: utf8(INDEX) })],
   };
 }
@@ -107,8 +103,8 @@ function parsed<Value extends object>(json: Uint8Array): Value | undefined {
   }
 }
 
-function operationsOf(tree: Tree, event: V2Event): etcdserverpb.RequestOp[] {
-  const { removed, put } = effectsOf(tree, event);
+/** The writes that store an event and its effects. */
+export function operationsOf(event: V2Event, { removed, put }: Effects): etcdserverpb.RequestOp[] {
   return [
     putOf(eventKeyOf(event.node.modifiedIndex!), JSON.stringify(event)),
     ...(removed === undefined ? [] : removalOf(removed)),

@@ -74,7 +74,12 @@ export class Tree {
   /** @returns the removed paths, children before their parents */
   apply({ removed, put }: Effects): string[] {
     const gone: string[] = [];
-    if (removed !== undefined) this.#remove(removed, gone);
+    if (removed !== undefined) {
+      const at = removed.path.lastIndexOf("/");
+      const parent = this.find(removed.path.slice(0, at));
+      if (parent.kind === "node") parent.node.children?.delete(removed.path.slice(at + 1));
+      this.#forget(removed, gone);
+    }
     for (const node of put) this.put(node);
     return gone;
   }
@@ -101,19 +106,18 @@ export class Tree {
     return this.#expiring.get(node.path) === node;
   }
 
-  #remove(node: V2Node, gone: string[]): void {
-    for (const child of [...(node.children?.values() ?? [])]) this.#remove(child, gone);
-    const at = node.path.lastIndexOf("/");
-    const parent = this.find(node.path.slice(0, at));
-    if (parent.kind === "node") parent.node.children?.delete(node.path.slice(at + 1));
-    this.#expiring.delete(node.path);
+  #forget(node: V2Node, gone: string[]): void {
+    if (node.children !== undefined) {
+      for (const child of node.children.values()) this.#forget(child, gone);
+    }
+    if (node.expirationMs !== undefined) this.#expiring.delete(node.path);
     this.heapBytes -= heapBytesOf(node);
     gone.push(node.path);
   }
 }
 
 /** A character may take two bytes. */
-function heapBytesOf(node: V2Node | undefined): number {
+export function heapBytesOf(node: V2Node | undefined): number {
   if (node === undefined) return 0;
   return v2Limits.nodeBytes + 2 * (node.path.length + (node.value?.length ?? 0));
 }
@@ -136,7 +140,9 @@ export function effectsOf(tree: Tree, { action, node, prevNode }: V2Event): Effe
     modifiedIndex: dir && isKept ? (prevNode?.modifiedIndex ?? 0) : node.modifiedIndex!,
     expirationMs: expiration === undefined ? undefined : Date.parse(expiration),
   };
-  return { removed: undefined, put: [...missingParents(tree, after), after] };
+  const hasParent = found.kind === "node" || found.path === path;
+  const parents = hasParent ? [] : missingParents(tree, after);
+  return { removed: undefined, put: [...parents, after] };
 }
 
 function missingParents(tree: Tree, { path, modifiedIndex: index }: V2Node): V2Node[] {

@@ -89,12 +89,13 @@ export class Watchers {
   }
 
   #tell(event: V2Event, gone: readonly string[]): void {
-    if (event.refresh) return;
+    if (event.refresh || this.#count === 0) return;
     const { key = "", modifiedIndex = 0 } = event.node;
     const told = new Set<Watcher>();
     const tell = (path: string, fits: (watcher: Watcher) => boolean) => {
-      if (path !== key && isHidden(path, key)) return;
-      for (const watcher of [...(this.#waiting.get(path) ?? [])]) {
+      const watchers = this.#waiting.get(path);
+      if (watchers === undefined || (path !== key && isHidden(path, key))) return;
+      for (const watcher of [...watchers]) {
         if (modifiedIndex < watcher.since || told.has(watcher) || !fits(watcher)) continue;
         told.add(watcher);
         if (!watcher.stream) this.#remove(watcher);

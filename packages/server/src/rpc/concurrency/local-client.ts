@@ -5,7 +5,7 @@ import {
   type etcdserverpb,
   etcdserverpb as pb,
 } from "@kvorum/api";
-import { asBuffer, assert, type Clock, lastingCopy } from "@kvorum/base";
+import { asBuffer, assert, type Clock, lastingCopy, type Waiter } from "@kvorum/base";
 import {
   type MessagePart,
   type Metadata,
@@ -27,6 +27,8 @@ export interface Caller {
   readonly via?: string;
   /** Aborted, with an ApiError, when nobody waits for the answer any more. */
   readonly signal?: AbortSignal;
+  /** Withdraws a write like `signal`, but the error then tells whether the write was dropped. */
+  readonly waiter?: Waiter;
   /** See `ProposalOwner`. */
   readonly isResendUnsafe?: boolean;
 }
@@ -159,7 +161,8 @@ class LocalCall implements UnaryCall {
   }
 
   get hasCallerGone(): boolean {
-    return this.#options.caller.signal?.aborted === true;
+    const { signal, waiter } = this.#options.caller;
+    return signal?.aborted === true || waiter?.cancelled === true;
   }
 
   get isResendUnsafe(): boolean {
@@ -200,6 +203,6 @@ class LocalCall implements UnaryCall {
   fail(code: StatusCode, message: string): void {
     const { caller, reject } = this.#options;
     recordOf(this)?.ended(code, message, 0);
-    reject(this.hasCallerGone ? caller.signal?.reason : new ApiError(code, message));
+    reject(caller.signal?.aborted ? caller.signal.reason : new ApiError(code, message));
   }
 }
