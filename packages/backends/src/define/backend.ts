@@ -2,9 +2,8 @@ import { asBuffer, bytesToLatin1, messageOf } from "@kvorum/base";
 import { checkOps } from "../commit/check-ops.js";
 import { isSqliteCorrupt, toEngineError } from "../errors/backend-errors.js";
 import type { DeletedRecords, FastBackend } from "../fast-paths.js";
-import { Defragmentation } from "../lifecycle/defragmentation.js";
 import { EstimatedSize, treeBytes } from "../lifecycle/estimated-size.js";
-import { Health } from "../lifecycle/health.js";
+import { Lifecycle } from "../lifecycle/lifecycle.js";
 import { checkFreeSpace } from "../os/check-free-space.js";
 import type {
   BackendStat,
@@ -17,13 +16,14 @@ import type {
 } from "../port.js";
 import { ColdReads, type DiskReads } from "../prefetch/cold-reads.js";
 import { diskReads } from "../prefetch/read-ahead.js";
+import type { LazyScanThread } from "../scan/lazy-scan-thread.js";
 import { yieldToEvents } from "../scan/scan-batch.js";
+import { ThreadView } from "../scan/thread-view.js";
 import { COPY_PREFIX, CopiedView, makeCopy, type StoreCopy } from "./copied-view.js";
 import type { Store } from "./definition.js";
 import { checkedValue } from "./stored-records.js";
 import { UnusedSpace } from "./unused-space.js";
 import { DefinedView } from "./view.js";
-import type { ViewThread } from "./view-thread.js";
 import type { Writer } from "./writer.js";
 
 export interface DefinedBackendOptions {
@@ -33,7 +33,7 @@ export interface DefinedBackendOptions {
   readonly capabilities: Capabilities;
   readonly compactsDuringWrites: boolean;
   /** Set if the engine has `module` and its store has `view`. */
-  readonly viewThread: ViewThread | undefined;
+  readonly scans: LazyScanThread | undefined;
   readonly warn: OpenOptions["warn"];
 }
 
@@ -48,9 +48,8 @@ export class DefinedBackend implements FastBackend {
   readonly #writer: Writer;
   readonly #directory: string;
   readonly #compactsDuringWrites: boolean;
-  readonly #viewThread: ViewThread | undefined;
-  readonly #health: Health;
-  readonly #defragmentation: Defragmentation;
+  readonly #scans: LazyScanThread | undefined;
+  readonly #lifecycle: Lifecycle;
   readonly #size: EstimatedSize;
   readonly #unused = new UnusedSpace();
   /** Set if the store has `prefetch`. */
@@ -60,16 +59,10 @@ export class DefinedBackend implements FastBackend {
   #hasPrefetchFailed = false;
   /** The size that the store reports, if it has `stat`. */
   #stat: BackendStat | undefined;
-  readonly #views = new Set<DefinedView>();
-  /** Views that need no old values. */
-  readonly #otherViews = new Set<View>();
+  /** The open views that read the live store, and so need the values that commits overwrite. */
+  readonly #liveViews = new Set<DefinedView>();
   readonly #warn: OpenOptions["warn"];
   #copies = 0;
-  #autoCompaction: Promise<void> | undefined;
-  /** A requested defragmentation is waiting for the automatic compaction, and runs next. */
-  #isDefragmentAsked = false;
-  #lastTask: Promise<unknown> = Promise.resolve();
-  #closing: Promise<void> | undefined;
 
   constructor(options: DefinedBackendOptions) {
     const { store, writer, directory, capabilities } = options;
@@ -78,17 +71,21 @@ export class DefinedBackend implements FastBackend {
     this.#writer = writer;
     this.#directory = directory;
     this.#compactsDuringWrites = options.compactsDuringWrites;
-    this.#viewThread = options.viewThread;
+    this.#scans = options.scans;
     this.#warn = options.warn;
-    this.#health = new Health(directory);
-    this.#defragmentation = new Defragmentation(directory);
+    this.#lifecycle = new Lifecycle(directory, {
+      warn: options.warn,
+      toError: toEngineError,
+      closeInterruptsDefragmentation: options.compactsDuringWrites,
+      onDefragmented: () => this.#compactWhenDue(0),
+    });
     this.#size = new EstimatedSize({ measure: () => treeBytes(directory, COPY_PREFIX) });
     this.#stat = store.stat?.();
     this.#coldReads = store.prefetch && new ColdReads({ diskReads, isPossible: () => true });
   }
 
   get(bucket: Bucket, key: Uint8Array): Uint8Array | undefined {
-    this.#health.check();
+    this.#lifecycle.health.check();
     const file = this.#directory;
     try {
       const sample = this.#coldReads?.before();
@@ -117,9 +114,9 @@ export class DefinedBackend implements FastBackend {
     keys: readonly Buffer[],
     caller?: { readonly waits: boolean },
   ): Promise<void> | undefined {
-    this.#health.check();
+    this.#lifecycle.health.check();
     // Prefetches that nobody waits for would read each record twice, and pile up in the thread pool.
-    if (this.#closing !== undefined || (this.#prefetchesAsync && !caller?.waits)) return undefined;
+    if (this.#lifecycle.isClosing || (this.#prefetchesAsync && !caller?.waits)) return undefined;
     const prefetch = this.#coldReads?.readAhead(keys.length, () => this.#prefetch(keys));
     if (prefetch === undefined) return undefined;
     this.#prefetchesAsync = true;
@@ -158,37 +155,37 @@ export class DefinedBackend implements FastBackend {
   }
 
   view(wishes?: { readonly files: boolean }): Promise<View> {
-    return this.#enqueue(async () => {
-      const view = await (this.#viewThread
-        ? this.#viewInThread(this.#viewThread)
-        : this.#viewHere());
-      const copy = wishes?.files ? await this.#copy() : undefined;
-      if (copy === undefined) return view;
-      const copied = new CopiedView(view, copy, (closed) => this.#otherViews.delete(closed));
-      this.#otherViews.add(copied);
-      return copied;
-    });
+    return this.#lifecycle.openView((onClose) =>
+      this.#enqueue(async () => {
+        let copy: StoreCopy | undefined;
+        // A view with a copy is closed only when the copy is removed, too.
+        const view = await this.#openView(() => {
+          if (copy === undefined) onClose();
+        });
+        if (wishes?.files) copy = await this.#copy();
+        return copy === undefined ? view : new CopiedView(view, copy, onClose);
+      }),
+    );
   }
 
   stat(): BackendStat {
-    this.#health.check();
+    this.#lifecycle.health.check();
     const { bytes } = this.#size;
     return this.#stat ?? { sizeBytes: bytes, sizeInUseBytes: bytes };
   }
 
-  async defragment(onProgress: (progress: DefragmentProgress) => void): Promise<void> {
-    this.#health.check();
-    this.#isDefragmentAsked = true;
-    // A running compaction began before the deletions that this call should reclaim.
-    await this.#autoCompaction;
-    this.#isDefragmentAsked = false;
-    await this.#defragmentation.run(() => this.#defragment({ onProgress }));
-    this.#compactWhenDue(0);
+  defragment(onProgress: (progress: DefragmentProgress) => void): Promise<void> {
+    return this.#lifecycle.defragment(() => this.#defragment({ onProgress }));
   }
 
   close(): Promise<void> {
-    this.#closing ??= this.#close();
-    return this.#closing;
+    return this.#lifecycle.close(async () => {
+      await Promise.all(this.#prefetches);
+      await this.#scans?.started?.close();
+      await this.#size.close();
+      await this.#writer.close();
+      await this.#store.close?.();
+    });
   }
 
   /** Measures the directory if the store does not report its size. */
@@ -196,34 +193,20 @@ export class DefinedBackend implements FastBackend {
     if (this.#stat === undefined && this.capabilities.persistent) await this.#size.measure();
   }
 
-  async #close(): Promise<void> {
-    const ended = this.#defragmentation.end();
-    if (!this.#compactsDuringWrites) await ended;
-    await this.#lastTask;
-    this.#health.close();
-    for (const view of [...this.#views, ...this.#otherViews]) await view.close();
-    await Promise.all(this.#prefetches);
-    await this.#viewThread?.close();
-    await this.#size.close();
-    await this.#writer.close();
-    await this.#store.close?.();
-    await ended;
-  }
-
-  async #viewInThread(thread: ViewThread): Promise<View> {
-    const view = await thread.view(this.#health, (closed) => this.#otherViews.delete(closed));
-    this.#otherViews.add(view);
-    return view;
-  }
-
-  async #viewHere(): Promise<View> {
+  /** Call it only while no write is in flight. */
+  async #openView(onClose: () => void): Promise<View> {
+    const { health } = this.#lifecycle;
+    if (this.#scans) return ThreadView.open({ scans: this.#scans.get(), health, onClose });
     const view = new DefinedView({
       source: (await this.#store.view?.()) ?? { scan: (...range) => this.#store.scan(...range) },
-      health: this.#health,
+      health,
       file: this.#directory,
-      onClose: (closed) => this.#views.delete(closed),
+      onClose: () => {
+        this.#liveViews.delete(view);
+        onClose();
+      },
     });
-    this.#views.add(view);
+    if (this.#store.view === undefined) this.#liveViews.add(view);
     return view;
   }
 
@@ -250,7 +233,7 @@ export class DefinedBackend implements FastBackend {
       const copyBytes = this.#stat?.sizeInUseBytes ?? this.#unused.bytesInUse(this.#size.bytes);
       await checkFreeSpace(this.#directory, copyBytes);
     }
-    this.#defragmentation.check();
+    this.#lifecycle.defragmentation.check();
     this.#unused.filesShrink();
     if (this.#compactsDuringWrites)
       await this.#compactDuringWrites({ isAsked: requester !== undefined });
@@ -262,15 +245,7 @@ export class DefinedBackend implements FastBackend {
   #compactWhenDue(writtenBytes: number): void {
     if (!this.#compactsDuringWrites || this.#stat === undefined) return;
     if (!this.#unused.isTooMuch(this.#stat, writtenBytes)) return;
-    if (this.#defragmentation.isRunning || this.#isDefragmentAsked) return;
-    // A failure here only costs space. If the disk has failed, the next write reports it.
-    this.#autoCompaction = this.#defragmentation
-      .run(() => this.#defragment())
-      // Check again: deletions may have come meanwhile, with no commit to follow them.
-      .then(() => this.#compactWhenDue(0))
-      .catch((error: unknown) => {
-        if (this.#closing === undefined) this.#warn?.(`unused space stays: ${messageOf(error)}`);
-      });
+    this.#lifecycle.defragmentation.runInBackground(() => this.#defragment());
   }
 
   /** An error here does not fail the store: if it is unusable, the next write reports that. */
@@ -282,38 +257,32 @@ export class DefinedBackend implements FastBackend {
       });
       this.#stat = this.#store.stat?.();
     } catch (error) {
-      this.#defragmentation.check();
+      this.#lifecycle.defragmentation.check();
       throw toEngineError(error, this.#directory);
     }
   }
 
   /** Runs `work` after all earlier tasks have settled. */
   #enqueue<Result>(work: () => Promise<Result>): Promise<Result> {
-    const task = this.#lastTask.then(() => {
-      this.#health.check();
+    return this.#lifecycle.queue.run(() => {
+      this.#lifecycle.health.check();
       return work();
     });
-    this.#lastTask = task.catch(() => {});
-    return task;
   }
 
-  /** An error fails the store, since the engine's in-memory state is then unknown. */
-  async #write(work: () => Promise<BackendStat | undefined>): Promise<void> {
-    try {
+  #write(work: () => Promise<BackendStat | undefined>): Promise<void> {
+    return this.#lifecycle.write(async () => {
       this.#stat = await work();
       this.#store.afterWrite?.();
-    } catch (error) {
-      throw this.#health.fail(toEngineError(error, this.#directory));
-    }
+    });
   }
 
   /** Saves the values that `ops` overwrite, for the views that read the live store. */
   async #keepOldValues(ops: readonly Op[]): Promise<void> {
-    if (this.#store.view !== undefined) return;
-    for (let i = 0; i < ops.length && this.#views.size > 0; i++) {
+    for (let i = 0; i < ops.length && this.#liveViews.size > 0; i++) {
       const { bucket, key } = ops[i]!;
       const text = bytesToLatin1(key);
-      const views = [...this.#views].filter(({ oldValues }) => !oldValues.has(bucket, text));
+      const views = [...this.#liveViews].filter(({ oldValues }) => !oldValues.has(bucket, text));
       const value = views.length === 0 ? undefined : this.get(bucket, key);
       for (const { oldValues } of views) oldValues.keep(bucket, text, value);
       if (i % OLD_VALUES_PER_YIELD === OLD_VALUES_PER_YIELD - 1) await yieldToEvents();

@@ -62,13 +62,13 @@ export async function removeCopies(directory: string, name?: string): Promise<vo
 export class CopiedView implements FastView {
   readonly #view: View;
   readonly #copy: StoreCopy;
-  readonly #onClose: (view: CopiedView) => void;
+  readonly #onClose: () => void;
   /** The store's check of the file that is being sent. */
   #fileCheck: Promise<unknown> | undefined;
   #closing: Promise<void> | undefined;
 
   /** Takes ownership of `view` and `copy`. */
-  constructor(view: View, copy: StoreCopy, onClose: (view: CopiedView) => void) {
+  constructor(view: View, copy: StoreCopy, onClose: () => void) {
     this.#view = view;
     this.#copy = copy;
     this.#onClose = onClose;
@@ -108,8 +108,7 @@ export class CopiedView implements FastView {
       await Promise.allSettled([this.#fileCheck]);
       await this.#view.close();
     } finally {
-      await rm(this.#copy.directory, { recursive: true, force: true });
-      this.#onClose(this);
+      await rm(this.#copy.directory, { recursive: true, force: true }).finally(this.#onClose);
     }
   }
 

@@ -10,12 +10,14 @@ import {
   type OpenOptions,
 } from "../port.js";
 import { ownEngine, withDefaults } from "../port-only.js";
+import { LazyScanThread } from "../scan/lazy-scan-thread.js";
+import { EngineThread } from "../thread/engine-thread.js";
 import { DefinedBackend } from "./backend.js";
 import { removeCopies } from "./copied-view.js";
 import type { EngineDefinition, Store } from "./definition.js";
 import { withLongKeys } from "./long-keys.js";
 import { readSettings, type SettingsDeclaration, type SettingValues } from "./settings.js";
-import { ViewThread } from "./view-thread.js";
+import type { WorkerData } from "./worker-data.js";
 import { type Writer, writerHere, writerInThread } from "./writer.js";
 
 /** An engine that `defineEngine` made. */
@@ -106,14 +108,14 @@ async function open(
     // Makes the directory entries of new files durable.
     if (capabilities.persistent) await syncDirectory(directory);
     const { compactsDuringWrites = false } = definition;
-    const viewThread = workerData && store.view ? new ViewThread(workerData) : undefined;
+    const scans = workerData && store.view ? scanThreadOf(workerData) : undefined;
     const backend = new DefinedBackend({
       store,
       writer,
       directory,
       capabilities,
       compactsDuringWrites,
-      viewThread,
+      scans,
       warn,
     });
     await backend.measure();
@@ -123,6 +125,13 @@ async function open(
     await store?.close?.();
     throw toEngineError(error, directory);
   }
+}
+
+function scanThreadOf(workerData: WorkerData): LazyScanThread {
+  const script = new URL("../../dist/define/view-worker.js", import.meta.url);
+  return new LazyScanThread(
+    () => new EngineThread({ script, workerData, file: workerData.directory }),
+  );
 }
 
 /**

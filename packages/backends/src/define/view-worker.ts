@@ -5,34 +5,41 @@ import type { Bucket, ScanRange } from "../port.js";
 import type { BatchMemory } from "../scan/batch-memory.js";
 import { PackedBuilder } from "../scan/packed-batch.js";
 import { type ServedView, serveScans } from "../scan/serve-scans.js";
+import { type Request, respond } from "../thread/messages.js";
 import type { Scannable, Store } from "./definition.js";
 import { openInThread } from "./open-in-thread.js";
 import { readPart, storedRange } from "./stored-records.js";
-import type { ViewParameters } from "./view-thread.js";
 import type { WorkerData } from "./worker-data.js";
 
-/** The worker thread that holds and scans the views of a synchronous engine. */
+/**
+ * The worker thread that holds and scans the views of an engine with a `module`, so that a full scan
+ * blocks nothing else. It opens the store again for the first view.
+ */
 const port = parentPort;
 assert(port !== null, "this script runs in a worker thread");
 const data: WorkerData = workerData;
 let store: Promise<Store> | undefined;
 
-serveScans(port, data.directory, async (parameters): Promise<ServedView> => {
+serveScans(port, data.directory, async (): Promise<ServedView> => {
   store ??= openInThread(data).catch((error: unknown) => {
     // The error may be transient, so the next view retries.
     store = undefined;
     throw error;
   });
-  const opened = await store;
-  if ((parameters as ViewParameters) === "close the store") {
-    await opened.close?.();
-    return { scan: () => [].values(), close() {} };
-  }
-  const moment = await opened.view!();
+  const moment = await (await store).view!();
   return {
     scan: (bucket, range, memory) => packedParts(moment, { bucket, range, memory }),
     close: async () => void (await moment.close?.()),
   };
+});
+
+port.on("message", ({ id, kind }: Request<{ readonly kind: string }>) => {
+  if (kind !== "close") return;
+  void respond(
+    port,
+    { id, file: data.directory },
+    async () => void (await (await store)?.close?.()),
+  );
 });
 
 interface Part {

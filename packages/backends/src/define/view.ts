@@ -12,7 +12,7 @@ export interface DefinedViewOptions {
   readonly health: Health;
   /** The path to name in errors. */
   readonly file: string;
-  readonly onClose: (view: DefinedView) => void;
+  readonly onClose: () => void;
 }
 
 /** A frozen view, which also works for an engine that has no views of its own. */
@@ -58,7 +58,7 @@ export class DefinedView implements View {
       await Promise.allSettled(this.#reads);
       await this.#options.source.close?.();
     } finally {
-      this.#options.onClose(this);
+      this.#options.onClose();
     }
   }
 

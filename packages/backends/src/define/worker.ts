@@ -1,12 +1,11 @@
 import { parentPort, workerData } from "node:worker_threads";
 import { assert } from "@kvorum/base";
 import { BUCKET_NAMES } from "../checksum/bucket-id.js";
-import type { CommitAnswer, CommitRequest } from "../commit/commit-messages.js";
 import { unpackOps } from "../commit/packed-ops.js";
+import { serveCommits } from "../commit/serve-commits.js";
 import { loadZstd } from "../compression/load-zstd.js";
 import { toEngineError } from "../errors/backend-errors.js";
-import { sentError } from "../errors/sent-error.js";
-import type { BackendError, BackendStat, Op } from "../port.js";
+import type { BackendStat, Op } from "../port.js";
 import type { Store } from "./definition.js";
 import { openInThread } from "./open-in-thread.js";
 import type { WorkerData } from "./worker-data.js";
@@ -20,46 +19,23 @@ const { directory, values, copiesWrites } = data;
 // Load it now: a commit must not fail for lack of a file descriptor.
 if (values === "zstd") loadZstd();
 
-type Request = CommitRequest<Work>;
-
+/** Set by the first request, "open". If that fails, no other is run. */
 let store: Store | undefined;
-/** After the first error, later requests fail with it too: they were sent before it was known. */
-let failure: BackendError | undefined;
-let queue = Promise.resolve();
 
-port.on("message", (request: Request) => {
-  queue = queue.then(() => answer(request));
+serveCommits<Work, BackendStat | undefined>(port, directory, {
+  async commit(packed) {
+    await store!.write(opsOf(packed));
+    return store!.stat?.();
+  },
+  async work(work) {
+    if (work === "open") store = await openInThread(data);
+    else await store!.compact?.();
+    return store!.stat?.();
+  },
+  close: () => store?.close?.(),
+  toError: toEngineError,
+  keepsPacked: !copiesWrites,
 });
-
-async function answer(request: Request): Promise<void> {
-  const { id } = request;
-  try {
-    if (request.kind === "close") {
-      await store?.close?.();
-      send({ id, closed: true });
-      port!.close();
-      return;
-    }
-    if (failure !== undefined) throw failure;
-    store ??= await openInThread(data);
-    if (request.kind === "commit") {
-      await store.write(opsOf(Buffer.from(request.packed, 0, request.length)));
-    } else if (request.work === "compact") {
-      await store.compact?.();
-    }
-    const result = store.stat?.();
-    if (request.kind === "commit" && copiesWrites) {
-      send({ id, result, packed: request.packed }, [request.packed]);
-    } else send({ id, result });
-  } catch (error) {
-    failure ??= toEngineError(error, directory);
-    send({ id, error: sentError(failure, directory) });
-  }
-}
-
-function send(message: CommitAnswer<BackendStat | undefined>, transfer: ArrayBuffer[] = []): void {
-  port!.postMessage(message, transfer);
-}
 
 /** Keys and values are slices of `packed`. */
 function opsOf(packed: Buffer): Op[] {

@@ -5,6 +5,7 @@ import type { ValueEncoding } from "../compression/value-encoding.js";
 import { COMPRESSED_AT_ONCE_BYTES } from "../limits.js";
 import type { BackendStat, Op } from "../port.js";
 import { yieldToEvents } from "../scan/scan-batch.js";
+import { EngineThread } from "../thread/engine-thread.js";
 import type { Store } from "./definition.js";
 import type { WorkerData } from "./worker-data.js";
 
@@ -63,12 +64,12 @@ export type Work = "open" | "compact";
  * open.
  */
 export async function writerInThread(workerData: WorkerData): Promise<Writer> {
-  const thread = new CommitThread<Work, BackendStat | undefined>({
-    // Always the built file, even when run from source: a worker can't run TypeScript.
+  const worker = new EngineThread({
     script: new URL("../../dist/define/worker.js", import.meta.url),
     workerData,
     file: workerData.directory,
   });
+  const thread = new CommitThread<Work, BackendStat | undefined>(worker);
   try {
     await thread.ask("open");
   } catch (error) {

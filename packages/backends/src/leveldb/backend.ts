@@ -1,16 +1,17 @@
+import { asBuffer } from "@kvorum/base";
 import { nodeClock } from "@kvorum/base/node";
 import { unseal } from "../checksum/record-checksum.js";
 import { checkOps } from "../commit/check-ops.js";
 import { commitInParts } from "../commit/commit-in-parts.js";
+import { CommitThread } from "../commit/commit-thread.js";
 import { type AnyOps, totalsOf } from "../commit/packed-ops.js";
 import type { ValueEncoding } from "../compression/value-encoding.js";
 import { toBackendError } from "../errors/backend-errors.js";
 import { receivedError } from "../errors/sent-error.js";
 import { warnOfUnusedSpace } from "../errors/unused-space.js";
 import type { CommitInParts, DeletedRecords, FastBackend } from "../fast-paths.js";
-import { Defragmentation } from "../lifecycle/defragmentation.js";
 import type { EstimatedSize } from "../lifecycle/estimated-size.js";
-import { Health } from "../lifecycle/health.js";
+import { Lifecycle } from "../lifecycle/lifecycle.js";
 import {
   LEVELDB_BACKLOG_POLL_MS,
   LEVELDB_DELETED_BYTES,
@@ -29,17 +30,20 @@ import type {
 } from "../port.js";
 import { ColdReads } from "../prefetch/cold-reads.js";
 import { ReadAhead } from "../prefetch/read-ahead.js";
+import { ScanThread } from "../scan/scan-thread.js";
 import type { VerifyMessage } from "../scan/serve-verification.js";
 import { ThreadView } from "../scan/thread-view.js";
+import { EngineThread } from "../thread/engine-thread.js";
 import { type DefragmentHost, defragment, reclaim } from "./defragment.js";
 import { BlockHints } from "./format/block-hints.js";
 import { BlockIndexes } from "./format/block-indexes.js";
 import { sizeOfStore } from "./format/store-size.js";
+import { withBuffers } from "./format/version-edit.js";
 import { KeyScratch, rangeOfKey } from "./key-codec.js";
 import type { LeveldbStore } from "./open-store.js";
 import { type LinkedTables, oldLinks, releaseLinks, removeLinks } from "./repair/table-links.js";
 import { UnverifiedTables } from "./repair/unverified-tables.js";
-import { StoreThread } from "./thread/store-thread.js";
+import type { Results, StoreThreadData, Work } from "./thread/messages.js";
 
 export const CAPABILITIES: Capabilities = {
   persistent: true,
@@ -62,6 +66,12 @@ export interface LeveldbBackendOptions extends LeftToDo {
   readonly values: ValueEncoding;
 }
 
+/** The two uses of the store's one worker thread. */
+interface StoreThread {
+  readonly commits: CommitThread<Work, unknown>;
+  readonly scans: ScanThread;
+}
+
 /**
  * A store in LevelDB. All buckets share one key space, with a prefix byte each; a commit is one
  * synced batch. Reads run in this thread, commits and scans in a worker that shares the LevelDB.
@@ -73,27 +83,21 @@ export class LeveldbBackend implements FastBackend {
   readonly #store: LeveldbStore;
   readonly #values: ValueEncoding;
   readonly #size: EstimatedSize;
-  readonly #health: Health;
+  readonly #lifecycle: Lifecycle;
   readonly #scratch = new KeyScratch();
   readonly #coldReads: ColdReads;
   readonly #indexes = new BlockIndexes();
   #hints: BlockHints | undefined;
-  readonly #views = new Set<ThreadView>();
   /** The tables that the store was opened with, until the worker has verified all of them. */
   #unverified: UnverifiedTables | undefined;
   /** The directory of hard links that keeps these tables. */
   readonly #links: string | undefined;
   readonly #leftoversGone: Promise<void>;
   #startedThread: StoreThread | undefined;
-  #lastCommit: Promise<void> = Promise.resolve();
-  readonly #defragmentation: Defragmentation;
   /** What commits have changed since the space of deleted records was last reclaimed. */
   #changedBytes = 0;
   /** Bytes deleted since then, as reported by `noteDeleted`. */
   #deletedBytes = 0;
-  #reclaiming: Promise<void> | undefined;
-  /** A requested defragmentation is waiting for the reclaim to end, and takes over its work. */
-  #isDefragmentAsked = false;
 
   private constructor(
     directory: string,
@@ -106,9 +110,11 @@ export class LeveldbBackend implements FastBackend {
     this.#values = values;
     this.#store = store;
     this.#size = size;
-    this.#health = new Health(directory);
+    this.#lifecycle = new Lifecycle(directory, {
+      warn,
+      onDefragmented: () => this.#reclaimWhenDue(),
+    });
     this.#coldReads = new ColdReads(new ReadAhead({ warn, isUrgent: true }));
-    this.#defragmentation = new Defragmentation(directory);
     this.#leftoversGone = this.#removeLeftovers(leftovers);
     this.#links = unverified?.links;
     if (unverified === undefined) return;
@@ -127,7 +133,7 @@ export class LeveldbBackend implements FastBackend {
   }
 
   get(bucket: Bucket, key: Uint8Array): Uint8Array | undefined {
-    this.#health.check();
+    this.#lifecycle.health.check();
     const sample = this.#coldReads.before();
     if (this.#unverified !== undefined && bucket === "key") this.#checkBlocks(key);
     let stored: Buffer | undefined;
@@ -143,47 +149,36 @@ export class LeveldbBackend implements FastBackend {
 
   commit(ops: readonly Op[], onCopied?: () => void): Promise<void> {
     checkOps(ops);
-    return this.#beginCommit(ops, onCopied);
+    return this.#commit(ops, onCopied);
   }
 
   commitInParts(bytes: number): CommitInParts {
-    return commitInParts(bytes, (ops) => this.#beginCommit(ops));
+    return commitInParts(bytes, (ops) => this.#commit(ops));
   }
 
   noteDeleted({ bytes }: DeletedRecords): void {
     this.#deletedBytes += bytes;
-    this.#reclaimWhenDue(0);
+    this.#reclaimWhenDue();
   }
 
-  async view(): Promise<View> {
-    this.#health.check();
-    const thread = this.#thread().scans;
-    const view = new ThreadView({
-      thread,
-      number: await thread.openView(undefined),
-      health: this.#health,
-      hasFiles: true,
-      onClose: (closed) => this.#views.delete(closed),
-    });
-    this.#views.add(view);
-    return view;
+  view(): Promise<View> {
+    const { health } = this.#lifecycle;
+    return this.#lifecycle.openView((onClose) =>
+      ThreadView.open({ scans: this.#thread().scans, health, hasFiles: true, onClose }),
+    );
   }
 
   stat(): BackendStat {
-    this.#health.check();
+    this.#lifecycle.health.check();
     const sizeBytes = this.#size.bytes;
     return { sizeBytes, sizeInUseBytes: sizeBytes };
   }
 
-  async defragment(
+  defragment(
     onProgress: (progress: DefragmentProgress) => void,
     maySkipPauses?: () => boolean,
   ): Promise<void> {
-    this.#health.check();
-    this.#isDefragmentAsked = true;
-    await this.#reclaiming;
-    this.#isDefragmentAsked = false;
-    await this.#defragmentation.run(async () => {
+    return this.#lifecycle.defragment(async () => {
       await this.#defragment((host) => defragment(host, onProgress, maySkipPauses));
       await this.#replacedChecked();
     });
@@ -196,20 +191,19 @@ export class LeveldbBackend implements FastBackend {
   async #replacedChecked(): Promise<void> {
     let viewedMs = 0;
     while (this.#unverified !== undefined && viewedMs < LEVELDB_VIEWS_WAIT_MS) {
-      viewedMs = this.#views.size > 0 ? viewedMs + LEVELDB_BACKLOG_POLL_MS : 0;
-      this.#health.check();
-      this.#defragmentation.check();
-      await this.#defragmentation.rest(LEVELDB_BACKLOG_POLL_MS);
+      viewedMs = this.#lifecycle.viewCount > 0 ? viewedMs + LEVELDB_BACKLOG_POLL_MS : 0;
+      this.#lifecycle.health.check();
+      this.#lifecycle.defragmentation.check();
+      await this.#lifecycle.defragmentation.rest(LEVELDB_BACKLOG_POLL_MS);
     }
   }
 
-  async close(): Promise<void> {
-    await this.#defragmentation.end();
-    await this.#lastCommit;
-    if (this.#health.closed) return;
-    this.#health.close();
-    for (const view of this.#views) await view.close();
-    await this.#startedThread?.close();
+  close(): Promise<void> {
+    return this.#lifecycle.close(() => this.#release());
+  }
+
+  async #release(): Promise<void> {
+    await this.#startedThread?.commits.close();
     this.#hints?.close();
     this.#unverified?.close();
     await this.#leftoversGone;
@@ -227,12 +221,12 @@ export class LeveldbBackend implements FastBackend {
   }
 
   readAhead(keys: readonly Buffer[]): void {
-    this.#health.check();
+    this.#lifecycle.health.check();
     this.#hints ??= new BlockHints({
       directory: this.#directory,
       clock: nodeClock,
       indexes: this.#indexes,
-      liveTables: () => this.#thread().liveTables(),
+      liveTables: async () => (await this.#ask({ kind: "tables" })).map(withBuffers),
     });
     try {
       this.#coldReads.readAhead(keys.length, (by) => this.#hints!.give(by, keys));
@@ -241,47 +235,32 @@ export class LeveldbBackend implements FastBackend {
     }
   }
 
-  #beginCommit(ops: AnyOps, onCopied?: () => void): Promise<void> {
-    const commit = this.#commit(ops, onCopied);
-    this.#lastCommit = commit.catch(() => {});
-    return commit;
-  }
-
-  async #commit(ops: AnyOps, onCopied: (() => void) | undefined): Promise<void> {
-    this.#health.check();
-    const { count, deletions, bytes: ownBytes } = totalsOf(ops);
-    if (count === 0) return;
-    // Each stored key has a one-byte bucket prefix.
-    const bytes = count + ownBytes;
-    try {
-      const written = this.#thread().commit(ops);
+  #commit(ops: AnyOps, onCopied?: () => void): Promise<void> {
+    return this.#lifecycle.write(async () => {
+      const { count, deletions, bytes: ownBytes } = totalsOf(ops);
+      // An empty commit has nothing to write, but must not settle before earlier ones.
+      if (count === 0) return this.#lifecycle.writesSettled();
+      // Each stored key has a one-byte bucket prefix.
+      const bytes = count + ownBytes;
+      const written = this.#thread().commits.commit(ops);
       onCopied?.();
       await written;
-    } catch (error) {
-      throw this.#health.fail(toBackendError(error, this.#directory));
-    }
-    this.#size.grow(bytes);
-    this.#reclaimWhenDue(bytes + deletions * LEVELDB_DELETED_BYTES);
+      this.#size.grow(bytes);
+      this.#changedBytes += bytes + deletions * LEVELDB_DELETED_BYTES;
+      this.#reclaimWhenDue();
+    });
   }
 
-  /** @param changedBytes since the last call */
-  #reclaimWhenDue(changedBytes: number): void {
-    this.#changedBytes += changedBytes;
+  #reclaimWhenDue(): void {
     const enough = Math.max(LEVELDB_RECLAIM_BYTES_MIN, this.#size.bytes / LEVELDB_RECLAIM_PARTS);
-    const isDue = Math.max(this.#changedBytes, this.#deletedBytes) >= enough;
-    if (!isDue || this.#reclaiming !== undefined) return;
-    this.#changedBytes = 0;
-    this.#deletedBytes = 0;
-    const isWanted = (): boolean => !this.#isDefragmentAsked;
-    if (!isWanted()) return;
-    // A failure here only costs space. If the disk has failed, the next commit reports it.
-    this.#reclaiming = this.#defragmentation
-      .run(() => this.#defragment((host) => reclaim(host, isWanted)))
-      .catch(this.#warnOfUnusedSpace)
-      .finally(() => {
-        this.#reclaiming = undefined;
-        this.#reclaimWhenDue(0);
-      });
+    if (Math.max(this.#changedBytes, this.#deletedBytes) < enough) return;
+    const { defragmentation } = this.#lifecycle;
+    defragmentation.runInBackground(() => {
+      this.#changedBytes = 0;
+      this.#deletedBytes = 0;
+      // A requested defragmentation takes over the remaining work.
+      return this.#defragment((host) => reclaim(host, () => !defragmentation.isRequestWaiting));
+    });
   }
 
   async #defragment(work: (host: DefragmentHost) => Promise<void>): Promise<void> {
@@ -292,12 +271,12 @@ export class LeveldbBackend implements FastBackend {
         directory: this.#directory,
         totalBytes,
         grownBytes: () => this.#size.bytes - totalBytes,
-        steps: this.#defragmentation,
-        spanCommits: (isOn) => this.#thread().spanCommits(isOn),
-        commitNothing: () => this.#thread().commit([]),
-        cutTables: (partBytes) => this.#thread().cutTables(partBytes),
-        backlog: () => this.#thread().backlog(),
-        unusedShare: (part) => this.#thread().unusedShare(part),
+        steps: this.#lifecycle.defragmentation,
+        spanCommits: (isOn) => this.#ask({ kind: "span", isOn }),
+        commitNothing: async () => void (await this.#thread().commits.commit([])),
+        cutTables: async (partBytes) => (await this.#ask({ kind: "cut", partBytes })).map(asBuffer),
+        backlog: () => this.#ask({ kind: "backlog" }),
+        unusedShare: ({ gte, lt }) => this.#ask({ kind: "unused", gte, lt }),
       });
       await this.#size.settled();
       await this.#size.measure();
@@ -311,31 +290,39 @@ export class LeveldbBackend implements FastBackend {
     try {
       this.#unverified!.check(rangeOfKey("key", key));
     } catch (error) {
-      throw this.#health.fail(toBackendError(error, this.#directory));
+      throw this.#lifecycle.health.fail(toBackendError(error, this.#directory));
     }
   }
 
   #receive(message: VerifyMessage): void {
-    if (message.kind === "corrupt") {
-      this.#health.fail(receivedError(message.error));
-      return;
+    if (message.kind === "corrupt") this.#lifecycle.health.fail(receivedError(message.error));
+    else if (message.kind === "verified") {
+      this.#unverified?.close();
+      this.#unverified = undefined;
     }
-    this.#unverified?.close();
-    this.#unverified = undefined;
+  }
+
+  #ask<Asked extends Work>(work: Asked): Promise<Results[Asked["kind"]]> {
+    return this.#thread().commits.ask(work) as Promise<Results[Asked["kind"]]>;
   }
 
   /** The worker, started on first use. */
   #thread(unverified?: LinkedTables): StoreThread {
-    this.#startedThread ??= new StoreThread({
-      directory: this.#directory,
-      values: this.#values,
-      unverified,
-      onUnusedSpace: this.#warnOfUnusedSpace,
-      onVerify: (message) => this.#receive(message),
-      onGone: (error) => {
-        if (this.#unverified !== undefined) this.#health.fail(error);
+    if (this.#startedThread !== undefined) return this.#startedThread;
+    const directory = this.#directory;
+    const thread = new EngineThread({
+      script: new URL("../../dist/leveldb/thread/worker.js", import.meta.url),
+      workerData: { directory, values: this.#values, unverified } satisfies StoreThreadData,
+      file: directory,
+      warn: this.#warn,
+    });
+    thread.listen({
+      onMessage: (message) => this.#receive(message as VerifyMessage),
+      onExit: (error) => {
+        if (this.#unverified !== undefined) this.#lifecycle.health.fail(error);
       },
     });
+    this.#startedThread = { commits: new CommitThread(thread), scans: new ScanThread(thread) };
     return this.#startedThread;
   }
 

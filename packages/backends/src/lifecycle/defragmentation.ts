@@ -1,33 +1,72 @@
 import { Pacer } from "@kvorum/base";
 import { nodeClock } from "@kvorum/base/node";
-import { BackendError } from "../port.js";
+import { warnOfUnusedSpace } from "../errors/unused-space.js";
+import { BackendError, type OpenOptions } from "../port.js";
+
+export interface DefragmentationOptions {
+  /** Receives the failures of automatic runs. */
+  readonly warn?: OpenOptions["warn"];
+  /** Called after each run. Deletions may have come meanwhile, with no commit to follow them. */
+  readonly onDefragmented?: () => void;
+}
 
 /**
  * Runs a store's defragmentations one at a time, in steps that each leave the store consistent.
- * Closing the store ends the running one at its next step.
+ * A run is either requested or automatic. Closing the store ends it at its next step.
  */
 export class Defragmentation {
   readonly #path: string;
-  #isEnded = false;
+  readonly #options: DefragmentationOptions;
   readonly #pacer = new Pacer("defragmentation", nodeClock);
   #inFlight: Promise<void> | undefined;
+  #automatic: Promise<void> | undefined;
+  #isRequestWaiting = false;
+  #isEnded = false;
 
-  /** @param path what to name in the "CLOSED" error */
-  constructor(path: string) {
+  /** @param path the path to name in the "CLOSED" error */
+  constructor(path: string, options: DefragmentationOptions = {}) {
     this.#path = path;
+    this.#options = options;
   }
 
   get isRunning(): boolean {
     return this.#inFlight !== undefined;
   }
 
-  /** Runs `work`, or joins the running defragmentation: a second one would gain nothing. */
+  /** A requested run waits for the automatic one, which should therefore end early if it can. */
+  get isRequestWaiting(): boolean {
+    return this.#isRequestWaiting;
+  }
+
+  /**
+   * Runs a requested defragmentation, or joins a requested one that is running. It first waits for
+   * an automatic run, which began before the deletions that the caller wants reclaimed.
+   */
   async run(work: () => Promise<void>): Promise<void> {
+    this.#isRequestWaiting = true;
+    await this.#automatic;
+    this.#isRequestWaiting = false;
     this.check();
-    this.#inFlight ??= work().finally(() => {
+    await (this.#inFlight ?? this.#start(work));
+  }
+
+  /**
+   * Starts an automatic run, unless another is running or requested. Its failure only costs space,
+   * and is logged. If the disk has failed, the next commit reports that.
+   */
+  runInBackground(work: () => Promise<void>): void {
+    if (this.#isEnded || this.isRunning || this.#isRequestWaiting) return;
+    this.#automatic = this.#start(work).catch((error: unknown) =>
+      warnOfUnusedSpace(this.#options.warn, error),
+    );
+  }
+
+  #start(work: () => Promise<void>): Promise<void> {
+    this.#inFlight = work().finally(() => {
       this.#inFlight = undefined;
+      this.#options.onDefragmented?.();
     });
-    await this.#inFlight;
+    return this.#inFlight;
   }
 
   /**

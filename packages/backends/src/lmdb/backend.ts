@@ -1,45 +1,41 @@
-import { Semaphore } from "@kvorum/base";
-import { nodeClock } from "@kvorum/base/node";
 import { unsealCopy } from "../checksum/record-checksum.js";
 import { checkOps } from "../commit/check-ops.js";
 import { commitInParts } from "../commit/commit-in-parts.js";
-import type { CommitWarning } from "../commit/commit-messages.js";
 import { type AnyOps, totalsOf } from "../commit/packed-ops.js";
 import type { ValueEncoding } from "../compression/value-encoding.js";
 import { toBackendError } from "../errors/backend-errors.js";
 import { warnOfUnusedSpace } from "../errors/unused-space.js";
 import { explainWrite } from "../errors/write-error.js";
 import type { CommitInParts, FastBackend } from "../fast-paths.js";
-import { Defragmentation } from "../lifecycle/defragmentation.js";
-import { Health } from "../lifecycle/health.js";
 import { IdleCheck } from "../lifecycle/idle-check.js";
-import { LMDB_DELETED_BYTES_MAX, VIEWS_MAX } from "../limits.js";
-import {
-  BackendError,
-  type BackendStat,
-  type Bucket,
-  type Capabilities,
-  type DefragmentProgress,
-  type Op,
-  type OpenOptions,
-  type View,
+import { Lifecycle } from "../lifecycle/lifecycle.js";
+import { LMDB_DELETED_BYTES_MAX } from "../limits.js";
+import type {
+  BackendStat,
+  Bucket,
+  Capabilities,
+  DefragmentProgress,
+  Op,
+  OpenOptions,
+  View,
 } from "../port.js";
 import { ColdReads } from "../prefetch/cold-reads.js";
 import { ReadAhead } from "../prefetch/read-ahead.js";
-import { ScanThread } from "../scan/scan-thread.js";
-import type { VerifyMessage } from "../scan/serve-verification.js";
+import { LazyScanThread } from "../scan/lazy-scan-thread.js";
+import { ThreadView } from "../scan/thread-view.js";
 import { Verification } from "../scan/verification.js";
-import type { Commits, Result } from "./commit/messages.js";
+import { EngineThread } from "../thread/engine-thread.js";
+import type { Commits } from "./commit/messages.js";
 import { awaitCommits } from "./commit/start-commits.js";
 import { removeDataInSteps } from "./data-file.js";
 import { type DefragmentHost, defragment } from "./defragment/defragment.js";
 import { type Environment, pinNow, statOf } from "./environment.js";
+import type { ViewParameters } from "./format/file-view.js";
 import { prefetchRecords } from "./format/prefetch-records.js";
 import { RecordFinder } from "./format/record-finder.js";
 import { type Structure, verifyTables } from "./format/verify.js";
 import { isLongKey, splitLong, storedKey } from "./key-codec.js";
 import type { ScanThreadData } from "./scan/scan-worker.js";
-import { LmdbView } from "./scan/view.js";
 
 export const CAPABILITIES: Capabilities = {
   persistent: true,
@@ -60,24 +56,18 @@ export class LmdbBackend implements FastBackend {
   readonly #directory: string;
   readonly #warn: OpenOptions["warn"];
   readonly #values: ValueEncoding;
-  readonly #health: Health;
+  readonly #lifecycle: Lifecycle;
   readonly #coldReads: ColdReads;
-  readonly #views = new Set<LmdbView>();
-  readonly #viewSlots = new Semaphore("engine_views", VIEWS_MAX, nodeClock);
   readonly #threadData: ScanThreadData;
-  #startedThread: ScanThread | undefined;
+  readonly #scans = new LazyScanThread(() => this.#startScanThread());
   #startedCommits: Commits | undefined;
   readonly #verification: Verification;
   readonly #finder: RecordFinder | undefined;
   #environment: Environment;
   #stat: BackendStat | undefined;
-  #lastHandOver: Promise<unknown> = Promise.resolve();
-  #lastCommit: Promise<void> = Promise.resolve();
   /** While set, commits wait for it: a defragmentation is switching files. */
   #pause: Promise<void> | undefined;
-  readonly #defragmentation: Defragmentation;
   readonly #idleCheck = new IdleCheck(() => this.#endThreads());
-  #closing = false;
   /** Settles when the files replaced by defragmentations have been removed. */
   #retired: Promise<unknown> = Promise.resolve();
 
@@ -94,23 +84,22 @@ export class LmdbBackend implements FastBackend {
     const readAhead = new ReadAhead({ warn, isUrgent: true });
     this.#coldReads = new ColdReads(readAhead);
     this.#environment = environment;
-    this.#health = new Health(directory);
-    this.#defragmentation = new Defragmentation(directory);
+    this.#lifecycle = new Lifecycle(directory);
     this.#verification = new Verification({
       left: structure?.tables.map(({ name }) => name) ?? [],
       check: (bucket) => {
         const tables = structure!.tables.filter(({ name }) => name === bucket);
         for (const _ of verifyTables(file, { meta: structure!.meta, tables }, readAhead));
       },
-      onCorruption: (error) => this.#health.fail(error),
+      onCorruption: (error) => this.#lifecycle.health.fail(error),
     });
     this.#finder = structure && new RecordFinder(file, structure);
     this.#threadData = { file, structure };
-    if (structure !== undefined) this.#thread();
+    if (structure !== undefined) this.#scans.get();
   }
 
   get(bucket: Bucket, key: Uint8Array): Uint8Array | undefined {
-    this.#health.check();
+    this.#lifecycle.health.check();
     const { tables, file } = this.#environment;
     const sample = this.#coldReads.before();
     let stored: Uint8Array | undefined;
@@ -129,65 +118,63 @@ export class LmdbBackend implements FastBackend {
 
   commit(ops: readonly Op[], onCopied?: () => void): Promise<void> {
     checkOps(ops);
-    return this.#beginCommit(ops, onCopied);
+    return this.#commit(ops, onCopied);
   }
 
   commitInParts(bytes: number): CommitInParts {
-    return commitInParts(bytes, (ops) => this.#beginCommit(ops));
+    return commitInParts(bytes, (ops) => this.#commit(ops));
   }
 
-  async view(): Promise<View> {
-    await this.#viewSlots.acquire();
-    let view: LmdbView;
-    try {
-      this.#health.check();
-      view = new LmdbView({
-        environment: this.#environment,
-        health: this.#health,
-        thread: this.#thread(),
-        verification: this.#verification,
-        onClose: (closed) => {
-          this.#views.delete(closed);
-          this.#viewSlots.release();
+  /**
+   * A read transaction pins the current pages, and the scan thread reads them directly. The order
+   * matters: the transaction is opened first, so it may be older than the trees that the thread
+   * then finds. It pins those too, because LMDB reuses a page only when no open transaction is as
+   * old as the one that freed it.
+   */
+  view(): Promise<View> {
+    return this.#lifecycle.openView(async (onClose) => {
+      this.#idleCheck.used();
+      const { file } = this.#environment;
+      const verification = this.#verification;
+      const scans = this.#scans.get();
+      const pin = this.#pin();
+      return ThreadView.open({
+        scans,
+        parameters: { file, isVerified: verification.done } satisfies ViewParameters,
+        health: this.#lifecycle.health,
+        verification,
+        onClose: () => {
+          pin.done();
+          onClose();
         },
+      }).catch((error: unknown) => {
+        pin.done();
+        throw error;
       });
-    } catch (error) {
-      this.#viewSlots.release();
-      throw error;
-    }
-    this.#views.add(view);
-    await view.freeze();
-    return view;
+    });
   }
 
   stat(): BackendStat {
-    this.#health.check();
+    this.#lifecycle.health.check();
     this.#stat ??= statOf(this.#environment);
     return this.#stat;
   }
 
-  async defragment(
+  defragment(
     onProgress: (progress: DefragmentProgress) => void,
     maySkipPauses = (): boolean => false,
   ): Promise<void> {
-    this.#health.check();
-    await this.#defragmentation.run(() => this.#defragment(onProgress, maySkipPauses));
+    return this.#lifecycle.defragment(() => this.#defragment(onProgress, maySkipPauses));
   }
 
-  async close(): Promise<void> {
-    this.#closing = true;
+  close(): Promise<void> {
     this.#idleCheck.end();
-    await this.#defragmentation.end();
-    await this.#lastCommit;
-    if (this.#health.closed) return;
-    this.#health.close();
-    for (const view of this.#views) await view.close();
-    await this.#retired;
-    await this.#lastHandOver;
-    await this.#startedCommits?.close();
-    await this.#startedThread?.close();
-    this.#verification.fail(new BackendError("CLOSED", `${this.#directory}: the store is closed`));
-    await this.#environment.root.close();
+    return this.#lifecycle.close(async () => {
+      await this.#retired;
+      await this.#startedCommits?.close();
+      await this.#scans.started?.terminate();
+      await this.#environment.root.close();
+    });
   }
 
   get isCold(): boolean {
@@ -195,9 +182,9 @@ export class LmdbBackend implements FastBackend {
   }
 
   readAhead(keys: readonly Buffer[]): void {
-    this.#health.check();
+    this.#lifecycle.health.check();
     const { file: path } = this.#environment;
-    const pin = pinNow(this.#environment);
+    const pin = this.#pin();
     try {
       const target = { path, purpose: "read" } as const;
       this.#coldReads.readAhead(keys.length, (by) => prefetchRecords(by, target, keys));
@@ -217,51 +204,44 @@ export class LmdbBackend implements FastBackend {
     return stored;
   }
 
-  #beginCommit(ops: AnyOps, onCopied?: () => void): Promise<void> {
-    const begin = (): Promise<void> => this.#commit(ops, onCopied);
-    const commit = this.#pause === undefined ? begin() : this.#pause.then(begin);
-    this.#lastCommit = commit.catch(() => {});
-    return commit;
-  }
-
-  async #commit(ops: AnyOps, onCopied: (() => void) | undefined): Promise<void> {
-    this.#health.check();
-    const { bytes } = totalsOf(ops);
+  #pin(): ReturnType<typeof pinNow> {
     try {
-      const { written } = await this.#handOver(ops);
-      onCopied?.();
-      const { stat } = await written;
-      this.#stat = stat;
+      return pinNow(this.#environment);
     } catch (error) {
-      const { file } = this.#environment;
-      const reason = await explainWrite(error, { file, directory: this.#directory, bytes });
-      throw this.#health.fail(reason);
+      throw toBackendError(error, this.#environment.file);
     }
-    this.#environment.root.resetReadTxn();
   }
 
-  /** Sends the commit to the thread, in call order. */
-  #handOver(ops: AnyOps): Promise<{ readonly written: Promise<Result> }> {
-    return this.#withCommits((commits) => {
-      const written = commits.commit(ops);
-      // The caller awaits it a few microtasks later; until then, avoid an unhandled rejection.
-      written.catch(() => {});
-      return { written };
+  #commit(ops: AnyOps, onCopied?: () => void): Promise<void> {
+    return this.#lifecycle.write(async () => {
+      if (this.#pause !== undefined) await this.#pause;
+      const { bytes } = totalsOf(ops);
+      try {
+        // The promise is wrapped, so that the next commit is sent without waiting for this one.
+        const { written } = await this.#withCommits((commits) => ({
+          written: commits.commit(ops),
+        }));
+        onCopied?.();
+        this.#stat = (await written).stat;
+      } catch (error) {
+        const { file } = this.#environment;
+        throw await explainWrite(error, { file, directory: this.#directory, bytes });
+      }
+      this.#environment.root.resetReadTxn();
     });
   }
 
   /** Ends idle threads: each takes as much memory as the whole of a small store. */
   #endThreads(): void {
-    if (this.#defragmentation.isRunning || !this.#verification.done) return;
+    const { defragmentation, queue, viewCount } = this.#lifecycle;
+    if (defragmentation.isRunning || !this.#verification.done) return;
     const commits = this.#startedCommits;
-    if (commits?.isIdle) {
+    if (commits?.thread.isIdle) {
       this.#startedCommits = undefined;
       // The next commit waits for the close, so that there are never two writers.
-      this.#lastHandOver = Promise.all([this.#lastHandOver, commits.close()]);
+      void queue.run(() => commits.close());
     }
-    if (this.#views.size > 0 || !this.#startedThread?.isIdle) return;
-    void this.#startedThread.close();
-    this.#startedThread = undefined;
+    if (viewCount === 0) this.#scans.endIfIdle();
   }
 
   /**
@@ -269,39 +249,30 @@ export class LmdbBackend implements FastBackend {
    * again after an idle period has ended it.
    */
   #withCommits<Value>(use: (commits: Commits) => Value): Promise<Value> {
-    const task = this.#lastHandOver.then(async () => {
-      this.#health.check();
+    return this.#lifecycle.queue.run(async () => {
+      this.#lifecycle.health.check();
       // A commit changes pages, so all of them must be verified first.
-      if (!this.#verification.done) await this.#thread().held(this.#verification.verified());
+      if (!this.#verification.done) {
+        await this.#scans.get().thread.held(this.#verification.verified());
+      }
       const data = { file: this.#environment.file, isKnownForm: true, values: this.#values };
       this.#startedCommits ??= await awaitCommits(data, this.#warn);
       this.#idleCheck.used();
       return use(this.#startedCommits);
     });
-    this.#lastHandOver = task.catch(() => {});
-    return task;
   }
 
-  /** The scan thread, started on first use: a store that is only written needs none. */
-  #thread(): ScanThread {
-    this.#idleCheck.used();
-    if (this.#startedThread?.isGone) this.#startedThread = undefined;
-    this.#startedThread ??= new ScanThread({
-      // Always the built file, even when run from source: a worker can't run TypeScript.
+  #startScanThread(): EngineThread {
+    const thread = new EngineThread({
       script: new URL("../../dist/lmdb/scan/scan-worker.js", import.meta.url),
       workerData: this.#verification.done
         ? { ...this.#threadData, structure: undefined }
         : this.#threadData,
-      reusesMemory: true,
       file: this.#directory,
-      onOther: (other) => {
-        const message = other as VerifyMessage | CommitWarning;
-        if ("warning" in message) this.#warn?.(message.warning);
-        else this.#verification.receive(message);
-      },
-      onGone: (error) => this.#verification.fail(error),
+      warn: this.#warn,
     });
-    return this.#startedThread;
+    this.#verification.follow(thread);
+    return thread;
   }
 
   async #defragment(
@@ -316,25 +287,29 @@ export class LmdbBackend implements FastBackend {
       environment: this.#environment,
       commits,
       check: () => {
-        this.#health.check();
-        this.#defragmentation.check();
+        this.#lifecycle.health.check();
+        this.#lifecycle.defragmentation.check();
       },
-      fail: (error) => this.#health.fail(error),
+      fail: (error) => this.#lifecycle.health.fail(error),
       pause: async () => {
         this.#pause = new Promise((resolve) => {
           resume = resolve;
         });
-        await this.#lastCommit;
-        this.#health.check();
+        await this.#lifecycle.writesSettled();
+        this.#lifecycle.health.check();
       },
     };
     try {
       const next = await defragment(host, onProgress);
       const old = this.#environment;
+      const viewsClosed = this.#lifecycle.viewsClosed();
       this.#environment = next;
       const { stat } = await host.commits.ask({ kind: "move", file: next.file });
       this.#stat = stat;
-      this.#retired = Promise.allSettled([this.#retired, this.#retire(old)]);
+      this.#retired = Promise.allSettled([
+        this.#retired,
+        viewsClosed.then(() => this.#retire(old)),
+      ]);
     } catch (error) {
       throw toBackendError(error, this.#environment.file);
     } finally {
@@ -343,13 +318,11 @@ export class LmdbBackend implements FastBackend {
     }
   }
 
-  /** Closes and removes the file that was replaced, once no view needs it. */
+  /** Closes and removes the file that was replaced. No view may need it any more. */
   async #retire(old: Environment): Promise<void> {
-    const views = [...this.#views].filter((view) => view.environment === old);
-    await Promise.all(views.map((view) => view.closed));
     await old.root.close();
     // A file that can't be removed now is removed at the next open.
-    await removeDataInSteps(old.file, () => this.#closing).catch((error: unknown) =>
+    await removeDataInSteps(old.file, () => this.#lifecycle.isClosing).catch((error: unknown) =>
       warnOfUnusedSpace(this.#warn, error),
     );
   }

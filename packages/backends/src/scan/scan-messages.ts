@@ -8,12 +8,15 @@ export type StreamFormat =
   | { readonly kind: "blocks"; readonly coding: Coding; readonly expected: Expected }
   | { readonly kind: "files" };
 
-/** What a store asks of its scanning thread. */
-export type ScanRequest =
-  /** Opens a view; `parameters` is engine-specific. Answered. */
+/** The requests of a store to its scan thread that get a response. */
+export type ViewRequest =
+  /** Opens a view; `parameters` is engine-specific. */
   | { readonly kind: "view"; readonly view: number; readonly parameters: unknown }
-  /** Ends a view and its scans. Answered. */
-  | { readonly kind: "close"; readonly view: number }
+  /** Ends a view and its scans. */
+  | { readonly kind: "closeView"; readonly view: number };
+
+/** The messages that drive a scan. The thread sends its parts as `ScanAnswer`s. */
+export type ScanRequest =
   /** Begins a scan, which makes one batch and then as many as "more" asks for. */
   | {
       readonly kind: "scan";
@@ -45,7 +48,6 @@ export type ScanRequest =
   | { readonly kind: "stop"; readonly scan: number };
 
 export type ScanAnswer =
-  | { readonly kind: "view"; readonly view: number; readonly error?: SentError | undefined }
   | {
       readonly kind: "batch";
       readonly scan: number;

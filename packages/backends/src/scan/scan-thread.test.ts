@@ -1,5 +1,6 @@
 import { afterEach, expect, test } from "vitest";
 import { SCAN_PREFETCH_BATCHES } from "../limits.js";
+import { EngineThread } from "../thread/engine-thread.js";
 import { ScanThread } from "./scan-thread.js";
 
 /** Answers as `serveScans` does, from a store that `workerData` describes, and tells how many it made. */
@@ -23,10 +24,10 @@ const SCRIPT = `
   });
 `;
 
-const threads: ScanThread[] = [];
+const threads: EngineThread[] = [];
 
 afterEach(async () => {
-  for (const thread of threads.splice(0)) await thread.close();
+  for (const thread of threads.splice(0)) await thread.terminate();
 });
 
 interface Told {
@@ -42,20 +43,19 @@ interface Started {
 
 function start(batches: number, batchBytes = 2): Started {
   let told = (_: Told): void => {};
-  const thread = new ScanThread({
+  const thread = new EngineThread({
     script: new URL(`data:text/javascript,${encodeURIComponent(SCRIPT)}`),
     workerData: { batches, batchBytes },
-    reusesMemory: true,
     file: "test",
-    onOther: (message) => told(message as Told),
   });
+  thread.listen({ onMessage: (message) => void ("made" in message && told(message as never)) });
   threads.push(thread);
   const tell = (): Promise<Told> =>
     new Promise((resolve) => {
       told = resolve;
       thread.post({ kind: "tell" });
     });
-  return { thread, tell };
+  return { thread: new ScanThread(thread), tell };
 }
 
 test("a scan that is left after its first batch has made no other", async () => {

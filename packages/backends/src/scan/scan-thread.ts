@@ -1,73 +1,33 @@
-import type { Worker } from "node:worker_threads";
 import { freeMemory } from "@kvorum/base";
-import { onThreadMessage, startThread } from "@kvorum/base/node";
 import { receivedError, type SentError } from "../errors/sent-error.js";
 import type { FastBatch } from "../fast-paths.js";
-import { SCAN_PREFETCH_BATCHES, THREAD_RESOURCE_LIMITS } from "../limits.js";
+import { SCAN_PREFETCH_BATCHES } from "../limits.js";
 import type { PagesLayout, PagesMemory, PagesRequest } from "../packed-formats.js";
-import { BackendError, type Bucket, type ScanRange } from "../port.js";
+import type { Bucket, ScanRange } from "../port.js";
+import type { EngineThread } from "../thread/engine-thread.js";
 import { PackedBatch } from "./packed-batch.js";
-import type { ScanAnswer, ScanRequest, StreamFormat } from "./scan-messages.js";
-
-export interface ScanThreadOptions {
-  /** The built script, which calls `serveScans`. */
-  readonly script: URL;
-  readonly workerData: unknown;
-  /** The path to name in errors. */
-  readonly file: string;
-  /** The script reuses the batch buffers that are sent back; otherwise the GC frees them here. */
-  readonly reusesMemory?: boolean;
-  /** Receives messages of the script that don't belong to scans. */
-  readonly onOther?: (message: unknown) => void;
-  /** Called when the thread ends by itself. */
-  readonly onGone?: (error: BackendError) => void;
-}
+import type { ScanAnswer, ScanRequest, StreamFormat, ViewRequest } from "./scan-messages.js";
 
 /**
- * Runs scans in a worker thread, which reads, verifies and packs the records. Batches are
- * transferred to this thread without a copy. So a scan of a million records leaves the event loop
- * free, and the consumer works in parallel with the reading.
+ * Runs scans in a thread whose script calls `serveScans`. That thread reads, verifies and packs the
+ * records, and transfers the batches without a copy. So a scan of a million records leaves the event
+ * loop free, and the consumer works in parallel with the reading.
  */
 export class ScanThread {
-  readonly #options: ScanThreadOptions;
-  readonly #worker: Worker;
-  readonly #views = new Map<number, (error: SentError | undefined) => void>();
+  readonly thread: EngineThread;
   readonly #scans = new Map<number, RunningScan<unknown>>();
   /** The last scan, if it was abandoned. Buffers that it still gets back go to the next scan. */
   #abandoned: RunningScan<unknown> | undefined;
   #nextId = 1;
-  #gone: BackendError | undefined;
-  #references = 0;
 
-  constructor(options: ScanThreadOptions) {
-    const { script, workerData } = options;
-    this.#options = options;
-    this.#worker = startThread(script, { workerData, resourceLimits: THREAD_RESOURCE_LIMITS });
-    onThreadMessage(this.#worker, (answer: ScanAnswer) => this.#receive(answer));
-    this.#worker.on("error", (error) => this.#end(error));
-    this.#worker.on("exit", () => this.#end(undefined));
-    // Only work in flight keeps the process alive.
-    this.#worker.unref();
-  }
-
-  /** Nothing is in flight; views may be open. */
-  get isIdle(): boolean {
-    return this.#references === 0;
-  }
-
-  /** The thread was closed, or failed (say, for lack of descriptors); a new one may work. */
-  get isGone(): boolean {
-    return this.#gone !== undefined;
-  }
-
-  /** Keeps the process alive until `work` of the thread has settled. */
-  async held<T>(work: Promise<T>): Promise<T> {
-    this.#hold();
-    try {
-      return await work;
-    } finally {
-      this.#release();
-    }
+  constructor(thread: EngineThread) {
+    this.thread = thread;
+    thread.listen({
+      onMessage: (message) => this.#receive(message as ScanAnswer),
+      onExit: ({ code, message }) => {
+        for (const scan of this.#scans.values()) scan.fail({ code, message });
+      },
+    });
   }
 
   /** Opens a view in the thread and resolves with its number when it is frozen. */
@@ -81,7 +41,10 @@ export class ScanThread {
     for (const scan of this.#scans.values()) {
       if (scan.view === view) scan.fail({ code: "CLOSED", message: "the view is closed" });
     }
-    if (this.#gone === undefined) await this.#ask({ kind: "close", view });
+    await this.#ask({ kind: "closeView", view }).catch((error: unknown) => {
+      // A thread that is gone holds no view.
+      if (!this.thread.isGone) throw error;
+    });
   }
 
   /**
@@ -89,7 +52,7 @@ export class ScanThread {
    * just the first would pay for three more.
    */
   async *scan(view: number, bucket: Bucket, range: ScanRange): AsyncGenerator<FastBatch> {
-    if (this.#gone !== undefined) throw this.#gone;
+    this.thread.check();
     const scan = this.#nextId++;
     const running = new RunningScan<PackedBatch>(view);
     const { start, end } = range;
@@ -107,7 +70,7 @@ export class ScanThread {
     view: number,
     { pageSize, rootPage, memory, expected }: PagesRequest,
   ): AsyncGenerator<Buffer, PagesLayout> {
-    if (this.#gone !== undefined) throw this.#gone;
+    this.thread.check();
     const scan = this.#nextId++;
     const running = new RunningScan<Buffer>(view, memory);
     this.#send({ kind: "pages", scan, view, pageSize, rootPage, expected });
@@ -121,7 +84,7 @@ export class ScanThread {
     format: StreamFormat,
     memory: PagesMemory,
   ): AsyncGenerator<Buffer, void> {
-    if (this.#gone !== undefined) throw this.#gone;
+    this.thread.check();
     const scan = this.#nextId++;
     this.#send({ ...format, scan, view });
     yield* this.#run(scan, new RunningScan<Buffer>(view, memory));
@@ -129,7 +92,7 @@ export class ScanThread {
 
   async *#run<Part>(scan: number, running: RunningScan<Part>): AsyncGenerator<Part, void> {
     this.#scans.set(scan, running as RunningScan<unknown>);
-    this.#hold();
+    this.thread.hold();
     try {
       for (let taken = 0; ; taken++) {
         if (taken === 1) this.#more(scan, running, SCAN_PREFETCH_BATCHES);
@@ -143,27 +106,8 @@ export class ScanThread {
       this.#scans.delete(scan);
       this.#abandoned = running.ended ? undefined : running;
       if (!running.ended) this.#send({ kind: "stop", scan });
-      this.#release();
+      this.thread.release();
     }
-  }
-
-  async close(): Promise<void> {
-    this.#gone ??= new BackendError("CLOSED", `${this.#options.file}: the store is closed`);
-    await this.#worker.terminate();
-  }
-
-  /** Sends an engine-specific message; the answer goes to `onOther`. */
-  post(message: unknown, transfer: ArrayBuffer[] = []): void {
-    if (this.#gone !== undefined) throw this.#gone;
-    this.#worker.postMessage(message, transfer);
-  }
-
-  #hold(): void {
-    if (this.#references++ === 0) this.#worker.ref();
-  }
-
-  #release(): void {
-    if (--this.#references === 0) this.#worker.unref();
   }
 
   #more(scan: number, running: RunningScan<unknown>, batches: number): void {
@@ -172,31 +116,16 @@ export class ScanThread {
     this.#send({ kind: "more", scan, batches, memory }, memory);
   }
 
-  #send(request: ScanRequest, transfer: ArrayBuffer[] = []): void {
-    if (this.#gone === undefined) this.#worker.postMessage(request, transfer);
+  #send(request: ScanRequest, transfer?: ArrayBuffer[]): void {
+    this.thread.post(request, transfer);
   }
 
-  #ask(request: ScanRequest & { readonly view: number }): Promise<void> {
-    if (this.#gone !== undefined) return Promise.reject(this.#gone);
-    this.#hold();
-    return new Promise<void>((resolve, reject) => {
-      this.#views.set(request.view, (error) => {
-        this.#release();
-        if (error === undefined) resolve();
-        else reject(receivedError(error));
-      });
-      this.#send(request);
-    });
+  #ask(request: ViewRequest): Promise<unknown> {
+    return this.thread.ask(request);
   }
 
   #receive(answer: ScanAnswer): void {
     switch (answer.kind) {
-      case "view": {
-        const finish = this.#views.get(answer.view);
-        this.#views.delete(answer.view);
-        finish?.(answer.error);
-        break;
-      }
       case "batch": {
         const { count, bytes, bounds } = answer;
         const scan = this.#scans.get(answer.scan);
@@ -205,7 +134,7 @@ export class ScanThread {
             count,
             bytes: Buffer.from(bytes),
             bounds: new Uint32Array(bounds),
-            recycle: this.#options.reusesMemory ? () => scan.giveBack(bytes) : undefined,
+            recycle: () => scan.giveBack(bytes),
           }),
         );
         break;
@@ -216,22 +145,7 @@ export class ScanThread {
       case "end":
         this.#scans.get(answer.scan)?.end(answer.error, answer.layout);
         break;
-      default:
-        this.#options.onOther?.(answer);
     }
-  }
-
-  #end(cause: unknown): void {
-    if (this.#gone === undefined) {
-      const reason = cause instanceof Error ? cause.message : "it ended";
-      const text = `${this.#options.file}: the scanning thread failed: ${reason}`;
-      this.#gone = new BackendError("IO", text, { cause });
-      this.#options.onGone?.(this.#gone);
-    }
-    const { code, message } = this.#gone;
-    for (const finish of this.#views.values()) finish({ code, message });
-    this.#views.clear();
-    for (const scan of this.#scans.values()) scan.fail({ code, message });
   }
 }
 

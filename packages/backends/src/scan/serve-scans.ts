@@ -9,9 +9,10 @@ import type { ExpectedRecords, PackedRecords, PagesLayout } from "../packed-form
 import { BackendError, type Bucket, type ScanRange } from "../port.js";
 import { allowsSealed } from "../recordstream/codings.js";
 import { writeBlocks } from "../recordstream/write-blocks.js";
+import { type Request, respond } from "../thread/messages.js";
 import { BatchMemory } from "./batch-memory.js";
 import { PackedBatch } from "./packed-batch.js";
-import type { ScanAnswer, ScanRequest } from "./scan-messages.js";
+import type { ScanAnswer, ScanRequest, ViewRequest } from "./scan-messages.js";
 
 /** A view inside the scanning thread. What it throws reaches the reader of the scan. */
 export interface ServedView {
@@ -41,7 +42,7 @@ interface ServedScan {
  */
 export function serveScans(port: MessagePort, file: string, open: OpenView): void {
   const server = new ScanServer(port, file, open);
-  port.on("message", (request: ScanRequest) => server.take(request));
+  port.on("message", (request: ScanRequest | Request<ViewRequest>) => server.take(request));
 }
 
 type OpenView = (parameters: unknown) => ServedView | Promise<ServedView>;
@@ -59,15 +60,17 @@ class ScanServer {
     this.#open = open;
   }
 
-  take(request: ScanRequest): void {
+  take(request: ScanRequest | Request<ViewRequest>): void {
     switch (request.kind) {
       case "view":
-        void this.#answerView(request.view, async () => {
+        void respond(this.#port, { id: request.id, file: this.#file }, async () => {
           this.#views.set(request.view, await this.#open(request.parameters));
         });
         break;
-      case "close":
-        void this.#answerView(request.view, () => this.#close(request.view));
+      case "closeView":
+        void respond(this.#port, { id: request.id, file: this.#file }, () =>
+          this.#close(request.view),
+        );
         break;
       case "scan":
       case "pages":
@@ -84,16 +87,6 @@ class ScanServer {
         this.#scans.delete(request.scan);
         break;
     }
-  }
-
-  async #answerView(view: number, work: () => Promise<void>): Promise<void> {
-    let error: SentError | undefined;
-    try {
-      await work();
-    } catch (cause) {
-      error = sentError(cause, this.#file);
-    }
-    this.#send({ kind: "view", view, error });
   }
 
   async #close(id: number): Promise<void> {

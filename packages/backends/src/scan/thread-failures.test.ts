@@ -2,8 +2,8 @@ import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { expect, onTestFinished, test, vi } from "vitest";
+import { CommitThread } from "../commit/commit-thread.js";
 import { collectNow } from "../conformance/context.js";
-import { StoreThread } from "../leveldb/thread/store-thread.js";
 import { loadEngine } from "../load-engine.js";
 import { ScanThread } from "./scan-thread.js";
 
@@ -26,16 +26,16 @@ test.each(["lmdb", "sqlite"])("%s scans again after its thread has failed", asyn
   await store.commit([put(1)]);
   const openView = vi.spyOn(ScanThread.prototype, "openView");
   await collectNow(store, "key");
-  await (openView.mock.contexts[0] as ScanThread).close();
+  await (openView.mock.contexts[0] as ScanThread).thread.terminate();
   expect(await collectNow(store, "key")).toHaveLength(1);
 });
 
 test("leveldb commits after a look at its tables has failed", async () => {
   const store = await open("leveldb");
-  const commit = vi.spyOn(StoreThread.prototype, "commit");
+  const commit = vi.spyOn(CommitThread.prototype, "commit");
   await store.commit([put(1)]);
-  const thread = commit.mock.contexts[0] as StoreThread;
-  await expect(thread.unusedShare({} as never)).rejects.toThrow();
+  const thread = commit.mock.contexts[0] as CommitThread<unknown, unknown>;
+  await expect(thread.ask({ kind: "unused" })).rejects.toThrow();
   await store.commit([put(2)]);
   expect(await collectNow(store, "key")).toHaveLength(2);
 });

@@ -11,44 +11,49 @@ import { BackendError, BUCKETS, type Bucket, type ScanRange } from "../port.js";
 import type { ScanThread } from "./scan-thread.js";
 import type { Verification } from "./verification.js";
 
-/** A view that a scanning thread holds. */
+export interface ThreadViewOptions {
+  readonly scans: ScanThread;
+  /** What the thread's script needs to open the view. */
+  readonly parameters?: unknown;
+  readonly health: Health;
+  /** Set if the store is verified in the background after opening. */
+  readonly verification?: Verification;
+  /** The thread's view has `files`. */
+  readonly hasFiles?: boolean;
+  /** Called once the thread has released the view. */
+  readonly onClose: () => void;
+}
+
+/** A view that a scan thread holds. */
 export class ThreadView implements FastView {
   readonly files?: NonNullable<FastView["files"]>;
-  readonly #thread: ScanThread;
+  readonly #scans: ScanThread;
+  /** The view's id in the thread. */
   readonly #number: number;
   readonly #health: Health;
   readonly #verification: Verification | undefined;
-  readonly #onClose: ((view: ThreadView) => void) | undefined;
-  readonly #onReleased: (() => void) | undefined;
-  #open = true;
+  readonly #onClose: () => void;
+  #closing: Promise<void> | undefined;
 
-  constructor(options: {
-    readonly thread: ScanThread;
-    /** The view's id in the thread. */
-    readonly number: number;
-    readonly health: Health;
-    /** Set if the store is verified in the background after opening. */
-    readonly verification?: Verification;
-    /** The thread's view has `files`. */
-    readonly hasFiles?: boolean;
-    readonly onClose?: (view: ThreadView) => void;
-    /** Called after `onClose`, once the thread has released the view. */
-    readonly onReleased?: () => void;
-  }) {
+  /** Resolves when the view is frozen. */
+  static async open(options: ThreadViewOptions): Promise<ThreadView> {
+    return new ThreadView(await options.scans.openView(options.parameters), options);
+  }
+
+  private constructor(number: number, options: ThreadViewOptions) {
     if (options.hasFiles) this.files = (memory) => this.#files(memory);
-    this.#thread = options.thread;
-    this.#number = options.number;
+    this.#scans = options.scans;
+    this.#number = number;
     this.#health = options.health;
     this.#verification = options.verification;
     this.#onClose = options.onClose;
-    this.#onReleased = options.onReleased;
   }
 
   async *scan(bucket: Bucket, range: ScanRange = {}): AsyncGenerator<FastBatch> {
     this.#check();
     if (range.end !== undefined) await this.#verified(bucket);
     this.#check();
-    for await (const batch of this.#thread.scan(this.#number, bucket, range)) {
+    for await (const batch of this.#scans.scan(this.#number, bucket, range)) {
       this.#check();
       yield batch;
       this.#check();
@@ -59,7 +64,7 @@ export class ThreadView implements FastView {
 
   async *pages(request: PagesRequest): AsyncGenerator<Buffer, PagesLayout> {
     this.#check();
-    const layout = yield* this.#thread.pages(this.#number, request);
+    const layout = yield* this.#scans.pages(this.#number, request);
     await this.#allVerified();
     return layout;
   }
@@ -70,13 +75,13 @@ export class ThreadView implements FastView {
     expected?: readonly ExpectedRecords[],
   ): AsyncGenerator<Buffer, void> {
     this.#check();
-    yield* this.#thread.stream(this.#number, { kind: "blocks", coding, expected }, memory);
+    yield* this.#scans.stream(this.#number, { kind: "blocks", coding, expected }, memory);
     await this.#allVerified();
   }
 
   async *#files(memory: PagesMemory): AsyncGenerator<Buffer, void> {
     this.#check();
-    yield* this.#thread.stream(this.#number, { kind: "files" }, memory);
+    yield* this.#scans.stream(this.#number, { kind: "files" }, memory);
   }
 
   async #allVerified(): Promise<void> {
@@ -86,19 +91,16 @@ export class ThreadView implements FastView {
 
   async #verified(bucket: Bucket): Promise<void> {
     const verification = this.#verification;
-    if (verification?.done === false) await this.#thread.held(verification.verified(bucket));
+    if (verification?.done === false) await this.#scans.thread.held(verification.verified(bucket));
   }
 
-  async close(): Promise<void> {
-    if (!this.#open) return;
-    this.#open = false;
-    this.#onClose?.(this);
-    await this.#thread.closeView(this.#number);
-    this.#onReleased?.();
+  close(): Promise<void> {
+    this.#closing ??= this.#scans.closeView(this.#number).finally(this.#onClose);
+    return this.#closing;
   }
 
   #check(): void {
     this.#health.check();
-    if (!this.#open) throw new BackendError("CLOSED", "the view is closed");
+    if (this.#closing !== undefined) throw new BackendError("CLOSED", "the view is closed");
   }
 }

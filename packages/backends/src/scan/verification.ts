@@ -1,5 +1,6 @@
 import { receivedError } from "../errors/sent-error.js";
 import { BackendError, type Bucket } from "../port.js";
+import type { EngineThread } from "../thread/engine-thread.js";
 import type { VerifyMessage } from "./serve-verification.js";
 
 export interface VerificationOptions {
@@ -41,13 +42,16 @@ export class Verification {
     return this.#done;
   }
 
-  /** Takes a message of the thread. */
-  receive(message: VerifyMessage): void {
-    if (message.kind === "corrupt") {
-      this.fail(receivedError(message.error));
-      return;
-    }
-    this.#markVerified(message.bucket);
+  /** Takes the results from the thread that verifies. If it ends too early, so does this. */
+  follow(thread: EngineThread): void {
+    thread.listen({
+      onMessage: (other) => {
+        const message = other as VerifyMessage;
+        if (message.kind === "corrupt") this.fail(receivedError(message.error));
+        else if (message.kind === "verified") this.#markVerified(message.bucket);
+      },
+      onExit: (error) => this.fail(error),
+    });
   }
 
   /** Ends the verification with an error: corruption, or the end of the thread or the store. */

@@ -1,6 +1,6 @@
 import { closeSync, statSync } from "node:fs";
 import { dirname } from "node:path";
-import { asBuffer, Semaphore } from "@kvorum/base";
+import { asBuffer } from "@kvorum/base";
 import { memoryLimitBytes, nodeClock } from "@kvorum/base/node";
 import { corruptRecord, unseal } from "../checksum/record-checksum.js";
 import { checkOps } from "../commit/check-ops.js";
@@ -8,10 +8,8 @@ import { commitInParts } from "../commit/commit-in-parts.js";
 import type { AnyOps } from "../commit/packed-ops.js";
 import { isSqliteCorrupt, toBackendError } from "../errors/backend-errors.js";
 import type { CommitInParts, FastBackend } from "../fast-paths.js";
-import { Defragmentation } from "../lifecycle/defragmentation.js";
-import { Health } from "../lifecycle/health.js";
 import { IdleCheck } from "../lifecycle/idle-check.js";
-import { VIEWS_MAX } from "../limits.js";
+import { Lifecycle } from "../lifecycle/lifecycle.js";
 import {
   type BackendStat,
   BUCKETS,
@@ -24,7 +22,7 @@ import {
 } from "../port.js";
 import { ColdReads } from "../prefetch/cold-reads.js";
 import { ReadAhead } from "../prefetch/read-ahead.js";
-import type { ScanThread } from "../scan/scan-thread.js";
+import type { LazyScanThread } from "../scan/lazy-scan-thread.js";
 import { ThreadView } from "../scan/thread-view.js";
 import type { Connection, Statement } from "./connection.js";
 import { type DefragmentHost, defragment } from "./defragment.js";
@@ -57,9 +55,7 @@ export interface SqliteBackendOptions {
    */
   readonly descriptor: number;
   readonly committer: Committer;
-  readonly scans: ScanThread | undefined;
-  /** Starts a new scan thread after an idle one was ended. */
-  readonly startScans: () => ScanThread;
+  readonly scans: LazyScanThread;
   /** For reads on this thread. */
   readonly connection: Connection;
   readonly stat: BackendStat;
@@ -79,39 +75,32 @@ export class SqliteBackend implements FastBackend {
   readonly #file: string;
   readonly #descriptor: number;
   readonly #committer: Committer;
-  readonly #startScans: () => ScanThread;
-  #startedScans: ScanThread | undefined;
+  readonly #scans: LazyScanThread;
   readonly #connection: Connection;
   readonly #lookups: Readonly<Record<Bucket, Statement>>;
   readonly #begin: Statement;
   readonly #end: Statement;
-  readonly #health: Health;
+  readonly #lifecycle: Lifecycle;
   readonly #coldReads: ColdReads;
   readonly #smallBytesMax = Math.min(SQLITE_MMAP_BYTES, memoryLimitBytes() * SQLITE_CACHED_SHARE);
   #pagedTables: PagedTables | undefined;
-  readonly #views = new Set<ThreadView>();
-  readonly #viewSlots = new Semaphore("engine_views", VIEWS_MAX, nodeClock);
   #stat: BackendStat;
   #reading = false;
   #writesInFlight = 0;
   #hasCommitted = false;
   /** A defragmentation ended while a view was open, so its checkpoint must be repeated. */
   #owesCheckpoint = false;
-  #lastCommit: Promise<void> = Promise.resolve();
-  readonly #defragmentation: Defragmentation;
   readonly #idleCheck = new IdleCheck(() => this.#endScans());
 
   constructor(options: SqliteBackendOptions) {
     this.#file = options.file;
     this.#descriptor = options.descriptor;
     this.#committer = options.committer;
-    this.#startScans = options.startScans;
-    this.#startedScans = options.scans;
+    this.#scans = options.scans;
     this.#connection = options.connection;
     this.#stat = options.stat;
     this.#coldReads = new ColdReads(new ReadAhead({ warn: options.warn, isUrgent: true }));
-    this.#health = new Health(options.file);
-    this.#defragmentation = new Defragmentation(options.file);
+    this.#lifecycle = new Lifecycle(options.file);
     const { connection } = options;
     this.#begin = connection.prepare("BEGIN");
     this.#end = connection.prepare("COMMIT");
@@ -123,7 +112,7 @@ export class SqliteBackend implements FastBackend {
   }
 
   get(bucket: Bucket, key: Uint8Array): Uint8Array | undefined {
-    this.#health.check();
+    this.#lifecycle.health.check();
     const sample = this.#coldReads.before();
     let stored: unknown;
     try {
@@ -153,59 +142,47 @@ export class SqliteBackend implements FastBackend {
 
   commit(ops: readonly Op[], onCopied?: () => void): Promise<void> {
     checkOps(ops);
-    return this.#beginCommit(ops, onCopied);
+    return this.#commit(ops, onCopied);
   }
 
   commitInParts(bytes: number): CommitInParts {
-    return commitInParts(bytes, (ops) => this.#beginCommit(ops));
+    return commitInParts(bytes, (ops) => this.#commit(ops));
   }
 
-  async view(): Promise<View> {
-    await this.#viewSlots.acquire();
-    try {
+  view(): Promise<View> {
+    return this.#lifecycle.openView(async (onClose) => {
       await this.#shortenWal();
-      this.#health.check();
-      const thread = this.#scans();
-      const parameters: ViewParameters = { descriptor: this.#descriptor };
-      const view = new ThreadView({
-        thread,
-        number: await thread.openView(parameters),
-        health: this.#health,
-        onClose: (closed) => {
-          this.#views.delete(closed);
-          this.#viewSlots.release();
+      this.#lifecycle.health.check();
+      this.#idleCheck.used();
+      return ThreadView.open({
+        scans: this.#scans.get(),
+        parameters: { descriptor: this.#descriptor } satisfies ViewParameters,
+        health: this.#lifecycle.health,
+        onClose: () => {
+          onClose();
+          this.#finishDefragmentation();
         },
-        onReleased: () => this.#finishDefragmentation(),
       });
-      this.#views.add(view);
-      return view;
-    } catch (error) {
-      this.#viewSlots.release();
-      throw error;
-    }
+    });
   }
 
   stat(): BackendStat {
-    this.#health.check();
+    this.#lifecycle.health.check();
     return this.#stat;
   }
 
-  async defragment(onProgress: (progress: DefragmentProgress) => void): Promise<void> {
-    this.#health.check();
-    await this.#defragmentation.run(() => this.#defragment(onProgress));
+  defragment(onProgress: (progress: DefragmentProgress) => void): Promise<void> {
+    return this.#lifecycle.defragment(() => this.#defragment(onProgress));
   }
 
-  async close(): Promise<void> {
+  close(): Promise<void> {
     this.#idleCheck.end();
-    await this.#defragmentation.end();
-    await this.#lastCommit;
-    if (this.#health.closed) return;
-    this.#health.close();
-    for (const view of this.#views) await view.close();
-    await this.#startedScans?.close();
-    this.#connection.close();
-    await this.#committer.close();
-    closeSync(this.#descriptor);
+    return this.#lifecycle.close(async () => {
+      await this.#scans.started?.terminate();
+      this.#connection.close();
+      await this.#committer.close();
+      closeSync(this.#descriptor);
+    });
   }
 
   /**
@@ -217,7 +194,7 @@ export class SqliteBackend implements FastBackend {
   }
 
   readAhead(keys: readonly Buffer[]): void {
-    this.#health.check();
+    this.#lifecycle.health.check();
     try {
       this.#pagedTables ??= new PagedTables(this.#connection, this.#descriptor, "read");
       this.#coldReads.readAhead(keys.length, (by) => this.#pagedTables!.readAhead(by, keys));
@@ -226,29 +203,19 @@ export class SqliteBackend implements FastBackend {
     }
   }
 
-  #scans(): ScanThread {
-    this.#idleCheck.used();
-    if (this.#startedScans?.isGone) this.#startedScans = undefined;
-    this.#startedScans ??= this.#startScans();
-    return this.#startedScans;
-  }
-
   /**
    * SQLite's WAL restarts only at a commit that no view overlaps. Back-to-back views, such as those
    * of a watch that catches up, may leave no such gap. So a new view first checkpoints a long WAL.
    */
   async #shortenWal(): Promise<void> {
     // Startup must not wait for the long WAL that a crash has left.
-    if (!this.#hasCommitted || this.#views.size > 0) return;
+    if (!this.#hasCommitted || this.#lifecycle.viewCount > 0) return;
     if (this.#walBytes() > SQLITE_VIEW_WAL_BYTES_MAX) await this.#checkpoint();
   }
 
   /** Runs after the commits in flight, and empties SQLite's WAL unless it has readers. */
   #checkpoint(): Promise<void> {
-    const done = this.#write(() => this.#committer.ask("checkpoint"));
-    // An error fails the store, and the next call reports it.
-    this.#lastCommit = done.catch(() => {});
-    return done;
+    return this.#write(() => this.#committer.ask("checkpoint"));
   }
 
   #walBytes(): number {
@@ -257,9 +224,7 @@ export class SqliteBackend implements FastBackend {
 
   /** The commit thread stays: it may hold a failure that has not been reported yet. */
   #endScans(): void {
-    if (this.#views.size > 0 || !this.#startedScans?.isIdle) return;
-    void this.#startedScans.close();
-    this.#startedScans = undefined;
+    if (this.#lifecycle.viewCount === 0) this.#scans.endIfIdle();
   }
 
   #defragment(onProgress: (progress: DefragmentProgress) => void): Promise<void> {
@@ -269,7 +234,7 @@ export class SqliteBackend implements FastBackend {
       ask: (work) => this.#write(() => this.#committer.ask(work)),
       awaitWalSpace: (report) => this.#awaitWalSpace(report),
       finish: () => {
-        this.#owesCheckpoint = this.#views.size > 0;
+        this.#owesCheckpoint = this.#lifecycle.viewCount > 0;
         return this.#checkpoint();
       },
     };
@@ -278,9 +243,11 @@ export class SqliteBackend implements FastBackend {
 
   /** Only a checkpoint shrinks the file, and without writes none would follow the last view. */
   #finishDefragmentation(): void {
-    if (!this.#owesCheckpoint || this.#views.size > 0 || this.#health.closed) return;
+    if (!this.#owesCheckpoint || this.#lifecycle.viewCount > 0 || this.#lifecycle.health.closed)
+      return;
     this.#owesCheckpoint = false;
-    void this.#checkpoint();
+    // An error fails the store, and the next call reports it.
+    this.#checkpoint().catch(() => {});
   }
 
   /**
@@ -291,36 +258,34 @@ export class SqliteBackend implements FastBackend {
   async #awaitWalSpace(report: () => void): Promise<void> {
     for (;;) {
       report();
-      this.#defragmentation.check();
-      if (this.#views.size === 0 || this.#walBytes() <= SQLITE_VACUUM_WAL_BYTES_MAX) return;
+      this.#lifecycle.defragmentation.check();
+      if (this.#lifecycle.viewCount === 0 || this.#walBytes() <= SQLITE_VACUUM_WAL_BYTES_MAX)
+        return;
       await new Promise<void>((resolve) => nodeClock.after(SQLITE_VACUUM_WAIT_MS, resolve));
     }
   }
 
-  #beginCommit(ops: AnyOps, onCopied?: () => void): Promise<void> {
+  #commit(ops: AnyOps, onCopied?: () => void): Promise<void> {
     this.#hasCommitted = true;
-    const commit = this.#write(() => {
+    return this.#write(() => {
       const written = this.#committer.commit(ops);
       onCopied?.();
       return written;
     });
-    this.#lastCommit = commit.catch(() => {});
-    return commit;
   }
 
-  async #write(work: () => Promise<BackendStat>): Promise<void> {
-    this.#health.check();
-    this.#writesInFlight++;
-    try {
-      if (this.#reading) {
-        this.#end.run();
-        this.#reading = false;
+  #write(work: () => Promise<BackendStat>): Promise<void> {
+    return this.#lifecycle.write(async () => {
+      this.#writesInFlight++;
+      try {
+        if (this.#reading) {
+          this.#end.run();
+          this.#reading = false;
+        }
+        this.#stat = await work();
+      } finally {
+        this.#writesInFlight--;
       }
-      this.#stat = await work();
-    } catch (error) {
-      throw this.#health.fail(toBackendError(error, this.#file));
-    } finally {
-      this.#writesInFlight--;
-    }
+    });
   }
 }

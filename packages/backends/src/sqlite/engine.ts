@@ -1,6 +1,5 @@
 import { closeSync, existsSync, openSync } from "node:fs";
 import { join } from "node:path";
-import type { CommitWarning } from "../commit/commit-messages.js";
 import { CommitThread } from "../commit/commit-thread.js";
 import { UnsyncedStore } from "../commit/unsynced-store.js";
 import { toBackendError } from "../errors/backend-errors.js";
@@ -9,7 +8,8 @@ import type { FastEngine, FillingStore } from "../fast-paths.js";
 import { pagedEngine } from "../lifecycle/paged-engine.js";
 import { prepareDirectory, syncDirectory } from "../os/directory.js";
 import type { Backend, OpenOptions } from "../port.js";
-import { ScanThread } from "../scan/scan-thread.js";
+import { LazyScanThread } from "../scan/lazy-scan-thread.js";
+import { EngineThread } from "../thread/engine-thread.js";
 import { CAPABILITIES, SqliteBackend } from "./backend.js";
 import { type Connection, openReadingConnection } from "./connection.js";
 import { checkVersion } from "./format/check-version.js";
@@ -41,7 +41,7 @@ const FILE = "data.sqlite";
 async function open({ directory, warn }: OpenOptions, settings: SqliteSettings): Promise<Backend> {
   const file = join(directory, FILE);
   let committer: Committer | undefined;
-  let scans: ScanThread | undefined;
+  const scans = new LazyScanThread(() => startScanThread(file, warn));
   let descriptor: number | undefined;
   let connection: Connection | undefined;
   try {
@@ -49,25 +49,24 @@ async function open({ directory, warn }: OpenOptions, settings: SqliteSettings):
     const isNew = !existsSync(file);
     checkVersion(file);
     await recoverFile(file);
-    committer = new CommitThread({
-      // Always the built file, even when run from source: a worker can't run TypeScript.
+    const thread = new EngineThread({
       script: new URL("../../dist/sqlite/commit/commit-worker.js", import.meta.url),
       workerData: { file, ...settings } satisfies WriterData,
       file,
       warn,
     });
+    committer = new CommitThread(thread);
     // An existing store is scanned right after opening, so start the thread now.
-    const startScans = () => startScanThread(file, warn);
-    if (!isNew) scans = startScans();
+    if (!isNew) scans.get();
     // The worker creates the tables before it answers.
     const stat = await committer.ask("open");
     await syncDirectory(directory);
     descriptor = openSync(file, "r");
-    const parts = { file, descriptor, committer, scans, startScans, stat, warn };
+    const parts = { file, descriptor, committer, scans, stat, warn };
     connection = openReadingConnection(file);
     return new SqliteBackend({ ...parts, connection });
   } catch (error) {
-    await scans?.close();
+    await scans.started?.terminate();
     connection?.close();
     await committer?.close();
     if (descriptor !== undefined) closeSync(descriptor);
@@ -84,20 +83,20 @@ async function openToFill(
     throw toBackendError(error, directory);
   });
   const file = join(directory, FILE);
-  const thread = new CommitThread<"open", undefined>({
+  const worker = new EngineThread({
     script: new URL("../../dist/sqlite/commit/fill-worker.js", import.meta.url),
     workerData: { file, ...settings } satisfies WriterData,
     file,
   });
+  const thread = new CommitThread<"open", undefined>(worker);
   return UnsyncedStore.create({ file, thread, created: thread.ask("open") });
 }
 
-function startScanThread(file: string, warn: OpenOptions["warn"]): ScanThread {
-  return new ScanThread({
+function startScanThread(file: string, warn: OpenOptions["warn"]): EngineThread {
+  return new EngineThread({
     script: new URL("../../dist/sqlite/scan/scan-worker.js", import.meta.url),
     workerData: { file },
     file,
-    reusesMemory: true,
-    onOther: (message) => warn?.((message as CommitWarning).warning),
+    warn,
   });
 }

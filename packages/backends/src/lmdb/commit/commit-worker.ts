@@ -4,12 +4,13 @@ import { parentPort, workerData } from "node:worker_threads";
 import { assert } from "@kvorum/base";
 import { BUCKET_IDS } from "../../checksum/bucket-id.js";
 import { deletedKeys } from "../../commit/packed-ops.js";
-import { type ServedStore, serveCommits, warnThrough } from "../../commit/serve-commits.js";
+import { type ServedStore, serveCommits } from "../../commit/serve-commits.js";
 import { loadZstd } from "../../compression/load-zstd.js";
 import type { ValueEncoding } from "../../compression/value-encoding.js";
-import { sentError } from "../../errors/sent-error.js";
+import { toBackendError } from "../../errors/backend-errors.js";
 import { BackendError } from "../../port.js";
 import { ReadAhead } from "../../prefetch/read-ahead.js";
+import { warnThrough } from "../../thread/messages.js";
 import { copyFile } from "../data-file.js";
 import { StoreCopy } from "../defragment/store-copy.js";
 import {
@@ -91,7 +92,7 @@ class CommittingStore implements ServedStore<Work, Result> {
       return { ...this.#result(), ...(copied && { copied }) };
     } catch (error) {
       endPrintedLine(error);
-      return { ...this.#result(), error: sentError(error, this.#copyFile()) };
+      throw toBackendError(error, this.#copyFile());
     }
   }
 
@@ -194,4 +195,6 @@ serveCommits<Work, Result>(port, file, {
   commit: (packed) => passGate(gate, () => store.commit(packed)),
   work: (work) => passGate(gate, () => store.work(work)),
   close: () => store.close(),
+  // A failure in the work on a copy does not affect the store.
+  survives: ({ kind }) => kind !== "open" && kind !== "move",
 });

@@ -1,6 +1,5 @@
 import type { CommitThread } from "../../commit/commit-thread.js";
 import type { ValueEncoding } from "../../compression/value-encoding.js";
-import type { SentError } from "../../errors/sent-error.js";
 import type { BackendStat } from "../../port.js";
 
 /** The store's requests to its commit thread, other than commits. */
@@ -26,8 +25,6 @@ export interface Result {
     readonly pagesBytes: number;
     readonly isComplete: boolean;
   };
-  /** An error in the work on a copy; it does not affect the store. */
-  readonly error?: SentError;
 }
 
 export type Commits = CommitThread<Work, Result>;

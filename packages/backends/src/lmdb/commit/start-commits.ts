@@ -7,6 +7,7 @@ import {
   THREAD_START_WAIT_MS,
 } from "../../limits.js";
 import type { OpenOptions } from "../../port.js";
+import { EngineThread } from "../../thread/engine-thread.js";
 import { ExitGate } from "./exit-gate.js";
 import type { Commits, CommitThreadData } from "./messages.js";
 
@@ -17,14 +18,14 @@ export function startCommits(
 ): Commits {
   const gate = new ExitGate();
   try {
-    return new CommitThread({
-      // Always the built file, even when run from source: a worker can't run TypeScript.
+    const thread = new EngineThread({
       script: new URL("../../../dist/lmdb/commit/commit-worker.js", import.meta.url),
       workerData: { ...data, gate: gate.cells } satisfies CommitThreadData,
       file: data.file,
       warn,
-      onExit: () => gate.release(),
     });
+    thread.listen({ onExit: () => gate.release() });
+    return new CommitThread(thread);
   } catch (error) {
     gate.release();
     throw error;
@@ -47,7 +48,7 @@ export async function awaitCommits(...start: Parameters<typeof startCommits>): P
     } catch (error) {
       // When descriptors run out, module loaders report only that the module was not found.
       const isShortage =
-        isOutOfThreads(error) || commits?.isGone || NO_DESCRIPTOR.test(messageOf(error));
+        isOutOfThreads(error) || commits?.thread.isGone || NO_DESCRIPTOR.test(messageOf(error));
       await commits?.close();
       if (!isShortage || nodeClock.nowMs() >= deadlineMs) throw error;
       if (tries === 1) warn?.(`commits wait: ${messageOf(error)}`);

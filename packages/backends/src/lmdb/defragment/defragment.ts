@@ -2,7 +2,6 @@ import { type FileHandle, open, rename } from "node:fs/promises";
 import { cleanUpAfter, Pacer } from "@kvorum/base";
 import { nodeClock } from "@kvorum/base/node";
 import { toBackendError } from "../../errors/backend-errors.js";
-import { receivedError } from "../../errors/sent-error.js";
 import { explainWrite } from "../../errors/write-error.js";
 import {
   LMDB_COPY_SYNC_BYTES,
@@ -13,7 +12,7 @@ import {
 import { checkFreeSpace } from "../../os/check-free-space.js";
 import { syncDirectory } from "../../os/directory.js";
 import type { BackendError, DefragmentProgress } from "../../port.js";
-import type { Commits, Result, Work } from "../commit/messages.js";
+import type { Commits } from "../commit/messages.js";
 import { copyFile, dataFile, numberOf, removeData } from "../data-file.js";
 import { type Environment, openEnvironment, statOf } from "../environment.js";
 
@@ -56,7 +55,7 @@ export async function defragment(
       directory,
       bytes: LMDB_COPY_SYNC_BYTES,
     });
-    await ask(host, { kind: "endCopy" }).catch(() => {});
+    await host.commits.ask({ kind: "endCopy" }).catch(() => {});
     throw await cleanUpAfter(reason, () => removeData(path));
   }
   try {
@@ -88,13 +87,13 @@ async function writeCopy(
     host.directory,
     statOf(host.environment).sizeInUseBytes + LMDB_EMPTY_COPY_BYTES,
   );
-  await ask(host, { kind: "beginCopy" });
+  await host.commits.ask({ kind: "beginCopy" });
   const file = await open(path, "r+");
   try {
     await copyInSteps(host, file, onProgress);
     await host.pause();
-    await ask(host, { kind: "finishCopy" });
-    await ask(host, { kind: "endCopy" });
+    await host.commits.ask({ kind: "finishCopy" });
+    await host.commits.ask({ kind: "endCopy" });
     await file.datasync();
   } finally {
     await file.close();
@@ -121,7 +120,7 @@ async function copyInSteps(
     onProgress({ doneBytes, totalBytes });
     await checkFreeSpace(host.directory, totalBytes - doneBytes);
     const startMs = performance.now();
-    const { copied } = await ask(host, { kind: "copyStep" });
+    const { copied } = await host.commits.ask({ kind: "copyStep" });
     isComplete = copied!.isComplete;
     const skipsPauses =
       host.maySkipPauses() || copied!.bytes - copiedBytes > LMDB_COPY_URGENT_BYTES;
@@ -136,11 +135,4 @@ async function copyInSteps(
     if (!isComplete && !skipsPauses) await pacer.pace(tookMs, LMDB_SLEEP_RATIO);
   }
   onProgress({ doneBytes: totalBytes, totalBytes });
-}
-
-async function ask({ commits }: DefragmentHost, work: Work): Promise<Result> {
-  const result = await commits.ask(work);
-  const { error } = result;
-  if (error !== undefined) throw receivedError(error);
-  return result;
 }

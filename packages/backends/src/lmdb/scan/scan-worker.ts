@@ -1,9 +1,9 @@
 import { parentPort, workerData } from "node:worker_threads";
 import { assert } from "@kvorum/base";
-import { warnThrough } from "../../commit/serve-commits.js";
 import { ReadAhead } from "../../prefetch/read-ahead.js";
 import { serveScans } from "../../scan/serve-scans.js";
 import { serveVerification } from "../../scan/serve-verification.js";
+import { warnThrough } from "../../thread/messages.js";
 import { FileView, type ViewParameters } from "../format/file-view.js";
 import { type Structure, verifyTables } from "../format/verify.js";
 

@@ -1,8 +1,8 @@
 import { parentPort, workerData } from "node:worker_threads";
 import { assert } from "@kvorum/base";
-import { warnThrough } from "../../commit/serve-commits.js";
 import { ReadAhead } from "../../prefetch/read-ahead.js";
 import { serveScans } from "../../scan/serve-scans.js";
+import { warnThrough } from "../../thread/messages.js";
 import { type Connection, openConnection } from "../connection.js";
 import { FileView } from "../format/file-view.js";
 import type { ViewParameters } from "../messages.js";
