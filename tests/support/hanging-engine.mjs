@@ -11,9 +11,6 @@ export const engine = {
   name: "hanging",
   capabilities: {
     persistent: false,
-    onlineDefragment: true,
-    compression: false,
-    zeroCopyReads: false,
   },
   async open({ directory }) {
     const pipe = join(dirname(directory), "pipe");

@@ -109,7 +109,6 @@ export const ISOLATED = [
   "bench/src/commands/compare.test.ts",
   "bench/src/commands/golden.test.ts",
   "packages/backends/src/lifecycle/idle-check.test.ts",
-  "packages/backends/src/lifecycle/open-with-fallback.test.ts",
   "packages/backends/src/prefetch/read-ahead.test.ts",
   "packages/backends/src/commit/unsynced-store.test.ts",
   "packages/backends/src/os/directory-lock.refusal.test.ts",

@@ -16,6 +16,15 @@ export function faultOf(engine: unknown): string | undefined {
   if (typeof property(capabilities, "persistent") !== "boolean") {
     return 'its "capabilities.persistent" is not a boolean';
   }
+  return faultOfCapabilities(capabilities);
+}
+
+/** Why an engine or a store with these optional capabilities is refused; undefined if it is not. */
+export function faultOfCapabilities(capabilities: unknown): string | undefined {
+  // The engine's next commit would overwrite the values that Kvorum keeps.
+  if (property(capabilities, "zeroCopyReads")) {
+    return 'it declares "zeroCopyReads", but Kvorum keeps what "get" returns: return a copy, and remove that capability';
+  }
   const deletedBytesMax = property(capabilities, "deletedBytesMax") ?? 1;
   if (typeof deletedBytesMax !== "number" || !(deletedBytesMax > 0)) {
     return `its "deletedBytesMax" is ${String(deletedBytesMax)}, not a positive number of bytes`;

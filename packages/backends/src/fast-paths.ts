@@ -6,7 +6,16 @@ import type {
   PagesMemory,
   PagesRequest,
 } from "./packed-formats.js";
-import type { Backend, Bucket, Engine, Op, OpenOptions, ScanBatch, View } from "./port.js";
+import type {
+  Backend,
+  Bucket,
+  Engine,
+  Op,
+  OpenOptions,
+  ScanBatch,
+  ScanRange,
+  View,
+} from "./port.js";
 
 /**
  * Optional fast paths of the built-in engines. They are not part of the port: an engine without
@@ -105,6 +114,7 @@ export interface FastBatch extends ScanBatch {
 
 /** A view that can encode snapshots in its scan thread. */
 export interface FastView extends View {
+  scan(bucket: Bucket, range?: ScanRange): AsyncIterable<FastBatch>;
   /**
    * The records of all buckets as chunks of bolt file pages, without the two meta pages. Equivalent
    * to `buildPages` over `scan`, but off the event loop.

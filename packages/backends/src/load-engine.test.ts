@@ -24,9 +24,7 @@ test.each(ENGINE_NAMES)("%s is found by its name", async (name) => {
 });
 
 test("a path is seen from the working directory, a module from its node_modules", () => {
-  const fake =
-    "const capabilities = { persistent: false, onlineDefragment: false, " +
-    "compression: false, zeroCopyReads: false };";
+  const fake = "const capabilities = { persistent: false };";
   writeFileSync(
     join(directory, "mine.mjs"),
     `${fake} export default { name: "mine", capabilities, open() {} };`,

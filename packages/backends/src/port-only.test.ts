@@ -40,19 +40,19 @@ test("a built-in engine under another name stays as fast", async () => {
   expect(engine).toMatchObject({ name: "mine", fileForm: "1", openToFill: expect.any(Function) });
 });
 
-test("capabilities that an author omits are false for readers", async () => {
+test("an engine or a store whose reads are not copies is refused", async () => {
+  const capabilities = "{ persistent: false, zeroCopyReads: true }";
+  const refusal = {
+    code: "ENGINE",
+    message: expect.stringMatching(/zeroCopyReads.*return a copy/),
+  };
+  await expect(
+    derived("memory", `{ ...base, capabilities: ${capabilities} }`),
+  ).rejects.toMatchObject(refusal);
   const { engine, directory } = await derived(
     "memory",
-    `{ name: "short", capabilities: { persistent: false }, open: async (options) =>
-      Object.defineProperty(await base.open(options), "capabilities", { value: { persistent: false } }) }`,
+    `{ ...base, open: async (options) =>
+      Object.defineProperty(await base.open(options), "capabilities", { value: ${capabilities} }) }`,
   );
-  const backend = await engine.open({ directory });
-  await backend.close();
-  const all = {
-    persistent: false,
-    zeroCopyReads: false,
-    onlineDefragment: false,
-    compression: false,
-  };
-  expect([engine.capabilities, backend.capabilities]).toEqual([all, all]);
+  await expect(engine.open({ directory })).rejects.toMatchObject(refusal);
 });

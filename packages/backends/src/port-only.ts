@@ -1,4 +1,5 @@
-import type { Backend, Capabilities, DeclaredCapabilities, Engine, View } from "./port.js";
+import { faultOfCapabilities } from "./engine-module.js";
+import { type Backend, BackendError, type Engine, type View } from "./port.js";
 
 /** A registered symbol, because an engine's module may bring its own copy of this package. */
 const OWN = Symbol.for("kvorum.ownEngineFunction");
@@ -15,26 +16,18 @@ export function ownEngine<Own extends Engine>(engine: Own): Own {
  * open }` or a Proxy) inherits its fast paths, which would bypass the wrapper. For example, a
  * snapshot or a large revision would be stored without the wrapper's encryption.
  */
-export function portOnly(engine: Engine<DeclaredCapabilities>): Engine {
-  const { name, formatVersion, configure } = engine;
-  const capabilities = withDefaults(engine.capabilities);
+export function portOnly(engine: Engine): Engine {
+  const { name, capabilities, formatVersion, configure } = engine;
   const hasSettings = configure !== undefined && !isOwn(configure);
-  // A copy of an engine of this package keeps its fast paths, and its stores have all capabilities.
-  if (isOwn(engine.open) && !hasSettings)
-    return Object.assign({}, engine as Engine, { capabilities });
+  // A copy of an engine of this package keeps its fast paths.
+  if (isOwn(engine.open) && !hasSettings) return engine;
   return {
     name,
     capabilities,
     ...(formatVersion !== undefined && { formatVersion }),
     ...(hasSettings && { configure: (settings) => portOnly(configure.call(engine, settings)) }),
-    open: async (options) => plainBackend(await engine.open(options), capabilities),
+    open: async (options) => plainBackend(await engine.open(options), engine),
   };
-}
-
-/** Fills in the capabilities that an author may omit. */
-export function withDefaults(declared: DeclaredCapabilities): Capabilities {
-  const { zeroCopyReads = false, onlineDefragment = false, compression = false } = declared;
-  return { ...declared, zeroCopyReads, onlineDefragment, compression };
 }
 
 /** The mark holds the function itself, so a Proxy that forwards the mark does not match. */
@@ -42,10 +35,19 @@ function isOwn(method: object): boolean {
   return Reflect.get(method, OWN) === method;
 }
 
-function plainBackend(backend: Backend<DeclaredCapabilities>, ofEngine: Capabilities): Backend {
+async function plainBackend(backend: Backend, engine: Engine): Promise<Backend> {
+  // A module in JavaScript may declare them only once.
+  const capabilities = backend.capabilities ?? engine.capabilities;
+  const fault = faultOfCapabilities(capabilities);
+  if (fault !== undefined) {
+    await backend.close();
+    throw new BackendError(
+      "ENGINE",
+      `the store of the engine "${engine.name}" is refused: ${fault}`,
+    );
+  }
   return {
-    // A module in JavaScript may declare them only once.
-    capabilities: withDefaults(backend.capabilities ?? ofEngine),
+    capabilities,
     get: (bucket, key) => backend.get(bucket, key),
     commit: (ops) => backend.commit(ops),
     view: async () => plainView(await backend.view()),

@@ -5,7 +5,6 @@
  */
 
 import { type RemedyOptions, withRemedy } from "@kvorum/base";
-import type { PackedRecords, PagesLayout, PagesRequest } from "./packed-formats.js";
 
 /** The buckets of etcd's backend, in byte order of their names. An engine creates all at open. */
 export const BUCKETS = [
@@ -50,15 +49,11 @@ export interface ScanBatch {
    */
   readonly keys: readonly Uint8Array[];
   readonly values: readonly Uint8Array[];
-  /** The same records in one buffer. Only the built-in engines set it; other engines omit it. */
-  readonly packed?: PackedRecords | undefined;
 }
 
 /** The store as it was when the view was taken; later commits don't show. Close it soon. */
 export interface View {
   scan(bucket: Bucket, range?: ScanRange): AsyncIterable<ScanBatch>;
-  /** Encodes the view as a snapshot's pages. Only for built-in engines; others' is never called. */
-  pages?(request: PagesRequest): AsyncGenerator<Buffer, PagesLayout, undefined>;
   /** Ends the view and releases what it pinned; idempotent. Scans in flight fail. */
   close(): Promise<void>;
 }
@@ -80,19 +75,7 @@ export interface CommitHints {
 export interface Capabilities extends CommitHints {
   /** Committed data survive the process and power loss. */
   readonly persistent: boolean;
-  /** `get` returns the engine's own memory, valid until the next commit settles, not a copy. */
-  readonly zeroCopyReads: boolean;
-  /** Reads and commits are known to go on while `defragment` runs. Kvorum does not read it. */
-  readonly onlineDefragment: boolean;
-  /** The engine is known to compress. Kvorum does not read it. */
-  readonly compression: boolean;
 }
-
-/**
- * The capabilities that an author must write, as in `Engine<DeclaredCapabilities>`. The omitted ones
- * are false once Kvorum has loaded the engine.
- */
-export type DeclaredCapabilities = Pick<Capabilities, "persistent"> & Partial<Capabilities>;
 
 export interface BackendStat {
   /** Bytes that the engine occupies on its medium. */
@@ -106,12 +89,12 @@ export interface DefragmentProgress {
   readonly totalBytes: number;
 }
 
-export interface Backend<Declared extends DeclaredCapabilities = Capabilities> {
-  readonly capabilities: Declared;
+export interface Backend {
+  readonly capabilities: Capabilities;
 
   /**
    * The committed value, or undefined. Synchronous. Sees every commit that has settled, and never
-   * only part of a commit.
+   * only part of a commit. The returned bytes must not change afterwards.
    * @throws BackendError "IO" | "CORRUPT" | "CLOSED"
    */
   get(bucket: Bucket, key: Uint8Array): Uint8Array | undefined;
@@ -165,10 +148,10 @@ export interface OpenOptions {
  * What an engine module exports as `engine` (or as its default). `--backend ./my-engine.js` loads
  * one; the conformance kit of `kvorum/engine/conformance` proves it.
  */
-export interface Engine<Declared extends DeclaredCapabilities = Capabilities> {
+export interface Engine {
   /** Short and stable: written into the data directory. */
   readonly name: string;
-  readonly capabilities: Declared;
+  readonly capabilities: Capabilities;
   /**
    * The data directory format version that this engine's stores need. Default: 1. It stops older
    * Kvorum releases from opening a store that a built-in engine has migrated or compressed. An
@@ -181,8 +164,8 @@ export interface Engine<Declared extends DeclaredCapabilities = Capabilities> {
    * @param settings the values as strings, by name
    * @throws BackendError "ENGINE" that names the invalid setting and lists the valid ones
    */
-  configure?(settings: Readonly<Record<string, string>>): Engine<Declared>;
-  open(options: OpenOptions): Promise<Backend<Declared>>;
+  configure?(settings: Readonly<Record<string, string>>): Engine;
+  open(options: OpenOptions): Promise<Backend>;
 }
 
 /**

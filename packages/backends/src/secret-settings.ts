@@ -2,9 +2,9 @@
 import { unescape as percentDecode } from "node:querystring";
 import { isError } from "@kvorum/base";
 import type { DefinedEngine } from "./define/define-engine.js";
-import { isFreeText } from "./define/settings.js";
 import { isEngineName } from "./engine-names.js";
 import type { Engine } from "./port.js";
+import { isFreeText } from "./settings/read-settings.js";
 
 const HIDDEN = "(hidden)";
 /** A shorter value is no secret, and hiding it would garble the numbers and words of a message. */

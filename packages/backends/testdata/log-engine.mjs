@@ -131,9 +131,6 @@ class LogBackend {
 
 const CAPABILITIES = {
   persistent: true,
-  onlineDefragment: false,
-  compression: false,
-  zeroCopyReads: false,
 };
 
 export const engine = {

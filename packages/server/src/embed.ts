@@ -1,6 +1,5 @@
 import { resolve } from "node:path";
 import { checkedEngine, type Engine, loadEngine, shownBackend } from "@kvorum/backends";
-import type { DeclaredCapabilities } from "@kvorum/backends/define";
 import { MemoryFileSystem, messageOf, unknownProtection } from "@kvorum/base";
 import { mapStacks, nodeClock } from "@kvorum/base/node";
 import type { Config, TlsConfig } from "./config/config.js";
@@ -31,8 +30,8 @@ export interface EmbedOptions extends ProgramOptions {
 
 /** `EmbedOptions` with engines as objects, such as the result of `defineEngine`. */
 export interface EmbedEngineOptions extends Omit<EmbedOptions, "backend" | "previousBackend"> {
-  readonly backend?: string | Engine<DeclaredCapabilities>;
-  readonly previousBackend?: string | Engine<DeclaredCapabilities>;
+  readonly backend?: string | Engine;
+  readonly previousBackend?: string | Engine;
 }
 
 /** An etcd-compatible server inside this process. */

@@ -202,7 +202,7 @@ export function testBuffers(context: ConformanceContext): void {
       await store.commit([put(1, 1), put(2, 2)]);
       const value = store.get("key", Buffer.of(1));
       store.get("key", Buffer.of(2));
-      if (!store.capabilities.zeroCopyReads) await store.commit([put(1, 3)]);
+      await store.commit([put(1, 3)]);
       assertBytes(value, noise(length, 1), "a value that get returned earlier");
     }
   });

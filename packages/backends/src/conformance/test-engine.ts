@@ -1,4 +1,4 @@
-import type { DeclaredCapabilities, Engine } from "../port.js";
+import type { Engine } from "../port.js";
 import { portOnly } from "../port-only.js";
 import { type Check, ConformanceContext, Skipped, seedOf, Violation } from "./context.js";
 import { PORT_RULES } from "./rules.js";
@@ -8,7 +8,7 @@ export interface ConformanceOptions {
    * What `--backend` would be given: a name, a path or a module. An engine object also works, but
    * then the tests that kill a process are skipped, because a child process can't load it.
    */
-  readonly engine: string | Engine<DeclaredCapabilities>;
+  readonly engine: string | Engine;
   /**
    * Registers a test: `test` of vitest, of node:test or of any runner with this shape. A test that
    * does not apply calls `skip` on the context that the runner passes to `run`, if there is one.

@@ -6,10 +6,10 @@ import { toBackendError } from "../errors/backend-errors.js";
 import type { FastBatch, FastView } from "../fast-paths.js";
 import { FILE_NAME } from "../filestream/format.js";
 import { waitMark, writePieces } from "../filestream/write-pieces.js";
-import { WAIT_MARK_MS } from "../limits.js";
 import type { PagesMemory } from "../packed-formats.js";
 import { BackendError, BUCKETS, type Bucket, type ScanRange, type View } from "../port.js";
 import type { Store } from "./definition.js";
+import { WAIT_MARK_MS } from "./limits.js";
 
 /** Name prefix of the copies. They live in the store's directory, so that hard links work. */
 export const COPY_PREFIX = "kvorum-copy-";

@@ -9,14 +9,18 @@ import {
   type Engine,
   type OpenOptions,
 } from "../port.js";
-import { ownEngine, withDefaults } from "../port-only.js";
+import { ownEngine } from "../port-only.js";
 import { LazyScanThread } from "../scan/lazy-scan-thread.js";
+import {
+  readSettings,
+  type SettingsDeclaration,
+  type SettingValues,
+} from "../settings/read-settings.js";
 import { EngineThread } from "../thread/engine-thread.js";
 import { DefinedBackend } from "./backend.js";
 import { removeCopies } from "./copied-view.js";
 import type { EngineDefinition, Store } from "./definition.js";
 import { withLongKeys } from "./long-keys.js";
-import { readSettings, type SettingsDeclaration, type SettingValues } from "./settings.js";
 import type { WorkerData } from "./worker-data.js";
 import { type Writer, writerHere, writerInThread } from "./writer.js";
 
@@ -55,12 +59,12 @@ function engineWith(
 ): DefinedEngine {
   const { settings, values } = settingsOf(definition, given);
   const { persistent = true, deletedBytesMax, blindDeletes, costlyCommits } = definition;
-  const capabilities = withDefaults({
+  const capabilities: Capabilities = {
     persistent,
     ...(deletedBytesMax !== undefined && { deletedBytesMax }),
     ...(blindDeletes !== undefined && { blindDeletes }),
     ...(costlyCommits !== undefined && { costlyCommits }),
-  });
+  };
   return ownEngine<DefinedEngine>({
     name: definition.name,
     capabilities,

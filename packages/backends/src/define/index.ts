@@ -2,7 +2,6 @@ export { REPAIR_MEMBER, REPLACE_MEMBER } from "@kvorum/base";
 export { loadEngine } from "../load-engine.js";
 export { nativeError } from "../os/native-library.js";
 export { type ReclaimOptions, reclaimFile } from "../os/reclaim-file.js";
-export type { PackedRecords, PagesLayout, PagesRequest } from "../packed-formats.js";
 export {
   type Backend,
   BackendError,
@@ -13,7 +12,6 @@ export {
   type Capabilities,
   COMMIT_OPS_MAX,
   type CommitHints,
-  type DeclaredCapabilities,
   type DefragmentProgress,
   type Engine,
   type Op,
@@ -22,6 +20,7 @@ export {
   type ScanRange,
   type View,
 } from "../port.js";
+export type { SettingsDeclaration, SettingValues } from "../settings/read-settings.js";
 export { type DefinedEngine, defineEngine } from "./define-engine.js";
 export type {
   CompactionRequest,
@@ -33,4 +32,3 @@ export type {
   StoredRange,
   StoreOptions,
 } from "./definition.js";
-export type { SettingsDeclaration, SettingValues } from "./settings.js";

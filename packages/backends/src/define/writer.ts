@@ -2,11 +2,11 @@ import { BUCKET_IDS } from "../checksum/bucket-id.js";
 import { CHECKSUM_BYTES, compressSealed, writeSealed } from "../checksum/record-checksum.js";
 import { CommitThread } from "../commit/commit-thread.js";
 import type { ValueEncoding } from "../compression/value-encoding.js";
-import { COMPRESSED_AT_ONCE_BYTES } from "../limits.js";
 import type { BackendStat, Op } from "../port.js";
 import { yieldToEvents } from "../scan/scan-batch.js";
 import { EngineThread } from "../thread/engine-thread.js";
 import type { Store } from "./definition.js";
+import { COMPRESSED_AT_ONCE_BYTES } from "./limits.js";
 import type { WorkerData } from "./worker-data.js";
 
 /** Writes to a store, in this thread or a worker. Each call returns the store's `stat`, if any. */

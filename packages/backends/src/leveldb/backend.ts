@@ -12,13 +12,6 @@ import { warnOfUnusedSpace } from "../errors/unused-space.js";
 import type { CommitInParts, DeletedRecords, FastBackend } from "../fast-paths.js";
 import type { EstimatedSize } from "../lifecycle/estimated-size.js";
 import { Lifecycle } from "../lifecycle/lifecycle.js";
-import {
-  LEVELDB_BACKLOG_POLL_MS,
-  LEVELDB_DELETED_BYTES,
-  LEVELDB_RECLAIM_BYTES_MIN,
-  LEVELDB_RECLAIM_PARTS,
-  LEVELDB_VIEWS_WAIT_MS,
-} from "../limits.js";
 import type {
   BackendStat,
   Bucket,
@@ -40,6 +33,13 @@ import { BlockIndexes } from "./format/block-indexes.js";
 import { sizeOfStore } from "./format/store-size.js";
 import { withBuffers } from "./format/version-edit.js";
 import { KeyScratch, rangeOfKey } from "./key-codec.js";
+import {
+  LEVELDB_BACKLOG_POLL_MS,
+  LEVELDB_DELETED_BYTES,
+  LEVELDB_RECLAIM_BYTES_MIN,
+  LEVELDB_RECLAIM_PARTS,
+  LEVELDB_VIEWS_WAIT_MS,
+} from "./limits.js";
 import type { LeveldbStore } from "./open-store.js";
 import { type LinkedTables, oldLinks, releaseLinks, removeLinks } from "./repair/table-links.js";
 import { UnverifiedTables } from "./repair/unverified-tables.js";
@@ -47,9 +47,6 @@ import type { Results, StoreThreadData, Work } from "./thread/messages.js";
 
 export const CAPABILITIES: Capabilities = {
   persistent: true,
-  onlineDefragment: true,
-  compression: true,
-  zeroCopyReads: false,
   blindDeletes: true,
 };
 

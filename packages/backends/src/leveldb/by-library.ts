@@ -6,7 +6,7 @@ import { openStore } from "./open-store.js";
 import { SETTINGS } from "./settings.js";
 
 /**
- * The fallback engine: the same stores, accessed only through LevelDB's API, in any file format. An
+ * The engine behind `reader=library`: the same stores, accessed only through LevelDB's API. An
  * iterator holds a snapshot, and none may be open during a commit (see `holdFiles`). So scans read
  * one batch at a time, between commits.
  */

@@ -307,13 +307,16 @@ test("a reclaim that fails is logged, and the store goes on", async () => {
   const warn = vi.fn();
   const live = mkdtempSync(join(parent, "live-"));
   const backend: FastBackend = await engine.open({ directory: live, warn });
-  const run = vi.spyOn(Defragmentation.prototype, "run").mockRejectedValueOnce(new Error("EIO"));
+  const check = vi.spyOn(Defragmentation.prototype, "check").mockImplementationOnce(() => {
+    throw new Error("EIO");
+  });
   try {
     backend.noteDeleted!({ bytes: 1e9, leftBytes: 0 });
+    await vi.waitFor(() => expect(warn).toHaveBeenCalled());
     await backend.commit([{ bucket: "meta", key: Buffer.of(1), value: Buffer.of(2) }]);
-    expect(warn.mock.calls).toEqual([["unused space stays: EIO"]]);
+    expect(warn.mock.calls).toEqual([[expect.stringMatching(/^unused space stays: .*EIO/)]]);
   } finally {
-    run.mockRestore();
+    check.mockRestore();
     await backend.close();
   }
 });

@@ -1,4 +1,11 @@
 import type { Defragmentation } from "../lifecycle/defragmentation.js";
+import { STEP_FREE_SPACE_FACTOR, UNUSED_SHARE_MAX } from "../limits.js";
+import { checkFreeSpace } from "../os/check-free-space.js";
+import type { DefragmentProgress } from "../port.js";
+import type { Backlog } from "./format/backlog.js";
+import type { StoredRange } from "./format/record-cursor.js";
+import type { LiveFiles } from "./format/version-edit.js";
+import { FIRST_KEY, LAST_KEY } from "./key-codec.js";
 import {
   LEVELDB_BACKLOG_POLL_MS,
   LEVELDB_BACKLOG_WAIT_MS,
@@ -7,15 +14,7 @@ import {
   LEVELDB_QUICK_LOOK,
   LEVELDB_RECLAIM_PART_BYTES,
   LEVELDB_URGENT_RECLAIM,
-  STEP_FREE_SPACE_FACTOR,
-  UNUSED_SHARE_MAX,
-} from "../limits.js";
-import { checkFreeSpace } from "../os/check-free-space.js";
-import type { DefragmentProgress } from "../port.js";
-import type { Backlog } from "./format/backlog.js";
-import type { StoredRange } from "./format/record-cursor.js";
-import type { LiveFiles } from "./format/version-edit.js";
-import { FIRST_KEY, LAST_KEY } from "./key-codec.js";
+} from "./limits.js";
 import type { LeveldbStore } from "./open-store.js";
 
 export interface DefragmentHost {

@@ -2,15 +2,15 @@ import { formatOf, type ValueEncoding } from "../compression/value-encoding.js";
 import { toBackendError } from "../errors/backend-errors.js";
 import { warnOfUnusedSpace } from "../errors/unused-space.js";
 import type { FastEngine } from "../fast-paths.js";
-import { type KnownFormat, openWithFallback } from "../lifecycle/open-with-fallback.js";
-import { LEVELDB_FILL_BUFFER_BYTES } from "../limits.js";
 import { prepareDirectory, syncDirectory } from "../os/directory.js";
 import type { Backend, OpenOptions } from "../port.js";
 import { ownEngine } from "../port-only.js";
+import { openWithReader, type Readers } from "../settings/reader.js";
 import { CAPABILITIES, LeveldbBackend } from "./backend.js";
 import { readLiveFiles } from "./format/read-live-files.js";
 import { openRemains } from "./format/remains.js";
 import { type ReadLog, verifyLogs } from "./format/verify-logs.js";
+import { LEVELDB_FILL_BUFFER_BYTES } from "./limits.js";
 import { type LeveldbStore, openStore } from "./open-store.js";
 import { joinVersions } from "./repair/join-versions.js";
 import { redoLogs } from "./repair/redo-logs.js";
@@ -34,10 +34,9 @@ export const engine: FastEngine = engineWith({});
 
 function engineWith(given: Readonly<Record<string, string>>): FastEngine {
   const settings = settingsOf(given);
-  const format: KnownFormat = {
-    open: (options) => open(options, settings),
+  const readers: Readers = {
+    openDirect: (options) => open(options, settings),
     byLibrary: () => import("./by-library.js"),
-    library: "LevelDB",
     settings: given,
   };
   return ownEngine<FastEngine>({
@@ -47,13 +46,12 @@ function engineWith(given: Readonly<Record<string, string>>): FastEngine {
     fileForm: "1",
     takesCompressed: settings.values === "zstd",
     configure: engineWith,
-    open: (options) => openWithFallback(options, format),
+    open: (options) => openWithReader(options, readers),
     openRemains,
     openToFill: (options) => open(options, { ...settings, writeBuffer: LEVELDB_FILL_BUFFER_BYTES }),
   });
 }
 
-/** @throws BackendError "ENGINE" if the files are not in the known format */
 async function open(
   { directory, warn }: OpenOptions,
   { values, ...settings }: LeveldbSettings & { readonly values: ValueEncoding },

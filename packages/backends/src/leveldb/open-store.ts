@@ -1,7 +1,7 @@
 import { statSync } from "node:fs";
 import { join } from "node:path";
 import { ClassicLevel } from "classic-level";
-import { LEVELDB_TABLE_BYTES } from "../limits.js";
+import { LEVELDB_TABLE_BYTES } from "./limits.js";
 import { type LeveldbSettings, settingsOf } from "./settings.js";
 
 export type LeveldbStore = ClassicLevel<Buffer, Buffer>;

@@ -2,15 +2,15 @@ import { formatOf, type ValueEncoding } from "../compression/value-encoding.js";
 import type { FastEngine, FillingStore } from "../fast-paths.js";
 import type { Backend, Engine, OpenOptions } from "../port.js";
 import { ownEngine } from "../port-only.js";
-import { type KnownFormat, openWithFallback } from "./open-with-fallback.js";
+import { openWithReader, type Readers } from "../settings/reader.js";
 
 export interface PagedEngineParts<Settings>
   extends Pick<Engine, "name" | "capabilities" | "formatVersion">,
     Required<Pick<FastEngine, "openRemains">>,
-    Pick<KnownFormat, "byLibrary" | "library"> {
+    Pick<Readers, "byLibrary"> {
   /** @throws BackendError "ENGINE" that names the invalid setting */
   readonly settingsOf: (given: Readonly<Record<string, string>>) => Settings;
-  /** See `KnownFormat`. */
+  /** See `Readers.openDirect`. */
   readonly open: (options: OpenOptions, settings: Settings) => Promise<Backend>;
   readonly openToFill: (options: OpenOptions, settings: Settings) => Promise<FillingStore>;
 }
@@ -20,21 +20,16 @@ export function pagedEngine<Settings extends { readonly values: ValueEncoding }>
   parts: PagedEngineParts<Settings>,
   settings: Readonly<Record<string, string>> = {},
 ): FastEngine {
-  const { open, openToFill, byLibrary, library, settingsOf, ...declared } = parts;
+  const { open, openToFill, byLibrary, settingsOf, ...declared } = parts;
   const read = settingsOf(settings);
   const { values } = read;
-  const format: KnownFormat = {
-    open: (options) => open(options, read),
-    byLibrary,
-    library,
-    settings,
-  };
+  const readers: Readers = { openDirect: (options) => open(options, read), byLibrary, settings };
   return ownEngine<FastEngine>({
     ...declared,
     ...formatOf(values),
     takesCompressed: values === "zstd",
     configure: (given) => pagedEngine(parts, given),
-    open: (options) => openWithFallback(options, format),
+    open: (options) => openWithReader(options, readers),
     openToFill: (options) => openToFill(options, read),
   });
 }

@@ -9,7 +9,6 @@ import { explainWrite } from "../errors/write-error.js";
 import type { CommitInParts, FastBackend } from "../fast-paths.js";
 import { IdleCheck } from "../lifecycle/idle-check.js";
 import { Lifecycle } from "../lifecycle/lifecycle.js";
-import { LMDB_DELETED_BYTES_MAX } from "../limits.js";
 import type {
   BackendStat,
   Bucket,
@@ -35,13 +34,11 @@ import { prefetchRecords } from "./format/prefetch-records.js";
 import { RecordFinder } from "./format/record-finder.js";
 import { type Structure, verifyTables } from "./format/verify.js";
 import { isLongKey, splitLong, storedKey } from "./key-codec.js";
+import { LMDB_DELETED_BYTES_MAX } from "./limits.js";
 import type { ScanThreadData } from "./scan/scan-worker.js";
 
 export const CAPABILITIES: Capabilities = {
   persistent: true,
-  onlineDefragment: true,
-  compression: false,
-  zeroCopyReads: false,
   deletedBytesMax: LMDB_DELETED_BYTES_MAX,
   // Each commit sorts the list of free pages, twice.
   costlyCommits: true,

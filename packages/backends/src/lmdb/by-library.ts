@@ -6,7 +6,6 @@ import { VALUE_SETTINGS } from "../compression/value-encoding.js";
 import { defineEngine } from "../define/define-engine.js";
 import type { StoredEntry, StoredRange } from "../define/definition.js";
 import { explainWrite } from "../errors/write-error.js";
-import { LMDB_DELETED_BYTES_MAX } from "../limits.js";
 import { BackendError, BUCKETS, type Bucket, type Op } from "../port.js";
 import { yieldToEvents } from "../scan/scan-batch.js";
 import { startCommits } from "./commit/start-commits.js";
@@ -27,8 +26,9 @@ import {
 import { storedRange } from "./format/file-view.js";
 import { versionOfFile } from "./format/page-format.js";
 import { headOf, isLongKey, splitLong, storedKey } from "./key-codec.js";
+import { LMDB_DELETED_BYTES_MAX } from "./limits.js";
 
-/** The same stores, read and written by LMDB alone, whatever its pages look like. */
+/** The engine behind `reader=library`: the same stores, read and written by LMDB alone. */
 export const engine = defineEngine({
   name: "lmdb",
   // Declared here as the engine's own setting, because its thread reseals the values.

@@ -4,9 +4,9 @@ import { basename, dirname, join } from "node:path";
 import { removeInSteps } from "@kvorum/base";
 import { nodeClock, nodeFileSystem } from "@kvorum/base/node";
 import { missingFile } from "../errors/missing-file.js";
-import { LMDB_NEW_FILES_BYTES } from "../limits.js";
 import { filesOf, isFull } from "../os/directory.js";
 import { BackendError } from "../port.js";
+import { LMDB_NEW_FILES_BYTES } from "./limits.js";
 
 /**
  * The data are in `data.<n>.mdb`, and LMDB's lock in `data.<n>.mdb-lock`. A defragmentation writes

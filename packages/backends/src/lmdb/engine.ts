@@ -1,13 +1,13 @@
 import { UnsyncedStore } from "../commit/unsynced-store.js";
 import { VALUE_SETTINGS } from "../compression/value-encoding.js";
-import { readSettings, type SettingValues } from "../define/settings.js";
 import { toBackendError } from "../errors/backend-errors.js";
 import { explainWrite } from "../errors/write-error.js";
 import type { FastEngine, FillingStore } from "../fast-paths.js";
-import { READER_SETTINGS } from "../lifecycle/open-with-fallback.js";
 import { pagedEngine } from "../lifecycle/paged-engine.js";
 import { prepareDirectory, syncDirectory } from "../os/directory.js";
 import type { Backend, OpenOptions } from "../port.js";
+import { readSettings, type SettingValues } from "../settings/read-settings.js";
+import { READER_SETTINGS } from "../settings/reader.js";
 import { CAPABILITIES, LmdbBackend } from "./backend.js";
 import { startCommits } from "./commit/start-commits.js";
 import {
@@ -29,7 +29,6 @@ import { recoverFile } from "./repair/recover-file.js";
 export const engine: FastEngine = pagedEngine({
   name: "lmdb",
   capabilities: CAPABILITIES,
-  library: "LMDB",
   byLibrary: () => import("./by-library.js"),
   settingsOf: (given) => readSettings({ ...VALUE_SETTINGS, ...READER_SETTINGS }, given),
   open,

@@ -1,12 +1,12 @@
 import { type Database, open, type RootDatabase, type Transaction, TransactionFlags } from "lmdb";
+import { createMappedFile } from "../os/mapped-file.js";
+import { type BackendStat, BUCKETS, type Bucket } from "../port.js";
 import {
   LMDB_FREE_LIST_ENTRIES_MAX,
   LMDB_LOCK_BYTES,
   LMDB_MAP_BYTES,
   LMDB_READERS_MAX,
-} from "../limits.js";
-import { createMappedFile } from "../os/mapped-file.js";
-import { type BackendStat, BUCKETS, type Bucket } from "../port.js";
+} from "./limits.js";
 
 export type LmdbTable = Database<Buffer, Buffer>;
 

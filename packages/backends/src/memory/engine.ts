@@ -23,9 +23,6 @@ export function createMemoryEngine(options: MemoryEngineOptions = {}): Engine {
   const { schedule = queueMicrotask, pause = yieldToEvents } = options;
   const capabilities: Capabilities = {
     persistent: options.disk !== undefined,
-    onlineDefragment: true,
-    compression: false,
-    zeroCopyReads: false,
   };
   return {
     name: "memory",

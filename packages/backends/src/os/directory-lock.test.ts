@@ -1,11 +1,11 @@
 import { execFileSync, spawn } from "node:child_process";
 import { once } from "node:events";
-import { mkdtempSync, rmSync, statSync } from "node:fs";
+import { closeSync, mkdtempSync, openSync, rmSync, statSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterEach, beforeEach, expect, test } from "vitest";
-import { loadSqlite } from "../sqlite/library.js";
 import { lockDirectory } from "./directory-lock.js";
+import { loadTryLock } from "./load-try-lock.js";
 
 const build = new URL("../../dist/index.js", import.meta.url).href;
 let parent: string;
@@ -45,16 +45,13 @@ test("another process is kept out, and a killed one leaves no lock", async () =>
   await (await lockDirectory(directory)).release();
 });
 
-test("a directory that Kvorum 0.1.0 holds by SQLite's lock is taken, and the other way round", async () => {
-  const Database = loadSqlite();
-  const lock = await lockDirectory(directory);
-  const other = new Database(join(directory, "lock"), { timeout: 0 });
-  expect(() => other.exec("BEGIN EXCLUSIVE")).toThrow("database is locked");
-  await lock.release();
-  other.exec("BEGIN EXCLUSIVE");
-  await expect(lockDirectory(directory)).rejects.toMatchObject({ code: "LOCKED" });
-  other.close();
+test("a directory of which an earlier release has locked a byte range is taken", async () => {
   await (await lockDirectory(directory)).release();
+  const descriptor = openSync(join(directory, "lock"), "r+");
+  const [start, bytes] = process.platform === "darwin" ? [0, 0] : [0x4000_0000, 512];
+  expect(loadTryLock()(descriptor, start, bytes)).toBe(true);
+  await expect(lockDirectory(directory)).rejects.toMatchObject({ code: "LOCKED" });
+  closeSync(descriptor);
 });
 
 test("what can't be a directory is an IO error", async () => {

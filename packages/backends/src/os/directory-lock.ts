@@ -12,16 +12,6 @@ export interface DirectoryLock {
 }
 
 /**
- * The locked byte range, which need not exist in the file. It matches SQLite's exclusive lock
- * (PENDING_BYTE, RESERVED_BYTE and the shared range in its os.h). Kvorum 0.1.0 locks a directory
- * through SQLite, so the two versions exclude each other.
- */
-const RANGE = { start: 0x4000_0000, bytes: 512 };
-
-/** On macOS the library locks only whole files, which also covers every range. */
-const WHOLE = { start: 0, bytes: 0 };
-
-/**
  * Locks a directory against other processes and against a second call in this process. The kernel
  * holds the lock on the open file `lock`, and releases it however the process ends. On Linux it is
  * an open file description lock: unlike a POSIX lock, it survives closing another descriptor of the
@@ -40,8 +30,7 @@ export async function lockDirectory(path: string): Promise<DirectoryLock> {
   let isTaken: boolean;
   try {
     descriptor = openSync(file, "a+", 0o600);
-    const { start, bytes } = process.platform === "darwin" ? WHOLE : RANGE;
-    isTaken = !tryLock(descriptor, start, bytes);
+    isTaken = !tryLock(descriptor, 0, 0);
   } catch (error) {
     if (descriptor === undefined) throw toBackendError(error, file);
     closeSync(descriptor);

@@ -1,5 +1,4 @@
 import { createRequire } from "node:module";
-import { BackendError } from "../port.js";
 import { nativeError } from "./native-library.js";
 
 /**
@@ -22,9 +21,6 @@ const require = createRequire(import.meta.url);
  * @throws BackendError "ENGINE"
  */
 export function loadTryLock(): TryLock {
-  // The library would crash Deno, which lacks a libuv function that it calls.
-  if (process.versions.deno !== undefined)
-    throw new BackendError("ENGINE", "Deno can't lock a data directory: run Kvorum in Node.js");
   try {
     return fromLibrary();
   } catch (cause) {

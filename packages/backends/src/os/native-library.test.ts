@@ -1,5 +1,4 @@
-import { expect, onTestFinished, test } from "vitest";
-import { loadTryLock } from "./load-try-lock.js";
+import { expect, test } from "vitest";
 import { loadNative, nativeError } from "./native-library.js";
 
 test("a library without its native part is named in one line, with the remedy", async () => {
@@ -43,10 +42,4 @@ test.each([
     expect(message).toMatch(remedy);
     expect(message).not.toMatch(/npm install|lmdb/);
   }
-});
-
-test("Deno is not given the library that would end it", () => {
-  process.versions.deno = "2.8.0";
-  onTestFinished(() => void delete process.versions.deno);
-  expect(loadTryLock).toThrow("run Kvorum in Node.js");
 });

@@ -9,12 +9,10 @@ import { readAroundGaps } from "./read-around-gaps.js";
  * @throws BackendError "CORRUPT" if nothing can be read; others of the engine
  */
 export async function openRemains(engine: FastEngine, options: OpenOptions): Promise<Remains> {
-  try {
-    if (engine.openRemains !== undefined) return await engine.openRemains(options.directory);
-  } catch (error) {
-    // The library may know a format that Kvorum's own reader doesn't.
-    const reason = toBackendError(error, options.directory);
-    if (reason.code !== "ENGINE") throw reason;
+  if (engine.openRemains !== undefined) {
+    return engine.openRemains(options.directory).catch((error: unknown) => {
+      throw toBackendError(error, options.directory);
+    });
   }
   const backend = await engine.open(options);
   async function* scan(bucket: Bucket, range: ScanRange): AsyncIterable<Remnant> {

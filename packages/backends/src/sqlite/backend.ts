@@ -39,9 +39,6 @@ import type { Committer, ViewParameters } from "./messages.js";
 
 export const CAPABILITIES: Capabilities = {
   persistent: true,
-  onlineDefragment: true,
-  compression: false,
-  zeroCopyReads: false,
   deletedBytesMax: SQLITE_DELETED_BYTES_MAX,
 };
 

@@ -11,17 +11,14 @@ afterAll(() => rmSync(parent, { recursive: true }));
 
 testByLibrary("sqlite");
 
-test("a store in another form is read by SQLite itself, and the log says so", async () => {
+test("a store with another schema is refused, unless SQLite itself is to read it", async () => {
   const directory = join(parent, "store");
   const file = join(directory, "data.sqlite");
   const [first, second] = [Buffer.of(1), Buffer.of(2)];
-  const warnings: string[] = [];
-  const open = () => engine.open({ directory, warn: (message) => warnings.push(message) });
 
-  let store = await open();
+  let store = await engine.open({ directory });
   await store.commit([{ bucket: "lease", key: first, value: second }]);
   await store.close();
-  expect(warnings).toEqual([]);
 
   const connection = openConnection(file);
   connection.exec("CREATE TABLE other (key BLOB PRIMARY KEY, value BLOB, more INTEGER)");
@@ -29,8 +26,11 @@ test("a store in another form is read by SQLite itself, and the log says so", as
   connection.exec('DROP TABLE "lease"; ALTER TABLE other RENAME TO "lease"');
   connection.close();
 
-  store = await open();
-  expect(warnings).toEqual([expect.stringContaining(`${directory} has a file format`)]);
+  await expect(engine.open({ directory })).rejects.toMatchObject({
+    code: "ENGINE",
+    message: expect.stringContaining('"lease" in it has another schema'),
+  });
+  store = await engine.configure!({ reader: "library" }).open({ directory });
   await store.commit([{ bucket: "lease", key: second, value: first }]);
   const view = await store.view();
   for await (const { keys } of view.scan("lease")) expect(keys).toEqual([first, second]);

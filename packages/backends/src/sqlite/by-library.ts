@@ -7,9 +7,8 @@ import { SQLITE_DELETED_BYTES_MAX } from "./limits.js";
 import { SETTINGS } from "./settings.js";
 
 /**
- * The fallback engine: the same stores, accessed only through SQL statements. It is for files
- * whose page format Kvorum can't read directly, which a future SQLite may write. Its scans of small
- * records are slower, and don't notice a corrupt page that hides records.
+ * The engine behind `reader=library`: the same stores, accessed only through SQL statements. Its
+ * scans of small records are slower, and don't notice a corrupt page that hides records.
  */
 export const engine = defineEngine({
   name: "sqlite",

@@ -27,7 +27,6 @@ export const engine: FastEngine = pagedEngine({
   capabilities: CAPABILITIES,
   // Large values are stored apart from their keys; `prepareTables` migrates older stores.
   formatVersion: 2,
-  library: "SQLite",
   byLibrary: () => import("./by-library.js"),
   settingsOf,
   open,

@@ -52,9 +52,3 @@ test("the version to install is the one that the package pins", () => {
   const { name, specifier } = sqliteLibraries(10)[0]!;
   expect(specifier).toBe(`${name}@${manifest.optionalDependencies[name]}`);
 });
-
-test("Bun is not told to install what it can't load", () => {
-  process.versions.bun = "1.5.0";
-  onTestFinished(() => void delete process.versions.bun);
-  expect(loadSqlite).toThrow(/run Kvorum in Node.js, or give another --backend$/);
-});

@@ -68,10 +68,6 @@ export function loadSqlite(): typeof Database {
       if (isDlopenError(error)) refused = { name, error };
     }
   }
-  if (process.versions.bun !== undefined) {
-    const text = `Bun can't load SQLite's library (${reasons[0]}): run Kvorum in Node.js, or give another --backend`;
-    throw new BackendError("ENGINE", text);
-  }
   const compiled = `"npm install ${FOR_ANY_NODE.specifier}", whose install script must run and may take a C++ compiler, make and python3`;
   if (refused !== undefined) {
     const error = nativeError(refused.name, refused.error);

@@ -1,7 +1,7 @@
 import { VALUE_SETTINGS } from "../compression/value-encoding.js";
-import { readSettings, type SettingValues } from "../define/settings.js";
-import { READER_SETTINGS } from "../lifecycle/open-with-fallback.js";
-import { requireSizes } from "../lifecycle/size-bounds.js";
+import { readSettings, type SettingValues } from "../settings/read-settings.js";
+import { READER_SETTINGS } from "../settings/reader.js";
+import { requireSizes } from "../settings/size-bounds.js";
 
 export const SETTINGS = {
   /** The writer's memory for pages. Reads go through a memory map. */

@@ -57,7 +57,6 @@ export class BufferedBackend implements RecordStore {
   readonly #clock: Clock;
   readonly #commitIntervalMs: number;
   readonly #commitOpsMax: number;
-  readonly #copiesReads: boolean;
   readonly #bounds: CommitBounds;
   readonly sizes = new RecordSizes();
   digest: StoreDigest | undefined;
@@ -97,7 +96,6 @@ export class BufferedBackend implements RecordStore {
     const { capabilities } = options.backend;
     this.scaler = new CommitScaler(options.clock);
     this.#bounds = new CommitBounds(capabilities, bufferedBytesPressure, this.scaler);
-    this.#copiesReads = capabilities.zeroCopyReads ?? false;
   }
 
   /** Bytes that wait for a commit to settle. */
@@ -342,7 +340,7 @@ export class BufferedBackend implements RecordStore {
     if (isTimed) this.#getsUntilTimed = limits.timedGetsOneIn;
     const value = this.#backend.get(bucket, key);
     if (isTimed) this.#options.meter?.got?.(this.#clock.nowMs() - startMs);
-    return value !== undefined && this.#copiesReads ? Buffer.from(value) : value;
+    return value;
   }
 
   /** Whether the active generation may be sealed now. */

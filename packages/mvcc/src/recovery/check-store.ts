@@ -1,5 +1,5 @@
 // Compares a store that does not change, or one view of it, with its digest.
-import type { Bucket, FastBatch, View } from "@kvorum/backends";
+import type { Bucket, FastBatch, FastView, View } from "@kvorum/backends";
 import {
   BUCKETS,
   CONSISTENT_INDEX_BYTES,
@@ -54,7 +54,7 @@ export async function consistentIndexOf(view: View): Promise<Uint8Array | undefi
 
 /** The digest of what these buckets hold. */
 export async function digestOfBuckets(
-  view: View,
+  view: FastView,
   buckets: readonly Bucket[],
   { signal, pace, onProgress }: CheckOptions,
 ): Promise<StoreDigest> {

@@ -5,7 +5,7 @@ import {
   LEVELDB_PACE_MS_OF_BYTE,
   LEVELDB_PACE_MS_OF_BYTE_MAX,
   LEVELDB_PACE_PAUSE_MS_MAX,
-} from "../../limits.js";
+} from "../limits.js";
 import { Levels } from "./levels.js";
 import type { LiveFiles } from "./version-edit.js";
 

@@ -1,8 +1,8 @@
 import type { Clock } from "@kvorum/base";
 import { IdleCheck } from "../../lifecycle/idle-check.js";
-import { LEVELDB_HINT_TABLES_MS } from "../../limits.js";
 import type { ReadAhead } from "../../prefetch/read-ahead.js";
 import { rangeOfKey } from "../key-codec.js";
+import { LEVELDB_HINT_TABLES_MS } from "../limits.js";
 import type { BlockIndexes } from "./block-indexes.js";
 import { Levels } from "./levels.js";
 import type { StoredRange } from "./record-cursor.js";

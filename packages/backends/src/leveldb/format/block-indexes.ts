@@ -1,4 +1,4 @@
-import { LEVELDB_INDEXES_BYTES_MAX } from "../../limits.js";
+import { LEVELDB_INDEXES_BYTES_MAX } from "../limits.js";
 import type { StoredRange } from "./record-cursor.js";
 import { type Block, entryAt, type OpenTable, readIndex, SUFFIX_BYTES } from "./table-format.js";
 

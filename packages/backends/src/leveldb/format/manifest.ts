@@ -1,6 +1,6 @@
 import { closeSync, fstatSync, openSync, readFileSync, readSync } from "node:fs";
 import { basename, join } from "node:path";
-import { LEVELDB_MANIFEST_READ_BYTES } from "../../limits.js";
+import { LEVELDB_MANIFEST_READ_BYTES } from "../limits.js";
 import { BLOCK_BYTES, logRecords, type OpenLog } from "./log-format.js";
 import { applyEdit, type ChangingFiles, type LiveFiles } from "./version-edit.js";
 

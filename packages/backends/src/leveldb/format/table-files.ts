@@ -1,6 +1,6 @@
 import { closeSync, openSync } from "node:fs";
 import { join } from "node:path";
-import { LEVELDB_VIEW_TABLES_MAX } from "../../limits.js";
+import { LEVELDB_VIEW_TABLES_MAX } from "../limits.js";
 import { type OpenTable, readTable, type TableParts } from "./table-format.js";
 
 interface Opened {

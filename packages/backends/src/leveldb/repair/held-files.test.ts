@@ -11,12 +11,12 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterAll, expect, test } from "vitest";
 import { noise } from "../../conformance/model.js";
-import { LEVELDB_REPLACED_BYTES_MAX } from "../../limits.js";
 import type { View } from "../../port.js";
 import { engine } from "../engine.js";
 import { Manifest } from "../format/manifest.js";
 import { StoreFiles } from "../format/store-files.js";
 import { FIRST_KEY, LAST_KEY } from "../key-codec.js";
+import { LEVELDB_REPLACED_BYTES_MAX } from "../limits.js";
 import { openStore } from "../open-store.js";
 import { type HeldFiles, holdFiles } from "./held-files.js";
 

@@ -1,12 +1,12 @@
 import { closeSync, fstatSync, openSync, readdirSync } from "node:fs";
 import { join } from "node:path";
 import { nodeClock } from "@kvorum/base/node";
-import { LEVELDB_HOLD_ATTEMPTS_MAX, LEVELDB_REPLACED_BYTES_MAX } from "../../limits.js";
 import { BackendError } from "../../port.js";
 import type { OpenLog } from "../format/log-format.js";
 import { fileNumber, type Manifest } from "../format/manifest.js";
 import type { LiveFiles, LiveTable } from "../format/version-edit.js";
 import { FIRST_KEY } from "../key-codec.js";
+import { LEVELDB_HOLD_ATTEMPTS_MAX, LEVELDB_REPLACED_BYTES_MAX } from "../limits.js";
 import type { LeveldbStore } from "../open-store.js";
 import { linkReplaced, removeLinks } from "./table-links.js";
 

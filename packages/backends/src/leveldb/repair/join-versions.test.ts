@@ -4,7 +4,6 @@ import { join } from "node:path";
 import { afterAll, beforeAll, expect, test } from "vitest";
 import { writeSealed } from "../../checksum/record-checksum.js";
 import { noise } from "../../conformance/model.js";
-import { LEVELDB_TABLE_BYTES } from "../../limits.js";
 import { engine } from "../engine.js";
 import { logRecords } from "../format/log-format.js";
 import { Manifest } from "../format/manifest.js";
@@ -12,6 +11,7 @@ import { readLiveFiles } from "../format/read-live-files.js";
 import { fragmentOf } from "../format/test-log.js";
 import { readVarint } from "../format/varint.js";
 import { FIRST_KEY, LAST_KEY, storedKey } from "../key-codec.js";
+import { LEVELDB_TABLE_BYTES } from "../limits.js";
 import { openStore } from "../open-store.js";
 import { partedKeys } from "./join-versions.js";
 

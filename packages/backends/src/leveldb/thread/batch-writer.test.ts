@@ -3,8 +3,8 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { expect, onTestFinished, test, vi } from "vitest";
 import { packOps } from "../../commit/packed-ops.js";
-import { LEVELDB_HUGE_BATCH_BYTES, LEVELDB_HUGE_BATCH_COMMITS } from "../../limits.js";
 import { storedKey } from "../key-codec.js";
+import { LEVELDB_HUGE_BATCH_BYTES, LEVELDB_HUGE_BATCH_COMMITS } from "../limits.js";
 import { openStore } from "../open-store.js";
 import { BatchWriter } from "./batch-writer.js";
 

@@ -1,7 +1,7 @@
 import { unpackOps } from "../../commit/packed-ops.js";
 import type { ValueEncoding } from "../../compression/value-encoding.js";
-import { LEVELDB_HUGE_BATCH_BYTES, LEVELDB_HUGE_BATCH_COMMITS } from "../../limits.js";
 import { prefixInto } from "../key-codec.js";
+import { LEVELDB_HUGE_BATCH_BYTES, LEVELDB_HUGE_BATCH_COMMITS } from "../limits.js";
 import type { LeveldbStore } from "../open-store.js";
 
 /**

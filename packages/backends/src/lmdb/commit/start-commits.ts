@@ -1,13 +1,13 @@
 import { messageOf } from "@kvorum/base";
 import { isOutOfThreads, nodeClock } from "@kvorum/base/node";
 import { CommitThread } from "../../commit/commit-thread.js";
+import type { OpenOptions } from "../../port.js";
+import { EngineThread } from "../../thread/engine-thread.js";
 import {
   THREAD_START_PAUSE_MS,
   THREAD_START_PAUSE_MS_MAX,
   THREAD_START_WAIT_MS,
-} from "../../limits.js";
-import type { OpenOptions } from "../../port.js";
-import { EngineThread } from "../../thread/engine-thread.js";
+} from "../limits.js";
 import { ExitGate } from "./exit-gate.js";
 import type { Commits, CommitThreadData } from "./messages.js";
 

@@ -3,18 +3,18 @@ import { cleanUpAfter, Pacer } from "@kvorum/base";
 import { nodeClock } from "@kvorum/base/node";
 import { toBackendError } from "../../errors/backend-errors.js";
 import { explainWrite } from "../../errors/write-error.js";
-import {
-  LMDB_COPY_SYNC_BYTES,
-  LMDB_COPY_URGENT_BYTES,
-  LMDB_EMPTY_COPY_BYTES,
-  LMDB_SLEEP_RATIO,
-} from "../../limits.js";
 import { checkFreeSpace } from "../../os/check-free-space.js";
 import { syncDirectory } from "../../os/directory.js";
 import type { BackendError, DefragmentProgress } from "../../port.js";
 import type { Commits } from "../commit/messages.js";
 import { copyFile, dataFile, numberOf, removeData } from "../data-file.js";
 import { type Environment, openEnvironment, statOf } from "../environment.js";
+import {
+  LMDB_COPY_SYNC_BYTES,
+  LMDB_COPY_URGENT_BYTES,
+  LMDB_EMPTY_COPY_BYTES,
+  LMDB_SLEEP_RATIO,
+} from "../limits.js";
 
 /** What a defragmentation needs of the store. */
 export interface DefragmentHost {

@@ -5,11 +5,11 @@ import { createPrng, type Prng } from "@kvorum/base";
 import { afterAll, expect, test } from "vitest";
 import { packOps } from "../../commit/packed-ops.js";
 import { noise, revisionKey } from "../../conformance/model.js";
-import { LMDB_COPY_STEP_BYTES } from "../../limits.js";
 import { BUCKETS, type Op } from "../../port.js";
 import { writeOps } from "../commit/write-ops.js";
 import { type Environment, openEnvironment } from "../environment.js";
 import { verifyDataFile } from "../format/test-verify.js";
+import { LMDB_COPY_STEP_BYTES } from "../limits.js";
 import { StoreCopy } from "./store-copy.js";
 
 const seed = Number(process.env.KVORUM_SEED ?? Math.floor(Math.random() * 2 ** 31));

@@ -1,11 +1,11 @@
 import { closeSync, openSync } from "node:fs";
 import { corruptPage } from "../../errors/corrupt-page.js";
-import { LMDB_COPY_PER_COMMITTED_BYTE, LMDB_COPY_STEP_BYTES } from "../../limits.js";
 import { BackendError, BUCKETS, type Bucket } from "../../port.js";
 import type { ReadAhead } from "../../prefetch/read-ahead.js";
 import { type Environment, entriesOf, openUnsyncedEnvironment, statOf } from "../environment.js";
 import { leavesBytes, TreeScan } from "../format/tree-scan.js";
 import { readTables } from "../format/verify.js";
+import { LMDB_COPY_PER_COMMITTED_BYTE, LMDB_COPY_STEP_BYTES } from "../limits.js";
 import { SparseTail } from "../repair/sparse-tail.js";
 
 export interface StoreCopyOptions {

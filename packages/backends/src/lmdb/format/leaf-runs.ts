@@ -1,11 +1,11 @@
 import { readSync } from "node:fs";
+import { READ_AHEAD_PAGES_MAX } from "../../limits.js";
+import { type HintedFile, pagesFrom, type ReadAhead } from "../../prefetch/read-ahead.js";
 import {
   LMDB_RUN_PAGES_MAX,
   LMDB_SCATTERED_RUN_PAGES,
   LMDB_VALUES_AHEAD_PAGES,
-  READ_AHEAD_PAGES_MAX,
-} from "../../limits.js";
-import { type HintedFile, pagesFrom, type ReadAhead } from "../../prefetch/read-ahead.js";
+} from "../limits.js";
 import { BIG_DATA, HEADER_BYTES, NODE_BYTES } from "./page-format.js";
 
 export interface LeafFile extends HintedFile {

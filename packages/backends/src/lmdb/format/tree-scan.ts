@@ -1,7 +1,7 @@
 import { readSync } from "node:fs";
 import { compareBytes } from "@kvorum/base";
 import { corruptPage } from "../../errors/corrupt-page.js";
-import { LMDB_RUN_PAGES_MAX } from "../../limits.js";
+import { LMDB_RUN_PAGES_MAX } from "../limits.js";
 import { type Bounds, type Child, childrenOf, type KeyRange } from "./branch-children.js";
 import { type LeafFile, leafRuns } from "./leaf-runs.js";
 import type { PageAt } from "./page-file.js";

@@ -1,5 +1,5 @@
-import { readSettings } from "../define/settings.js";
 import { BackendError } from "../port.js";
+import { readSettings } from "./read-settings.js";
 
 type Size = `${number}${"B" | "KiB" | "MiB" | "GiB"}`;
 

@@ -1,7 +1,7 @@
 import { expect, expectTypeOf, test } from "vitest";
+import { defineEngine } from "../define/define-engine.js";
 import { loadEngine } from "../load-engine.js";
-import { defineEngine } from "./define-engine.js";
-import { readSettings } from "./settings.js";
+import { readSettings } from "./read-settings.js";
 
 const declared = {
   cache: "64MB",
