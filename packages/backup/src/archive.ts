@@ -43,9 +43,10 @@ const CLUTTER =
   /(^|\/)([.@#][^/]*|thumbs\.db|desktop\.ini|lost\+found|icon\r|[^/]*(_\$folder\$|:zone\.identifier))\/?$/i;
 
 /**
- * Reads and writes the objects of a backup archive; format/names.ts defines their kinds. Every call
- * to the target has a timeout. A BackupError means that an object is at fault. Any other error
- * comes from the target, or is the signal's reason.
+ * Reads and writes the objects of a backup archive. format/names.ts defines the terms target,
+ * window, base, manifest, segment and marker. Every call to the target has a timeout. A BackupError
+ * means that an object is missing, invalid or unreadable. Any other error comes from the target, or
+ * is the signal's reason.
  */
 export class Archive {
   readonly url: string;
@@ -133,8 +134,9 @@ export class Archive {
   }
 
   /**
-   * Maps each window to the index of its oldest retained base, in the order of the windows' names.
-   * The index is undefined if the window has a folder, but no marker.
+   * Lists the windows (the gapless parts of the backup), sorted by name. Each maps to the log index
+   * of its oldest retained base (a full copy of the store). The index is undefined if the marker
+   * object that records it is missing.
    */
   async windows(): Promise<Map<string, LogIndex | undefined>> {
     const windows = new Map<string, LogIndex | undefined>();
@@ -154,7 +156,7 @@ export class Archive {
     await this.create(name, this.seal(name, {}));
   }
 
-  /** The complete bases from index `from` on, oldest first. */
+  /** Lists the window's fully uploaded bases whose log index is at least `from`, oldest first. */
   async bases(window: string, from: LogIndex): Promise<BaseId[]> {
     const bases: BaseId[] = [];
     for await (const { name } of this.list(`${window}/bases/`)) {
@@ -178,8 +180,8 @@ export class Archive {
    */
   async segmentAt(window: string, index: LogIndex): Promise<ListedSegment | undefined> {
     const limit = segmentName(window, index);
-    // These prefixes of a name like "log/00000000/0012/3456" cover 10^2, 10^3, 10^4, 10^5 and 10^8
-    // indexes, and then all.
+    // Each round drops more characters from the end of a name like "log/00000000/0012/3456". The
+    // remaining prefixes cover 10^2, 10^3, 10^4, 10^5 and 10^8 indexes, and then the whole log.
     for (const dropped of [2, 3, 4, 6, 9, 18]) {
       const found = await this.#lastUnder(limit.slice(0, -dropped), limit);
       if (found !== undefined) return found;

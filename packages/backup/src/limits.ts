@@ -36,8 +36,8 @@ export const backupLimits = {
   retentionIntervalMsMax: 10 * MINUTE_MS,
 
   /**
-   * The most base ages in a segment's header. A base that is left out gets the next newer one's
-   * age.
+   * The maximum number of base ages in a segment's header. A base that is left out gets the next
+   * newer one's age.
    */
   segmentAgesMax: 16,
   /**
@@ -45,7 +45,7 @@ export const backupLimits = {
    * expired.
    */
   holdLogIntervalMs: 24 * 60 * MINUTE_MS,
-  /** The most that one tick adds to a member's uptime, in case the monotonic clock leaps. */
+  /** One tick adds at most this much to a member's uptime, in case the monotonic clock leaps. */
   tickMsMax: MINUTE_MS,
   /**
    * How often the state file is saved while idle. A crash loses at most this much recorded uptime.
@@ -67,12 +67,12 @@ export const backupLimits = {
    */
   gapSearchMs: 60 * MINUTE_MS,
   /**
-   * The most segments that `backup list` reads to find clock steps. That takes about ten seconds on
-   * S3.
+   * `backup list` reads at most this many segments to find clock steps. That takes about ten
+   * seconds on S3.
    */
   listedSegmentsMax: 5_000,
 
-  /** A reader's first wait after a transient failure. It doubles up to the second value. */
+  /** A reader's first wait after a transient failure. It doubles up to `retryDelayMsMax`. */
   retryDelayMsMin: 250,
   retryDelayMsMax: 15_000,
   /** A reader gives up a call that has kept failing for this long. */
@@ -91,8 +91,8 @@ export const backupLimits = {
   readAttemptsMax: 5,
 
   /**
-   * The most marks of unshipped entries that are kept in memory. Beyond it, every other one is
-   * dropped.
+   * The maximum number of marks kept in memory for entries that are not uploaded yet. Above this
+   * limit, every second mark is dropped.
    */
   marksMax: 50_000,
   /** Objects that are read or removed concurrently, to hide the target's latency. */

@@ -24,7 +24,10 @@ export interface Rule {
   readonly id: string;
   /** States the property, for the verdict. */
   readonly text: string;
-  /** The bug that usually breaks this rule, for the message of a failure. */
+  /**
+   * The likely cause that a failure's message names, unless the check throws a `Violation`, which
+   * has its own.
+   */
   readonly likelyCause: string;
   /**
    * If this rule fails, no others are checked. They would be unsafe, or only repeat the failure.
@@ -85,7 +88,8 @@ export function seedOf(given: number | undefined): number {
 
 /**
  * The code of a check.
- * @param directory does not exist yet. The check may also use paths that have it as a prefix.
+ * @param directory does not exist yet. The check may also create siblings of it by appending to its
+ *   name, such as "-copy".
  */
 type Body = (engine: Engine, directory: string) => Promise<void>;
 

@@ -90,7 +90,8 @@ export function testDefragmentation(context: ConformanceContext): void {
     const store = await engine.open({ directory });
     const empty = store.stat();
     const ops: Op[] = [];
-    // The values are small. A larger one might take a whole page, which size estimates leave out.
+    // The values are small, because a large one might get a page of its own, and an engine's size
+    // estimate might not count the whole page.
     for (let i = 0; i < RECORDS; i++) {
       ops.push({ bucket: "key", key: revisionKey(i, 0), value: noise(500, i) });
     }
@@ -150,7 +151,7 @@ export function testDefragmentation(context: ConformanceContext): void {
   });
 }
 
-/** Puts, and deletions of the first half of them. */
+/** Returns operations that put records and delete the first half, and the records that remain. */
 function halfDeleted(): { readonly ops: readonly Op[]; readonly expected: readonly TextRecord[] } {
   const puts = Array.from({ length: RECORDS / 2 }, (_, i) => {
     return { bucket: "key", key: revisionKey(i, 0), value: noise(1_000, i) } as const;

@@ -65,7 +65,8 @@ export function testDescriptors(context: ConformanceContext): void {
     // These are more records than fit in one batch of a scan.
     await subject.store.commit(generation(0, 10_000));
     const parent = realpathSync(dirname(directory));
-    // Node closes a forgotten FileHandle when it collects it, which would hide the leak.
+    // Node closes a leaked FileHandle during garbage collection, and emits a warning. Each such
+    // warning is counted as an open descriptor, so that the leak still shows.
     let collected = 0;
     const onWarning = ({ message }: Error) => {
       if (/^Closing file descriptor \d+ on garbage collection/.test(message)) collected++;
@@ -106,8 +107,9 @@ async function leakOf(use: () => Promise<unknown>, count: () => number) {
   for (let round = 0; round < ROUNDS; round++) {
     const limit = count() + REPEATS / 2;
     for (let i = 0; i < REPEATS; i++) await use();
-    // Only the last round waits for files to close in the background. Waiting also gives the
-    // garbage collector time, which may hide a leak.
+    // Only the last round waits for files to close in the background. The other rounds don't,
+    // because during a wait the garbage collector may close leaked descriptors and so hide the
+    // leak.
     const patienceMs = round === ROUNDS - 1 ? SETTLE_MS : 0;
     for (let waitedMs = 0; count() >= limit && waitedMs < patienceMs; waitedMs += POLL_MS) {
       await new Promise<void>((resolve) => nodeClock.after(POLL_MS, resolve));

@@ -42,7 +42,8 @@ export class FileNumbers {
   }
 
   /**
-   * Whether some series has got a new highest number since the last call, and that is at most 10.
+   * Whether the highest number of some series has risen since the last call, and is still at most
+   * 10.
    */
   takeIsRisingToTen(): boolean {
     const isRising = [...this.#risen].some((series) => this.#highest.get(series)! <= 10);

@@ -48,7 +48,7 @@ export function testFullDefragmentation(context: ConformanceContext): void {
       );
       const failure = await defragmentWith(shortage, { store, directory, disk });
       try {
-        // A member goes on after a failed defragmentation, unless the store has failed with it.
+        // A member keeps running after a failed defragmentation if the store still accepts commits.
         const last: Op = { bucket: "meta", key: Buffer.of(1), value: Buffer.of(1) };
         if ((await errorOf(() => store.commit([last]))) === undefined) {
           model.apply([last]);

@@ -39,8 +39,8 @@ export function testOnDisk(
     } catch (error) {
       context.cannotCheck(`no file system can be mounted here: ${messageOf(error).trim()}`);
     }
-    // When a commit fails, lmdb-js also rejects internal promises that nobody handles. That is only
-    // noted, because a failed commit ends a member anyway.
+    // When a commit fails, lmdb-js also rejects internal promises that nobody handles. Such a
+    // rejection doesn't fail the check, because a member exits after a failed commit anyway.
     const onRejection = (reason: unknown): void => {
       context.note(
         `a rejected promise is left unhandled, which ends a member: ${messageOf(reason)}`,
@@ -59,7 +59,8 @@ export function testOnDisk(
 async function fillAndReopen(context: ConformanceContext, engine: Engine, disk: SmallDisk) {
   const directory = join(disk.directory, "store");
   let store = await engine.open({ directory });
-  // An engine may preallocate any amount with its first commit.
+  // The first commit runs before the disk shrinks, because the engine may preallocate any amount of
+  // space with it.
   await store.commit(commitOps(1));
   const sizeBytes = disk.leaveFree(FREE_BYTES);
   let settled = 1;

@@ -22,16 +22,22 @@ const PHASES: readonly (readonly [commits: number, kilobytes: number])[] = [
 /** Once the store has this many records, a commit deletes about as many as it puts. */
 const LIVE_RECORDS = 3_000;
 /**
- * The number of the record that every commit overwrites, like a member's applied index. Any two
- * files therefore disagree on its value.
+ * Every commit overwrites the record with this number, as a member overwrites its applied index.
+ * Any two files therefore hold different values for that record.
  */
 const IN_EACH_COMMIT = 3;
 const BUCKETS_USED: readonly Bucket[] = ["key", "lease"];
 
-/** The most repetitions of `PHASES`. They write enough for more than ten files of 90 MB. */
+/**
+ * The maximum number of times that `PHASES` is repeated to make the engine's file numbers pass 10;
+ * see `FileNumbers`. The limit is enough for files of up to 90 MB.
+ */
 const REPEATS_MAX = 9;
 const DEFRAGMENTATIONS_MAX = 12;
-/** The most extra reopens that are made while the store has files like 9.log and 10.log. */
+/**
+ * The maximum number of extra reopens while the store has files like 9.log and 10.log. These
+ * reopens catch an engine that sorts file names as text, and so reads 10.log first.
+ */
 const ADDED_OPENS_MAX = 8;
 
 export function testMerges(context: ConformanceContext): void {
@@ -50,7 +56,8 @@ export function testMerges(context: ConformanceContext): void {
       }
       await store.reopen();
     }
-    // An engine with large files needs more commits before its file numbers pass ten.
+    // `FileNumbers` needs the store to reach file number 10, so the workload is repeated for an
+    // engine whose files are large.
     for (let round = 0; round < REPEATS_MAX && store.numbers.takeIsRisingToTen(); round++) {
       for (const [commits, kilobytes] of PHASES) {
         for (let i = 0; i < commits; i++) await store.commit(kilobytes);
@@ -97,8 +104,9 @@ class ChurnedStore {
     await this.#store.commit(this.#churn.nextCommit(kilobytes));
     this.#churn.checkSomeGets(this.#store);
     this.#context.noteProgress();
-    // The store is reopened when a new file appears, because a merge may soon remove the previous
-    // file. It is reopened after the next commit too, because the new file may be empty until then.
+    // A wrong sort order shows only if the store is opened while it has both 9.log and 10.log. So
+    // the store is reopened as soon as such a file appears, before a merge can remove the older
+    // one. It is reopened after the next commit too, because the new file may be empty until then.
     const hasNewFile = this.numbers.look();
     const isDue = (hasNewFile || this.#hadNewFile) && this.numbers.hasMixedLengths;
     this.#hadNewFile = hasNewFile;
@@ -110,7 +118,7 @@ class ChurnedStore {
     this.#kept = { view: await this.#store.view(), records: new Map(records), commits };
   }
 
-  /** Checks that the kept view still shows its old records, and closes it. There may be none. */
+  /** If a view is being kept, checks that it still shows its old records, and closes it. */
   async checkKeptView(): Promise<void> {
     if (this.#kept === undefined) return;
     const { view, records, commits } = this.#kept;

@@ -61,7 +61,8 @@ export class Model {
 export function mixedOps(number: number): Op[] {
   const keys = [
     ...Array.from({ length: 256 }, (_, byte) => Buffer.of(byte)),
-    // These collide if a bucket's name is simply put in front of the key.
+    // These keys catch an engine that just prefixes each key with its bucket's name: "Roles\0" in
+    // the bucket "auth" would then collide with "\0" in "authRoles".
     ...["Roles\0", "Users\0", "_removed\0"].map((text) => Buffer.from(text)),
     ...[255, 256, 2_000, 32_768].map((length) => Buffer.alloc(length, 0xff)),
   ];
@@ -80,8 +81,8 @@ export function mixedOps(number: number): Op[] {
 }
 
 /**
- * Puts `count` keys. All generations use the same keys, and each fills the values with its
- * `number`.
+ * Returns operations that put `count` keys. All generations use the same keys, and each fills the
+ * values with its `number`.
  */
 export function generation(number: number, count: number): Op[] {
   return Array.from({ length: count }, (_, i) => {

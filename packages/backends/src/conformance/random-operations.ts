@@ -6,7 +6,9 @@ import { type ConformanceContext, collect, collectNow } from "./context.js";
 import { Model, noise } from "./model.js";
 
 const OPERATIONS = 100_000;
-/** The most operations in a commit. Commits are large because each waits for the disk. */
+/**
+ * The maximum number of operations in a commit. Commits are large because each waits for the disk.
+ */
 const COMMIT_OPS = 4_000;
 const VIEWS_MAX = 3;
 /** The store is reopened after every so many operations. */

@@ -22,7 +22,8 @@ import { testDirectorySync, testSyncs } from "./trace/syncs.js";
 import { testViews } from "./views.js";
 
 /**
- * The rules of port.ts. Simple rules come first, so the first failure points closest to the bug.
+ * The rules that an engine must obey to implement the storage interface in port.ts. Simple rules
+ * come first, so the first failure points closest to the bug.
  */
 export const PORT_RULES: readonly Rule[] = [
   {

@@ -87,7 +87,8 @@ export function testScans(context: ConformanceContext): void {
   context.testStore("records of all sizes come whole, in bounded batches", async (store) => {
     const prng = createPrng(context.seed);
     const values: Buffer[] = [];
-    // The sizes come in long runs with jumps between them, and with large values among small ones.
+    // Each run of values has a very different size limit than the previous run. About one value in
+    // 500 ignores that limit, so that large values also occur among small ones.
     for (const bytesMax of [0, 60, 2_000, 10, 90_000, 300, 1_500_000, 40]) {
       const count = 1 + prng.below(bytesMax > 10_000 ? 20 : 3_000);
       for (let i = 0; i < count; i++) {

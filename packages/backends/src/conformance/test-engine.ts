@@ -27,9 +27,10 @@ interface RunnerContext {
 const SLOW_TIMEOUT_MS = 600_000;
 
 /**
- * The conformance kit: registers the checks of the port that `kvorumutl check-engine` runs as
- * tests. It works in temporary directories, asserts with node:assert, and takes about two
- * minutes on an idle machine. A skipped test has proved nothing, and prints why.
+ * The conformance kit: registers one test for each check of the storage interface.
+ * `kvorumutl check-engine` runs the same checks. The kit works in temporary directories, asserts
+ * with node:assert, and takes about two minutes on an idle machine. A skipped test has proved
+ * nothing, and prints why.
  */
 export function testEngine(options: ConformanceOptions): void {
   const { engine } = options;

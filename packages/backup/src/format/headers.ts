@@ -31,7 +31,9 @@ export type BaseAge = readonly [index: LogIndex, ageMs: number];
  */
 export interface TargetClock {
   readonly timeMs: number;
-  /** The least by which the target's clock was ahead of the writer's; negative if it was behind. */
+  /**
+   * The target's clock was ahead of the writer's by at least this much; negative if it was behind.
+   */
   readonly skewMs: number;
 }
 
@@ -89,7 +91,8 @@ export interface SegmentHeader {
    */
   readonly ages?: readonly BaseAge[];
   /**
-   * As in a manifest. If the skew was larger before these entries were written, it has that skew.
+   * As in a manifest. If the clocks differed more before these entries were uploaded, `skewMs` is
+   * that larger difference.
    */
   readonly targetClock?: TargetClock | undefined;
 }

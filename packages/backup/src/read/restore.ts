@@ -53,7 +53,8 @@ interface Plan {
 
 /**
  * Rebuilds the state at exactly the requested point, or fails.
- * @throws BackupError that names the object at fault and the last restorable revision
+ * @throws BackupError that names the object that caused the failure, and the last restorable
+ *   revision
  */
 export async function restore<Opened extends Replica>(
   options: RestoreOptions<Opened>,

@@ -23,7 +23,7 @@ export interface VerifiedRange {
 
 export interface VerifyReport {
   readonly ranges: VerifiedRange[];
-  /** Empty if the archive is intact. One for each object at fault. */
+  /** Empty if the archive is intact. Otherwise it has one error for each faulty object. */
   readonly problems: BackupError[];
   /** How many bases were compared with the result of replaying from the previous base. */
   comparedBases: number;

@@ -138,7 +138,8 @@ export class Archiver {
         this.#maintenanceJob = undefined;
       });
     }
-    // Retention needs no writer, and waits for no upload. On a full target, they depend on it.
+    // Retention runs even without a writer, and doesn't wait for uploads. On a full target, uploads
+    // can succeed only after retention has freed space.
     const { timeline } = session;
     if (timeline !== undefined && clock.nowMs() >= session.retentionDueMs) {
       this.#retentionJob ??= this.#runRetention(session, timeline).finally(() => {

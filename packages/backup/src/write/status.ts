@@ -53,7 +53,8 @@ export class BackupStatus {
   }
 
   /**
-   * Records that the target has lost objects, so revisions reported earlier may not be restorable.
+   * Records that the target has lost objects, so revisions reported earlier might no longer be
+   * restorable.
    */
   lost(reason: string): void {
     this.errors++;

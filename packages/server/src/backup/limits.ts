@@ -8,8 +8,8 @@ export const memberBackupLimits = {
    */
   readBytesMax: 4 * MIB,
   /**
-   * With less free space, the WAL keeps no backlog for the backup, since a full disk ends the
-   * member.
+   * With less free space, the WAL keeps no backlog for the backup, since the member exits if its
+   * disk fills up.
    */
   freeBytesMin: 512 * MIB,
   /** The limit on the backlog of a member whose WAL is in memory. */

@@ -14,7 +14,7 @@ import { type BackedUpMember, MemberSource } from "./member-source.js";
 /** Continuous backup of a node. */
 export interface NodeBackup {
   readonly families: readonly MetricFamily[];
-  /** The archive, for a start that repairs the member's store. */
+  /** The archive, from which the member can repair its store at startup. */
   readonly repairSource: RepairSource;
   /** Call before the member applies its first entry. The backup then stops with the member. */
   attach(member: BackedUpMember): void;

@@ -1,4 +1,4 @@
-// Reads a stopped member's WAL with the checks of a start, and changes nothing in it.
+// Reads a stopped member's WAL without changing it, and checks it as the member does at startup.
 import type { Backend } from "@kvorum/backends";
 import type { FileSystem, LogIndex } from "@kvorum/base";
 import { type Entry, EntryType } from "@kvorum/raft";

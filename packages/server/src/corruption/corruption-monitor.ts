@@ -29,7 +29,8 @@ export class CorruptionMonitor {
   readonly #options: CorruptionMonitorOptions;
   readonly #timers: Timer[] = [];
   /**
-   * Aborts the requests to peers and a running hash. The store would wait for the hash to close.
+   * Aborts the requests to peers and a running hash. Otherwise closing the store would wait until
+   * the hash is finished.
    */
   readonly #stopping = new AbortController();
   readonly #caller = waiterOf(this.#stopping.signal);

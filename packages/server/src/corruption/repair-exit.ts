@@ -34,7 +34,8 @@ export interface RepairExitOptions {
 /** How long the other members have to respond. */
 const ASK_MS_MAX = 5_000;
 /**
- * For how long after the request the answers permit an exit. All members must use the same value.
+ * The peers' responses permit an exit only for this long after the request. All members must use
+ * the same value.
  */
 const ANSWERS_VALID_MS = 10_000;
 /** The wait before the first request. It must exceed `ANSWERS_VALID_MS`; see `RepairExit`. */
@@ -42,8 +43,9 @@ const FIRST_WAIT_MS = 12_000;
 const RETRY_MS = 60_000;
 
 /**
- * Ends a member that is still serving with a corrupt store, so that its next start repairs the
- * store. It does so only if the repair has a source, and the other voters keep a quorum.
+ * Shuts down a member that is still serving with a corrupt store, so that the member repairs the
+ * store when it restarts. It does so only if the repair has a source, and the other voters keep a
+ * quorum.
  *
  * Several members may be corrupt at once, and must not all exit. So when a member counts the voters
  * that will stay, it counts a corrupt one only if that has a higher id. Of the members that exit,

@@ -9,7 +9,10 @@ export interface ScrubSchedule {
   readonly wallMs: number;
 }
 
-/** After a start, a missed scrub runs after this delay times the member's rank by id, from 1. */
+/**
+ * A member that has missed a scrub runs it soon after startup. The member with the lowest id waits
+ * this long, the next one twice as long, and so on.
+ */
 const CATCH_UP_STEP_MS = 120_000;
 
 /** The shortest gap between two scrubs, as a fraction of the interval. */

@@ -17,7 +17,7 @@ export interface SeenCorruptionOptions
 
 /**
  * Remembers the corruption that a running member has found in its store. It also writes the
- * corruption note, a file that tells the next start about it.
+ * corruption note, a file from which the member learns of the corruption when it restarts.
  */
 export class SeenCorruption {
   readonly #options: SeenCorruptionOptions;
@@ -52,7 +52,9 @@ export class SeenCorruption {
     this.#listener?.();
   }
 
-  /** Ends the member through `onFault`. If the error is corruption, the note is written first. */
+  /**
+   * Shuts the member down through `onFault`. If the error is corruption, the note is written first.
+   */
   fault(error: unknown): void {
     if (isCorruption(error)) this.#note(error);
     const { onFault } = this.#options;
@@ -61,8 +63,8 @@ export class SeenCorruption {
   }
 
   /**
-   * Ends a member whose data differs from a quorum's. The note makes its next start fetch another
-   * member's store.
+   * Shuts down a member whose data differs from a quorum's. The note makes it fetch another
+   * member's store when it restarts.
    */
   outvoted(error: Error): void {
     this.#isDiverged = true;

@@ -17,13 +17,13 @@ import { replayLimits } from "./limits.js";
 import { OfflineStore } from "./offline-store.js";
 import type { NewStore, RepairContext } from "./source.js";
 
-/** The entry up to which `catchUp` can bring a store. The start applies the rest. */
+/** The entry up to which `catchUp` can bring a store. The member applies the rest at startup. */
 export function catchUpTarget(
   { wal, settings }: RepairContext,
   { head, placement }: Pick<NewStore, "head" | "placement">,
 ): Position {
   // A store beyond the WAL has no entries to apply. A newly restored store must stay unchanged,
-  // because the start compares it with the origin that the WAL records.
+  // because at startup the member compares it with the origin that the WAL records.
   if (placement === "beyond" || head.term === FOUNDING_TERM) return head;
   // Whether a learner was added or refused depends on --max-learners. Without the member's settings
   // that is unknown, so the replay stops before such an entry.

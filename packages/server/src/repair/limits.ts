@@ -11,7 +11,9 @@ export const repairLimits = {
    * take minutes.
    */
   reopeningMsMax: 10_000,
-  /** A start refuses another repair after this many within `windowMs`: that disk is failing. */
+  /**
+   * After this many repairs within `windowMs`, a member refuses another, since its disk is failing.
+   */
   repairsMax: 2,
   windowMs: 24 * 3_600_000,
   /** The pause between two rounds over the sources. It doubles after each failed transfer. */

@@ -170,7 +170,7 @@ export class MemberWal {
 }
 
 /**
- * Reads the committed snapshot records that a start could begin from, in ascending order. Also
+ * Reads the committed snapshot records from which the member could start, in ascending order. Also
  * returns the history that the WAL has saved.
  */
 async function readRecords(options: ReadMemberWalOptions) {
@@ -179,7 +179,8 @@ async function readRecords(options: ReadMemberWalOptions) {
   const { snapshots: found, history: saved } = isNewestOnly
     ? await readNewest()
     : await readOutline(fs, dataDir.walDirectory).catch((error: unknown) => {
-        // The corruption may be in old segments that await their purge. A start doesn't read those.
+        // The corruption may be in old segments that await their purge. A member doesn't read those
+        // at startup.
         if (!(error instanceof StorageError) || error.code !== "CORRUPT") throw error;
         return readNewest();
       });

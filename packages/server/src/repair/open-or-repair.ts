@@ -52,7 +52,7 @@ export function openOrRepair(options: MemberOptions, host: RepairHost): Promise<
 }
 
 /**
- * As `openOrRepair`, for any step of a start that reads the store.
+ * As `openOrRepair`, for any startup step that reads the store.
  * @param step locks the data directory itself, and is called again after a failure
  */
 export async function withRepair<Result>(
@@ -109,7 +109,7 @@ interface StartRepairOptions {
   readonly damage: Error;
 }
 
-/** Runs one repair during a start, and reports its progress to the server log and the host. */
+/** Runs one repair at startup, and reports its progress to the server log and the host. */
 class StartRepair {
   readonly #parts: StartRepairOptions;
   readonly #reason: string;

@@ -12,7 +12,7 @@ import { RepairError } from "./repair-error.js";
 
 /**
  * Locks and reads the WAL of a member that is to be repaired.
- * @param isDurable first makes the WAL durable, as a start does
+ * @param isDurable first makes the WAL durable, as a member does at startup
  * @throws StorageError if the WAL is corrupt; RepairError "REFUSED" if it has lost entries
  */
 export async function openWalForRepair(

@@ -51,14 +51,15 @@ async function reopensToConfirm(fs: FileSystem, error: Error): Promise<number> {
 
 /**
  * Whether only a peer can be the source of the repair. That is so if the WAL may have caused the
- * damage, because the backup archive is a copy of the WAL.
+ * corruption, because the backup archive is a copy of the WAL.
  */
 export function needsPeer(damage: Error): boolean {
   return damage instanceof StorageError && ["OTHER_HISTORY", "DIVERGED"].includes(damage.code);
 }
 
 /**
- * Whether a start's error shows that the store is corrupt or lost. An IO error may be transient.
+ * Whether an error at startup shows that the store is corrupt or lost. An IO error may be
+ * transient.
  */
 export function blamesStore(error: unknown): error is Error {
   if (error instanceof StorageError) return error.isStoreLost;

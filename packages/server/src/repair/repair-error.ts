@@ -1,6 +1,6 @@
 export type RepairErrorCode =
   | "UNAVAILABLE" // the source has no suitable store now, but may have one later
-  | "LEADERLESS" // the donor's history is unproven, so it can be used only once it has a leader
+  | "LEADERLESS" // the peer has no leader, and no proof that it shares this member's Raft log
   | "UNSUITABLE" // the source will never have a suitable store
   | "REFUSED"; // the member was not repaired; the message says why and what to do
 

@@ -2,8 +2,8 @@ import { type PastRepair, repairHistoryPath } from "../storage/repair-history.js
 import { repairLimits } from "./limits.js";
 
 /**
- * Returns why a start must not repair the member again; undefined if it may. A repair that is dated
- * far in the future was recorded with a wrong clock, and does not count.
+ * Returns why the member must not repair its store again at startup; undefined if it may. A repair
+ * that is dated far in the future was recorded with a wrong clock, and does not count.
  */
 export function findRepairLoop(
   repairs: readonly PastRepair[],

@@ -14,11 +14,11 @@ import type { Plan, PlanContext, RepairContext } from "./source.js";
 
 export interface SnapshotSourceOptions {
   readonly path: string;
-  /** For a database that was copied from etcd's data directory, and so has no hash. */
+  /** Skips the check of the file's hash. A database copied from etcd's data directory has none. */
   readonly skipHashCheck: boolean;
   /**
-   * Accepts a file whose history can't be proven to be the WAL's. A file that contradicts the WAL
-   * is refused even so.
+   * Accepts the file without proof that it comes from the same Raft log as the member's WAL. A file
+   * that contradicts the WAL is still refused.
    */
   readonly isForced: boolean;
 }

@@ -15,7 +15,7 @@ import {
 
 /** Says when the writer crashes. By default it is killed right after its last step. */
 export interface CrashPoint {
-  /** Kill it before this call to node:fs of the last step, counted from 1. */
+  /** If this is N, the writer is killed just before the last step's Nth call to node:fs. */
   readonly call?: number;
   /** Kill it once the last step has done this fraction of the work that an earlier run measured. */
   readonly progress?: { readonly fraction: number; readonly of: Cost };
@@ -24,8 +24,8 @@ export interface CrashPoint {
 }
 
 /**
- * The fewest written bytes by which a step's progress is measured. If a step writes less, another
- * process may be doing its writes, so elapsed time is used instead.
+ * A step's progress is measured in written bytes only if the step writes at least this many.
+ * Otherwise another process may be doing its writes, so elapsed time is used instead.
  */
 export const MEASURABLE_BYTES = 16 << 10;
 
@@ -106,8 +106,8 @@ export class CrashingStore {
 
 /**
  * Returns a function that measures the progress of a step that begins now, as a fraction of its
- * earlier cost. It counts written bytes where it can. Unlike time, they find the middle of a commit
- * however loaded the machine is, and however long the engine prepares its writes.
+ * earlier cost. It prefers written bytes to elapsed time, because a byte count depends neither on
+ * the machine's load nor on how long the engine takes to prepare its writes.
  */
 function progressOf(child: Child, cost: Cost, startBytes: number): () => number {
   const startMs = nodeClock.nowMs();

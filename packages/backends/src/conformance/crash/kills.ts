@@ -28,7 +28,7 @@ interface Plan {
   readonly steps: readonly Step[];
   /** The number of kills that are spread over the last step's progress. */
   readonly kills: number;
-  /** The most kills between the last step's calls to node:fs, if it makes any. */
+  /** The maximum number of kills that are placed between the last step's calls to node:fs. */
   readonly callKillsMax: number;
 }
 

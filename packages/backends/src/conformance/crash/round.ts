@@ -26,7 +26,7 @@ export interface Round {
   readonly allowed: readonly State[];
   readonly firstCommit: number;
   readonly steps: readonly Step[];
-  /** The child kills itself before this call to node:fs, counted from 1 within its last step. */
+  /** If this is N, the child kills itself just before its last step's Nth call to node:fs. */
   readonly crashAtCall?: number | undefined;
   /** The `PowerDisk` whose power the child cuts as soon as its last step is done. */
   readonly powerDisk?: string | undefined;

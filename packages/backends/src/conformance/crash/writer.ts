@@ -11,7 +11,7 @@ import { type Commits, type Round, type Step, type WriterReport, writtenBytesOf 
 import { findState, nextCommit, type State } from "./workload.js";
 
 const COMMITS_IN_FLIGHT = 3;
-/** The functions of node:fs that change a file. */
+/** Matches the functions of node:fs that write, sync, truncate, link, rename or remove a file. */
 const CHANGES_FILES =
   /^(appendFile|copyFile|f?(data)?sync|f?truncate|link|rename|rm|unlink|write(File|v)?)(Sync)?$/;
 const STEP_NAMES = {
@@ -104,9 +104,9 @@ async function defragmentForever(): Promise<void> {
 }
 
 /**
- * Calls `before` ahead of each call to node:fs in this thread that changes a file. A kill from
- * outside hardly ever lands between two such calls, for example a removal and a rename. This
- * patches Node's own modules, so it is only for a process that is about to be killed.
+ * Calls `before` ahead of each call in this thread to a function that `CHANGES_FILES` matches. A
+ * kill from outside hardly ever lands between two such calls, for example a removal and a rename.
+ * This patches Node's own modules, so it is only for a process that is about to be killed.
  */
 async function interceptFileCalls(before: () => void): Promise<void> {
   const handle = await fs.promises.open(process.execPath);

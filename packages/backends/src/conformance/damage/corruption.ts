@@ -12,7 +12,7 @@ const DAMAGED_BYTES = 64;
 /** Where each file is corrupted, as fractions of its non-zero data. */
 const FRACTIONS = [0.2, 0.5, 0.8];
 
-/** A copy of the store that the kit has damaged. */
+/** A copy of the store in which a check has corrupted or removed one file. */
 interface Damaged {
   readonly directory: string;
   /** Describes the corruption for a message, such as "without data.log". */
@@ -21,8 +21,8 @@ interface Damaged {
 
 /**
  * Flips bytes in each file of a store, and opens the store. The engine should report "CORRUPT". The
- * check fails only if a member would serve wrong data, because the member's digest detects records
- * that are merely lost.
+ * check fails only if a member would serve wrong data. Silently lost records don't fail it, because
+ * a member detects them by comparing the store with its digest, a checksum of the records.
  */
 export function testCorruption(context: ConformanceContext): void {
   context.test("damage to a file is reported, never passed on", async (engine, directory) => {
@@ -42,7 +42,9 @@ export function testCorruption(context: ConformanceContext): void {
   });
 }
 
-/** Removes each file of a store in turn, as an interrupted copy or fsck may. */
+/**
+ * Removes each file of a store in turn. In practice, fsck or an interrupted copy can lose a file.
+ */
 export function testMissingFile(context: ConformanceContext): void {
   context.test(
     "a store that lacks a file is not taken for a new one",
@@ -80,7 +82,10 @@ export function testMissingFile(context: ConformanceContext): void {
   );
 }
 
-/** Fails if a finding is wrong data. Records one note for each other kind of weakness. */
+/**
+ * Fails the check if any copy returned wrong data. Milder problems, such as a crash or lost
+ * records, are only noted, once for each kind.
+ */
 function judge(context: ConformanceContext, copies: readonly Damaged[], findings: Finding[]) {
   const noted = new Set<string>();
   for (const [i, finding] of findings.entries()) {

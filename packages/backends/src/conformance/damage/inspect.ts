@@ -1,5 +1,5 @@
-// Defines the content of the store that the kit corrupts. Then reads the corrupt store, and says
-// what a member would do with it.
+// Defines the records of the store that corruption.ts corrupts. Also reads the corrupt store, and
+// reports what a member would do with it.
 import { AssertionError } from "node:assert";
 import { bytesToLatin1, latin1ToBytes, messageOf } from "@kvorum/base";
 import { CONSISTENT_INDEX_BYTES, CONSISTENT_INDEX_KEY, StoreDigest } from "../../digest/index.js";
@@ -16,7 +16,8 @@ export type Finding =
   /** Records are lost in a way that the digest, or a read of a revision, notices. */
   | { readonly kind: "noticed" }
   /**
-   * An error other than "CORRUPT", or a crash. Either ends a member, but may not start a repair.
+   * An error other than "CORRUPT", or a crash. A member would exit in both cases, and might not
+   * repair the store when it restarts.
    */
   | { readonly kind: "error" | "crash"; readonly message: string }
   /** A member would serve wrong data. */

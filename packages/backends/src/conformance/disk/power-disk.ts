@@ -44,7 +44,7 @@ export class PowerDisk {
     this.restorePower();
   }
 
-  /** Mounts the disk again after `openPowerSwitch` has cut its power. No process may use it. */
+  /** Mounts the disk again after a power cut. No process may be using the disk during this call. */
   restorePower(): void {
     this.#disk.mountAgain();
   }
@@ -56,8 +56,8 @@ export class PowerDisk {
 
 /**
  * Returns a function that cuts the power of the `PowerDisk` at `directory` without delay. Any
- * process may call this. For safety, it checks that the very descriptor that will get the shutdown
- * is on that disk.
+ * process may call this. To avoid shutting down another file system, it checks that the descriptor
+ * for the shutdown ioctl is on that disk.
  * @throws Error if `directory` is on any other file system
  */
 export function openPowerSwitch(directory: string): () => void {

@@ -21,7 +21,8 @@ export interface Child {
   readonly pid: number;
   kill(): void;
   /**
-   * Resolves after the last report. The text says how the process ended, and ends with its stderr.
+   * Resolves once the process has exited and its last report is read. The value describes the exit,
+   * followed by the tail of the process's stderr.
    */
   readonly ended: Promise<string>;
   /** The tracer's lines, if there is one. */
@@ -72,7 +73,8 @@ export function startChild<Report>(script: URL, options: ChildOptions<Report>): 
 
 /**
  * Reads the child's input; a child calls it first. It also disables the signal that opens Node's
- * debugger, because the input may hold an engine's password.
+ * debugger. The input may hold an engine's password, which anyone who attached a debugger could
+ * read.
  */
 export function childInput<Input>(): Input {
   ignoreDebugSignal();

@@ -1,5 +1,6 @@
-// The process behind a `Scratch`. It makes the directory and waits until its stdin closes. Then it
-// kills the owner's process groups, unmounts what is mounted in the directory, and removes it.
+// The cleanup process of a `Scratch`. Its owner is the process that started it. The janitor creates
+// the directory and waits until its stdin closes. Then it kills the process groups that the owner
+// has registered, unmounts what is mounted in the directory, and removes it.
 import { spawnSync } from "node:child_process";
 import { mkdtempSync, rmSync } from "node:fs";
 import { join } from "node:path";

@@ -26,8 +26,8 @@ const PROBE_BYTES = 4_096;
  */
 export class CrashImages {
   /**
-   * The files that differed from the disk model at some stop. The trace missed changes to them, so
-   * it can't tell whether they are durable.
+   * The files that differed from the disk model at any time when the traced process was paused. The
+   * trace missed changes to them, so it can't tell whether they are durable.
    */
   readonly unexplained = new Set<string>();
   readonly #model: DiskModel;
@@ -40,7 +40,7 @@ export class CrashImages {
 
   /**
    * Opens the store's new files, and compares all files with the disk model. Call it each time the
-   * process stops.
+   * traced process is paused.
    */
   holdFiles(): void {
     const now = this.#list("nothing");
@@ -88,8 +88,8 @@ export class CrashImages {
       const path = join(target, name);
       if (inode.entries) fs.mkdirSync(path);
       else if (!this.#held.has(inode)) return false;
-      // The engine may have truncated this file after removing it. No crash would bring back the
-      // truncated file, so the image would be unfair.
+      // The engine may have truncated this file after removing it. No real crash would bring the
+      // file back truncated, so such an image could fail a correct engine.
       else if (inode !== now.get(name) && !this.#isExplained(inode)) return false;
       else this.#copy(inode, path, loss);
     }

@@ -11,7 +11,7 @@ export class Inode {
   entries: Map<string, Inode> | undefined;
   syncedEntries = new Map<string, Inode>();
   syncedAt = 0;
-  /** The size that `truncate` or `fallocate` gave it. */
+  /** The file's size as set by `truncate` or `fallocate`. */
   allocatedBytes = 0;
   /**
    * The offset at which the furthest write ends. `syncedEnd` is that offset as of the last sync.
@@ -63,7 +63,7 @@ export class DiskModel {
   writtenAt = 0;
   /**
    * The calls that changed or synced a file, such as "rename of merge.log". `TracedWriter` clears
-   * the set at each stop.
+   * the set each time the traced process is paused.
    */
   readonly changes = new Set<string>();
   readonly #inodes = new Set([this.root]);

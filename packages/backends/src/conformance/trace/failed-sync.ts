@@ -15,7 +15,10 @@ const IGNORED =
   "the error of a sync is ignored, or the sync is retried. Linux drops the pages that it could " +
   "not write, so a second sync succeeds without them: throw the error";
 
-/** A sync call that a trial makes fail: call `number` of the system call `name` in its thread. */
+/**
+ * The sync that fails in one trial. `name` is the system call, and `number` says which of a
+ * thread's calls to it fails, counting from 1.
+ */
 interface Target {
   readonly name: string;
   readonly number: number;
@@ -68,8 +71,8 @@ async function rehearse(context: ConformanceContext, engine: Engine, directory: 
   const commits = SHORT_HISTORY.filter((step) => typeof step === "object").length;
   const ofEachCommit = [...stepsOf].filter(([, { size }]) => size >= commits).map(([kind]) => kind);
   const prng = createPrng(context.seed);
-  // The syncs of every commit are tried first. A member seldom opens its store, so the syncs of an
-  // open come last.
+  // The kinds of sync that occur in every commit are tried first. A member seldom opens its store,
+  // so the syncs of an open come last.
   const rankOf = ({ kind }: Target) =>
     ofEachCommit.includes(kind) ? 0 : (kind.includes("open") ? 2 : 1) + prng.float();
   const ranked = [...targets.values()].map((target) => ({ target, rank: rankOf(target) }));
@@ -81,7 +84,8 @@ async function rehearse(context: ConformanceContext, engine: Engine, directory: 
  * Runs the workload, and makes the target sync fail. If every commit makes this kind of sync, the
  * commit must fail too. Any other sync may belong to a checkpoint or a merge that the engine can
  * abandon, so the check only requires that no acknowledged commit is lost.
- * @returns whether a sync failed. A background thread may not get as far as in the rehearsal.
+ * @returns whether a sync failed. None does if a background thread makes fewer syncs than it did in
+ *   `rehearse`.
  */
 async function failSync(writer: TracedWriter, target: Target, ofEachCommit: readonly string[]) {
   let failed: { text: string; loss: Loss; isOfCommit: boolean } | undefined;

@@ -9,8 +9,8 @@ import { NAME_CALLS, WRITE_CALLS } from "./strace.js";
 import { TracedWriter, testTraced } from "./traced-writer.js";
 
 /**
- * The steps that are killed before a recovery is traced. They leave recovery the most work: the
- * leftovers of a defragmentation, and a torn write.
+ * The writer is killed during these steps, and the recovery that follows is traced. These kills
+ * leave the most work for recovery: the leftovers of a defragmentation, and a torn write.
  */
 const INTERRUPTED: readonly (readonly [what: string, steps: readonly Step[]])[] = [
   ["a defragmentation", [{ ...BALLAST, puts: 1_000 }, "defragment"]],

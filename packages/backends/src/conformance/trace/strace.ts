@@ -28,8 +28,8 @@ export interface TraceListener {
    */
   onCall(call: Call): (result: Result) => Promise<void> | undefined;
   /**
-   * Called when every thread has stopped and all of their calls have been reported. The threads
-   * resume when the promise resolves.
+   * Called when SIGSTOP has paused every thread and all of their calls have been reported. The
+   * threads resume when the promise resolves.
    */
   onStop(): Promise<void>;
 }
@@ -43,13 +43,17 @@ export interface Tampering {
    * each thread.
    */
   readonly fails?: { readonly name: string; readonly number: number };
-  /** The first write to this path fails with ENOSPC. The trace then shows no other file. */
+  /**
+   * The first write to this path fails with ENOSPC. If this is set, strace traces only the calls on
+   * this path.
+   */
   readonly fullAt?: string;
 }
 
 export const SYNC_CALLS = "f(data)?sync|msync";
 /**
- * The calls that write to a file. A listener sees those that copy between files as plain writes.
+ * The calls that write to a file. A copy between files, such as sendfile, is reported to the
+ * listener as a plain write.
  */
 export const WRITE_CALLS = "p?writev?(64|2)?|copy_file_range|splice|sendfile(64)?";
 /** The calls that can create, truncate, rename or remove a file. */
@@ -73,7 +77,7 @@ export function straceCommand({ stopsAfter, fails, fullAt }: Tampering): string[
   ];
 }
 
-/** Ends the running check unless strace is installed and allowed to trace. */
+/** Skips the running check unless strace is installed and allowed to trace. */
 export function requireStrace(context: ConformanceContext): void {
   if (process.platform !== "linux") context.cannotCheck("this needs Linux and strace");
   // The probe runs without -D, because only then does the exit code show strace's own failure.

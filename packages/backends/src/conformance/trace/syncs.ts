@@ -58,7 +58,7 @@ export function testDirectorySync(context: ConformanceContext): void {
 
 /** Says which power cuts `cutPower` simulates. */
 interface Cuts extends Pick<TracedRun, "onReport"> {
-  /** The kinds of loss to simulate at the current stop. */
+  /** The kinds of loss to simulate now, while the writer is paused. */
   losses(): readonly Loss[];
   /** A milder loss. If the store doesn't survive that either, another rule reports the fault. */
   readonly control: Loss;
@@ -94,9 +94,9 @@ async function cutPower(context: ConformanceContext, writer: TracedWriter, cuts:
 }
 
 /**
- * Names the current stop if it is worth a simulated power cut; otherwise returns undefined. The end
- * of a step, a rename, a removal, a truncation and a sync are worth one, because the store may then
- * rely on something that is not durable yet.
+ * Names the point at which the writer is paused, if it is worth a simulated power cut; otherwise
+ * returns undefined. The end of a step, a rename, a removal, a truncation and a sync are worth one,
+ * because the store may then rely on something that is not durable yet.
  */
 function crashPointOf({ step, change }: TracedWriter): string | undefined {
   // Before its first commit, a store has nothing to lose.

@@ -24,14 +24,20 @@ import {
 /** What the writer does in one run, and the callbacks that observe it. */
 export interface TracedRun extends Tampering {
   readonly steps: readonly Step[];
-  /** Called at each stop of the process. If it is set, the process also stops after each step. */
+  /**
+   * Called each time SIGSTOP pauses the writer. If it is set, the writer also pauses after each
+   * step.
+   */
   onStop?(): Promise<void>;
   /** Called with each of the writer's reports, in order with the traced calls. */
   onReport?(report: WriterReport): void;
   onResult?(call: Call, result: Result): void;
 }
 
-/** The most crash images of one run. Each costs a copy, an open and a scan of the store. */
+/**
+ * The maximum number of crash images in one run. Each costs a copy, an open and a scan of the
+ * store.
+ */
 const IMAGES_MAX = 60;
 
 /** The reason to skip a check when the trace doesn't account for the engine's files. */
@@ -66,8 +72,8 @@ export class TracedWriter {
   /** The writer's current step, such as "a commit". Steps count from 1, and the open is step 0. */
   step = { name: "the first open", number: 0, isDone: false };
   /**
-   * The last file change since the previous stop, such as "rename of merge.log". It is a write or a
-   * sync only if nothing else has changed.
+   * The last file change since the writer was previously paused, such as "rename of merge.log". It
+   * is a write or a sync only if nothing else has changed.
    */
   change = "";
   readonly #context: ConformanceContext;
@@ -161,8 +167,9 @@ export class TracedWriter {
   }
 
   /**
-   * Records these descriptions of a crash, and returns whether the crash is worth an image. It is
-   * if one of them is new, and `IMAGES_MAX` is not reached. Numbers in file names are ignored.
+   * Records these descriptions of a crash, and returns whether the crash is worth an image. That is
+   * the case if a description is new, and `IMAGES_MAX` is not reached. Numbers in file names are
+   * ignored.
    */
   isNew(situations: readonly string[]): boolean {
     const known = this.#situations.size;
@@ -192,8 +199,8 @@ export class TracedWriter {
   }
 
   /**
-   * Ends the running check as "not checked" if the trace has missed file changes. The images may
-   * then have kept data that a power cut would lose.
+   * Skips the running check if the trace has missed file changes. The images may then have kept
+   * data that a power cut would lose.
    */
   requireExplained(): void {
     const names = [...this.images.unexplained].slice(0, 4).join(", ");

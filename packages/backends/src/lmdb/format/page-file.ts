@@ -10,8 +10,9 @@ export interface PageAt {
 /**
  * Reads only the requested pages of a file.
  *
- * Reading a 1 MiB window around each page was rejected. Compactions scatter a tree's leaves, so
- * each leaf needed its own window, and a cached file of 870 MB took 32 s.
+ * It does not read a larger block around each page, because compactions scatter a tree's leaves, so
+ * each leaf would need a block of its own. With blocks of 1 MiB, verifying a cached file of 870 MB
+ * took 32 s.
  */
 export class PageFile {
   readonly sizeBytes: number;

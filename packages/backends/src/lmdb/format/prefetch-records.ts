@@ -9,8 +9,9 @@ import { BIG_DATA, BRANCH, HEADER_BYTES, KIND, LEAF, NODE_BYTES } from "./page-f
 import { readTables } from "./verify.js";
 
 /**
- * Prefetches the pages of these keys of the bucket "key", by the file's current tree. The caller
- * must be the thread that commits, or hold a read transaction, so that those pages are not reused.
+ * Prefetches the pages that lookups of `keys` in the bucket "key" will read. It finds them by
+ * walking the file's newest tree. The caller must be the thread that commits, or hold a read
+ * transaction, so that those pages are not reused.
  * @throws BackendError "CORRUPT" if a meta page or the list of tables is corrupt
  */
 export function prefetchRecords(
@@ -54,7 +55,8 @@ function nextPages(page: Buffer, key: Buffer, purpose: Purpose): readonly number
 
 /**
  * Finds the last node whose key is at most `key`, and returns its offset; undefined if the page is
- * corrupt. The first node matches any key, because in a branch it has none.
+ * corrupt. If no later node qualifies, the first is returned without a comparison, because a
+ * branch's first node has no key.
  */
 function lastNodeUpTo(page: Buffer, key: Buffer): number | undefined {
   const nodeAt = (i: number): number => HEADER_BYTES + page.readUInt16LE(HEADER_BYTES + 2 * i);

@@ -3,9 +3,9 @@ import { leavesBytes, type RecordVisitor, TreeScan } from "./tree-scan.js";
 import type { Structure } from "./verify.js";
 
 /**
- * Looks up records without LMDB, and checks each page on the way. It serves the tables that are not
- * verified yet, to which nothing is written. Corruption may still hide a record, so a hit can be
- * trusted, but a miss can't.
+ * Looks up records without LMDB, and checks each page on the way. The store uses it for tables that
+ * are not verified yet; nothing is written to a table until it is verified. Corruption may still
+ * hide a record, so a hit can be trusted, but a miss can't.
  */
 export class RecordFinder {
   readonly #path: string;

@@ -25,8 +25,9 @@ export interface TreeScanOptions extends LeafFile {
    */
   readonly transaction: bigint;
   /**
-   * Set it if the caller doesn't rely on a record's absence. The scan then skips the pages next to
-   * the range, which it would read to detect a corrupt branch key.
+   * By default the scan also reads one page on each side of the range, because a corrupt branch key
+   * could hide a record there. Set this to skip those pages if the caller can tolerate a missed
+   * record.
    */
   readonly mayMiss?: boolean;
   /** For a salvage: receives the error of each corrupt child page, and the scan skips that page. */
@@ -86,8 +87,9 @@ export class TreeScan {
   }
 
   /**
-   * Visits all records of the range. It yields after each run of leaf pages (at most 256 KiB) and
-   * whenever the visitor is full, so that the caller can pause the scan.
+   * Visits all records of the range. It yields after each run of leaf pages (at most
+   * `LMDB_RUN_PAGES_MAX` pages) and whenever the visitor is full, so that the caller can pause the
+   * scan.
    */
   *run(): Generator<void, void> {
     const root = this.#root;
@@ -126,7 +128,10 @@ export class TreeScan {
     }
   }
 
-  /** Visits a run of contiguous leaves. Their large or compressed values may total gigabytes. */
+  /**
+   * Visits a run of contiguous leaves. It yields whenever the visitor is full, even within a leaf,
+   * because the run's large or compressed values may total gigabytes.
+   */
   *#leafRun(leaves: readonly Child[]): Generator<void, void> {
     const first = leaves[0]!.number;
     this.#readLeaves(first, leaves.length);
@@ -134,7 +139,8 @@ export class TreeScan {
       const at = (leaf.number - first) * this.#options.pageBytes;
       for (let next = this.#leaf(at, leaf, 0); next !== undefined; ) {
         yield;
-        // The visitor may have handed its window on with a batch, so the leaves are read again.
+        // During the yield, the visitor may have given its buffer away as part of a batch. So the
+        // leaves are read again, into its current buffer.
         this.#readLeaves(first, leaves.length);
         next = this.#leaf(at, leaf, next);
       }
@@ -309,7 +315,7 @@ export class TreeScan {
 const ORDER = "the order of keys";
 const PAGE_NUMBER_MAX = 2 ** 40;
 
-/** The most bytes of leaf pages that one read takes. */
+/** The size of a buffer that holds the longest run of leaf pages. */
 export function leavesBytes(pageBytes: number): number {
   return LMDB_RUN_PAGES_MAX * pageBytes;
 }

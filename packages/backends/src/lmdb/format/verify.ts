@@ -20,8 +20,8 @@ export interface Structure {
  * they are read.
  *
  * This function checks the free tree and the main tree, which LMDB uses when it opens a file. It
- * also checks all small tables, since that is faster than asking a thread. It returns the tables
- * that are left for `verifyTables`, or undefined if there are none.
+ * also checks all small tables, since that is faster than passing them to the background thread. It
+ * returns the tables that are left for `verifyTables`, or undefined if there are none.
  * @throws BackendError "CORRUPT"
  */
 export function verifyRoots(path: string): Structure | undefined {
@@ -37,7 +37,8 @@ export function verifyRoots(path: string): Structure | undefined {
 
 /**
  * Reads the current meta page and the list of tables, and checks the main tree that holds the list.
- * The caller must hold a read transaction that is at least as old, so that no page is reused.
+ * The caller must hold a read transaction that began before this call, so that LMDB reuses none of
+ * these pages.
  * @throws BackendError "CORRUPT"
  */
 export function readTables(path: string, descriptor: number): Structure {
@@ -69,8 +70,8 @@ export function* verifyTables(
 }
 
 /**
- * Verifies that corruption hides no record of a range. With this, a start that reads only the
- * newest records need not wait for the walk of the whole tree.
+ * Verifies that corruption hides no record of a range. A member that reads only the newest records
+ * at startup thus need not wait until the whole tree is verified.
  * @throws BackendError "CORRUPT"
  */
 export function verifyRange(source: TreeScanOptions, tree: Tree, range: KeyRange): void {
