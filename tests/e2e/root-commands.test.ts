@@ -4,7 +4,7 @@ import * as fs from "node:fs";
 import { dirname, join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { startEmbedded } from "@kvorum/server";
-import { describe, expect } from "vitest";
+import { expect } from "vitest";
 import { owned } from "../support/children.js";
 import { diskEngines } from "../support/engines.js";
 import { utl } from "../support/etcd-adoption.js";
@@ -19,19 +19,17 @@ const KVORUMUTL = pathOf("../../packages/ctl/bin/kvorumutl.js");
 const GATED = pathOf("../support/gated-engine.mjs");
 const USER = { uid: 4321, gid: 4322 };
 
-const notRoot = process.getuid?.() === 0 ? undefined : "only root can act for another user";
-const test = testUnless(notRoot);
-const isReadable = !notRoot && spawnSync("test", ["-r", KVORUMUTL], USER).status === 0;
-const testAsOwner = testUnless(isReadable ? undefined : "another user can't read this checkout");
+function skipReason(): string | undefined {
+  if (process.getuid?.() !== 0) return "only root can act for another user";
+  const isReadable = spawnSync("test", ["-r", KVORUMUTL], USER).status === 0;
+  return isReadable ? undefined : "another user can't read this checkout";
+}
+const test = testUnless(skipReason());
+const hasSetpriv = spawnSync("setpriv", ["-d"]).status === 0;
+const testWithSetpriv = testUnless(skipReason() ?? (hasSetpriv ? undefined : "needs setpriv"));
 
-/** Containers often lack the capability that lets a command pass root's directories as the user. */
-const hasReadSearch = !notRoot && /dac_read_search/.test(`${spawnSync("setpriv", ["-d"]).stdout}`);
-const testAsReader = testUnless(
-  hasReadSearch ? undefined : "needs setpriv and CAP_DAC_READ_SEARCH",
-);
-
-/** @param mode the parent directory's mode: 0o700 keeps the user out, as systemd does */
-function userDirectory(mode: number) {
+/** @param mode the parent directory's mode: 0o700 keeps the user out */
+function userDirectory(mode = 0o755) {
   const above = scratchDirectory("root-commands");
   fs.chmodSync(above, mode);
   const home = join(above, "home");
@@ -41,7 +39,7 @@ function userDirectory(mode: number) {
   return { home, dataDir, walDir, flags: ["--data-dir", dataDir, "--wal-dir", walDir] };
 }
 
-async function stoppedMember(backend: string, mode: number) {
+async function stoppedMember(backend: string, mode = 0o755) {
   const member = userDirectory(mode);
   const { dataDir, walDir, home } = member;
   const server = await startEmbedded({ dataDir, backend, flags: { "wal-dir": walDir } });
@@ -62,15 +60,15 @@ const notTheUsers = (directory: string) =>
 const stderrOf = (...args: string[]) => spawnSync(KVORUMUTL, args, { encoding: "utf8" }).stderr;
 
 /** Signals a conversion that waits in the middle of its work. */
-async function interrupt(mode: number, signal: NodeJS.Signals): Promise<string[]> {
-  const { home, child, proceed } = await waitingConversion(mode);
+async function interrupt(signal: NodeJS.Signals): Promise<string[]> {
+  const { home, child, proceed } = await waitingConversion();
   child.kill(signal);
   await proceed();
   return notTheUsers(home);
 }
 
-async function waitingConversion(mode: number) {
-  const { home, dataDir, flags } = await stoppedMember("leveldb", mode);
+async function waitingConversion() {
+  const { home, dataDir, flags } = await stoppedMember("leveldb");
   const gate = join(dataDir, "gate");
   fs.writeFileSync(gate, "");
   const child = owned(spawn(KVORUMUTL, ["convert", ...flags, "--backend", GATED]));
@@ -84,73 +82,48 @@ async function waitingConversion(mode: number) {
   return { home, dataDir, child, proceed };
 }
 
-describe.each([
-  ["that its user can reach", 0o755],
-  ["below one that only root can enter", 0o700],
-])("in a directory %s", (_, mode) => {
-  test.each(sampleOf(diskEngines()))(
-    "every command leaves the files of %s to their owner",
-    async (engine) => {
-      const { home, dataDir, flags } = await stoppedMember(engine, mode);
-      const convert = ["convert", ...flags, "--backend"];
-      const saved = join(scratchDirectory("saved"), "snapshot.db");
-      const expectKept = async (...args: string[]) => {
-        await utl(...args);
-        expect(notTheUsers(home), args.join(" ")).toEqual([]);
-      };
-      await expectKept(...convert, "leveldb", "--dry-run");
-      await expectKept("defrag", "--data-dir", dataDir);
-      await expectKept("accept", ...flags);
-      await expectKept("snapshot", "save", saved, ...flags);
-      expect(fs.statSync(saved)).toMatchObject({ uid: 0, gid: process.getgid!() });
-      await expectKept(...convert, "leveldb");
-      await expect(utl(...convert, "lmdb", "--quota-backend-bytes=1000")).rejects.toThrow("quota");
-      expect(notTheUsers(home), "after a refusal").toEqual([]);
-      await expectKept(...convert, engine);
-      await expectKept(...convert, "etcd");
-    },
-    300_000,
-  );
-
-  testAsReader(
-    "root's own files stay root's, also behind links",
-    async () => {
-      const { home, dataDir, flags } = await stoppedMember("leveldb", mode);
-      const outside = scratchDirectory("outside");
-      const inMember = (name: string) => join(dataDir, "member", name);
-      for (const name of ["a", "b"]) fs.writeFileSync(join(outside, name), "");
-      fs.writeFileSync(inMember("notes"), "");
-      fs.linkSync(join(outside, "a"), inMember("hard"));
-      fs.symlinkSync(join(outside, "b"), inMember("soft"));
-      fs.symlinkSync(outside, inMember("folder"));
-      const before = notTheUsers(home).sort();
-      expect(stderrOf("convert", ...flags, "--backend", "lmdb")).not.toMatch(/chown|Error/);
-      expect(notTheUsers(home).sort()).toEqual(before);
-      expect([outside, ...below(outside)].map((path) => fs.statSync(path).uid)).toEqual([0, 0, 0]);
-    },
-    120_000,
-  );
-
-  test.each(sampleOf(["SIGINT", "SIGHUP", "SIGQUIT"] as const))(
-    "%s leaves the files to their owner",
-    async (signal) => expect(await interrupt(mode, signal)).toEqual([]),
-    120_000,
-  );
-});
-
-testAsOwner(
-  "so does SIGKILL, where the command runs as the owner",
-  async () => {
-    expect(await interrupt(0o755, "SIGKILL")).toEqual([]);
+test.each(sampleOf(diskEngines()))(
+  "every command leaves the files of %s to their owner",
+  async (engine) => {
+    const { home, dataDir, flags } = await stoppedMember(engine);
+    const convert = ["convert", ...flags, "--backend"];
+    const saved = join(scratchDirectory("saved"), "snapshot.db");
+    const expectKept = async (...args: string[]) => {
+      await utl(...args);
+      expect(notTheUsers(home), args.join(" ")).toEqual([]);
+    };
+    await expectKept(...convert, "leveldb", "--dry-run");
+    await expectKept("defrag", "--data-dir", dataDir);
+    await expectKept("accept", ...flags);
+    await expectKept("snapshot", "save", saved, ...flags);
+    expect(fs.statSync(saved)).toMatchObject({ uid: 0, gid: process.getgid!() });
+    await expectKept(...convert, "leveldb");
+    await expect(utl(...convert, "lmdb", "--quota-backend-bytes=1000")).rejects.toThrow("quota");
+    expect(notTheUsers(home), "after a refusal").toEqual([]);
+    await expectKept(...convert, engine);
+    await expectKept(...convert, "etcd");
   },
-  120_000,
+  300_000,
 );
 
-testAsReader(
-  "so does SIGKILL below a directory that only root can enter",
-  async () => {
-    expect(await interrupt(0o700, "SIGKILL")).toEqual([]);
-  },
+test("root's own files stay root's, also behind links", async () => {
+  const { home, dataDir, flags } = await stoppedMember("leveldb");
+  const outside = scratchDirectory("outside");
+  const inMember = (name: string) => join(dataDir, "member", name);
+  for (const name of ["a", "b"]) fs.writeFileSync(join(outside, name), "");
+  fs.writeFileSync(inMember("notes"), "");
+  fs.linkSync(join(outside, "a"), inMember("hard"));
+  fs.symlinkSync(join(outside, "b"), inMember("soft"));
+  fs.symlinkSync(outside, inMember("folder"));
+  const before = notTheUsers(home).sort();
+  expect(stderrOf("convert", ...flags, "--backend", "lmdb")).not.toMatch(/chown|Error/);
+  expect(notTheUsers(home).sort()).toEqual(before);
+  expect([outside, ...below(outside)].map((path) => fs.statSync(path).uid)).toEqual([0, 0, 0]);
+}, 120_000);
+
+test.each(sampleOf(["SIGINT", "SIGHUP", "SIGQUIT", "SIGKILL"] as const))(
+  "%s leaves the files to their owner",
+  async (signal) => expect(await interrupt(signal)).toEqual([]),
   120_000,
 );
 
@@ -166,49 +139,57 @@ function rootsFiles() {
   return { directory, file, expectUntouched };
 }
 
-testAsReader(
-  "a link that appears while the command runs is not written through",
+test("a link that appears while the command runs is not written through", async () => {
+  const { dataDir, proceed } = await waitingConversion();
+  const { file, expectUntouched } = rootsFiles();
+  fs.symlinkSync(file, join(dataDir, "member/engine.json.tmp"));
+  await proceed();
+  expectUntouched();
+}, 120_000);
+
+test("a link among the member's files is not written through", async () => {
+  const { dataDir, flags } = await stoppedMember("leveldb");
+  const { file, expectUntouched } = rootsFiles();
+  const link = join(dataDir, "member/db/LOCK");
+  fs.rmSync(link);
+  fs.symlinkSync(file, link);
+  expect(stderrOf("convert", ...flags, "--backend", "lmdb")).toMatch(/permission denied/i);
+  expectUntouched();
+}, 120_000);
+
+test("a member of root's is refused if a user has put a link among its files", async () => {
+  const { dataDir, walDir, flags } = await stoppedMember("lmdb");
+  for (const path of below(dataDir)) fs.lchownSync(path, 0, 0);
+  const { file, expectUntouched } = rootsFiles();
+  const link = join(walDir, "0.tmp");
+  fs.symlinkSync(file, link);
+  expect(stderrOf("convert", ...flags, "--backend", "leveldb")).toContain(`${link} is a link`);
+  expectUntouched();
+}, 120_000);
+
+testWithSetpriv(
+  "a root that may not change its ids is told to use sudo",
   async () => {
-    const { dataDir, proceed } = await waitingConversion(0o700);
-    const { file, expectUntouched } = rootsFiles();
-    fs.symlinkSync(file, join(dataDir, "member/engine.json.tmp"));
-    await proceed();
-    expectUntouched();
+    const { home, dataDir } = await stoppedMember("lmdb");
+    const args = ["--bounding-set=-setuid", KVORUMUTL, "defrag", "--data-dir", dataDir];
+    const { status, stderr } = spawnSync("setpriv", args, { encoding: "utf8" });
+    expect([status, stderr]).toEqual([1, expect.stringContaining("sudo -u '#4321' kvorumutl")]);
+    expect(notTheUsers(home)).toEqual([]);
   },
   120_000,
 );
 
-testAsReader(
-  "a command that has to run as root refuses a link to root's files, and follows the user's own",
-  async () => {
-    const { home, dataDir, flags } = await stoppedMember("leveldb", 0o700);
-    const { file, expectUntouched } = rootsFiles();
-    const run = (...args: string[]) =>
-      spawnSync("setpriv", ["--bounding-set=-dac_read_search", KVORUMUTL, ...args], {
-        encoding: "utf8",
-      });
-    fs.renameSync(join(dataDir, "member/snap"), join(home, "snap"));
-    fs.symlinkSync(join(home, "snap"), join(dataDir, "member/snap"));
-    const link = join(dataDir, "member/db/LOG");
-    fs.rmSync(link, { force: true });
-    fs.symlinkSync(file, link);
-    const commands = [
-      ["defrag", "--data-dir", dataDir],
-      ["snapshot", "save", join(scratchDirectory("saved"), "snapshot.db"), ...flags],
-      ["convert", ...flags, "--backend", "lmdb"],
-    ];
-    for (const command of commands) expect(run(...command).stderr).toContain(`${link} is a link`);
-    expectUntouched();
-    fs.rmSync(link);
-    const { status, stderr } = run(...commands[2]!);
-    expect([status, stderr]).toEqual([0, expect.stringContaining("can't run as the directory's")]);
-    expect(notTheUsers(home).filter((path) => !fs.lstatSync(path).isSymbolicLink())).toEqual([]);
-  },
-  120_000,
-);
+test("a directory that its owner can't reach is refused, with the mount that helps", async () => {
+  const { home, dataDir, flags } = await stoppedMember("lmdb", 0o700);
+  const before = below(home);
+  expect(stderrOf("convert", ...flags, "--backend", "leveldb")).toContain(
+    `user 4321, who can't read ${dataDir}. Run mount --bind ${dataDir} /mnt`,
+  );
+  expect(below(home)).toEqual(before);
+}, 120_000);
 
 test("no command is led to root's directory by a link in the path", async () => {
-  const { home, flags } = await stoppedMember("lmdb", 0o700);
+  const { home, flags } = await stoppedMember("lmdb");
   const saved = join(scratchDirectory("saved"), "snapshot.db");
   await utl("snapshot", "save", saved, ...flags);
   const { directory, expectUntouched } = rootsFiles();
@@ -219,6 +200,7 @@ test("no command is led to root's directory by a link in the path", async () => 
     ["snapshot", "save", join(link, "file"), ...flags],
     ["snapshot", "restore", saved, "--data-dir", join(link, "data")],
     ["snapshot", "restore", saved, "--data-dir", join(home, "new"), "--wal-dir", join(link, "wal")],
+    ["repair", ...flags, "--snapshot", join(link, "file")],
     ["backup", "restore", archive, "--output", join(link, "file")],
     ["backup", "verify", archive, "--work-dir", link],
   ]) {
@@ -228,7 +210,7 @@ test("no command is led to root's directory by a link in the path", async () => 
 }, 120_000);
 
 test("engine.json can't name a file for root to run", async () => {
-  const { home, dataDir } = await stoppedMember("lmdb", 0o700);
+  const { home, dataDir } = await stoppedMember("lmdb");
   const module = join(home, "engine.mjs");
   fs.writeFileSync(module, 'console.error("it ran");');
   const content = JSON.stringify({ engine: module, version: 1 });
@@ -236,44 +218,70 @@ test("engine.json can't name a file for root to run", async () => {
   expect(stderrOf("defrag", "--data-dir", dataDir)).toMatch(/^(?!.*it ran).*give --backend/s);
 }, 120_000);
 
-test("an engine that only root can read is usable, as a file and as a package", async () => {
-  const { home, flags } = await stoppedMember("lmdb", 0o755);
+test("the working directory may be private, but an engine in it is refused", async () => {
+  const { home, flags } = await stoppedMember("lmdb");
   const cwd = scratchDirectory("engines");
   const module = join(cwd, "node_modules", "private", "index.mjs");
   fs.mkdirSync(dirname(module), { recursive: true });
   fs.writeFileSync(module, `export * from ${JSON.stringify(GATED)};`);
-  await utl("convert", ...flags, "--backend", module);
-  const args = ["convert", ...flags, "--backend=lmdb", "--previous-backend=private/index.mjs"];
-  expect(spawnSync(KVORUMUTL, args, { cwd, encoding: "utf8" }).stdout).toMatch(/^Converted/);
+  const convert = (backend: string) =>
+    spawnSync(KVORUMUTL, ["convert", ...flags, "--backend", backend], { cwd, encoding: "utf8" });
+  for (const backend of [module, "private/index.mjs"]) {
+    expect(convert(backend).stderr).toContain(`can't read ${module}. Install it`);
+  }
+  expect(convert("leveldb").stdout).toMatch(/^Converted/);
   expect(notTheUsers(home)).toEqual([]);
 }, 120_000);
 
-test("files that root had before are usable, and the chown for them covers --wal-dir", async () => {
-  const { dataDir, walDir, flags } = await stoppedMember("lmdb", 0o755);
+/** Runs the shell command with which a refusal ends. */
+function runRemedy(refusal: string): void {
+  const [, command = "false"] = /\. Run (.*?)(, and .*)?$/m.exec(refusal) ?? [];
+  expect(spawnSync("sh", ["-c", command]).status, refusal).toBe(0);
+}
+
+test("root's files in a user's member are refused, until the printed chown has run", async () => {
+  const { home, walDir, flags } = await stoppedMember("lmdb");
   for (const path of below(walDir)) fs.chownSync(path, 0, 0);
-  expect(stderrOf("convert", ...flags, "--backend", "leveldb")).toContain(
-    `run chown -R 4321:4322 ${dataDir} ${walDir}\n`,
-  );
-  expect(notTheUsers(dataDir)).toEqual([]);
+  const convert = ["convert", ...flags, "--backend", "leveldb"];
+  runRemedy(stderrOf(...convert));
+  await utl(...convert);
+  expect(notTheUsers(home)).toEqual([]);
 }, 120_000);
 
-test("a restore keeps an empty directory's owner, and else prints the chown", async () => {
-  const saved = join(scratchDirectory("saved"), "snapshot.db");
-  await utl("snapshot", "save", saved, ...(await stoppedMember("lmdb", 0o755)).flags);
+test("a restore belongs to the owner of its directory, or of the one above", async () => {
+  const saved = join(userDirectory().home, "snapshot.db");
+  await utl("snapshot", "save", saved, ...(await stoppedMember("lmdb")).flags);
   const restore = (...flags: string[]) => stderrOf("snapshot", "restore", saved, ...flags);
+  const isRestored = /^(?!.*chown).*restored snapshot/s;
 
-  const prepared = userDirectory(0o755);
-  fs.mkdirSync(prepared.dataDir);
-  fs.chownSync(prepared.dataDir, USER.uid, USER.gid);
-  expect(restore(...prepared.flags)).toMatch(/^(?!.*chown).*restored snapshot/s);
-  expect(notTheUsers(prepared.home)).toEqual([]);
+  const unknown = join(scratchDirectory("restored"), "new");
+  expect(restore("--data-dir", join(unknown, "data"))).toContain(`chown -R USER: ${unknown}\n`);
 
-  const { home, dataDir, walDir } = userDirectory(0o755);
-  expect(restore("--data-dir", join(dataDir, "a"), "--wal-dir", walDir)).toContain(
-    `run chown -R 4321:4322 ${dataDir} ${walDir}\n`,
-  );
-  expect(notTheUsers(home)).toEqual(below(home));
+  // Only root can read the snapshot so far.
+  const { home, flags } = userDirectory();
+  runRemedy(restore(...flags));
+  expect(restore(...flags)).toMatch(isRestored);
+  expect(notTheUsers(home)).toEqual([]);
 
-  const unknown = join(scratchDirectory("restored"), "data");
-  expect(restore("--data-dir", unknown)).toContain(`run chown -R USER: ${unknown}\n`);
+  // The WAL's directory would be created in one of root's.
+  const other = userDirectory();
+  const split = ["--data-dir", other.dataDir, "--wal-dir", join(dirname(other.home), "wal")];
+  runRemedy(restore(...split));
+  expect(restore(...split)).toMatch(isRestored);
+  expect(notTheUsers(dirname(other.home))).toEqual([]);
+}, 120_000);
+
+test("so does the restore of a backup, also in a directory below one of root's", async () => {
+  const archive = userDirectory().home;
+  const url = `file://${archive}`;
+  const dataDir = scratchDirectory("member");
+  await using server = await startEmbedded({ dataDir, flags: { "backup-url": url } });
+  const verify = () => spawnSync(KVORUMUTL, ["backup", "verify", url]).status;
+  await expect.poll(verify).toBe(0);
+  await server.stop();
+  for (const path of below(archive)) fs.chownSync(path, USER.uid, USER.gid);
+  const { home } = userDirectory();
+  await utl("backup", "restore", url, "--data-dir", home);
+  expect(below(home)).toContain(join(home, "member", "engine.json"));
+  expect(notTheUsers(dirname(home))).toEqual([]);
 }, 120_000);

@@ -51,7 +51,7 @@ export const accept = utlVerb({
     const { salvageDataDir } = await import("@kvorum/server/salvage");
     const member = { dataDir, walDir, backends: [flags.backend], inputs: sources };
     try {
-      const kept = await asOwner(io, member, () => salvageDataDir(options));
+      const kept = await asOwner(member, () => salvageDataDir(options));
       if (approved !== undefined) print(describeOutcome(approved, kept));
     } catch (cause) {
       throw cause instanceof CtlError

@@ -53,7 +53,7 @@ export const convert = utlVerb({
       const run = given.backend === "etcd" ? toEtcd : toEngine;
       const backends = [given.backend, given["previous-backend"]];
       const member = { dataDir: given["data-dir"], walDir: given["wal-dir"], backends };
-      context.io.stdout.write(await asOwner(context.io, member, () => run(context, given)));
+      context.io.stdout.write(await asOwner(member, () => run(context, given)));
     } catch (cause) {
       throw failure("error", cause);
     }

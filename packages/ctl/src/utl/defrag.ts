@@ -28,7 +28,7 @@ export const defrag = utlVerb({
     const location = stoppedMember(context, flags);
     try {
       const member = { dataDir: location.dataDir, backends: [flags.backend] };
-      await asOwner(context.io, member, () => defragment(context.io, location));
+      await asOwner(member, () => defragment(context.io, location));
     } catch (cause) {
       throw failure("error", cause, `Failed to defragment etcd data[${location.dataDir}]`);
     }

@@ -98,7 +98,7 @@ async function repairMember(
       onProgress: progress.update,
     });
   try {
-    return await asOwner(io, { ...location, backends: [given.backend], inputs }, work);
+    return await asOwner({ ...location, backends: [given.backend], inputs }, work);
   } catch (cause) {
     if (signal.aborted) throw new CtlError("interrupted", "context canceled");
     if (cause instanceof CtlError) throw cause;

@@ -9,7 +9,7 @@ import { type FlagValues, flag } from "../cli/flags.js";
 import type { Io } from "../cli/io.js";
 import { consoleLine } from "./console-line.js";
 import { utlVerb } from "./context.js";
-import { restoreForOwner } from "./owner/restore-for-owner.js";
+import { restoreAsOwner } from "./owner/as-owner.js";
 import { warnOfAlarms } from "./restored-alarms.js";
 
 export const restoreFlags = {
@@ -117,7 +117,7 @@ export async function restoreMember(io: Io, file: string, given: Given): Promise
   try {
     const restore = () => restoreSnapshot({ ...options, onProgress }).finally(() => bar.stop());
     const member = { dataDir, walDir, backends: [given.backend], inputs: [file] };
-    report = await restoreForOwner(io, member, restore);
+    report = await restoreAsOwner(io, member, restore);
   } catch (error) {
     throw interrupted?.aborted ? new CtlError("interrupted", "context canceled") : error;
   }

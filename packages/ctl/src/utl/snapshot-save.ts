@@ -11,7 +11,7 @@ import { refuseSpecialFile, writeSnapshotFile } from "../output/snapshot-file.js
 import { consoleWarning } from "./console-line.js";
 import { utlVerb } from "./context.js";
 import { asOwner } from "./owner/as-owner.js";
-import { refuseLinksTo } from "./owner/refuse-links.js";
+import { refuseLinksTo } from "./owner/path-walk.js";
 import { backendFlag, lockWithin, stoppedMember } from "./stopped-member.js";
 
 /** etcdutl has no such verb: etcd's data directory holds a db file that can be copied. */
@@ -54,7 +54,7 @@ export const snapshotSave = utlVerb({
       // It brings much of the server along, which the other verbs don't need.
       const { exportStore } = await import("@kvorum/server/backup");
       const report = await saveStore(io, path, (take) =>
-        asOwner(io, member, () => exportStore({ ...place, ...replay, take })),
+        asOwner(member, () => exportStore({ ...place, ...replay, take })),
       );
       warnOfLog(io, report, loss);
     } catch (cause) {

@@ -20,7 +20,7 @@ import { type FlagValues, flag } from "../../cli/flags.js";
 import type { Io } from "../../cli/io.js";
 import { systemText } from "../../output/system-text.js";
 import { consoleLine, consoleWarning } from "../console-line.js";
-import { refuseLinksTo } from "../owner/refuse-links.js";
+import { refuseLinksTo } from "../owner/path-walk.js";
 
 /** Those that a member has too are named as there. */
 export const archiveFlags = {

@@ -1,11 +1,11 @@
-import { access, constants, realpath } from "node:fs/promises";
+import { access, constants, realpath, stat } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { basename, dirname, join, resolve, sep } from "node:path";
 import { nodeFileSystem } from "@kvorum/base/node";
 import { badArguments, CtlError } from "../../cli/ctl-error.js";
 import { refuseSpecialFile } from "../../output/snapshot-file.js";
 import { systemText } from "../../output/system-text.js";
-import { refuseLinksTo } from "../owner/refuse-links.js";
+import { mayWrite, refuseLinksTo } from "../owner/path-walk.js";
 import { requireDirectory } from "./archive-access.js";
 
 /** The flags' values; empty if not given. */
@@ -46,7 +46,7 @@ export async function checkDestinations(given: Destinations): Promise<string> {
 /** A data directory is often a mount in a directory that only root may write to. */
 function beside(path: string): Promise<string> {
   const parent = dirname(resolve(path));
-  return access(parent, constants.W_OK).then(() => parent, tmpdir);
+  return accessForWriting(parent).then(() => parent, tmpdir);
 }
 
 /** The path without links, and its longest part that exists. */
@@ -66,7 +66,16 @@ function overlaps(left: string, right: string): boolean {
 async function requireWritable(directory: string, destination: string): Promise<void> {
   const prefix = `can't write ${destination}`;
   await requireDirectory(directory, prefix);
-  await access(directory, constants.W_OK).catch((cause: unknown) => {
+  await accessForWriting(directory).catch((cause: unknown) => {
     throw new CtlError("error", `${prefix}: ${systemText(cause)}`, { cause });
   });
+}
+
+/** `access` judges by the real ids, which stay root's while the command runs as the owner. */
+async function accessForWriting(directory: string): Promise<void> {
+  await access(directory, constants.W_OK);
+  if (process.geteuid?.() === process.getuid?.()) return;
+  const owner = { uid: process.geteuid!(), gid: process.getegid!() };
+  if (mayWrite(owner, await stat(directory))) return;
+  throw new Error(`the data directory's owner, user ${owner.uid}, may not write there`);
 }

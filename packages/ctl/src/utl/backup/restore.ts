@@ -1,5 +1,5 @@
 import { join } from "node:path";
-import { type Archive, type RestorePoint, restore, timeText } from "@kvorum/backup";
+import { type Archive, parseBackupUrl, type RestorePoint, restore, timeText } from "@kvorum/backup";
 import { nodeClock } from "@kvorum/base/node";
 import { checkRestoreOptions } from "@kvorum/server/storage";
 import { badArguments } from "../../cli/ctl-error.js";
@@ -8,6 +8,7 @@ import type { Io } from "../../cli/io.js";
 import { parseTimeFlag } from "../../cli/parse-time.js";
 import { consoleWarning } from "../console-line.js";
 import { formatOf, utlVerb } from "../context.js";
+import { asOwner } from "../owner/as-owner.js";
 import { warnOfAlarms } from "../restored-alarms.js";
 import { restoreFlags, restoreMember, restoreOptionsOf } from "../snapshot-restore.js";
 import { writeSnapshot } from "../snapshot-save.js";
@@ -52,8 +53,16 @@ export const backupRestore = utlVerb({
     const point = pointOf(call.flags);
     const outcome = await withArchive(io, call, async (archive) => {
       await checkFlags(call.flags);
-      const workDir = await checkDestinations(call.flags);
-      return restoreTo(io, { archive, point }, { ...call.flags, "work-dir": workDir });
+      const work = async () => {
+        const workDir = await checkDestinations(call.flags);
+        return restoreTo(io, { archive, point }, { ...call.flags, "work-dir": workDir });
+      };
+      const { "data-dir": dataDir, "wal-dir": walDir, backend } = call.flags;
+      if (dataDir === "") return work();
+      // The replay runs as the owner too, who must be able to read the snapshot that it makes.
+      const url = parseBackupUrl(call.args[0]!);
+      const inputs = url.kind === "file" ? [url.directory] : [];
+      return asOwner({ dataDir, walDir, backends: [backend], inputs }, work);
     });
     io.stdout.write(`${format(outcome)}\n`);
   },

@@ -1,30 +1,20 @@
-// Runs a command on a stopped member's directory, so that the member's user can start there later,
-// and so that no link of that user's lets root write or remove anything for it.
+// Lets root run a command on a stopped member's directory.
 //
-// The process takes that user's ids. So every file is the user's from its creation on, whichever
-// thread or library makes it and however the process ends, and the kernel checks every link. If the
-// user can't reach the program or the directory, as under /root or systemd's /var/lib/private, the
-// process also keeps root's right to read.
-//
-// Where that fails too, or some of the member's files are root's, the command runs as the caller,
-// and hands its new files over at the end. Links are then checked only before it begins.
-import { closeSync, constants, openSync, realpathSync } from "node:fs";
+// The process takes the ids of the directory's owner. So every new file belongs to that user,
+// whichever thread or library creates it and however the process ends. The kernel also checks every
+// link, so the user can't lead the command to others' files. If the command can't run as that user,
+// it is refused before it changes anything.
+import { closeSync, constants, existsSync, openSync, realpathSync } from "node:fs";
 import { createRequire } from "node:module";
-import { resolve } from "node:path";
+import { dirname, join, resolve, sep } from "node:path";
 import { fileURLToPath } from "node:url";
 import { isEngineName } from "@kvorum/backends";
-import { messageOf, systemCode } from "@kvorum/base";
+import { messageOf, shellWord, systemCode } from "@kvorum/base";
+import { CtlError } from "../../cli/ctl-error.js";
 import type { Io } from "../../cli/io.js";
 import { consoleLine } from "../console-line.js";
-import {
-  directoriesOf,
-  type MemberLocation,
-  surveyMember,
-  warnOfCallersFiles,
-} from "./member-files.js";
-import { NewFiles } from "./new-files.js";
-import { refuseLinks } from "./refuse-links.js";
-import { takeIds, takeIdsAndRead } from "./take-ids.js";
+import { type MemberLocation, surveyMember } from "./member-files.js";
+import { type Owner, refuseLinks, refuseLinksTo } from "./path-walk.js";
 
 export interface OwnedMember extends MemberLocation {
   /** The values of --backend and the like. The command must be able to read their modules. */
@@ -33,92 +23,154 @@ export interface OwnedMember extends MemberLocation {
   readonly inputs?: readonly string[];
 }
 
-const ENDING_SIGNALS = ["SIGINT", "SIGTERM", "SIGHUP", "SIGQUIT"] as const;
-
 /**
  * Every command that changes or locks a data directory does all of that inside `work`. The ids are
- * the whole process's, so nothing else may open files until `work` has settled.
- * @throws CtlError for a link that root must not follow
+ * the whole process's, so nothing else may open files until `work` has settled. A caller other than
+ * root keeps its ids.
+ * @throws CtlError with the remedy, if root can't act as the owner or must not follow a link
  */
 export async function asOwner<Result>(
-  io: Io,
   member: OwnedMember,
   work: () => Promise<Result>,
 ): Promise<Result> {
-  const { owner, lockedAway, unsafeLinks } = surveyMember(member);
-  const { leading, used, stray } = unsafeLinks;
-  refuseLinks(leading);
-  if (owner === undefined || owner.uid === (process.geteuid?.() ?? owner.uid)) {
-    refuseLinks([...used, ...stray]);
+  if (process.geteuid?.() !== 0) return work();
+  const { owner, unwritable, unsafeLinks } = surveyMember(member);
+  refuseLinks(unsafeLinks.leading);
+  if (owner === undefined) {
+    refuseLinks(unsafeLinks.inside);
     return work();
   }
-  let reason = "some files are another user's";
-  for (const take of lockedAway.length === 0 ? [takeIds, takeIdsAndRead] : []) {
-    // A link could have root's file copied into one of the owner's.
-    if (take === takeIdsAndRead) refuseLinks(used);
-    let resume: (() => void) | undefined;
-    try {
-      resume = await take(owner);
-      requireReadable(member);
-    } catch (error) {
-      resume?.();
-      reason = messageOf(error);
-      continue;
-    }
-    return work().finally(resume);
+  if (unwritable.length > 0) {
+    throw refusal(owner, `can't write ${unwritable[0]}`, `Run ${handOverCommand(owner, member)}`);
   }
-  refuseLinks([...used, ...stray]);
-  const message = "can't run as the directory's owner, who gets the new files at the end";
-  consoleLine(io, message, { uid: owner.uid, reason });
-  const newFiles = new NewFiles(owner, directoriesOf(member));
-  return withCleanup(work, () => {
-    newFiles.handOver();
-    warnOfCallersFiles(io, owner, member);
+  // A remedy must not tell root to give away the target of a user's link.
+  member.inputs?.forEach(refuseLinksTo);
+  const needs = pathsToRead(owner, member);
+  const resume = takeIds(owner);
+  try {
+    const denied = needs.find(({ path }) => isDenied(path));
+    if (denied !== undefined) throw refusal(owner, `can't read ${denied.path}`, denied.remedy);
+    return await work();
+  } finally {
+    resume();
+  }
+}
+
+/** Like `asOwner`. If the new member belongs to root, it also prints how to give it to a user. */
+export async function restoreAsOwner<Result>(
+  io: Io,
+  member: OwnedMember,
+  restore: () => Promise<Result>,
+): Promise<Result> {
+  const tops = outermost(directoriesOf(member).map(topmostMissing));
+  return asOwner(member, async () => {
+    const result = await restore();
+    if (process.geteuid?.() === 0) {
+      const command = `chown -R USER: ${tops.map(shellWord).join(" ")}`;
+      const advice = `unless the member runs as root, run ${command}`;
+      consoleLine(io, `the restored files belong to root; ${advice}`);
+    }
+    return result;
   });
 }
 
-/** @throws the system's error if a permission is lacking. The command reports all other errors. */
-function requireReadable(member: OwnedMember): void {
-  const paths = [...directoriesOf(member), ...(member.inputs ?? []), ...programPaths(member)];
-  for (const path of paths) {
-    try {
-      // Some libraries resolve links and relative paths themselves. A pipe must not block.
-      for (const each of [path, realpathSync(path)]) {
-        closeSync(openSync(each, constants.O_RDONLY | constants.O_NONBLOCK));
-      }
-    } catch (error) {
-      if (["EACCES", "EPERM", undefined].includes(systemCode(error))) throw error;
-    }
-  }
+function refusal({ uid }: Owner, problem: string, remedy: string): CtlError {
+  const who = `root runs this command as the data directory's owner, user ${uid}`;
+  return new CtlError("error", `${who}, who ${problem}. ${remedy}`);
 }
 
-/** An engine's package and RocksDB's library are also looked up from the working directory. */
+function handOverCommand({ uid, gid }: Owner, member: MemberLocation): string {
+  const directories = directoriesOf(member);
+  // With a final slash, chown enters a directory that is given by a link.
+  const words = directories.map((path) => shellWord(join(path, sep))).join(" ");
+  const chown = `chown -R ${uid}:${gid} ${words}`;
+  return directories.every(existsSync) ? chown : `mkdir -p ${words} && ${chown}`;
+}
+
+/** Lists what the command reads. Call it as root, who can see which paths exist. */
+function pathsToRead({ uid, gid }: Owner, member: OwnedMember) {
+  const withRemedy = (paths: readonly string[], remedy: (path: string) => string) =>
+    paths.filter(existsSync).map((path) => ({ path, remedy: remedy(path) }));
+  const existing = directoriesOf(member).map((path) =>
+    existsSync(path) ? path : dirname(topmostMissing(path)),
+  );
+  const chown = `chown -R ${uid}:${gid}`;
+  return [
+    ...withRemedy(
+      existing,
+      (path) => `Run mount --bind ${shellWord(path)} /mnt, and use /mnt in its place`,
+    ),
+    ...withRemedy(
+      member.inputs ?? [],
+      (path) => `Run ${chown} ${shellWord(path)}, and keep it where that user can reach it`,
+    ),
+    ...withRemedy(programPaths(member), () => "Install it where that user can read it"),
+  ];
+}
+
+/** Returns this program, and the places where an engine's module may be found. */
 function programPaths({ backends }: OwnedMember): string[] {
+  const packages = createRequire(resolve("package.json")).resolve.paths("any") ?? [];
   const modules = backends.flatMap((backend) => {
     const [name = ""] = backend.split("?", 1);
-    return name === "etcd" || isEngineName(name) ? [] : [backend, name];
+    if (name === "" || name === "etcd" || isEngineName(name)) return [];
+    return [name, ...packages.map((directory) => resolve(directory, name))];
   });
-  const packages = createRequire(resolve("package.json")).resolve.paths("any") ?? [];
-  return [fileURLToPath(import.meta.url), ...modules, ...packages];
+  return [fileURLToPath(import.meta.url), ...modules];
 }
 
-/** Runs `cleanUp` when `work` settles, and also if a signal or an exit ends the process first. */
-async function withCleanup<Result>(
-  work: () => Promise<Result>,
-  cleanUp: () => void,
-): Promise<Result> {
-  const finish = (): void => {
-    process.off("exit", finish);
-    for (const signal of ENDING_SIGNALS) process.off(signal, onSignal);
-    cleanUp();
+/** Whether a permission is lacking. The command itself reports all other errors. */
+function isDenied(path: string): boolean {
+  try {
+    // Some libraries resolve links and relative paths themselves. A pipe must not block.
+    for (const each of [path, realpathSync(path)]) {
+      closeSync(openSync(each, constants.O_RDONLY | constants.O_NONBLOCK));
+    }
+    return false;
+  } catch (error) {
+    const code = systemCode(error);
+    if (code === undefined) throw error;
+    return code === "EACCES" || code === "EPERM";
+  }
+}
+
+/**
+ * @returns a function that restores root's ids
+ * @throws CtlError if root may not change its ids, as in some containers
+ */
+function takeIds({ uid, gid }: Owner): () => void {
+  const [rootGid, rootGroups] = [process.getegid!(), process.getgroups!()];
+  const undo: (() => void)[] = [];
+  const resume = (): void => {
+    for (const step of undo) step();
   };
-  const onSignal = (signal: NodeJS.Signals): void => {
-    // Another listener means that the command handles the signal, and `work` will settle.
-    if (process.listenerCount(signal) > 1) return;
-    finish();
-    process.kill(process.pid, signal);
-  };
-  process.on("exit", finish);
-  for (const signal of ENDING_SIGNALS) process.prependListener(signal, onSignal);
-  return work().finally(finish);
+  try {
+    process.setgroups!([gid]);
+    undo.unshift(() => process.setgroups!(rootGroups));
+    process.setegid!(gid);
+    undo.unshift(() => process.setegid!(rootGid));
+    process.seteuid!(uid);
+    undo.unshift(() => process.seteuid!(0));
+    return resume;
+  } catch (cause) {
+    resume();
+    const problem = `root can't become the data directory's owner, user ${uid}`;
+    const remedy = `Run the command as that user: sudo -u '#${uid}' kvorumutl …`;
+    throw new CtlError("error", `${problem} (${messageOf(cause)}). ${remedy}`, { cause });
+  }
+}
+
+function directoriesOf({ dataDir, walDir }: MemberLocation): string[] {
+  return walDir ? [dataDir, walDir] : [dataDir];
+}
+
+/** Returns the first directory that creating `path` makes, or `path` if its parent exists. */
+function topmostMissing(path: string): string {
+  const parent = dirname(resolve(path));
+  return existsSync(parent) || parent === dirname(parent) ? path : topmostMissing(parent);
+}
+
+function outermost(paths: readonly string[]): string[] {
+  const isWithin = (path: string, other: string) => resolve(path).startsWith(resolve(other) + sep);
+  return [...new Set(paths)].filter((path) => !paths.some((other) => isWithin(path, other)));
 }

@@ -33,14 +33,14 @@ test.runIf(isRoot).for([
   ["home/data", "root", "leading"],
   ["home/data/member", "other", "leading"],
   ["home/data/member/engine.json", "root/file", "leading"],
-  ["home/data/member/engine.json.tmp", "root/missing", "used"],
-  ["home/data/member/lock", "other/file", "used"],
-  ["home/data/member/snap", "root", "used"],
-  ["home/data/member/db/deep/table", "../../../../../root/file", "used"],
-  ["home/data/member/db/LOG", "./created-later/../../../../../root/file", "used"],
-  ["home/wal", "root", "used"],
-  ["home/wal/0.tmp", "root/file", "used"],
-  ["home/data/member/notes", "root/file", "stray"],
+  ["home/data/member/engine.json.tmp", "root/missing", "inside"],
+  ["home/data/member/lock", "other/file", "inside"],
+  ["home/data/member/snap", "root", "inside"],
+  ["home/data/member/db/deep/table", "../../../../../root/file", "inside"],
+  ["home/data/member/db/LOG", "./created-later/../../../../../root/file", "inside"],
+  ["home/wal", "root", "leading"],
+  ["home/wal/0.tmp", "root/file", "inside"],
+  ["home/data/member/notes", "root/file", "inside"],
 ] as const)("the link %s to %s is unsafe", ([path, target, kind]) => {
   const { at, link, survey } = layOut();
   link(path, target);
@@ -54,12 +54,12 @@ test.runIf(isRoot)("links into the owner's files are safe, and are searched for 
   link("home/disk/up", "home/disk");
   link("home/disk/loop", "home/disk/loop");
   link("home/disk/copy", "home/disk/file", fs.linkSync);
-  const unsafeLinks = { leading: [], used: [], stray: [] };
-  expect(survey()).toMatchObject({ owner: { uid: 4321 }, lockedAway: [], unsafeLinks });
+  const unsafeLinks = { leading: [], inside: [] };
+  expect(survey()).toMatchObject({ owner: { uid: 4321 }, unwritable: [], unsafeLinks });
 
   link("home/disk/0.snap", "root/file", fs.linkSync);
-  const used = [`${at("home/disk/0.snap")} is a hard link to a file that is not user 4321's`];
-  expect(survey()).toMatchObject({ lockedAway: [], unsafeLinks: { used } });
+  const inside = [`${at("home/disk/0.snap")} is a hard link to a file that is not user 4321's`];
+  expect(survey()).toMatchObject({ unwritable: [], unsafeLinks: { inside } });
 });
 
 test.runIf(isRoot)("root's own link is trusted, but not the user's link that it leads to", () => {

@@ -1,10 +1,5 @@
-import { readdirSync, type Stats } from "node:fs";
 import { join } from "node:path";
-import { systemCode } from "@kvorum/base";
-import type { Io } from "../../cli/io.js";
-import { consoleWarning } from "../console-line.js";
-import { chownCommand, mayWrite, type Owner } from "./owner.js";
-import { type Found, PathWalk } from "./path-walk.js";
+import { type Found, mayWrite, type Owner, PathWalk } from "./path-walk.js";
 
 export interface MemberLocation {
   readonly dataDir: string;
@@ -13,26 +8,25 @@ export interface MemberLocation {
 }
 
 export interface MemberFiles {
-  /** Undefined if the member is root's. Without a member, the user whose directory it will be. */
+  /**
+   * Undefined if the member is root's. A member that doesn't exist yet belongs to the owner of the
+   * directory in which it will be created.
+   */
   readonly owner: Owner | undefined;
-  /** The files and directories that the owner needs and can't write, as root once left them. */
-  readonly lockedAway: readonly Stats[];
-  /** As `PathWalk` describes them. */
+  /** The paths that the owner needs and can't write, such as files that root once left there. */
+  readonly unwritable: readonly string[];
+  /** The descriptions of links that `PathWalk` finds unsafe. */
   readonly unsafeLinks: {
-    /** On the way to `member/` and its engine.json, so they could feign another owner. */
+    /** These lie on the way to `member/`, engine.json or the WAL, and could feign another owner. */
     readonly leading: readonly string[];
-    /** Among the member's files. */
-    readonly used: readonly string[];
-    /** Under other names in `member/`, where people keep their own files too. */
-    readonly stray: readonly string[];
+    /** These lie among the member's files. */
+    readonly inside: readonly string[];
   };
 }
 
 const STORE = /^db(-[0-9a-f]+)?$/;
-/** What a start must open outside the store. */
+/** What a start must open outside the store. People keep their own files in `member/` too. */
 const NEEDED = /^(engine\.json|lock|db|wal|snap)$|\.(wal|snap)$/;
-/** The other names in `member/`; see `dataDirPaths`. */
-const OPTIONAL = /^(checkpoint-|corrupt|unchecked|last-scrub|revision-times|backup-|repair)|\.tmp$/;
 
 /** Looks at every file of a member, at any depth and behind safe links. */
 export function surveyMember({ dataDir, walDir }: MemberLocation): MemberFiles {
@@ -40,76 +34,50 @@ export function surveyMember({ dataDir, walDir }: MemberLocation): MemberFiles {
   try {
     const member = walk.find(join(dataDir, "member"));
     const engineFile = walk.child(member, "engine.json");
-    const leading = walk.unsafeLinks.splice(0);
     const wal = walDir ? [walk.find(walDir)] : [];
+    const leading = walk.unsafeLinks.splice(0);
     // A mount point often is root's.
     const existingWal = wal.filter(({ isMissing }) => member.isMissing && !isMissing);
     const owner = [...existingWal, member, engineFile].find(({ file }) => file.uid !== 0)?.file;
     walk.owner = owner;
-    const needed = [member.file];
+    const needed = [member];
     const visit = (found: Found, needs: RegExp | undefined): void => {
-      if (needs !== undefined) needed.push(found.file);
-      for (const { name, file } of below(walk, found, new Set())) {
-        if (file.isFile() && needs?.test(name)) needed.push(file);
+      if (needs !== undefined) needed.push(found);
+      for (const [name, entry] of below(walk, found, new Set())) {
+        if (entry.file.isFile() && needs?.test(name)) needed.push(entry);
       }
     };
-    if (wal[0] !== undefined && walk.unsafeLinks.length === 0) visit(wal[0], NEEDED);
-    const used = walk.unsafeLinks.splice(0);
-    const stray: string[] = [];
-    for (const name of leading.length === 0 ? walk.namesIn(member) : []) {
+    if (wal[0] !== undefined && leading.length === 0) visit(wal[0], NEEDED);
+    for (const [name, entry] of leading.length === 0 ? entriesOf(walk, member) : []) {
       const needs = STORE.test(name) ? /./ : NEEDED.test(name) ? NEEDED : undefined;
-      const isUsed = needs !== undefined || OPTIONAL.test(name);
-      const found = walk.child(member, name);
-      const isInside = found.path === join(member.path, name);
-      if (walk.unsafeLinks.length === 0 && (isUsed || isInside)) visit(found, needs);
-      (isUsed ? used : stray).push(...walk.unsafeLinks.splice(0));
+      // A link of the operator's may lead to a large directory that no command uses.
+      if (needs !== undefined || entry.path === join(member.path, name)) visit(entry, needs);
     }
-    const lockedAway = needed.filter((file) => owner && !mayWrite(owner, file));
-    return { owner, lockedAway, unsafeLinks: { leading, used, stray } };
+    const unwritable = needed.filter(({ file }) => owner && !mayWrite(owner, file));
+    const unsafeLinks = { leading, inside: walk.unsafeLinks };
+    return { owner, unwritable: unwritable.map(({ path }) => path), unsafeLinks };
   } finally {
     walk.close();
   }
 }
 
-/** Everything below a directory, except behind unsafe links. */
-function* below(
-  walk: PathWalk,
-  directory: Found,
-  visited: Set<string>,
-): Iterable<{ readonly name: string; readonly file: Stats }> {
+type Entry = readonly [name: string, found: Found];
+
+/** Yields everything below a directory, except behind unsafe links. */
+function* below(walk: PathWalk, directory: Found, visited: Set<string>): Iterable<Entry> {
   if (directory.isMissing || visited.has(directory.path)) return;
   visited.add(directory.path);
-  for (const name of walk.namesIn(directory)) {
-    const { length } = walk.unsafeLinks;
-    const found = walk.child(directory, name);
-    if (walk.unsafeLinks.length > length) continue;
-    yield { name, file: found.file };
-    yield* below(walk, found, visited);
+  for (const entry of entriesOf(walk, directory)) {
+    yield entry;
+    yield* below(walk, entry[1], visited);
   }
 }
 
-/** The directories in which a member has files. Each may be a link or a mount. */
-export function directoriesOf({ dataDir, walDir }: MemberLocation): string[] {
-  const member = join(dataDir, "member");
-  const stores = namesIn(member).filter((name) => STORE.test(name));
-  const inside = ["snap", ...stores].map((name) => join(member, name));
-  return [member, walDir || join(member, "wal"), ...inside];
-}
-
-/** Prints the command that lets the member start, if the caller has any of its files. */
-export function warnOfCallersFiles(io: Io, owner: Owner, location: MemberLocation): void {
-  if (!surveyMember(location).lockedAway.some(({ uid }) => uid === process.geteuid?.())) return;
-  const { dataDir, walDir } = location;
-  const command = chownCommand(owner, walDir ? [dataDir, walDir] : [dataDir]);
-  consoleWarning(io, `some files belong to you, not to the directory's owner; run ${command}`);
-}
-
-/** What is wrong with a directory is reported by the command that uses it. */
-function namesIn(directory: string): string[] {
-  try {
-    return readdirSync(directory);
-  } catch (error) {
-    if (systemCode(error) === undefined) throw error;
-    return [];
+/** Yields the entries of a directory, except unsafe links. */
+function* entriesOf(walk: PathWalk, directory: Found): Iterable<Entry> {
+  for (const name of walk.namesIn(directory)) {
+    const { length } = walk.unsafeLinks;
+    const found = walk.child(directory, name);
+    if (walk.unsafeLinks.length === length) yield [name, found];
   }
 }

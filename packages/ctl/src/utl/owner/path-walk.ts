@@ -6,12 +6,18 @@
 import * as fs from "node:fs";
 import { isAbsolute, join, resolve } from "node:path";
 import { shellWord, systemCode } from "@kvorum/base";
-import { mayWrite, type Owner } from "./owner.js";
+import { CtlError } from "../../cli/ctl-error.js";
 
 const { O_RDONLY, O_DIRECTORY, O_NOFOLLOW } = fs.constants;
 
 /** Links that one path may pass. Source: MAXSYMLINKS in Linux. */
 const LINKS_MAX = 40;
+
+/** The user that a member runs as. */
+export interface Owner {
+  readonly uid: number;
+  readonly gid: number;
+}
 
 /** A file or directory that a path leads to. */
 export interface Found {
@@ -101,6 +107,32 @@ export class PathWalk {
     const pinned = `/proc/self/fd/${descriptor}`;
     return { path, file: fs.fstatSync(descriptor), pinned: fs.existsSync(pinned) ? pinned : at };
   }
+}
+
+/**
+ * Checks the path of a directory in which root creates its own files, such as a snapshot.
+ * @throws CtlError for an unsafe link
+ */
+export function refuseLinksTo(directory: string): void {
+  const walk = new PathWalk();
+  try {
+    walk.find(directory);
+  } finally {
+    walk.close();
+  }
+  refuseLinks(walk.unsafeLinks);
+}
+
+/** Only root is refused: the kernel limits every other caller. @throws CtlError */
+export function refuseLinks(unsafeLinks: readonly string[]): void {
+  if (unsafeLinks.length === 0 || process.geteuid?.() !== 0) return;
+  const remedy = "Remove the link, give its target to that user, or name the real path";
+  throw new CtlError("error", `${unsafeLinks[0]}; root won't follow it. ${remedy}`);
+}
+
+/** Judges by the mode alone, without supplementary groups and ACLs. */
+export function mayWrite({ uid, gid }: Owner, file: fs.Stats): boolean {
+  return file.uid === uid || (file.mode & (file.gid === gid ? 0o020 : 0o002)) !== 0;
 }
 
 /** What everybody may write doesn't count: it may be sticky, or behind a private directory. */
