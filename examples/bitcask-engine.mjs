@@ -246,7 +246,7 @@ function isHeader(header, offset) {
   return header.readUIntBE(0, 6) === offset;
 }
 
-/** Node has no CRC before 20.15. */
+/** The checksum of a frame: the first eight bytes of its SHA-1. */
 function hash(bytes) {
   return createHash("sha1").update(bytes).digest().subarray(0, 8);
 }

@@ -2,6 +2,7 @@
 import { copyFileSync, mkdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { rolldown } from "rolldown";
+import { refuseOldNode } from "../refuse-old-node.mjs";
 import { lineTables, WITH_MAPS } from "./line-tables.mjs";
 import { forKeptCode, lazyRequires, scriptsByPlace, workspace } from "./plugins.mjs";
 import { draft, root } from "./state.mjs";
@@ -59,5 +60,6 @@ async function bundleCommand(options, name, { source, run }) {
 function writeCommand(name, source, code) {
   const workspaces = join(root, source, "..", "..", "bin", `${name}.js`);
   const [head] = /^#!.*\n(":" \/\*\n(?:.*\n)*?\*\/;\n)?/.exec(readFileSync(workspaces, "utf8"));
-  writeFileSync(join(draft, "bin", `${name}.cjs`), `${head}${code}\n`, { mode: 0o755 });
+  const text = `${head}(${refuseOldNode})();\n${code}\n`;
+  writeFileSync(join(draft, "bin", `${name}.cjs`), text, { mode: 0o755 });
 }

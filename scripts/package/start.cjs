@@ -116,8 +116,7 @@ function takeBackHeapFlags() {
  * Source: Heap::AllocateExternalBackingStore in V8.
  */
 function collectBuffersYoung() {
-  const { node, bun, deno } = process.versions;
-  if (!node.startsWith("24.") || (bun ?? deno) !== undefined) return;
+  if (!process.versions.node.startsWith("24.")) return;
   const flag = "--scavenger-max-new-space-capacity-mb";
   if (process.execArgv.some((given) => given.replaceAll("_", "-").startsWith(flag))) return;
   require("node:v8").setFlagsFromString(`${flag}=8`);
@@ -129,8 +128,6 @@ function collectBuffersYoung() {
  * that they refer to. Source: PretenuringHandler in V8.
  */
 function allocateAllYoung() {
-  const { bun, deno } = process.versions;
-  if ((bun ?? deno) !== undefined) return;
   require("node:v8").setFlagsFromString("--no-allocation-site-pretenuring");
 }
 
@@ -140,8 +137,7 @@ function allocateAllYoung() {
  * it lacks, and Maglev is off in older versions. Source: TieringManager in V8.
  */
 function optimizeEarly() {
-  const { node, bun, deno } = process.versions;
-  if (!node.startsWith("24.") || (bun ?? deno) !== undefined) return;
+  if (!process.versions.node.startsWith("24.")) return;
   // The launcher gives this flag where memory is scarce.
   if (process.execArgv.includes("--max-semi-space-size=1")) return;
   for (const flag of ["--invocation-count-for-maglev", "--minimum-invocations-after-ic-update"]) {
@@ -158,8 +154,7 @@ function optimizeEarly() {
  * - They block on a terminal, so a server would hang after Ctrl-S or with a dead SSH connection.
  */
 function replaceStream(fd, run) {
-  // Deno's sockets take no such descriptor.
-  if (process.platform === "win32" || process.versions.deno !== undefined) return;
+  if (process.platform === "win32") return;
   const stats = fstatSync(fd);
   const isTerminal = run === "long" && stats.isCharacterDevice() && require("node:tty").isatty(fd);
   if (!stats.isFIFO() && !stats.isSocket() && !isTerminal) return;

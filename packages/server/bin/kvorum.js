@@ -57,7 +57,5 @@ const require = createRequire(import.meta.url);
 const isBundled = isAsNewAsBuild();
 if (!isBundled) disownStamp();
 // The package is one file in place of 400 modules. `require` reads each of those at once, where
-// `import` goes through the thread pool four times for each. Node before 20.19 has it for CommonJS only.
-if (isBundled) require("../../../dist/bin/kvorum.cjs");
-else if (process.features.require_module) require("../dist/main.js");
-else await import("../dist/main.js");
+// `import` goes through the thread pool four times for each.
+require(isBundled ? "../../../dist/bin/kvorum.cjs" : "../dist/main.js");

@@ -1,5 +1,5 @@
 import type { X509Certificate } from "node:crypto";
-import { Duplex } from "node:stream";
+import { duplexPair } from "node:stream";
 import { connect, createServer, type SecureContextOptions } from "node:tls";
 import { messageOf } from "@kvorum/base";
 import { type DirectTrust, type Purpose, parseCertificates } from "@kvorum/base/node";
@@ -63,7 +63,7 @@ function refusalOf(
   { trust, purpose }: { readonly trust: DirectTrust; readonly purpose: Purpose },
 ): Promise<string | undefined> {
   const checksClient = purpose === "clientAuth";
-  const [clientEnd, serverEnd] = socketPair();
+  const [clientEnd, serverEnd] = duplexPair();
   return new Promise<string | undefined>((resolve) => {
     const server = createServer({ ...context, requestCert: checksClient }, (socket) => {
       socket.on("error", (error) => resolve(messageOf(error)));
@@ -89,21 +89,4 @@ function refusalOf(
     clientEnd.destroy();
     serverEnd.destroy();
   });
-}
-
-/** Two connected streams. Node has `duplexPair` only from 20.17 on. */
-function socketPair(): readonly [Duplex, Duplex] {
-  const end = (other: 0 | 1) =>
-    new Duplex({
-      read() {},
-      write(chunk, _, done) {
-        // Node's TLS can't take data while it is writing.
-        process.nextTick(() => {
-          pair[other].push(chunk);
-          done();
-        });
-      },
-    });
-  const pair: readonly [Duplex, Duplex] = [end(1), end(0)];
-  return pair;
 }
