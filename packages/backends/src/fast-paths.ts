@@ -51,7 +51,9 @@ export interface CompressedOp extends Op {
  */
 export interface FillingStore {
   /** Like `FastBackend.commit`, one call at a time, but not yet durable. */
-  commit(ops: readonly CompressedOp[], onCopied?: () => void): Promise<void>;
+  commit(ops: readonly CompressedOp[]): Promise<void>;
+  /** Like `FastBackend.commitInParts`. */
+  commitInParts?(bytes: number): CommitInParts;
   /** Resolves when everything is durable; call it once. @throws BackendError "IO" | "NO_SPACE" */
   close(): Promise<void>;
 }
@@ -99,6 +101,8 @@ export interface DeletedRecords {
 export interface CommitInParts {
   /** Appends operations, copying them at once. The key limits of `Op` apply. */
   add(ops: readonly Op[]): void;
+  /** The same for a put of each of these records. */
+  addRecords(bucket: Bucket, records: PackedRecords): void;
   /** Commits all of them, like `Backend.commit`; call it once. */
   commit(): Promise<void>;
 }

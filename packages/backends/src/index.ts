@@ -43,5 +43,5 @@ export {
   type View,
 } from "./port.js";
 export { openRemains } from "./remains/open-remains.js";
-export { packedOf } from "./scan/packed-batch.js";
+export { batchBytes, packedOf } from "./scan/packed-batch.js";
 export { redactorOf, shownBackend } from "./secret-settings.js";

@@ -55,7 +55,8 @@ test("children of any length come whole and in their order, wherever they lie", 
   const children = new ChildPages(reader, ids);
   for (const id of ids) {
     const page = byId.get(id);
-    if (page === undefined) await expect(children.next()).rejects.toThrow("out of bounds");
+    if (page === undefined)
+      await expect(async () => children.next()).rejects.toThrow("out of bounds");
     else expect((await children.next()).equals(page), `page ${id}`).toBe(true);
   }
 });

@@ -1,30 +1,44 @@
 import {
-  READ_AHEAD_PAGE_BYTES_MAX,
   READ_GAP_BYTES_MAX,
   READ_GROUP_BYTES,
   READ_GROUP_PAGES_MAX,
+  READ_GROUP_RUNS_MAX,
 } from "./limits.js";
-import { lengthOf, type PageReader } from "./page-reader.js";
+import type { PageReader } from "./page-reader.js";
 
-/** Pages that are fetched by one read. */
+/** Consecutive children that are requested together, into one buffer of the reader's pool. */
+interface Group {
+  /** The index of the child after its last. */
+  readonly end: number;
+  readonly memory: Buffer;
+  /** For each page id, the read that has it. */
+  readonly runs: ReadonlyMap<number, Run>;
+  /** Resolves when all its reads have ended; undefined once they have. */
+  reading: Promise<void> | undefined;
+}
+
+/** The pages `[first, end)`, which one read fetches. */
 interface Run {
-  readonly ids: number[];
-  /** The page behind it. */
+  readonly first: number;
   end: number;
+  /** Undefined until the read has succeeded. */
+  bytes: Buffer | undefined;
+  error: unknown;
 }
 
 /**
  * Prefetches the children of one branch, in order. After compactions they are scattered over etcd's
  * file, and one read costs more than the bytes of many pages. So a group of them is requested at
- * once, and nearby pages share one read.
+ * once, and nearby pages share one read. The next group is read while the caller works on one.
  */
 export class ChildPages {
   readonly #reader: PageReader;
   readonly #ids: readonly number[];
-  /** The prefetched bytes at each page that was requested but not yet handed out. */
-  readonly #heads = new Map<number, Promise<Buffer>>();
+  /** The group of the next child, and the one after it. */
+  readonly #groups: Group[] = [];
+  /** Holds the last child, if that was longer than its group's read. */
+  #longPage: Buffer | undefined;
   #next = 0;
-  #askedTo = 0;
 
   /** @param ids may be anything: those out of bounds are refused when it is their turn */
   constructor(reader: PageReader, ids: readonly number[]) {
@@ -32,57 +46,91 @@ export class ChildPages {
     this.#ids = ids;
   }
 
-  /** @throws BackendError as `PageReader.page`; the child after it can be read all the same */
-  async next(): Promise<Buffer> {
-    this.#askAhead();
+  /**
+   * The next child, whose bytes are valid until the next call or `end`. Most children have been
+   * read already, and come without a promise.
+   * @throws BackendError as `PageReader.page`; the child after it can be read all the same
+   */
+  next(): Buffer | Promise<Buffer> {
+    const groups = this.#groups;
+    this.#releaseLongPage();
+    if (groups[0]?.end === this.#next) this.#reader.memory.give(groups.shift()!.memory);
+    while (groups.length < 2) {
+      const start = groups.at(-1)?.end ?? this.#next;
+      if (start >= this.#ids.length) break;
+      groups.push(this.#request(start));
+    }
     const id = this.#ids[this.#next++]!;
-    const head = this.#heads.get(id);
-    this.#heads.delete(id);
-    return this.#reader.page(id, await head);
+    const group = groups[0]!;
+    return group.reading?.then(() => this.#pageOf(group, id)) ?? this.#pageOf(group, id);
   }
 
-  /** The next group is on its way while one is being worked on. */
-  #askAhead(): void {
+  /** Returns the memory to the pool. Call it only after the last child, when no read is running. */
+  end(): void {
+    this.#releaseLongPage();
+    for (const { memory } of this.#groups.splice(0)) this.#reader.memory.give(memory);
+  }
+
+  #pageOf({ runs }: Group, id: number): Buffer | Promise<Buffer> {
+    const reader = this.#reader;
+    reader.requirePage(id);
+    const { first, bytes, error } = runs.get(id)!;
+    if (bytes === undefined) throw error;
+    const start = (id - first) * reader.pageSize;
+    const size = reader.sizeOf(id, bytes, start);
+    if (start + size <= bytes.length) return bytes.subarray(start, start + size);
+    this.#longPage = reader.memory.take(size);
+    return reader.read(id, this.#longPage.subarray(0, size));
+  }
+
+  #releaseLongPage(): void {
+    if (this.#longPage !== undefined) this.#reader.memory.give(this.#longPage);
+    this.#longPage = undefined;
+  }
+
+  #request(start: number): Group {
     const reader = this.#reader;
     const { likelyLength, pageSize } = reader;
     const fitting = Math.ceil(READ_GROUP_BYTES / (likelyLength * pageSize));
-    const count = Math.min(fitting, READ_GROUP_PAGES_MAX);
-    if (this.#askedTo >= Math.min(this.#next + count, this.#ids.length)) return;
-    const group = this.#ids.slice(this.#askedTo, this.#askedTo + count);
-    this.#askedTo += count;
-    const ids = group.filter((id) => reader.has(id)).sort((a, b) => a - b);
-    for (const run of runsOf(ids, likelyLength, READ_GAP_BYTES_MAX / pageSize)) this.#ask(run);
-  }
-
-  #ask({ ids, end }: Run): void {
-    const reader = this.#reader;
-    const first = ids[0]!;
-    const reading = reader.read(first, end - first);
-    for (const id of ids) {
-      const head = reading.then((bytes) => {
-        const rest = bytes.subarray((id - first) * reader.pageSize);
-        const size = lengthOf(rest) * reader.pageSize;
-        const isCutOff = size > rest.length && size <= READ_AHEAD_PAGE_BYTES_MAX;
-        return isCutOff ? reader.read(id, lengthOf(rest)) : rest;
-      });
-      // A read that fails before anybody awaits it must not end the process.
-      head.catch(() => {});
-      this.#heads.set(id, head);
+    let ids = this.#ids.slice(start, start + Math.min(fitting, READ_GROUP_PAGES_MAX));
+    let runs = runsOf(ids, reader);
+    if (runs.all.length > READ_GROUP_RUNS_MAX || runs.pages * pageSize > 2 * READ_GROUP_BYTES) {
+      ids = ids.slice(0, READ_GROUP_RUNS_MAX);
+      runs = runsOf(ids, reader);
     }
+    const memory = reader.memory.take(runs.pages * pageSize);
+    let at = 0;
+    const reads = runs.all.map(async (run) => {
+      const into = memory.subarray(at, at + (run.end - run.first) * pageSize);
+      at += into.length;
+      try {
+        run.bytes = await reader.read(run.first, into);
+      } catch (error) {
+        // It is thrown for each child of this run, when it is that child's turn.
+        run.error = error;
+      }
+    });
+    const reading = Promise.all(reads).then(() => {
+      group.reading = undefined;
+    });
+    const group: Group = { end: start + ids.length, memory, runs: runs.byId, reading };
+    return group;
   }
 }
 
-/** @param ids ascending */
-function runsOf(ids: readonly number[], length: number, gapMax: number): Run[] {
-  const runs: Run[] = [];
-  for (const id of ids) {
-    const run = runs.at(-1);
-    if (run === undefined || id > run.end + gapMax) {
-      runs.push({ ids: [id], end: id + length });
-    } else {
-      run.ids.push(id);
-      run.end = id + length;
+/** Plans the reads for these pages, leaving out those that are out of bounds. */
+function runsOf(ids: readonly number[], reader: PageReader) {
+  const { likelyLength, pageCount, pageSize } = reader;
+  const all: Run[] = [];
+  const byId = new Map<number, Run>();
+  for (const id of ids.filter((each) => reader.has(each)).sort((a, b) => a - b)) {
+    let run = all.at(-1);
+    if (run === undefined || id > run.end + READ_GAP_BYTES_MAX / pageSize) {
+      run = { first: id, end: id, bytes: undefined, error: undefined };
+      all.push(run);
     }
+    run.end = Math.min(id + likelyLength, pageCount);
+    byId.set(id, run);
   }
-  return runs;
+  return { all, byId, pages: all.reduce((sum, { first, end }) => sum + end - first, 0) };
 }

@@ -28,8 +28,10 @@ export const PROBLEMS_MAX = 1_000;
  * Children of a branch that are asked for together, by their likely length; two groups at a time.
  */
 export const READ_GROUP_BYTES = 2 * 1024 * 1024;
-/** The same in pages. Each scattered page is a read in the thread pool, which delays WAL writes. */
-export const READ_GROUP_PAGES_MAX = 64;
+/** The same in pages. Source: as many as fill those bytes at the usual page size. */
+export const READ_GROUP_PAGES_MAX = 512;
+/** The reads of a group. Each takes a turn in the thread pool, which delays WAL writes. */
+export const READ_GROUP_RUNS_MAX = 64;
 /**
  * Between two pages that are fetched by one read. Source: a read costs about as much as copying
  * these.
@@ -37,10 +39,6 @@ export const READ_GROUP_PAGES_MAX = 64;
 export const READ_GAP_BYTES_MAX = 32 * 1024;
 /** A longer page is read when it is its turn, so that memory holds no group of them. */
 export const READ_AHEAD_PAGE_BYTES_MAX = 256 * 1024;
-
-/** Bounds of a `ScanBatch`, from the storage engine port. */
-export const BATCH_RECORDS_MAX = 4_096;
-export const BATCH_BYTES_MAX = 1024 * 1024;
 
 /** One chunk of a written file, unless a single page is larger. */
 export const CHUNK_BYTES_DEFAULT = 1024 * 1024;

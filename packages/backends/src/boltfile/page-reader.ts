@@ -1,7 +1,8 @@
 import type { File } from "@kvorum/base";
 import { BackendError } from "../port.js";
+import { ChunkMemory } from "./chunk-memory.js";
 import { FIRST_DATA_PAGE, formatError, PAGE_HEADER_BYTES } from "./format.js";
-import { PAGE_BYTES_MAX, READ_AHEAD_PAGE_BYTES_MAX } from "./limits.js";
+import { PAGE_BYTES_MAX, READ_AHEAD_PAGE_BYTES_MAX, READ_GROUP_BYTES } from "./limits.js";
 
 export interface PageReaderOptions {
   readonly pageSize: number;
@@ -11,14 +12,16 @@ export interface PageReaderOptions {
 /** The weight of the newest page in the moving average of page lengths. */
 const NEWEST_SHARE = 1 / 16;
 
-/**
- * Reads pages by id. Buffers are never reused, so slices of a page stay valid for as long as
- * somebody holds them.
- */
+/** Reads pages by id. */
 export class PageReader {
   readonly path: string;
   readonly pageSize: number;
   readonly pageCount: number;
+  /**
+   * The pool for prefetched pages. A fresh buffer for each read would count against the heap limit,
+   * and cause repeated full GCs.
+   */
+  readonly memory: ChunkMemory;
   readonly #file: File;
   /** The moving average length of recently read pages, including their overflow pages. */
   #meanLength = 1;
@@ -29,6 +32,7 @@ export class PageReader {
     this.path = file.path;
     this.pageSize = options.pageSize;
     this.pageCount = options.pageCount;
+    this.memory = new ChunkMemory(Math.min(2 * READ_GROUP_BYTES, this.pageCount * this.pageSize));
   }
 
   /** In pages: enough for most, with their overflow. Only a page's own header tells its length. */
@@ -40,19 +44,31 @@ export class PageReader {
     return id >= FIRST_DATA_PAGE && id < this.pageCount;
   }
 
+  /** @throws BackendError "FORMAT" unless the file has this page */
+  requirePage(id: number): void {
+    if (!this.has(id)) throw formatError(this.path, `page ${id}: out of bounds: ${this.pageCount}`);
+  }
+
   /**
    * The whole page with its overflow pages; the bytes are the caller's to keep.
-   * @param head what has been read from the page's beginning on, one page at least
    * @throws BackendError "FORMAT" when the page leaves the file or is too large, "IO"
    */
-  async page(id: number, head?: Buffer): Promise<Buffer> {
-    if (!this.has(id)) throw formatError(this.path, `page ${id}: out of bounds: ${this.pageCount}`);
-    const bytes = head ?? (await this.read(id, 1));
-    const length = lengthOf(bytes);
+  async page(id: number): Promise<Buffer> {
+    this.requirePage(id);
+    const head = await this.read(id, Buffer.allocUnsafeSlow(this.pageSize));
+    const size = this.sizeOf(id, head, 0);
+    return size === head.length ? head : this.read(id, Buffer.allocUnsafeSlow(size));
+  }
+
+  /**
+   * The bytes of a page with its overflow pages, by its header at `start`.
+   * @throws BackendError "FORMAT" when the page leaves the file or is too large
+   */
+  sizeOf(id: number, bytes: Buffer, start: number): number {
+    const length = 1 + bytes.readUInt32LE(start + PAGE_HEADER_BYTES - 4);
     const size = length * this.pageSize;
     const counted = Math.min(size, READ_AHEAD_PAGE_BYTES_MAX) / this.pageSize;
     this.#meanLength += (counted - this.#meanLength) * NEWEST_SHARE;
-    if (size <= bytes.length) return bytes.subarray(0, size);
     if (id + length > this.pageCount) {
       const what = `page ${id}: its ${length - 1} overflow pages pass the end (${this.pageCount})`;
       throw formatError(this.path, what);
@@ -60,27 +76,21 @@ export class PageReader {
     if (size > PAGE_BYTES_MAX) {
       throw formatError(this.path, `page ${id}: ${size} bytes exceed ${PAGE_BYTES_MAX}`);
     }
-    return this.read(id, length);
+    return size;
   }
 
   /**
-   * The bytes of `count` pages from `first` on, or of those that the file has from there.
+   * Fills `into` with the pages from `first` on, and returns it.
    * @throws BackendError "FORMAT" when the file was cut short, "IO"
    */
-  async read(first: number, count: number): Promise<Buffer> {
+  async read(first: number, into: Buffer): Promise<Buffer> {
     const position = first * this.pageSize;
-    const bytes = Buffer.allocUnsafeSlow(Math.min(count, this.pageCount - first) * this.pageSize);
-    const done = await readFully(this.#file, bytes, position);
-    if (done < bytes.length) {
+    const done = await readFully(this.#file, into, position);
+    if (done < into.length) {
       throw formatError(this.path, `ends at byte ${position + done}, inside page data`);
     }
-    return bytes;
+    return into;
   }
-}
-
-/** In pages, its overflow included. */
-export function lengthOf(page: Buffer): number {
-  return 1 + page.readUInt32LE(PAGE_HEADER_BYTES - 4);
 }
 
 /**

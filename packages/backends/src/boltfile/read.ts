@@ -1,5 +1,7 @@
 import type { File } from "@kvorum/base";
-import type { ScanBatch } from "../port.js";
+import type { FastBatch } from "../fast-paths.js";
+import { BatchMemory } from "../scan/batch-memory.js";
+import { PackedBatch, PackedBuilder } from "../scan/packed-batch.js";
 import {
   BUCKET_HEADER_BYTES,
   decodePageHeader,
@@ -10,13 +12,7 @@ import {
   pageTypeName,
   readPageId,
 } from "./format.js";
-import {
-  BATCH_BYTES_MAX,
-  BATCH_RECORDS_MAX,
-  BUCKETS_MAX,
-  PAGE_SIZE_MAX,
-  PAGES_MAX,
-} from "./limits.js";
+import { BUCKETS_MAX, PAGE_SIZE_MAX, PAGES_MAX } from "./limits.js";
 import { decodeMeta, type Meta, type MetaResult, pageSizes } from "./meta.js";
 import { type PagePlace, parsePage, visitLeaf } from "./page.js";
 import { PageReader, readFully } from "./page-reader.js";
@@ -44,11 +40,10 @@ export interface BoltFile {
   readonly buckets: readonly string[];
   /**
    * The records of one bucket in key order; nothing for a bucket that the file does not have. The
-   * bytes are the receiver's to keep, but they are slices of reads of some megabytes: copy
-   * what is kept for long.
+   * batches are packed, and the receiver's to keep or to recycle.
    * @throws BackendError "FORMAT" | "IO" while iterating
    */
-  scan(bucket: string): AsyncIterable<ScanBatch>;
+  scan(bucket: string): AsyncIterable<FastBatch>;
 }
 
 /**
@@ -166,37 +161,57 @@ interface BucketScan {
   readonly skipNested: boolean;
 }
 
-async function* scanBucket(reader: PageReader, bucket: BucketScan): AsyncGenerator<ScanBatch> {
+async function* scanBucket(reader: PageReader, bucket: BucketScan): AsyncGenerator<FastBatch> {
   if (bucket.value === undefined) return;
   const root = bucketRoot(reader.path, bucket.name, bucket.value);
-  const batch = new BatchBuilder();
-  if (root.kind === "inline") {
-    for (const full of readRecords(root.leaf, bucket, batch)) yield full;
-  } else {
+  const batches = new LeafBatches(bucket);
+  if (root.kind === "inline") batches.add(root.leaf);
+  else {
     const cursor = new TreeCursor(reader, root.page);
     for (let leaf = await cursor.nextLeaf(); leaf !== undefined; leaf = await cursor.nextLeaf()) {
-      for (const full of readRecords(leaf, bucket, batch)) yield full;
+      batches.add(leaf);
+      if (batches.ready.length > 0) yield* batches.ready.splice(0);
     }
   }
-  const rest = batch.take();
-  if (rest.keys.length > 0) yield rest;
+  batches.endBatch();
+  yield* batches.ready;
 }
 
-/** Adds the records of one leaf to `batch`; returns the batches that became full. */
-function readRecords(leaf: LeafVisit, bucket: BucketScan, batch: BatchBuilder): ScanBatch[] {
-  const full: ScanBatch[] = [];
-  const { bytes } = leaf.page;
-  visitLeaf(leaf.page, leaf.place, (keyStart, valueStart, end, isBucket) => {
-    if (isBucket) {
-      if (bucket.skipNested) return;
-      const key = bytes.toString("hex", keyStart, valueStart);
-      const what = `bucket "${bucket.name}" holds a bucket (hex)${key}; etcd has none in buckets`;
-      throw formatError(leaf.place.path, `${leaf.place.label}: ${what}`);
-    }
-    if (batch.isFullWith(end - keyStart)) full.push(batch.take());
-    batch.add(bytes.subarray(keyStart, valueStart), bytes.subarray(valueStart, end));
-  });
-  return full;
+/** Copies the records of leaves into batches, whose memory it reuses once they are recycled. */
+class LeafBatches {
+  readonly ready: FastBatch[] = [];
+  readonly #bucket: BucketScan;
+  readonly #memory = new BatchMemory();
+  readonly #builder = new PackedBuilder({ memory: this.#memory });
+
+  constructor(bucket: BucketScan) {
+    this.#bucket = bucket;
+  }
+
+  add(leaf: LeafVisit): void {
+    const builder = this.#builder;
+    const { bytes } = leaf.page;
+    visitLeaf(leaf.page, leaf.place, (keyStart, valueStart, end, isBucket) => {
+      if (!isBucket) builder.addJoined(bytes, keyStart, valueStart, end);
+      else if (!this.#bucket.skipNested) {
+        throw nestedBucket(this.#bucket.name, leaf.place, bytes.subarray(keyStart, valueStart));
+      }
+      if (builder.full) this.endBatch();
+    });
+  }
+
+  endBatch(): void {
+    if (this.#builder.empty) return;
+    const records = this.#builder.take();
+    const recycle = (): void => this.#memory.give([records.bytes.buffer as ArrayBuffer]);
+    this.ready.push(new PackedBatch({ ...records, recycle }));
+  }
+}
+
+/** The error for a bucket named `key` inside a top-level bucket. */
+export function nestedBucket(bucket: string, place: PagePlace, key: Buffer): Error {
+  const what = `bucket "${bucket}" holds a bucket (hex)${key.toString("hex")}`;
+  return formatError(place.path, `${place.label}: ${what}; etcd has none in buckets`);
 }
 
 /** Where a bucket's records stand: in a tree of pages, or in a leaf inside the bucket's value. */
@@ -219,30 +234,4 @@ export function bucketRoot(path: string, name: string, value: Buffer): BucketRoo
   const parsed = parsePage(bytes, place);
   if (parsed.isBranch) throw formatError(path, `${label}: invalid type: branch`);
   return { kind: "inline", leaf: { page: parsed, place } };
-}
-
-/** Gathers records up to the bounds of a `ScanBatch`. */
-class BatchBuilder {
-  #keys: Buffer[] = [];
-  #values: Buffer[] = [];
-  #bytes = 0;
-
-  isFullWith(moreBytes: number): boolean {
-    if (this.#keys.length === 0) return false;
-    return this.#keys.length === BATCH_RECORDS_MAX || this.#bytes + moreBytes > BATCH_BYTES_MAX;
-  }
-
-  add(key: Buffer, value: Buffer): void {
-    this.#keys.push(key);
-    this.#values.push(value);
-    this.#bytes += key.length + value.length;
-  }
-
-  take(): ScanBatch {
-    const batch = { keys: this.#keys, values: this.#values };
-    this.#keys = [];
-    this.#values = [];
-    this.#bytes = 0;
-    return batch;
-  }
 }

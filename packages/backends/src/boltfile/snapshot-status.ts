@@ -1,11 +1,12 @@
-import { bytesToLatin1, type File } from "@kvorum/base";
-import { crc32c } from "@kvorum/base/checksum";
+import type { File } from "@kvorum/base";
+import { extendCrc32c } from "@kvorum/base/checksum";
 import { BackendError } from "../port.js";
 import { checkBoltFile } from "./check.js";
-import { formatError } from "./format.js";
-import { keyOfRecord } from "./key-of-record.js";
-import { KeySet } from "./key-set.js";
-import { type BoltFile, readBoltFile } from "./read.js";
+import { KeyMap } from "./key-map.js";
+import type { LeafVisitor } from "./page.js";
+import { nestedBucket, readBoltFile } from "./read.js";
+import { RevisionReader } from "./revision-reader.js";
+import type { LeafVisit } from "./tree-cursor.js";
 
 /** What `etcdutl snapshot status` reports. */
 export interface SnapshotStatus {
@@ -21,84 +22,73 @@ export interface SnapshotStatus {
   readonly version: string;
 }
 
-const REVISION_BYTES = 17;
-const TOMBSTONE_REVISION_BYTES = 18;
-const TOMBSTONE_MARK = 0x74;
-
 /**
- * Checks a snapshot (or a `db` file at rest) and summarizes it. Memory grows with the number of
- * live keys, not with their values.
+ * Checks a snapshot (or a `db` file at rest) and summarizes it, in one pass. Memory grows with the
+ * number of live keys, not with their values.
  * @throws BackendError "FORMAT" with etcd's text when the check finds problems; "IO"
  */
 export async function snapshotStatus(file: File): Promise<SnapshotStatus> {
-  const { problems } = await checkBoltFile(file);
+  const summary = new Summary(file.path);
+  const { problems } = await checkBoltFile(file, (bucket, leaf) => summary.read(bucket, leaf));
   if (problems.length > 0) {
     const what = `snapshot file integrity check failed. ${problems.length} errors found.`;
     throw new BackendError("FORMAT", `${what}\n${problems.join("\n")}`);
   }
-  const bolt = await readBoltFile(file);
-  const crc = new RunCrc();
-  const liveKeys = new KeySet();
-  let revision = 0;
-  for (const bucket of bolt.buckets) {
-    crc.add(Buffer.from(bucket, "latin1"));
-    for await (const { keys, values } of bolt.scan(bucket)) {
-      for (let i = 0; i < keys.length; i++) {
-        crc.add(keys[i]!);
-        crc.add(values[i]!);
+  const { sizeBytes: totalSize } = await readBoltFile(file);
+  const { hash, revision, totalKey, version } = summary.end();
+  return { hash, revision, totalKey, totalSize, version };
+}
+
+/** Sums up the records that the check passes to it. */
+class Summary {
+  readonly #crc = new RunCrc();
+  readonly #liveKeys = new KeyMap();
+  readonly #revisions: RevisionReader;
+  #bucket: string | undefined;
+  #version = "";
+  /** The first record that etcd could not read. The check goes on, since its problems come first. */
+  #error: unknown;
+
+  constructor(path: string) {
+    this.#revisions = new RevisionReader(path);
+  }
+
+  /** A `BucketReader`. */
+  read(bucket: string, { page, place }: LeafVisit): LeafVisitor {
+    const { bytes } = page;
+    if (bucket !== this.#bucket) this.#crc.add(Buffer.from(bucket, "latin1"), 0, bucket.length);
+    this.#bucket = bucket;
+    let left = page.count;
+    return (keyStart, valueStart, end, isBucket) => {
+      this.#crc.add(bytes, keyStart, end);
+      if (--left === 0) this.#crc.flush();
+      if (this.#error !== undefined) return;
+      if (isBucket) this.#error = nestedBucket(bucket, place, bytes.subarray(keyStart, valueStart));
+      else if (bucket === "key") this.#countKey(bytes, keyStart, valueStart, end);
+      else if (bucket === "meta" && bytes.latin1Slice(keyStart, valueStart) === "storageVersion") {
+        this.#version = bytes.latin1Slice(valueStart, end);
       }
-      if (bucket !== "key") continue;
-      for (let i = 0; i < keys.length; i++) countKey(file.path, liveKeys, keys[i]!, values[i]!);
-      revision = mainRevision(keys.at(-1)!);
+    };
+  }
+
+  /** @throws BackendError "FORMAT" */
+  end(): Omit<SnapshotStatus, "totalSize"> {
+    if (this.#error !== undefined) throw this.#error;
+    const [revision, totalKey] = [this.#revisions.main, this.#liveKeys.size];
+    return { hash: this.#crc.flush(), revision, totalKey, version: this.#version };
+  }
+
+  #countKey(bytes: Buffer, keyStart: number, valueStart: number, end: number): void {
+    const revisions = this.#revisions;
+    try {
+      revisions.read(bytes, keyStart, valueStart, end);
+    } catch (error) {
+      this.#error = error;
+      return;
     }
+    if (revisions.isTombstone) this.#liveKeys.delete(revisions.key());
+    else this.#liveKeys.set(revisions.key(), 0);
   }
-  return {
-    hash: crc.digest(),
-    revision,
-    totalKey: liveKeys.size,
-    totalSize: bolt.sizeBytes,
-    version: await storageVersion(bolt),
-  };
-}
-
-function countKey(path: string, live: KeySet, revision: Uint8Array, record: Uint8Array): void {
-  const { key, isTombstone } = parseRecord(path, revision, record);
-  if (isTombstone) live.delete(key);
-  else live.add(key);
-}
-
-/** A record of bucket "key". @throws BackendError "FORMAT" */
-export function parseRecord(
-  path: string,
-  revision: Uint8Array,
-  record: Uint8Array,
-): { readonly key: Uint8Array; readonly isTombstone: boolean } {
-  const isTombstone =
-    revision.length === TOMBSTONE_REVISION_BYTES && revision[REVISION_BYTES] === TOMBSTONE_MARK;
-  if (revision.length !== REVISION_BYTES && !isTombstone) {
-    const hex = Buffer.from(revision).toString("hex");
-    throw formatError(path, `cannot parse revision key: (hex)${hex}`);
-  }
-  const key = keyOfRecord(record);
-  if (key === undefined) {
-    const hex = Buffer.from(revision).toString("hex");
-    throw formatError(path, `cannot unmarshal value, key: (hex)${hex}`);
-  }
-  return { key, isTombstone };
-}
-
-export function mainRevision(revision: Uint8Array): number {
-  const view = new DataView(revision.buffer, revision.byteOffset, revision.length);
-  return Number(view.getBigInt64(0));
-}
-
-async function storageVersion(bolt: BoltFile): Promise<string> {
-  for await (const { keys, values } of bolt.scan("meta")) {
-    for (let i = 0; i < keys.length; i++) {
-      if (bytesToLatin1(keys[i]!) === "storageVersion") return bytesToLatin1(values[i]!);
-    }
-  }
-  return "";
 }
 
 /**
@@ -107,34 +97,26 @@ async function storageVersion(bolt: BoltFile): Promise<string> {
  */
 export class RunCrc {
   #crc = 0;
-  #memory: ArrayBufferLike | undefined;
+  #bytes: Buffer | undefined;
   #start = 0;
   #end = 0;
 
-  /** The piece must not change before `digest`. */
-  add(piece: Uint8Array): void {
-    if (piece.length === 0) return;
-    const start = piece.byteOffset;
-    if (piece.buffer === this.#memory && start === this.#end) {
-      this.#end = start + piece.length;
-      return;
+  /** The bytes at `[start, end)` must not change before `flush`. */
+  add(bytes: Buffer, start: number, end: number): void {
+    if (bytes !== this.#bytes || start !== this.#end) {
+      this.flush();
+      this.#bytes = bytes;
+      this.#start = start;
     }
-    this.#flush();
-    this.#memory = piece.buffer;
-    this.#start = start;
-    this.#end = start + piece.length;
+    this.#end = end;
   }
 
-  /** The checksum of all pieces so far. */
-  digest(): number {
-    this.#flush();
+  /** Hashes the pending run. @returns the checksum of all slices so far */
+  flush(): number {
+    if (this.#bytes !== undefined) {
+      this.#crc = extendCrc32c(this.#bytes, this.#crc, this.#start, this.#end);
+    }
+    this.#bytes = undefined;
     return this.#crc;
-  }
-
-  #flush(): void {
-    if (this.#memory === undefined) return;
-    const run = Buffer.from(this.#memory, this.#start, this.#end - this.#start);
-    this.#crc = crc32c(run, this.#crc);
-    this.#memory = undefined;
   }
 }

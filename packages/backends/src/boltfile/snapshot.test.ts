@@ -1,6 +1,6 @@
 import { createHash } from "node:crypto";
 import { describe, expect, test } from "vitest";
-import { keyOfRecord } from "./key-of-record.js";
+import { RevisionReader } from "./revision-reader.js";
 import { snapshotStatus } from "./snapshot-status.js";
 import { snapshotStream } from "./snapshot-stream.js";
 import { collectBytes, memoryFile, sourceOf, testData } from "./test-support.js";
@@ -63,8 +63,13 @@ describe("the key of a stored record", () => {
     ["00", "", undefined],
     ["0bff", "", undefined],
   ])("%s", (record, key, meaning) => {
-    const found = keyOfRecord(Buffer.from(record, "hex"));
-    if (meaning === undefined) expect(found).toBeUndefined();
-    else expect(Buffer.from(found!).toString("hex")).toBe(key);
+    const bytes = Buffer.concat([Buffer.alloc(17), Buffer.from(record, "hex"), Buffer.alloc(8)]);
+    const reader = new RevisionReader("db");
+    const keyOf = (): string => {
+      reader.read(bytes, 0, 17, bytes.length - 8);
+      return Buffer.from(reader.key(), "latin1").toString("hex");
+    };
+    if (meaning === undefined) expect(keyOf).toThrow("db: cannot unmarshal value");
+    else expect(keyOf()).toBe(key);
   });
 });

@@ -35,7 +35,7 @@ export class TreeCursor {
   }
 
   /**
-   * The next leaf, or undefined after the last.
+   * The next leaf, or undefined after the last. Its bytes are valid until the next call.
    * @throws BackendError "FORMAT" | "IO"
    */
   async nextLeaf(): Promise<LeafVisit | undefined> {
@@ -49,11 +49,13 @@ export class TreeCursor {
       const { ids, keys } = frame.branch;
       if (i === ids.length) {
         this.#stack.pop();
+        frame.children.end();
         continue;
       }
       frame.next++;
       const bounds = { id: ids[i]!, low: keys[i], high: keys[i + 1] ?? frame.high };
-      const leaf = this.#descend(await frame.children.next(), bounds);
+      const child = frame.children.next();
+      const leaf = this.#descend(child instanceof Promise ? await child : child, bounds);
       if (leaf !== undefined) return leaf;
     }
     return undefined;

@@ -2,6 +2,8 @@ import { BUCKET_IDS } from "../checksum/bucket-id.js";
 import { CHECKSUM_BYTES, checksumOf, compressSealed } from "../checksum/record-checksum.js";
 import type { ValueEncoding } from "../compression/value-encoding.js";
 import type { CompressedOp } from "../fast-paths.js";
+import type { PackedRecords } from "../packed-formats.js";
+import type { Bucket } from "../port.js";
 
 /**
  * The operations of one commit in one buffer, which is transferred to the worker without a copy:
@@ -76,6 +78,28 @@ export function packOpsAt(ops: readonly CompressedOp[], packed: Buffer, start: n
     if (value === undefined) continue;
     packed.set(compressed ?? value, at);
     at += valueBytes + CHECKSUM_BYTES;
+  }
+}
+
+/** Like `packOpsAt`, for a put of each record. */
+export function packRecordsAt(
+  bucket: Bucket,
+  { count, bytes, bounds }: PackedRecords,
+  packed: Buffer,
+  start: number,
+): void {
+  const { buffer, byteOffset } = bytes;
+  const bucketId = BUCKET_IDS[bucket];
+  for (let i = 0, at = start; i < count; i++) {
+    const keyStart = bounds[3 * i]!;
+    const valueStart = bounds[3 * i + 1]!;
+    const end = bounds[3 * i + 2]!;
+    packed[at] = bucketId;
+    packed[at + 1] = PUT;
+    packed.writeUInt32LE(valueStart - keyStart, at + 2);
+    packed.writeUInt32LE(end - valueStart, at + 6);
+    packed.set(new Uint8Array(buffer, byteOffset + keyStart, end - keyStart), at + HEADER_BYTES);
+    at += HEADER_BYTES + end - keyStart + CHECKSUM_BYTES;
   }
 }
 

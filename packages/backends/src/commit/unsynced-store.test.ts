@@ -7,6 +7,7 @@ import {
   realpathSync,
   rmSync,
 } from "node:fs";
+import { packedOf } from "../scan/packed-batch.js";
 import { open } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
@@ -74,11 +75,16 @@ describe.each([
 ])("a store of $engine.name that is filled", ({ engine, name }) => {
   test("opens like every other", async () => {
     const filling = await engine.openToFill!({ directory });
-    for (const ops of [part(0), part(200)]) {
-      const wipe = vi.fn(() => ops.map(({ value }) => value!.fill(0)));
-      await filling.commit(ops, wipe);
-      expect(wipe).toHaveBeenCalledOnce();
-    }
+    await filling.commit(part(0));
+    const ops = part(200);
+    const records = packedOf({
+      keys: ops.map(({ key }) => key),
+      values: ops.map(({ value }) => value!),
+    });
+    const parts = filling.commitInParts!(0);
+    parts.addRecords("key", records);
+    records.bytes.fill(0);
+    await parts.commit();
     await filling.close();
     const warn = vi.fn();
     const store = await engine.open({ directory, warn });

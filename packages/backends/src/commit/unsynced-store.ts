@@ -1,10 +1,11 @@
 import { type FileHandle, open } from "node:fs/promises";
 import { toBackendError } from "../errors/backend-errors.js";
-import type { FillingStore } from "../fast-paths.js";
+import type { CommitInParts, FillingStore } from "../fast-paths.js";
 import type { BackendError, Op } from "../port.js";
 import { checkOps } from "./check-ops.js";
+import { commitInParts } from "./commit-in-parts.js";
 import type { CommitThread } from "./commit-thread.js";
-import { totalsOf } from "./packed-ops.js";
+import { type AnyOps, totalsOf } from "./packed-ops.js";
 
 export interface UnsyncedFile {
   readonly file: string;
@@ -42,14 +43,20 @@ export class UnsyncedStore implements FillingStore {
     }
   }
 
-  async commit(ops: readonly Op[], onCopied?: () => void): Promise<void> {
+  async commit(ops: readonly Op[]): Promise<void> {
     checkOps(ops);
+    await this.#commit(ops);
+  }
+
+  commitInParts(bytes: number): CommitInParts {
+    return commitInParts(bytes, (ops) => this.#commit(ops));
+  }
+
+  async #commit(ops: AnyOps): Promise<void> {
     const { thread, explain } = this.#of;
     const { bytes } = totalsOf(ops);
-    const committed = thread.commit(ops);
-    onCopied?.();
     try {
-      await committed;
+      await thread.commit(ops);
     } catch (error) {
       throw (await explain?.(error, bytes)) ?? error;
     }

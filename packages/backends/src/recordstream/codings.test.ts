@@ -42,9 +42,9 @@ test.each([
     const bytes = await streamOf(engine, coding);
     expect(bytes[13]).toBe(id);
     const arrived: Buffer[] = [];
-    for await (const { values, free } of readBlocks(sourceOf(bytes))) {
+    for await (const { values, packed } of readBlocks(sourceOf(bytes))) {
       arrived.push(...values.map((value) => Buffer.from(value)));
-      free();
+      packed!.recycle?.();
     }
     expect(arrived.map((value, i) => value.equals(VALUES[i]!))).toEqual([true, true, true]);
   },
@@ -54,8 +54,8 @@ test.skipIf(isNode20)("a block that is freed gives up its memory, and no other",
   const bytes = await streamOf("memory", "zstd");
   expect(bytes[13]).toBe(2);
   const left: number[] = [];
-  for await (const { values, free } of readBlocks(sourceOf(bytes))) {
-    free();
+  for await (const { values, packed } of readBlocks(sourceOf(bytes))) {
+    packed!.recycle?.();
     left.push(values[0]!.length);
   }
   // The second lies in the memory of the stream, the third in Node's pool.

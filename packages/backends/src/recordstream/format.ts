@@ -1,5 +1,6 @@
 import { BUCKET_IDS } from "../checksum/bucket-id.js";
-import { BackendError, type Bucket, type ScanBatch } from "../port.js";
+import type { FastBatch } from "../fast-paths.js";
+import { BackendError, type Bucket } from "../port.js";
 import { codecWith } from "./codings.js";
 
 /**
@@ -32,12 +33,10 @@ export interface BlockHeader {
 }
 
 /** The records of one block, in the order of the sender's view. */
-export interface RecordBlock extends ScanBatch {
+export interface RecordBlock extends FastBatch {
   readonly bucket: Bucket;
   /** For each value that came compressed, what `CompressedOp` takes. */
   readonly compressed?: readonly (Uint8Array | undefined)[];
-  /** May be called once, when nobody reads the keys and values any more. */
-  free(): void;
 }
 
 /** The format's name, which the two ends of a transfer negotiate. */

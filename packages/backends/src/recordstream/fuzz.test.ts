@@ -9,6 +9,7 @@ import { FILE_NAME, PIECE_HEADER_BYTES, sealPiece } from "../filestream/format.j
 import { readPieces } from "../filestream/read-pieces.js";
 import { endMark, waitMark } from "../filestream/write-pieces.js";
 import { BackendError } from "../port.js";
+import type { ByteSource } from "./byte-source.js";
 import { codecOf } from "./codings.js";
 import {
   BLOCK_HEADER_BYTES,
@@ -20,7 +21,7 @@ import {
   END_MARK,
   writeHeader,
 } from "./format.js";
-import { type ByteSource, readBlocks } from "./read-blocks.js";
+import { readBlocks } from "./read-blocks.js";
 import { sourceOf } from "./test-stream.js";
 
 // The two streams in which a member gets a snapshot from Kvorum. A backup's base is one of records.
@@ -41,7 +42,7 @@ async function run(mutator: Mutator, count: (outcome: string) => void): Promise<
     } else {
       for await (const block of readBlocks(source)) {
         expect(block.values).toHaveLength(block.keys.length);
-        block.free();
+        block.packed?.recycle?.();
       }
     }
     count(`${form}: read`);

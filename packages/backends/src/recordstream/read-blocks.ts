@@ -1,7 +1,10 @@
 import { freeMemory, messageOf } from "@kvorum/base";
 import { crc32c } from "@kvorum/base/checksum";
 import { BUCKET_NAMES } from "../checksum/bucket-id.js";
-import type { Bucket, ScanBatch } from "../port.js";
+import type { PackedRecords } from "../packed-formats.js";
+import type { Bucket } from "../port.js";
+import { PackedBatch } from "../scan/packed-batch.js";
+import type { ByteSource } from "./byte-source.js";
 import { codecWith } from "./codings.js";
 import {
   BLOCK_HEADER_BYTES,
@@ -16,14 +19,6 @@ import {
   readHeader,
 } from "./format.js";
 import { Unsealer } from "./unsealer.js";
-
-/** Bytes that arrive. */
-export interface ByteSource {
-  /** The next `count` bytes, at least 1, which are the caller's. Throws when they don't come. */
-  read(count: number): Promise<Buffer>;
-  /** Resolves when it has ended in order; throws when it breaks off, or when more comes. */
-  end(): Promise<void>;
-}
 
 /**
  * Blocks that are prefetched and decompressed while the caller works on one. Source: half of the
@@ -117,10 +112,11 @@ const NOTHING = Buffer.alloc(0);
 async function decode(arrived: ArrivedBlock, unsealer: Unsealer): Promise<RecordBlock> {
   const { bucket, header, payload } = arrived;
   const content = await contentOf(payload, header);
-  if (header.coding === CODING_SEALED) return unsealer.unseal(recordsOf(content, header.records));
+  const records = recordsOf(content, header.records);
+  if (header.coding === CODING_SEALED) return unsealer.unseal(new PackedBatch(records));
   // A payload may share its memory with other bytes of the source.
-  const free = (): void => (content === payload ? undefined : freeMemory(content));
-  return { bucket, ...recordsOf(content, header.records), free };
+  const recycle = content === payload ? undefined : () => freeMemory(content);
+  return Object.assign(new PackedBatch({ ...records, recycle }), { bucket });
 }
 
 async function contentOf(payload: Buffer, header: BlockHeader): Promise<Buffer> {
@@ -135,22 +131,20 @@ async function contentOf(payload: Buffer, header: BlockHeader): Promise<Buffer> 
   throw corruptStream(`a block has ${content.length} bytes, not ${contentBytes}`);
 }
 
-function recordsOf(content: Buffer, count: number): ScanBatch {
-  const { buffer, byteOffset } = content;
+function recordsOf(content: Buffer, count: number): PackedRecords {
   const table = count * LENGTHS_BYTES;
   if (table > content.length) throw corruptStream(`${count} records don't fit into a block`);
-  const keys = new Array<Uint8Array>(count);
-  const values = new Array<Uint8Array>(count);
+  const bounds = new Uint32Array(3 * count);
   let at = table;
   for (let i = 0; i < count; i++) {
-    const keyBytes = content.readUInt32LE(i * LENGTHS_BYTES);
-    const valueBytes = content.readUInt32LE(i * LENGTHS_BYTES + 4);
-    const valueAt = at + keyBytes;
-    if (valueAt + valueBytes > content.length) throw corruptStream("a record leaves its block");
-    keys[i] = new Uint8Array(buffer, byteOffset + at, keyBytes);
-    values[i] = new Uint8Array(buffer, byteOffset + valueAt, valueBytes);
-    at = valueAt + valueBytes;
+    const valueAt = at + content.readUInt32LE(i * LENGTHS_BYTES);
+    const end = valueAt + content.readUInt32LE(i * LENGTHS_BYTES + 4);
+    if (end > content.length) throw corruptStream("a record leaves its block");
+    bounds[3 * i] = at;
+    bounds[3 * i + 1] = valueAt;
+    bounds[3 * i + 2] = end;
+    at = end;
   }
   if (at !== content.length) throw corruptStream("bytes of a block belong to no record");
-  return { keys, values };
+  return { count, bytes: content, bounds };
 }

@@ -1,4 +1,4 @@
-import type { ByteSource } from "./read-blocks.js";
+import type { ByteSource } from "./byte-source.js";
 import type { RecordStream } from "./record-stream.js";
 
 /** All of a stream, whose memory is given back chunk by chunk, as a sender does it. */

@@ -63,7 +63,7 @@ test.each([
   const [expected, arrived] = [new Model(), new Model()];
   expected.apply(OPS);
   let frames = 0;
-  for await (const { bucket, keys, values, compressed, free } of readBlocks(sourceOf(stream))) {
+  for await (const { bucket, keys, values, compressed, packed } of readBlocks(sourceOf(stream))) {
     const ops = keys.map((key, i) => ({
       bucket,
       key,
@@ -72,7 +72,8 @@ test.each([
     }));
     frames += ops.filter((op) => op.compressed).length;
     arrived.apply(ops);
-    await filling.commit(ops, free);
+    await filling.commit(ops);
+    packed!.recycle?.();
   }
   await filling.close();
   expect(frames).toBe(TEXTS);

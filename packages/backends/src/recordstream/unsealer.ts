@@ -19,8 +19,8 @@ export class Unsealer {
     const compressed = sealed.values.map((stored, i) =>
       stored.length - CHECKSUM_BYTES < values[i]!.length ? stored : undefined,
     );
-    const free = (): void => this.#memory.give([packed.bytes.buffer as ArrayBuffer]);
-    return { bucket: "key", keys: sealed.keys, values, compressed, free };
+    const recycle = (): void => this.#memory.give([packed.bytes.buffer as ArrayBuffer]);
+    return { bucket: "key", keys: sealed.keys, values, compressed, packed: { ...packed, recycle } };
   }
 
   #checked({ keys, values }: ScanBatch): PackedBatch {

@@ -45,6 +45,18 @@ export function packedOf(batch: FastBatch): PackedRecords {
   return builder.take();
 }
 
+/** The total size of a batch's keys and values. */
+export function batchBytes(batch: FastBatch): number {
+  const { packed } = batch;
+  if (packed === undefined) {
+    return batch.keys.reduce((sum, key, i) => sum + key.length + batch.values[i]!.length, 0);
+  }
+  const { count, bounds } = packed;
+  let bytes = 0;
+  for (let at = 0; at < 3 * count; at += 3) bytes += bounds[at + 2]! - bounds[at]!;
+  return bytes;
+}
+
 /** A record as it is stored: the key is the first `keyLength` bytes of `key`. */
 export interface StoredParts {
   readonly key: Buffer;

@@ -14,6 +14,7 @@ test("a long commit goes in parts to an engine that takes these, a short one as 
     capabilities: createMemoryEngine().capabilities,
     commit: async (ops) => void calls.push(`list of ${ops.length}`),
     commitInParts: () => ({
+      addRecords: () => expect.unreachable(),
       add(ops) {
         longestPart = Math.max(longestPart, ops.length);
         for (const { bucket, key } of ops) subs.push(bucket === "key" ? revisionKeySub(key) : -1);

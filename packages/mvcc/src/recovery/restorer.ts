@@ -75,11 +75,12 @@ export class Restorer {
     for await (const batch of view.scan("key", { start })) {
       signal?.throwIfAborted();
       this.add(batch);
+      batch.packed?.recycle?.();
     }
     return this.end();
   }
 
-  /** Adds the next records of bucket "key" and recycles the batch. @throws MvccError "CORRUPT" */
+  /** Adds the next records of bucket "key". @throws MvccError "CORRUPT" */
   add(batch: FastBatch): void {
     const cursor = new BatchCursor(batch);
     for (let i = 0; i < cursor.count; i++) {
@@ -98,7 +99,6 @@ export class Restorer {
       this.#sizes.put(main, sub, cursor.bytes);
       this.strays.push({ main, sub, isTombstone });
     }
-    cursor.recycle();
   }
 
   /**

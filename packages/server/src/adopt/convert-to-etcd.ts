@@ -3,8 +3,9 @@
 //   recover -> read -> estimate -> write the database -> verify -> rewrite the WAL -> switch
 //
 // The WAL keeps the entries that the store lacks, so etcd replays them.
+
 import { join } from "node:path";
-import { lockDirectory, type View } from "@kvorum/backends";
+import { batchBytes, lockDirectory, type View } from "@kvorum/backends";
 import {
   type BoltSource,
   readBoltFile,
@@ -21,7 +22,6 @@ import {
   SAVE_A_SNAPSHOT,
   withSource,
 } from "../convert/convert-data-dir.js";
-import { bytesOf } from "../convert/copy-to-engine.js";
 import { type StoreDigest, totalOf } from "../convert/digest.js";
 import { refuseAboveQuota } from "../convert/estimate.js";
 import { type SourceStore, viewToRead } from "../convert/open-source.js";
@@ -209,7 +209,7 @@ function reporting({ options, progress }: Conversion, view: View): BoltSource {
     async *scan(bucket) {
       for await (const batch of view.scan(bucket)) {
         options.signal?.throwIfAborted();
-        progress.advance(bytesOf(batch));
+        progress.advance(batchBytes(batch));
         yield batch;
       }
     },

@@ -5,7 +5,7 @@ import type { File, FileSystem } from "@kvorum/base";
 import { receivedDatabasePath } from "../state/install-snapshot.js";
 import type { DataDirPaths } from "../storage/data-dir-paths.js";
 import { etcdDatabasePath } from "../storage/foreign-data.js";
-import { mainRevision, requireCountable } from "../storage/snapshot/import-bolt.js";
+import { countableRevisionOf } from "../storage/snapshot/import-bolt.js";
 import { readValidSnapshots } from "../storage/wal/read-wal.js";
 import { readStoreState, type StoreState } from "./store-state.js";
 
@@ -57,7 +57,7 @@ export function viewOfBolt(bolt: BoltFile): View {
   return {
     async *scan(bucket) {
       for await (const batch of scan(bucket)) {
-        if (bucket === "key") requireCountable(mainRevision(batch.keys.at(-1)!));
+        if (bucket === "key") countableRevisionOf(batch);
         yield batch;
       }
     },

@@ -164,13 +164,8 @@ async function buildFrom(
   const { window, base, index, membership } = start;
   const position = { index, term: wal.termAt(index)! };
   const reserve = new DiskReserve(fs, dataDir.memberDirectory);
-  async function* admitted(content: AsyncIterable<Buffer>): AsyncGenerator<Buffer> {
-    for await (const part of content) {
-      signal?.throwIfAborted();
-      await reserve.admit(part.length);
-      yield part;
-    }
-  }
+  const admitted = (content: AsyncIterable<Buffer>) =>
+    reserve.guardChunks(content, () => signal?.throwIfAborted());
   const open = async (directory: string) => {
     const openReplica: OpenReplica<OfflineStore> = (manifest, content) =>
       OfflineStore.open({ engine, fs, clock, directory }, manifest, admitted(content));

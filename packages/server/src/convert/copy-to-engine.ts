@@ -1,11 +1,6 @@
-import type { Backend, FastEngine } from "@kvorum/backends";
+import { type Backend, batchBytes, type FastEngine } from "@kvorum/backends";
 import { scanWithoutDigest } from "@kvorum/backends/digest";
-import {
-  type ByteSource,
-  localSource,
-  type RecordBlock,
-  recordStream,
-} from "@kvorum/backends/recordstream";
+import { byteSourceOf, type RecordBlock, recordStream } from "@kvorum/backends/recordstream";
 import type { LogIndex } from "@kvorum/base";
 import { type BuildContext, buildStore } from "../state/install-snapshot.js";
 import { openerOfRecords } from "../state/received-stores.js";
@@ -88,24 +83,13 @@ async function copyRecords(
   const reserve = new DiskReserve(options.fs, memberDirectory);
   const view = await source.view();
   const stream = recordStream(view, takesCompressed ? "none+sealed" : "none");
-  const local = localSource(stream);
-  const guarded: ByteSource = {
-    ...local,
-    async read(count) {
-      options.signal?.throwIfAborted();
-      await reserve.admit(count);
-      return local.read(count);
-    },
-  };
-  const onBlock = (block: RecordBlock) => progress.advance(bytesOf(block));
+  const guarded = reserve.guardSource(byteSourceOf(stream.chunks, "the copy"), () =>
+    options.signal?.throwIfAborted(),
+  );
+  const onBlock = (block: RecordBlock) => progress.advance(batchBytes(block));
   try {
     await (await openerOfRecords(guarded, target, onBlock)(directory)).close();
   } finally {
     await stream.chunks.return().finally(() => view.close());
   }
-}
-
-/** The total size of a batch's keys and values. */
-export function bytesOf({ keys, values }: Pick<RecordBlock, "keys" | "values">): number {
-  return keys.reduce((sum, key, i) => sum + key.length + values[i]!.length, 0);
 }

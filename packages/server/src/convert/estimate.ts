@@ -4,7 +4,6 @@ import { humanBytes } from "@kvorum/base";
 import type { BuildContext } from "../state/install-snapshot.js";
 import { removeStore } from "../state/remove-store.js";
 import { type Fill, fillStore } from "../storage/snapshot/fill-store.js";
-import { Importer } from "../storage/snapshot/importer.js";
 import { StorageError } from "../storage/storage-error.js";
 import type { RecordSample } from "./sample.js";
 
@@ -20,10 +19,8 @@ export async function measureSample(
   { sample, name }: { readonly sample: RecordSample; readonly name: string },
 ): Promise<number> {
   const directory = join(dataDir.memberDirectory, name);
-  const fill: Fill = async (store) => {
-    const importer = new Importer(store, () => {});
+  const fill: Fill = async (importer) => {
     for (const run of sample.runs) await importer.add(run.bucket, run);
-    await importer.finish();
   };
   const remove = () => removeStore({ fs, directory, skipsPauses: () => true });
   await remove();

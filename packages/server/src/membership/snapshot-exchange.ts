@@ -166,7 +166,9 @@ export class SnapshotExchange {
     const startMs = member.clock.nowMs();
     this.#received = (this.#received + 1) % SNAPSHOTS_SPOOLED_MAX;
     const received = { index: indexOf(message), arrival: this.#received };
-    const chunks = this.#withinFreeSpace(this.#withinTerm(message, db));
+    const { fs, dataDir } = this.#options.context;
+    const reserve = new DiskReserve(fs, dataDir.snapDirectory);
+    const chunks = reserve.guardChunks(db, () => this.#refuseOutdated(message));
     await saveReceivedDatabase(context, received, chunks, async (file) => {
       const syncStartMs = member.clock.nowMs();
       await file.sync();
@@ -183,12 +185,8 @@ export class SnapshotExchange {
     const { received, member, context } = this.#options;
     const startMs = member.clock.nowMs();
     const reserve = new DiskReserve(context.fs, context.dataDir.memberDirectory);
-    const read = async (count: number): Promise<Buffer> => {
-      this.#refuseOutdated(message);
-      await reserve.admit(count);
-      return await source.read(count);
-    };
-    await received.receive(indexOf(message), { form, source: { read, end: () => source.end() } });
+    const guarded = reserve.guardSource(source, () => this.#refuseOutdated(message));
+    await received.receive(indexOf(message), { form, source: guarded });
     member.metrics.histograms.snapshotDbSave.observe(this.#secondsSince(startMs));
   }
 
@@ -267,15 +265,6 @@ export class SnapshotExchange {
   async *#withinTerm(message: Message, chunks: AsyncIterable<Buffer>): AsyncGenerator<Buffer> {
     for await (const chunk of chunks) {
       this.#refuseOutdated(message);
-      yield chunk;
-    }
-  }
-
-  async *#withinFreeSpace(chunks: AsyncIterable<Buffer>): AsyncGenerator<Buffer> {
-    const { fs, dataDir } = this.#options.context;
-    const reserve = new DiskReserve(fs, dataDir.snapDirectory);
-    for await (const chunk of chunks) {
-      await reserve.admit(chunk.length);
       yield chunk;
     }
   }

@@ -1,9 +1,9 @@
 import { createHash } from "node:crypto";
 import { isDeepStrictEqual } from "node:util";
 import { decodeProposal, HeaderEncoder } from "@kvorum/api";
-import { type Backend, BackendError, type Bucket, type Engine } from "@kvorum/backends";
+import type { Backend, Bucket, Engine } from "@kvorum/backends";
 import type { BoltStream } from "@kvorum/backends/boltfile";
-import type { ByteSource } from "@kvorum/backends/recordstream";
+import { byteSourceOf } from "@kvorum/backends/recordstream";
 import type { EntryEffect, Manifest, Replica } from "@kvorum/backup";
 import { assert, type Clock, type FileSystem, type LogIndex, type Term, turn } from "@kvorum/base";
 import { verifiedView } from "@kvorum/mvcc";
@@ -29,8 +29,7 @@ import {
   writeStorageVersion,
 } from "../storage/position.js";
 import type { SnapMembership } from "../storage/snap-files/membership-json.js";
-import { fillStore } from "../storage/snapshot/fill-store.js";
-import { importRecords } from "../storage/snapshot/import-records.js";
+import { fillStore, importRecords } from "../storage/snapshot/fill-store.js";
 import { saveSnapshot } from "../storage/snapshot/save-snapshot.js";
 import { replayLimits } from "./limits.js";
 
@@ -117,7 +116,7 @@ export class OfflineStore implements Replica {
       const importing = { takesCompressed: false, onBlock: ignore };
       const backend = await fillStore(engine, {
         directory,
-        fill: (store) => importRecords(byteSourceOf(parts), store, importing),
+        fill: (importer) => importRecords(byteSourceOf(parts, "the base"), importer, importing),
       });
       return await OfflineStore.over(options, manifest, backend);
     } catch (error) {
@@ -327,26 +326,5 @@ function settingsOf({ fs, clock }: OfflineStoreOptions, { rules }: Base): StoreS
     compactionSleepMs: 0,
     // The next flush rejects with the fault.
     onFault: ignore,
-  };
-}
-
-/** Adapts chunks to a `ByteSource`. A read copies only if it spans several chunks. */
-function byteSourceOf(parts: AsyncIterator<Buffer>): ByteSource {
-  let unread: Buffer = Buffer.alloc(0);
-  return {
-    async read(count) {
-      while (unread.length < count) {
-        const next = await parts.next();
-        if (next.done) throw new BackendError("FORMAT", "the base ends before its end mark");
-        unread = unread.length === 0 ? next.value : Buffer.concat([unread, next.value]);
-      }
-      const bytes = unread.subarray(0, count);
-      unread = unread.subarray(count);
-      return bytes;
-    },
-    async end() {
-      if (unread.length === 0 && (await parts.next()).done) return;
-      throw new BackendError("FORMAT", "the base continues after its end mark");
-    },
   };
 }

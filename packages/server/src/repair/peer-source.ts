@@ -1,3 +1,4 @@
+import { batchBytes } from "@kvorum/backends";
 import { hex16, hexId, pause, rethrowInvariant } from "@kvorum/base";
 import type { MemberOptions } from "../member-options.js";
 import { BEING_REPAIRED, type DonorOffer } from "../peer/codec/repair-codec.js";
@@ -169,13 +170,10 @@ async function build(
   const head = { index, term, ...decodeMembership(snapshot.data) };
   const placement = placeStore(wal, head);
   const reserve = new DiskReserve(fs, dataDir.memberDirectory);
-  const stoppable = new StoppableSource({
-    read: (count) => reserve.admit(count).then(() => source.read(count)),
-    end: () => source.end(),
-  });
+  const stoppable = new StoppableSource(reserve.guardSource(source));
   let doneBytes = 0;
-  const open = openerOfRecords(stoppable, context, ({ keys, values }) => {
-    for (let i = 0; i < keys.length; i++) doneBytes += keys[i]!.length + values[i]!.length;
+  const open = openerOfRecords(stoppable, context, (block) => {
+    doneBytes += batchBytes(block);
     onProgress(doneBytes, offer.sizeBytes);
   });
   const stop = () => stoppable.stop(new StorageError("IO", "the start was given up"));

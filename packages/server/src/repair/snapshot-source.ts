@@ -1,12 +1,12 @@
 // A snapshot file, of Kvorum or of etcd, as the source of a repair.
+import { batchBytes } from "@kvorum/backends";
 import { readBoltFile, verifySnapshotFile } from "@kvorum/backends/boltfile";
 import type { File } from "@kvorum/base";
 import { readStoreHead } from "../consensus/log/complete-snapshot.js";
-import { refuseAsSnapshot } from "../storage/foreign-data.js";
 import { DiskReserve } from "../storage/snapshot/disk-reserve.js";
 import { type Fill, fillStore, withCheckpoint } from "../storage/snapshot/fill-store.js";
 import { importBolt } from "../storage/snapshot/import-bolt.js";
-import { fromSystemError } from "../storage/storage-error.js";
+import { openSnapshot } from "../storage/snapshot/open-snapshot.js";
 import { placeStore, provesHistory } from "./placement.js";
 import { RepairError } from "./repair-error.js";
 import { buildNewStore } from "./replace-store.js";
@@ -68,18 +68,14 @@ export function planFromSnapshot(
 function fillFrom(context: RepairContext, path: string, directory: string): Fill {
   const { fs, dataDir, signal, onProgress } = context;
   const reserve = new DiskReserve(fs, dataDir.memberDirectory);
-  return withCheckpoint({ fs, directory }, (store, index) =>
+  return withCheckpoint({ fs, directory }, (importer, index) =>
     withFile(context, path, async (file) => {
       await importBolt({
         file,
-        backend: {
-          async commit(ops, onCopied) {
-            await reserve.admit(ops.reduce((sum, { value }) => sum + (value?.length ?? 0), 0));
-            await store.commit(ops, onCopied);
-          },
-        },
-        onBatch(bucket, batch) {
+        importer,
+        async onBatch(bucket, batch) {
           signal?.throwIfAborted();
+          await reserve.admit(batchBytes(batch));
           index.add(bucket, batch);
         },
         onProgress: ({ doneBytes, totalBytes }) => onProgress(doneBytes, totalBytes),
@@ -93,12 +89,6 @@ async function withFile<Result>(
   path: string,
   use: (file: File) => Promise<Result>,
 ): Promise<Result> {
-  let file: File;
-  try {
-    await refuseAsSnapshot(fs, path);
-    file = await fs.open(path, "read");
-  } catch (cause) {
-    throw fromSystemError(cause, "open the snapshot", path);
-  }
+  const file = await openSnapshot(fs, path);
   return use(file).finally(() => file.close());
 }

@@ -8,7 +8,6 @@ import {
 } from "@kvorum/backends";
 import type { InstallContext } from "../state/install-snapshot.js";
 import { type Fill, fillStore } from "../storage/snapshot/fill-store.js";
-import { Importer } from "../storage/snapshot/importer.js";
 import { type Records, remnantsOf } from "./survey.js";
 
 /** What a salvage puts into a store. */
@@ -47,16 +46,9 @@ export function storeFrom(
   view: View,
   { engine, warn, directory }: InstallContext & { readonly directory: string },
 ): Promise<Backend> {
-  const fill: Fill = async (store) => {
-    const importer = new Importer(store, () => {});
-    try {
-      for (const bucket of BUCKETS) {
-        for await (const batch of view.scan(bucket)) await importer.add(bucket, batch);
-      }
-      await importer.finish();
-    } catch (error) {
-      await importer.abandon();
-      throw error;
+  const fill: Fill = async (importer) => {
+    for (const bucket of BUCKETS) {
+      for await (const batch of view.scan(bucket)) await importer.add(bucket, batch);
     }
   };
   return fillStore(engine, { directory, warn, fill });

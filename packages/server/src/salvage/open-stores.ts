@@ -8,8 +8,8 @@ import { isCorruption } from "../state/is-corruption.js";
 import { engineOf } from "../storage/data-dir.js";
 import { dataDirPaths } from "../storage/data-dir-paths.js";
 import { readEngineFile } from "../storage/engine-file.js";
-import { refuseAsSnapshot } from "../storage/foreign-data.js";
-import { fromSystemError, StorageError } from "../storage/storage-error.js";
+import { openSnapshot } from "../storage/snapshot/open-snapshot.js";
+import { StorageError } from "../storage/storage-error.js";
 import { loadStoredEngine } from "../storage/stored-engine.js";
 import { filesOfStore } from "../storage/unnamed-stores.js";
 import type { Salvage, SalvageOptions } from "./salvage.js";
@@ -42,7 +42,7 @@ export async function openStores(
     // skipped.
     if (seen.size === seen.add(await realPath(path)).size) continue;
     const isDirectory = (await fs.stat(path))?.isDirectory;
-    const source = await (isDirectory ? openMember : openSnapshot)(options, path, onHeld);
+    const source = await (isDirectory ? openMember : surveySnapshot)(options, path, onHeld);
     if (!isOfHistory(source, { wal, own }, "Leave it out") && !isForced) {
       const what = `nothing proves that ${path} is of this member's history`;
       const remedy = "If you are sure that it is from after the last restore, add --force";
@@ -135,11 +135,12 @@ async function openMember(options: SalvageOptions, path: string, onHeld: OnHeld)
   });
 }
 
-async function openSnapshot({ fs }: SalvageOptions, path: string, onHeld: OnHeld): Promise<Survey> {
-  await refuseAsSnapshot(fs, path);
-  const file = await fs.open(path, "read").catch((cause: unknown) => {
-    throw fromSystemError(cause, "open the snapshot", path);
-  });
+async function surveySnapshot(
+  { fs }: SalvageOptions,
+  path: string,
+  onHeld: OnHeld,
+): Promise<Survey> {
+  const file = await openSnapshot(fs, path);
   onHeld(() => file.close());
   await verifySnapshotFile(file, { skipHashCheck: false });
   const bolt = await readBoltFile(file);

@@ -141,13 +141,13 @@ export async function buildFromReceived(
   }
   const path = receivedDatabasePath(dataDir, index);
   if ((await fs.stat(path)) === undefined) throw missingDatabase(path);
-  const importFile = async (backend: ImportBoltOptions["backend"], keys?: ArrivingIndex) => {
+  const importFile = async (importer: ImportBoltOptions["importer"], keys?: ArrivingIndex) => {
     const file = await fs.open(path, "read");
     const onBatch: ImportBoltOptions["onBatch"] = (bucket, batch) => {
       stop?.throwIfAborted();
       keys?.add(bucket, batch);
     };
-    await importBolt({ file, backend, onBatch }).finally(() => file.close());
+    await importBolt({ file, importer, onBatch }).finally(() => file.close());
   };
   const open = (directory: string) => {
     const { persistent } = engine.capabilities;

@@ -4,8 +4,7 @@ import type { ByteSource, RecordBlock } from "@kvorum/backends/recordstream";
 import { type LogIndex, messageOf } from "@kvorum/base";
 import { markReceived, receivedName, removeMark } from "../storage/received-marks.js";
 import { removeLargeFile } from "../storage/remove-large-file.js";
-import { fillStore, withCheckpoint } from "../storage/snapshot/fill-store.js";
-import { importRecords } from "../storage/snapshot/import-records.js";
+import { fillStore, importRecords, withCheckpoint } from "../storage/snapshot/fill-store.js";
 import { saveFiles } from "../storage/snapshot/save-files.js";
 import type { ArrivingStore } from "../storage/snapshot/send-store.js";
 import { StorageError } from "../storage/storage-error.js";
@@ -187,8 +186,8 @@ export function openerOfRecords(
 ): OpenContent {
   const { takesCompressed }: FastEngine = engine;
   return (directory) => {
-    const fill = withCheckpoint({ fs, directory }, (store, index) =>
-      importRecords(source, store, {
+    const fill = withCheckpoint({ fs, directory }, (importer, index) =>
+      importRecords(source, importer, {
         takesCompressed,
         onBlock(block) {
           index.add(block.bucket, block);

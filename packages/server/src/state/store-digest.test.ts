@@ -12,7 +12,7 @@ import {
 } from "@kvorum/backends";
 import { type BoltStream, snapshotStream } from "@kvorum/backends/boltfile";
 import { CONSISTENT_INDEX_KEY, StoreDigest } from "@kvorum/backends/digest";
-import { localSource, recordStream } from "@kvorum/backends/recordstream";
+import { byteSourceOf, recordStream } from "@kvorum/backends/recordstream";
 import { MemoryFileSystem, utf8 } from "@kvorum/base";
 import { nodeClock } from "@kvorum/base/node";
 import { checkedView, checkStore, encodeRevisionKey, isLoss, scrubStore } from "@kvorum/mvcc";
@@ -22,8 +22,7 @@ import { checkBuckets } from "../boot/check-buckets.js";
 import { Cluster } from "../cluster/cluster.js";
 import { openDataDir } from "../storage/data-dir.js";
 import { readPosition, writePosition } from "../storage/position.js";
-import { fillStore } from "../storage/snapshot/fill-store.js";
-import { importRecords } from "../storage/snapshot/import-records.js";
+import { fillStore, importRecords } from "../storage/snapshot/fill-store.js";
 import { collect } from "../storage/snapshot/test-support.js";
 import { openingOf } from "../testing/open-content.js";
 import { isCorruption } from "./is-corruption.js";
@@ -141,7 +140,7 @@ describe("an imported store", () => {
     const engine = { ...createMemoryEngine(), open: async () => backend };
     return withView(viewOf(source), (view) => {
       const options = { takesCompressed: false, onBlock: () => {} };
-      const records = localSource(recordStream(view, "none"));
+      const records = byteSourceOf(recordStream(view, "none").chunks, "the store");
       return fillStore(engine, { directory, fill: (to) => importRecords(records, to, options) });
     });
   }

@@ -28,14 +28,14 @@ export class ArrivingIndex {
    * @throws MvccError "CORRUPT"
    */
   add(bucket: Bucket, batch: ScanBatch): void {
-    const { keys, values } = batch;
     if (bucket === "key") {
       this.#restorer.add(batch);
     } else if (bucket === "lease") {
       // A key of another length names no lease.
-      for (const key of keys)
+      for (const key of batch.keys)
         if (key.length === 8) this.#leases.add(asBuffer(key).readBigInt64BE(0));
     } else if (bucket === "meta") {
+      const { keys, values } = batch;
       keys.forEach((key, i) => void this.#meta.set(textOf(key), Buffer.from(values[i]!)));
     }
   }

@@ -1,3 +1,4 @@
+import type { ByteSource } from "@kvorum/backends/recordstream";
 import type { FileSystem } from "@kvorum/base";
 import { StorageError } from "../storage-error.js";
 import { ARRIVAL_RESERVE, ARRIVAL_STEP_BYTES } from "./limits.js";
@@ -16,6 +17,25 @@ export class DiskReserve {
   constructor(fs: FileSystem, directory: string) {
     this.#fs = fs;
     this.#directory = directory;
+  }
+
+  /** The same source, whose bytes are admitted. @param check runs before each read, and may throw */
+  guardSource(source: ByteSource, check?: () => void): ByteSource {
+    const read = async (count: number): Promise<Buffer> => {
+      check?.();
+      await this.admit(count);
+      return source.read(count);
+    };
+    return { read, end: () => source.end() };
+  }
+
+  /** The same for chunks. */
+  async *guardChunks(chunks: AsyncIterable<Buffer>, check: () => void): AsyncGenerator<Buffer> {
+    for await (const chunk of chunks) {
+      check();
+      await this.admit(chunk.length);
+      yield chunk;
+    }
   }
 
   /**

@@ -1,18 +1,16 @@
-import type { Backend, FastEngine, FillingStore, Op, OpenOptions } from "@kvorum/backends";
-import { CONSISTENT_INDEX_BYTES, isConsistentIndex, StoreDigest } from "@kvorum/backends/digest";
-import { assert, bytesToLatin1, type FileSystem } from "@kvorum/base";
+import type { Backend, FastEngine, FillingStore, OpenOptions } from "@kvorum/backends";
+import { type ByteSource, type RecordBlock, readBlocks } from "@kvorum/backends/recordstream";
+import type { FileSystem } from "@kvorum/base";
 import { ArrivingIndex } from "@kvorum/mvcc";
 import { checkpointPath } from "../data-dir-paths.js";
+import { Importer } from "./importer.js";
+
+/** Adds the content of a new store. */
+export type Fill = (importer: Pick<Importer, "add">) => Promise<void>;
 
 /**
- * Commits the content of a new store; resolves when the last commit has. It deletes nothing, and
- * overwrites only in bucket "meta".
- */
-export type Fill = (store: Pick<FillingStore, "commit">) => Promise<void>;
-
-/**
- * Creates a store that durably holds all that `fill` commits, with its digest. If this rejects, or
- * the process ends first, the directory is in an undefined state and must be removed.
+ * Creates a store that durably holds all that `fill` adds, with its digest. If this rejects, or the
+ * process ends first, the directory is in an undefined state and must be removed.
  * @throws BackendError; errors of `fill`
  */
 export async function fillStore(
@@ -31,54 +29,45 @@ export async function fillStore(
  */
 export function withCheckpoint(
   { fs, directory }: { readonly fs: FileSystem; readonly directory: string },
-  fill: (store: Pick<FillingStore, "commit">, index: ArrivingIndex) => Promise<void>,
+  fill: (importer: Pick<Importer, "add">, index: ArrivingIndex) => Promise<void>,
 ): Fill {
-  return async (store) => {
+  return async (importer) => {
     const index = new ArrivingIndex();
-    await fill(store, index);
+    await fill(importer, index);
     await index.write({ fs, path: checkpointPath(directory) });
   };
 }
 
+export interface ImportRecordsOptions {
+  /** See `FastEngine`. Compressed values may come all the same, after a restart with other flags. */
+  readonly takesCompressed: boolean | undefined;
+  /** Sees each block before it is imported; it must copy what it keeps. */
+  readonly onBlock: (block: RecordBlock) => void;
+}
+
 /**
- * The digest is made from what is sent to the engine, not from what it keeps. So the store's first
- * start finds what the engine has lost meanwhile.
+ * Imports the records of another member's store as they arrive.
+ * @throws BackendError "FORMAT" when the stream is corrupt; errors of the importer and the source
  */
-async function fillWithDigest(store: FillingStore, fill: Fill): Promise<void> {
-  const digest = new StoreDigest();
-  /** By key. These wait for the last commit, since a restore overwrites some. */
-  const meta = new Map<string, Op>();
-  await fill({
-    commit(ops, onCopied) {
-      let hasMeta = false;
-      for (const { bucket, key, value } of ops) {
-        assert(value !== undefined, "nothing is deleted from a store that is being filled");
-        if (bucket !== "meta") digest.add(bucket, key, value);
-        else {
-          meta.set(bytesToLatin1(key), {
-            bucket,
-            key: Buffer.from(key),
-            value: Buffer.from(value),
-          });
-          hasMeta = true;
-        }
-      }
-      return store.commit(hasMeta ? ops.filter(({ bucket }) => bucket !== "meta") : ops, onCopied);
-    },
-  });
-  for (const { key, value } of meta.values()) digest.add("meta", key, value!);
-  const withDigest = (op: Op): Op =>
-    isConsistentIndex(op.bucket, op.key) && op.value!.length >= CONSISTENT_INDEX_BYTES
-      ? { ...op, value: digest.encode(op.value!) }
-      : op;
-  if (meta.size > 0) await store.commit([...meta.values()].map(withDigest));
+export async function importRecords(
+  source: ByteSource,
+  importer: Pick<Importer, "add">,
+  { takesCompressed, onBlock }: ImportRecordsOptions,
+): Promise<void> {
+  for await (const block of readBlocks(source)) {
+    onBlock(block);
+    await importer.add(block.bucket, block, takesCompressed ? block.compressed : undefined);
+  }
 }
 
 async function filled<Store extends FillingStore>(store: Store, fill: Fill): Promise<Store> {
+  const importer = new Importer(store);
   try {
-    await fillWithDigest(store, fill);
+    await fill(importer);
+    await importer.finish();
     return store;
   } catch (error) {
+    await importer.abandon();
     // Cleanup errors are dropped: the first error says what is wrong.
     await store.close().catch(() => {});
     throw error;

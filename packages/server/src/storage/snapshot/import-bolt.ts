@@ -1,20 +1,20 @@
-import { BUCKETS, type Bucket, type FillingStore, type ScanBatch } from "@kvorum/backends";
+import { BUCKETS, type Bucket, batchBytes, type FastBatch, packedOf } from "@kvorum/backends";
 import { readBoltFile } from "@kvorum/backends/boltfile";
 import type { File } from "@kvorum/base";
+import { revisionKeyMain } from "@kvorum/mvcc";
 import { StorageError } from "../storage-error.js";
-import { Importer } from "./importer.js";
+import type { Importer } from "./importer.js";
 import { IMPORT_REVISION_MAX } from "./limits.js";
 import type { SnapshotProgress } from "./save-snapshot.js";
 
 export interface ImportBoltOptions {
   /** A db file of etcd, or a snapshot; open for reading and left open. */
   readonly file: File;
-  /** Should hold nothing: what it has stays, unless the file has the same key. */
-  readonly backend: Pick<FillingStore, "commit">;
+  readonly importer: Pick<Importer, "add">;
   /** Buckets to leave out. */
   readonly exclude?: readonly Bucket[];
-  /** Sees the records before they are committed. */
-  readonly onBatch?: ((bucket: Bucket, batch: ScanBatch) => void) | undefined;
+  /** Sees each batch before it is imported, and may delay it. It must copy what it keeps. */
+  readonly onBatch?: ((bucket: Bucket, batch: FastBatch) => void | Promise<void>) | undefined;
   readonly onProgress?: SnapshotProgress;
 }
 
@@ -27,44 +27,42 @@ export interface ImportReport {
 }
 
 /**
- * Copies a bolt file into an engine. It keeps reading while the previous commit is in flight, so
- * that memory holds two commits whatever the size of the file. When it rejects, the engine holds a
- * part of the content and should be discarded.
- * @throws BackendError "FORMAT" when the file is corrupt; those of `Backend.commit`
+ * Imports the records of a bolt file.
+ * @throws BackendError "FORMAT" when the file is corrupt; errors of the importer
  */
 export async function importBolt(options: ImportBoltOptions): Promise<ImportReport> {
-  const { file, backend, exclude = [], onBatch, onProgress } = options;
+  const { file, importer, exclude = [], onBatch, onProgress } = options;
   const bolt = await readBoltFile(file);
   const known = BUCKETS.filter((bucket) => bolt.buckets.includes(bucket));
   const totalBytes = bolt.sizeBytes;
-  const importer = new Importer(backend, (doneBytes) => {
-    // Pages hold free space too: the estimate stays below the total until the end.
-    onProgress?.({ doneBytes: Math.min(doneBytes, totalBytes), totalBytes });
-  });
-  let lastRevision: Uint8Array | undefined;
-  try {
-    for (const bucket of known) {
-      if (exclude.includes(bucket)) continue;
-      for await (const batch of bolt.scan(bucket)) {
-        if (bucket === "key") {
-          lastRevision = batch.keys.at(-1) ?? lastRevision;
-          if (lastRevision !== undefined) requireCountable(mainRevision(lastRevision));
-        }
-        onBatch?.(bucket, batch);
-        await importer.add(bucket, batch);
-      }
+  let [records, doneBytes, latestRevision] = [0, 0, 0];
+  for (const bucket of known) {
+    if (exclude.includes(bucket)) continue;
+    for await (const batch of bolt.scan(bucket)) {
+      if (bucket === "key") latestRevision = countableRevisionOf(batch);
+      records += packedOf(batch).count;
+      doneBytes += batchBytes(batch);
+      await onBatch?.(bucket, batch);
+      await importer.add(bucket, batch);
+      // Pages hold headers and free space too, so this stays below the total until the end.
+      onProgress?.({ doneBytes, totalBytes });
     }
-    await importer.finish();
-  } catch (error) {
-    await importer.abandon();
-    throw error;
   }
   onProgress?.({ doneBytes: totalBytes, totalBytes });
-  return {
-    records: importer.records,
-    unknownBuckets: bolt.buckets.filter((name) => !(known as readonly string[]).includes(name)),
-    latestRevision: lastRevision === undefined ? 0 : mainRevision(lastRevision),
-  };
+  const unknownBuckets = bolt.buckets.filter((name) => !known.includes(name as Bucket));
+  return { records, unknownBuckets, latestRevision };
+}
+
+/**
+ * The last main revision in a batch of bucket "key"; 0 if that key is too short to hold one.
+ * @throws as `requireCountable`
+ */
+export function countableRevisionOf(batch: FastBatch): number {
+  const { count, bytes, bounds } = packedOf(batch);
+  const key = bytes.subarray(bounds[3 * count - 3], bounds[3 * count - 2]);
+  const revision = key.length < MAIN_REVISION_BYTES ? 0 : revisionKeyMain(key);
+  requireCountable(revision);
+  return revision;
 }
 
 /**
@@ -81,7 +79,4 @@ export function requireCountable(revision: number): void {
   );
 }
 
-/** A revision key starts with the main revision, 8 big-endian bytes. */
-export function mainRevision(key: Uint8Array): number {
-  return key.length < 8 ? 0 : Number(Buffer.from(key).readBigInt64BE(0));
-}
+const MAIN_REVISION_BYTES = 8;

@@ -1,83 +1,120 @@
-import type { Bucket, CompressedOp, FillingStore } from "@kvorum/backends";
-import type { RecordBlock } from "@kvorum/backends/recordstream";
+import {
+  type Bucket,
+  batchBytes,
+  type CommitInParts,
+  type CompressedOp,
+  type FastBatch,
+  type FillingStore,
+  type Op,
+} from "@kvorum/backends";
+import { CONSISTENT_INDEX_BYTES, isConsistentIndex, StoreDigest } from "@kvorum/backends/digest";
+import { bytesToLatin1 } from "@kvorum/base";
 import { IMPORT_COMMIT_BYTES, IMPORT_COMMIT_OPS } from "./limits.js";
 
+/** Bytes that an operation takes in a commit beside its key and value; see `commitInParts`. */
+const OP_OVERHEAD_BYTES = 16;
+
+/** A commit ends with the batch that reaches its limit, and a batch has about a mebibyte. */
+const COMMIT_RESERVED_BYTES = IMPORT_COMMIT_BYTES + 1.25 * 1024 * 1024;
+
 /**
- * Writes a snapshot's records into an engine in batches. One commit is in flight at a time, so
- * memory holds two commits whatever the size of the snapshot.
+ * Writes the records of a new store into its engine, and gives the store its digest. One commit is
+ * in flight while the next is gathered, so memory holds two whatever the size of the store.
+ *
+ * The digest is made from what is sent to the engine, not from what it keeps. So the store's first
+ * start finds what the engine has lost meanwhile.
  */
 export class Importer {
-  readonly #backend: Pick<FillingStore, "commit">;
-  readonly #onCommitted: (doneBytes: number) => void;
+  readonly #store: Omit<FillingStore, "close">;
+  readonly #digest = new StoreDigest();
+  /** By key. These wait for the last commit, since a restore overwrites some. */
+  readonly #meta = new Map<string, Op & { readonly value: Uint8Array }>();
+  /** The next commit: `#parts` if the engine copies records as they come, and `#ops` otherwise. */
+  #parts: CommitInParts | undefined;
   #ops: CompressedOp[] = [];
-  #opsBytes = 0;
-  /** Callbacks that free the batches whose last record is in `#ops`. */
-  #frees: (() => void)[] = [];
-  #doneBytes = 0;
+  #gathered = { count: 0, bytes: 0 };
   #committing: Promise<void> = Promise.resolve();
-  records = 0;
 
-  constructor(backend: Pick<FillingStore, "commit">, onCommitted: (doneBytes: number) => void) {
-    this.#backend = backend;
-    this.#onCommitted = onCommitted;
+  constructor(store: Omit<FillingStore, "close">) {
+    this.#store = store;
   }
 
   /**
-   * Resolves when there is room for more.
-   * @param free called when the engine says that it has copied all of the batch, which it need not
+   * Takes the batch, which it may recycle, and resolves when there is room for more. A key may come
+   * a second time only in bucket "meta".
+   * @param compressed for each value, what `CompressedOp` takes
+   * @throws BackendError of an earlier commit
    */
   async add(
     bucket: Bucket,
-    { keys, values, compressed }: Pick<RecordBlock, "keys" | "values" | "compressed">,
-    free?: () => void,
+    batch: FastBatch,
+    compressed?: readonly (Uint8Array | undefined)[],
   ): Promise<void> {
-    for (let i = 0; i < keys.length; i++) {
-      const key = keys[i]!;
-      const value = values[i]!;
-      this.#ops.push(
-        compressed ? { bucket, key, value, compressed: compressed[i] } : { bucket, key, value },
-      );
-      this.#opsBytes += key.length + value.length + RECORD_OVERHEAD_BYTES;
-      this.records++;
-      if (this.#ops.length >= IMPORT_COMMIT_OPS || this.#opsBytes >= IMPORT_COMMIT_BYTES) {
-        await this.#commit();
-      }
+    if (bucket === "meta") return this.#holdMeta(batch);
+    this.#digest.addBatch(bucket, batch);
+    const { packed } = batch;
+    const gathered = this.#gathered;
+    const count = packed?.count ?? batch.keys.length;
+    gathered.count += count;
+    gathered.bytes += batchBytes(batch) + count * OP_OVERHEAD_BYTES;
+    this.#parts ??= this.#store.commitInParts?.(COMMIT_RESERVED_BYTES);
+    if (this.#parts === undefined) this.#ops.push(...opsOf(bucket, batch, compressed));
+    else {
+      if (packed !== undefined && compressed === undefined) this.#parts.addRecords(bucket, packed);
+      else this.#parts.add(opsOf(bucket, batch, compressed));
+      packed?.recycle?.();
     }
-    if (free !== undefined) this.#frees.push(free);
+    if (gathered.count >= IMPORT_COMMIT_OPS || gathered.bytes >= IMPORT_COMMIT_BYTES) {
+      await this.#commit();
+    }
   }
 
-  /** Commits the rest; resolves when the last commit has. */
+  /** Commits the remaining records, then bucket "meta" with the digest, and waits for both. */
   async finish(): Promise<void> {
-    if (this.#ops.length > 0) await this.#commit();
+    if (this.#gathered.count > 0) await this.#commit();
     await this.#committing;
+    const meta = [...this.#meta.values()];
+    for (const { key, value } of meta) this.#digest.add("meta", key, value);
+    const ops = meta.map((op) =>
+      isConsistentIndex("meta", op.key) && op.value.length >= CONSISTENT_INDEX_BYTES
+        ? { ...op, value: this.#digest.encode(op.value) }
+        : op,
+    );
+    if (ops.length > 0) await this.#store.commit(ops);
   }
 
-  /** Resolves when the engine has nothing under way any more; never rejects. */
-  async abandon(): Promise<void> {
-    this.#ops = [];
-    await this.#committing.catch(() => {});
+  #holdMeta({ keys, values }: FastBatch): void {
+    for (const [i, key] of keys.entries()) {
+      const op = { bucket: "meta", key: Buffer.from(key), value: Buffer.from(values[i]!) } as const;
+      this.#meta.set(bytesToLatin1(key), op);
+    }
   }
 
   /** Waits for the commit before, then starts the next. */
   async #commit(): Promise<void> {
-    const ops = this.#ops;
-    const bytes = this.#opsBytes;
-    const frees = this.#frees;
-    this.#ops = [];
-    this.#opsBytes = 0;
-    this.#frees = [];
-    const onCopied = (): void => {
-      for (const free of frees) free();
-    };
     await this.#committing;
-    this.#committing = this.#backend.commit(ops, onCopied).then(() => {
-      this.#doneBytes += bytes;
-      this.#onCommitted(this.#doneBytes);
-    });
-    // A failure is met by the next `commit` or `finish`; until then it must not end the process.
+    this.#committing = this.#parts?.commit() ?? this.#store.commit(this.#ops);
+    // The next commit or `finish` reports a failure; until then it must not end the process.
     this.#committing.catch(() => {});
+    this.#parts = undefined;
+    this.#ops = [];
+    this.#gathered = { count: 0, bytes: 0 };
+  }
+
+  /** Resolves when no commit is in flight any more; never rejects. */
+  async abandon(): Promise<void> {
+    await Promise.allSettled([this.#committing]);
   }
 }
 
-/** Bytes that a record takes beside its key and value. */
-const RECORD_OVERHEAD_BYTES = 16;
+function opsOf(
+  bucket: Bucket,
+  { keys, values }: FastBatch,
+  compressed: readonly (Uint8Array | undefined)[] | undefined,
+): CompressedOp[] {
+  return keys.map((key, i) =>
+    compressed
+      ? { bucket, key, value: values[i]!, compressed: compressed[i] }
+      : { bucket, key, value: values[i]! },
+  );
+}

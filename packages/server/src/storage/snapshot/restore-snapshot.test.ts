@@ -1,6 +1,7 @@
 import type { Engine } from "@kvorum/backends";
 import { BackendError, createMemoryEngine } from "@kvorum/backends";
 import { createPrng, hexId, MemoryFileSystem } from "@kvorum/base";
+import { encodeRevisionKey } from "@kvorum/mvcc";
 import { decodeConfChange } from "@kvorum/raft";
 import { beforeEach, describe, expect, test, vi } from "vitest";
 import { openDataDir } from "../data-dir.js";
@@ -10,15 +11,7 @@ import { readValidSnapshots, readWal } from "../wal/read-wal.js";
 import type { RestoreOptions } from "./restore-options.js";
 import { restoreSnapshot } from "./restore-snapshot.js";
 import { saveSnapshot } from "./save-snapshot.js";
-import {
-  collect,
-  dump,
-  lastingEngine,
-  openFilled,
-  revisionKey,
-  someOps,
-  tree,
-} from "./test-support.js";
+import { collect, dump, lastingEngine, openFilled, someOps, tree } from "./test-support.js";
 
 const FILE = "/saved.snap";
 const ops = [
@@ -137,7 +130,7 @@ describe("a restored data dir", () => {
   test("has its revision raised and marked as compacted", async () => {
     await restoreSnapshot({ ...options, bumpRevision: 1_000, markCompacted: true });
     const lines = await contentOf(options.engine);
-    const revision = revisionKey(1_501).toString("hex");
+    const revision = encodeRevisionKey(1_501, 0).toString("hex");
     expect(lines).toContain(`key ${revision} `);
     const key = Buffer.from("scheduledCompactRev").toString("hex");
     expect(lines).toContain(`meta ${key} ${revision}`);
@@ -254,7 +247,11 @@ describe("refusals, with etcdutl's texts, that change nothing", () => {
   test("a revision that can't be counted on, by a bump or in the snapshot", async () => {
     const bump = { bumpRevision: Number.MAX_SAFE_INTEGER, markCompacted: true };
     await expect(restoreSnapshot({ ...options, ...bump })).rejects.toThrow("only up to");
-    const far = { bucket: "key", key: revisionKey(2 ** 60), value: Buffer.alloc(0) } as const;
+    const far = {
+      bucket: "key",
+      key: encodeRevisionKey(2 ** 60, 0),
+      value: Buffer.alloc(0),
+    } as const;
     const backend = await openFilled(lastingEngine(), [far]);
     await fs.writeFile(FILE, await collect(await saveSnapshot(await backend.view())));
     const restoring = restoreSnapshot({ ...options, engine: movableEngine() });

@@ -3,7 +3,6 @@ import type { Op } from "@kvorum/backends";
 import { BackendError, lockDirectory } from "@kvorum/backends";
 import { verifySnapshotFile } from "@kvorum/backends/boltfile";
 import {
-  bigintToBytes,
   cleanUpAfter,
   type File,
   type FileSystem,
@@ -13,15 +12,15 @@ import {
   syncNames,
   utf8,
 } from "@kvorum/base";
+import { encodeRevisionKey, SCHEDULED_COMPACT_KEY } from "@kvorum/mvcc";
 import { ConfChangeType, type ConfState, type Entry, encodeConfChange } from "@kvorum/raft";
 import { memberToJson } from "../../cluster/cluster-member.js";
 import { type DataDir, openDataDir } from "../data-dir.js";
 import { type DataDirPaths, dataDirPaths, pathWithin, restoringPath } from "../data-dir-paths.js";
 import { storedEngineOf } from "../engine-file.js";
-import { refuseAsSnapshot } from "../foreign-data.js";
 import { writePosition } from "../position.js";
 import { SnapStore } from "../snap-files/snap-store.js";
-import { fromSystemError, StorageError } from "../storage-error.js";
+import { StorageError } from "../storage-error.js";
 import { hasWal } from "../wal/read-wal.js";
 import { FOUNDING_TERM } from "../wal/records.js";
 import { segmentName } from "../wal/segment-name.js";
@@ -29,6 +28,7 @@ import { Wal } from "../wal/wal.js";
 import { asStorageError } from "./as-storage-error.js";
 import { fillStore, withCheckpoint } from "./fill-store.js";
 import { type ImportReport, importBolt, requireCountable } from "./import-bolt.js";
+import { openSnapshot } from "./open-snapshot.js";
 import {
   checkRestoreOptions,
   type NewCluster,
@@ -56,7 +56,7 @@ type Put = Op & { readonly value: Uint8Array };
  */
 export async function restoreSnapshot(options: RestoreOptions): Promise<RestoreReport> {
   const cluster = await checkRestoreOptions(options);
-  const source = await openSource(options);
+  const source = await openSnapshot(options.fs, options.file);
   try {
     await verifySnapshotFile(source, { skipHashCheck: options.skipHashCheck });
     // That may take minutes, in which a member or another restore may have begun there.
@@ -64,15 +64,6 @@ export async function restoreSnapshot(options: RestoreOptions): Promise<RestoreR
     return { ...(await restoreVerified(options, source, cluster)), cluster };
   } finally {
     await source.close();
-  }
-}
-
-async function openSource({ fs, file }: RestoreOptions): Promise<File> {
-  try {
-    await refuseAsSnapshot(fs, file);
-    return await fs.open(file, "read");
-  } catch (cause) {
-    throw fromSystemError(cause, "open the snapshot", file);
   }
 }
 
@@ -154,18 +145,20 @@ async function restoreContent(
 ): Promise<ImportReport> {
   let report!: ImportReport;
   const place = { fs: options.fs, directory: into.directory };
-  const fill = withCheckpoint(place, async (backend, index) => {
+  const fill = withCheckpoint(place, async (importer, index) => {
     report = await importBolt({
       file: into.source,
-      backend,
+      importer,
       exclude: ["members", "members_removed"],
       onBatch: (bucket, batch) => index.offer(bucket, batch),
       ...(options.onProgress === undefined ? {} : { onProgress: options.onProgress }),
     });
     const puts = foundingPuts(options, into.cluster, report.latestRevision);
-    for (const { bucket, key, value } of puts)
-      index.offer(bucket, { keys: [key], values: [value] });
-    await backend.commit(puts);
+    for (const { bucket, key, value } of puts) {
+      const batch = { keys: [key], values: [value] };
+      index.offer(bucket, batch);
+      await importer.add(bucket, batch);
+    }
   });
   await (await fillStore(options.engine, { directory: into.directory, fill })).close();
   return report;
@@ -181,9 +174,9 @@ export function foundingPuts(
   if (options.markCompacted) {
     requireCountable(latestRevision + options.bumpRevision);
     // An empty record at the new revision, and a compaction that is to run up to it.
-    const revision = revisionKey(latestRevision + options.bumpRevision);
+    const revision = encodeRevisionKey(latestRevision + options.bumpRevision, 0);
     ops.push({ bucket: "key", key: revision, value: Buffer.alloc(0) });
-    ops.push({ bucket: "meta", key: utf8("scheduledCompactRev"), value: revision });
+    ops.push({ bucket: "meta", key: SCHEDULED_COMPACT_KEY, value: revision });
   }
   for (const member of cluster.members) {
     const key = utf8(hexId(member.id));
@@ -238,9 +231,4 @@ function lastIndex(cluster: NewCluster): LogIndex {
 function confStateOf(cluster: NewCluster): ConfState {
   const voters = cluster.members.map((member) => member.id);
   return { voters, learners: [], votersOutgoing: [], learnersNext: [], autoLeave: false };
-}
-
-/** The key of revision {main, sub 0}: 8 bytes, "_", 8 bytes. */
-function revisionKey(main: number): Buffer {
-  return Buffer.concat([bigintToBytes(BigInt(main)), utf8("_"), bigintToBytes(0n)]);
 }

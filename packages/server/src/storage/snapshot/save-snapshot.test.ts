@@ -1,7 +1,9 @@
+import type { Backend } from "@kvorum/backends";
 import { verifySnapshotFile } from "@kvorum/backends/boltfile";
 import { createPrng, MemoryFileSystem, SimulatedClock } from "@kvorum/base";
 import { beforeEach, describe, expect, test } from "vitest";
-import { importBolt } from "./import-bolt.js";
+import { type ImportBoltOptions, importBolt } from "./import-bolt.js";
+import { Importer } from "./importer.js";
 import { saveSnapshot } from "./save-snapshot.js";
 import { collect, dump, lastingEngine, openFilled, someOps, tree } from "./test-support.js";
 
@@ -47,6 +49,16 @@ test("the spool goes when the engine is closed just as it is whole", async () =>
   expect(await tree(fs, "/snapshots")).toEqual([]);
 });
 
+async function importInto({
+  backend,
+  ...options
+}: Omit<ImportBoltOptions, "importer"> & { readonly backend: Backend }) {
+  const importer = new Importer(backend);
+  const report = await importBolt({ ...options, importer });
+  await importer.finish();
+  return report;
+}
+
 test("what is saved and imported into another engine is the same content", async () => {
   const { backend } = await watchedView(25_000);
   await fs.writeFile(PATH, await collect(await saveSnapshot(await backend.view())));
@@ -54,7 +66,7 @@ test("what is saved and imported into another engine is the same content", async
   const file = await fs.open(PATH, "read");
   await verifySnapshotFile(file, { skipHashCheck: false });
   const reports: number[] = [];
-  const report = await importBolt({
+  const report = await importInto({
     file,
     backend: copy,
     onProgress: ({ doneBytes, totalBytes }) => reports.push(doneBytes / totalBytes),
@@ -132,7 +144,7 @@ describe("importing", () => {
     await fs.writeFile(PATH, bytes);
     const copy = await openFilled(lastingEngine(), []);
     const file = await fs.open(PATH, "read");
-    const report = await importBolt({ file, backend: copy, exclude: ["auth", "meta"] });
+    const report = await importInto({ file, backend: copy, exclude: ["auth", "meta"] });
     expect(report.unknownBuckets).toEqual(["leasf"]);
     const wanted = (await dump(await backend.view())).filter(
       (line) => !/^(auth|meta|lease) /.test(line),
@@ -150,7 +162,7 @@ describe("importing", () => {
     const failing = Object.assign(Object.create(target) as typeof target, {
       commit: () => Promise.reject(new Error(`commit ${++commits} failed`)),
     });
-    await expect(importBolt({ file, backend: failing })).rejects.toThrow("commit 1 failed");
+    await expect(importInto({ file, backend: failing })).rejects.toThrow("commit 1 failed");
     expect(commits).toBe(1);
 
     // The format has no checksum for values: damage shows in the head of a page, which has its id.
@@ -158,7 +170,7 @@ describe("importing", () => {
     while (bytes.readUInt32LE(page * 4096) !== page) page++;
     await fs.writeFile(PATH, bytes.fill(0xff, page * 4096, (page + 1) * 4096));
     await expect(
-      importBolt({ file: await fs.open(PATH, "read"), backend: target }),
+      importInto({ file: await fs.open(PATH, "read"), backend: target }),
     ).rejects.toThrow(`${PATH}: page ${page}: `);
   });
 });

@@ -9,19 +9,14 @@ import {
   type View,
 } from "@kvorum/backends";
 import type { BoltStream } from "@kvorum/backends/boltfile";
-import { bigintToBytes, type FileSystem, type Prng, utf8 } from "@kvorum/base";
-import { verifiedView } from "@kvorum/mvcc";
+import { type FileSystem, type Prng, utf8 } from "@kvorum/base";
+import { encodeRevisionKey, verifiedView } from "@kvorum/mvcc";
 
 /** Helpers of this folder's tests; nothing else imports them. */
 
 /** A memory engine whose stores outlive their close. */
 export function lastingEngine(): Engine {
   return createMemoryEngine({ disk: new MemoryDisk() });
-}
-
-export function revisionKey(main: number, sub = 0): Buffer {
-  const parts = [bigintToBytes(BigInt(main)), utf8("_"), bigintToBytes(BigInt(sub))];
-  return Buffer.concat(parts);
 }
 
 /** `count` revisions in "key" and a few records in every other bucket. */
@@ -37,7 +32,7 @@ export function someOps(prng: Prng, count: number): Op[] {
     // A record of a key "k", revisions and a value of some size.
     const size = prng.below(50) === 0 ? prng.below(20_000) : prng.below(100);
     const value = Buffer.concat([Buffer.from([0x0a, 1, 0x6b, 0x10, 2]), padding(size)]);
-    ops.push({ bucket: "key", key: revisionKey(i + 2), value });
+    ops.push({ bucket: "key", key: encodeRevisionKey(i + 2, 0), value });
   }
   return ops;
 }

@@ -1,0 +1,16 @@
+import type { File, FileSystem } from "@kvorum/base";
+import { refuseAsSnapshot } from "../foreign-data.js";
+import { fromSystemError } from "../storage-error.js";
+
+/**
+ * Opens a snapshot file that a user has named, for reading. The caller closes it.
+ * @throws StorageError "INVALID" that says what the path is instead; "IO"
+ */
+export async function openSnapshot(fs: FileSystem, path: string): Promise<File> {
+  try {
+    await refuseAsSnapshot(fs, path);
+    return await fs.open(path, "read");
+  } catch (cause) {
+    throw fromSystemError(cause, "open the snapshot", path);
+  }
+}
