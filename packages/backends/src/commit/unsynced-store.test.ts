@@ -7,7 +7,6 @@ import {
   realpathSync,
   rmSync,
 } from "node:fs";
-import { packedOf } from "../scan/packed-batch.js";
 import { open } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
@@ -16,6 +15,7 @@ import { collectNow } from "../conformance/context.js";
 import { revisionKey } from "../conformance/model.js";
 import { engine as lmdb } from "../lmdb/engine.js";
 import type { Op } from "../port.js";
+import { packedOf } from "../scan/packed-batch.js";
 import { engine as sqlite } from "../sqlite/engine.js";
 
 let parent: string;

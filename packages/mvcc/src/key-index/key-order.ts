@@ -37,7 +37,7 @@ function sortRun(texts: readonly string[], order: Uint32Array, depth: number): v
   let runCharacters = -1;
   for (let i = 0; i <= packed.length; i++) {
     const characters = i < packed.length ? Math.floor(packed[i]! / TEXTS_MAX) : -1;
-    if (i < packed.length) order[i] = packed[i]! % TEXTS_MAX;
+    if (i < packed.length) order[i] = packed[i]! - characters * TEXTS_MAX;
     if (characters === runCharacters) continue;
     if (i - runStart > 1) sortEqualRun(texts, order.subarray(runStart, i), start);
     runStart = i;

@@ -1,4 +1,4 @@
-import type { FastBatch, View } from "@kvorum/backends";
+import type { FastBatch, FastView } from "@kvorum/backends";
 import { REPAIR_MEMBER } from "@kvorum/base";
 import { MvccError } from "../error.js";
 import { DELETED, type FoundRevision } from "../key-index/found-revision.js";
@@ -17,12 +17,8 @@ import type { Revision, RevisionGap, StrayRecord, Tombstone } from "../types.js"
 import { type DeltaFrame, headsIn } from "./checkpoint/delta-frame.js";
 import type { LoadedCheckpoint } from "./checkpoint/load-checkpoint.js";
 
-/**
- * A record of bucket "key" as the index needs it. A record that creates its key, at sub 0 and
- * without a lease, is just its main revision. Most records of a large store are of that kind.
- */
-type RestoredRecord = number | WholeRecord;
-type WholeRecord = FoundRevision & { readonly lease: bigint };
+/** A record of bucket "key" as the index needs it. */
+type RestoredRecord = FoundRevision & { lease: bigint };
 
 /**
  * Adds records to the index block by block, each block in key order. The first block builds the
@@ -50,7 +46,14 @@ export class Restorer {
   hasNewestKnown = false;
   #keys: string[] = [];
   #keyBytes = 0;
-  #records: RestoredRecord[] = [];
+  /**
+   * Main, sub, created and version of each record in the block. An object for each record would
+   * outlive the young generation, and made a restore several times slower.
+   */
+  #numbers: number[] = [];
+  #leases: bigint[] = [];
+  /** Reused by `#recordAt`. */
+  readonly #record: RestoredRecord = { main: 0, sub: 0, created: 0, version: 0, lease: 0n };
   readonly #sizes: RecordSizes;
   readonly #compactRevision: number;
 
@@ -70,7 +73,7 @@ export class Restorer {
   }
 
   /** An engine that is still to be checked is whole at the end of the scan. */
-  async scan(view: View, signal?: AbortSignal): Promise<TreeIndex> {
+  async scan(view: FastView, signal?: AbortSignal): Promise<TreeIndex> {
     const start = encodeRevisionKey(Math.max(0, this.#knownUpTo), 0);
     for await (const batch of view.scan("key", { start })) {
       signal?.throwIfAborted();
@@ -123,7 +126,7 @@ export class Restorer {
       this.#nextDeleted++;
       // This tombstone was logged, but is still stored.
       if (deleted.main === main && deleted.sub === sub) return;
-      this.#push(deleted.key, tombstoneAt(deleted));
+      this.#pushTombstone(deleted.key, deleted.main, deleted.sub);
     }
   }
 
@@ -132,21 +135,39 @@ export class Restorer {
     this.#sizes.put(main, sub, bytes);
     if (main > this.lastMain + 1) this.lastGap = { first: this.lastMain + 1, last: main - 1 };
     this.lastMain = main;
-    const isShort = version === 1 && created === main && sub === 0 && lease === 0n;
-    if (isTombstone) this.#push(key, tombstoneAt({ main, sub }));
-    else this.#push(key, isShort ? main : { main, sub, created, version, lease });
+    if (isTombstone) this.#pushTombstone(key, main, sub);
+    else {
+      this.#numbers.push(main, sub, created, version);
+      this.#endRecord(key, lease);
+    }
   }
 
-  #push(key: string, record: RestoredRecord): void {
-    this.#keys.push(key);
+  #pushTombstone(key: string, main: number, sub: number): void {
+    this.#numbers.push(main, sub, DELETED, 0);
+    this.#endRecord(key, 0n);
+  }
+
+  #endRecord(key: string, lease: bigint): void {
+    this.#leases.push(lease);
     this.#keyBytes += key.length;
-    const isFull = this.#records.push(record) === limits.restoreBlockRecords;
+    const isFull = this.#keys.push(key) === limits.restoreBlockRecords;
     if (isFull || this.#keyBytes >= limits.restoreBlockKeyBytes) this.#enterBlock();
   }
 
+  /** A record of the block. The object is valid until the next call. */
+  #recordAt(i: number): RestoredRecord {
+    const record = this.#record;
+    const numbers = this.#numbers;
+    record.main = numbers[4 * i]!;
+    record.sub = numbers[4 * i + 1]!;
+    record.created = numbers[4 * i + 2]!;
+    record.version = numbers[4 * i + 3]!;
+    record.lease = this.#leases[i]!;
+    return record;
+  }
+
   /** Adds a key's next record. @returns its handle from now on */
-  #extend(entries: EntryTable, handle: number | undefined, short: RestoredRecord): number {
-    const record = typeof short === "number" ? creationAt(short) : short;
+  #extend(entries: EntryTable, handle: number | undefined, record: RestoredRecord): number {
     const { main, sub, lease } = record;
     if (handle === undefined) return entries.add(undefined, record, lease);
     const isTombstone = record.created === DELETED;
@@ -170,17 +191,19 @@ export class Restorer {
   #enterBlock(): TreeIndex {
     const first = new IndexFiller();
     const order = orderOfTexts(this.#keys);
-    for (let i = 0; i < order.length; ) {
-      const key = this.#keys[order[i]!]!;
-      const from = i;
-      while (i < order.length && this.#keys[order[i]!] === key) i++;
-      const extend = (entries: EntryTable, before: number | undefined): number => {
-        let handle = before;
-        for (let at = from; at < i; at++) {
-          handle = this.#extend(entries, handle, this.#records[order[at]!]!);
-        }
-        return handle!;
-      };
+    // The records of the current key are at `order[from, to)`.
+    let [from, to] = [0, 0];
+    const extend = (entries: EntryTable, before: number | undefined): number => {
+      let handle = before;
+      for (let at = from; at < to; at++) {
+        handle = this.#extend(entries, handle, this.#recordAt(order[at]!));
+      }
+      return handle!;
+    };
+    for (; from < order.length; from = to) {
+      const key = this.#keys[order[from]!]!;
+      to++;
+      while (to < order.length && this.#keys[order[to]!] === key) to++;
       if (this.#index === undefined) {
         first.keys.characters.addText(key);
         first.endKey(extend(first.entries, undefined));
@@ -189,17 +212,10 @@ export class Restorer {
     this.#index ??= new TreeIndex(first.end());
     this.#keys = [];
     this.#keyBytes = 0;
-    this.#records = [];
+    this.#numbers = [];
+    this.#leases = [];
     return this.#index;
   }
-}
-
-function creationAt(main: number): WholeRecord {
-  return { main, sub: 0, created: main, version: 1, lease: 0n };
-}
-
-function tombstoneAt({ main, sub }: Revision): WholeRecord {
-  return { main, sub, created: DELETED, version: 0, lease: 0n };
 }
 
 function misplaced({ main, sub }: Revision, lastMain: number): MvccError {

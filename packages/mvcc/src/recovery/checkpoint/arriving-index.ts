@@ -55,10 +55,14 @@ export class ArrivingIndex {
 
   /**
    * Call it once all records have arrived. No start may use the store until they are durable.
+   * The index is built by now, so a checkpoint pays for as small a store as at an orderly stop.
    * @returns false if the store gets no checkpoint: it is small, or has state that a start must
    *   find and that the checkpoint files can't represent
    */
-  async write(location: CheckpointLocation, heldBytesMin = limits.sinceBytesMin): Promise<boolean> {
+  async write(
+    location: CheckpointLocation,
+    heldBytesMin = limits.stopSinceBytesMin,
+  ): Promise<boolean> {
     if (this.#isCorrupt || readingBytes(this.#sizes.totalPut) < heldBytesMin) return false;
     const index = this.#restorer.end();
     // A compaction in progress needs no tombstone log: the index has all it has yet to delete.
