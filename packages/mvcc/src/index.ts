@@ -56,7 +56,6 @@ export {
   SCHEDULED_COMPACT_KEY,
 } from "./recovery/restore.js";
 export { scrubStore } from "./recovery/scrub-store.js";
-export { RecordSizes, type RemovedSizes, type SizeClass } from "./released/record-sizes.js";
 export { Store, type StoreStat } from "./store.js";
 export type { StoreOptions } from "./store-options.js";
 export type { RecordSum, StoreCounters, StoreTimings } from "./store-state.js";
