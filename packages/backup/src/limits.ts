@@ -57,8 +57,9 @@ export const backupLimits = {
    */
   clockStepMsMin: 2_000,
   /**
-   * Differences up to this are not taken for a wrong clock. A base's time is read only after the
-   * store's flush, and a reader uses another machine's clock.
+   * A recorded time may be this much later than expected before the clock counts as wrong. The
+   * tolerance is needed because a base's time is read only after the store's flush, and because a
+   * reader compares recorded times with its own machine's clock.
    */
   clockSkewMsMax: MINUTE_MS,
   /**
@@ -87,7 +88,9 @@ export const backupLimits = {
    * costly.
    */
   auditIntervalMsMin: 5_000,
-  /** How often a reader starts over because retention has removed what it was reading. */
+  /**
+   * The maximum number of attempts at a read while retention keeps removing the objects it needs.
+   */
   readAttemptsMax: 5,
 
   /**
@@ -99,6 +102,6 @@ export const backupLimits = {
   requestsInFlight: 16,
   /** Limits the stored size of all prefetched objects. A single object may be larger. */
   prefetchBytes: 16 * MIB,
-  /** An unchanged error is logged again after this time. */
+  /** A job that keeps failing logs its error at most once in this interval. */
   errorLogIntervalMs: MINUTE_MS,
 } as const;

@@ -10,8 +10,8 @@ const COMMIT_RECORDS = 50;
 
 /**
  * Checks that a commit waiting for the disk does not block other requests. Absolute times depend on
- * the machine, so the longest event loop stall is compared with the commit's own duration. The
- * majority of commits decides, since a single one may be unlucky.
+ * the machine, so the longest event loop stall is compared with the commit's own duration. A single
+ * commit may be unlucky, so the check fails only if at least 90% of the commits stall the loop.
  */
 export function testEventLoop(context: ConformanceContext): void {
   context.testStore(NAME, async (store, directory) => {

@@ -27,7 +27,8 @@ export type TimeRun = readonly [lastRevision: MainRevision, timeMs: number | nul
 export type BaseAge = readonly [index: LogIndex, ageMs: number];
 
 /**
- * A reading of the target's clock. It is taken after the times in an object, and before its upload.
+ * A reading of the target's clock, stored in a manifest or a segment. The writer takes it after it
+ * has recorded that object's other timestamps, and before it uploads the object.
  */
 export interface TargetClock {
   readonly timeMs: number;
@@ -91,8 +92,9 @@ export interface SegmentHeader {
    */
   readonly ages?: readonly BaseAge[];
   /**
-   * As in a manifest. If the clocks differed more before these entries were uploaded, `skewMs` is
-   * that larger difference.
+   * As `Manifest.targetClock`, except that `skewMs` is the larger, in magnitude, of the skew at the
+   * upload and the skew measured before these entries were written. The writer's clock may have
+   * been corrected in between.
    */
   readonly targetClock?: TargetClock | undefined;
 }

@@ -10,9 +10,9 @@ import type { Goal } from "./replay.js";
 import { type Dating, timeText } from "./resolve-time.js";
 
 /**
- * Plans a restore to a time. The archive's times come from the leader's clock. If the writers saw
- * that differ from the target's clock, the restore is planned by both. Nothing tells which clock
- * was right, so both must lead to the same revision.
+ * Plans a restore to a time. The archive's times come from the leader's clock. If the archive
+ * records a large skew between that clock and the target's, the restore is planned once by each
+ * clock. Nothing tells which clock was right, so both plans must lead to the same revision.
  * @param planBy plans the restore with the times that `dating` gives
  * @returns the plan on which both clocks agree, or the error if neither has one
  * @throws BackupError "UNRESTORABLE" that names each clock's revision, if they disagree

@@ -35,15 +35,16 @@ export async function checkClock(
   const isWithin = ({ base, next }: BaseInterval, marginMs: number) =>
     base.timeMs - marginMs <= timeMs && (next === undefined || timeMs <= next.timeMs + marginMs);
   const scan = async (depthNearby: "steps" | "all"): Promise<Reading[]> => {
-    // Intervals far from the requested time are not read. A clock that jumps further ahead makes a
-    // new base due, so the bases' names show that jump.
+    // The scan reads no segments of an interval that is more than `baseAgeMsMax` from the requested
+    // time. If the clock jumps ahead by more than that, the writer takes a new base, so the times
+    // in the bases' names show the jump.
     const depthOf = (interval: BaseInterval) => {
       if (isWithin(interval, backupLimits.gapSearchMs)) return depthNearby;
       return isWithin(interval, backupLimits.baseAgeMsMax) ? "steps" : "name";
     };
     const readings = await new TimeScan({ ...options, depthOf }).run(windows);
-    // If the writer's clock is still ahead, the archive has no step yet. The reader's clock adds
-    // it.
+    // If the writer's clock is still ahead, the archive has no step back yet. The reader's current
+    // time is then appended as a last reading, so that the step shows.
     const [last, nowMs] = [readings.at(-1), options.archive.wallMs()];
     const isAhead = last !== undefined && last.timeMs > nowMs + backupLimits.clockSkewMsMax;
     if (isAhead && timeMs <= nowMs) readings.push({ revision: last.revision, timeMs: nowMs });
@@ -83,8 +84,9 @@ function doubtAround(readings: readonly Reading[], at: number) {
   const endsGap = (i: number) => i > 0 && timeAt(i) - timeAt(i - 1) >= gapMsMin;
   const before = readings.findLastIndex((_, i) => i < at && endsGap(i));
   const after = readings.findIndex((_, i) => i > at && endsGap(i));
-  // The jump may exceed the step, because idle time at the step hides some of it. If a gap is
-  // longer than the largest such jump, the rest of it was idle time.
+  // The clock's forward jump may be larger than the recorded step back, because idle time between
+  // the step's two readings makes the step look smaller. The jump is assumed to be at most
+  // `jumpMsMax`. The remainder of a longer gap counts as idle time, and is not in doubt.
   const jumpMsMax = 2 * stepMs + clockStepMsMin;
   const aheadFromMs =
     before < 0 ? timeAt(at) : Math.max(timeAt(before - 1), timeAt(before) - jumpMsMax);

@@ -192,8 +192,8 @@ export class FileTarget implements Target {
     }
     this.#hasSeenRoot = true;
     if (root.dev === this.#device) return;
-    // `join` would drop the last name. The kernel's ".." gives the parent of a link's target
-    // instead.
+    // The kernel must resolve "..", so that a root that is a symbolic link is compared with the
+    // parent of the link's target. `join` would only remove the last component of the path.
     const isMount = root.dev !== (await stat(`${this.#root}/..`)).dev;
     if (this.#hasSeenMount && !isMount) throw new Error("its volume is unmounted; mount it again");
     this.#hasSeenMount = isMount;

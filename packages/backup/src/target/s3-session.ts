@@ -46,7 +46,10 @@ export class S3Session {
   readonly #bucket: Bucket;
   #config: S3ClientConfig;
   #client: S3Client;
-  /** Whether the region comes from AWS's own settings, and so may not be meant for this server. */
+  /**
+   * Whether a custom endpoint got its region from AWS_DEFAULT_REGION or an AWS profile. Such a
+   * region may be meant for AWS, and not for this server.
+   */
   #isRegionGuessed: boolean;
   /**
    * Until a call has succeeded, an unreachable server counts as a wrong endpoint, and is not

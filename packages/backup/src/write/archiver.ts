@@ -304,8 +304,8 @@ export class Archiver {
   }
 
   #reached(head: Head): void {
-    // Retention runs at once after a new base, which may make older ones removable. Its result also
-    // decides the advice for a full target.
+    // Retention runs at once after a new base, which may make older ones removable. It also counts
+    // the kept bases, from which `BackupStatus` chooses the remedy to suggest for a full target.
     if (head.base.mark.index !== this.#head?.base.mark.index) this.#session.retentionDueMs = 0;
     this.#head = head;
     this.#state.reached(head);

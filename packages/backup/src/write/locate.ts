@@ -21,7 +21,10 @@ export interface Head {
    */
   readonly reading: Reading;
   readonly steadyFrom: LogIndex;
-  /** The skew of the target's clock before the entries after `index` were written. */
+  /**
+   * The target clock's skew, as measured before the entries after `index` were written. The next
+   * segment reports this skew if it is larger than the one measured at that segment's upload.
+   */
   readonly skewMs: number;
   /** The newest base. `replayBytes` is the cost of replay from there. */
   readonly base: Manifest;

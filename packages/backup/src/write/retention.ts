@@ -179,8 +179,8 @@ class RetentionRun {
 
   /**
    * Writes a marker, and then removes the objects. The marker comes first, since it tells readers
-   * that they have expired. A full target refuses even a marker, so a failed write is retried after
-   * each batch of removals.
+   * that the objects have expired. A full target refuses even a marker, so a failed write is
+   * retried after each batch of removals.
    * @returns whether the marker was written
    */
   async #moveMarker(

@@ -22,7 +22,8 @@ export interface BaseUpload {
    */
   readonly after?: BaseId;
   /**
-   * The log's last time. The base's time is never earlier, because that could hide a clock step.
+   * The last timestamp recorded for the log. The base's time is raised to at least this value,
+   * because an earlier time in the base's name could hide that the clock has stepped back.
    */
   readonly notBeforeMs?: number;
   /** Called once the base's index is known. @returns the window that it goes into */

@@ -48,8 +48,8 @@ interface SealedSegment {
 }
 
 /**
- * Appends segments, and now and then a base, to one window during one term. format/names.ts defines
- * these terms.
+ * Appends segments, and now and then a base, to one window during one Raft term. format/names.ts
+ * defines segments, bases and windows.
  *
  * A segment is named after its first index, so if two writers race, only one can create it. Some S3
  * servers overwrite instead, and two rules keep the log free of gaps even then. A retry sends the

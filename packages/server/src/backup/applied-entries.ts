@@ -34,8 +34,8 @@ export class AppliedEntries {
   /** A moving average of the entries' size. */
   #entryBytes = 1024;
   /**
-   * Whether the WAL may have usable entries before `#terms`. False once a leader's snapshot is
-   * known to precede them.
+   * Whether a scan of the WAL may find applied entries older than those that `#terms` covers. It is
+   * false once a leader's snapshot is known to have replaced those older entries.
    */
   #hasEarlier = true;
 

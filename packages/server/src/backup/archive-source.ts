@@ -141,8 +141,8 @@ async function requireInWal(
 }
 
 /**
- * Reads the members from the oldest .snap file within the WAL, and finds the first index at which
- * they are valid.
+ * Reads the members from the oldest readable .snap file that has a snapshot record in the WAL. Also
+ * returns the first index in the WAL at which the cluster had those members.
  */
 async function firstKnownMembership({ fs, dataDir, wal }: PlanContext) {
   const snaps = new SnapStore({ fs, directory: dataDir.snapDirectory });

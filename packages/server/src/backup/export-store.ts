@@ -36,7 +36,10 @@ export function exportStore(options: ExportOptions): Promise<ExportReport> {
   });
 }
 
-/** Points to the salvage, since an operator may be trying to save a sole member's last data. */
+/**
+ * Adds the `kvorumutl accept` command, which salvages a corrupt store, to the error. The operator
+ * may be trying to save a sole member's last data.
+ */
 function withSalvageAdvice(damage: Error, { dataDir, walDir }: ExportOptions): StorageError {
   const accept = acceptCommand(dataDirPaths(dataDir, walDir));
   const message = `${withoutRemedy(damage)}. To save what is left, first run ${accept}`;

@@ -150,8 +150,8 @@ export class MemberSource implements BackupSource {
       view = await checkedView(buffered.sizes, () => buffered.view());
       const index = await indexOf(view);
       this.#notePassed(passed);
-      // The view's index is older than all these states if the last entries changed nothing, and so
-      // were not committed. The first state then has the same data.
+      // Entries that change nothing cause no commit to the engine, so the view's index may be lower
+      // than that of every collected state. The first state then has the same data as the view.
       state = passed.findLast((each) => each.index <= index) ?? passed[0];
       if (state === undefined || opened.store !== store) {
         throw new Error("a leader's snapshot has replaced the store");

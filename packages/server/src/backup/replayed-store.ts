@@ -81,8 +81,9 @@ export function withReplayedStore<Result>(
     await refuseOtherLog(dataDir, own, found);
     await refuseOtherHistory(context, own, outline.history && decodeHistory(outline.history));
     const received = await receivedToTakeUp(context, found).catch((error: unknown) => {
-      // With an empty store this is no mere loss: a restored member's entries need the restored
-      // data.
+      // If the store is empty, the error is thrown instead of being reported as a loss. The member
+      // may have been restored from a snapshot, and its entries can't be applied without that
+      // snapshot's data.
       if (position.index === 0) throw error;
       return note(error);
     });

@@ -11,7 +11,8 @@ export interface DivergenceWatchOptions {
   readonly cluster: Cluster;
   readonly applied: Pick<AppliedHistory, "samples">;
   /**
-   * Asks all members at once for their samples: checksums of what they wrote up to some entries.
+   * Asks all members for their samples now. A sample is a checksum of the records that a member has
+   * written up to one log index.
    */
   readonly probe: () => void;
   /** Called once, when a quorum of voters agree on a checksum that differs from this member's. */

@@ -30,9 +30,9 @@ const PATIENCE_FACTOR = 4;
 /**
  * --corrupt-check-time: the leader compares its data with each follower's, and raises the CORRUPT
  * alarm for the first that is inconsistent. The leader compares revisions only after a linearizable
- * read, so that it never blames a follower because it was behind itself. If its own store has not
- * changed by then, it hashes that again, and expects the same hash.
- * Source: etcd's corruptionChecker.PeriodicCheck, which also makes a second hash it can't compare.
+ * read. Otherwise a lagging leader would blame a follower for being ahead. If the leader's store
+ * has not changed by then, the leader hashes it again, and expects the same hash.
+ * Source: etcd's corruptionChecker.PeriodicCheck, which hashes again even if the store has changed.
  * @throws ApiError | BackendError when this member could not make its own hashes
  */
 export async function checkPeriodically(options: PeriodicCheckOptions): Promise<void> {

@@ -103,8 +103,9 @@ export class SeenCorruption {
     };
     const location = this.#location();
     try {
-      // The note is written synchronously if possible, so that a failed store serves nothing
-      // meanwhile.
+      // The note is written synchronously if possible. `fault` waits for an asynchronous write
+      // before it shuts the member down, and the member would serve from the corrupt store during
+      // that wait.
       seen.isNoted = this.#writing === undefined && writeCorruptionNoteSync(location, note);
     } catch (cause) {
       this.#failed(cause);

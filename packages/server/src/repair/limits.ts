@@ -1,8 +1,9 @@
 /** Limits and intervals of the repair of a member's store. */
 export const repairLimits = {
   /**
-   * How often a store is reopened to confirm that its library reports corruption. A transient error
-   * may hit several reads, and each open may run into only one of them.
+   * The maximum number of times that a store is reopened to confirm a library's report of
+   * corruption. A transient fault may fail several reads, and an open may stop at the first failed
+   * read. So several opens in a row can fail on an intact store.
    */
   reopensMax: 4,
   reopenPauseMs: 250,

@@ -307,7 +307,8 @@ export class OfflineStore implements Replica {
 }
 
 function settingsOf({ fs, clock }: OfflineStoreOptions, { rules }: Base): StoreSettings {
-  // An election timeout of a single tick gives a minimum lease TTL of that tick.
+  // The store derives its minimum lease TTL from the Raft timing; see `minLeaseTtlSecondsOf`. With
+  // an election timeout of one tick, that TTL is one tick, so the tick is set to the wanted TTL.
   const tickMs = rules.minLeaseTtlSeconds * 1000;
   return {
     fs,

@@ -1,13 +1,17 @@
 // Replaces a member's store, and keeps its WAL. The steps are:
 //
-//   note -> build, apply the WAL, mark -> list the repair -> [.snap file, WAL record, hard state]
-//        -> move the old store aside -> switch engine.json -> remove the mark and the note
+//   1. Write the corruption note.
+//   2. Build the new store, apply the WAL to it, and write its mark.
+//   3. Add the repair to the repair history.
+//   4. Write a .snap file, a snapshot record in the WAL, and the hard state.
+//   5. Move the old store aside, and switch engine.json to the new store.
+//   6. Remove the mark and the corruption note.
 //
 // The mark is a file that says that the new store is complete. After a crash before the switch, the
 // next start repairs again, and reuses the marked store if there is one.
 //
-// The steps in brackets run only for a store that is beyond the WAL. They change the WAL just as a
-// leader's snapshot would, and the next start treats the store as such a snapshot.
+// Step 4 runs only for a store that is beyond the WAL. It changes the WAL just as a leader's
+// snapshot would, and the next start treats the store as such a snapshot.
 import { basename } from "node:path";
 import type { Backend } from "@kvorum/backends";
 import { cleanUpAfter, type LogIndex } from "@kvorum/base";
@@ -163,7 +167,10 @@ async function removeUnusedStores(context: RepairContext): Promise<void> {
   }
 }
 
-/** The arrival number in the directory name of a repaired store. Its value has no meaning. */
+/**
+ * The suffix of a repaired store's directory name. `receivedName` uses the suffix to distinguish
+ * snapshots that have the same index. This value is arbitrary.
+ */
 const REPAIR_ARRIVAL = 0xe0;
 /** Taken instead if the store in use has that name, from an earlier repair at the same index. */
 const SPARE_REPAIR_ARRIVAL = 0xe1;

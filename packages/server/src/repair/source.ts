@@ -21,7 +21,10 @@ export interface RepairContext extends InstallContext {
 export interface NewStore {
   /** The name of its directory within the member's directory. */
   readonly name: string;
-  /** If the WAL was applied to the store, only `index` and `term` were updated here. */
+  /**
+   * The new store's position. If `buildNewStore` has applied WAL entries to the store, `index` and
+   * `term` include them, but the other fields still describe the store as its source supplied it.
+   */
   readonly head: StoreHead;
   readonly placement: Placement;
   /** Names the source in the server log, such as "member 8e9e05c52164694d". */

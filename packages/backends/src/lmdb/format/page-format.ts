@@ -45,7 +45,10 @@ const MAGIC = 0xbeefc0de;
 const DATA_VERSION = 2;
 const META_BYTES = 168;
 const PAGE_BYTES_AT = 48;
-/** The size of a page header in LMDB's releases, whose data format has another version. */
+/**
+ * The size of a page header in LMDB's stable releases. lmdb-js uses LMDB's development branch,
+ * which has a larger header and another format version.
+ */
 const RELEASED_HEADER_BYTES = 16;
 
 /**

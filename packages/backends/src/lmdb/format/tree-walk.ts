@@ -29,8 +29,8 @@ export interface TreeWalkOptions extends TreeScanOptions {
 /**
  * Walks the trees of one file, and throws at the first deviation from LMDB's format.
  *
- *     node = low and high half of data length or child (4) | flags, or bits of the child (2)
- *       | key length (2) | key | data
+ *     leaf node = data length (4) | flags (2) | key length (2) | key | data
+ *     branch node = child's page number (6) | key length (2) | key
  *     data in overflow pages = first page (8) | transaction (8) | pages (8)
  *     overflow page header = number (8) | transaction (8) | pad (2) | flags (2) | pages (4)
  */
