@@ -124,3 +124,13 @@ test("a member stays for a bad sector, for which its start would repair nothing"
   exit.stop();
   expect(members.events).toEqual([expect.stringContaining("run kvorumutl repair")]);
 });
+
+test("a member exits for a corruption that it finds just after an earlier one was cleared", async () => {
+  const members = new Members(3);
+  const exit = members.damage(1n);
+  await members.clock.run(1_000);
+  members.corrupt.set(1n, new Error("corrupt again"));
+  exit.begin();
+  await members.clock.run(10 * MINUTE_MS);
+  expect(members.events).toEqual(["1 exits"]);
+});

@@ -57,31 +57,33 @@ const RETRY_MS = 60_000;
 export class RepairExit {
   readonly #options: RepairExitOptions;
   readonly #stopping = new AbortController();
-  #running: Promise<void> | undefined;
+  /** The corruption for which this member last began to try. */
+  #reason: Error | undefined;
 
   constructor(options: RepairExitOptions) {
     this.#options = options;
   }
 
   /**
-   * Starts trying to exit, and keeps trying while the store is corrupt. Further calls do nothing.
+   * Starts trying to exit, and keeps trying while the store has this corruption. Further calls for
+   * the same corruption do nothing.
    */
   begin(): void {
-    if (this.#options.member.exitsForRepair !== true) return;
-    this.#running ??= this.#run().finally(() => {
-      this.#running = undefined;
-    });
+    const { member, corruption } = this.#options;
+    const { error } = corruption;
+    if (member.exitsForRepair !== true || error === undefined || error === this.#reason) return;
+    this.#reason = error;
+    void this.#run(error);
   }
 
   stop(): void {
     this.#stopping.abort();
   }
 
-  async #run(): Promise<void> {
+  async #run(error: Error): Promise<void> {
     const { member, corruption } = this.#options;
     const { signal } = this.#stopping;
-    const { error } = corruption;
-    const isWanted = () => !signal.aborted && error !== undefined && corruption.error === error;
+    const isWanted = () => !signal.aborted && corruption.error === error;
     let logged: string | undefined;
     for (let waitMs = FIRST_WAIT_MS; ; waitMs = RETRY_MS) {
       await pause(member.clock, waitMs, signal);
