@@ -1,7 +1,5 @@
-// Generates packages/api/src/gen from packages/api/proto: buf drives ts-proto, then one helper of
-// the generated code is replaced. ts-proto refuses an int64 above 2^53-1; etcd's clients do send
-// such numbers (a limit or revision of MaxInt64), so ours saturates instead. The files' descriptors
-// are written beside it, for what is driven by them: the JSON form of messages.
+// Generates packages/api/src/gen from packages/api/proto. buf drives ts-proto, and `patched` then
+// changes the generated code. The files' descriptors are written beside it, for the JSON format.
 import { execFileSync } from "node:child_process";
 import { readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 
@@ -12,25 +10,33 @@ execFileSync("npx", ["--no-install", "buf", "generate"], { cwd: api, stdio: "inh
 
 writeDescriptors();
 
-const helper = /function longToNumber\(int64[\s\S]*?\n}\n/;
-for (const name of readdirSync(gen, { recursive: true })) {
-  if (!name.endsWith(".ts")) continue;
+for (const name of readdirSync(gen)) {
   const file = new URL(name, gen);
-  let text = readFileSync(file, "utf8");
-  if (helper.test(text)) {
-    text = text.replace(helper, "");
-    const depth = "../".repeat(name.split("/").length);
-    text = text.replace(
-      /(import \{ BinaryReader.*\n)/,
-      `$1import { int64ToNumber as longToNumber } from "${depth}int64.js";\n`,
-    );
-  }
-  // Within a oneof, ts-proto declares a JS_NUMBER field as a number but writes it as a bigint.
-  text = text.replace(
-    /(case "(?:version|createRevision|modRevision)":\n)(\s*)if \(BigInt.asIntN[\s\S]*?\n\2}\n(.*)\.int64\((message\.targetUnion\.value)\)/g,
-    "$1$3.int64(BigInt($4))",
-  );
-  writeFileSync(file, text);
+  writeFileSync(file, patched(readFileSync(file, "utf8")));
+}
+
+/**
+ * ts-proto refuses an int64 above 2^53-1, which etcd's clients do send. It also makes a bigint for
+ * each 64-bit number, and a new empty array for each bytes field of each message.
+ */
+function patched(generated) {
+  const text = generated
+    .replace(/function longToNumber\(int64[\s\S]*?\n}\n/, "")
+    .replace(/longToNumber\(reader\.(u?int64)\(\)\)/g, 'readNumber(reader, "$1")')
+    // Within a oneof, ts-proto declares a JS_NUMBER field as a number but writes it as a bigint.
+    .replace(
+      /(case "(?:version|createRevision|modRevision)":\n)(\s*)if \(BigInt.asIntN[\s\S]*?\n\2}\n(.*)\.int64\((message\.targetUnion\.value)\)/g,
+      "$1$3.int64(BigInt($4))",
+    )
+    .replace(/ *if \(BigInt\.as(?:Int|Uint)N\(64, BigInt\(.*\n.*throw .*\n *}\n/g, "")
+    .replace(/(writer\.uint32\(\d+\))\.(u?int64)\(BigInt\((.*)\)\);/g, 'writeNumber($1, "$2", $3);')
+    .replaceAll("new Uint8Array(0)", "NO_BYTES");
+  const used = ["readNumber", "writeNumber"].filter((helper) => text.includes(`${helper}(`));
+  const imports = used.length > 0 ? `import { ${used.join(", ")} } from "../int64.js";\n` : "";
+  const constant = text.includes("NO_BYTES") ? "const NO_BYTES = new Uint8Array(0);\n" : "";
+  return text
+    .replace(/import \{ BinaryReader.*\n/, (line) => line + imports)
+    .replace(/export const protobufPackage.*\n/, (line) => line + constant);
 }
 
 function writeDescriptors() {

@@ -70,7 +70,7 @@ export class WireReader {
     throw new WireError(`varint longer than 10 bytes before byte ${this.position}`);
   }
 
-  /** An int64 as a number, saturated at ±(2^53 - 1) as `int64ToNumber` does. */
+  /** An int64 as a number, saturated at ±(2^53 - 1) as `readNumber` does. */
   int64(): number {
     const buffer = this.buffer;
     let byte = buffer[this.position++]!;

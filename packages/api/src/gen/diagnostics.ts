@@ -6,10 +6,11 @@
 
 /* eslint-disable */
 import { BinaryReader, BinaryWriter } from "@bufbuild/protobuf/wire";
-import { int64ToNumber as longToNumber } from "../int64.js";
+import { readNumber, writeNumber } from "../int64.js";
 import { ResponseHeader } from "./rpc.js";
 
 export const protobufPackage = "kvorumpb";
+const NO_BYTES = new Uint8Array(0);
 
 export const protobufFileName = "diagnostics.proto";
 
@@ -188,7 +189,7 @@ export interface EngineResponse {
 }
 
 function createBaseUsageRequest(): UsageRequest {
-  return { prefix: new Uint8Array(0), depth: 0, limit: 0 };
+  return { prefix: NO_BYTES, depth: 0, limit: 0 };
 }
 
 export const UsageRequest: MessageFns<UsageRequest> = {
@@ -197,16 +198,10 @@ export const UsageRequest: MessageFns<UsageRequest> = {
       writer.uint32(10).bytes(message.prefix);
     }
     if (message.depth !== 0) {
-      if (BigInt.asIntN(64, BigInt(message.depth)) !== BigInt(message.depth)) {
-        throw new globalThis.Error("value provided for field BigInt(message.depth) of type int64 too large");
-      }
-      writer.uint32(16).int64(BigInt(message.depth));
+      writeNumber(writer.uint32(16), "int64", message.depth);
     }
     if (message.limit !== 0) {
-      if (BigInt.asIntN(64, BigInt(message.limit)) !== BigInt(message.limit)) {
-        throw new globalThis.Error("value provided for field BigInt(message.limit) of type int64 too large");
-      }
-      writer.uint32(24).int64(BigInt(message.limit));
+      writeNumber(writer.uint32(24), "int64", message.limit);
     }
     return writer;
   },
@@ -237,7 +232,7 @@ export const UsageRequest: MessageFns<UsageRequest> = {
               break;
             }
 
-            message.depth = longToNumber(reader.int64());
+            message.depth = readNumber(reader, "int64");
             continue;
           }
           case 3: {
@@ -245,7 +240,7 @@ export const UsageRequest: MessageFns<UsageRequest> = {
               break;
             }
 
-            message.limit = longToNumber(reader.int64());
+            message.limit = readNumber(reader, "int64");
             continue;
           }
         }
@@ -265,7 +260,7 @@ export const UsageRequest: MessageFns<UsageRequest> = {
   },
   fromPartial(object: DeepPartial<UsageRequest>): UsageRequest {
     const message = createBaseUsageRequest();
-    message.prefix = object.prefix ?? new Uint8Array(0);
+    message.prefix = object.prefix ?? NO_BYTES;
     message.depth = object.depth ?? 0;
     message.limit = object.limit ?? 0;
     return message;
@@ -273,7 +268,7 @@ export const UsageRequest: MessageFns<UsageRequest> = {
 };
 
 function createBasePrefixUsage(): PrefixUsage {
-  return { prefix: new Uint8Array(0), keys: 0, liveBytes: 0, historyBytes: 0, revisions: 0, truncated: false };
+  return { prefix: NO_BYTES, keys: 0, liveBytes: 0, historyBytes: 0, revisions: 0, truncated: false };
 }
 
 export const PrefixUsage: MessageFns<PrefixUsage> = {
@@ -282,28 +277,16 @@ export const PrefixUsage: MessageFns<PrefixUsage> = {
       writer.uint32(10).bytes(message.prefix);
     }
     if (message.keys !== 0) {
-      if (BigInt.asIntN(64, BigInt(message.keys)) !== BigInt(message.keys)) {
-        throw new globalThis.Error("value provided for field BigInt(message.keys) of type int64 too large");
-      }
-      writer.uint32(16).int64(BigInt(message.keys));
+      writeNumber(writer.uint32(16), "int64", message.keys);
     }
     if (message.liveBytes !== 0) {
-      if (BigInt.asIntN(64, BigInt(message.liveBytes)) !== BigInt(message.liveBytes)) {
-        throw new globalThis.Error("value provided for field BigInt(message.liveBytes) of type int64 too large");
-      }
-      writer.uint32(24).int64(BigInt(message.liveBytes));
+      writeNumber(writer.uint32(24), "int64", message.liveBytes);
     }
     if (message.historyBytes !== 0) {
-      if (BigInt.asIntN(64, BigInt(message.historyBytes)) !== BigInt(message.historyBytes)) {
-        throw new globalThis.Error("value provided for field BigInt(message.historyBytes) of type int64 too large");
-      }
-      writer.uint32(32).int64(BigInt(message.historyBytes));
+      writeNumber(writer.uint32(32), "int64", message.historyBytes);
     }
     if (message.revisions !== 0) {
-      if (BigInt.asIntN(64, BigInt(message.revisions)) !== BigInt(message.revisions)) {
-        throw new globalThis.Error("value provided for field BigInt(message.revisions) of type int64 too large");
-      }
-      writer.uint32(40).int64(BigInt(message.revisions));
+      writeNumber(writer.uint32(40), "int64", message.revisions);
     }
     if (message.truncated !== false) {
       writer.uint32(48).bool(message.truncated);
@@ -337,7 +320,7 @@ export const PrefixUsage: MessageFns<PrefixUsage> = {
               break;
             }
 
-            message.keys = longToNumber(reader.int64());
+            message.keys = readNumber(reader, "int64");
             continue;
           }
           case 3: {
@@ -345,7 +328,7 @@ export const PrefixUsage: MessageFns<PrefixUsage> = {
               break;
             }
 
-            message.liveBytes = longToNumber(reader.int64());
+            message.liveBytes = readNumber(reader, "int64");
             continue;
           }
           case 4: {
@@ -353,7 +336,7 @@ export const PrefixUsage: MessageFns<PrefixUsage> = {
               break;
             }
 
-            message.historyBytes = longToNumber(reader.int64());
+            message.historyBytes = readNumber(reader, "int64");
             continue;
           }
           case 5: {
@@ -361,7 +344,7 @@ export const PrefixUsage: MessageFns<PrefixUsage> = {
               break;
             }
 
-            message.revisions = longToNumber(reader.int64());
+            message.revisions = readNumber(reader, "int64");
             continue;
           }
           case 6: {
@@ -389,7 +372,7 @@ export const PrefixUsage: MessageFns<PrefixUsage> = {
   },
   fromPartial(object: DeepPartial<PrefixUsage>): PrefixUsage {
     const message = createBasePrefixUsage();
-    message.prefix = object.prefix ?? new Uint8Array(0);
+    message.prefix = object.prefix ?? NO_BYTES;
     message.keys = object.keys ?? 0;
     message.liveBytes = object.liveBytes ?? 0;
     message.historyBytes = object.historyBytes ?? 0;
@@ -435,10 +418,7 @@ export const UsageResponse: MessageFns<UsageResponse> = {
       PrefixUsage.encode(v!, writer.uint32(50).fork()).join();
     }
     if (message.compactRevision !== 0) {
-      if (BigInt.asIntN(64, BigInt(message.compactRevision)) !== BigInt(message.compactRevision)) {
-        throw new globalThis.Error("value provided for field BigInt(message.compactRevision) of type int64 too large");
-      }
-      writer.uint32(56).int64(BigInt(message.compactRevision));
+      writeNumber(writer.uint32(56), "int64", message.compactRevision);
     }
     if (message.partial !== false) {
       writer.uint32(64).bool(message.partial);
@@ -449,13 +429,10 @@ export const UsageResponse: MessageFns<UsageResponse> = {
           "value provided for field BigInt(message.retainedTombstones) of type int64 too large",
         );
       }
-      writer.uint32(72).int64(BigInt(message.retainedTombstones));
+      writeNumber(writer.uint32(72), "int64", message.retainedTombstones);
     }
     if (message.retainedBytes !== 0) {
-      if (BigInt.asIntN(64, BigInt(message.retainedBytes)) !== BigInt(message.retainedBytes)) {
-        throw new globalThis.Error("value provided for field BigInt(message.retainedBytes) of type int64 too large");
-      }
-      writer.uint32(80).int64(BigInt(message.retainedBytes));
+      writeNumber(writer.uint32(80), "int64", message.retainedBytes);
     }
     return writer;
   },
@@ -526,7 +503,7 @@ export const UsageResponse: MessageFns<UsageResponse> = {
               break;
             }
 
-            message.compactRevision = longToNumber(reader.int64());
+            message.compactRevision = readNumber(reader, "int64");
             continue;
           }
           case 8: {
@@ -542,7 +519,7 @@ export const UsageResponse: MessageFns<UsageResponse> = {
               break;
             }
 
-            message.retainedTombstones = longToNumber(reader.int64());
+            message.retainedTombstones = readNumber(reader, "int64");
             continue;
           }
           case 10: {
@@ -550,7 +527,7 @@ export const UsageResponse: MessageFns<UsageResponse> = {
               break;
             }
 
-            message.retainedBytes = longToNumber(reader.int64());
+            message.retainedBytes = readNumber(reader, "int64");
             continue;
           }
         }
@@ -597,10 +574,7 @@ function createBaseTrafficRequest(): TrafficRequest {
 export const TrafficRequest: MessageFns<TrafficRequest> = {
   encode(message: TrafficRequest, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
     if (message.limit !== 0) {
-      if (BigInt.asIntN(64, BigInt(message.limit)) !== BigInt(message.limit)) {
-        throw new globalThis.Error("value provided for field BigInt(message.limit) of type int64 too large");
-      }
-      writer.uint32(8).int64(BigInt(message.limit));
+      writeNumber(writer.uint32(8), "int64", message.limit);
     }
     return writer;
   },
@@ -623,7 +597,7 @@ export const TrafficRequest: MessageFns<TrafficRequest> = {
               break;
             }
 
-            message.limit = longToNumber(reader.int64());
+            message.limit = readNumber(reader, "int64");
             continue;
           }
         }
@@ -653,7 +627,7 @@ function createBaseTrafficRow(): TrafficRow {
     address: "",
     user: "",
     method: "",
-    prefix: new Uint8Array(0),
+    prefix: NO_BYTES,
     requests: 0,
     receivedBytes: 0,
     sentBytes: 0,
@@ -678,34 +652,19 @@ export const TrafficRow: MessageFns<TrafficRow> = {
       writer.uint32(34).bytes(message.prefix);
     }
     if (message.requests !== 0) {
-      if (BigInt.asIntN(64, BigInt(message.requests)) !== BigInt(message.requests)) {
-        throw new globalThis.Error("value provided for field BigInt(message.requests) of type int64 too large");
-      }
-      writer.uint32(40).int64(BigInt(message.requests));
+      writeNumber(writer.uint32(40), "int64", message.requests);
     }
     if (message.receivedBytes !== 0) {
-      if (BigInt.asIntN(64, BigInt(message.receivedBytes)) !== BigInt(message.receivedBytes)) {
-        throw new globalThis.Error("value provided for field BigInt(message.receivedBytes) of type int64 too large");
-      }
-      writer.uint32(48).int64(BigInt(message.receivedBytes));
+      writeNumber(writer.uint32(48), "int64", message.receivedBytes);
     }
     if (message.sentBytes !== 0) {
-      if (BigInt.asIntN(64, BigInt(message.sentBytes)) !== BigInt(message.sentBytes)) {
-        throw new globalThis.Error("value provided for field BigInt(message.sentBytes) of type int64 too large");
-      }
-      writer.uint32(56).int64(BigInt(message.sentBytes));
+      writeNumber(writer.uint32(56), "int64", message.sentBytes);
     }
     if (message.errors !== 0) {
-      if (BigInt.asIntN(64, BigInt(message.errors)) !== BigInt(message.errors)) {
-        throw new globalThis.Error("value provided for field BigInt(message.errors) of type int64 too large");
-      }
-      writer.uint32(64).int64(BigInt(message.errors));
+      writeNumber(writer.uint32(64), "int64", message.errors);
     }
     if (message.watchers !== 0) {
-      if (BigInt.asIntN(64, BigInt(message.watchers)) !== BigInt(message.watchers)) {
-        throw new globalThis.Error("value provided for field BigInt(message.watchers) of type int64 too large");
-      }
-      writer.uint32(72).int64(BigInt(message.watchers));
+      writeNumber(writer.uint32(72), "int64", message.watchers);
     }
     if (message.others !== false) {
       writer.uint32(80).bool(message.others);
@@ -763,7 +722,7 @@ export const TrafficRow: MessageFns<TrafficRow> = {
               break;
             }
 
-            message.requests = longToNumber(reader.int64());
+            message.requests = readNumber(reader, "int64");
             continue;
           }
           case 6: {
@@ -771,7 +730,7 @@ export const TrafficRow: MessageFns<TrafficRow> = {
               break;
             }
 
-            message.receivedBytes = longToNumber(reader.int64());
+            message.receivedBytes = readNumber(reader, "int64");
             continue;
           }
           case 7: {
@@ -779,7 +738,7 @@ export const TrafficRow: MessageFns<TrafficRow> = {
               break;
             }
 
-            message.sentBytes = longToNumber(reader.int64());
+            message.sentBytes = readNumber(reader, "int64");
             continue;
           }
           case 8: {
@@ -787,7 +746,7 @@ export const TrafficRow: MessageFns<TrafficRow> = {
               break;
             }
 
-            message.errors = longToNumber(reader.int64());
+            message.errors = readNumber(reader, "int64");
             continue;
           }
           case 9: {
@@ -795,7 +754,7 @@ export const TrafficRow: MessageFns<TrafficRow> = {
               break;
             }
 
-            message.watchers = longToNumber(reader.int64());
+            message.watchers = readNumber(reader, "int64");
             continue;
           }
           case 10: {
@@ -826,7 +785,7 @@ export const TrafficRow: MessageFns<TrafficRow> = {
     message.address = object.address ?? "";
     message.user = object.user ?? "";
     message.method = object.method ?? "";
-    message.prefix = object.prefix ?? new Uint8Array(0);
+    message.prefix = object.prefix ?? NO_BYTES;
     message.requests = object.requests ?? 0;
     message.receivedBytes = object.receivedBytes ?? 0;
     message.sentBytes = object.sentBytes ?? 0;
@@ -856,10 +815,7 @@ export const TrafficResponse: MessageFns<TrafficResponse> = {
       ResponseHeader.encode(message.header, writer.uint32(10).fork()).join();
     }
     if (message.windowMs !== 0) {
-      if (BigInt.asIntN(64, BigInt(message.windowMs)) !== BigInt(message.windowMs)) {
-        throw new globalThis.Error("value provided for field BigInt(message.windowMs) of type int64 too large");
-      }
-      writer.uint32(16).int64(BigInt(message.windowMs));
+      writeNumber(writer.uint32(16), "int64", message.windowMs);
     }
     if (message.total !== undefined) {
       TrafficRow.encode(message.total, writer.uint32(26).fork()).join();
@@ -908,7 +864,7 @@ export const TrafficResponse: MessageFns<TrafficResponse> = {
               break;
             }
 
-            message.windowMs = longToNumber(reader.int64());
+            message.windowMs = readNumber(reader, "int64");
             continue;
           }
           case 3: {
@@ -995,7 +951,7 @@ export const TrafficResponse: MessageFns<TrafficResponse> = {
 };
 
 function createBaseKeyHistoryRequest(): KeyHistoryRequest {
-  return { key: new Uint8Array(0), beforeRevision: 0, limit: 0, withValues: false, serializable: false };
+  return { key: NO_BYTES, beforeRevision: 0, limit: 0, withValues: false, serializable: false };
 }
 
 export const KeyHistoryRequest: MessageFns<KeyHistoryRequest> = {
@@ -1004,16 +960,10 @@ export const KeyHistoryRequest: MessageFns<KeyHistoryRequest> = {
       writer.uint32(10).bytes(message.key);
     }
     if (message.beforeRevision !== 0) {
-      if (BigInt.asIntN(64, BigInt(message.beforeRevision)) !== BigInt(message.beforeRevision)) {
-        throw new globalThis.Error("value provided for field BigInt(message.beforeRevision) of type int64 too large");
-      }
-      writer.uint32(16).int64(BigInt(message.beforeRevision));
+      writeNumber(writer.uint32(16), "int64", message.beforeRevision);
     }
     if (message.limit !== 0) {
-      if (BigInt.asIntN(64, BigInt(message.limit)) !== BigInt(message.limit)) {
-        throw new globalThis.Error("value provided for field BigInt(message.limit) of type int64 too large");
-      }
-      writer.uint32(24).int64(BigInt(message.limit));
+      writeNumber(writer.uint32(24), "int64", message.limit);
     }
     if (message.withValues !== false) {
       writer.uint32(32).bool(message.withValues);
@@ -1050,7 +1000,7 @@ export const KeyHistoryRequest: MessageFns<KeyHistoryRequest> = {
               break;
             }
 
-            message.beforeRevision = longToNumber(reader.int64());
+            message.beforeRevision = readNumber(reader, "int64");
             continue;
           }
           case 3: {
@@ -1058,7 +1008,7 @@ export const KeyHistoryRequest: MessageFns<KeyHistoryRequest> = {
               break;
             }
 
-            message.limit = longToNumber(reader.int64());
+            message.limit = readNumber(reader, "int64");
             continue;
           }
           case 4: {
@@ -1094,7 +1044,7 @@ export const KeyHistoryRequest: MessageFns<KeyHistoryRequest> = {
   },
   fromPartial(object: DeepPartial<KeyHistoryRequest>): KeyHistoryRequest {
     const message = createBaseKeyHistoryRequest();
-    message.key = object.key ?? new Uint8Array(0);
+    message.key = object.key ?? NO_BYTES;
     message.beforeRevision = object.beforeRevision ?? 0;
     message.limit = object.limit ?? 0;
     message.withValues = object.withValues ?? false;
@@ -1112,38 +1062,26 @@ function createBaseKeyVersion(): KeyVersion {
     createRevision: 0,
     lease: 0n,
     valueBytes: 0,
-    value: new Uint8Array(0),
+    value: NO_BYTES,
   };
 }
 
 export const KeyVersion: MessageFns<KeyVersion> = {
   encode(message: KeyVersion, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
     if (message.revision !== 0) {
-      if (BigInt.asIntN(64, BigInt(message.revision)) !== BigInt(message.revision)) {
-        throw new globalThis.Error("value provided for field BigInt(message.revision) of type int64 too large");
-      }
-      writer.uint32(8).int64(BigInt(message.revision));
+      writeNumber(writer.uint32(8), "int64", message.revision);
     }
     if (message.timeMs !== 0) {
-      if (BigInt.asIntN(64, BigInt(message.timeMs)) !== BigInt(message.timeMs)) {
-        throw new globalThis.Error("value provided for field BigInt(message.timeMs) of type int64 too large");
-      }
-      writer.uint32(16).int64(BigInt(message.timeMs));
+      writeNumber(writer.uint32(16), "int64", message.timeMs);
     }
     if (message.deleted !== false) {
       writer.uint32(24).bool(message.deleted);
     }
     if (message.version !== 0) {
-      if (BigInt.asIntN(64, BigInt(message.version)) !== BigInt(message.version)) {
-        throw new globalThis.Error("value provided for field BigInt(message.version) of type int64 too large");
-      }
-      writer.uint32(32).int64(BigInt(message.version));
+      writeNumber(writer.uint32(32), "int64", message.version);
     }
     if (message.createRevision !== 0) {
-      if (BigInt.asIntN(64, BigInt(message.createRevision)) !== BigInt(message.createRevision)) {
-        throw new globalThis.Error("value provided for field BigInt(message.createRevision) of type int64 too large");
-      }
-      writer.uint32(40).int64(BigInt(message.createRevision));
+      writeNumber(writer.uint32(40), "int64", message.createRevision);
     }
     if (message.lease !== 0n) {
       if (BigInt.asIntN(64, message.lease) !== message.lease) {
@@ -1152,10 +1090,7 @@ export const KeyVersion: MessageFns<KeyVersion> = {
       writer.uint32(48).int64(message.lease);
     }
     if (message.valueBytes !== 0) {
-      if (BigInt.asIntN(64, BigInt(message.valueBytes)) !== BigInt(message.valueBytes)) {
-        throw new globalThis.Error("value provided for field BigInt(message.valueBytes) of type int64 too large");
-      }
-      writer.uint32(56).int64(BigInt(message.valueBytes));
+      writeNumber(writer.uint32(56), "int64", message.valueBytes);
     }
     if (message.value.length !== 0) {
       writer.uint32(66).bytes(message.value);
@@ -1181,7 +1116,7 @@ export const KeyVersion: MessageFns<KeyVersion> = {
               break;
             }
 
-            message.revision = longToNumber(reader.int64());
+            message.revision = readNumber(reader, "int64");
             continue;
           }
           case 2: {
@@ -1189,7 +1124,7 @@ export const KeyVersion: MessageFns<KeyVersion> = {
               break;
             }
 
-            message.timeMs = longToNumber(reader.int64());
+            message.timeMs = readNumber(reader, "int64");
             continue;
           }
           case 3: {
@@ -1205,7 +1140,7 @@ export const KeyVersion: MessageFns<KeyVersion> = {
               break;
             }
 
-            message.version = longToNumber(reader.int64());
+            message.version = readNumber(reader, "int64");
             continue;
           }
           case 5: {
@@ -1213,7 +1148,7 @@ export const KeyVersion: MessageFns<KeyVersion> = {
               break;
             }
 
-            message.createRevision = longToNumber(reader.int64());
+            message.createRevision = readNumber(reader, "int64");
             continue;
           }
           case 6: {
@@ -1229,7 +1164,7 @@ export const KeyVersion: MessageFns<KeyVersion> = {
               break;
             }
 
-            message.valueBytes = longToNumber(reader.int64());
+            message.valueBytes = readNumber(reader, "int64");
             continue;
           }
           case 8: {
@@ -1264,7 +1199,7 @@ export const KeyVersion: MessageFns<KeyVersion> = {
     message.createRevision = object.createRevision ?? 0;
     message.lease = (object.lease !== undefined && object.lease !== null) ? BigInt(object.lease) : 0n;
     message.valueBytes = object.valueBytes ?? 0;
-    message.value = object.value ?? new Uint8Array(0);
+    message.value = object.value ?? NO_BYTES;
     return message;
   },
 };
@@ -1285,10 +1220,7 @@ export const KeyHistoryResponse: MessageFns<KeyHistoryResponse> = {
       writer.uint32(24).bool(message.more);
     }
     if (message.compactRevision !== 0) {
-      if (BigInt.asIntN(64, BigInt(message.compactRevision)) !== BigInt(message.compactRevision)) {
-        throw new globalThis.Error("value provided for field BigInt(message.compactRevision) of type int64 too large");
-      }
-      writer.uint32(32).int64(BigInt(message.compactRevision));
+      writeNumber(writer.uint32(32), "int64", message.compactRevision);
     }
     return writer;
   },
@@ -1335,7 +1267,7 @@ export const KeyHistoryResponse: MessageFns<KeyHistoryResponse> = {
               break;
             }
 
-            message.compactRevision = longToNumber(reader.int64());
+            message.compactRevision = readNumber(reader, "int64");
             continue;
           }
         }
@@ -1530,16 +1462,10 @@ function createBaseRevisionAtRequest(): RevisionAtRequest {
 export const RevisionAtRequest: MessageFns<RevisionAtRequest> = {
   encode(message: RevisionAtRequest, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
     if (message.timeMs !== 0) {
-      if (BigInt.asIntN(64, BigInt(message.timeMs)) !== BigInt(message.timeMs)) {
-        throw new globalThis.Error("value provided for field BigInt(message.timeMs) of type int64 too large");
-      }
-      writer.uint32(8).int64(BigInt(message.timeMs));
+      writeNumber(writer.uint32(8), "int64", message.timeMs);
     }
     if (message.agoMs !== 0) {
-      if (BigInt.asIntN(64, BigInt(message.agoMs)) !== BigInt(message.agoMs)) {
-        throw new globalThis.Error("value provided for field BigInt(message.agoMs) of type int64 too large");
-      }
-      writer.uint32(16).int64(BigInt(message.agoMs));
+      writeNumber(writer.uint32(16), "int64", message.agoMs);
     }
     return writer;
   },
@@ -1562,7 +1488,7 @@ export const RevisionAtRequest: MessageFns<RevisionAtRequest> = {
               break;
             }
 
-            message.timeMs = longToNumber(reader.int64());
+            message.timeMs = readNumber(reader, "int64");
             continue;
           }
           case 2: {
@@ -1570,7 +1496,7 @@ export const RevisionAtRequest: MessageFns<RevisionAtRequest> = {
               break;
             }
 
-            message.agoMs = longToNumber(reader.int64());
+            message.agoMs = readNumber(reader, "int64");
             continue;
           }
         }
@@ -1606,28 +1532,16 @@ export const RevisionAtResponse: MessageFns<RevisionAtResponse> = {
       ResponseHeader.encode(message.header, writer.uint32(10).fork()).join();
     }
     if (message.revision !== 0) {
-      if (BigInt.asIntN(64, BigInt(message.revision)) !== BigInt(message.revision)) {
-        throw new globalThis.Error("value provided for field BigInt(message.revision) of type int64 too large");
-      }
-      writer.uint32(16).int64(BigInt(message.revision));
+      writeNumber(writer.uint32(16), "int64", message.revision);
     }
     if (message.timeMs !== 0) {
-      if (BigInt.asIntN(64, BigInt(message.timeMs)) !== BigInt(message.timeMs)) {
-        throw new globalThis.Error("value provided for field BigInt(message.timeMs) of type int64 too large");
-      }
-      writer.uint32(24).int64(BigInt(message.timeMs));
+      writeNumber(writer.uint32(24), "int64", message.timeMs);
     }
     if (message.nowMs !== 0) {
-      if (BigInt.asIntN(64, BigInt(message.nowMs)) !== BigInt(message.nowMs)) {
-        throw new globalThis.Error("value provided for field BigInt(message.nowMs) of type int64 too large");
-      }
-      writer.uint32(32).int64(BigInt(message.nowMs));
+      writeNumber(writer.uint32(32), "int64", message.nowMs);
     }
     if (message.clockStepMs !== 0) {
-      if (BigInt.asIntN(64, BigInt(message.clockStepMs)) !== BigInt(message.clockStepMs)) {
-        throw new globalThis.Error("value provided for field BigInt(message.clockStepMs) of type int64 too large");
-      }
-      writer.uint32(40).int64(BigInt(message.clockStepMs));
+      writeNumber(writer.uint32(40), "int64", message.clockStepMs);
     }
     return writer;
   },
@@ -1658,7 +1572,7 @@ export const RevisionAtResponse: MessageFns<RevisionAtResponse> = {
               break;
             }
 
-            message.revision = longToNumber(reader.int64());
+            message.revision = readNumber(reader, "int64");
             continue;
           }
           case 3: {
@@ -1666,7 +1580,7 @@ export const RevisionAtResponse: MessageFns<RevisionAtResponse> = {
               break;
             }
 
-            message.timeMs = longToNumber(reader.int64());
+            message.timeMs = readNumber(reader, "int64");
             continue;
           }
           case 4: {
@@ -1674,7 +1588,7 @@ export const RevisionAtResponse: MessageFns<RevisionAtResponse> = {
               break;
             }
 
-            message.nowMs = longToNumber(reader.int64());
+            message.nowMs = readNumber(reader, "int64");
             continue;
           }
           case 5: {
@@ -1682,7 +1596,7 @@ export const RevisionAtResponse: MessageFns<RevisionAtResponse> = {
               break;
             }
 
-            message.clockStepMs = longToNumber(reader.int64());
+            message.clockStepMs = readNumber(reader, "int64");
             continue;
           }
         }

@@ -6,7 +6,7 @@
 
 /* eslint-disable */
 import { BinaryReader, BinaryWriter } from "@bufbuild/protobuf/wire";
-import { int64ToNumber as longToNumber } from "../int64.js";
+import { readNumber, writeNumber } from "../int64.js";
 
 export const protobufPackage = "historypb";
 
@@ -83,10 +83,7 @@ function createBaseHistory(): History {
 export const History: MessageFns<History> = {
   encode(message: History, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
     if (message.index !== 0) {
-      if (BigInt.asUintN(64, BigInt(message.index)) !== BigInt(message.index)) {
-        throw new globalThis.Error("value provided for field BigInt(message.index) of type uint64 too large");
-      }
-      writer.uint32(8).uint64(BigInt(message.index));
+      writeNumber(writer.uint32(8), "uint64", message.index);
     }
     if (message.origin !== undefined) {
       Origin.encode(message.origin, writer.uint32(18).fork()).join();
@@ -115,7 +112,7 @@ export const History: MessageFns<History> = {
               break;
             }
 
-            message.index = longToNumber(reader.uint64());
+            message.index = readNumber(reader, "uint64");
             continue;
           }
           case 2: {
@@ -167,10 +164,7 @@ function createBaseOrigin(): Origin {
 export const Origin: MessageFns<Origin> = {
   encode(message: Origin, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
     if (message.revision !== 0) {
-      if (BigInt.asUintN(64, BigInt(message.revision)) !== BigInt(message.revision)) {
-        throw new globalThis.Error("value provided for field BigInt(message.revision) of type uint64 too large");
-      }
-      writer.uint32(8).uint64(BigInt(message.revision));
+      writeNumber(writer.uint32(8), "uint64", message.revision);
     }
     if (message.hash !== 0n) {
       if (BigInt.asUintN(64, message.hash) !== message.hash) {
@@ -199,7 +193,7 @@ export const Origin: MessageFns<Origin> = {
               break;
             }
 
-            message.revision = longToNumber(reader.uint64());
+            message.revision = readNumber(reader, "uint64");
             continue;
           }
           case 2: {
@@ -250,31 +244,19 @@ function createBaseEpoch(): Epoch {
 export const Epoch: MessageFns<Epoch> = {
   encode(message: Epoch, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
     if (message.term !== 0) {
-      if (BigInt.asUintN(64, BigInt(message.term)) !== BigInt(message.term)) {
-        throw new globalThis.Error("value provided for field BigInt(message.term) of type uint64 too large");
-      }
-      writer.uint32(8).uint64(BigInt(message.term));
+      writeNumber(writer.uint32(8), "uint64", message.term);
     }
     if (message.first !== 0) {
-      if (BigInt.asUintN(64, BigInt(message.first)) !== BigInt(message.first)) {
-        throw new globalThis.Error("value provided for field BigInt(message.first) of type uint64 too large");
-      }
-      writer.uint32(16).uint64(BigInt(message.first));
+      writeNumber(writer.uint32(16), "uint64", message.first);
     }
     if (message.last !== 0) {
-      if (BigInt.asUintN(64, BigInt(message.last)) !== BigInt(message.last)) {
-        throw new globalThis.Error("value provided for field BigInt(message.last) of type uint64 too large");
-      }
-      writer.uint32(24).uint64(BigInt(message.last));
+      writeNumber(writer.uint32(24), "uint64", message.last);
     }
     if (message.isWhole !== false) {
       writer.uint32(32).bool(message.isWhole);
     }
     if (message.proposalIndex !== 0) {
-      if (BigInt.asUintN(64, BigInt(message.proposalIndex)) !== BigInt(message.proposalIndex)) {
-        throw new globalThis.Error("value provided for field BigInt(message.proposalIndex) of type uint64 too large");
-      }
-      writer.uint32(40).uint64(BigInt(message.proposalIndex));
+      writeNumber(writer.uint32(40), "uint64", message.proposalIndex);
     }
     if (message.proposalId !== 0n) {
       if (BigInt.asUintN(64, message.proposalId) !== message.proposalId) {
@@ -286,16 +268,10 @@ export const Epoch: MessageFns<Epoch> = {
       writer.uint32(61).fixed32(message.sum);
     }
     if (message.revision !== 0) {
-      if (BigInt.asUintN(64, BigInt(message.revision)) !== BigInt(message.revision)) {
-        throw new globalThis.Error("value provided for field BigInt(message.revision) of type uint64 too large");
-      }
-      writer.uint32(64).uint64(BigInt(message.revision));
+      writeNumber(writer.uint32(64), "uint64", message.revision);
     }
     if (message.beganMs !== 0) {
-      if (BigInt.asUintN(64, BigInt(message.beganMs)) !== BigInt(message.beganMs)) {
-        throw new globalThis.Error("value provided for field BigInt(message.beganMs) of type uint64 too large");
-      }
-      writer.uint32(72).uint64(BigInt(message.beganMs));
+      writeNumber(writer.uint32(72), "uint64", message.beganMs);
     }
     return writer;
   },
@@ -318,7 +294,7 @@ export const Epoch: MessageFns<Epoch> = {
               break;
             }
 
-            message.term = longToNumber(reader.uint64());
+            message.term = readNumber(reader, "uint64");
             continue;
           }
           case 2: {
@@ -326,7 +302,7 @@ export const Epoch: MessageFns<Epoch> = {
               break;
             }
 
-            message.first = longToNumber(reader.uint64());
+            message.first = readNumber(reader, "uint64");
             continue;
           }
           case 3: {
@@ -334,7 +310,7 @@ export const Epoch: MessageFns<Epoch> = {
               break;
             }
 
-            message.last = longToNumber(reader.uint64());
+            message.last = readNumber(reader, "uint64");
             continue;
           }
           case 4: {
@@ -350,7 +326,7 @@ export const Epoch: MessageFns<Epoch> = {
               break;
             }
 
-            message.proposalIndex = longToNumber(reader.uint64());
+            message.proposalIndex = readNumber(reader, "uint64");
             continue;
           }
           case 6: {
@@ -374,7 +350,7 @@ export const Epoch: MessageFns<Epoch> = {
               break;
             }
 
-            message.revision = longToNumber(reader.uint64());
+            message.revision = readNumber(reader, "uint64");
             continue;
           }
           case 9: {
@@ -382,7 +358,7 @@ export const Epoch: MessageFns<Epoch> = {
               break;
             }
 
-            message.beganMs = longToNumber(reader.uint64());
+            message.beganMs = readNumber(reader, "uint64");
             continue;
           }
         }
@@ -564,10 +540,7 @@ function createBaseSample(): Sample {
 export const Sample: MessageFns<Sample> = {
   encode(message: Sample, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
     if (message.index !== 0) {
-      if (BigInt.asUintN(64, BigInt(message.index)) !== BigInt(message.index)) {
-        throw new globalThis.Error("value provided for field BigInt(message.index) of type uint64 too large");
-      }
-      writer.uint32(8).uint64(BigInt(message.index));
+      writeNumber(writer.uint32(8), "uint64", message.index);
     }
     if (message.sum !== 0) {
       writer.uint32(21).fixed32(message.sum);
@@ -593,7 +566,7 @@ export const Sample: MessageFns<Sample> = {
               break;
             }
 
-            message.index = longToNumber(reader.uint64());
+            message.index = readNumber(reader, "uint64");
             continue;
           }
           case 2: {

@@ -6,9 +6,10 @@
 
 /* eslint-disable */
 import { BinaryReader, BinaryWriter } from "@bufbuild/protobuf/wire";
-import { int64ToNumber as longToNumber } from "../int64.js";
+import { readNumber, writeNumber } from "../int64.js";
 
 export const protobufPackage = "mvccpb";
+const NO_BYTES = new Uint8Array(0);
 
 export const protobufFileName = "kv.proto";
 
@@ -33,7 +34,7 @@ export enum Event_EventType {
 }
 
 function createBaseKeyValue(): KeyValue {
-  return { key: new Uint8Array(0), createRevision: 0, modRevision: 0, version: 0, value: new Uint8Array(0), lease: 0n };
+  return { key: NO_BYTES, createRevision: 0, modRevision: 0, version: 0, value: NO_BYTES, lease: 0n };
 }
 
 export const KeyValue: MessageFns<KeyValue> = {
@@ -42,22 +43,13 @@ export const KeyValue: MessageFns<KeyValue> = {
       writer.uint32(10).bytes(message.key);
     }
     if (message.createRevision !== 0) {
-      if (BigInt.asIntN(64, BigInt(message.createRevision)) !== BigInt(message.createRevision)) {
-        throw new globalThis.Error("value provided for field BigInt(message.createRevision) of type int64 too large");
-      }
-      writer.uint32(16).int64(BigInt(message.createRevision));
+      writeNumber(writer.uint32(16), "int64", message.createRevision);
     }
     if (message.modRevision !== 0) {
-      if (BigInt.asIntN(64, BigInt(message.modRevision)) !== BigInt(message.modRevision)) {
-        throw new globalThis.Error("value provided for field BigInt(message.modRevision) of type int64 too large");
-      }
-      writer.uint32(24).int64(BigInt(message.modRevision));
+      writeNumber(writer.uint32(24), "int64", message.modRevision);
     }
     if (message.version !== 0) {
-      if (BigInt.asIntN(64, BigInt(message.version)) !== BigInt(message.version)) {
-        throw new globalThis.Error("value provided for field BigInt(message.version) of type int64 too large");
-      }
-      writer.uint32(32).int64(BigInt(message.version));
+      writeNumber(writer.uint32(32), "int64", message.version);
     }
     if (message.value.length !== 0) {
       writer.uint32(42).bytes(message.value);
@@ -97,7 +89,7 @@ export const KeyValue: MessageFns<KeyValue> = {
               break;
             }
 
-            message.createRevision = longToNumber(reader.int64());
+            message.createRevision = readNumber(reader, "int64");
             continue;
           }
           case 3: {
@@ -105,7 +97,7 @@ export const KeyValue: MessageFns<KeyValue> = {
               break;
             }
 
-            message.modRevision = longToNumber(reader.int64());
+            message.modRevision = readNumber(reader, "int64");
             continue;
           }
           case 4: {
@@ -113,7 +105,7 @@ export const KeyValue: MessageFns<KeyValue> = {
               break;
             }
 
-            message.version = longToNumber(reader.int64());
+            message.version = readNumber(reader, "int64");
             continue;
           }
           case 5: {
@@ -149,11 +141,11 @@ export const KeyValue: MessageFns<KeyValue> = {
   },
   fromPartial(object: DeepPartial<KeyValue>): KeyValue {
     const message = createBaseKeyValue();
-    message.key = object.key ?? new Uint8Array(0);
+    message.key = object.key ?? NO_BYTES;
     message.createRevision = object.createRevision ?? 0;
     message.modRevision = object.modRevision ?? 0;
     message.version = object.version ?? 0;
-    message.value = object.value ?? new Uint8Array(0);
+    message.value = object.value ?? NO_BYTES;
     message.lease = (object.lease !== undefined && object.lease !== null) ? BigInt(object.lease) : 0n;
     return message;
   },

@@ -6,7 +6,7 @@
 
 /* eslint-disable */
 import { BinaryReader, BinaryWriter } from "@bufbuild/protobuf/wire";
-import { int64ToNumber as longToNumber } from "../int64.js";
+import { readNumber, writeNumber } from "../int64.js";
 import { LeaseTimeToLiveRequest, LeaseTimeToLiveResponse } from "./rpc.js";
 
 export const protobufPackage = "leasepb";
@@ -40,16 +40,10 @@ export const Lease: MessageFns<Lease> = {
       writer.uint32(8).int64(message.ID);
     }
     if (message.TTL !== 0) {
-      if (BigInt.asIntN(64, BigInt(message.TTL)) !== BigInt(message.TTL)) {
-        throw new globalThis.Error("value provided for field BigInt(message.TTL) of type int64 too large");
-      }
-      writer.uint32(16).int64(BigInt(message.TTL));
+      writeNumber(writer.uint32(16), "int64", message.TTL);
     }
     if (message.RemainingTTL !== 0) {
-      if (BigInt.asIntN(64, BigInt(message.RemainingTTL)) !== BigInt(message.RemainingTTL)) {
-        throw new globalThis.Error("value provided for field BigInt(message.RemainingTTL) of type int64 too large");
-      }
-      writer.uint32(24).int64(BigInt(message.RemainingTTL));
+      writeNumber(writer.uint32(24), "int64", message.RemainingTTL);
     }
     return writer;
   },
@@ -80,7 +74,7 @@ export const Lease: MessageFns<Lease> = {
               break;
             }
 
-            message.TTL = longToNumber(reader.int64());
+            message.TTL = readNumber(reader, "int64");
             continue;
           }
           case 3: {
@@ -88,7 +82,7 @@ export const Lease: MessageFns<Lease> = {
               break;
             }
 
-            message.RemainingTTL = longToNumber(reader.int64());
+            message.RemainingTTL = readNumber(reader, "int64");
             continue;
           }
         }

@@ -6,9 +6,10 @@
 
 /* eslint-disable */
 import { BinaryReader, BinaryWriter } from "@bufbuild/protobuf/wire";
-import { int64ToNumber as longToNumber } from "../int64.js";
+import { readNumber, writeNumber } from "../int64.js";
 
 export const protobufPackage = "raftpb";
+const NO_BYTES = new Uint8Array(0);
 
 export const protobufFileName = "raft.proto";
 
@@ -126,7 +127,7 @@ export interface ConfChangeV2 {
 }
 
 function createBaseEntry(): Entry {
-  return { type: 0, term: 0, index: 0, data: new Uint8Array(0) };
+  return { type: 0, term: 0, index: 0, data: NO_BYTES };
 }
 
 export const Entry: MessageFns<Entry> = {
@@ -135,16 +136,10 @@ export const Entry: MessageFns<Entry> = {
       writer.uint32(8).int32(message.type);
     }
     if (message.term !== 0) {
-      if (BigInt.asUintN(64, BigInt(message.term)) !== BigInt(message.term)) {
-        throw new globalThis.Error("value provided for field BigInt(message.term) of type uint64 too large");
-      }
-      writer.uint32(16).uint64(BigInt(message.term));
+      writeNumber(writer.uint32(16), "uint64", message.term);
     }
     if (message.index !== 0) {
-      if (BigInt.asUintN(64, BigInt(message.index)) !== BigInt(message.index)) {
-        throw new globalThis.Error("value provided for field BigInt(message.index) of type uint64 too large");
-      }
-      writer.uint32(24).uint64(BigInt(message.index));
+      writeNumber(writer.uint32(24), "uint64", message.index);
     }
     if (message.data.length !== 0) {
       writer.uint32(34).bytes(message.data);
@@ -178,7 +173,7 @@ export const Entry: MessageFns<Entry> = {
               break;
             }
 
-            message.term = longToNumber(reader.uint64());
+            message.term = readNumber(reader, "uint64");
             continue;
           }
           case 3: {
@@ -186,7 +181,7 @@ export const Entry: MessageFns<Entry> = {
               break;
             }
 
-            message.index = longToNumber(reader.uint64());
+            message.index = readNumber(reader, "uint64");
             continue;
           }
           case 4: {
@@ -217,7 +212,7 @@ export const Entry: MessageFns<Entry> = {
     message.type = object.type ?? 0;
     message.term = object.term ?? 0;
     message.index = object.index ?? 0;
-    message.data = object.data ?? new Uint8Array(0);
+    message.data = object.data ?? NO_BYTES;
     return message;
   },
 };
@@ -232,16 +227,10 @@ export const SnapshotMetadata: MessageFns<SnapshotMetadata> = {
       ConfState.encode(message.confState, writer.uint32(10).fork()).join();
     }
     if (message.index !== 0) {
-      if (BigInt.asUintN(64, BigInt(message.index)) !== BigInt(message.index)) {
-        throw new globalThis.Error("value provided for field BigInt(message.index) of type uint64 too large");
-      }
-      writer.uint32(16).uint64(BigInt(message.index));
+      writeNumber(writer.uint32(16), "uint64", message.index);
     }
     if (message.term !== 0) {
-      if (BigInt.asUintN(64, BigInt(message.term)) !== BigInt(message.term)) {
-        throw new globalThis.Error("value provided for field BigInt(message.term) of type uint64 too large");
-      }
-      writer.uint32(24).uint64(BigInt(message.term));
+      writeNumber(writer.uint32(24), "uint64", message.term);
     }
     return writer;
   },
@@ -272,7 +261,7 @@ export const SnapshotMetadata: MessageFns<SnapshotMetadata> = {
               break;
             }
 
-            message.index = longToNumber(reader.uint64());
+            message.index = readNumber(reader, "uint64");
             continue;
           }
           case 3: {
@@ -280,7 +269,7 @@ export const SnapshotMetadata: MessageFns<SnapshotMetadata> = {
               break;
             }
 
-            message.term = longToNumber(reader.uint64());
+            message.term = readNumber(reader, "uint64");
             continue;
           }
         }
@@ -310,7 +299,7 @@ export const SnapshotMetadata: MessageFns<SnapshotMetadata> = {
 };
 
 function createBaseSnapshot(): Snapshot {
-  return { data: new Uint8Array(0), metadata: undefined };
+  return { data: NO_BYTES, metadata: undefined };
 }
 
 export const Snapshot: MessageFns<Snapshot> = {
@@ -370,7 +359,7 @@ export const Snapshot: MessageFns<Snapshot> = {
   },
   fromPartial(object: DeepPartial<Snapshot>): Snapshot {
     const message = createBaseSnapshot();
-    message.data = object.data ?? new Uint8Array(0);
+    message.data = object.data ?? NO_BYTES;
     message.metadata = (object.metadata !== undefined && object.metadata !== null)
       ? SnapshotMetadata.fromPartial(object.metadata)
       : undefined;
@@ -391,7 +380,7 @@ function createBaseMessage(): Message {
     snapshot: undefined,
     reject: false,
     rejectHint: 0,
-    context: new Uint8Array(0),
+    context: NO_BYTES,
     vote: 0n,
     responses: [],
   };
@@ -415,31 +404,19 @@ export const Message: MessageFns<Message> = {
       writer.uint32(24).uint64(message.from);
     }
     if (message.term !== 0) {
-      if (BigInt.asUintN(64, BigInt(message.term)) !== BigInt(message.term)) {
-        throw new globalThis.Error("value provided for field BigInt(message.term) of type uint64 too large");
-      }
-      writer.uint32(32).uint64(BigInt(message.term));
+      writeNumber(writer.uint32(32), "uint64", message.term);
     }
     if (message.logTerm !== 0) {
-      if (BigInt.asUintN(64, BigInt(message.logTerm)) !== BigInt(message.logTerm)) {
-        throw new globalThis.Error("value provided for field BigInt(message.logTerm) of type uint64 too large");
-      }
-      writer.uint32(40).uint64(BigInt(message.logTerm));
+      writeNumber(writer.uint32(40), "uint64", message.logTerm);
     }
     if (message.index !== 0) {
-      if (BigInt.asUintN(64, BigInt(message.index)) !== BigInt(message.index)) {
-        throw new globalThis.Error("value provided for field BigInt(message.index) of type uint64 too large");
-      }
-      writer.uint32(48).uint64(BigInt(message.index));
+      writeNumber(writer.uint32(48), "uint64", message.index);
     }
     for (const v of message.entries) {
       Entry.encode(v!, writer.uint32(58).fork()).join();
     }
     if (message.commit !== 0) {
-      if (BigInt.asUintN(64, BigInt(message.commit)) !== BigInt(message.commit)) {
-        throw new globalThis.Error("value provided for field BigInt(message.commit) of type uint64 too large");
-      }
-      writer.uint32(64).uint64(BigInt(message.commit));
+      writeNumber(writer.uint32(64), "uint64", message.commit);
     }
     if (message.snapshot !== undefined) {
       Snapshot.encode(message.snapshot, writer.uint32(74).fork()).join();
@@ -448,10 +425,7 @@ export const Message: MessageFns<Message> = {
       writer.uint32(80).bool(message.reject);
     }
     if (message.rejectHint !== 0) {
-      if (BigInt.asUintN(64, BigInt(message.rejectHint)) !== BigInt(message.rejectHint)) {
-        throw new globalThis.Error("value provided for field BigInt(message.rejectHint) of type uint64 too large");
-      }
-      writer.uint32(88).uint64(BigInt(message.rejectHint));
+      writeNumber(writer.uint32(88), "uint64", message.rejectHint);
     }
     if (message.context.length !== 0) {
       writer.uint32(98).bytes(message.context);
@@ -510,7 +484,7 @@ export const Message: MessageFns<Message> = {
               break;
             }
 
-            message.term = longToNumber(reader.uint64());
+            message.term = readNumber(reader, "uint64");
             continue;
           }
           case 5: {
@@ -518,7 +492,7 @@ export const Message: MessageFns<Message> = {
               break;
             }
 
-            message.logTerm = longToNumber(reader.uint64());
+            message.logTerm = readNumber(reader, "uint64");
             continue;
           }
           case 6: {
@@ -526,7 +500,7 @@ export const Message: MessageFns<Message> = {
               break;
             }
 
-            message.index = longToNumber(reader.uint64());
+            message.index = readNumber(reader, "uint64");
             continue;
           }
           case 7: {
@@ -542,7 +516,7 @@ export const Message: MessageFns<Message> = {
               break;
             }
 
-            message.commit = longToNumber(reader.uint64());
+            message.commit = readNumber(reader, "uint64");
             continue;
           }
           case 9: {
@@ -566,7 +540,7 @@ export const Message: MessageFns<Message> = {
               break;
             }
 
-            message.rejectHint = longToNumber(reader.uint64());
+            message.rejectHint = readNumber(reader, "uint64");
             continue;
           }
           case 12: {
@@ -623,7 +597,7 @@ export const Message: MessageFns<Message> = {
       : undefined;
     message.reject = object.reject ?? false;
     message.rejectHint = object.rejectHint ?? 0;
-    message.context = object.context ?? new Uint8Array(0);
+    message.context = object.context ?? NO_BYTES;
     message.vote = (object.vote !== undefined && object.vote !== null) ? BigInt(object.vote) : 0n;
     message.responses = object.responses?.map((e) => Message.fromPartial(e)) || [];
     return message;
@@ -637,10 +611,7 @@ function createBaseHardState(): HardState {
 export const HardState: MessageFns<HardState> = {
   encode(message: HardState, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
     if (message.term !== 0) {
-      if (BigInt.asUintN(64, BigInt(message.term)) !== BigInt(message.term)) {
-        throw new globalThis.Error("value provided for field BigInt(message.term) of type uint64 too large");
-      }
-      writer.uint32(8).uint64(BigInt(message.term));
+      writeNumber(writer.uint32(8), "uint64", message.term);
     }
     if (message.vote !== 0n) {
       if (BigInt.asUintN(64, message.vote) !== message.vote) {
@@ -649,10 +620,7 @@ export const HardState: MessageFns<HardState> = {
       writer.uint32(16).uint64(message.vote);
     }
     if (message.commit !== 0) {
-      if (BigInt.asUintN(64, BigInt(message.commit)) !== BigInt(message.commit)) {
-        throw new globalThis.Error("value provided for field BigInt(message.commit) of type uint64 too large");
-      }
-      writer.uint32(24).uint64(BigInt(message.commit));
+      writeNumber(writer.uint32(24), "uint64", message.commit);
     }
     return writer;
   },
@@ -675,7 +643,7 @@ export const HardState: MessageFns<HardState> = {
               break;
             }
 
-            message.term = longToNumber(reader.uint64());
+            message.term = readNumber(reader, "uint64");
             continue;
           }
           case 2: {
@@ -691,7 +659,7 @@ export const HardState: MessageFns<HardState> = {
               break;
             }
 
-            message.commit = longToNumber(reader.uint64());
+            message.commit = readNumber(reader, "uint64");
             continue;
           }
         }
@@ -874,7 +842,7 @@ export const ConfState: MessageFns<ConfState> = {
 };
 
 function createBaseConfChange(): ConfChange {
-  return { id: 0n, type: 0, nodeId: 0n, context: new Uint8Array(0) };
+  return { id: 0n, type: 0, nodeId: 0n, context: NO_BYTES };
 }
 
 export const ConfChange: MessageFns<ConfChange> = {
@@ -965,7 +933,7 @@ export const ConfChange: MessageFns<ConfChange> = {
     message.id = (object.id !== undefined && object.id !== null) ? BigInt(object.id) : 0n;
     message.type = object.type ?? 0;
     message.nodeId = (object.nodeId !== undefined && object.nodeId !== null) ? BigInt(object.nodeId) : 0n;
-    message.context = object.context ?? new Uint8Array(0);
+    message.context = object.context ?? NO_BYTES;
     return message;
   },
 };
@@ -1041,7 +1009,7 @@ export const ConfChangeSingle: MessageFns<ConfChangeSingle> = {
 };
 
 function createBaseConfChangeV2(): ConfChangeV2 {
-  return { transition: 0, changes: [], context: new Uint8Array(0) };
+  return { transition: 0, changes: [], context: NO_BYTES };
 }
 
 export const ConfChangeV2: MessageFns<ConfChangeV2> = {
@@ -1114,7 +1082,7 @@ export const ConfChangeV2: MessageFns<ConfChangeV2> = {
     const message = createBaseConfChangeV2();
     message.transition = object.transition ?? 0;
     message.changes = object.changes?.map((e) => ConfChangeSingle.fromPartial(e)) || [];
-    message.context = object.context ?? new Uint8Array(0);
+    message.context = object.context ?? NO_BYTES;
     return message;
   },
 };

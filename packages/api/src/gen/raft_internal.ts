@@ -6,7 +6,7 @@
 
 /* eslint-disable */
 import { BinaryReader, BinaryWriter } from "@bufbuild/protobuf/wire";
-import { int64ToNumber as longToNumber } from "../int64.js";
+import { readNumber, writeNumber } from "../int64.js";
 import { ClusterMemberAttrSetRequest, ClusterVersionSetRequest, DowngradeInfoSetRequest } from "./membership.js";
 import {
   AlarmRequest,
@@ -127,10 +127,7 @@ export const RequestHeader: MessageFns<RequestHeader> = {
       writer.uint32(18).string(message.username);
     }
     if (message.authRevision !== 0) {
-      if (BigInt.asUintN(64, BigInt(message.authRevision)) !== BigInt(message.authRevision)) {
-        throw new globalThis.Error("value provided for field BigInt(message.authRevision) of type uint64 too large");
-      }
-      writer.uint32(24).uint64(BigInt(message.authRevision));
+      writeNumber(writer.uint32(24), "uint64", message.authRevision);
     }
     return writer;
   },
@@ -169,7 +166,7 @@ export const RequestHeader: MessageFns<RequestHeader> = {
               break;
             }
 
-            message.authRevision = longToNumber(reader.uint64());
+            message.authRevision = readNumber(reader, "uint64");
             continue;
           }
         }
@@ -888,28 +885,19 @@ export const Request: MessageFns<Request> = {
       writer.uint32(50).string(message.PrevValue);
     }
     if (message.PrevIndex !== 0) {
-      if (BigInt.asUintN(64, BigInt(message.PrevIndex)) !== BigInt(message.PrevIndex)) {
-        throw new globalThis.Error("value provided for field BigInt(message.PrevIndex) of type uint64 too large");
-      }
-      writer.uint32(56).uint64(BigInt(message.PrevIndex));
+      writeNumber(writer.uint32(56), "uint64", message.PrevIndex);
     }
     if (message.PrevExist !== false) {
       writer.uint32(64).bool(message.PrevExist);
     }
     if (message.Expiration !== 0) {
-      if (BigInt.asIntN(64, BigInt(message.Expiration)) !== BigInt(message.Expiration)) {
-        throw new globalThis.Error("value provided for field BigInt(message.Expiration) of type int64 too large");
-      }
-      writer.uint32(72).int64(BigInt(message.Expiration));
+      writeNumber(writer.uint32(72), "int64", message.Expiration);
     }
     if (message.Wait !== false) {
       writer.uint32(80).bool(message.Wait);
     }
     if (message.Since !== 0) {
-      if (BigInt.asUintN(64, BigInt(message.Since)) !== BigInt(message.Since)) {
-        throw new globalThis.Error("value provided for field BigInt(message.Since) of type uint64 too large");
-      }
-      writer.uint32(88).uint64(BigInt(message.Since));
+      writeNumber(writer.uint32(88), "uint64", message.Since);
     }
     if (message.Recursive !== false) {
       writer.uint32(96).bool(message.Recursive);
@@ -921,10 +909,7 @@ export const Request: MessageFns<Request> = {
       writer.uint32(112).bool(message.Quorum);
     }
     if (message.Time !== 0) {
-      if (BigInt.asIntN(64, BigInt(message.Time)) !== BigInt(message.Time)) {
-        throw new globalThis.Error("value provided for field BigInt(message.Time) of type int64 too large");
-      }
-      writer.uint32(120).int64(BigInt(message.Time));
+      writeNumber(writer.uint32(120), "int64", message.Time);
     }
     if (message.Stream !== false) {
       writer.uint32(128).bool(message.Stream);
@@ -1001,7 +986,7 @@ export const Request: MessageFns<Request> = {
               break;
             }
 
-            message.PrevIndex = longToNumber(reader.uint64());
+            message.PrevIndex = readNumber(reader, "uint64");
             continue;
           }
           case 8: {
@@ -1017,7 +1002,7 @@ export const Request: MessageFns<Request> = {
               break;
             }
 
-            message.Expiration = longToNumber(reader.int64());
+            message.Expiration = readNumber(reader, "int64");
             continue;
           }
           case 10: {
@@ -1033,7 +1018,7 @@ export const Request: MessageFns<Request> = {
               break;
             }
 
-            message.Since = longToNumber(reader.uint64());
+            message.Since = readNumber(reader, "uint64");
             continue;
           }
           case 12: {
@@ -1065,7 +1050,7 @@ export const Request: MessageFns<Request> = {
               break;
             }
 
-            message.Time = longToNumber(reader.int64());
+            message.Time = readNumber(reader, "int64");
             continue;
           }
           case 16: {

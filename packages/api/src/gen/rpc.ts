@@ -6,11 +6,12 @@
 
 /* eslint-disable */
 import { BinaryReader, BinaryWriter } from "@bufbuild/protobuf/wire";
-import { int64ToNumber as longToNumber } from "../int64.js";
+import { readNumber, writeNumber } from "../int64.js";
 import { Permission, UserAddOptions } from "./auth.js";
 import { Event, KeyValue } from "./kv.js";
 
 export const protobufPackage = "etcdserverpb";
+const NO_BYTES = new Uint8Array(0);
 
 export const protobufFileName = "rpc.proto";
 
@@ -606,16 +607,10 @@ export const ResponseHeader: MessageFns<ResponseHeader> = {
       writer.uint32(16).uint64(message.memberId);
     }
     if (message.revision !== 0) {
-      if (BigInt.asIntN(64, BigInt(message.revision)) !== BigInt(message.revision)) {
-        throw new globalThis.Error("value provided for field BigInt(message.revision) of type int64 too large");
-      }
-      writer.uint32(24).int64(BigInt(message.revision));
+      writeNumber(writer.uint32(24), "int64", message.revision);
     }
     if (message.raftTerm !== 0) {
-      if (BigInt.asUintN(64, BigInt(message.raftTerm)) !== BigInt(message.raftTerm)) {
-        throw new globalThis.Error("value provided for field BigInt(message.raftTerm) of type uint64 too large");
-      }
-      writer.uint32(32).uint64(BigInt(message.raftTerm));
+      writeNumber(writer.uint32(32), "uint64", message.raftTerm);
     }
     return writer;
   },
@@ -654,7 +649,7 @@ export const ResponseHeader: MessageFns<ResponseHeader> = {
               break;
             }
 
-            message.revision = longToNumber(reader.int64());
+            message.revision = readNumber(reader, "int64");
             continue;
           }
           case 4: {
@@ -662,7 +657,7 @@ export const ResponseHeader: MessageFns<ResponseHeader> = {
               break;
             }
 
-            message.raftTerm = longToNumber(reader.uint64());
+            message.raftTerm = readNumber(reader, "uint64");
             continue;
           }
         }
@@ -692,8 +687,8 @@ export const ResponseHeader: MessageFns<ResponseHeader> = {
 
 function createBaseRangeRequest(): RangeRequest {
   return {
-    key: new Uint8Array(0),
-    rangeEnd: new Uint8Array(0),
+    key: NO_BYTES,
+    rangeEnd: NO_BYTES,
     limit: 0,
     revision: 0,
     sortOrder: 0,
@@ -717,16 +712,10 @@ export const RangeRequest: MessageFns<RangeRequest> = {
       writer.uint32(18).bytes(message.rangeEnd);
     }
     if (message.limit !== 0) {
-      if (BigInt.asIntN(64, BigInt(message.limit)) !== BigInt(message.limit)) {
-        throw new globalThis.Error("value provided for field BigInt(message.limit) of type int64 too large");
-      }
-      writer.uint32(24).int64(BigInt(message.limit));
+      writeNumber(writer.uint32(24), "int64", message.limit);
     }
     if (message.revision !== 0) {
-      if (BigInt.asIntN(64, BigInt(message.revision)) !== BigInt(message.revision)) {
-        throw new globalThis.Error("value provided for field BigInt(message.revision) of type int64 too large");
-      }
-      writer.uint32(32).int64(BigInt(message.revision));
+      writeNumber(writer.uint32(32), "int64", message.revision);
     }
     if (message.sortOrder !== 0) {
       writer.uint32(40).int32(message.sortOrder);
@@ -744,16 +733,10 @@ export const RangeRequest: MessageFns<RangeRequest> = {
       writer.uint32(72).bool(message.countOnly);
     }
     if (message.minModRevision !== 0) {
-      if (BigInt.asIntN(64, BigInt(message.minModRevision)) !== BigInt(message.minModRevision)) {
-        throw new globalThis.Error("value provided for field BigInt(message.minModRevision) of type int64 too large");
-      }
-      writer.uint32(80).int64(BigInt(message.minModRevision));
+      writeNumber(writer.uint32(80), "int64", message.minModRevision);
     }
     if (message.maxModRevision !== 0) {
-      if (BigInt.asIntN(64, BigInt(message.maxModRevision)) !== BigInt(message.maxModRevision)) {
-        throw new globalThis.Error("value provided for field BigInt(message.maxModRevision) of type int64 too large");
-      }
-      writer.uint32(88).int64(BigInt(message.maxModRevision));
+      writeNumber(writer.uint32(88), "int64", message.maxModRevision);
     }
     if (message.minCreateRevision !== 0) {
       if (BigInt.asIntN(64, BigInt(message.minCreateRevision)) !== BigInt(message.minCreateRevision)) {
@@ -761,7 +744,7 @@ export const RangeRequest: MessageFns<RangeRequest> = {
           "value provided for field BigInt(message.minCreateRevision) of type int64 too large",
         );
       }
-      writer.uint32(96).int64(BigInt(message.minCreateRevision));
+      writeNumber(writer.uint32(96), "int64", message.minCreateRevision);
     }
     if (message.maxCreateRevision !== 0) {
       if (BigInt.asIntN(64, BigInt(message.maxCreateRevision)) !== BigInt(message.maxCreateRevision)) {
@@ -769,7 +752,7 @@ export const RangeRequest: MessageFns<RangeRequest> = {
           "value provided for field BigInt(message.maxCreateRevision) of type int64 too large",
         );
       }
-      writer.uint32(104).int64(BigInt(message.maxCreateRevision));
+      writeNumber(writer.uint32(104), "int64", message.maxCreateRevision);
     }
     return writer;
   },
@@ -808,7 +791,7 @@ export const RangeRequest: MessageFns<RangeRequest> = {
               break;
             }
 
-            message.limit = longToNumber(reader.int64());
+            message.limit = readNumber(reader, "int64");
             continue;
           }
           case 4: {
@@ -816,7 +799,7 @@ export const RangeRequest: MessageFns<RangeRequest> = {
               break;
             }
 
-            message.revision = longToNumber(reader.int64());
+            message.revision = readNumber(reader, "int64");
             continue;
           }
           case 5: {
@@ -864,7 +847,7 @@ export const RangeRequest: MessageFns<RangeRequest> = {
               break;
             }
 
-            message.minModRevision = longToNumber(reader.int64());
+            message.minModRevision = readNumber(reader, "int64");
             continue;
           }
           case 11: {
@@ -872,7 +855,7 @@ export const RangeRequest: MessageFns<RangeRequest> = {
               break;
             }
 
-            message.maxModRevision = longToNumber(reader.int64());
+            message.maxModRevision = readNumber(reader, "int64");
             continue;
           }
           case 12: {
@@ -880,7 +863,7 @@ export const RangeRequest: MessageFns<RangeRequest> = {
               break;
             }
 
-            message.minCreateRevision = longToNumber(reader.int64());
+            message.minCreateRevision = readNumber(reader, "int64");
             continue;
           }
           case 13: {
@@ -888,7 +871,7 @@ export const RangeRequest: MessageFns<RangeRequest> = {
               break;
             }
 
-            message.maxCreateRevision = longToNumber(reader.int64());
+            message.maxCreateRevision = readNumber(reader, "int64");
             continue;
           }
         }
@@ -908,8 +891,8 @@ export const RangeRequest: MessageFns<RangeRequest> = {
   },
   fromPartial(object: DeepPartial<RangeRequest>): RangeRequest {
     const message = createBaseRangeRequest();
-    message.key = object.key ?? new Uint8Array(0);
-    message.rangeEnd = object.rangeEnd ?? new Uint8Array(0);
+    message.key = object.key ?? NO_BYTES;
+    message.rangeEnd = object.rangeEnd ?? NO_BYTES;
     message.limit = object.limit ?? 0;
     message.revision = object.revision ?? 0;
     message.sortOrder = object.sortOrder ?? 0;
@@ -941,10 +924,7 @@ export const RangeResponse: MessageFns<RangeResponse> = {
       writer.uint32(24).bool(message.more);
     }
     if (message.count !== 0) {
-      if (BigInt.asIntN(64, BigInt(message.count)) !== BigInt(message.count)) {
-        throw new globalThis.Error("value provided for field BigInt(message.count) of type int64 too large");
-      }
-      writer.uint32(32).int64(BigInt(message.count));
+      writeNumber(writer.uint32(32), "int64", message.count);
     }
     return writer;
   },
@@ -991,7 +971,7 @@ export const RangeResponse: MessageFns<RangeResponse> = {
               break;
             }
 
-            message.count = longToNumber(reader.int64());
+            message.count = readNumber(reader, "int64");
             continue;
           }
         }
@@ -1023,8 +1003,8 @@ export const RangeResponse: MessageFns<RangeResponse> = {
 
 function createBasePutRequest(): PutRequest {
   return {
-    key: new Uint8Array(0),
-    value: new Uint8Array(0),
+    key: NO_BYTES,
+    value: NO_BYTES,
     lease: 0n,
     prevKv: false,
     ignoreValue: false,
@@ -1136,8 +1116,8 @@ export const PutRequest: MessageFns<PutRequest> = {
   },
   fromPartial(object: DeepPartial<PutRequest>): PutRequest {
     const message = createBasePutRequest();
-    message.key = object.key ?? new Uint8Array(0);
-    message.value = object.value ?? new Uint8Array(0);
+    message.key = object.key ?? NO_BYTES;
+    message.value = object.value ?? NO_BYTES;
     message.lease = (object.lease !== undefined && object.lease !== null) ? BigInt(object.lease) : 0n;
     message.prevKv = object.prevKv ?? false;
     message.ignoreValue = object.ignoreValue ?? false;
@@ -1218,7 +1198,7 @@ export const PutResponse: MessageFns<PutResponse> = {
 };
 
 function createBaseDeleteRangeRequest(): DeleteRangeRequest {
-  return { key: new Uint8Array(0), rangeEnd: new Uint8Array(0), prevKv: false };
+  return { key: NO_BYTES, rangeEnd: NO_BYTES, prevKv: false };
 }
 
 export const DeleteRangeRequest: MessageFns<DeleteRangeRequest> = {
@@ -1289,8 +1269,8 @@ export const DeleteRangeRequest: MessageFns<DeleteRangeRequest> = {
   },
   fromPartial(object: DeepPartial<DeleteRangeRequest>): DeleteRangeRequest {
     const message = createBaseDeleteRangeRequest();
-    message.key = object.key ?? new Uint8Array(0);
-    message.rangeEnd = object.rangeEnd ?? new Uint8Array(0);
+    message.key = object.key ?? NO_BYTES;
+    message.rangeEnd = object.rangeEnd ?? NO_BYTES;
     message.prevKv = object.prevKv ?? false;
     return message;
   },
@@ -1306,10 +1286,7 @@ export const DeleteRangeResponse: MessageFns<DeleteRangeResponse> = {
       ResponseHeader.encode(message.header, writer.uint32(10).fork()).join();
     }
     if (message.deleted !== 0) {
-      if (BigInt.asIntN(64, BigInt(message.deleted)) !== BigInt(message.deleted)) {
-        throw new globalThis.Error("value provided for field BigInt(message.deleted) of type int64 too large");
-      }
-      writer.uint32(16).int64(BigInt(message.deleted));
+      writeNumber(writer.uint32(16), "int64", message.deleted);
     }
     for (const v of message.prevKvs) {
       KeyValue.encode(v!, writer.uint32(26).fork()).join();
@@ -1343,7 +1320,7 @@ export const DeleteRangeResponse: MessageFns<DeleteRangeResponse> = {
               break;
             }
 
-            message.deleted = longToNumber(reader.int64());
+            message.deleted = readNumber(reader, "int64");
             continue;
           }
           case 3: {
@@ -1623,7 +1600,7 @@ export const ResponseOp: MessageFns<ResponseOp> = {
 };
 
 function createBaseCompare(): Compare {
-  return { result: 0, target: 0, key: new Uint8Array(0), targetUnion: undefined, rangeEnd: new Uint8Array(0) };
+  return { result: 0, target: 0, key: NO_BYTES, targetUnion: undefined, rangeEnd: NO_BYTES };
 }
 
 export const Compare: MessageFns<Compare> = {
@@ -1639,13 +1616,13 @@ export const Compare: MessageFns<Compare> = {
     }
     switch (message.targetUnion?.$case) {
       case "version":
-        writer.uint32(32).int64(BigInt(message.targetUnion.value));
+        writeNumber(writer.uint32(32), "int64", message.targetUnion.value);
         break;
       case "createRevision":
-        writer.uint32(40).int64(BigInt(message.targetUnion.value));
+        writeNumber(writer.uint32(40), "int64", message.targetUnion.value);
         break;
       case "modRevision":
-        writer.uint32(48).int64(BigInt(message.targetUnion.value));
+        writeNumber(writer.uint32(48), "int64", message.targetUnion.value);
         break;
       case "value":
         writer.uint32(58).bytes(message.targetUnion.value);
@@ -1705,7 +1682,7 @@ export const Compare: MessageFns<Compare> = {
               break;
             }
 
-            message.targetUnion = { $case: "version", value: longToNumber(reader.int64()) };
+            message.targetUnion = { $case: "version", value: readNumber(reader, "int64") };
             continue;
           }
           case 5: {
@@ -1713,7 +1690,7 @@ export const Compare: MessageFns<Compare> = {
               break;
             }
 
-            message.targetUnion = { $case: "createRevision", value: longToNumber(reader.int64()) };
+            message.targetUnion = { $case: "createRevision", value: readNumber(reader, "int64") };
             continue;
           }
           case 6: {
@@ -1721,7 +1698,7 @@ export const Compare: MessageFns<Compare> = {
               break;
             }
 
-            message.targetUnion = { $case: "modRevision", value: longToNumber(reader.int64()) };
+            message.targetUnion = { $case: "modRevision", value: readNumber(reader, "int64") };
             continue;
           }
           case 7: {
@@ -1767,7 +1744,7 @@ export const Compare: MessageFns<Compare> = {
     const message = createBaseCompare();
     message.result = object.result ?? 0;
     message.target = object.target ?? 0;
-    message.key = object.key ?? new Uint8Array(0);
+    message.key = object.key ?? NO_BYTES;
     switch (object.targetUnion?.$case) {
       case "version": {
         if (object.targetUnion?.value !== undefined && object.targetUnion?.value !== null) {
@@ -1800,7 +1777,7 @@ export const Compare: MessageFns<Compare> = {
         break;
       }
     }
-    message.rangeEnd = object.rangeEnd ?? new Uint8Array(0);
+    message.rangeEnd = object.rangeEnd ?? NO_BYTES;
     return message;
   },
 };
@@ -1972,10 +1949,7 @@ function createBaseCompactionRequest(): CompactionRequest {
 export const CompactionRequest: MessageFns<CompactionRequest> = {
   encode(message: CompactionRequest, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
     if (message.revision !== 0) {
-      if (BigInt.asIntN(64, BigInt(message.revision)) !== BigInt(message.revision)) {
-        throw new globalThis.Error("value provided for field BigInt(message.revision) of type int64 too large");
-      }
-      writer.uint32(8).int64(BigInt(message.revision));
+      writeNumber(writer.uint32(8), "int64", message.revision);
     }
     if (message.physical !== false) {
       writer.uint32(16).bool(message.physical);
@@ -2001,7 +1975,7 @@ export const CompactionRequest: MessageFns<CompactionRequest> = {
               break;
             }
 
-            message.revision = longToNumber(reader.int64());
+            message.revision = readNumber(reader, "int64");
             continue;
           }
           case 2: {
@@ -2142,10 +2116,7 @@ function createBaseHashKVRequest(): HashKVRequest {
 export const HashKVRequest: MessageFns<HashKVRequest> = {
   encode(message: HashKVRequest, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
     if (message.revision !== 0) {
-      if (BigInt.asIntN(64, BigInt(message.revision)) !== BigInt(message.revision)) {
-        throw new globalThis.Error("value provided for field BigInt(message.revision) of type int64 too large");
-      }
-      writer.uint32(8).int64(BigInt(message.revision));
+      writeNumber(writer.uint32(8), "int64", message.revision);
     }
     return writer;
   },
@@ -2168,7 +2139,7 @@ export const HashKVRequest: MessageFns<HashKVRequest> = {
               break;
             }
 
-            message.revision = longToNumber(reader.int64());
+            message.revision = readNumber(reader, "int64");
             continue;
           }
         }
@@ -2206,16 +2177,10 @@ export const HashKVResponse: MessageFns<HashKVResponse> = {
       writer.uint32(16).uint32(message.hash);
     }
     if (message.compactRevision !== 0) {
-      if (BigInt.asIntN(64, BigInt(message.compactRevision)) !== BigInt(message.compactRevision)) {
-        throw new globalThis.Error("value provided for field BigInt(message.compactRevision) of type int64 too large");
-      }
-      writer.uint32(24).int64(BigInt(message.compactRevision));
+      writeNumber(writer.uint32(24), "int64", message.compactRevision);
     }
     if (message.hashRevision !== 0) {
-      if (BigInt.asIntN(64, BigInt(message.hashRevision)) !== BigInt(message.hashRevision)) {
-        throw new globalThis.Error("value provided for field BigInt(message.hashRevision) of type int64 too large");
-      }
-      writer.uint32(32).int64(BigInt(message.hashRevision));
+      writeNumber(writer.uint32(32), "int64", message.hashRevision);
     }
     return writer;
   },
@@ -2254,7 +2219,7 @@ export const HashKVResponse: MessageFns<HashKVResponse> = {
               break;
             }
 
-            message.compactRevision = longToNumber(reader.int64());
+            message.compactRevision = readNumber(reader, "int64");
             continue;
           }
           case 4: {
@@ -2262,7 +2227,7 @@ export const HashKVResponse: MessageFns<HashKVResponse> = {
               break;
             }
 
-            message.hashRevision = longToNumber(reader.int64());
+            message.hashRevision = readNumber(reader, "int64");
             continue;
           }
         }
@@ -2405,7 +2370,7 @@ export const SnapshotRequest: MessageFns<SnapshotRequest> = {
 };
 
 function createBaseSnapshotResponse(): SnapshotResponse {
-  return { header: undefined, remainingBytes: 0n, blob: new Uint8Array(0), version: "" };
+  return { header: undefined, remainingBytes: 0n, blob: NO_BYTES, version: "" };
 }
 
 export const SnapshotResponse: MessageFns<SnapshotResponse> = {
@@ -2496,7 +2461,7 @@ export const SnapshotResponse: MessageFns<SnapshotResponse> = {
     message.remainingBytes = (object.remainingBytes !== undefined && object.remainingBytes !== null)
       ? BigInt(object.remainingBytes)
       : 0n;
-    message.blob = object.blob ?? new Uint8Array(0);
+    message.blob = object.blob ?? NO_BYTES;
     message.version = object.version ?? "";
     return message;
   },
@@ -2620,8 +2585,8 @@ export const WatchRequest: MessageFns<WatchRequest> = {
 
 function createBaseWatchCreateRequest(): WatchCreateRequest {
   return {
-    key: new Uint8Array(0),
-    rangeEnd: new Uint8Array(0),
+    key: NO_BYTES,
+    rangeEnd: NO_BYTES,
     startRevision: 0,
     progressNotify: false,
     filters: [],
@@ -2640,10 +2605,7 @@ export const WatchCreateRequest: MessageFns<WatchCreateRequest> = {
       writer.uint32(18).bytes(message.rangeEnd);
     }
     if (message.startRevision !== 0) {
-      if (BigInt.asIntN(64, BigInt(message.startRevision)) !== BigInt(message.startRevision)) {
-        throw new globalThis.Error("value provided for field BigInt(message.startRevision) of type int64 too large");
-      }
-      writer.uint32(24).int64(BigInt(message.startRevision));
+      writeNumber(writer.uint32(24), "int64", message.startRevision);
     }
     if (message.progressNotify !== false) {
       writer.uint32(32).bool(message.progressNotify);
@@ -2704,7 +2666,7 @@ export const WatchCreateRequest: MessageFns<WatchCreateRequest> = {
               break;
             }
 
-            message.startRevision = longToNumber(reader.int64());
+            message.startRevision = readNumber(reader, "int64");
             continue;
           }
           case 4: {
@@ -2774,8 +2736,8 @@ export const WatchCreateRequest: MessageFns<WatchCreateRequest> = {
   },
   fromPartial(object: DeepPartial<WatchCreateRequest>): WatchCreateRequest {
     const message = createBaseWatchCreateRequest();
-    message.key = object.key ?? new Uint8Array(0);
-    message.rangeEnd = object.rangeEnd ?? new Uint8Array(0);
+    message.key = object.key ?? NO_BYTES;
+    message.rangeEnd = object.rangeEnd ?? NO_BYTES;
     message.startRevision = object.startRevision ?? 0;
     message.progressNotify = object.progressNotify ?? false;
     message.filters = object.filters?.map((e) => e) || [];
@@ -2918,10 +2880,7 @@ export const WatchResponse: MessageFns<WatchResponse> = {
       writer.uint32(32).bool(message.canceled);
     }
     if (message.compactRevision !== 0) {
-      if (BigInt.asIntN(64, BigInt(message.compactRevision)) !== BigInt(message.compactRevision)) {
-        throw new globalThis.Error("value provided for field BigInt(message.compactRevision) of type int64 too large");
-      }
-      writer.uint32(40).int64(BigInt(message.compactRevision));
+      writeNumber(writer.uint32(40), "int64", message.compactRevision);
     }
     if (message.cancelReason !== "") {
       writer.uint32(50).string(message.cancelReason);
@@ -2985,7 +2944,7 @@ export const WatchResponse: MessageFns<WatchResponse> = {
               break;
             }
 
-            message.compactRevision = longToNumber(reader.int64());
+            message.compactRevision = readNumber(reader, "int64");
             continue;
           }
           case 6: {
@@ -3050,10 +3009,7 @@ function createBaseLeaseGrantRequest(): LeaseGrantRequest {
 export const LeaseGrantRequest: MessageFns<LeaseGrantRequest> = {
   encode(message: LeaseGrantRequest, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
     if (message.TTL !== 0) {
-      if (BigInt.asIntN(64, BigInt(message.TTL)) !== BigInt(message.TTL)) {
-        throw new globalThis.Error("value provided for field BigInt(message.TTL) of type int64 too large");
-      }
-      writer.uint32(8).int64(BigInt(message.TTL));
+      writeNumber(writer.uint32(8), "int64", message.TTL);
     }
     if (message.ID !== 0n) {
       if (BigInt.asIntN(64, message.ID) !== message.ID) {
@@ -3082,7 +3038,7 @@ export const LeaseGrantRequest: MessageFns<LeaseGrantRequest> = {
               break;
             }
 
-            message.TTL = longToNumber(reader.int64());
+            message.TTL = readNumber(reader, "int64");
             continue;
           }
           case 2: {
@@ -3132,10 +3088,7 @@ export const LeaseGrantResponse: MessageFns<LeaseGrantResponse> = {
       writer.uint32(16).int64(message.ID);
     }
     if (message.TTL !== 0) {
-      if (BigInt.asIntN(64, BigInt(message.TTL)) !== BigInt(message.TTL)) {
-        throw new globalThis.Error("value provided for field BigInt(message.TTL) of type int64 too large");
-      }
-      writer.uint32(24).int64(BigInt(message.TTL));
+      writeNumber(writer.uint32(24), "int64", message.TTL);
     }
     if (message.error !== "") {
       writer.uint32(34).string(message.error);
@@ -3177,7 +3130,7 @@ export const LeaseGrantResponse: MessageFns<LeaseGrantResponse> = {
               break;
             }
 
-            message.TTL = longToNumber(reader.int64());
+            message.TTL = readNumber(reader, "int64");
             continue;
           }
           case 4: {
@@ -3343,10 +3296,7 @@ export const LeaseCheckpoint: MessageFns<LeaseCheckpoint> = {
       writer.uint32(8).int64(message.ID);
     }
     if (message.remainingTTL !== 0) {
-      if (BigInt.asIntN(64, BigInt(message.remainingTTL)) !== BigInt(message.remainingTTL)) {
-        throw new globalThis.Error("value provided for field BigInt(message.remainingTTL) of type int64 too large");
-      }
-      writer.uint32(16).int64(BigInt(message.remainingTTL));
+      writeNumber(writer.uint32(16), "int64", message.remainingTTL);
     }
     return writer;
   },
@@ -3377,7 +3327,7 @@ export const LeaseCheckpoint: MessageFns<LeaseCheckpoint> = {
               break;
             }
 
-            message.remainingTTL = longToNumber(reader.int64());
+            message.remainingTTL = readNumber(reader, "int64");
             continue;
           }
         }
@@ -3589,10 +3539,7 @@ export const LeaseKeepAliveResponse: MessageFns<LeaseKeepAliveResponse> = {
       writer.uint32(16).int64(message.ID);
     }
     if (message.TTL !== 0) {
-      if (BigInt.asIntN(64, BigInt(message.TTL)) !== BigInt(message.TTL)) {
-        throw new globalThis.Error("value provided for field BigInt(message.TTL) of type int64 too large");
-      }
-      writer.uint32(24).int64(BigInt(message.TTL));
+      writeNumber(writer.uint32(24), "int64", message.TTL);
     }
     return writer;
   },
@@ -3631,7 +3578,7 @@ export const LeaseKeepAliveResponse: MessageFns<LeaseKeepAliveResponse> = {
               break;
             }
 
-            message.TTL = longToNumber(reader.int64());
+            message.TTL = readNumber(reader, "int64");
             continue;
           }
         }
@@ -3746,16 +3693,10 @@ export const LeaseTimeToLiveResponse: MessageFns<LeaseTimeToLiveResponse> = {
       writer.uint32(16).int64(message.ID);
     }
     if (message.TTL !== 0) {
-      if (BigInt.asIntN(64, BigInt(message.TTL)) !== BigInt(message.TTL)) {
-        throw new globalThis.Error("value provided for field BigInt(message.TTL) of type int64 too large");
-      }
-      writer.uint32(24).int64(BigInt(message.TTL));
+      writeNumber(writer.uint32(24), "int64", message.TTL);
     }
     if (message.grantedTTL !== 0) {
-      if (BigInt.asIntN(64, BigInt(message.grantedTTL)) !== BigInt(message.grantedTTL)) {
-        throw new globalThis.Error("value provided for field BigInt(message.grantedTTL) of type int64 too large");
-      }
-      writer.uint32(32).int64(BigInt(message.grantedTTL));
+      writeNumber(writer.uint32(32), "int64", message.grantedTTL);
     }
     for (const v of message.keys) {
       writer.uint32(42).bytes(v!);
@@ -3797,7 +3738,7 @@ export const LeaseTimeToLiveResponse: MessageFns<LeaseTimeToLiveResponse> = {
               break;
             }
 
-            message.TTL = longToNumber(reader.int64());
+            message.TTL = readNumber(reader, "int64");
             continue;
           }
           case 4: {
@@ -3805,7 +3746,7 @@ export const LeaseTimeToLiveResponse: MessageFns<LeaseTimeToLiveResponse> = {
               break;
             }
 
-            message.grantedTTL = longToNumber(reader.int64());
+            message.grantedTTL = readNumber(reader, "int64");
             continue;
           }
           case 5: {
@@ -5484,10 +5425,7 @@ export const StatusResponse: MessageFns<StatusResponse> = {
       writer.uint32(18).string(message.version);
     }
     if (message.dbSize !== 0) {
-      if (BigInt.asIntN(64, BigInt(message.dbSize)) !== BigInt(message.dbSize)) {
-        throw new globalThis.Error("value provided for field BigInt(message.dbSize) of type int64 too large");
-      }
-      writer.uint32(24).int64(BigInt(message.dbSize));
+      writeNumber(writer.uint32(24), "int64", message.dbSize);
     }
     if (message.leader !== 0n) {
       if (BigInt.asUintN(64, message.leader) !== message.leader) {
@@ -5496,16 +5434,10 @@ export const StatusResponse: MessageFns<StatusResponse> = {
       writer.uint32(32).uint64(message.leader);
     }
     if (message.raftIndex !== 0) {
-      if (BigInt.asUintN(64, BigInt(message.raftIndex)) !== BigInt(message.raftIndex)) {
-        throw new globalThis.Error("value provided for field BigInt(message.raftIndex) of type uint64 too large");
-      }
-      writer.uint32(40).uint64(BigInt(message.raftIndex));
+      writeNumber(writer.uint32(40), "uint64", message.raftIndex);
     }
     if (message.raftTerm !== 0) {
-      if (BigInt.asUintN(64, BigInt(message.raftTerm)) !== BigInt(message.raftTerm)) {
-        throw new globalThis.Error("value provided for field BigInt(message.raftTerm) of type uint64 too large");
-      }
-      writer.uint32(48).uint64(BigInt(message.raftTerm));
+      writeNumber(writer.uint32(48), "uint64", message.raftTerm);
     }
     if (message.raftAppliedIndex !== 0) {
       if (BigInt.asUintN(64, BigInt(message.raftAppliedIndex)) !== BigInt(message.raftAppliedIndex)) {
@@ -5513,16 +5445,13 @@ export const StatusResponse: MessageFns<StatusResponse> = {
           "value provided for field BigInt(message.raftAppliedIndex) of type uint64 too large",
         );
       }
-      writer.uint32(56).uint64(BigInt(message.raftAppliedIndex));
+      writeNumber(writer.uint32(56), "uint64", message.raftAppliedIndex);
     }
     for (const v of message.errors) {
       writer.uint32(66).string(v!);
     }
     if (message.dbSizeInUse !== 0) {
-      if (BigInt.asIntN(64, BigInt(message.dbSizeInUse)) !== BigInt(message.dbSizeInUse)) {
-        throw new globalThis.Error("value provided for field BigInt(message.dbSizeInUse) of type int64 too large");
-      }
-      writer.uint32(72).int64(BigInt(message.dbSizeInUse));
+      writeNumber(writer.uint32(72), "int64", message.dbSizeInUse);
     }
     if (message.isLearner !== false) {
       writer.uint32(80).bool(message.isLearner);
@@ -5531,10 +5460,7 @@ export const StatusResponse: MessageFns<StatusResponse> = {
       writer.uint32(90).string(message.storageVersion);
     }
     if (message.dbSizeQuota !== 0) {
-      if (BigInt.asIntN(64, BigInt(message.dbSizeQuota)) !== BigInt(message.dbSizeQuota)) {
-        throw new globalThis.Error("value provided for field BigInt(message.dbSizeQuota) of type int64 too large");
-      }
-      writer.uint32(96).int64(BigInt(message.dbSizeQuota));
+      writeNumber(writer.uint32(96), "int64", message.dbSizeQuota);
     }
     if (message.downgradeInfo !== undefined) {
       DowngradeInfo.encode(message.downgradeInfo, writer.uint32(106).fork()).join();
@@ -5576,7 +5502,7 @@ export const StatusResponse: MessageFns<StatusResponse> = {
               break;
             }
 
-            message.dbSize = longToNumber(reader.int64());
+            message.dbSize = readNumber(reader, "int64");
             continue;
           }
           case 4: {
@@ -5592,7 +5518,7 @@ export const StatusResponse: MessageFns<StatusResponse> = {
               break;
             }
 
-            message.raftIndex = longToNumber(reader.uint64());
+            message.raftIndex = readNumber(reader, "uint64");
             continue;
           }
           case 6: {
@@ -5600,7 +5526,7 @@ export const StatusResponse: MessageFns<StatusResponse> = {
               break;
             }
 
-            message.raftTerm = longToNumber(reader.uint64());
+            message.raftTerm = readNumber(reader, "uint64");
             continue;
           }
           case 7: {
@@ -5608,7 +5534,7 @@ export const StatusResponse: MessageFns<StatusResponse> = {
               break;
             }
 
-            message.raftAppliedIndex = longToNumber(reader.uint64());
+            message.raftAppliedIndex = readNumber(reader, "uint64");
             continue;
           }
           case 8: {
@@ -5624,7 +5550,7 @@ export const StatusResponse: MessageFns<StatusResponse> = {
               break;
             }
 
-            message.dbSizeInUse = longToNumber(reader.int64());
+            message.dbSizeInUse = readNumber(reader, "int64");
             continue;
           }
           case 10: {
@@ -5648,7 +5574,7 @@ export const StatusResponse: MessageFns<StatusResponse> = {
               break;
             }
 
-            message.dbSizeQuota = longToNumber(reader.int64());
+            message.dbSizeQuota = readNumber(reader, "int64");
             continue;
           }
           case 13: {
@@ -6697,7 +6623,7 @@ export const AuthRoleGrantPermissionRequest: MessageFns<AuthRoleGrantPermissionR
 };
 
 function createBaseAuthRoleRevokePermissionRequest(): AuthRoleRevokePermissionRequest {
-  return { role: "", key: new Uint8Array(0), rangeEnd: new Uint8Array(0) };
+  return { role: "", key: NO_BYTES, rangeEnd: NO_BYTES };
 }
 
 export const AuthRoleRevokePermissionRequest: MessageFns<AuthRoleRevokePermissionRequest> = {
@@ -6769,8 +6695,8 @@ export const AuthRoleRevokePermissionRequest: MessageFns<AuthRoleRevokePermissio
   fromPartial(object: DeepPartial<AuthRoleRevokePermissionRequest>): AuthRoleRevokePermissionRequest {
     const message = createBaseAuthRoleRevokePermissionRequest();
     message.role = object.role ?? "";
-    message.key = object.key ?? new Uint8Array(0);
-    message.rangeEnd = object.rangeEnd ?? new Uint8Array(0);
+    message.key = object.key ?? NO_BYTES;
+    message.rangeEnd = object.rangeEnd ?? NO_BYTES;
     return message;
   },
 };
@@ -6902,10 +6828,7 @@ export const AuthStatusResponse: MessageFns<AuthStatusResponse> = {
       writer.uint32(16).bool(message.enabled);
     }
     if (message.authRevision !== 0) {
-      if (BigInt.asUintN(64, BigInt(message.authRevision)) !== BigInt(message.authRevision)) {
-        throw new globalThis.Error("value provided for field BigInt(message.authRevision) of type uint64 too large");
-      }
-      writer.uint32(24).uint64(BigInt(message.authRevision));
+      writeNumber(writer.uint32(24), "uint64", message.authRevision);
     }
     return writer;
   },
@@ -6944,7 +6867,7 @@ export const AuthStatusResponse: MessageFns<AuthStatusResponse> = {
               break;
             }
 
-            message.authRevision = longToNumber(reader.uint64());
+            message.authRevision = readNumber(reader, "uint64");
             continue;
           }
         }

@@ -6,11 +6,12 @@
 
 /* eslint-disable */
 import { BinaryReader, BinaryWriter } from "@bufbuild/protobuf/wire";
-import { int64ToNumber as longToNumber } from "../int64.js";
+import { readNumber, writeNumber } from "../int64.js";
 import { KeyValue } from "./kv.js";
 import { ResponseHeader } from "./rpc.js";
 
 export const protobufPackage = "v3electionpb";
+const NO_BYTES = new Uint8Array(0);
 
 export const protobufFileName = "v3election.proto";
 
@@ -59,7 +60,7 @@ export interface ProclaimResponse {
 }
 
 function createBaseCampaignRequest(): CampaignRequest {
-  return { name: new Uint8Array(0), lease: 0n, value: new Uint8Array(0) };
+  return { name: NO_BYTES, lease: 0n, value: NO_BYTES };
 }
 
 export const CampaignRequest: MessageFns<CampaignRequest> = {
@@ -133,9 +134,9 @@ export const CampaignRequest: MessageFns<CampaignRequest> = {
   },
   fromPartial(object: DeepPartial<CampaignRequest>): CampaignRequest {
     const message = createBaseCampaignRequest();
-    message.name = object.name ?? new Uint8Array(0);
+    message.name = object.name ?? NO_BYTES;
     message.lease = (object.lease !== undefined && object.lease !== null) ? BigInt(object.lease) : 0n;
-    message.value = object.value ?? new Uint8Array(0);
+    message.value = object.value ?? NO_BYTES;
     return message;
   },
 };
@@ -212,7 +213,7 @@ export const CampaignResponse: MessageFns<CampaignResponse> = {
 };
 
 function createBaseLeaderKey(): LeaderKey {
-  return { name: new Uint8Array(0), key: new Uint8Array(0), rev: 0, lease: 0n };
+  return { name: NO_BYTES, key: NO_BYTES, rev: 0, lease: 0n };
 }
 
 export const LeaderKey: MessageFns<LeaderKey> = {
@@ -224,10 +225,7 @@ export const LeaderKey: MessageFns<LeaderKey> = {
       writer.uint32(18).bytes(message.key);
     }
     if (message.rev !== 0) {
-      if (BigInt.asIntN(64, BigInt(message.rev)) !== BigInt(message.rev)) {
-        throw new globalThis.Error("value provided for field BigInt(message.rev) of type int64 too large");
-      }
-      writer.uint32(24).int64(BigInt(message.rev));
+      writeNumber(writer.uint32(24), "int64", message.rev);
     }
     if (message.lease !== 0n) {
       if (BigInt.asIntN(64, message.lease) !== message.lease) {
@@ -272,7 +270,7 @@ export const LeaderKey: MessageFns<LeaderKey> = {
               break;
             }
 
-            message.rev = longToNumber(reader.int64());
+            message.rev = readNumber(reader, "int64");
             continue;
           }
           case 4: {
@@ -300,8 +298,8 @@ export const LeaderKey: MessageFns<LeaderKey> = {
   },
   fromPartial(object: DeepPartial<LeaderKey>): LeaderKey {
     const message = createBaseLeaderKey();
-    message.name = object.name ?? new Uint8Array(0);
-    message.key = object.key ?? new Uint8Array(0);
+    message.name = object.name ?? NO_BYTES;
+    message.key = object.key ?? NO_BYTES;
     message.rev = object.rev ?? 0;
     message.lease = (object.lease !== undefined && object.lease !== null) ? BigInt(object.lease) : 0n;
     return message;
@@ -309,7 +307,7 @@ export const LeaderKey: MessageFns<LeaderKey> = {
 };
 
 function createBaseLeaderRequest(): LeaderRequest {
-  return { name: new Uint8Array(0) };
+  return { name: NO_BYTES };
 }
 
 export const LeaderRequest: MessageFns<LeaderRequest> = {
@@ -358,7 +356,7 @@ export const LeaderRequest: MessageFns<LeaderRequest> = {
   },
   fromPartial(object: DeepPartial<LeaderRequest>): LeaderRequest {
     const message = createBaseLeaderRequest();
-    message.name = object.name ?? new Uint8Array(0);
+    message.name = object.name ?? NO_BYTES;
     return message;
   },
 };
@@ -547,7 +545,7 @@ export const ResignResponse: MessageFns<ResignResponse> = {
 };
 
 function createBaseProclaimRequest(): ProclaimRequest {
-  return { leader: undefined, value: new Uint8Array(0) };
+  return { leader: undefined, value: NO_BYTES };
 }
 
 export const ProclaimRequest: MessageFns<ProclaimRequest> = {
@@ -610,7 +608,7 @@ export const ProclaimRequest: MessageFns<ProclaimRequest> = {
     message.leader = (object.leader !== undefined && object.leader !== null)
       ? LeaderKey.fromPartial(object.leader)
       : undefined;
-    message.value = object.value ?? new Uint8Array(0);
+    message.value = object.value ?? NO_BYTES;
     return message;
   },
 };

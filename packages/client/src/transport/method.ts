@@ -29,13 +29,15 @@ export function method<Request, Response>(
   };
 }
 
-/** The decoder slices the received Buffer, but makes a plain Uint8Array for an absent field. */
+const NO_BYTES = Buffer.alloc(0);
+
+/** The decoder slices the received Buffer, but has a plain Uint8Array for an absent field. */
 function withBuffers<Message>(message: Message): Message {
   const fields = message as Record<string, unknown>;
   for (const name in fields) {
     const value = fields[name];
     if (isDone(value)) continue;
-    if (value instanceof Uint8Array) fields[name] = Buffer.from(value);
+    if (value instanceof Uint8Array) fields[name] = NO_BYTES;
     else if (!Array.isArray(value)) withBuffers(value);
     else for (const each of value) if (!isDone(each)) withBuffers(each);
   }
