@@ -11,7 +11,9 @@ export function goQuote(text: string | Uint8Array, mark: '"' | "'" = '"'): strin
     const start = i;
     while (i < bytes.length && isPlain(bytes[i]!)) i++;
     if (i > start) {
-      quoted += STRICT.decode(bytes.subarray(start, i));
+      const isWhole = i - start === bytes.length;
+      if (i - start === 1) quoted += String.fromCharCode(bytes[start]!);
+      else quoted += STRICT.decode(isWhole ? bytes : bytes.subarray(start, i));
       continue;
     }
     const size = runeSize(bytes, i);
@@ -39,12 +41,12 @@ export function runeSize(bytes: Uint8Array, at: number): number {
   if (first < 0x80) return 1;
   const size = first >= 0xf0 ? 4 : first >= 0xe0 ? 3 : 2;
   if (first < 0xc2 || first > 0xf4 || at + size > bytes.length) return 0;
-  try {
-    STRICT.decode(bytes.subarray(at, at + size));
-    return size;
-  } catch {
-    return 0;
-  }
+  // The second byte's range excludes overlong forms, surrogates, and code points above U+10FFFF.
+  const second = bytes[at + 1]!;
+  if (second < (first === 0xe0 ? 0xa0 : first === 0xf0 ? 0x90 : 0x80)) return 0;
+  if (second > (first === 0xed ? 0x9f : first === 0xf4 ? 0x8f : 0xbf)) return 0;
+  for (let i = 2; i < size; i++) if ((bytes[at + i]! & 0xc0) !== 0x80) return 0;
+  return size;
 }
 
 const STRICT = new TextDecoder("utf-8", { fatal: true, ignoreBOM: true });

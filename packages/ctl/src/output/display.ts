@@ -24,6 +24,7 @@ export class Display {
   readonly format: string;
   readonly #formatter: Formatter;
   readonly #options: DisplayOptions;
+  readonly #out: GatheredSink;
 
   /** @throws CtlError "badFeature" for a format that does not exist */
   constructor(options: DisplayOptions) {
@@ -34,6 +35,7 @@ export class Display {
     this.format = options.format;
     this.#formatter = formatter;
     this.#options = options;
+    this.#out = new GatheredSink(options.stdout);
   }
 
   /** @throws CtlError "badFeature" when the format has no form for this kind */
@@ -46,8 +48,8 @@ export class Display {
     if (format === undefined) {
       throw new CtlError("badFeature", `${this.format} not supported as output format`);
     }
-    const { stdout, stderr, isHex } = this.#options;
-    const out = new GatheredSink(stdout);
+    const { stderr, isHex } = this.#options;
+    const out = this.#out;
     try {
       format(result, {
         out,

@@ -8,12 +8,15 @@ export type GoJson =
   | bigint
   | boolean
   | Uint8Array
+  // Returns the JSON text of a value, when it is its turn to be written.
+  | (() => string)
   | readonly GoJson[]
   | { readonly [name: string]: GoJson | undefined };
 
 /** The value as Go's encoding/json writes it; members that are undefined are left out. */
 export function goJson(value: GoJson): string {
   if (typeof value === "string") return jsonString(value);
+  if (typeof value === "function") return value();
   if (value === null || typeof value !== "object") return String(value);
   if (value instanceof Uint8Array) return `"${asBuffer(value).toString("base64")}"`;
   const pieces: string[] = [];
@@ -28,20 +31,23 @@ export function writeGoJson(value: GoJson, write: (piece: string) => void): void
     return;
   }
   let separator = "";
-  const writeMember = (head: string, member: GoJson): void => {
-    write(separator + head);
-    writeGoJson(member, write);
-    separator = ",";
-  };
   if (isArray(value)) {
     write("[");
-    for (const member of value) writeMember("", member);
+    for (const member of value) {
+      write(separator);
+      writeGoJson(member, write);
+      separator = ",";
+    }
     write("]");
     return;
   }
   write("{");
-  for (const [name, member] of Object.entries(value)) {
-    if (member !== undefined) writeMember(`${jsonString(name)}:`, member);
+  for (const name in value) {
+    const member = value[name];
+    if (member === undefined) continue;
+    write(`${separator}${jsonString(name)}:`);
+    writeGoJson(member, write);
+    separator = ",";
   }
   write("}");
 }
@@ -60,8 +66,12 @@ function isArray(value: GoJson): value is readonly GoJson[] {
   return Array.isArray(value);
 }
 
+/** Needs no escapes, like the names of all members. */
+const WORD = /^\w*$/;
+
 /** Go escapes what would be unsafe inside HTML, and writes control characters its own way. */
 function jsonString(text: string): string {
+  if (WORD.test(text)) return `"${text}"`;
   return JSON.stringify(text).replace(/[<>&\u2028\u2029]/g, (character) => {
     return `\\u${character.charCodeAt(0).toString(16).padStart(4, "0")}`;
   });

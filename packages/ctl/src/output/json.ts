@@ -126,15 +126,22 @@ function headerJson(header: ResponseHeader | undefined): JsonObject | undefined 
   };
 }
 
-function pairJson(pair: KeyValue | undefined): JsonObject | undefined {
+/** A response may have millions of pairs, and a text for each costs less than an object. */
+function pairJson(pair: KeyValue | undefined): GoJson | undefined {
   if (pair === undefined) return undefined;
-  return {
-    key: omitEmpty(pair.key),
-    create_revision: omitEmpty(pair.createRevision),
-    mod_revision: omitEmpty(pair.modRevision),
-    version: omitEmpty(pair.version),
-    value: omitEmpty(pair.value),
-    lease: omitEmpty(pair.lease),
+  return () => {
+    const { key, createRevision, modRevision, version, value, lease } = pair;
+    let text = "";
+    const add = (member: string): void => {
+      text += text === "" ? member : `,${member}`;
+    };
+    if (key.length > 0) add(`"key":"${key.toString("base64")}"`);
+    if (createRevision !== 0) add(`"create_revision":${createRevision}`);
+    if (modRevision !== 0) add(`"mod_revision":${modRevision}`);
+    if (version !== 0) add(`"version":${version}`);
+    if (value.length > 0) add(`"value":"${value.toString("base64")}"`);
+    if (lease !== 0n) add(`"lease":${lease}`);
+    return `{${text}}`;
   };
 }
 

@@ -16,13 +16,29 @@ export function printPair(pair: KeyValue, printer: Printer): void {
 
 function printBytes(bytes: Buffer, { out, isHex }: Printer): void {
   if (isHex) {
-    out.write(`${bytes.toString("hex").replace(/../g, "\\x$&")}\n`);
+    out.write(hexLine(bytes));
   } else if (out.isTerminal) {
     out.write(`${visible(bytes)}\n`);
   } else {
     out.write(bytes);
     out.write("\n");
   }
+}
+
+const HEX_DIGITS = Buffer.from("0123456789abcdef");
+
+/** Each byte as `\xNN`, and a line end. */
+function hexLine(bytes: Buffer): Buffer {
+  const line = Buffer.allocUnsafe(4 * bytes.length + 1);
+  let at = 0;
+  for (let i = 0; i < bytes.length; i++) {
+    line[at++] = 0x5c;
+    line[at++] = 0x78;
+    line[at++] = HEX_DIGITS[bytes[i]! >> 4]!;
+    line[at++] = HEX_DIGITS[bytes[i]! & 0xf]!;
+  }
+  line[at] = 0x0a;
+  return line;
 }
 
 /** As text, with control characters and broken UTF-8 as `\xNN`. */
@@ -34,6 +50,8 @@ function visible(bytes: Buffer): string {
     return `${visible(head)}\n… ${left} more bytes, shown when the output is piped …\n${visible(tail)}`;
   }
   let text = "";
+  // The bytes from here up to `i` are shown as they are.
+  let start = 0;
   for (let i = 0; i < bytes.length; ) {
     const size = runeSize(bytes, i);
     const byte = bytes[i]!;
@@ -41,12 +59,11 @@ function visible(bytes: Buffer): string {
     // U+0080 to U+009F are control characters too; in UTF-8 they begin with 0xc2.
     const isHighControl = byte === 0xc2 && size === 2 && bytes[i + 1]! < 0xa0;
     if (size === 0 || isControl || isHighControl) {
-      text += `\\x${byte.toString(16).padStart(2, "0")}`;
-      i++;
+      text += `${bytes.toString("utf8", start, i)}\\x${byte.toString(16).padStart(2, "0")}`;
+      start = ++i;
     } else {
-      text += bytes.toString("utf8", i, i + size);
       i += size;
     }
   }
-  return text;
+  return text + bytes.toString("utf8", start);
 }

@@ -1,10 +1,10 @@
 import { etcdserverpb } from "@kvorum/api";
-import type { AuthResponse } from "@kvorum/client";
+import type { AuthResponse, GetResponse } from "@kvorum/client";
 import type { Formatter, Printer } from "./formatter.js";
 
 /** `-w protobuf`: the response as it came over the wire. */
 export const protobuf: Formatter = {
-  get: (response, printer) => print(etcdserverpb.RangeResponse, response, printer),
+  get: printGet,
   put: (response, printer) => print(etcdserverpb.PutResponse, response, printer),
   delete: (response, printer) => print(etcdserverpb.DeleteRangeResponse, response, printer),
   txn: (response, printer) => print(etcdserverpb.TxnResponse, response, printer),
@@ -34,6 +34,24 @@ export const protobuf: Formatter = {
   roleGrantPermission: printAuth,
   roleRevokePermission: printAuth,
 };
+
+/** Pairs that are encoded together. */
+const CHUNK_PAIRS = 100;
+
+/**
+ * Encodes the fields in their order, a chunk at a time, so that a long response is not copied whole.
+ * Parts of a message, one after another, are that message.
+ */
+function printGet({ header, kvs, more, count }: GetResponse, { out }: Printer): void {
+  const { RangeResponse } = etcdserverpb;
+  const empty = RangeResponse.create();
+  const writer = RangeResponse.encode({ ...empty, header });
+  for (let at = 0; at < kvs.length; at += CHUNK_PAIRS) {
+    const chunk = { ...empty, kvs: kvs.slice(at, at + CHUNK_PAIRS) };
+    out.write(RangeResponse.encode(chunk, writer).finish());
+  }
+  out.write(RangeResponse.encode({ ...empty, more, count }, writer).finish());
+}
 
 /** The responses to changes of users and roles are all alike. */
 function printAuth({ response }: { readonly response: AuthResponse }, printer: Printer): void {
