@@ -28,7 +28,7 @@ export interface CommandLine {
 const TABLE: Readonly<Record<string, Flag>> = FLAGS;
 
 /**
- * Warns of each flag or value that is accepted and has no effect.
+ * Refuses a flag that would have no effect, and warns of one that is repeated.
  * @returns undefined if it has printed the help or the version
  * @throws BenchError "USAGE"
  */
@@ -98,10 +98,8 @@ function checkModes(verb: Verb, typed: Readonly<Record<string, unknown>>): void 
   const holds = ({ verb: only = verb, given, missing }: Mode): boolean =>
     only === verb && (given === undefined || given in typed) && !(missing && missing in typed);
   for (const name of Object.keys(typed)) {
-    for (const { where, isTolerated } of TABLE[name]!.ignored?.filter(holds) ?? []) {
-      if (!isTolerated) throw usage(`--${name} means nothing ${where}`);
-      warn(`--${name} means nothing ${where}`);
-    }
+    const mode = TABLE[name]!.ignored?.find(holds);
+    if (mode !== undefined) throw usage(`--${name} means nothing ${mode.where}`);
   }
   if (["advise", "engines"].includes(verb) && /\s--/.test(String(typed.engines))) {
     throw usage(`--engines takes no server flags in ${verb}; compare does`);

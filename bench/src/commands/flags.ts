@@ -45,12 +45,9 @@ export interface Mode {
   readonly missing?: string;
   /** Worded to follow "--flag means nothing". */
   readonly where: string;
-  /** True where a release accepted these flags: they get a warning instead of an error. */
-  readonly isTolerated?: true;
 }
 
 const withFlag = (given: string, why = ""): Mode => ({ given, where: `with --${given}${why}` });
-const tolerated = (mode: Mode): Mode => ({ ...mode, isTolerated: true });
 
 const SNAPSHOT = withFlag("snapshot", ", whose keys and values are used");
 const DATA = withFlag("data");
@@ -143,7 +140,7 @@ const SERVERS = {
         "repeated. The first etcd is the reference, or else the first engine",
       advise: "the etcd to show beside the engines (default: the one on PATH)",
     },
-    ignored: [ENDPOINT, tolerated(withFlag("no-etcd"))],
+    ignored: [ENDPOINT, withFlag("no-etcd")],
   },
   "no-etcd": { ...CONTENDING, help: "measure only Kvorum" },
   "no-kvorum": { ...STARTED, verbs: [...STARTING, "replay"], help: "measure only etcd" },
@@ -370,7 +367,7 @@ const LOAD = {
     ignored: [
       DATA,
       withFlag("snapshot", ", which one process reads"),
-      tolerated({ verb: "large", where: "to large, whose load comes from one process" }),
+      { verb: "large", where: "to large, whose load comes from one process" },
     ],
   },
   seed: {

@@ -73,10 +73,8 @@ it.each([
 it.each([
   ["compare --no-etcd --etcd a", "--etcd means nothing with --no-etcd"],
   ["large --processes 2", "--processes means nothing to large"],
-])("accepts %s with a warning", async (line, warning) => {
-  const { refusal, stderr } = await run(`${line}`, parseCommandLine);
-  expect(refusal).toBeUndefined();
-  expect(stderr).toContain(warning);
+])("refuses %s", async (line, refusal) => {
+  expect((await run(line, parseCommandLine)).refusal).toContain(refusal);
 });
 
 it.each([

@@ -1,4 +1,5 @@
 import type { Socket } from "node:net";
+import type { FieldList } from "@kvorum/grpc/http2";
 import {
   ChunkPool,
   CLIENT_PREFACE,
@@ -24,7 +25,6 @@ import { BenchError } from "../bench-error.js";
 import { type Call, GrpcStatus } from "./call.js";
 import { DataReceiver } from "./data-receiver.js";
 import { MESSAGE_PREFIX_BYTES } from "./message-assembler.js";
-import { readReplyStatus } from "./reply-status.js";
 import { RequestHeads } from "./request-heads.js";
 import { SendQueue } from "./send-queue.js";
 import { StreamRing } from "./stream-ring.js";
@@ -389,4 +389,38 @@ function withPrefix(message: Buffer): Buffer {
   putMessagePrefix(bytes, 0, message.length);
   message.copy(bytes, MESSAGE_PREFIX_BYTES);
   return bytes;
+}
+
+interface ReplyStatus {
+  readonly status: number;
+  readonly message: string;
+}
+
+const OK: ReplyStatus = { status: GrpcStatus.OK, message: "" };
+
+/** How a call has ended, from the last header block of its reply. */
+function readReplyStatus(fields: FieldList): ReplyStatus {
+  const status = fieldValue(fields, "grpc-status");
+  if (status === "0") return OK;
+  if (status !== undefined && /^\d+$/.test(status)) {
+    return {
+      status: Number(status),
+      message: percentDecode(fieldValue(fields, "grpc-message") ?? ""),
+    };
+  }
+  const httpStatus = fieldValue(fields, ":status") ?? "unknown";
+  return { status: GrpcStatus.UNKNOWN, message: `no grpc-status came (HTTP ${httpStatus})` };
+}
+
+function fieldValue(fields: FieldList, name: string): string | undefined {
+  for (let i = 0; i < fields.length; i += 2) if (fields[i] === name) return fields[i + 1];
+  return undefined;
+}
+
+/** The text of a grpc-message: UTF-8 whose other bytes are written as %XX. */
+function percentDecode(text: string): string {
+  const bytes = text.replace(/%([0-9a-fA-F]{2})/g, (_, hex: string) =>
+    String.fromCharCode(Number.parseInt(hex, 16)),
+  );
+  return Buffer.from(bytes, "latin1").toString("utf8");
 }

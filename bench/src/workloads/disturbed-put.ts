@@ -58,7 +58,7 @@ async function runDisturbed(load: LoadOptions, disturb: Disturbance): Promise<Lo
   return comparedWith(normal, { ...result, figures, bands: bandsOnTimeline(bands, startMs, load) });
 }
 
-/** The part of each that lies within the second half, on that axis. */
+/** Clips each disturbance to the run's second half. */
 function bandsOnTimeline(
   bands: readonly Band[],
   startMs: number,

@@ -5,6 +5,7 @@ import { KeySpace } from "../load/key-space.js";
 import type { LoadOptions } from "../load/load-options.js";
 import { type LoadResult, sumOfErrors } from "../load/load-result.js";
 import type { Operation } from "../load/operation.js";
+import { readMetrics } from "../load/server-metrics.js";
 import { createSource, runCount, runLoad, runWhile, type Source } from "../load/session.js";
 import { runSliced } from "../load/sliced-load.js";
 import { datasetOf, PAGE_KEYS } from "./dataset.js";
@@ -12,7 +13,6 @@ import { ALONE, portionOf } from "./portion.js";
 import { putOperation } from "./put-operation.js";
 import { rangeOperation, rangeStreamOperation } from "./range-operation.js";
 import { txnPutOperation } from "./txn-operation.js";
-import { warmCache } from "./warm-cache.js";
 import type { Team, Workload, WorkloadContext } from "./workload.js";
 
 /** Puts every key of the key space once, in order. @throws BenchError */
@@ -327,3 +327,28 @@ export const WIDE_WORKLOADS: readonly Workload[] = [
     ),
   ),
 ];
+
+/** More small records than the default cache holds. */
+const KEYS_MAX = 250_000;
+/** An engine with very slow reads is left half warm, which the run's cache hit ratio then shows. */
+const WARM_MS_MAX = 5_000;
+const WIDTH = { connections: 4, streams: 50 };
+
+/** Reads every key once at each endpoint that has a cache of records. */
+async function warmCache({ load, data }: WorkloadContext): Promise<void> {
+  await awaitCommits(load);
+  for (const endpoint of load.endpoints) {
+    const metrics = await readMetrics(endpoint, load.tls);
+    if (metrics("kvorum_cache_hits_total") === undefined) continue;
+    const untilMs = nodeClock.nowMs() + WARM_MS_MAX;
+    let left = Math.min(load.keyCount, KEYS_MAX);
+    // Wrong replies are not reported here: the workload reads the same keys next.
+    await runWhile(
+      { ...load, ...WIDTH, endpoints: [endpoint] },
+      {
+        choose: datasetOf({ load, data }).inOrder(),
+        goesOn: () => left-- > 0 && nodeClock.nowMs() < untilMs,
+      },
+    );
+  }
+}

@@ -11,7 +11,7 @@ import { mixOf } from "../ycsb/mix.js";
 import { findWorkloads } from "./catalogue.js";
 import { fill } from "./kv-workloads.js";
 import { RpcClient } from "./rpc-client.js";
-import { runWorkload, shareOf } from "./run-workload.js";
+import { runWorkload, shareOf } from "./run-metered.js";
 
 /** Every workload that a short run can make, against a real node: no reply may be wrong. */
 let host: Host;

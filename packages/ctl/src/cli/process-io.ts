@@ -1,12 +1,12 @@
-import { closeSync, writeSync } from "node:fs";
+import { closeSync, read, writeSync } from "node:fs";
 import { createInterface } from "node:readline";
 import { Writable } from "node:stream";
 import { isatty } from "node:tty";
+import { promisify } from "node:util";
 import { decodeText } from "@kvorum/base";
-import { ignoreSignalEcho } from "@kvorum/base/node";
-import { CtlError, ExitCode } from "./ctl-error.js";
+import { ignoreSignalEcho, nodeClock } from "@kvorum/base/node";
+import { CtlError, ExitCode, failure } from "./ctl-error.js";
 import type { Io, Sink } from "./io.js";
-import { takeLine } from "./take-line.js";
 
 const INTERRUPTS = ["SIGINT", "SIGTERM"] as const;
 /** Those that end a process by default, except the faults, and those that Node uses or ignores. */
@@ -151,4 +151,37 @@ async function readUnseen(): Promise<void> {
   lines.on("line", (line) => typedAhead.push(line));
   await new Promise((resolve) => lines.once("line", resolve).once("close", resolve));
   lines.close();
+}
+
+const NEWLINE = 0x0a;
+/** Between two tries at an input that somebody has made non-blocking. */
+const RETRY_MS = 10;
+
+/**
+ * Reads exactly one line from standard input, including its end: the rest may be for the script's
+ * next command. Returns an empty buffer at the end of the input.
+ * @throws CtlError when it can't be read
+ */
+async function takeLine(): Promise<Buffer> {
+  const bytes: number[] = [];
+  for (let byte = await takeByte(); byte !== undefined; byte = await takeByte()) {
+    bytes.push(byte);
+    if (byte === NEWLINE) break;
+  }
+  return Buffer.from(bytes);
+}
+
+async function takeByte(): Promise<number | undefined> {
+  const buffer = Buffer.alloc(1);
+  for (;;) {
+    try {
+      const { bytesRead } = await promisify(read)(0, buffer, 0, 1, null);
+      return bytesRead === 0 ? undefined : buffer[0];
+    } catch (error) {
+      if ((error as NodeJS.ErrnoException).code !== "EAGAIN") {
+        throw failure("error", error, "cannot read standard input");
+      }
+    }
+    await new Promise<void>((resolve) => nodeClock.after(RETRY_MS, resolve));
+  }
 }

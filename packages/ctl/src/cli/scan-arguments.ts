@@ -1,8 +1,7 @@
-import { withPlainDashes } from "@kvorum/base";
+import { editsBetween, withPlainDashes } from "@kvorum/base";
 import { badArguments, CtlError } from "./ctl-error.js";
 import type { Flag, Flags, FlagValue } from "./flags.js";
 import { readable, splitsPastedQuotation } from "./input-line.js";
-import { suggestions } from "./suggestions.js";
 import { type Entry, isGroup, type Verb } from "./verb.js";
 
 /** A parsed command line. */
@@ -206,4 +205,17 @@ function withValue(
   if (flag.type === "bool") return { flags: [`--${name}=true`], usesNext: false };
   if (text.next !== undefined) return { flags: [`--${name}=${text.next}`], usesNext: true };
   throw new CtlError("error", `flag needs an argument: ${text.spelled}`);
+}
+
+/** Edits between a mistyped name and the one that was meant; cobra's SuggestionsMinimumDistance. */
+const EDITS_MAX = 2;
+
+/** Suggests names for a mistyped `word`: those within a few edits, or that begin with it. */
+function suggestions(word: string, names: readonly string[]): string[] {
+  const typed = word.toLowerCase();
+  const near = names.filter((name) => {
+    const known = name.toLowerCase();
+    return known.startsWith(typed) || editsBetween(typed, known) <= EDITS_MAX;
+  });
+  return near.sort();
 }
