@@ -18,8 +18,6 @@ export {
   decodeProposal,
   encodeProposal,
   ProposalField,
-  type ProposalId,
-  type ProposalMemory,
   type ProposalUser,
 } from "./codec/proposal.js";
 export {

@@ -17,35 +17,15 @@ export type { Clock, Timer } from "./clock.js";
 export { Fifo } from "./collections/fifo.js";
 export { GatheredBytes } from "./collections/gathered-bytes.js";
 export { TimeHeap } from "./collections/time-heap.js";
-export type {
-  ClusterId,
-  Flavor,
-  LeaseId,
-  LogIndex,
-  MainRevision,
-  MemberId,
-  Term,
-} from "./flavor.js";
+export type { ClusterId, LeaseId, LogIndex, MainRevision, MemberId, Term } from "./flavor.js";
 export { freeMemory } from "./free-memory.js";
 export { cleanUpAfter } from "./fs/clean-up-after.js";
-export type {
-  File,
-  FileStat,
-  FileSystem,
-  OpenMode,
-  PinnedFiles,
-  PinRequest,
-} from "./fs/file-system.js";
-export {
-  FREE_STEP_BYTES,
-  freeInSteps,
-  type RemoveInStepsOptions,
-  removeInSteps,
-} from "./fs/remove-in-steps.js";
+export type { File, FileSystem, PinnedFiles } from "./fs/file-system.js";
+export { FREE_STEP_BYTES, freeInSteps, removeInSteps } from "./fs/remove-in-steps.js";
 export { syncNames, syncPath } from "./fs/sync-names.js";
 export { writeGathered } from "./fs/write-gathered.js";
 export { isError, messageOf, stackOf } from "./message-of.js";
-export { type DecodedPem, decodePem, type PemContent } from "./pem/decode-pem.js";
+export { decodePem, type PemContent } from "./pem/decode-pem.js";
 export { type DerElement, DerTag, derChildren, readDer } from "./pem/der.js";
 export { createPrng, type Prng } from "./prng.js";
 export {
@@ -62,17 +42,11 @@ export { Pacer } from "./scheduling/pacer.js";
 export { Semaphore, type Waiter, waiterOf } from "./scheduling/semaphore.js";
 export { TimeBudget } from "./scheduling/time-budget.js";
 export { pause, turn } from "./scheduling/turn.js";
-export type { FileOperation } from "./sim/memory-file.js";
 export { SECTOR_BYTES } from "./sim/memory-file-node.js";
-export {
-  type CrashMode,
-  type Fault,
-  MemoryFileSystem,
-  type MemoryFileSystemOptions,
-} from "./sim/memory-file-system.js";
+export { type CrashMode, type Fault, MemoryFileSystem } from "./sim/memory-file-system.js";
 export { SimulatedClock } from "./sim/simulated-clock.js";
 export { systemCode } from "./system-code.js";
-export { type DecodedText, decodeText, hasLostBytes, withPlainDashes } from "./text/decode-text.js";
+export { decodeText, hasLostBytes, withPlainDashes } from "./text/decode-text.js";
 export { editsBetween } from "./text/edits-between.js";
 export { goDuration } from "./text/go-duration.js";
 export { goQuote, runeSize } from "./text/go-quote.js";
@@ -85,7 +59,7 @@ export {
   parseGoDuration,
   parseGoInteger,
 } from "./text/parse-go.js";
-export { type ParsedTime, type ParseTimeOptions, parseTime } from "./text/parse-time.js";
+export { type ParsedTime, parseTime } from "./text/parse-time.js";
 export { shellWord } from "./text/shell-word.js";
 export {
   VARINT_BYTES_MAX,

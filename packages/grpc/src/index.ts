@@ -1,14 +1,12 @@
-export type { KeepaliveOptions } from "./connection/keepalive.js";
 export { type Upload, UploadBudget, type Uploader } from "./flow-control/uploads/upload-budget.js";
-export { GrpcServer, type GrpcServerOptions } from "./grpc-server.js";
-export { huffmanDecode } from "./http2/hpack/huffman.js";
+export { GrpcServer } from "./grpc-server.js";
 export type { Http2Exchange, Http2Handler } from "./http2-exchange.js";
 export type { TransportLimits } from "./limits.js";
 export { defaultLimits as transportLimits, REPLY_BYTES_MAX } from "./limits.js";
 export { StalledReaders, type UnreadResponse } from "./send/stalled-readers.js";
-export { type Protocol, type SniffOptions, sniffProtocol } from "./sniff.js";
+export { sniffProtocol } from "./sniff.js";
 export { NO_REQUEST_MESSAGE } from "./stream/message-receiver.js";
-export { REQUEST_BUDGET_TEXT, RequestBudget } from "./stream/request-budget.js";
+export { REQUEST_BUDGET_TEXT } from "./stream/request-budget.js";
 export {
   type CallObserver,
   type FrameSpace,
@@ -24,6 +22,5 @@ export {
   Status,
   type StatusCode,
   type StreamCall,
-  type TransportStat,
   type UnaryCall,
 } from "./types.js";

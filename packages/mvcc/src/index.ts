@@ -1,26 +1,17 @@
 export { BufferedBackend } from "./buffer/buffered-backend.js";
-export type {
-  BufferedBackendOptions,
-  CommitPut,
-  EngineMeter,
-} from "./buffer/buffered-backend-options.js";
+export type { EngineMeter } from "./buffer/buffered-backend-options.js";
 export type { BufferedStore } from "./buffer/buffered-store.js";
-export type { RecordStore } from "./buffer/record-store.js";
 export type { Compaction } from "./compaction/compactor.js";
 export type { HashCaller, Hashes, RevisionHash } from "./compaction/hasher.js";
-export { isLoss, MvccError, type MvccErrorCode } from "./error.js";
+export { isLoss, MvccError } from "./error.js";
 export type { KeyVersion } from "./history/key-versions.js";
 export type { KeyRange } from "./key-index/packed/key-tree.js";
-export type { DueCheckpoint } from "./lease/checkpoint-schedule.js";
-export type { LeaseAttachments } from "./lease/lease-attachments.js";
 export { LeaseTime } from "./lease/lease-time.js";
 export {
   type LeaseStatus,
   Lessor,
   type LessorCounters,
-  type LessorOptions,
   type RenewCallback,
-  type RenewRefusal,
 } from "./lease/lessor.js";
 export { limits as mvccLimits } from "./limits.js";
 export type { GatheredRead } from "./read/gathered-reads.js";
@@ -29,7 +20,6 @@ export type { LatestRecord } from "./read/read-latest.js";
 export type { RangeReader } from "./read/time-slices.js";
 export { checkedView } from "./record/checked-view.js";
 export { encodeKeyValue, KeyValueReader } from "./record/key-value.js";
-export type { RecordTotal } from "./record/record-sizes.js";
 export {
   decodeMetaRevision,
   encodeRevisionKey,
@@ -56,18 +46,11 @@ export {
   SCHEDULED_COMPACT_KEY,
 } from "./recovery/restore.js";
 export { scrubStore } from "./recovery/scrub-store.js";
-export { Store, type StoreStat } from "./store.js";
+export { Store } from "./store.js";
 export type { StoreOptions } from "./store-options.js";
 export type { RecordSum, StoreCounters, StoreTimings } from "./store-state.js";
-export type {
-  History,
-  Revision,
-  RevisionEvents,
-  StoreEvent,
-  WatchSink,
-  WatchSource,
-} from "./types.js";
+export type { History, Revision, WatchSink } from "./types.js";
 export { type Interval, IntervalTree } from "./watch/interval-tree.js";
-export type { ResponsePiece, WatchCounters, WatchOutput } from "./watch/output.js";
-export { WatchHub, type WatchHubOptions } from "./watch/watch-hub.js";
-export { WatchStream, type WatchStreamOptions } from "./watch/watch-stream.js";
+export type { ResponsePiece, WatchOutput } from "./watch/output.js";
+export { WatchHub } from "./watch/watch-hub.js";
+export { WatchStream } from "./watch/watch-stream.js";

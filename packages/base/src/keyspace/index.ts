@@ -2,30 +2,21 @@
 
 // The target of a revert. A browser can't load the package's main entry, which has it too.
 export { parseTime } from "../text/parse-time.js";
-export {
-  type KeyPage,
-  type KeySpan,
-  type PageReader,
-  readKeys,
-  type StoredKey,
-} from "./read-keys.js";
+export { type KeySpan, type PageReader, readKeys, type StoredKey } from "./read-keys.js";
 export {
   Revert,
   type RevertAction,
-  type RevertOptions,
   type RevertPlan,
   type RevertProblem,
   type RevertProgress,
   type RevertStore,
   type RevertWrite,
-  type WriteOutcome,
 } from "./revert.js";
 export {
   BYTES_PER_REQUEST,
   isRemainder,
   PREFIX_SEGMENTS_MAX,
   parentOfPrefix,
-  type RankingOptions,
   rankTraffic,
   trafficWeight,
 } from "./traffic-ranking.js";

@@ -8,7 +8,7 @@ export {
   INITIAL_WINDOW_BYTES,
   Setting,
 } from "./frame.js";
-export { FrameParser, type FrameSink } from "./frame-parser.js";
+export { FrameParser } from "./frame-parser.js";
 export {
   writeFrameHeader,
   writePing,

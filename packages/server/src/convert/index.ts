@@ -2,4 +2,4 @@
 export { type ConvertOptions, convertDataDir } from "./convert-data-dir.js";
 export type { DiskSpace } from "./disk-space.js";
 export type { ConversionPlan, ConversionReport } from "./plan.js";
-export { type ConversionStatus, describeStatus } from "./progress.js";
+export { describeStatus } from "./progress.js";

@@ -1,4 +1,4 @@
 export type { Losses } from "./begin-history.js";
 export type { RevisionRange } from "./lost-revisions.js";
-export type { Origins, SalvageOptions, SalvageReport } from "./salvage.js";
+export type { Origins, SalvageReport } from "./salvage.js";
 export { salvageDataDir } from "./salvage-data-dir.js";
