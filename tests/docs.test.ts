@@ -62,7 +62,6 @@ const ABSENT_METRICS = [
 /** Messages of etcd and of libraries. */
 const FOREIGN_MESSAGES = [
   "invalid database", // etcd, from bbolt
-  "Connection dropped", // grpc-js
   "rejected MsgPreVote", // etcd's Raft; ours builds the same line from two values
 ];
 

@@ -23,7 +23,7 @@ const ARROWS: Record<string, readonly string[]> = {
   backup: ["base"],
   // `client` for its page's host alone, which asks other members.
   server: ["base", "api", "raft", "backends", "mvcc", "grpc", "client", "ui", "backup"],
-  client: ["base", "api"],
+  client: ["base", "api", "grpc"],
   ctl: ["base", "api", "backends", "backup", "client", "server"],
   bench: ["base", "api", "backends", "mvcc", "grpc", "server"],
 };
@@ -281,7 +281,7 @@ describe("the import graph", () => {
 
   test("an index stands only at a package's entry and names what it exports", () => {
     const folders =
-      "checksum|progress|keyspace|adopt|backup|convert|repair|salvage|conformance|boltfile|recordstream|filestream|define|digest|storage|relay|ui|http2";
+      "checksum|progress|keyspace|adopt|backup|convert|repair|salvage|conformance|boltfile|recordstream|filestream|define|digest|storage|relay|ui|http2|wire";
     const entry = new RegExp(`^packages/[a-z]+/src/(index|(${folders})/index)[.]ts$`);
     const indexes = shipped.filter((source) => basename(source.path) === "index.ts");
     expect(indexes.filter((source) => !entry.test(source.path)).map(({ path }) => path)).toEqual(

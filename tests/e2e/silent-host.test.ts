@@ -7,6 +7,7 @@ import { expect, onTestFinished, test } from "vitest";
 import { startKvorum } from "../support/processes.js";
 
 const KVORUMCTL = fileURLToPath(new URL("../../packages/ctl/bin/kvorumctl.js", import.meta.url));
+const CLIENT = new URL("../../packages/client/dist/index.js", import.meta.url).href;
 const LISTENER = `const server = require("node:net").createServer();
 server.listen({ host: "127.0.0.1", port: 0, backlog: 1 }, () => console.log(String(server.address().port)));`;
 
@@ -31,4 +32,33 @@ test("kvorumctl answers from another endpoint, and ends, beside a host that is c
   const args = [KVORUMCTL, "--endpoints", endpoints, "put", "k", "v"];
   const { stdout } = await promisify(execFile)(process.execPath, args, { timeout: 60_000 });
   expect(stdout).toBe("OK\n");
+});
+
+/** Runs a program that has a `client` of these endpoints. @returns its output once it has ended */
+async function outputOf(endpoints: string[], program: string): Promise<string> {
+  const code = `import { Client } from ${JSON.stringify(CLIENT)};
+    const client = new Client({ endpoints: ${JSON.stringify(endpoints)} });
+    ${program}`;
+  const args = ["--input-type=module", "-e", code];
+  return (await promisify(execFile)(process.execPath, args, { timeout: 60_000 })).stdout;
+}
+
+test("a program lives while its client has a call, and ends without closing the client", async () => {
+  const node = await startKvorum("memory");
+  onTestFinished(async () => void (await node.stop("SIGKILL")));
+  const program = `await client.kv.put("k", "v");
+    for await (const { key } of client.watch("k", { startRevision: 1 }).changes()) {
+      console.log(String(key));
+      break;
+    }`;
+  expect(await outputOf([node.endpoint], program)).toBe("k\n");
+});
+
+test("closing a client ends its dial to a host that is cut off", async () => {
+  const program = `await client.kv.get("k", { timeoutMs: 300 }).catch(() => {});
+    const before = process.getActiveResourcesInfo();
+    client.close();
+    setTimeout(() => console.log([before, process.getActiveResourcesInfo()].map(isDialing)), 100);
+    const isDialing = (resources) => resources.includes("ConnectWrap");`;
+  expect(await outputOf([await silentHost()], program)).toBe("[ true, false ]\n");
 });

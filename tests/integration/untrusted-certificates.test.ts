@@ -99,7 +99,6 @@ const outcomeOf = (dial: () => Promise<unknown>) => dial().then(String, messageO
 const WAS_REACHED = new RegExp(`${REACHED}|\\b418\\b`);
 
 beforeEach(() => {
-  vi.stubEnv("GRPC_DEFAULT_SSL_ROOTS_FILE_PATH", "");
   vi.stubEnv("AWS_ACCESS_KEY_ID", "id");
   vi.stubEnv("AWS_SECRET_ACCESS_KEY", "secret");
   vi.stubEnv("AWS_EC2_METADATA_DISABLED", "true");

@@ -9,6 +9,7 @@ export { makeDirectorySync } from "./node/make-directory-sync.js";
 export { withManualPaths } from "./node/manual-paths.js";
 export { memoryLimitBytes } from "./node/memory-limit.js";
 export { linuxFunction, loadNativeLibrary, type NativeFunction } from "./node/native-calls.js";
+export { sharedLookup } from "./node/shared-lookup.js";
 export { ignoreSignalEcho, SIGNAL_ECHO_MS } from "./node/signal-echo.js";
 export { mapStacks, reportCrashesWithSourceLines, withSourceLines } from "./node/source-lines.js";
 export { BEFORE_THREAD, isOutOfThreads, startThread } from "./node/start-thread.js";

@@ -18,10 +18,13 @@ export const limits = {
   retriesAtOnceMax: 25,
   /** How long a request without a deadline tries endpoints that refuse. */
   dialTimeoutMs: 2_000,
-  /** A dial is restarted after this time; grpc-go's MinConnectTimeout. */
+  /** The deadline of a dial, with its lookup and handshakes; grpc-go's MinConnectTimeout. */
   connectTimeoutMs: 20_000,
-  connectTimeoutMsMax: 320_000,
-  /** How long an endpoint may take to connect before the next one is dialed beside it; RFC 8305. */
+  /** A connection without calls is closed after this time; gRPC's default idle timeout. */
+  idleMs: 30 * 60_000,
+  /** A connection is replaced after this many calls, before HTTP/2's stream ids run out at 2^30. */
+  callsPerConnectionMax: 1_000_000_000,
+  /** How long an endpoint or address may take to connect before the next is dialed; RFC 8305. */
   nextDialMs: 250,
   /** A silent endpoint is left out for this long; doubled with each probe. */
   silentPauseMs: 1_000,
@@ -36,7 +39,7 @@ export const limits = {
   sendBytesMax: 2 * 1024 ** 2,
   /**
    * The receive window, per call and per connection. HTTP/2 starts with 64 KiB per round trip;
-   * grpc-go widens that automatically up to 16 MiB, but grpc-js does not.
+   * grpc-go widens that automatically up to 16 MiB, but Node does not.
    */
   receiveWindowBytes: 4 * 1024 ** 2,
   /** gRPC's floor for client pings; a server closes connections that ping more often. */
@@ -54,11 +57,6 @@ export const limits = {
   renewalReopenWaitMsMax: 250,
   /** The longest wait before an endpoint is dialed again. Leases keep running out meanwhile. */
   redialWaitMsMax: 500,
-  /**
-   * Bytes that grpc-js buffers per call. It copies the buffer's list for every message it sends:
-   * with its default of 1 MiB, the requests of 40,000 watchers took 7 s.
-   */
-  callBufferBytes: 64 * 1024,
   /** Memory of the responses that one watcher may leave unread before it is taken off its stream. */
   watchQueueBytesMax: 16 * 1024 ** 2,
   /** Memory of a decoded response, beyond its events. Source: measured in Node 20. */

@@ -11,8 +11,9 @@ import {
 import { Client } from "./client.js";
 import { compare, op } from "./kv/txn.js";
 import { type FakeServer, headerAt, startFakeServer } from "./test-support.js";
-import { credentials } from "./transport/credentials.js";
+import { credentialsFor } from "./transport/credentials.js";
 import { parseEndpoint } from "./transport/endpoint.js";
+import { prepareTls } from "./transport/prepare-tls.js";
 import { Transport } from "./transport/transport.js";
 
 /** Calls as a program without types makes them. */
@@ -122,8 +123,8 @@ test.each([
   ["0", true],
   ["true", false],
 ])("insecureSkipVerify %j verifies: %s", (given, rejectUnauthorized) => {
-  const made = credentials(parseEndpoint("https://a:1"), { insecureSkipVerify: untyped(given) });
-  expect(made).toMatchObject({ verifyOptions: { rejectUnauthorized } });
+  const made = prepareTls({ insecureSkipVerify: untyped(given) }, () => {});
+  expect(made).toMatchObject({ rejectUnauthorized });
 });
 
 test("a signal that is null is none, and one of another kind is ignored aloud", async () => {
@@ -135,7 +136,7 @@ test("a signal that is null is none, and one of another kind is ignored aloud", 
 
 test("TLS files that are left out or unused may be anything empty", () => {
   const secure = (tls: object) =>
-    credentials(parseEndpoint("https://a:1"), untyped(tls))._isSecure();
+    credentialsFor(parseEndpoint("https://a:1"), { tls: untyped(tls) }) !== undefined;
   for (const none of [null, false]) expect(secure({ ca: none, cert: none, key: none })).toBe(true);
   expect(secure({ cert: "", key: "" })).toBe(true);
   expect(() => secure({ ca: "" })).toThrow("ca is an empty text");

@@ -11,7 +11,11 @@ const PARTS = 4;
  * timers then fire before the sockets are read, where the reply may have long been waiting. So time
  * counts only while the process runs, and pending input is read before the timeout fires.
  */
-export function startLivenessTimer(clock: Clock, delayMs: number, onSilence: () => void): Timer {
+export function startLivenessTimer(
+  clock: Pick<Clock, "after" | "soon">,
+  delayMs: number,
+  onSilence: () => void,
+): Timer {
   let partsLeft = PARTS;
   let isCleared = false;
   let timer: Timer;

@@ -135,6 +135,8 @@ test("a lease that the user may not renew takes no other along", async () => {
     leaseKeepAlive: (stream) => {
       stream.on("error", () => undefined);
       stream.on("data", ({ ID }: etcdserverpb.LeaseKeepAliveRequest) => {
+        // A write after the error would destroy the stream before it has sent its status.
+        if (stream.writableEnded) return;
         const denial = { code: status.PERMISSION_DENIED, details: "etcdserver: permission denied" };
         if (ID === 6n) stream.emit("error", denial);
         else stream.write(LeaseKeepAliveResponse.create({ header: headerAt(1), ID, TTL: 60 }));

@@ -192,7 +192,7 @@ export class LeaseKeeper {
 
   /** Leases that may still live are kept on the next stream. */
   #broken(error: ClientError, isFinal: boolean): boolean {
-    // One forbidden lease ends the whole stream, and grpc-js drops the answers before it.
+    // One forbidden lease ends the whole stream, and the error doesn't say which one it is.
     const asked = new Set(this.#asked.takeAll());
     const isOfOne = error.code === "PERMISSION_DENIED" && asked.size > 0;
     const isRefused = isFinal && !TRANSIENT_CODES.has(error.code);

@@ -1,3 +1,2 @@
-export { plainCredentials } from "../transport/limit-handshake.js";
 export { readMetrics } from "./read-metrics.js";
 export { Relay, type RelayedStream } from "./relay.js";

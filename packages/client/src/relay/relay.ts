@@ -1,8 +1,7 @@
-import type { ClientDuplexStream } from "@grpc/grpc-js";
-import { asBuffer } from "@kvorum/base";
 import { asClientError, type ClientError } from "../client-error.js";
 import type { ClientOptions } from "../client-options.js";
 import type { Safety } from "../retry/retries.js";
+import type { GrpcCall } from "../transport/grpc-call.js";
 import type { Method } from "../transport/method.js";
 import { Transport } from "../transport/transport.js";
 import { readMetrics } from "./read-metrics.js";
@@ -18,10 +17,8 @@ export interface RelayedCall {
   readonly signal?: AbortSignal | undefined;
 }
 
-/**
- * A bidirectional stream of encoded messages. `errorOf` converts its gRPC errors to ClientErrors.
- */
-export type RelayedStream = ClientDuplexStream<Uint8Array, Buffer>;
+/** A bidirectional stream of encoded messages. Pass its error to `errorOf`. */
+export type RelayedStream = GrpcCall<Uint8Array, Buffer>;
 
 /** Forwards calls to a cluster as raw bytes, with a client's failover and authentication. */
 export class Relay {
@@ -79,5 +76,5 @@ export class Relay {
 }
 
 function methodAt(path: string): Method<Uint8Array, Buffer> {
-  return { path, serialize: asBuffer, deserialize: (bytes) => bytes };
+  return { path, serialize: (bytes) => bytes, deserialize: (bytes) => bytes };
 }

@@ -1,8 +1,8 @@
-import type { Client as GrpcClient } from "@grpc/grpc-js";
 import { SimulatedClock } from "@kvorum/base";
 import { expect, test } from "vitest";
 import { ClientError } from "../client-error.js";
 import type { Call } from "../transport/call.js";
+import type { Channel } from "../transport/channel.js";
 import type { Connections } from "../transport/connections.js";
 import { hedged } from "./hedged.js";
 
@@ -22,7 +22,7 @@ async function outcomeOver(members: readonly (readonly [number, string | ClientE
     hasChoice: () => true,
     wasSilent: (channel: unknown) => silent.push(channel),
   } as unknown as Connections;
-  const channels = members.map((_, at) => at as unknown as GrpcClient);
+  const channels = members.map((_, at) => at as unknown as Channel);
   const attempt = async (call: Call): Promise<string> => {
     const at = channels.findIndex((channel) => !call.isBusy!(channel));
     call.channel = channels[at];

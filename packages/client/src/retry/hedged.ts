@@ -1,9 +1,9 @@
-import type { Client as GrpcClient } from "@grpc/grpc-js";
 import type { Clock, Timer } from "@kvorum/base";
 import { asClientError, type ClientError } from "../client-error.js";
 import type { CallOptions } from "../client-options.js";
 import { limits } from "../limits.js";
 import type { Call } from "../transport/call.js";
+import type { Channel } from "../transport/channel.js";
 import type { Connections } from "../transport/connections.js";
 import { listenForAbort, stopListening } from "../transport/listen-for-abort.js";
 import { isTransientRefusal, mayRetry } from "./retries.js";
@@ -38,7 +38,7 @@ export function hedged<Response>(
   listenForAbort(call.signal, giveUp);
   /** Oldest first. */
   const open: Call[] = [];
-  const isBusy = (channel: GrpcClient) => open.some((one) => one.channel === channel);
+  const isBusy = (channel: Channel) => open.some((one) => one.channel === channel);
   const noteOvertaken = (answered: Call): void => {
     for (const { channel } of open.slice(0, open.indexOf(answered))) {
       if (channel !== undefined) connections.wasSilent(channel);

@@ -1,7 +1,8 @@
-import type { ClientDuplexStream, Metadata } from "@grpc/grpc-js";
+import type { IncomingHttpHeaders } from "node:http2";
 import type { Timer } from "@kvorum/base";
 import { asClientError, ClientError } from "../client-error.js";
 import { limits } from "../limits.js";
+import type { GrpcCall } from "../transport/grpc-call.js";
 import type { Method } from "../transport/method.js";
 import type { Transport } from "../transport/transport.js";
 import { OutageReport } from "./outage-report.js";
@@ -13,7 +14,7 @@ export interface ReconnectingStreamUser<Response> {
   /** The request metadata to add to the stream that is about to open. */
   metadata?(): Readonly<Record<string, string>>;
   /** Takes a stream's response metadata, which comes before its first response. */
-  receivedMetadata?(metadata: Metadata): void;
+  receivedMetadata?(metadata: IncomingHttpHeaders): void;
   /** A new stream is open: the user must send all its requests again. */
   opened(): void;
   received(response: Response): void;
@@ -34,7 +35,7 @@ export class ReconnectingStream<Request, Response> {
   readonly #method: Method<Request, Response>;
   readonly #user: ReconnectingStreamUser<Response>;
   readonly #outage: OutageReport;
-  #stream: ClientDuplexStream<Request, Response> | undefined;
+  #stream: GrpcCall<Request, Response> | undefined;
   /** The stream that broke last; the next one goes to another endpoint. */
   #failed: object | undefined;
   #isOpening = false;
@@ -95,30 +96,22 @@ export class ReconnectingStream<Request, Response> {
     this.#reopenTimer = undefined;
     const stream = this.#stream;
     this.#stream = undefined;
-    // A late error event must not go unhandled.
-    stream?.on("error", () => undefined);
     stream?.cancel();
   }
 
-  #adopt(stream: ClientDuplexStream<Request, Response>): void {
+  #adopt(stream: GrpcCall<Request, Response>): void {
     this.#failed = undefined;
     this.#stream = stream;
-    stream.once("metadata", (metadata: Metadata) => {
-      if (stream === this.#stream) this.#user.receivedMetadata?.(metadata);
-    });
-    stream.on("data", (response: Response) => {
-      if (stream !== this.#stream) return;
+    stream.onMetadata = (metadata) => this.#user.receivedMetadata?.(metadata);
+    stream.onMessage = (response) => {
       this.#failures = 0;
       this.#outage.end();
       this.#user.received(response);
-    });
-    stream.once("error", (error: unknown) => {
-      if (stream === this.#stream) this.#broken(asClientError(error));
-    });
-    stream.once("end", () => {
-      const text = "the server has ended the stream";
-      if (stream === this.#stream) this.#broken(new ClientError("UNAVAILABLE", text));
-    });
+    };
+    stream.onEnd = (error) => {
+      if (stream !== this.#stream) return;
+      this.#broken(error ?? new ClientError("UNAVAILABLE", "the server has ended the stream"));
+    };
     this.#user.opened();
   }
 

@@ -1,5 +1,5 @@
 // The retry policy for failed requests.
-import { status } from "@grpc/grpc-js";
+import { Status } from "@kvorum/grpc/wire";
 import { type ClientError, deadlineError } from "../client-error.js";
 
 /**
@@ -21,16 +21,16 @@ export function isTransientRefusal({ refusal }: ClientError): boolean {
 
 /**
  * Whether a call's status shows that the cluster serves. Other codes may come from a member without a
- * leader, from a learner, or from grpc-js itself.
+ * leader, from a learner, or from the transport itself.
  */
-export function isAnswer(code: status): boolean {
-  return code === status.OK || code === status.NOT_FOUND || code === status.OUT_OF_RANGE;
+export function isAnswer(code: number): boolean {
+  return code === Status.OK || code === Status.NOT_FOUND || code === Status.OUT_OF_RANGE;
 }
 
 /** Whether a call was ended by its deadline, or by a signal of `AbortSignal.timeout`. */
-export function hasTimedOut(code: status, signal: AbortSignal | undefined): boolean {
-  const isBySignal = code === status.CANCELLED && signal?.reason?.name === "TimeoutError";
-  return isBySignal || code === status.DEADLINE_EXCEEDED;
+export function hasTimedOut(code: number, signal: AbortSignal | undefined): boolean {
+  const isBySignal = code === Status.CANCELLED && signal?.reason?.name === "TimeoutError";
+  return isBySignal || code === Status.DEADLINE_EXCEEDED;
 }
 
 /** If the deadline passed during retries, gives the last refusal as the error's cause. */

@@ -1,25 +1,22 @@
-import type { CallOptions as GrpcCallOptions, Client as GrpcClient } from "@grpc/grpc-js";
+import type { Channel } from "./channel.js";
+import type { Metadata } from "./grpc-call.js";
 
 /** The state of a call in flight, across all its attempts. */
 export interface Call {
   readonly endpoint: string | undefined;
-  readonly metadata: Readonly<Record<string, string>>;
+  readonly metadata: Metadata;
   readonly signal: AbortSignal | undefined;
-  /** On the monotonic clock. */
+  /** On the client's monotonic clock, which times the retries. */
   readonly deadlineMs: number | undefined;
-  /** The same deadline on the wall clock, which gRPC needs. */
-  readonly grpcDeadlineMs: number | undefined;
+  /** The same deadline on the machine's monotonic clock, which times each attempt. */
+  readonly attemptDeadlineMs: number | undefined;
   readonly dialDeadlineMs: number;
   /** Failed attempts that may have reached a server. Others are retried until the deadline. */
   failedTries: number;
   /** It has passed the `RetryThrottle`, so it was refused like the calls that wait there. */
   hasWaited?: boolean;
   /** The channel of its latest attempt. */
-  channel?: GrpcClient | undefined;
+  channel?: Channel | undefined;
   /** For a `hedged` request: whether another attempt is in flight on that channel. */
-  readonly isBusy?: (channel: GrpcClient) => boolean;
-}
-
-export function grpcOptions(call: Call): GrpcCallOptions {
-  return call.grpcDeadlineMs === undefined ? {} : { deadline: call.grpcDeadlineMs };
+  readonly isBusy?: (channel: Channel) => boolean;
 }

@@ -4,7 +4,6 @@ import { createServer } from "node:http2";
 import type { AddressInfo } from "node:net";
 import { setTimeout } from "node:timers/promises";
 import { rootCertificates } from "node:tls";
-import { connectivityState } from "@grpc/grpc-js";
 import { describe, expect, onTestFinished, test, vi } from "vitest";
 import { Client } from "../client.js";
 import type { TlsOptions } from "../client-options.js";
@@ -45,7 +44,7 @@ test("a server may send megabytes ahead, of one call and of all", async () => {
   const { port } = server.address() as AddressInfo;
   const connections = new Connections({ endpoints: [`127.0.0.1:${port}`] });
   try {
-    connections.pick(undefined).getChannel().getConnectivityState(true);
+    connections.pick(undefined).connect();
     const [session] = await once(server, "session");
     const windows = () => [
       session.remoteSettings.initialWindowSize,
@@ -60,11 +59,11 @@ test("a server may send megabytes ahead, of one call and of all", async () => {
 
 test("a channel that is closed right after its first use does not come back to life", async () => {
   const connections = new Connections({ endpoints: [await deadEndpoint()] });
-  const channel = connections.pick(undefined).getChannel();
-  channel.getConnectivityState(true);
+  const channel = connections.pick(undefined);
+  channel.connect();
   connections.close();
   await setTimeout(50);
-  expect(channel.getConnectivityState(false)).toBe(connectivityState.SHUTDOWN);
+  expect(channel.connect()).toBe("closed");
 });
 
 test.each<[string, (client: Client) => Promise<unknown>]>([
@@ -84,6 +83,6 @@ test.each<[string, (client: Client) => Promise<unknown>]>([
   }
   await setTimeout(50);
   const channels = pick.mock.results.flatMap(({ type, value }) => (type === "return" ? value : []));
-  const states = channels.map((one) => one.getChannel().getConnectivityState(false));
-  expect(new Set(states)).toEqual(new Set([connectivityState.SHUTDOWN]));
+  const states = channels.map((one) => one.connect());
+  expect(new Set(states)).toEqual(new Set(["closed"]));
 });

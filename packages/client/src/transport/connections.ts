@@ -1,58 +1,37 @@
-import {
-  type ChannelCredentials,
-  connectivityState,
-  type Client as GrpcClient,
-  status,
-} from "@grpc/grpc-js";
-import type { Clock, Timer } from "@kvorum/base";
+import type { Clock } from "@kvorum/base";
 import { nodeClock } from "@kvorum/base/node";
 import { ClientError, closedError } from "../client-error.js";
 import type { ClientOptions } from "../client-options.js";
 import { limits } from "../limits.js";
 import type { Call } from "./call.js";
-import { credentials } from "./credentials.js";
-import { deferCancel } from "./defer-cancel.js";
-import { isDialing, stateOf, watchLosses } from "./dialing.js";
-import { type Endpoint, mayMove, parseEndpoint } from "./endpoint.js";
-import { closeChannel, openChannel } from "./open-channel.js";
-
-const { IDLE, READY } = connectivityState;
+import { Channel } from "./channel.js";
+import { type Endpoint, parseEndpoint } from "./endpoint.js";
+import type { Method } from "./method.js";
 
 /** A "call" has one response and may have a deadline; a "stream" has many responses. */
 export type Use = "call" | "stream";
 
 interface Connection {
   readonly endpoint: Endpoint;
-  channel: GrpcClient | undefined;
-  /** Cached: building them from the system's CA bundle takes 100 ms or more. */
-  credentials?: ChannelCredentials;
-  /** The ping interval of its next channel. */
-  keepaliveMs: number;
+  /** Made at the first use of the endpoint. */
+  channel: Channel | undefined;
   /** It was once slow to connect, so calls don't wait for its next connection either. */
   wasSlow: boolean;
   /** Set when it leaves a request unanswered; cleared when it answers again. */
   silence: { pauseMs: number; untilMs: number; hasAnsweredProbe?: boolean } | undefined;
-  /** The latest probe, kept because closing the channel does not cancel it. */
-  probe?: { cancel(): void };
-  /** Runs from the first use without a connection until the endpoint answers. */
-  dialTimer: Timer | undefined;
-  /** How long a dial may take. Doubled at each replacement: grpc-js can't cancel a TCP connect. */
-  dialMs: number;
 }
 
 /**
  * One lazily opened gRPC channel per endpoint, picked round-robin.
  *
  * A frozen or partitioned member does not refuse; it is only silent. While there are other
- * endpoints, one is skipped if it is slow to connect or has left a request unanswered. Single calls
- * then retry it with backoff, each after a successful `probe`.
+ * endpoints, one is skipped if it is slow to connect, is dialed again after a failure, or has left
+ * a request unanswered. Single calls retry a silent one with backoff, each after a `probe`.
  */
 export class Connections {
   readonly #options: ClientOptions;
   readonly #clock: Clock;
   readonly #connections: Connection[];
-  /** The connection and ping interval of each channel, including replaced channels. */
-  readonly #opened = new WeakMap<GrpcClient, { connection: Connection; keepaliveMs: number }>();
   #next = 0;
   #isClosed = false;
 
@@ -63,17 +42,12 @@ export class Connections {
     }
     this.#options = options;
     this.#clock = options.clock ?? nodeClock;
-    this.#connections = options.endpoints.map((text) => {
-      return {
-        endpoint: parseEndpoint(text),
-        channel: undefined,
-        keepaliveMs: Math.max(options.keepaliveTimeMs ?? 0, limits.keepaliveTimeMs),
-        wasSlow: false,
-        silence: undefined,
-        dialTimer: undefined,
-        dialMs: limits.connectTimeoutMs,
-      };
-    });
+    this.#connections = options.endpoints.map((text) => ({
+      endpoint: parseEndpoint(text),
+      channel: undefined,
+      wasSlow: false,
+      silence: undefined,
+    }));
   }
 
   get count(): number {
@@ -95,49 +69,35 @@ export class Connections {
    * @param isBusy says which channels have the request already; they are the last choice
    * @throws ClientError
    */
-  pick(endpoint: string | undefined, use: Use = "call", isBusy?: Call["isBusy"]): GrpcClient {
+  pick(endpoint: string | undefined, use: Use = "call", isBusy?: Call["isBusy"]): Channel {
     if (this.#isClosed) throw closedError();
     const connection =
       endpoint === undefined ? this.#pickRoundRobin(use, isBusy) : this.#named(endpoint);
-    if (connection.channel === undefined) this.#renew(connection);
-    this.#boundDial(connection);
-    return connection.channel!;
+    connection.channel ??= new Channel(connection.endpoint, this.#options);
+    return connection.channel;
   }
 
   /** Continues the round-robin at the endpoint after this channel's. */
-  continueAfter(channel: GrpcClient): void {
-    const at = this.#connections.indexOf(this.#opened.get(channel)!.connection);
+  continueAfter(channel: Channel): void {
+    const at = this.#connections.findIndex((one) => one.channel === channel);
     this.#next = (at + 1) % this.#connections.length;
   }
 
   /** Records that the channel's endpoint did not connect in time. */
-  wasSlow(channel: GrpcClient): void {
+  wasSlow(channel: Channel): void {
     for (const one of this.#connections) if (one.channel === channel) one.wasSlow = true;
   }
 
   /** Records that the channel's endpoint did not answer in time. */
-  wasSilent(channel: GrpcClient): void {
+  wasSilent(channel: Channel): void {
     const connection = this.#connections.find((one) => one.channel === channel);
     if (connection === undefined) return;
     const { silentPauseMs: pauseMs } = limits;
     connection.silence ??= { pauseMs, untilMs: this.#clock.nowMs() + pauseMs };
   }
 
-  hasAnswered(channel: GrpcClient): void {
-    const connection = this.#connections.find((one) => one.channel === channel);
-    if (connection === undefined) return;
-    connection.silence = undefined;
-    clearDialTimer(connection);
-  }
-
-  /**
-   * Doubles the ping interval. grpc-js does so too, but forgets it when the channel is replaced.
-   */
-  hasPingedTooOften(channel: GrpcClient): void {
-    const { connection, keepaliveMs } = this.#opened.get(channel)!;
-    if (this.#isClosed || connection.keepaliveMs > keepaliveMs) return;
-    connection.keepaliveMs *= 2;
-    if (mayMove(connection.endpoint)) this.#renew(connection);
+  hasAnswered(channel: Channel): void {
+    for (const one of this.#connections) if (one.channel === channel) one.silence = undefined;
   }
 
   /** Called when an endpoint is unavailable: the silent ones may now be the better choice. */
@@ -147,66 +107,7 @@ export class Connections {
 
   close(): void {
     this.#isClosed = true;
-    for (const connection of this.#connections) {
-      clearDialTimer(connection);
-      connection.probe?.cancel();
-      if (connection.channel !== undefined) closeChannel(connection.channel);
-    }
-  }
-
-  /**
-   * Replaces a channel that does not connect in time. grpc-js has no deadline for a dial, and
-   * shares it with all channels of the process.
-   */
-  #boundDial(connection: Connection): void {
-    const isReady = stateOf(connection.channel!) === READY;
-    if (isReady) connection.dialMs = limits.connectTimeoutMs;
-    if (isReady || connection.dialTimer !== undefined) return;
-    // Unlike `after`, `every` does not keep the process alive.
-    connection.dialTimer = this.#clock.every(connection.dialMs, () => {
-      clearDialTimer(connection);
-      const state = stateOf(connection.channel!);
-      if (state === READY) connection.dialMs = limits.connectTimeoutMs;
-      if (state === READY || state === IDLE) return;
-      connection.dialMs = Math.min(2 * connection.dialMs, limits.connectTimeoutMsMax);
-      this.#renew(connection, { isApart: true });
-    });
-  }
-
-  /** Gives it a new channel, which dials at its first use. */
-  #renew(connection: Connection, { isApart = false } = {}): void {
-    clearDialTimer(connection);
-    if (connection.channel !== undefined) closeChannel(connection.channel);
-    const { endpoint, keepaliveMs } = connection;
-    connection.credentials ??= credentials(endpoint, this.#options.tls, this.#options);
-    const settings = { credentials: connection.credentials, keepaliveMs, isApart };
-    const channel = openChannel(endpoint, this.#options, settings);
-    connection.channel = channel;
-    this.#opened.set(channel, { connection, keepaliveMs });
-    if (mayMove(endpoint)) this.#followName(connection, channel);
-  }
-
-  /**
-   * Replaces the channel after a lost connection, so that DNS is resolved again. grpc-js keeps
-   * dialing the addresses that it first resolved, which may now be silent or belong to another
-   * cluster.
-   */
-  #followName(connection: Connection, channel: GrpcClient): void {
-    const isCurrent = () => !this.#isClosed && connection.channel === channel;
-    let timer: Timer | undefined;
-    const afterFailure = (): void => {
-      timer?.clear();
-      timer = undefined;
-      if (!isCurrent() || stateOf(channel) === READY) return;
-      // No call should wait for the lookup while another endpoint works.
-      connection.wasSlow = true;
-      // A dial shared with other channels would not report an earlier failure.
-      this.#renew(connection, { isApart: true });
-    };
-    watchLosses(channel, (kind) => {
-      if (kind === "failed") timer ??= this.#clock.every(limits.redialWaitMsMax, afterFailure);
-      else if (isCurrent()) this.#renew(connection);
-    });
+    for (const { channel } of this.#connections) channel?.close();
   }
 
   /**
@@ -215,16 +116,13 @@ export class Connections {
    */
   #pickRoundRobin(use: Use, isBusy: Call["isBusy"]): Connection {
     const isCall = use === "call";
-    const isSlow = (one: Connection): boolean => {
-      if (!one.wasSlow || !isDialing(one.channel!)) return false;
-      this.#boundDial(one);
-      return true;
-    };
+    const isDialing = ({ channel }: Connection) => channel?.connect() === "dialing";
+    const isSlow = (one: Connection) => (one.wasSlow || one.channel?.hasFailed) && isDialing(one);
     const next = (fits: (one: Connection) => boolean) =>
       this.#nextThat((one) => !(one.channel && isBusy?.(one.channel)) && fits(one));
     return (
       next((one) => (one.silence ? isCall && this.#takeTry(one) : !isSlow(one))) ??
-      next((one) => (isCall ? !isDialing(one.channel!) : !one.silence)) ??
+      next((one) => (isCall ? !isDialing(one) : !one.silence)) ??
       next(() => true) ??
       this.#advance()
     );
@@ -244,7 +142,7 @@ export class Connections {
     const nowMs = this.#clock.nowMs();
     if (silence === undefined || (!silence.hasAnsweredProbe && nowMs < silence.untilMs))
       return false;
-    if (channel?.getChannel().getConnectivityState(true) !== READY) return false;
+    if (channel?.connect() !== "ready") return false;
     if (silence.hasAnsweredProbe) {
       silence.hasAnsweredProbe = false;
       silence.untilMs = nowMs + silence.pauseMs;
@@ -252,7 +150,7 @@ export class Connections {
     }
     silence.pauseMs = Math.min(2 * silence.pauseMs, limits.silentPauseMsMax);
     silence.untilMs = nowMs + silence.pauseMs;
-    connection.probe = probe(channel, () => {
+    probe(channel, () => {
       silence.hasAnsweredProbe = true;
     });
     return false;
@@ -271,25 +169,24 @@ export class Connections {
   }
 }
 
-function clearDialTimer(connection: Connection): void {
-  connection.dialTimer?.clear();
-  connection.dialTimer = undefined;
-}
-
 /** Members answer it without a token or a leader. An empty request asks about the whole server. */
-const HEALTH_CHECK = "/grpc.health.v1.Health/Check";
-const EMPTY = Buffer.alloc(0);
+const HEALTH_CHECK: Method<Uint8Array, Buffer> = {
+  path: "/grpc.health.v1.Health/Check",
+  serialize: (bytes) => bytes,
+  deserialize: (bytes) => bytes,
+};
 
 /**
  * Checks that a member is alive, so that no user call has to find out by waiting at a frozen one.
  * @param onAlive also called for a refusal: a proxy may not know the method
  */
-function probe(channel: GrpcClient, onAlive: () => void): { cancel(): void } {
-  const asIs = (bytes: Buffer) => bytes;
-  const deadline = nodeClock.wallMs() + limits.probeTimeoutMs;
-  const call = channel.makeUnaryRequest(HEALTH_CHECK, asIs, asIs, EMPTY, { deadline }, (error) => {
-    if (error?.code !== status.DEADLINE_EXCEEDED) onAlive();
+function probe(channel: Channel, onAlive: () => void): void {
+  channel.call(HEALTH_CHECK, {
+    request: new Uint8Array(0),
+    metadata: {},
+    deadlineMs: nodeClock.nowMs() + limits.probeTimeoutMs,
+    onStatus(error) {
+      if (error?.code !== "DEADLINE_EXCEEDED") onAlive();
+    },
   });
-  deferCancel(call);
-  return call;
 }

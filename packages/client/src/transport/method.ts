@@ -1,5 +1,5 @@
 import { type DecodableType, decodeMessage, type EncodableType, encodeMessage } from "@kvorum/api";
-import { asBuffer, messageOf } from "@kvorum/base";
+import { messageOf } from "@kvorum/base";
 import { ClientError } from "../client-error.js";
 
 /** One method of a generated service definition. */
@@ -9,10 +9,10 @@ interface Definition<Request, Response> {
   readonly responseType: DecodableType<Response>;
 }
 
-/** A method as grpc-js wants it. */
+/** The path of a gRPC method, with the codec of its messages. */
 export interface Method<Request, Response> {
   readonly path: string;
-  readonly serialize: (request: Request) => Buffer;
+  readonly serialize: (request: Request) => Uint8Array;
   readonly deserialize: (bytes: Buffer) => Response;
 }
 
@@ -24,7 +24,7 @@ export function method<Request, Response>(
   const { requestType, responseType } = definition;
   return {
     path: `/${service.fullName}/${definition.name}`,
-    serialize: (request) => asBuffer(encodeMessage(requestType, request)),
+    serialize: (request) => encodeMessage(requestType, request),
     deserialize: (bytes) => withBuffers(decodeMessage(responseType, bytes)),
   };
 }
@@ -48,7 +48,7 @@ function isDone(value: unknown): boolean {
   return typeof value !== "object" || value instanceof Buffer;
 }
 
-/** Checks that a request can be encoded. On a shared stream, grpc-js would end the whole stream. */
+/** Checks that a request can be encoded. One that can't would end a whole shared stream. */
 export function whyUnsendable<Request, Response>(
   { serialize }: Method<Request, Response>,
   request: Request,

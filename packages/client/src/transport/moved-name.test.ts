@@ -1,18 +1,39 @@
-import { promises as dns } from "node:dns";
+import dns from "node:dns";
+import { once } from "node:events";
+import { createServer, type Socket } from "node:net";
 import { setTimeout } from "node:timers/promises";
-import { ChannelCredentials, connectivityState } from "@grpc/grpc-js";
+import tls from "node:tls";
 import { etcdserverpb } from "@kvorum/api";
-import { SimulatedClock } from "@kvorum/base";
 import { afterEach, expect, onTestFinished, test, vi } from "vitest";
 import { Client } from "../client.js";
 import { limits } from "../limits.js";
 import { deadEndpoint, headerAt, startFakeServer } from "../test-support.js";
 import { Connections } from "./connections.js";
 
-/** Longer than the first pause between two dials, after which grpc-js calls the channel idle. */
+/** Longer than the first pause between two dials. */
 const SLOW_LOOKUP_MS = 3 * limits.reopenWaitMs;
 
 afterEach(() => vi.restoreAllMocks());
+
+/** Answers each lookup with the addresses that `find` resolves to. */
+function mockLookup(find: () => Promise<string[]>) {
+  type Answer = (error: Error | null, found?: dns.LookupAddress[]) => void;
+  const lookup = (_host: string, _options: object, answer: Answer) =>
+    find().then(
+      (all) =>
+        answer(
+          null,
+          all.map((address) => ({ address, family: 4 })),
+        ),
+      answer,
+    );
+  vi.spyOn(dns, "lookup").mockImplementation(((host: string, options: object, answer: Answer) =>
+    host.endsWith(".test")
+      ? lookup(host, options, answer)
+      : realLookup(host, options, answer as never)) as never);
+}
+
+const realLookup = dns.lookup;
 
 /** Answers puts with `revision`, which tells the servers apart. */
 async function serverAt(at: string, revision: number) {
@@ -27,11 +48,12 @@ test.for(["at once", "after a time without an address"])(
   async (when, { skip }) => {
     skip(process.platform !== "linux", "only Linux has 127.0.0.2 without set-up");
     let address: string | undefined = "127.0.0.1";
-    const lookup = vi.spyOn(dns, "lookup").mockImplementation((async () => {
+    const lookup = vi.fn(async () => {
       await setTimeout(SLOW_LOOKUP_MS);
       if (address === undefined) throw new Error("ENOTFOUND");
-      return [{ address, family: 4 }];
-    }) as never);
+      return [address];
+    });
+    mockLookup(lookup);
     const first = await serverAt(await deadEndpoint(), 1);
     const port = first.endpoint.split(":")[1];
     const client = new Client({ endpoints: [`member.test:${port}`], dialTimeoutMs: 20_000 });
@@ -56,37 +78,58 @@ test.for(["at once", "after a time without an address"])(
 );
 
 test("a name whose dial has failed is left out while it is looked up again", async () => {
-  vi.spyOn(dns, "lookup").mockResolvedValue([{ address: "127.0.0.1", family: 4 }] as never);
+  const lookup = vi.fn(async () => ["127.0.0.1"]);
+  mockLookup(lookup);
   const dead = (await deadEndpoint()).replace("127.0.0.1", "member.test");
-  const clock = new SimulatedClock();
-  const connections = new Connections({ endpoints: [dead, "127.0.0.1:1"], clock });
+  const live = (await serverAt(await deadEndpoint(), 1)).endpoint;
+  const connections = new Connections({ endpoints: [dead, live] });
   onTestFinished(() => connections.close());
   const first = connections.pick(dead);
-  const stateOfFirst = () => first.getChannel().getConnectivityState(true);
-  await expect.poll(stateOfFirst).toBe(connectivityState.TRANSIENT_FAILURE);
-  clock.advance(limits.redialWaitMsMax);
-  expect(connections.pick(dead)).not.toBe(first);
-  const other = connections.pick("127.0.0.1:1");
+  first.connect();
+  await expect.poll(() => first.hasFailed && first.state).toBe("idle");
+  const other = connections.pick(live);
   expect([1, 2].map(() => connections.pick(undefined) === other)).toEqual([true, true]);
+  await expect.poll(() => lookup).toHaveBeenCalledTimes(2);
 });
 
-test("a name's later channels ping half as often once a server has complained", () => {
-  const connections = new Connections({ endpoints: ["member.test:1"] });
-  onTestFinished(() => connections.close());
-  const first = connections.pick(undefined);
-  // Each call of the connection says so.
-  for (let i = 0; i < 3; i++) connections.hasPingedTooOften(first);
-  expect(connections.pick(undefined).getChannel()).toMatchObject({
-    internalChannel: { keepaliveTime: 2 * limits.keepaliveTimeMs },
+test.for(["refuses", "accepts and says nothing"])(
+  "a name whose first address %s is reached at its second",
+  async (how, { skip }) => {
+    skip(process.platform !== "linux", "only Linux has 127.0.0.2 without set-up");
+    const port = Number((await serverAt(await deadEndpoint(), 1)).endpoint.split(":")[1]);
+    const sockets: Socket[] = [];
+    if (how !== "refuses") {
+      const frozen = createServer((socket) => sockets.push(socket.on("error", () => {}).resume()));
+      await once(frozen.listen(port, "127.0.0.2"), "listening");
+      onTestFinished(() => void frozen.close());
+    }
+    mockLookup(async () => ["127.0.0.2", "127.0.0.1"]);
+    const client = new Client({ endpoints: [`member.test:${port}`], dialTimeoutMs: 0 });
+    onTestFinished(() => client.close());
+    expect((await client.kv.put("a", "b")).header.revision).toBe(1);
+    const closed = how === "refuses" ? [] : [true];
+    await expect.poll(() => sockets.map(({ destroyed }) => destroyed)).toEqual(closed);
+  },
+);
+
+test("a name that can't be resolved is named in the error", async () => {
+  mockLookup(() => Promise.reject(new Error("getaddrinfo ENOTFOUND member.test")));
+  const client = new Client({ endpoints: ["member.test:1"], dialTimeoutMs: 0 });
+  onTestFinished(() => client.close());
+  await expect(client.kv.put("a", "b")).rejects.toMatchObject({
+    message: "No connection established. Last error: getaddrinfo ENOTFOUND member.test",
+    isUnsent: true,
   });
 });
 
-test("a name's channels share their TLS context", () => {
-  const made = vi.spyOn(ChannelCredentials, "createSsl");
-  const connections = new Connections({ endpoints: ["https://member.test:1"] });
+test("the dials of an endpoint share their TLS context", async () => {
+  const dials = vi.spyOn(tls, "connect");
+  const endpoints = [`https://${await deadEndpoint()}`];
+  const connections = new Connections({ endpoints, tls: { insecureSkipVerify: true } });
   onTestFinished(() => connections.close());
-  const first = connections.pick(undefined);
-  connections.hasPingedTooOften(first);
-  expect(connections.pick(undefined)).not.toBe(first);
-  expect(made).toHaveBeenCalledTimes(1);
+  const channel = connections.pick(undefined);
+  await expect.poll(() => channel.connect() && dials.mock.calls.length).toBeGreaterThan(1);
+  const options = dials.mock.calls.map(([given]) => given as unknown as tls.ConnectionOptions);
+  expect(options[0]!.secureContext).toBeDefined();
+  expect(options[1]!.secureContext).toBe(options[0]!.secureContext);
 });

@@ -1,12 +1,12 @@
 import { once } from "node:events";
 import { type AddressInfo, connect, createServer, type Socket } from "node:net";
-import { Client as GrpcClient, status } from "@grpc/grpc-js";
+import { status } from "@grpc/grpc-js";
 import { etcdserverpb } from "@kvorum/api";
 import { SimulatedClock } from "@kvorum/base";
-import { nodeClock } from "@kvorum/base/node";
 import { afterEach, expect, test, vi } from "vitest";
 import { Client } from "../client.js";
 import { deadEndpoint, type FakeHandlers, headerAt, startFakeServer } from "../test-support.js";
+import { Channel } from "./channel.js";
 
 const { LeaseKeepAliveResponse, PutResponse, RangeResponse, TxnResponse } = etcdserverpb;
 const closers: (() => void)[] = [];
@@ -68,8 +68,8 @@ async function member({ isSilent = false } = {}) {
 const UNANSWERED = 7n;
 
 function clientOf(endpoints: string[]) {
-  // Deadlines are kept by grpc-js, in real time.
-  const clock = Object.assign(new SimulatedClock(), { wallMs: () => nodeClock.wallMs() });
+  // An attempt's deadline is kept in real time.
+  const clock = new SimulatedClock();
   const client = new Client({ endpoints, clock });
   closers.push(() => client.close());
   return { client, clock };
@@ -155,14 +155,14 @@ test("no call is spent on finding out whether an endpoint is still frozen", asyn
 
 test("closing the client ends a probe, which would keep the process alive", async () => {
   const { client, clock, put } = await afterFreeze();
-  const requests = vi.spyOn(GrpcClient.prototype, "makeUnaryRequest");
+  const requests = vi.spyOn(Channel.prototype, "call");
   closers.push(() => requests.mockRestore());
   clock.advance(1_000);
   await put().then(put);
-  const at = requests.mock.calls.findIndex(([path]) => path.includes("Health"));
-  const ended = once(requests.mock.results[at]!.value, "status");
+  const at = requests.mock.calls.findIndex(([{ path }]) => path.includes("Health"));
+  const ended = new Promise((onEnd) => Object.assign(requests.mock.results[at]!.value, { onEnd }));
   await client.close();
-  expect(await ended).toMatchObject([{ code: status.CANCELLED }]);
+  expect(await ended).toMatchObject({ code: "CLOSED" });
 });
 
 test("a lease is renewed at another endpoint when its own falls silent", async () => {

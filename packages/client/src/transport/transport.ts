@@ -1,22 +1,15 @@
-import {
-  type ClientDuplexStream,
-  type ClientReadableStream,
-  type Client as GrpcClient,
-  Metadata,
-  type ServiceError,
-  status,
-} from "@grpc/grpc-js";
 import type { etcdserverpb } from "@kvorum/api";
-import type { Clock } from "@kvorum/base";
+import { type Clock, Fifo } from "@kvorum/base";
 import { nodeClock } from "@kvorum/base/node";
+import { Status } from "@kvorum/grpc/wire";
 import {
   asClientError,
-  type ClientError,
+  ClientError,
   canceledError,
   closedError,
   deadlineError,
   silentError,
-  TOO_MANY_PINGS,
+  statusError,
 } from "../client-error.js";
 import type { CallOptions, ClientOptions, EndpointCallOptions } from "../client-options.js";
 import { limits } from "../limits.js";
@@ -25,11 +18,10 @@ import { hedged, isHedged } from "../retry/hedged.js";
 import { hasTimedOut, isAnswer, mayRetry, type Safety, whyLate } from "../retry/retries.js";
 import { RetryThrottle } from "../retry/retry-throttle.js";
 import { Authenticator } from "./authenticator.js";
-import { type Call, grpcOptions } from "./call.js";
+import type { Call } from "./call.js";
+import type { Channel } from "./channel.js";
 import { Connections, type Use } from "./connections.js";
-import { deferCancel } from "./defer-cancel.js";
-import { hasRefused, isDialing, isShutDown, whileDialing } from "./dialing.js";
-import { listenForAbort, stopListening } from "./listen-for-abort.js";
+import type { GrpcCall, Metadata } from "./grpc-call.js";
 import type { Method } from "./method.js";
 import { unlessAborted } from "./unless-aborted.js";
 
@@ -50,9 +42,6 @@ export interface StreamOptions extends RelayedOptions {
 const OWN_METADATA = { "client-api-version": "3.7" } as const;
 const WITH_LEADER = { ...OWN_METADATA, hasleader: "true" } as const;
 
-type CallEnd = Pick<ServiceError, "code" | "details">;
-const ANSWERED: CallEnd = { code: status.OK, details: "" };
-
 /**
  * Sends requests to the endpoints round-robin, with deadline, token and failover. The layers above
  * it deal only in messages.
@@ -65,9 +54,7 @@ export class Transport {
   readonly #authenticator: Authenticator;
   readonly #retries: RetryThrottle;
   readonly #requestTimeoutMs: number | undefined;
-  /** Calls in flight. `close` cancels them, since closing a channel would let them run on. */
-  readonly #inFlight = new Set<Cancellable>();
-  readonly #channelOf = new WeakMap<object, GrpcClient>();
+  readonly #channelOf = new WeakMap<object, Channel>();
   #isClosed = false;
 
   /** @throws ClientError "OPTIONS" */
@@ -111,12 +98,11 @@ export class Transport {
       let retrySafety: Safety = "read";
       try {
         const metadata = await this.#metadata(call);
-        token = metadata.get("token")[0]?.toString();
+        token = metadata.token;
         retrySafety = safety;
         if (isHedged(options)) return await this.#hedged(method, request, { metadata, call });
         return await this.#attempt(method, request, { metadata, call });
       } catch (cause) {
-        // grpc-js's error for a cancelled call depends on how far the call had got.
         if (call.signal?.aborted) throw canceledError(call.signal.reason);
         if (this.#isClosed) throw closedError();
         const error = asClientError(cause);
@@ -163,9 +149,9 @@ export class Transport {
     let tokenRenewals = 0;
     for (let attempt = 1, hasBegun = false; ; attempt++) {
       try {
-        for await (const response of await this.#serverStream(method, request, call)) {
+        for await (const response of this.#serverStream(method, request, call)) {
           hasBegun = true;
-          yield response as Response;
+          yield response;
         }
         return;
       } catch (cause) {
@@ -188,35 +174,18 @@ export class Transport {
     return this.#connections.hasChoice(call.endpoint);
   }
 
-  async #serverStream<Request, Response>(
+  async *#serverStream<Request, Response>(
     method: Method<Request, Response>,
     request: Request,
     call: Call,
-  ): Promise<ClientReadableStream<Response>> {
+  ): AsyncGenerator<Response, void, undefined> {
     const metadata = await this.#metadata(call);
     const channel = await this.#channel(call, "stream");
-    if (this.#isClosed) throw closedError();
-    if (call.signal?.aborted) throw canceledError(call.signal.reason);
-    // With only one endpoint, a call that has a deadline waits for a connection until then.
-    metadata.setOptions({ waitForReady: call.deadlineMs !== undefined && !this.#hasChoice(call) });
-    const stream = channel.makeServerStreamRequest(
-      method.path,
-      method.serialize,
-      method.deserialize,
-      request,
-      metadata,
-      grpcOptions(call),
-    );
-    deferCancel(stream);
-    stream.once("status", (end) => this.#note(channel, end, call));
-    // A reader that leaves early destroys the stream, which alone would not end the call.
-    stream.once("close", () => stream.on("error", () => undefined).cancel());
-    this.#trackCall(stream, call.signal);
-    return stream;
+    yield* allResponses(this.#start(method, request, { metadata, call, channel }));
   }
 
   /**
-   * Opens a bidirectional stream at the next endpoint. Its errors are ServiceErrors.
+   * Opens a bidirectional stream at the next endpoint.
    * @param broken the stream that it replaces, whose endpoint is always the last choice
    * @throws ClientError
    */
@@ -224,12 +193,9 @@ export class Transport {
     method: Method<Request, Response>,
     options: StreamOptions = {},
     broken?: object,
-  ): Promise<ClientDuplexStream<Request, Response>> {
+  ): Promise<GrpcCall<Request, Response>> {
     const call = this.#begin(options);
-    const metadata = await this.#metadata(call);
-    for (const [name, value] of Object.entries(options.addedMetadata ?? {})) {
-      metadata.set(name, value);
-    }
+    const metadata = { ...(await this.#metadata(call)), ...options.addedMetadata };
     let channel = broken && this.#channelOf.get(broken);
     // A stream gets only one attempt, so skip endpoints that have refused.
     let left = this.#hasChoice(call) ? this.#connections.count : 1;
@@ -237,12 +203,13 @@ export class Transport {
       if (channel !== undefined) this.#connections.continueAfter(channel);
       channel = await this.#channel(call, "stream");
       if (this.#isClosed) throw closedError();
-    } while (--left > 0 && hasRefused(channel));
-    const { path, serialize, deserialize } = method;
-    const stream = channel.makeBidiStreamRequest(path, serialize, deserialize, metadata);
-    deferCancel(stream);
-    this.#channelOf.set(stream, channel);
-    stream.once("status", (end) => this.#note(channel, end));
+    } while (--left > 0 && channel.state === "failed");
+    const chosen = channel;
+    const stream = chosen.call(method, {
+      metadata,
+      onStatus: (error) => this.#note(chosen, error),
+    });
+    this.#channelOf.set(stream, chosen);
     return stream;
   }
 
@@ -266,7 +233,6 @@ export class Transport {
 
   close(): void {
     this.#isClosed = true;
-    for (const call of this.#inFlight) call.cancel();
     this.#retries.open();
     this.#connections.close();
   }
@@ -283,28 +249,25 @@ export class Transport {
       metadata: options.metadata ?? (wantsLeader() ? WITH_LEADER : OWN_METADATA),
       signal: options.signal,
       deadlineMs: timeoutMs === undefined ? undefined : now + timeoutMs,
-      grpcDeadlineMs: timeoutMs === undefined ? undefined : this.clock.wallMs() + timeoutMs,
+      attemptDeadlineMs: timeoutMs === undefined ? undefined : nodeClock.nowMs() + timeoutMs,
       dialDeadlineMs: now + this.dialTimeoutMs,
       failedTries: 0,
     };
   }
 
   async #metadata(call: Call): Promise<Metadata> {
-    const metadata = new Metadata();
-    for (const [name, value] of Object.entries(call.metadata)) {
-      if (value !== "") metadata.set(name, value);
-    }
+    const isOwn = call.metadata === WITH_LEADER || call.metadata === OWN_METADATA;
+    const metadata = isOwn ? call.metadata : sendable(call.metadata);
     if (call.metadata.token !== undefined) return metadata;
     const token = await this.#authenticator.token(
       // The login inherits the call's demand for a leader, so a partitioned member refuses at once.
       (method, request) => this.#hedged(method, request, { metadata, call }),
       (promise) => unlessAborted(promise, call, this.clock),
     );
-    if (token !== undefined) metadata.set("token", token);
-    return metadata;
+    return token === undefined ? metadata : { ...metadata, token: checked("token", token) };
   }
 
-  #channel(call: Call, use: Use): Promise<GrpcClient> {
+  #channel(call: Call, use: Use): Promise<Channel> {
     return chooseChannel(call, use, { clock: this.clock, connections: this.#connections });
   }
 
@@ -324,46 +287,31 @@ export class Transport {
   ): Promise<Response> {
     const channel = await this.#channel(call, "call");
     call.channel = channel;
+    return await onlyResponse(this.#start(method, request, { metadata, call, channel }));
+  }
+
+  /** @throws ClientError */
+  #start<Request, Response>(
+    method: Method<Request, Response>,
+    request: Request,
+    { metadata, call, channel }: Attempt & { readonly channel: Channel },
+  ): GrpcCall<Request, Response> {
+    const { signal, attemptDeadlineMs: deadlineMs } = call;
     if (this.#isClosed) throw closedError();
     // The caller may have aborted during the wait for a token, a connection or another attempt.
-    if (call.signal?.aborted) throw canceledError(call.signal.reason);
-    return await new Promise((resolve, reject) => {
-      const emitter = channel.makeUnaryRequest(
-        method.path,
-        method.serialize,
-        method.deserialize,
-        request,
-        metadata,
-        grpcOptions(call),
-        (error: ServiceError | null, response?: Response) => {
-          this.#note(channel, error ?? ANSWERED, call);
-          if (error) reject(error);
-          else resolve(response!);
-        },
-      );
-      this.#trackCall(emitter, call.signal);
-    });
+    if (signal?.aborted) throw canceledError(signal.reason);
+    const onStatus = (error: ClientError | undefined) => this.#note(channel, error, call);
+    return channel.call(method, { request, metadata, deadlineMs, signal, onStatus });
   }
 
   /** Updates the endpoint's health and the retry throttle from a call's final status. */
-  #note(channel: GrpcClient, { code, details }: CallEnd, call?: Call): void {
+  #note(channel: Channel, error: ClientError | undefined, call?: Call): void {
+    const code = error?.grpcCode ?? Status.OK;
     const isTelling = call?.hasWaited || call?.metadata === WITH_LEADER;
     if (isTelling && isAnswer(code)) this.#retries.open();
-    if (code === status.OK) this.#connections.hasAnswered(channel);
+    if (code === Status.OK) this.#connections.hasAnswered(channel);
     else if (hasTimedOut(code, call?.signal)) this.#connections.wasSilent(channel);
-    else if (code === status.UNAVAILABLE) this.#connections.forgetSilences();
-    else if (details === TOO_MANY_PINGS) this.#connections.hasPingedTooOften(channel);
-  }
-
-  /** Ends a call when the transport is closed or `signal` fires, unless it has ended before. */
-  #trackCall(call: Cancellable, signal: AbortSignal | undefined): void {
-    const cancel = () => call.cancel();
-    this.#inFlight.add(call);
-    listenForAbort(signal, cancel);
-    call.once("status", () => {
-      this.#inFlight.delete(call);
-      stopListening(signal, cancel);
-    });
+    else if (code === Status.UNAVAILABLE) this.#connections.forgetSilences();
   }
 
   /** Backs off once every endpoint has failed. @throws ClientError when time or tries are up */
@@ -389,15 +337,72 @@ export class Transport {
   }
 }
 
-/** A call of grpc-js. */
-interface Cancellable {
-  cancel(): void;
-  once(event: "status", listener: () => void): unknown;
-}
-
 interface Attempt {
   readonly metadata: Metadata;
   readonly call: Call;
+}
+
+/** The response of a unary call. @throws ClientError */
+function onlyResponse<Request, Response>(call: GrpcCall<Request, Response>): Promise<Response> {
+  return new Promise((resolve, reject) => {
+    let response: Response | undefined;
+    call.onMessage = (message) => {
+      if (response === undefined) response = message;
+      else call.fail(statusError(Status.UNIMPLEMENTED, "Too many responses received"));
+    };
+    call.onEnd = (error) => {
+      if (error !== undefined) reject(error);
+      else if (response !== undefined) resolve(response);
+      else reject(statusError(Status.UNIMPLEMENTED, "No message received"));
+    };
+  });
+}
+
+/**
+ * The responses of a call. It is paused while some are unread, and cancelled if the reader leaves.
+ * @throws ClientError
+ */
+async function* allResponses<Request, Response>(
+  call: GrpcCall<Request, Response>,
+): AsyncGenerator<Response, void, undefined> {
+  const unread = new Fifo<Response>();
+  let end: { readonly error: ClientError | undefined } | undefined;
+  let wake = (): void => undefined;
+  call.onMessage = (response) => {
+    if (unread.length > 0) call.pause();
+    unread.push(response);
+    wake();
+  };
+  call.onEnd = (error) => {
+    end = { error };
+    wake();
+  };
+  try {
+    for (;;) {
+      while (unread.length > 0) yield unread.shift()!;
+      if (end?.error !== undefined) throw end.error;
+      if (end !== undefined) return;
+      call.resume();
+      await new Promise<void>((resolve) => {
+        wake = resolve;
+      });
+    }
+  } finally {
+    call.cancel();
+  }
+}
+
+/** Forwarded metadata without its empty values. @throws ClientError */
+function sendable(metadata: Metadata): Metadata {
+  const entries = Object.entries(metadata).filter(([, value]) => value !== "");
+  return Object.fromEntries(entries.map(([name, value]) => [name, checked(name, value)]));
+}
+
+/** The error leaves the value out, since it may be a secret. @throws ClientError "UNKNOWN" */
+function checked(name: string, value: string): string {
+  if (/^[ -~]*$/.test(value)) return value;
+  const text = `the ${name} has a character that is not printable ASCII, such as a line break`;
+  throw new ClientError("UNKNOWN", `${text}: remove it`);
 }
 
 /**
@@ -409,21 +414,20 @@ async function chooseChannel(
   call: Call,
   use: Use,
   { clock, connections }: { readonly clock: Clock; readonly connections: Connections },
-): Promise<GrpcClient> {
+): Promise<Channel> {
   const hasChoice = connections.hasChoice(call.endpoint);
   const { deadlineMs = Number.POSITIVE_INFINITY } = call;
   for (let waitedMs = 0; ; waitedMs += limits.nextDialMs) {
     // After the dial timeout, prefer any established connection to a pending one.
     const isPatient = waitedMs < limits.dialTimeoutMs;
     const channel = connections.pick(call.endpoint, isPatient ? use : "call", call.isBusy);
-    if (!hasChoice || !isDialing(channel)) return channel;
-    await whileDialing(channel, Math.min(limits.nextDialMs, deadlineMs - clock.nowMs()));
+    if (!hasChoice || channel.connect() !== "dialing") return channel;
+    await channel.whileDialing(Math.min(limits.nextDialMs, deadlineMs - clock.nowMs()));
     if (connections.isClosed) throw closedError();
-    if (isShutDown(channel)) continue;
-    if (!isDialing(channel)) return channel;
+    if (channel.state !== "dialing") return channel;
     connections.wasSlow(channel);
     if (call.signal?.aborted) throw canceledError(call.signal.reason);
-    // grpc-js then fails the call with its own deadline error.
+    // The attempt then fails by its own deadline.
     if (clock.nowMs() >= deadlineMs) return channel;
     if (call.deadlineMs === undefined && waitedMs >= limits.connectTimeoutMs) throw silentError();
   }

@@ -1,4 +1,4 @@
-import type { Metadata } from "@grpc/grpc-js";
+import type { IncomingHttpHeaders } from "node:http2";
 import type { ResponseHeader } from "../responses.js";
 
 /** The server's `rpc/watch/watch-history.ts` has the protocol. */
@@ -22,8 +22,8 @@ export class SeenHistory {
     return { [HISTORY]: `${term}:${revision}:${token}` };
   }
 
-  noteStream(metadata: Metadata): void {
-    this.#token = metadata.get(HISTORY)[0]?.toString() ?? "";
+  noteStream(metadata: IncomingHttpHeaders): void {
+    this.#token = metadata[HISTORY]?.toString() ?? "";
   }
 
   /** Ignores an older header, as from a member that lags or for a watcher that catches up. */

@@ -1,6 +1,6 @@
-import { status as GrpcStatus } from "@grpc/grpc-js";
 import { apiErrorText, etcdserverpb } from "@kvorum/api";
 import { Fifo } from "@kvorum/base";
+import { Status } from "@kvorum/grpc/wire";
 import { ClientError, closedError } from "../client-error.js";
 import { limits } from "../limits.js";
 import { received, type WatchResponse } from "../responses.js";
@@ -307,7 +307,7 @@ const PROGRESS_TO_ALL = -1n;
 
 function reasonOf(response: WatchResponse): ClientError {
   const { compactRevision, cancelReason } = response;
-  const details = { grpcCode: GrpcStatus.OUT_OF_RANGE, watchResponse: response };
+  const details = { grpcCode: Status.OUT_OF_RANGE, watchResponse: response };
   if (compactRevision > 0) {
     const text = apiErrorText("compacted");
     return new ClientError("OUT_OF_RANGE", text, { ...details, compactRevision });
@@ -315,6 +315,6 @@ function reasonOf(response: WatchResponse): ClientError {
   if (cancelReason === "") {
     return new ClientError("OUT_OF_RANGE", apiErrorText("futureRevision"), details);
   }
-  const grpcCode = GrpcStatus.CANCELLED;
+  const grpcCode = Status.CANCELLED;
   return new ClientError("CANCELLED", cancelReason, { ...details, grpcCode });
 }

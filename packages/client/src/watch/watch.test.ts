@@ -298,17 +298,6 @@ test("events behind a notification of progress that came too early set the place
 });
 
 test.each([
-  ["a GOAWAY for too many pings", 8, "Bandwidth exhausted or memory limit exceeded"],
-  ["a proxy's reset", 1, "Call cancelled"],
-])("a watch goes on after what grpc-js makes of %s", async (_, code, details) => {
-  const endpoint = await watchServer((created, nth) => {
-    if (nth === 0) setImmediate(() => created.stream.emit("error", { code, details }));
-    else send(created, [11]);
-  });
-  expect(await take(client(endpoint).watch("k"), 1)).toEqual([11]);
-});
-
-test.each([
   [
     ["11", "12", "13"],
     [[11], [12], [13]],

@@ -38,8 +38,8 @@ function withoutLogin(words: readonly string[]): string[] {
 }
 
 /**
- * Ends the process as soon as its output is written, unless it ends by itself. grpc-js can't give up
- * a connection that a host never answers, and the system tries for two minutes.
+ * Ends the process as soon as its output is written, unless it ends by itself. Node can't cancel
+ * the lookup of a name, and would wait for a name server that never answers.
  */
 export function exitWhenWritten(): void {
   nodeClock.every(EXIT_LOOK_MS, () => {

@@ -69,23 +69,21 @@ function relayStream(options: RelayMethodsOptions, call: StreamCall): void {
   };
   // A watch outlives a half-close, but etcd's grpc-proxy would end it, so don't forward one.
   call.onHalfClose = () => {
-    if (call.path !== "/etcdserverpb.Watch/Watch") far?.end();
+    if (call.path !== "/etcdserverpb.Watch/Watch") far?.halfClose();
   };
   call.onCancel = () => far?.cancel();
   call.onDrain = () => far?.resume();
   options.relay.stream({ path: call.path, metadata: options.metadata(call.metadata) }).then(
     (opened) => {
       far = opened;
-      opened.once("metadata", (metadata) => {
-        const [token] = metadata.get(HISTORY);
+      opened.onMetadata = ({ [HISTORY]: token }) => {
         if (token !== undefined) call.sendMetadata(HISTORY, token.toString());
-      });
-      opened.on("data", (message: Buffer) => {
+      };
+      opened.onMessage = (message) => {
         if (!call.write(message)) opened.pause();
-      });
-      opened.on("drain", () => call.resume());
-      opened.once("end", () => call.end());
-      opened.on("error", (error) => failWith(options, call, error));
+      };
+      opened.onDrain = () => call.resume();
+      opened.onEnd = (error) => (error ? failWith(options, call, error) : call.end());
       if (call.cancelled) opened.cancel();
       else call.resume();
     },

@@ -22,9 +22,8 @@ export interface RemoteApiOptions {
   readonly isGateway: boolean;
 }
 
-/** What grpc-js puts around the reason for a failed connection. */
-const GRPC_WRAPPING =
-  /^No connection established\. Last error: (Error: )?| \([\d-]+T[\d:.]+Z\)\.?$/g;
+/** What the client puts before the reason for a failed connection. */
+const UNCONNECTED = "No connection established. Last error: ";
 
 /** The web console's access to other servers, over gRPC, which every etcd speaks. */
 export class RemoteApi implements MemberAccess {
@@ -56,7 +55,7 @@ export class RemoteApi implements MemberAccess {
       const error = relay.errorOf(cause);
       // Why no attempt succeeded, such as an untrusted certificate, says more than that time is up.
       const { message } = error.cause instanceof ClientError ? error.cause : error;
-      throw new ApiError(error.grpcCode, message.replace(GRPC_WRAPPING, ""), { cause });
+      throw new ApiError(error.grpcCode, message.replace(UNCONNECTED, ""), { cause });
     }
   }
 

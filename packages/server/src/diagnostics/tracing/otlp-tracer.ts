@@ -1,4 +1,3 @@
-import { plainCredentials } from "@kvorum/client/relay";
 import { type Metadata, Status, type StatusCode } from "@kvorum/grpc";
 import {
   ROOT_CONTEXT,
@@ -23,6 +22,7 @@ import type { Logger } from "../../observe/logger.js";
 import type { HookedCall } from "../../rpc/call/call-hook.js";
 import type { ObservedMethod } from "../observed-method.js";
 import type { CallSpan, CallTracer } from "./call-tracer.js";
+import { plainCredentials } from "./plain-credentials.js";
 import { parseResourceAttributes } from "./resource-attributes.js";
 
 /** Also the longest that an unreachable collector delays a stop. */

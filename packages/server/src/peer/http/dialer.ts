@@ -8,12 +8,11 @@ import { Agent as HttpsAgent, request as requestHttps } from "node:https";
 import type { TcpSocketConnectOpts } from "node:net";
 import type { SecureContext, TLSSocket } from "node:tls";
 import type { Clock } from "@kvorum/base";
-import { explainUntrusted, limitDial, systemTrustContext } from "@kvorum/base/node";
+import { explainUntrusted, limitDial, sharedLookup, systemTrustContext } from "@kvorum/base/node";
 import type { DialTls } from "../../tls/dial-tls.js";
 import { peerLimits } from "../limits.js";
 import { PeerError } from "../peer-error.js";
 import { explainRefusal } from "./explain-refusal.js";
-import { sharedLookup } from "./shared-lookup.js";
 
 export interface DialerOptions {
   /** For https URLs; undefined: the system's CAs, no certificate of its own. */
