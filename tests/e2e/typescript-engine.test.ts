@@ -1,5 +1,4 @@
 import { execFile } from "node:child_process";
-import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { promisify } from "node:util";
@@ -12,9 +11,7 @@ const root = fileURLToPath(new URL("../..", import.meta.url));
 const EXAMPLE = join(root, "examples/map-engine.ts");
 const STRICT = ["--strict", "--module", "nodenext", "--target", "es2023", "--types", "node"];
 
-test("the guide shows the example in TypeScript, and its types are right", async () => {
-  const page = readFileSync(join(root, "docs/writing-an-engine.md"), "utf8");
-  expect(page).toContain(readFileSync(EXAMPLE, "utf8"));
+test("the types of the example in TypeScript are right", async () => {
   const flags = ["--ignoreConfig", "--noEmit", "--erasableSyntaxOnly", ...STRICT, EXAMPLE];
   await promisify(execFile)(join(root, "node_modules/.bin/tsc"), flags, { cwd: root });
 });

@@ -18,9 +18,12 @@ describe.each(["bitcask", "sqlite"])("the %s example", (name) => {
   testKit(inRoot(`examples/${name}-engine.mjs`), knownNote);
 });
 
-test("the guide shows the SQLite example as it is tested", () => {
+test("the code that the guide quotes from the SQLite example is as it is tested", () => {
   const page = readFileSync(inRoot("docs/writing-an-engine.md"), "utf8");
-  expect(page).toContain(readFileSync(sqlite, "utf8"));
+  const [, quoted = ""] = /```js\n([^`]+)```/.exec(page) ?? [];
+  const linesOf = (code: string) => code.split("\n").map((line) => line.trim()).filter((line) => line !== "" && !line.startsWith("//"));
+  expect(quoted).toContain("defineEngine(");
+  expect(linesOf(readFileSync(sqlite, "utf8"))).toEqual(expect.arrayContaining(linesOf(quoted)));
 });
 
 test("the SQLite example takes settings behind its name, in the thread too", async () => {

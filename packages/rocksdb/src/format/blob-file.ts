@@ -7,8 +7,8 @@ import type { FileWindow } from "./file-window.js";
  * db/blob/blob_log_format.h in RocksDB.
  *
  *     file   = header | record ... | footer
- *     header = magic (4) | version (4) | column family (4) | flags (1) | compression (1) | times
- * (16)
+ *     header = magic (4) | version (4) | column family (4) | flags (1) | compression (1)
+ *              | times (16)
  *     record = key length (8) | value length (8) | time (8) | checksum of these (4)
  *              | checksum of the rest (4) | key | value
  *     footer = magic (4) | count of records (8) | times (16) | checksum of these (4)
@@ -19,10 +19,15 @@ const FOOTER_BYTES = 32;
 const MAGIC = 0x00248f37;
 const VERSION = 1;
 
-/** RocksDB numbers column families as they are made, after one of its own. */
+/**
+ * The column family of bucket "key". RocksDB numbers them in order of creation, after its default
+ * one.
+ */
 export const FAMILY_OF_REVISIONS = BUCKETS.indexOf("key") + 1;
 
-/** What the header has to say, in RocksDB's numbers: it has no checksum. */
+/**
+ * The expected fields of a blob file's header, as RocksDB numbers them. The header has no checksum.
+ */
 export interface BlobHeader {
   readonly family: number;
   readonly compression: number;
@@ -65,12 +70,16 @@ export function familyOf(head: Buffer): number | undefined {
 export interface BlobRecords {
   readonly firstKey: Buffer;
   readonly lastKey: Buffer;
-  /** With all of the last value, which may end beyond the piece. */
+  /**
+   * The records' total size. It includes the whole last value, which may end beyond the bytes read.
+   */
   readonly sizeBytes: number;
 }
 
 /**
- * The records whose keys are in a piece that begins with a record, unchecked; undefined for none.
+ * Parses, without verifying them, the records whose keys lie within `piece`. Undefined if there is
+ * none.
+ * @param piece bytes that begin with a record
  */
 export function recordsIn(piece: Buffer): BlobRecords | undefined {
   const keyAt = (at: number) => {
@@ -80,7 +89,7 @@ export function recordsIn(piece: Buffer): BlobRecords | undefined {
   let last: number | undefined;
   let position = 0;
   while (position + RECORD_HEADER_BYTES <= piece.length) {
-    // The footer ends this too: its magic is a length of 2 MB.
+    // The loop also stops at the footer, whose magic number reads as a key length of 2 MB.
     const keyEnd = position + RECORD_HEADER_BYTES + piece.readUInt32LE(position);
     if (keyEnd > piece.length) break;
     last = position;
@@ -99,7 +108,7 @@ function encodeHeader({ family, compression }: BlobHeader): Buffer {
   return header;
 }
 
-/** Source: Mask in util/crc32c.h. */
+/** The masked CRC-32C of `bytes`. Source: Mask in util/crc32c.h. */
 function checksumOf(bytes: Buffer): number {
   const crc = crc32c(bytes);
   return (((crc >>> 15) | (crc << 17)) + 0xa282ead8) >>> 0;

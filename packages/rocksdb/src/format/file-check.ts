@@ -26,7 +26,7 @@ export class FileCheck {
    */
   async isWhole(path: string): Promise<boolean> {
     const kind = extname(path);
-    // The others hold no records, and RocksDB checks them when it opens the store.
+    // Other files hold no records, and RocksDB checks them when it opens the store.
     if (kind !== ".sst" && kind !== ".blob") return true;
     const file = await open(path, "r");
     try {

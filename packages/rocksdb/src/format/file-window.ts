@@ -11,7 +11,7 @@ export class FileWindow {
   #start = 0;
   #end = 0;
 
-  /** The file stays the caller's. */
+  /** The caller still owns `file`, and closes it. */
   constructor(file: FileHandle, sizeBytes: number) {
     this.#file = file;
     this.sizeBytes = sizeBytes;

@@ -6,19 +6,24 @@ import { FAMILY_OF_REVISIONS, familyOf, HEADER_BYTES, recordsIn } from "./blob-f
 /** The port's `scan`, of an engine that reads synchronously. */
 export type Scan = (bucket: Bucket, range: StoredRange) => Iterable<StoredEntry>;
 
-/** Read at once: some 300 of a cluster's objects. */
+/** The size of one prefetch: about 300 Kubernetes objects. */
 const PIECE_BYTES = 1024 * 1024;
-/** A part of a scan holds up the member, and may pass any amount of dead values. */
+/**
+ * The most prefetches in one part of a scan. A part blocks the member, and may skip any amount of
+ * deleted values.
+ */
 const PIECES_OF_PART_MAX = 4;
 /** Enough for a file's header and its first key. */
 const HEAD_BYTES = 4_096;
-/** A scan that ends before this many records does not pay for a look at every file. */
+/**
+ * Prefetching begins after this many records. For a shorter scan, opening every file doesn't pay.
+ */
 const RECORDS_BEFORE = 1_000;
 
 /**
- * Wraps a view's scan so that a scan of the revisions from the start prefetches their values. A
- * scan comes in parts, each of which begins right after the last key of the previous one.
- * @param directory the store's; an error in listing it is thrown by the scan
+ * Wraps a view's scan, so that a full scan of the revisions prefetches their values. A scan comes
+ * in parts, each of which begins right after the last key of the previous one.
+ * @param directory the store's directory; the scan throws if it can't be listed
  */
 export function withPrefetch(scan: Scan, directory: string): Scan {
   let latest: { readonly ahead: ReadAhead; key: Uint8Array } | undefined;
@@ -39,7 +44,7 @@ export function withPrefetch(scan: Scan, directory: string): Scan {
   return (bucket, range) => (bucket === "key" ? scanRevisions(range) : scan(bucket, range));
 }
 
-/** A file is in the system's cache up to `position`, which is the end of the record with `key`. */
+/** How far a blob file is prefetched: up to `position`, where the record with `key` ends. */
 interface Cursor {
   readonly path: string;
   readonly position: number;
@@ -53,7 +58,7 @@ interface Cursor {
  */
 class ReadAhead {
   readonly #directory: string;
-  /** By their keys, the lowest last. */
+  /** One cursor per file, sorted by key with the lowest last. */
   #cursors: Cursor[] = [];
   #memory = Buffer.alloc(0);
   #records = 0;
@@ -89,14 +94,14 @@ class ReadAhead {
     this.#cursors.sort((left, right) => right.key.compare(left.key));
   }
 
-  /** Valid until the next call. */
+  /** Reads part of a file. The bytes are valid until the next call. */
   #read(path: string, { position, count }: { position: number; count: number }): Buffer {
     let file: number | undefined;
     try {
       file = openSync(path, "r");
       return this.#memory.subarray(0, readSync(file, this.#memory, 0, count, position));
     } catch {
-      // A compaction has removed the file. Any other error is RocksDB's to tell, if it needs the
+      // A compaction may have removed the file. RocksDB reports any other error when it needs the
       // bytes.
       return Buffer.alloc(0);
     } finally {

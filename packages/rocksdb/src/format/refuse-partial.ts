@@ -19,12 +19,12 @@ export function refusePartial(directory: string): void {
   );
 }
 
-/** Unlike `existsSync` it throws when the disk fails. */
+/** Whether a file exists. Unlike `existsSync`, this throws if the disk fails. */
 export function isThere(path: string): boolean {
   return statSync(path, { throwIfNoEntry: false }) !== undefined;
 }
 
-/** Whether a table, a file of values or a log has any content. */
+/** Whether any table, blob file or log in the directory has content. */
 export function hasData(directory: string): boolean {
   return readdirSync(directory).some(
     (name) => /^\d+\.(sst|blob|log)$/.test(name) && statSync(join(directory, name)).size > 0,

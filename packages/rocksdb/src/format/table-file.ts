@@ -18,7 +18,7 @@ const INDEX_NAME = "rocksdb.index";
 /**
  * Whether every byte of the file is as RocksDB wrote it: the indexed blocks match their checksums
  * and leave no gap. Only the index is decompressed.
- * @param hasher for XXH3 with 64 bits; others may use it meanwhile
+ * @param hasher computes 64-bit XXH3; it may be shared with concurrent checks
  * @throws errors of the file, and of zstd
  */
 export async function isWholeTable(file: FileWindow, hasher: IHasher): Promise<boolean> {
@@ -63,7 +63,10 @@ class Blocks {
     this.#salt = salt;
   }
 
-  /** A block up to its checksum, if that is right; valid until the next call. */
+  /**
+   * Reads a block without its checksum; valid until the next call. Undefined if the block is
+   * corrupt.
+   */
   async read({ position, sizeBytes }: BlockHandle): Promise<Buffer | undefined> {
     const block = await this.#file.read(position, sizeBytes + TRAILER_BYTES);
     if (block === undefined) return undefined;
@@ -77,7 +80,10 @@ class Blocks {
     return block && unpack(block.subarray(0, -1), block.at(-1)!);
   }
 
-  /** Source: ComputeBuiltinChecksum and ChecksumModifierForContext. */
+  /**
+   * The checksum of a block at `position`. Source: ComputeBuiltinChecksum and
+   * ChecksumModifierForContext.
+   */
   checksumOf(bytes: Buffer, position: number): number {
     const hash = this.#hasher.init().update(bytes.subarray(0, -1)).digest("binary");
     const low = (hash[4]! << 24) | (hash[5]! << 16) | (hash[6]! << 8) | hash[7]!;

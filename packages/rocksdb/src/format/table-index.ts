@@ -1,15 +1,18 @@
 import zlib from "node:zlib";
 
-/** Where a block stands in a table; the size is without its trailer. */
+/** A block's location in a table. The size excludes its trailer. */
 export interface BlockHandle {
   readonly position: number;
   readonly sizeBytes: number;
 }
 
-/** RocksDB's numbers for the setting. Source: include/rocksdb/compression_type.h. */
+/**
+ * RocksDB's number for each value of the setting `compression`. Source:
+ * include/rocksdb/compression_type.h.
+ */
 export const COMPRESSIONS = { zstd: 7, lz4: 4, snappy: 1, none: 0 } as const;
 
-/** Every Node that RocksDB's library runs in has it; the types are those of an older one. */
+/** The library needs Node 22.18, which has this function. The cast is for the types of Node 20. */
 const { zstdDecompressSync } = zlib as unknown as { zstdDecompressSync(packed: Buffer): Buffer };
 
 /**
@@ -43,7 +46,7 @@ export function readMetaIndex(block: Buffer): Map<string, BlockHandle> {
 }
 
 /**
- * The handles of the blocks of records. Each entry is a restart, so that it shares nothing:
+ * The handles of the data blocks. Each entry is a restart point, so its key shares no prefix:
  *
  *     entry = 0 | length of the key | key | handle
  */
@@ -57,7 +60,9 @@ export function readIndex(block: Buffer): BlockHandle[] {
   return handles;
 }
 
-/** Never throws: a block in another format yields handles that fit no file. */
+/**
+ * Parses an index block. It never throws: another format yields handles that fail the later checks.
+ */
 class Entries {
   readonly #entries: Buffer;
   #at = 0;

@@ -9,13 +9,16 @@ import {
 import { Levels } from "./levels.js";
 import type { LiveFiles } from "./version-edit.js";
 
-/** Source: LevelDB's kL0_CompactionTrigger. */
+/** LevelDB compacts level 0 once it has this many tables. Source: kL0_CompactionTrigger. */
 const LEVEL_0_TABLES = 4;
 /**
- * Each further level may have ten times as much. Source: MaxBytesForLevel in its version_set.cc.
+ * The target size of level 1. Each further level may hold ten times as much as the one above it.
+ * Source: MaxBytesForLevel in LevelDB's version_set.cc.
  */
 const LEVEL_1_BYTES = 10 << 20;
-/** Level 0 has so many times its tables when commits stop. Source: kL0_StopWritesTrigger. */
+/**
+ * Commits stall when level 0 has this multiple of `LEVEL_0_TABLES`. Source: kL0_StopWritesTrigger.
+ */
 const STOP_SCORE = 3;
 
 /**
@@ -59,7 +62,7 @@ export class CommitThrottle {
     this.#clock = clock;
   }
 
-  /** Counts a commit, and says for how many milliseconds it has to wait. */
+  /** Counts a commit of `bytes`, and returns how many milliseconds it has to wait. */
   admit(bytes: number, { tables }: LiveFiles): number {
     const nowMs = this.#clock.nowMs();
     if (nowMs - this.#lookedMs >= LEVELDB_PACE_LOOK_MS) {
@@ -72,7 +75,10 @@ export class CommitThrottle {
   }
 }
 
-/** 0 while every level is within its size, counted with all that is on its way there. */
+/**
+ * The delay per committed byte. It is 0 while every level is within its target size, even with the
+ * data that the levels above will pass down to it.
+ */
 function msOfByte(levels: Levels): number {
   let slowest = 0;
   let bytes = levels.bytesOf(0) + levels.bytesOf(1);
@@ -88,7 +94,7 @@ function msOfByte(levels: Levels): number {
   return Math.min(LEVELDB_PACE_MS_OF_BYTE_MAX, slowest);
 }
 
-/** The bytes above which LevelDB compacts a level. */
+/** A level's target size in bytes. LevelDB compacts a level that is larger. */
 function sizeOf(level: number): number {
   return LEVEL_1_BYTES * 10 ** (level - 1);
 }

@@ -14,7 +14,7 @@ export interface BlockHintsOptions {
   readonly directory: string;
   readonly clock: Clock;
   readonly indexes: BlockIndexes;
-  /** The current tables, possibly a little stale. */
+  /** Lists the live tables. The list may be slightly out of date. */
   readonly liveTables: () => Promise<readonly LiveTable[]>;
 }
 
@@ -38,11 +38,14 @@ export class BlockHints {
     this.#files = new TableFiles(options.directory);
   }
 
-  /** @param keys belong to bucket "key". @throws BackendError "CORRUPT" naming a table */
+  /**
+   * Requests the blocks that may hold these keys of bucket "key".
+   * @throws BackendError "CORRUPT" naming a table
+   */
   give(readAhead: Pick<ReadAhead, "advise">, keys: readonly Buffer[]): void {
     this.#idleCheck.used();
     this.#renewTables();
-    // In order, so that a table is opened once, and neighbours share the hint of their block.
+    // The keys are sorted, so that each table is opened once and each block is requested once.
     const hinted = new Map<number, number>();
     for (const key of keys.toSorted(Buffer.compare)) {
       const range = rangeOfKey("key", key);
@@ -76,10 +79,10 @@ export class BlockHints {
     const take = (tables: readonly LiveTable[]): void => {
       this.#levels = new Levels(tables);
       this.#askAtMs = clock.nowMs() + LEVELDB_HINT_TABLES_MS;
-      // An open table that was replaced would keep its space.
+      // An open descriptor would keep the disk space of a table that LevelDB has replaced.
       this.#files.close();
     };
-    // The store has failed or is closed then, which its next call tells.
+    // An error means that the store has failed or is closed, and its next call reports that.
     liveTables().then(take, () => {});
   }
 
@@ -92,9 +95,9 @@ export class BlockHints {
 interface Hint {
   readonly number: number;
   readonly range: StoredRange;
-  /** The offset of the last block that was hinted at, by the number of its table. */
+  /** The offset of the block that was last requested in each table, by table number. */
   readonly hinted: Map<number, number>;
 }
 
-/** LevelDB has replaced the table, or clients have taken all descriptors. */
+/** Errors that only cost a hint: LevelDB has removed the table, or no file descriptor is free. */
 const NO_HINT: ReadonlySet<string | undefined> = new Set(["ENOENT", "EMFILE", "ENFILE"]);

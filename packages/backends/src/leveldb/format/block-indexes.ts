@@ -8,13 +8,14 @@ import { type Block, entryAt, type OpenTable, readIndex, SUFFIX_BYTES } from "./
  * would take several times as long as reading the block.
  */
 export class BlockIndexes {
-  /** By the table's file, the one that was used last at the end. */
+  /** The index blocks by their table's path. The most recently used one is last. */
   readonly #indexes = new Map<string, Buffer>();
   #bytes = 0;
 
   /**
-   * The blocks that can hold keys of the range, as `blocksIn` of a table's cursor has them.
-   * @throws BackendError "CORRUPT" naming the table; errors of the file
+   * The blocks that can hold keys of the range. The result equals that of `blocksIn` in
+   * table-cursor.ts.
+   * @throws BackendError "CORRUPT" naming the table; file system errors
    */
   blocksIn(table: OpenTable, { gte, lt }: StoredRange): Block[] {
     const index = this.#indexOf(table);
@@ -48,10 +49,11 @@ export class BlockIndexes {
 }
 
 /**
- * Each entry of an index is a restart. Source: index_block_options in LevelDB's table_builder.cc.
+ * The number of entries in an index block. It equals the number of restart points, since every
+ * entry is one. Source: index_block_options in LevelDB's table_builder.cc.
  */
 function countOf(index: Buffer): number {
-  // Without an entry it has one restart all the same.
+  // An empty index still has one restart point.
   return index.length <= 8 ? 0 : index.readUInt32LE(index.length - 4);
 }
 

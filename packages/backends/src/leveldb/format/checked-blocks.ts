@@ -5,18 +5,18 @@ import { fileNumber } from "./manifest.js";
  * not be read again to verify its table: LevelDB never changes a table or reuses its number.
  */
 export class CheckedBlocks {
-  /** By the number of the table. */
+  /** The offsets of the checked blocks, by table number. */
   readonly #offsets = new Map<number, Set<number>>();
   readonly #tables: Pick<ReadonlySet<number>, "has"> | undefined;
 
-  /** @param tables the numbers of those of which it is taken down, and may change; else of all */
+  /** @param tables the numbers of the tables to track; the set may change. Default: all. */
   constructor(tables?: Pick<ReadonlySet<number>, "has">) {
     this.#tables = tables;
   }
 
   /**
-   * The offsets of the checked blocks in a table; what is added to them counts. Undefined for a
-   * table of which nobody wants to know.
+   * The offsets of a table's checked blocks. The caller adds those that it checks. Undefined if the
+   * table is not tracked.
    */
   of(file: string): Set<number> | undefined {
     const number = fileNumber(file);

@@ -3,7 +3,7 @@ import type { LiveTable } from "./version-edit.js";
 
 /** The tables of a store at one moment, by level. */
 export class Levels {
-  /** Newest first in level 0, in the order of their keys in any other one. */
+  /** The tables of each level: newest first in level 0, and in key order in the other levels. */
   readonly #levels: readonly (readonly LiveTable[])[];
 
   constructor(tables: Iterable<LiveTable>) {
@@ -18,7 +18,7 @@ export class Levels {
     this.#levels = levels;
   }
 
-  /** Down to the lowest that has a table. */
+  /** The number of levels, up to the deepest one that has a table. */
   get count(): number {
     return this.#levels.length;
   }
@@ -43,8 +43,8 @@ export class Levels {
   }
 
   /**
-   * The tables that can hold keys of a range, in sorted runs, newest first: each table of level 0
-   * by itself, those of any other level together.
+   * The tables that can hold keys of a range, grouped into sorted runs with the newest run first.
+   * Each table of level 0 is a run, and so is each other level.
    */
   runs(range: StoredRange): (readonly LiveTable[])[] {
     const [unsorted = [], ...sorted] = this.#levels;

@@ -10,7 +10,7 @@ import { unknownFormat } from "./version-edit.js";
 export interface LoggedVersion {
   readonly batch: Buffer;
   readonly keyStart: number;
-  /** In a put the value follows, with its length before it. */
+  /** The end of the key. In a put, the value's length and the value follow. */
   readonly keyEnd: number;
   readonly sequence: number;
   readonly isPut: boolean;
@@ -28,7 +28,7 @@ export class LogCursor implements RecordCursor {
   readonly #versions: readonly LoggedVersion[];
   #next = 0;
 
-  /** @param versions as `readLogs` returns them */
+  /** @param versions the result of `readLogs` */
   constructor(versions: readonly LoggedVersion[]) {
     this.#versions = versions;
   }
@@ -47,14 +47,14 @@ export class LogCursor implements RecordCursor {
     return true;
   }
 
-  /** `readLogs` has checked all of it. */
+  /** Does nothing, because `readLogs` has verified every record. */
   check(): void {}
 }
 
 /**
- * All changes in logs by key, the newest of a key first.
- * @param logs the whole contents
- * @throws BackendError "CORRUPT" when a log does not end with a whole record
+ * Returns all changes in the logs, sorted by key. The newest version of a key comes first.
+ * @param logs each with its complete contents
+ * @throws BackendError "CORRUPT" if a log does not end with a complete record
  */
 export function readLogs(
   logs: readonly { readonly file: string; readonly bytes: Buffer }[],

@@ -4,10 +4,10 @@ import { unmask } from "./masked-checksum.js";
 export const BLOCK_BYTES = 32_768;
 export const HEADER_BYTES = 7;
 
-/** The type of a fragment: a whole record, or its place in one. */
+/** Fragment types. A fragment is a whole record, or its first, a middle or its last part. */
 export const FRAGMENT = { full: 1, first: 2, middle: 3, last: 4 } as const;
 
-/** A log up to where it was. */
+/** An open log file, with its length at the time it was pinned. */
 export interface OpenLog {
   readonly file: string;
   readonly descriptor: number;
@@ -22,8 +22,8 @@ export interface OpenLog {
  *     fragment = masked CRC-32C of type and data (4, LE) | length (2, LE) | type (1) | data
  *
  * Source: LevelDB, doc/log_format.md.
- * @param log begins with a block
- * @param from where a record begins
+ * @param log bytes that start at a block boundary
+ * @param from the offset of the first record to read
  */
 export function* logRecords(log: Buffer, from = 0): Generator<Buffer, number> {
   let parts: Buffer[] = [];
@@ -49,17 +49,17 @@ export function* logRecords(log: Buffer, from = 0): Generator<Buffer, number> {
   return recordsEnd;
 }
 
-/** Where the block ends that has the byte at `at`. */
+/** The end offset of the block that contains offset `at`. */
 export function endOfBlock(log: Buffer, at: number): number {
   return Math.min(at - (at % BLOCK_BYTES) + BLOCK_BYTES, log.length);
 }
 
-/** Where the fragment at `at` ends, as its header has it. */
+/** The end offset of the fragment at `at`, according to its header. */
 export function endOfFragment(log: Buffer, at: number): number {
   return at + HEADER_BYTES + log.readUInt16LE(at + 4);
 }
 
-/** Whether the fragment at [at, next) has the checksum that it was written with. */
+/** Whether the fragment at [at, next) matches its checksum. */
 export function isWhole(log: Buffer, at: number, next: number): boolean {
   return unmask(log.readUInt32LE(at)) === crc32c(log.subarray(at + 6, next));
 }

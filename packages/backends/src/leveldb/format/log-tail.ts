@@ -44,7 +44,7 @@ export function checkLogTail(file: string, log: Buffer, recordsEnd: number): voi
     if (!isCutShort && !hasZeroSector(log, at, Math.min(next, blockEnd), recordsEnd)) {
       throw corruptLog(file, at);
     }
-    // A record has one fragment in a block, so whatever follows in this one is another record.
+    // A record has only one fragment per block, so another fragment here belongs to a later record.
     for (let start = at + 1; start + HEADER_BYTES <= blockEnd; start++) {
       const end = endOfFragment(log, start);
       if (end <= blockEnd && isStart(log, start, end) && isWhole(log, start, end)) {
@@ -67,7 +67,7 @@ function isStart(log: Buffer, at: number, next: number): boolean {
   return type === FRAGMENT.full || type === FRAGMENT.first;
 }
 
-/** Whether a sector that has bytes of [from, to) is zero as far as the unfinished record goes. */
+/** Whether a sector that overlaps [from, to) holds only zeros after the intact records. */
 function hasZeroSector(log: Buffer, from: number, to: number, recordsEnd: number): boolean {
   for (let sector = from - (from % SECTOR_BYTES); sector < to; sector += SECTOR_BYTES) {
     const end = Math.min(sector + SECTOR_BYTES, log.length);

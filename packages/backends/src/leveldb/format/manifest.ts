@@ -17,7 +17,7 @@ export class Manifest {
     previousLog: 0,
     lastSequence: 0,
   };
-  /** Where the last whole record ends. */
+  /** The end offset of the last complete record. */
   #recordsEnd = 0;
   #sizeBytes = 0;
 
@@ -26,7 +26,7 @@ export class Manifest {
     this.#descriptor = openSync(file, "r");
   }
 
-  /** Undefined where CURRENT names none, or one that is not there. */
+  /** Opens the manifest that CURRENT names. Undefined if it names none, or that file is missing. */
   static open(directory: string): Manifest | undefined {
     const name = Manifest.nameIn(directory);
     return name === undefined ? undefined : ifThere(() => new Manifest(join(directory, name)));
@@ -42,27 +42,28 @@ export class Manifest {
     return this.#recordsEnd;
   }
 
-  /** Its whole records as `read` has found them; they can be read until this is closed. */
+  /** The part of the file that `read` has parsed. Its descriptor is valid until `close`. */
   get records(): OpenLog {
     return { file: this.file, descriptor: this.#descriptor, length: this.#recordsEnd };
   }
 
   /**
-   * Whether `read` has found the first manifest of a store without a record. LevelDB doesn't sync
-   * that one, and ends the first opening of a store with a second one. So nothing was stored yet.
+   * Whether `read` found a store's first manifest without any record. LevelDB doesn't sync that
+   * manifest, and replaces it before the first open completes. So such a store has never held data.
    */
   get isUnused(): boolean {
     return this.#recordsEnd === 0 && basename(this.file) === FIRST_MANIFEST;
   }
 
-  /** Whether nothing was written since `read`. */
+  /** Whether the file has not grown since the last `read`. */
   get isRead(): boolean {
     return fstatSync(this.#descriptor).size === this.#sizeBytes;
   }
 
   /**
-   * The live files as the whole records tell; the next call changes them.
-   * @throws BackendError "ENGINE" when another LevelDB wrote it
+   * Applies the complete records that were added since the last call, and returns the live files.
+   * The next call modifies the returned object.
+   * @throws BackendError "ENGINE" if another version of LevelDB wrote the manifest
    */
   read(): LiveFiles {
     this.#sizeBytes = fstatSync(this.#descriptor).size;
@@ -74,7 +75,7 @@ export class Manifest {
       this.#apply(this.#bytes(start, length), start);
       if (this.#recordsEnd > before) continue;
       if (start + length >= this.#sizeBytes) break;
-      // The next record is longer.
+      // The next record doesn't fit into one read of this length.
       lengthMax *= 2;
     }
     return this.#live;

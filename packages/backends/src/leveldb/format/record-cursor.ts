@@ -9,19 +9,22 @@ export interface RecordCursor {
   /** The stored key is the first `keyLength` bytes. */
   readonly key: Buffer;
   readonly keyLength: number;
-  /** Higher in newer versions. No checksum of a record has it, so `check` comes first. */
+  /**
+   * The sequence number; newer versions have higher ones. The record's checksum doesn't cover it,
+   * so call `check` before relying on it.
+   */
   readonly sequence: number;
-  /** False where the key was deleted; there is no value then. */
+  /** False for a deletion, which has no value. */
   readonly isPut: boolean;
   /** The stored value is at [valueStart, valueEnd). */
   readonly values: Buffer;
   readonly valueStart: number;
   readonly valueEnd: number;
-  /** Moves to the next version, the first one at first; false at the end. */
+  /** Moves to the next version; the first call moves to the first. Returns false at the end. */
   advance(): boolean;
   /**
-   * Makes sure that the version at the cursor is as it was written. Whoever takes a put need not
-   * ask, because he checks the record's own checksum.
+   * Verifies the version at the cursor. A caller that consumes a put can skip this, because it
+   * verifies the record's own checksum.
    * @throws BackendError "CORRUPT"
    */
   check(): void;
@@ -36,7 +39,7 @@ export interface StoredRange {
 /** Bytes skipped between two pauses: the size of a scan batch. */
 const PASSED_BYTES_MAX = 1 << 20;
 
-/** Bytewise order of the key at the cursor and another one. */
+/** Compares the cursor's key with `key` bytewise: negative, 0 or positive. */
 export function compareKey(cursor: RecordCursor, key: Buffer, keyLength: number): number {
   const mine = cursor.key;
   const common = Math.min(cursor.keyLength, keyLength);
@@ -59,19 +62,20 @@ export class RecordMerge {
   readonly #directory: string;
   readonly #lt: Buffer;
   readonly #onParted: ((key: Buffer) => void) | undefined;
-  /** Runs that are not at their end. */
+  /** The runs that still have records. */
   readonly #runs: RecordCursor[] = [];
   #current: RecordCursor | undefined;
-  /** The run that comes next after the current one, so that most steps are one comparison. */
+  /** The run with the second-lowest key. Knowing it makes most steps a single comparison. */
   #following: RecordCursor | undefined;
   #lastKey: Buffer = Buffer.alloc(64);
   #lastLength = -1;
   #passedBytes = 0;
 
   /**
-   * @param directory what to name in errors
-   * @param runs those that LevelDB believes to be newer come first
-   * @param onParted is told of keys for which LevelDB is wrong with that
+   * @param directory the path to name in errors
+   * @param runs in the order in which LevelDB searches them, which it assumes to be newest first
+   * @param onParted called for each key whose newest version is not in the first run that has the
+   *   key
    */
   constructor(
     directory: string,
@@ -93,8 +97,9 @@ export class RecordMerge {
   }
 
   /**
-   * The run positioned at the next record, until the next call; undefined at the end.
-   * @throws BackendError "CORRUPT" when a run is out of order; errors of the runs
+   * Moves to the next record, and returns the run that is positioned there until the next call.
+   * Undefined at the end.
+   * @throws BackendError "CORRUPT" if a run is out of order; errors of the runs
    */
   next(): RecordCursor | undefined {
     for (;;) {
@@ -103,7 +108,10 @@ export class RecordMerge {
     }
   }
 
-  /** As `next`, but "pause" now and then among deleted records: there may be gigabytes of them. */
+  /**
+   * Like `next`, but returns "pause" periodically while it skips deleted records, of which there
+   * may be gigabytes.
+   */
   nextOrPause(): RecordCursor | "pause" | undefined {
     for (;;) {
       if (this.#lastLength >= 0) this.#step();
@@ -178,7 +186,7 @@ function compare(left: RecordCursor, right: RecordCursor): number {
   return compareKey(left, right.key, right.keyLength);
 }
 
-/** As LevelDB orders versions: by key, the newest one first. */
+/** Compares versions in LevelDB's order: by key, and then newest first. */
 function compareVersion(left: RecordCursor, right: RecordCursor): number {
   const order = compare(left, right);
   if (order !== 0) return order;

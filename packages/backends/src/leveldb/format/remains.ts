@@ -21,7 +21,10 @@ import { type IndexEntry, type OpenTable, SUFFIX_BYTES } from "./table-format.js
 import { readLog } from "./verify-logs.js";
 import type { LiveFiles } from "./version-edit.js";
 
-/** @throws BackendError "CORRUPT" if the list of files is */
+/**
+ * Opens a corrupt store for salvage.
+ * @throws BackendError "CORRUPT" if its manifest is corrupt
+ */
 export async function openRemains(directory: string): Promise<Remains> {
   const live = await readLiveFiles(directory);
   if (live === undefined) throw missingFile(join(directory, "CURRENT"));
@@ -110,7 +113,7 @@ function readBlock({ file, descriptor }: OpenTable, block: IndexEntry, range: St
   }
 }
 
-/** A copy. */
+/** Copies the version at the cursor. */
 function versionAt(cursor: RecordCursor): Version {
   const { key, keyLength, sequence, isPut, values, valueStart, valueEnd } = cursor;
   return {
@@ -142,6 +145,6 @@ class VersionCursor implements RecordCursor {
     return true;
   }
 
-  /** The store's digest shows what a wrong key or deletion has hidden. */
+  /** Does nothing. If a corrupt key or deletion hides a record, the store's digest reveals that. */
   check(): void {}
 }

@@ -5,7 +5,7 @@ export function inflateSnappy(packed: Buffer): Buffer {
   return plain;
 }
 
-/** The number of plain bytes of the block that begins at `at`. */
+/** The decompressed length of the block that begins at `at`. */
 export function plainLength(packed: Buffer, at: number): number {
   let length = 0;
   for (let shift = 0; ; shift += 7) {
@@ -52,7 +52,7 @@ export function inflateInto(plain: Buffer, packed: Buffer, at: number, end: numb
       at += 4;
     }
     const from = filled - offset;
-    // A copy may overlap what it writes, but not within a word.
+    // The source may overlap the target, so words can be copied only if the two are a word apart.
     if (offset >= WORD_BYTES && filled + count <= lastWrite) {
       for (let i = 0; i < count; i += STEP_BYTES) copyStep(target, filled + i, target, from + i);
     } else for (let i = 0; i < count; i++) plain[filled + i] = plain[from + i]!;
@@ -60,9 +60,11 @@ export function inflateInto(plain: Buffer, packed: Buffer, at: number, end: numb
 }
 
 const WORD_BYTES = 4;
-/** Most literals and copies are shorter; what is copied too much is overwritten by the next one. */
+/**
+ * Bytes copied per step. Most literals and copies are shorter; the next one overwrites the excess.
+ */
 const STEP_BYTES = 4 * WORD_BYTES;
-/** From here on a call into Node is quicker than steps. */
+/** From this length on, a native copy is faster than copying in steps. */
 const NATIVE_BYTES_MIN = 256;
 
 function copyStep(target: DataView, to: number, source: DataView, from: number): void {

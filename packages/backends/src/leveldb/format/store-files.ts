@@ -21,25 +21,28 @@ export class StoreFiles {
   readonly #files: TableFiles;
   #levels: Levels | undefined;
   #numbers: ReadonlySet<number> | undefined;
-  /** Read with the first scan; a view is often asked for one short range after the other. */
+  /**
+   * The changes in the logs. The first scan parses them, since a view often serves many short
+   * scans.
+   */
   #logged: readonly LoggedVersion[] | undefined;
 
-  /** @param held becomes this object's, which releases it */
+  /** @param held this object takes ownership, and releases the files in `close` */
   constructor(directory: string, held: HeldFiles) {
     this.#held = held;
     this.#files = new TableFiles(directory);
   }
 
-  /** Whether a table is among them. */
+  /** Whether the table with this number is one of the files. */
   has(number: number): boolean {
     this.#numbers ??= new Set(this.#held.tables.map((table) => table.number));
     return this.#numbers.has(number);
   }
 
   /**
-   * The runs that hold the records of a range, newest first: as LevelDB does for a single key,
-   * which ends with the first level that has it.
-   * @param checked takes down the blocks that are read, all of which are checked then
+   * Cursors over the runs that may hold records of a range. They are ordered newest first, the
+   * order in which LevelDB searches for a key.
+   * @param checked if given, every block that is read is verified and recorded here
    */
   runs(range: StoredRange, checked?: CheckedBlocks): RecordCursor[] {
     this.#logged ??= readLogs(this.#held.logs.map(readLog));
@@ -85,7 +88,9 @@ export class StoreFiles {
   }
 }
 
-/** @param open is asked for its descriptor with each read: a table may be opened anew meanwhile */
+/**
+ * @param open its descriptor is fetched for each read, because a table may be reopened meanwhile
+ */
 function sentFile(open: Pick<OpenLog, "file" | "descriptor">, sizeBytes: number): SentFile {
   const read = (into: Buffer, position: number): number =>
     readSync(open.descriptor, into, 0, into.length, position);

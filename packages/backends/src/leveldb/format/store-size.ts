@@ -2,7 +2,8 @@ import { EstimatedSize, filesBytes } from "../../lifecycle/estimated-size.js";
 import { Manifest } from "./manifest.js";
 
 /**
- * Tables count by the manifest. It and LevelDB's notes grow with each write until the next start.
+ * Files that the directory listing doesn't count. The sizes of tables come from the manifest. The
+ * manifest itself and LevelDB's text log hold no data, and grow until the next start.
  */
 const UNCOUNTED = /\.ldb$|^MANIFEST-|^LOG(\.old)?$/;
 

@@ -13,9 +13,9 @@ import {
   SUFFIX_BYTES,
 } from "./table-format.js";
 
-/** Bytes that are read at a time: blocks that lie one after the other. */
+/** The most bytes of adjacent blocks that are read at a time. */
 const READ_BYTES = 256 << 10;
-/** The compression type of a block that has none. */
+/** The compression type of an uncompressed block. */
 const PLAIN = 0;
 
 /**
@@ -45,7 +45,7 @@ export class TableCursor implements RecordCursor {
   values: Buffer = Buffer.alloc(0);
   valueStart = 0;
   valueEnd = 0;
-  /** For a salvage, which takes what it can parse of a corrupt block. */
+  /** Set by a salvage, which parses as much of a corrupt block as it can. */
   skipsChecksums = false;
   readonly #tables: readonly OpenTable[];
   readonly #range: StoredRange;
@@ -55,11 +55,14 @@ export class TableCursor implements RecordCursor {
   #nextTable = 0;
   #blocks: readonly IndexEntry[] = [];
   #nextBlock = 0;
-  /** The blocks from the first one read up to `#nextRead`, which begin at `#readAt` of the file. */
+  /**
+   * The bytes of the last read. They begin at file offset `#readAt`, and end before block
+   * `#nextRead`.
+   */
   #read: Buffer = Buffer.alloc(0);
   #readAt = 0;
   #nextRead = 0;
-  /** The plain bytes of a packed block. */
+  /** The buffer into which a compressed block is decompressed. */
   #plain: Buffer = Buffer.alloc(0);
   #isChecked = false;
   /** The stored length of the previous key in this block. */
@@ -68,8 +71,8 @@ export class TableCursor implements RecordCursor {
   #entriesEnd = 0;
 
   /**
-   * @param tables in the order of their keys; open until the scan is over
-   * @param checked takes down the blocks that were read, all of which are checked then
+   * @param tables in key order; they must stay open until the scan ends
+   * @param checked if given, every block that is read is verified and recorded here
    */
   constructor(tables: readonly OpenTable[], range: StoredRange, checked?: CheckedBlocks) {
     this.#tables = tables;
@@ -122,7 +125,7 @@ export class TableCursor implements RecordCursor {
     this.#checkedOffsets?.add(block.offset);
   }
 
-  /** As `readVarint`, without an object for each. */
+  /** Like `readVarint`, but allocates no result object. */
   #number(): number {
     const { values } = this;
     let byte = values[this.#at++]!;
@@ -163,7 +166,7 @@ export class TableCursor implements RecordCursor {
     return true;
   }
 
-  /** @param bytes the plain block at [start, end), which are read where they are */
+  /** @param bytes holds the uncompressed block at [start, end); its entries are parsed in place */
   #openEntries(bytes: Buffer, start: number, end: number): void {
     const restarts = bytes.readUInt32LE(end - 4);
     const entriesEnd = end - 4 - 4 * restarts;
@@ -185,7 +188,7 @@ export class TableCursor implements RecordCursor {
     }
     const length = endOf(last) - first.offset;
     if (length > this.#read.length) {
-      // A short scan takes no more than it needs, a long one the same memory for all its reads.
+      // A short scan allocates only what it needs. A long scan reuses one buffer for all its reads.
       const isLong = length > READ_BYTES / 2;
       this.#read = Buffer.allocUnsafeSlow(isLong ? Math.max(READ_BYTES, length) : length);
     }
@@ -212,7 +215,7 @@ export function blocksIn(
   blocks: readonly IndexEntry[],
   { gte, lt }: StoredRange,
 ): readonly IndexEntry[] {
-  // The one with the first index key at or above the end may still begin below it.
+  // The first block whose index key is at or above the end may still begin inside the range.
   return blocks.slice(firstFrom(blocks, gte), firstFrom(blocks, lt) + 1);
 }
 

@@ -5,7 +5,7 @@ import { type OpenTable, readTable, type TableParts } from "./table-format.js";
 
 interface Opened {
   readonly descriptor: number;
-  /** Read with the first scan; a view is often asked for one short range after the other. */
+  /** The table's metadata. The first scan reads it, since a view often serves many short scans. */
   parts: TableParts | undefined;
 }
 
@@ -13,16 +13,16 @@ interface Opened {
 export class TableFiles {
   readonly #directory: string;
   readonly #from: string;
-  /** By path, the one that was read last at the end. */
+  /** The open tables by path. The most recently read one is last. */
   readonly #opened = new Map<string, Opened>();
 
-  /** @param from where the files are opened, if not in the directory that errors name */
+  /** @param from the directory to open the files in, if it differs from the one that errors name */
   constructor(directory: string, from = directory) {
     this.#directory = directory;
     this.#from = from;
   }
 
-  /** @param number names a table that is kept in the directory */
+  /** @param number the caller must keep LevelDB from removing this table */
   table(number: number): OpenTable {
     const name = tableName(number);
     const file = join(this.#directory, name);

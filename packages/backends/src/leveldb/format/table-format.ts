@@ -9,24 +9,24 @@ import { unknownFormat } from "./version-edit.js";
 
 const FOOTER_BYTES = 48;
 const MAGIC = Buffer.from("57fb808b247547db", "hex");
-/** The compression type of a block; 0 is none. */
+/** The compression type of a Snappy block. An uncompressed block has type 0. */
 const SNAPPY = 1;
 /** After each block: compression type (1) and masked CRC-32C of block and type (4). */
 export const TRAILER_BYTES = 5;
 /** A key is followed by its kind (1) and sequence number (7, LE). */
 export const SUFFIX_BYTES = 8;
 
-/** Where a block lies; its trailer follows. */
+/** A block's location in its file, without the trailer that follows it. */
 export interface Block {
   readonly offset: number;
   readonly length: number;
 }
 
-/** A table that is live, open until it is verified, so that a compaction can't take it away. */
+/** A table with an open descriptor, which stays readable even if a compaction removes the file. */
 export interface OpenTable {
   readonly file: string;
   readonly descriptor: number;
-  /** What `readTable` returns, where it is kept. */
+  /** The cached result of `readTable`, if the table has one. */
   readonly parts?: TableParts;
 }
 
@@ -36,7 +36,7 @@ export interface TableParts {
   readonly data: readonly IndexEntry[];
 }
 
-/** A data block as the index of its table tells of it. */
+/** A data block's entry in its table's index. */
 export interface IndexEntry {
   /** An internal key: at least the block's last key, and below all later keys. */
   readonly key: Buffer;
@@ -62,7 +62,8 @@ export function readTable(table: OpenTable): TableParts {
 }
 
 /**
- * Only the index block, decompressed and verified, of a table whose format is known.
+ * Reads only a table's index block, verified and decompressed. The table's format must be known
+ * already.
  * @throws as `readTable`
  */
 export function readIndex(table: OpenTable): Buffer {
@@ -90,7 +91,7 @@ function readFooter({ file, descriptor }: OpenTable): {
   return { metaindex, index, magic };
 }
 
-/** The plain contents of a block that tells of others, checked. */
+/** Reads, verifies and decompresses an index or metaindex block. */
 function readBlock({ file, descriptor }: OpenTable, block: Block): Buffer {
   const bytes = readAt(descriptor, block.offset, block.length + TRAILER_BYTES);
   checkBlock(file, bytes, block);
@@ -98,7 +99,7 @@ function readBlock({ file, descriptor }: OpenTable, block: Block): Buffer {
   return bytes[block.length] === SNAPPY ? inflateSnappy(contents) : contents;
 }
 
-/** The position behind the trailer of a block. */
+/** The offset at which a block's trailer ends. */
 export function endOf(block: Block): number {
   return block.offset + block.length + TRAILER_BYTES;
 }
@@ -130,7 +131,7 @@ function entriesOf(index: Buffer): IndexEntry[] {
   let at = 0;
   while (at < end) {
     const { block, sharedBytes, keyStart, keyEnd, next } = entryAt(index, at);
-    // LevelDB shares nothing in the index of data blocks.
+    // Keys in the index of data blocks share no prefix, so they can stay in place.
     if (sharedBytes === 0) {
       entries.push(new EntryInPlace(block, index, { start: keyStart, end: keyEnd }));
     } else {
@@ -142,7 +143,7 @@ function entriesOf(index: Buffer): IndexEntry[] {
   return entries;
 }
 
-/** An entry as it stands in an index block. */
+/** An entry as it is encoded in an index block. */
 export interface StoredEntry {
   readonly block: Block;
   /** Key bytes shared with the previous entry; the remainder is at [keyStart, keyEnd). */
@@ -162,8 +163,8 @@ export function entryAt(index: Buffer, at: number): StoredEntry {
 }
 
 /**
- * A search looks at ten of an index's hundreds of keys: a Buffer for each would be most of its
- * time.
+ * An index entry that creates its key's Buffer on demand. A search looks at ten of an index's
+ * hundreds of keys, so creating all of them would take most of its time.
  */
 class EntryInPlace implements IndexEntry {
   readonly block: Block;
@@ -189,7 +190,7 @@ function readHandle(bytes: Buffer, at: number): Block & { readonly next: number 
   return { offset: offset.value, length: length.value, next: length.next };
 }
 
-/** Up to `length` bytes: fewer where the file ends. */
+/** Reads `length` bytes, or fewer if the file ends before. */
 export function readAt(descriptor: number, position: number, length: number): Buffer {
   const bytes = Buffer.allocUnsafe(length);
   return bytes.subarray(0, readSync(descriptor, bytes, 0, length, position));

@@ -7,9 +7,12 @@ import { TableFiles } from "./table-files.js";
 import type { IndexEntry, OpenTable } from "./table-format.js";
 import type { LiveTable } from "./version-edit.js";
 
-/** Blocks of each table that are looked at: some 32 in the tables of 32 MiB. */
+/** The blocks that are sampled per table. That makes about 32 samples for 32 MiB of tables. */
 const BLOCKS_LOOKED_AT = 8;
-/** Records of each such block. Source: about as many of a cluster's changes fill one. */
+/**
+ * The records that are looked up per sampled block. Source: about as many Kubernetes objects fill
+ * one.
+ */
 const RECORDS_LOOKED_AT = 12;
 
 /**
@@ -39,7 +42,7 @@ export function unusedShare(
   return bytes === 0 ? 0 : unusedBytes / bytes;
 }
 
-/** None of a table that LevelDB has replaced meanwhile. */
+/** The table's blocks in the range. Empty if LevelDB has removed the table meanwhile. */
 function blocksOf(table: OpenTable, range: StoredRange): readonly IndexEntry[] {
   try {
     return blocksIn(table.parts!.data, range);
@@ -56,7 +59,10 @@ function someOf(blocks: readonly IndexEntry[]): readonly IndexEntry[] {
   return some;
 }
 
-/** By bytes: small records die sooner than the large ones between them. */
+/**
+ * The unused fraction of one block. It is measured in bytes and not in records, because small
+ * records are deleted sooner than the large ones between them.
+ */
 function unusedShareOf(store: LeveldbStore, table: OpenTable, entry: IndexEntry): number {
   const { file, descriptor } = table;
   const parts = { meta: [], data: [entry] };

@@ -38,15 +38,15 @@ export async function verifyLogs(directory: string, live: LiveFiles): Promise<Re
 
 export interface ReadLog {
   readonly file: string;
-  /** Up to `recordsEnd`. */
+  /** The log's bytes up to the end of its last complete record. */
   readonly bytes: Buffer;
   readonly recordsEnd: number;
-  /** The sequence numbers of its first and last change; 0 where it has none. */
+  /** The sequence numbers of the log's first and last change; 0 if it has none. */
   readonly firstSequence: number;
   readonly lastSequence: number;
 }
 
-/** A commit begins with the number of its first change (8 bytes) and their count (4). */
+/** Parses a log. Each commit begins with its first sequence number (8 bytes) and its count (4). */
 export function readLog(file: string, log: Buffer): ReadLog {
   const records = logRecords(log);
   let [firstSequence, lastSequence] = [0, 0];

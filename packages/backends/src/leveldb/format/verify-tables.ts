@@ -35,14 +35,14 @@ export function* verifyTables(
   }
 }
 
-/** The blocks of a table by parts, after checking what tells of them. */
+/** Verifies a table's index, and divides its blocks into the two parts. */
 function partsOf(table: OpenTable): Readonly<Record<Part, readonly Block[]>> {
   const { meta, data } = readTable(table);
   const small = [...meta];
   const large: Block[] = [];
   let isAfterKeyBucket = false;
   for (const { key, block } of data) {
-    // The keys of a block lie above the entry before it and up to its own.
+    // A block's keys are above the previous index key, and at most its own index key.
     const isKeyBucket = key[0] === BUCKET_IDS.key;
     (isAfterKeyBucket && isKeyBucket ? large : small).push(block);
     isAfterKeyBucket = isKeyBucket;
@@ -50,9 +50,7 @@ function partsOf(table: OpenTable): Readonly<Record<Part, readonly Block[]>> {
   return { small, large };
 }
 
-/**
- * Checks blocks but those in `done`. They lie one after the other, so several are read in one go.
- */
+/** Verifies the blocks whose offsets are not in `done`. Adjacent blocks are read together. */
 export function* checkBlocks(
   { file, descriptor }: OpenTable,
   blocks: readonly Block[],

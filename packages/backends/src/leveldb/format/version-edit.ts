@@ -4,18 +4,19 @@ import { readVarint } from "./varint.js";
 
 /** The files that LevelDB uses; others in the directory are leftovers that it removes. */
 export interface LiveFiles {
-  /** By number. */
+  /** The live tables by their number. */
   readonly tables: ReadonlyMap<number, LiveTable>;
-  /** Logs with this number and later ones are replayed, and the one before it. */
+  /**
+   * The number of the oldest log that LevelDB replays, apart from the "previous log" of the
+   * manifest.
+   */
   readonly firstLog: number;
   readonly previousLog: number;
-  /**
-   * Each change of a key has a number, one above that before it. The tables have none above this.
-   */
+  /** The highest sequence number that the tables may hold. Each change gets the next number. */
   readonly lastSequence: number;
 }
 
-/** While a manifest is read. */
+/** `LiveFiles` while the records of a manifest are applied to it. */
 export interface ChangingFiles extends LiveFiles {
   readonly tables: Map<number, LiveTable>;
   firstLog: number;
@@ -109,8 +110,8 @@ export function applyEdit(edit: Buffer, live: ChangingFiles, manifest: string): 
 }
 
 /**
- * The error for what has its right checksum and yet can't be read: the data are whole, and only
- * this program is the wrong one for them.
+ * The error for a file that matches its checksum but can't be parsed. Its data is intact, and needs
+ * another version of LevelDB.
  * @param what for example "a block has compression 2"
  */
 export function unknownFormat(file: string, what: string): BackendError {

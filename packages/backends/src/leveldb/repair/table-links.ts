@@ -8,16 +8,14 @@ import type { LiveFiles, LiveTable } from "../format/version-edit.js";
 
 /** Tables that are held by hard links in a directory of their own. */
 export interface LinkedTables {
-  /** In the store's directory, where LevelDB leaves names alone that it does not know. */
+  /** The directory of the links. It is inside the store's, where LevelDB ignores unknown names. */
   readonly links: string;
   readonly tables: readonly LiveTable[];
 }
 
-/**
- * How directories of links begin; each has another end, so that no process takes those of another.
- */
+/** The prefix of all link directories. Each has a random suffix, so processes never share one. */
 const LINKS = "unverified-";
-/** The prefix of those that hold tables which were live, and so must be verified. */
+/** The prefix of link directories whose tables were live, and so must be verified. */
 const LINKS_TO_CHECK = `${LINKS}live-`;
 
 /**
@@ -51,22 +49,23 @@ export async function linkReplaced(
     if (names.length === 0) return undefined;
     return await linkFiles({ directory, prefix: LINKS }, names, linkIfThere);
   } catch {
-    // Above all on a full disk, whose space must come back all the same.
+    // Linking fails mostly on a full disk. LevelDB then frees the tables itself, which is only
+    // slower.
     return undefined;
   }
 }
 
 /** Removes them one at a time: in parallel they would starve the WAL of pool threads. */
 export async function removeLinks(links: string): Promise<void> {
-  // The last line tells what is wrong with the directory, unless it is gone.
+  // If the directory can't be read, the final `rm` reports why, unless it is gone.
   const names = await readdir(links).catch(() => []);
   for (const name of names) await rm(join(links, name), { force: true });
   await rm(links, { recursive: true, force: true });
 }
 
 /**
- * The directories of links but `own`, such as of processes that ended without closing the store.
- * They may go only when LevelDB has opened it, so that no other process has.
+ * Lists the link directories other than `own`, such as those of a process that was killed. Remove
+ * them only after LevelDB has opened the store, which proves that no other process uses it.
  */
 export async function oldLinks(directory: string, own: string | undefined): Promise<string[]> {
   const names = (await readdir(directory)).filter((name) => name.startsWith(LINKS));

@@ -20,18 +20,21 @@ import type { LinkedTables } from "./table-links.js";
  *
  * Until then, readers check what they read. If every block of these tables that can hold a key is
  * intact, LevelDB's answer for that key is right, however it has compacted them since.
+ *
+ * The digest can't replace this check. A store of Kvorum 0.2.0 has none at its first start, and would
+ * get one that accepts the loss.
  */
 export class UnverifiedTables {
   /** Blocks that scans have checked need not be read again. */
   readonly checked: CheckedBlocks;
-  /** By number. */
+  /** The tables that remain to be verified, by their number. */
   readonly #left: Map<number, LiveTable>;
   readonly #levels: Levels;
   readonly #files: TableFiles;
   readonly #links: string;
   readonly #indexes: BlockIndexes;
 
-  /** @param linked those of another thread, too, which have plain bytes for keys */
+  /** @param linked may come from another thread, and so have `Uint8Array`s as keys */
   constructor(directory: string, { links, tables }: LinkedTables, indexes = new BlockIndexes()) {
     const own = tables.map(withBuffers);
     this.#indexes = indexes;
@@ -43,8 +46,8 @@ export class UnverifiedTables {
   }
 
   /**
-   * Checks every block that can hold keys of a range.
-   * @param isRead tells of tables whose blocks the caller has checked
+   * Verifies every block that can hold keys of a range.
+   * @param isRead true for a table whose blocks the caller has verified itself
    * @throws BackendError "CORRUPT" naming the table
    */
   check(range: StoredRange, isRead?: (number: number) => boolean): void {
@@ -56,8 +59,8 @@ export class UnverifiedTables {
   }
 
   /**
-   * Checks all that is left, first what LevelDB has replaced, so that its space comes back; yields
-   * after each megabyte or less.
+   * Verifies all remaining tables, and yields after each megabyte or less. Tables that LevelDB has
+   * replaced come first, so that their space is freed.
    * @throws BackendError "CORRUPT" naming the table
    */
   *steps(isLive: (number: number) => boolean): Generator<undefined, void> {
@@ -98,7 +101,7 @@ export class UnverifiedTables {
       for (const { offset } of blocks) done?.add(offset);
     } catch (error) {
       if ((error as NodeJS.ErrnoException).code !== "ENOENT") throw error;
-      // The other thread has found it whole.
+      // The other thread has verified the table, and removed its link.
       this.#left.delete(number);
     }
   }

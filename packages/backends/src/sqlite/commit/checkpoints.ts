@@ -1,7 +1,9 @@
+import { openSync } from "node:fs";
 import type { Clock, Timer } from "@kvorum/base";
+import { loadTryLock } from "../../os/load-try-lock.js";
 import type { Connection } from "../connection.js";
 import { SQLITE_IDLE_MS, SQLITE_LULL, SQLITE_SLOW_CHECKPOINT } from "../limits.js";
-import { keepWal } from "./keep-wal.js";
+import { READERS_LOCK } from "./readers-lock.js";
 
 /**
  * Checkpoints SQLite's WAL into the file: at once if it is long, otherwise in a lull between
@@ -101,4 +103,19 @@ export class Checkpoints {
       keepWal(connection.name);
     }
   }
+}
+
+/** Loaded with the thread: once a disk has failed it may be too late. */
+const tryLock = loadTryLock();
+
+/**
+ * Keeps SQLite from removing its WAL when this process closes its last connection. Call it after a
+ * failed checkpoint. Linux reports a failed sync only once, so the next checkpoint seems to succeed
+ * although only the WAL has all the data.
+ *
+ * It takes a shared lock, which is held until the thread ends.
+ */
+export function keepWal(file: string): void {
+  const { start, bytes } = READERS_LOCK;
+  tryLock(openSync(file, "r"), start, bytes, { shared: true });
 }

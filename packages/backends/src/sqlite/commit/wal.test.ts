@@ -7,7 +7,7 @@ import type { Op, View } from "../../port.js";
 import { openConnection } from "../connection.js";
 import { engine } from "../engine.js";
 import { SQLITE_VIEW_WAL_BYTES_MAX, SQLITE_WAL_BYTES } from "../limits.js";
-import { keepWal } from "./keep-wal.js";
+import { keepWal } from "./checkpoints.js";
 
 const parent = mkdtempSync(join(tmpdir(), "kvorum-sqlite-"));
 afterAll(() => rmSync(parent, { recursive: true, force: true }));

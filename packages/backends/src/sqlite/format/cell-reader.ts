@@ -14,19 +14,19 @@ import { readVarint, varintBytes } from "./varint.js";
  * record spills into overflow pages. The result is valid until the next record, unless it is kept.
  */
 export class CellReader {
-  /** The value, with its checksum, follows the key. */
+  /** Holds the current record: its key, directly followed by its value and checksum. */
   bytes: Buffer = EMPTY;
   keyStart = 0;
   valueStart = 0;
   storedEnd = 0;
   /**
-   * The id of a large value in the separate table, an integer that follows the key; otherwise 0.
+   * For a large value, its id in the separate table, which is stored in place of it. Otherwise 0.
    */
   valueId = 0;
   readonly #pages: PageFile;
   readonly #sizes: LocalSizes;
   #overflow: OverflowPages | undefined;
-  /** Buffers for records that overflow their cells; one of them may be kept. */
+  /** Two buffers for records with overflow pages, so that `keep` can preserve the previous one. */
   readonly #payloads: [Buffer, Buffer] = [EMPTY, EMPTY];
   #turn: 0 | 1 = 0;
 
@@ -36,7 +36,7 @@ export class CellReader {
   }
 
   /**
-   * Reads the payload whose size stands at `at` of page `number`, which ends at `pageEnd`.
+   * Reads the cell whose payload size is at offset `at`, in page `number`, which ends at `pageEnd`.
    * @throws BackendError "CORRUPT"
    */
   read(
@@ -118,5 +118,5 @@ function readId(bytes: Buffer, start: number, end: number): number {
 }
 
 const EMPTY = Buffer.alloc(0);
-/** Memory of larger records is not kept. */
+/** A record above this size gets a buffer of its own, which is not reused. */
 const REUSED_BYTES_MAX = 64 << 10;

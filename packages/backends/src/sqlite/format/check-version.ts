@@ -3,7 +3,7 @@ import { otherFormat } from "../../errors/other-format.js";
 
 const MAGIC = "SQLite format 3\0";
 
-/** Where a file names the version that may write it, and behind it the one that may read it. */
+/** The offset of the file's write version in its header. The read version is the next byte. */
 const WRITE_VERSION_AT = 18;
 /** The file format version of WAL mode. */
 const VERSION = 2;

@@ -1,4 +1,4 @@
-/** A key from `keyStart` up to `valueStart`. */
+/** The location of a key: [keyStart, valueStart) of `bytes`. */
 export interface KeyPlace {
   readonly bytes: Buffer;
   readonly keyStart: number;

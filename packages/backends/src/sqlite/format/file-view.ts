@@ -94,7 +94,7 @@ export class FileView implements ServedView {
   #rootOf(table: string): number {
     const root = this.#roots.get(table);
     if (root === undefined) throw corruptPage(this.#file, 1, `no table "${table}"`);
-    // Any other page of its tree would pass for a table with fewer records.
+    // A corrupt root number that names an inner page would look like a table with fewer records.
     if (root > this.#pages.lastRoot) throw corruptPage(this.#file, 1, `the root of "${table}"`);
     return root;
   }
@@ -157,7 +157,7 @@ class Collector implements RecordVisitor {
     unseal({ file: this.#file, bucket: this.#bucket, key, stored: record.subarray(key.length) });
   }
 
-  /** The batches that are full. */
+  /** Removes and returns the batches that are complete. */
   takeFull(): readonly PackedRecords[] {
     if (this.#full.length === 0) return NONE;
     const full = this.#full;
@@ -165,7 +165,7 @@ class Collector implements RecordVisitor {
     return full;
   }
 
-  /** Ends the batch. */
+  /** Completes the current batch, even if it isn't full. */
   finish(): void {
     if (!this.#builder.empty) this.#full.push(this.#builder.take());
   }

@@ -4,10 +4,13 @@
  * Frames don't change until the WAL restarts with a new header.
  */
 export class FrameIndex {
-  /** By path. One outlasts its views until it is collected: a start opens several in a row. */
+  /**
+   * The indexes by WAL path. An index outlives its views until it is garbage collected, because a
+   * start opens several views in a row.
+   */
   static readonly #shared = new Map<string, WeakRef<FrameIndex>>();
   readonly #header: Buffer;
-  /** Ascending. */
+  /** The frames that hold each page, in ascending order. */
   readonly #framesOfPage = new Map<number, number | number[]>();
   #frameCount = 0;
 
@@ -28,7 +31,7 @@ export class FrameIndex {
     return this.#frameCount;
   }
 
-  /** The next frame holds this page. */
+  /** Records that the WAL's next frame holds this page. */
   add(page: number): void {
     const frame = this.#frameCount++;
     const known = this.#framesOfPage.get(page);

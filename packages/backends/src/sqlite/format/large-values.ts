@@ -30,9 +30,9 @@ export class LargeValues {
   readonly #root: number;
   readonly #sizes: LocalSizes;
   readonly #overflow: OverflowPages;
-  /** From the root to a leaf. */
+  /** The page that was last read at each level, from the root down to a leaf. */
   readonly #levels: Page[] = [];
-  /** Branches above each leaf; known with the first one. */
+  /** The number of branch levels above the leaves. Undefined until a leaf has been reached. */
   #depth: number | undefined;
   #memory: Buffer = Buffer.alloc(0);
 
@@ -45,7 +45,8 @@ export class LargeValues {
   }
 
   /**
-   * The key and, behind it, the value with its checksum; valid until the next call.
+   * Returns the key, followed by the value with this id and its checksum. The bytes are valid until
+   * the next call.
    * @throws BackendError "CORRUPT"
    */
   read(id: number, { bytes, keyStart, valueStart }: KeyPlace): Buffer {
@@ -87,7 +88,7 @@ export class LargeValues {
     throw this.#pages.corrupt(number, "the depth of a tree");
   }
 
-  /** Has the values of the next leaves fetched, where that pays. */
+  /** Prefetches the values of the branch's next leaves, if those are scattered over the file. */
   #lookAhead(branch: Page, from: number): void {
     branch.looked = Math.min(cellsOf(branch) + 1, from + SQLITE_VALUE_LEAVES_AHEAD);
     const length = branch.looked - from;
@@ -101,7 +102,7 @@ export class LargeValues {
     return readUint32(branch.bytes, isLast ? LAST_CHILD_AT : this.#cellAt(branch, index));
   }
 
-  /** Where the cell with a value begins. */
+  /** The offset of the cell that holds the value with this id. */
   #find(leaf: Page, id: number): number {
     const index = this.#firstFrom(leaf, id);
     const cell = index === cellsOf(leaf) ? undefined : this.#cellAt(leaf, index);
@@ -109,7 +110,7 @@ export class LargeValues {
     return cell;
   }
 
-  /** The index of the first cell with this id or a higher one; their count if there is none. */
+  /** The index of the first cell with this id or a higher one, or else the number of cells. */
   #firstFrom(page: Page, id: number): number {
     const { bytes } = page;
     const count = cellsOf(page);
@@ -158,9 +159,9 @@ export class LargeValues {
 
 interface Page {
   readonly bytes: Buffer;
-  /** 0 for none. */
+  /** The page's number; 0 if no page has been read yet. */
   number: number;
-  /** Children of a branch for which `#lookAhead` was called. */
+  /** How many children of this branch `#lookAhead` has covered. */
   looked: number;
 }
 
@@ -168,23 +169,26 @@ function cellsOf({ bytes }: Page): number {
   return readUint16(bytes, CELL_COUNT_AT);
 }
 
-/** In a branch the id follows a page's number, in a leaf the size of the payload. */
+/**
+ * Reads a cell's id. It follows the child's page number in a branch, and the payload size in a
+ * leaf.
+ */
 function idAt(bytes: Buffer, cell: number): number {
   const at =
     bytes[0] === VALUES_LEAF ? cell + varintBytes(readVarint(bytes, cell)) : cell + CHILD_BYTES;
   return readVarint(bytes, at, ID_DIGITS_MAX);
 }
 
-/** The size of a record's header, if a blob is all that follows; else NaN. */
+/** The size of a record's header. NaN unless the rest of the payload is exactly one blob. */
 function headerOf(bytes: Buffer, at: number, payloadBytes: number): number {
   const headerBytes = bytes[at]!;
-  // The id stands in the cell, so its column is null.
+  // The id is the cell's rowid, so SQLite stores null in its column.
   const kind = bytes[at + 1] === 0 ? readVarint(bytes, at + 2) : Number.NaN;
   const isBlob = headerBytes === 2 + varintBytes(kind) && kind % 2 === 0;
   return isBlob && headerBytes + (kind - BLOB_KIND) / 2 === payloadBytes ? headerBytes : Number.NaN;
 }
 
-/** Source: SQLite's own limit. */
+/** The most levels of a tree. Source: SQLite's own limit. */
 const DEPTH_MAX = 20;
-/** Memory of larger records is not kept. */
+/** A record above this size gets a buffer of its own, which is not reused. */
 const REUSED_BYTES_MAX = 64 << 10;

@@ -8,7 +8,7 @@ import { OVERFLOW_HEADER_BYTES, readUint32 } from "./page-format.js";
  * precede it.
  */
 export class OverflowPages {
-  /** The pages that are wanted were fetched from the disk: their neighbours would be waited for. */
+  /** The needed pages were prefetched. Reading their neighbours as well would wait for the disk. */
   areFetched = false;
   readonly #pages: PageFile;
   /** The run that was used last. */
@@ -38,7 +38,7 @@ export class OverflowPages {
   }
 
   /**
-   * Copies a page of another kind that lies between them.
+   * Copies a page that is no overflow page, but may be in the same run, such as a leaf.
    * @throws BackendError "CORRUPT"
    */
   copyPage(target: Buffer, number: number): void {
@@ -94,10 +94,10 @@ function has({ first, end }: Run, number: number): boolean {
   return number >= first && number < end;
 }
 
-/** Whether a page is so near behind a run that more are likely to follow. */
+/** Whether a page lies shortly after a run, which suggests that more pages will follow. */
 function isBehind({ end }: Run, number: number): boolean {
   return number >= end && number < end + RUN_PAGES_MAX;
 }
 
-/** 64 KiB at 4 KiB a page. */
+/** The most pages of a run: 64 KiB at 4 KiB a page. */
 const RUN_PAGES_MAX = 16;

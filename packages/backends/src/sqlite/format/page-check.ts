@@ -17,8 +17,10 @@ import { readVarint, varintBytes } from "./varint.js";
 
 /**
  * Checks that a page is fully accounted for: from the start of its cells on, each byte belongs to a
- * cell, a free block or the fragments. This is the only way to detect a wrong cell count, which
- * would hide intact records.
+ * cell, a free block or the fragments. That detects a wrong cell count, which hides intact records.
+ *
+ * The digest can't replace this check. A store of Kvorum 0.2.0 has none at its first start, and
+ * would get one that accepts the loss.
  */
 export class PageCheck {
   readonly #pages: PageFile;
@@ -30,8 +32,8 @@ export class PageCheck {
   }
 
   /**
-   * The number of cells of the page at `at` of `bytes`.
-   * @throws BackendError "CORRUPT" naming the page, also if it is of another kind
+   * Checks the page at offset `at` of `bytes`, and returns its number of cells.
+   * @throws BackendError "CORRUPT" naming the page, also if it is not of this `kind`
    */
   count(
     bytes: Buffer,

@@ -6,15 +6,15 @@ import { LAST_ROOT_AT, lockPageOf, RESERVED_AT, USABLE_BYTES_MIN } from "./page-
 import type { WalFrames } from "./wal-frames.js";
 
 export interface PageFileOptions {
-  /** What to name in errors. */
+  /** The path to name in errors. */
   readonly path: string;
-  /** Open for reading as long as pages are read. */
+  /** A descriptor of the file, which must stay open while pages are read. */
   readonly descriptor: number;
   readonly pageBytes: number;
   /** The store's page count when the view was made. */
   readonly pageCount: number;
   readonly frames: WalFrames;
-  /** Without it each page that is not in memory is waited for by itself. */
+  /** Prefetches pages. Without it, each uncached page is a separate wait for the disk. */
   readonly readAhead?: ReadAhead | undefined;
 }
 
@@ -70,7 +70,7 @@ export class PageFile {
       const isRead = (i + 1) * pageBytes <= length;
       if (isRead && frames.empty) continue;
       if (frames.read(target, i * pageBytes, page + i) || isRead) continue;
-      // A run may pass over the page that nothing refers to.
+      // A run of pages may include the lock page, which is never written and never referenced.
       const isPassed = count > 1 && page + i === lockPageOf(pageBytes);
       if (!isPassed) throw this.corrupt(page + i, OUTSIDE);
       target.fill(0, i * pageBytes, (i + 1) * pageBytes);
@@ -87,7 +87,10 @@ export class PageFile {
     return jumps > pages.length / JUMP_EVERY_PAGES && this.#readAhead?.isReadingDisk() === true;
   }
 
-  /** Has the system begin to read pages, once `areScattered`. @returns those that the store has */
+  /**
+   * Asks the OS to prefetch pages. Call it only if `areScattered`.
+   * @returns the given pages that exist in the store
+   */
   fetch(pages: readonly number[]): number[] {
     const there = pages.filter((page) => page >= 1 && page <= this.pageCount);
     const file = { descriptor: this.#descriptor, pageBytes: this.pageBytes };
@@ -106,7 +109,10 @@ export class PageFile {
   }
 }
 
-/** A new store has a jump only at a very large value. */
+/**
+ * Pages count as scattered if they jump more often than once in this many. In a new store they jump
+ * only at a very large value.
+ */
 const JUMP_EVERY_PAGES = 16;
 
 const OUTSIDE = "a reference to a page outside the file";

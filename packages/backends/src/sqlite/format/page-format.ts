@@ -15,8 +15,8 @@ export const BRANCH = 2;
 export const LEAF = 10;
 
 /**
- * A table with a rowid has its records in leaves alone, whose cells have the rowid behind the
- * payload size. A cell of a branch is a child (4) and the last rowid in it.
+ * The page kinds of a table with a rowid. Only its leaves hold records, and there the rowid follows
+ * the payload size. A branch cell is a child's page number (4) and that child's last rowid.
  */
 export const VALUES_BRANCH = 5;
 export const VALUES_LEAF = 13;
@@ -30,28 +30,31 @@ export const BRANCH_HEADER_BYTES = 12;
 export const CHILD_BYTES = 4;
 export const OVERFLOW_HEADER_BYTES = 4;
 
-/** What a page with a value that just fits into it has beside it. Source: the format. */
+/**
+ * A value stays within its leaf if it is this many bytes shorter than the page. Source: the format.
+ */
 export const LEAF_CELL_BYTES = 35;
 
-/** The least size of a free block, whose first four bytes are its next one and its size. */
+/** The minimum size of a free block. It begins with the next block's offset and its own size. */
 export const FREE_BLOCK_BYTES_MIN = 4;
 
-/** Where the first page of a file says how many bytes at the end of each page are reserved. */
+/** The offset of the file header's count of reserved bytes at the end of each page. */
 export const RESERVED_AT = 20;
 /**
- * In the file's header. With auto_vacuum the roots come before all other pages of trees; else 0.
+ * The offset of the file header's highest root page. With auto_vacuum, roots come before all other
+ * tree pages; without it, the field is 0.
  */
 export const LAST_ROOT_AT = 52;
 
 /** The smallest page size, without the reserved bytes. Source: the format. */
 export const USABLE_BYTES_MIN = 480;
 
-/** A column of this kind or above is a blob if the kind is even; two more for each byte. */
+/** Even column kinds from this one on are blobs of (kind - 12) / 2 bytes. */
 export const BLOB_KIND = 12;
 
 /**
- * The bytes of a positive integer by the kind of its column: kind 9 is the number 1 by itself. An
- * id is never so large that it needs eight bytes.
+ * The length of an integer column, by its kind. Kind 9 means the number 1 and takes no bytes. Ids
+ * never need eight bytes.
  */
 export const INTEGER_BYTES: readonly (number | undefined)[] = [
   undefined,
@@ -76,7 +79,7 @@ export class LocalSizes {
 
   /**
    * @param usableBytes the page size without the reserved bytes
-   * @param whole if another one than in tables without a rowid
+   * @param whole the largest local payload. Default: that of a table without a rowid
    */
   constructor(
     readonly usableBytes: number,
@@ -89,7 +92,7 @@ export class LocalSizes {
 
   of(payloadBytes: number): number {
     if (payloadBytes <= this.whole) return payloadBytes;
-    // Keep as much locally as leaves only full overflow pages, if that fits.
+    // SQLite keeps enough in the cell to make all overflow pages full, if that much fits.
     const bytes = this.#least + ((payloadBytes - this.#least) % this.overflowBytes);
     return bytes <= this.whole ? bytes : this.#least;
   }
@@ -105,19 +108,24 @@ export function readUint32(bytes: Uint8Array, at: number): number {
   );
 }
 
-/** Where SQLite locks a file. Source: SQLite's os.h. */
+/** The file offset that SQLite locks. Source: SQLite's os.h. */
 const PENDING_BYTE = 0x4000_0000;
 
-/** The page with that byte is never written, neither to the file nor to the WAL. */
+/**
+ * The number of the page that holds `PENDING_BYTE`. SQLite never writes it, not even to the WAL.
+ */
 export function lockPageOf(pageBytes: number): number {
   return Math.floor(PENDING_BYTE / pageBytes) + 1;
 }
 
-/** Pointer maps have an entry for each page up to the next map. Source: the format, 1.8. */
+/**
+ * The page number of the first pointer map. Each map has an entry for every page up to the next
+ * map. Source: the format, 1.8.
+ */
 export const FIRST_MAP = 2;
 export const MAP_ENTRY_BYTES = 5;
 
-/** From one pointer map to the next, in pages. */
+/** The distance between two pointer maps, in pages. */
 export function mapPeriodOf(usableBytes: number): number {
   return Math.floor(usableBytes / MAP_ENTRY_BYTES) + 1;
 }

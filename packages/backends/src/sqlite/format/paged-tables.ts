@@ -55,7 +55,7 @@ export class PagedTables {
     this.#idOf = (key) => id.get(key);
   }
 
-  /** Reads what these records take for the purpose. */
+  /** Prefetches the pages that reading or deleting these records needs. */
   readAhead(readAhead: ReadAhead, keys: readonly Buffer[]): void {
     readAhead.walk(this.#keys, keys);
     const ids = keys.map(this.#idOf).filter((id) => typeof id === "number");
@@ -75,12 +75,18 @@ function nextOfKey(page: Buffer, key: Buffer): readonly number[] {
   return childrenOf(page, firstNotBelow(page, isBelow), [0]);
 }
 
-/** A leaf of large values has few, so SQLite evens it out with both neighbours when one goes. */
+/**
+ * The pages that a deletion needs next. A leaf holds only a few large values, so SQLite rebalances
+ * it with both neighbours when one is deleted.
+ */
 function nextToDelete(page: Buffer, id: number): readonly number[] {
   return page[0] === VALUES_BRANCH ? childrenOf(page, placeOfId(page, id), [0, -1, 1]) : [];
 }
 
-/** Overflow pages form a chain. We guess that they are contiguous, as in a store with few holes. */
+/**
+ * The pages that a read needs next. This guesses that a chain of overflow pages is contiguous, as
+ * it is in a store with few holes.
+ */
 function nextToRead(page: Buffer, id: number): readonly number[] {
   if (page[0] === VALUES_BRANCH) return childrenOf(page, placeOfId(page, id), [0]);
   if (page[0] !== VALUES_LEAF) return [];
@@ -102,7 +108,7 @@ function placeOfId(page: Buffer, id: number): number {
   return firstNotBelow(page, isBelow);
 }
 
-/** Among the cells of a branch; their count when all are below. */
+/** The index of a branch's first cell that is not below the target, or else the number of cells. */
 function firstNotBelow(page: Buffer, isBelow: (cell: number) => boolean): number {
   let [from, to] = [0, readUint16(page, CELL_COUNT_AT)];
   while (from < to) {
@@ -114,7 +120,7 @@ function firstNotBelow(page: Buffer, isBelow: (cell: number) => boolean): number
 }
 
 /**
- * The children at these distances from the one at `at`, as far as there are any; counted from 0.
+ * The zero-based page numbers of the children at these distances from child `at`, if they exist.
  */
 function childrenOf(page: Buffer, at: number, distances: readonly number[]): number[] {
   const count = readUint16(page, CELL_COUNT_AT);

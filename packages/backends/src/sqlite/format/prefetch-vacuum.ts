@@ -18,7 +18,7 @@ export function prefetchVacuum(
 ): void {
   const { descriptor, pageBytes } = file;
   const period = mapPeriodOf(pageBytes);
-  // The maps among them go too, and don't count.
+  // The pointer maps among the last pages are dropped too, but SQLite doesn't count them as moved.
   const count = stepPages + Math.ceil(stepPages / (period - 1));
   const first = Math.max(FIRST_MAP, pageCount - count + 1);
   by.advise(descriptor, (first - 1) * pageBytes, count * pageBytes);

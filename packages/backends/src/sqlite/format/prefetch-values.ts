@@ -11,11 +11,14 @@ import {
 } from "./page-format.js";
 import { ID_DIGITS_MAX, readVarint, varintBytes } from "./varint.js";
 
-/** What is left of the overflow pages of one value. */
+/** The overflow pages of one value that remain to be prefetched. */
 interface Chain {
   readonly first: number;
   readonly count: number;
-  /** The page before stood right before it, so the next ones may follow. */
+  /**
+   * The chain's previous page came directly before this one, so the next ones may be contiguous
+   * too.
+   */
   readonly isRow?: boolean;
 }
 
@@ -62,7 +65,7 @@ function chainsOf(leaf: Buffer, sizes: LocalSizes): Chain[] {
   return chains;
 }
 
-/** Pages that are guessed to be contiguous. */
+/** How many pages of a chain are requested at once when it seems contiguous. */
 const ROW_PAGES = 8;
 /** The most cells in a 4 KiB leaf: a large value takes at least an eighth of the page. */
 const CELLS_MAX = 8;

@@ -10,12 +10,12 @@ export class RunningSum {
     this.#isLittleEndian = !isBigEndian;
   }
 
-  /** In the byte order that a WAL's header names. */
+  /** Starts a checksum in the byte order that this WAL header declares. */
   static of(header: Buffer): RunningSum {
     return new RunningSum((header.readUInt32BE(0) & 1) === 1);
   }
 
-  /** Goes on from a stored sum. */
+  /** Continues from the checksum that is stored at `at`. */
   read(bytes: Buffer, at: number): void {
     this.#first = bytes.readInt32BE(at);
     this.#second = bytes.readInt32BE(at + 4);

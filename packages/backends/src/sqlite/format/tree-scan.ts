@@ -15,15 +15,17 @@ import {
 } from "./page-format.js";
 
 export interface KeyRange {
-  /** Inclusive and exclusive; undefined means no bound. */
+  /** `start` is inclusive and `end` exclusive; undefined means no bound. */
   readonly start: Buffer | undefined;
   readonly end: Buffer | undefined;
 }
 
 export interface RecordVisitor {
-  /** Memory of `leavesBytes`, to read leaf pages to; asked for whenever others were visited. */
+  /**
+   * A buffer of `leavesBytes` to read leaf pages into. The scan asks for it again before each read.
+   */
   readonly window: Buffer;
-  /** It holds enough: the step should end before the next record of a leaf. */
+  /** The visitor holds enough records, so the step should end before the next record of a leaf. */
   readonly isFull: boolean;
   /** Takes a record, whose value and checksum follow its key; valid until the next record. */
   record(bytes: Buffer, keyStart: number, valueStart: number, storedEnd: number): void;
@@ -35,7 +37,7 @@ export interface RecordVisitor {
   check(record: StoredCell): void;
 }
 
-/** A key with its value, or else the id of that. */
+/** A key with its value, or with the id of its large value. */
 export type StoredCell = KeyPlace & Pick<CellReader, "storedEnd" | "valueId">;
 
 /**
@@ -53,16 +55,16 @@ export class TreeScan {
   readonly #usableBytes: number;
   readonly #cell: CellReader;
   readonly #check: PageCheck;
-  /** From the root to the page above the leaf. */
+  /** The branch pages on the current path, from the root down to the leaf's parent. */
   readonly #branches: Branch[] = [];
-  /** Branches above each leaf; known with the first one. */
+  /** The number of branch levels above the leaves. Undefined until a leaf has been reached. */
   #depth: number | undefined;
   #leaves: Buffer;
   /** The next leaf page. */
   #leaf: number | undefined;
-  /** Its records that were visited. */
+  /** How many records of that leaf have been visited. */
   #visited = 0;
-  /** The pages that `#leaves` holds. */
+  /** `#leaves` holds `#leafCount` pages, from this page number on. */
   #firstLeaf = 0;
   #leafCount = 0;
   /** The previous key. It is in a branch or a copy whenever `#leaves` is refilled. */
@@ -92,9 +94,9 @@ export class TreeScan {
   }
 
   /**
-   * Visits the records of the next leaf pages that are read in one go, and those behind them in
-   * branches, or as many as the visitor takes: their large values may come to gigabytes.
-   * @returns false when these were the last
+   * Reads the next run of leaves, and visits their records and the branch records between them. It
+   * stops early if the visitor is full, because their large values may total gigabytes.
+   * @returns false if the range has ended
    * @throws BackendError "CORRUPT"
    */
   step(): boolean {
@@ -135,7 +137,7 @@ export class TreeScan {
     throw this.#pages.corrupt(number, "the depth of a tree");
   }
 
-  /** Visits the record behind the last leaf, and goes down to the next one. */
+  /** Visits the branch record that follows the finished leaf, and descends to the next leaf. */
   #next(): number | undefined {
     let level = this.#depth! - 1;
     while (level >= 0 && this.#branches[level]!.index === this.#branches[level]!.count) level--;
@@ -157,12 +159,12 @@ export class TreeScan {
     return number;
   }
 
-  /** @returns false when the visitor was full before the end */
+  /** @returns false if the visitor became full before the leaf's end */
   #visitLeaf(number: number, depth: number): boolean {
     const bytes = this.#leaves;
     const at = (number - this.#firstLeaf) * this.#pages.pageBytes;
     const count = this.#check.count(bytes, at, { kind: LEAF, number });
-    // Only a tree without records has a page without any.
+    // Only the root of an empty tree may have no cells.
     if (count === 0 && depth > 0) throw this.#pages.corrupt(number, "an empty page");
     const pageEnd = at + this.#usableBytes;
     for (let i = this.#visited; i < count && !this.#ended; i++) {
@@ -179,7 +181,9 @@ export class TreeScan {
     return true;
   }
 
-  /** The leaves go with a batch, and the next step reads them again. */
+  /**
+   * Stops within a leaf. Its buffer is handed out with a batch, so the next step reads it again.
+   */
   #stopAt(record: number): void {
     const { bytes, keyStart, valueStart } = this.#previous;
     Object.assign(this.#previous, placeOf(Buffer.from(bytes.subarray(keyStart, valueStart))));
@@ -202,7 +206,10 @@ export class TreeScan {
     this.#leafCount = count;
   }
 
-  /** Its position says what it is: all leaves have as many branches above them. */
+  /**
+   * Reads a page into the path at `level`. All leaves have the same depth, so the level gives its
+   * kind.
+   */
   #readBranch(level: number, number: number): Branch {
     this.#branches[level] ??= {
       bytes: Buffer.allocUnsafeSlow(this.#pages.pageBytes),
@@ -217,7 +224,7 @@ export class TreeScan {
     return branch;
   }
 
-  /** Checks it, and has its children fetched. */
+  /** Checks a branch page, and prefetches its children if they are scattered. */
   #enter(branch: Branch): void {
     const { bytes, number } = branch;
     branch.count = this.#check.count(bytes, 0, { kind: BRANCH, number });
@@ -260,7 +267,8 @@ export class TreeScan {
   }
 
   /**
-   * A corrupt reference to a later page would end the range early; the ancestors' keys reveal it.
+   * Ends the scan at the first record beyond the range. A corrupt reference to a later page would
+   * end it too early, so the record is compared with the keys of its ancestors.
    */
   #endAt(record: StoredCell, number: number): void {
     this.#visitor.check(record);
@@ -283,7 +291,7 @@ export class TreeScan {
   }
 }
 
-/** What is read of leaf pages in one go. */
+/** The most bytes of leaf pages that one read returns. */
 export function leavesBytes(pageBytes: number): number {
   return RUN_PAGES_MAX * pageBytes;
 }
@@ -320,5 +328,5 @@ const ORDER = "the order of keys";
 const NO_BYTES: Buffer = Buffer.alloc(0);
 /** Leaf pages that are read in one go: 256 KiB at 4 KiB a page. */
 const RUN_PAGES_MAX = 64;
-/** Source: SQLite's own limit. */
+/** The most levels of a tree. Source: SQLite's own limit. */
 const DEPTH_MAX = 20;

@@ -36,8 +36,9 @@ export class WalFrames {
   }
 
   /**
-   * Finds the pages; the caller holds a read transaction that keeps the WAL from restarting.
-   * @param header as it was when the transaction began
+   * Indexes the view's frames. The caller must hold a read transaction, so that the WAL can't
+   * restart.
+   * @param header the WAL's header when that transaction began
    * @throws BackendError "CORRUPT"
    */
   find(header: Buffer, frameCount: number, pageBytes: number): void {

@@ -13,7 +13,7 @@ export class WalPages {
   }
 
   /**
-   * To be called for each frame in its order.
+   * Records the WAL's next frame.
    * @param pageCount the store's size in pages if the frame ends a commit, else 0
    */
   add(page: number, pageCount: number): void {
