@@ -21,7 +21,11 @@ describe.each(["bitcask", "sqlite"])("the %s example", (name) => {
 test("the code that the guide quotes from the SQLite example is as it is tested", () => {
   const page = readFileSync(inRoot("docs/writing-an-engine.md"), "utf8");
   const [, quoted = ""] = /```js\n([^`]+)```/.exec(page) ?? [];
-  const linesOf = (code: string) => code.split("\n").map((line) => line.trim()).filter((line) => line !== "" && !line.startsWith("//"));
+  const linesOf = (code: string) =>
+    code
+      .split("\n")
+      .map((line) => line.trim())
+      .filter((line) => line !== "" && !line.startsWith("//"));
   expect(quoted).toContain("defineEngine(");
   expect(linesOf(readFileSync(sqlite, "utf8"))).toEqual(expect.arrayContaining(linesOf(quoted)));
 });
