@@ -20,7 +20,7 @@ describe.each(["bitcask", "sqlite"])("the %s example", (name) => {
 
 test("the code that the guide quotes from the SQLite example is as it is tested", () => {
   const page = readFileSync(inRoot("docs/writing-an-engine.md"), "utf8");
-  const [, quoted = ""] = /```js\n([^`]+)```/.exec(page) ?? [];
+  const [, quoted = ""] = /```js\n(.+?)```/s.exec(page) ?? [];
   const linesOf = (code: string) =>
     code
       .split("\n")

@@ -80,7 +80,8 @@ export class Lifecycle {
   async openView<Opened extends View>(
     open: (onClose: () => void) => Promise<Opened>,
   ): Promise<Opened> {
-    await this.#viewSlots.acquire();
+    // With a free slot, `open` is called at once, and so before any commit that is made later.
+    if (!this.#viewSlots.tryAcquire()) await this.#viewSlots.acquire();
     let resolveClosed = (): void => {};
     const closed = new Promise<void>((resolve) => {
       resolveClosed = resolve;
