@@ -99,6 +99,15 @@ export const limits = {
   rangeChunkUnits: 160_000,
   /** A key whose record is read costs this many units, one that is only counted costs 1. */
   rangeFetchUnits: 20,
+  /** The work of a long write between two clock checks: 250 records, one prefetch from the disk. */
+  writeStepUnits: 5_000,
+  /**
+   * The time slice of a long write. It is longer than a read's, since all later writes and
+   * linearizable reads wait for it. Source: a tenth of a heartbeat interval.
+   */
+  writeSliceMs: 10,
+  /** The most steps in that time slice, for a clock that stands still. Source: a choice. */
+  writeSliceSteps: 200,
   /**
    * A range yields after this long, however few records it has read: each may wait for the disk.
    * Source: half the heartbeat interval.

@@ -48,7 +48,8 @@ export function noCounts(): StoreCounters {
 
 /**
  * A running CRC-32C of the records that writes add, in their order. It is equal on members that
- * have applied the same entries alike. Its owner may set it between writes.
+ * have applied the same entries alike. Its owner may set it at any time; a write extends it
+ * when it ends.
  */
 export interface RecordSum {
   value: number;
@@ -66,6 +67,14 @@ export interface StoreTimings {
   hash(tookMs: number): void;
   /** A hash at a revision, unless a compaction had made it. */
   hashByRevision(tookMs: number): void;
+}
+
+/** A write that has made changes, and goes on in a later turn; see `SlicedWrite`. */
+export interface PausedWrite {
+  /** How many keys exist at the current revision. */
+  readonly keysBefore: number;
+  /** Called when it ends. */
+  readonly waiters: (() => void)[];
 }
 
 /** What the parts of one store share. Owned by `Store`; written only by it and its transactions. */
@@ -94,6 +103,7 @@ export interface StoreState {
   readonly counters: StoreCounters;
   readonly sum: RecordSum;
   readonly timings: StoreTimings | undefined;
+  pausedWrite: PausedWrite | undefined;
   currentRevision: MainRevision;
   /** -1 when never compacted. */
   compactRevision: MainRevision;

@@ -38,7 +38,9 @@ import { Checkpointer } from "./recovery/checkpoint/checkpointer.js";
 import { type RestoredStore, restoreStore } from "./recovery/restore.js";
 import type { StoreOptions } from "./store-options.js";
 import { noCounts, readableRevision, type StoreCounters, type StoreState } from "./store-state.js";
-import { applyTxn, checkTxn, chooseBranches, hasManyOperations } from "./txn/txn-apply.js";
+import { KeysDeletion, RangeDeletion } from "./txn/deletions.js";
+import { SlicedWrite } from "./txn/sliced-write.js";
+import { TxnApply } from "./txn/txn-apply.js";
 import { TxnRead } from "./txn/txn-read.js";
 import { checkPut, WriteTransaction } from "./txn/write-transaction.js";
 import type { History, KeyAt, UnreadKeyValues, WatchSource } from "./types.js";
@@ -55,7 +57,8 @@ export interface StoreStat extends Readonly<StoreCounters> {
 
 /**
  * The multi-version store: keys, revisions, transactions, compaction (etcd's mvcc). Writes are
- * synchronous and serial; each write that changes anything creates one main revision.
+ * serial; each write that changes anything creates one main revision. A write that can be long has a
+ * second method, which begins a `SlicedWrite`.
  *
  * Request objects and their bytes are borrowed for the call. Replies hold stored bytes, which must
  * not be modified, and long replies leave their later records `unread`. If `consumer` is false, a
@@ -99,6 +102,7 @@ export class Store implements WatchSource {
       counters,
       sum: options.sum ?? { value: 0 },
       timings: options.timings,
+      pausedWrite: undefined,
       currentRevision: restored.currentRevision,
       compactRevision: restored.compactRevision,
     };
@@ -239,10 +243,17 @@ export class Store implements WatchSource {
     request: etcdserverpb.DeleteRangeRequest,
     consumer?: WriteConsumer,
   ): RawDeleteRangeResponse {
-    const transaction = new WriteTransaction(this.#state, consumer);
-    const response = transaction.deleteRange(request);
-    transaction.end();
-    return response;
+    return this.beginDeleteRange(request, consumer).end();
+  }
+
+  /** As `deleteRange`. `request` is borrowed until the write ends. */
+  beginDeleteRange(
+    request: etcdserverpb.DeleteRangeRequest,
+    consumer?: WriteConsumer,
+  ): SlicedWrite<RawDeleteRangeResponse> {
+    const state = this.#state;
+    const transaction = new WriteTransaction(state, consumer);
+    return new SlicedWrite(state, transaction, new RangeDeletion(state, transaction, request));
   }
 
   /**
@@ -250,13 +261,17 @@ export class Store implements WatchSource {
    * @throws ApiError futureRevision | compacted | leaseNotFound | keyNotFound, with nothing changed
    */
   txn(request: etcdserverpb.TxnRequest, consumer?: WriteConsumer): RawTxnResponse {
-    const outcomes = chooseBranches(this.#state, request);
-    checkTxn(this.#state, request, outcomes.values());
-    if (hasManyOperations(request, outcomes)) this.#state.counters.txns++;
-    const transaction = new WriteTransaction(this.#state, consumer);
-    const response = applyTxn(this.#state, request, outcomes.values(), transaction);
-    transaction.end();
-    return response;
+    return this.beginTxn(request, consumer).end();
+  }
+
+  /** As `txn`. `request` is borrowed until the write ends. */
+  beginTxn(
+    request: etcdserverpb.TxnRequest,
+    consumer?: WriteConsumer,
+  ): SlicedWrite<RawTxnResponse> {
+    const state = this.#state;
+    const transaction = new WriteTransaction(state, consumer);
+    return new SlicedWrite(state, transaction, new TxnApply(state, transaction, request));
   }
 
   /**
@@ -285,10 +300,23 @@ export class Store implements WatchSource {
    * @returns the revision for the header
    */
   deleteKeys(keys: Iterable<string>): MainRevision {
-    const transaction = new WriteTransaction(this.#state);
-    for (const key of keys) if (this.#state.index.isLive(key)) transaction.delete(key);
-    transaction.end();
-    return this.#state.currentRevision;
+    return this.beginDeleteKeys(keys).end();
+  }
+
+  /** As `deleteKeys`. */
+  beginDeleteKeys(keys: Iterable<string>): SlicedWrite<MainRevision> {
+    const state = this.#state;
+    const transaction = new WriteTransaction(state);
+    return new SlicedWrite(state, transaction, new KeysDeletion(state, transaction, keys));
+  }
+
+  /**
+   * While a write is paused, the lessor's lists of keys have only some of its changes.
+   * @returns undefined if none is paused; else resolves at its end, when the next may have paused
+   */
+  writeEnded(): Promise<void> | undefined {
+    const { pausedWrite } = this.#state;
+    return pausedWrite && new Promise((resolve) => pausedWrite.waiters.push(resolve));
   }
 
   /**
@@ -397,11 +425,11 @@ export class Store implements WatchSource {
   }
 
   stat(): StoreStat {
-    const { index, records, currentRevision, compactRevision, counters } = this.#state;
+    const { index, records, currentRevision, compactRevision, counters, pausedWrite } = this.#state;
     const buffered = records.unsettled().find(({ firstMain }) => firstMain !== undefined);
     return {
       ...counters,
-      keys: index.liveKeys,
+      keys: pausedWrite?.keysBefore ?? index.liveKeys,
       currentRevision,
       committedRevision: (buffered?.firstMain ?? currentRevision + 1) - 1,
       compactRevision,

@@ -98,6 +98,8 @@ export interface WatchSource {
 export interface WatchSink {
   /** False while nobody watches. The store then calls `passed` instead of `notify`. */
   readonly isWatched: boolean;
+  /** How many watchers were ever created. While it stays the same, no more keys become wanted. */
+  readonly createdWatchers: number;
   /** Whether any watcher selects the key, wherever it stands in the history. */
   wants(key: string): boolean;
   notify(events: RevisionEvents): void;

@@ -41,7 +41,8 @@ interface Sealed {
  *   putRecord, put, delete -> active --seal--> sealed --backend.commit--> settled (value cache)
  *
  * - One commit is in flight at a time, so commits settle in order.
- * - Sealing runs in its own event loop turn, so the writes of one turn are never split.
+ * - Sealing runs in its own event loop turn, so the writes of one turn are never split. A write
+ *   that takes several turns holds the commits back.
  * - A generation is sealed `commitIntervalMs` after its first write, or as soon as it holds
  *   `commitOpsMax` operations or `commitBytesEnough`, or a flush waits. A commit in flight delays
  *   each of these.
@@ -72,6 +73,7 @@ export class BufferedBackend implements RecordStore {
   #timer: Timer | undefined;
   #isNew: boolean;
   #isSealScheduled = false;
+  #isHeld = false;
   #waiters: FlushWaiter[] = [];
   #onCommitted: ((generation: WriteGeneration) => void) | undefined;
   #onSettled: ((generation: WriteGeneration) => void) | undefined;
@@ -183,6 +185,15 @@ export class BufferedBackend implements RecordStore {
     this.digest?.addRevision(main, sub, bytes);
     this.#written();
     return location;
+  }
+
+  holdCommits(): void {
+    this.#isHeld = true;
+  }
+
+  releaseCommits(): void {
+    this.#isHeld = false;
+    this.#sealWhenDue();
   }
 
   bufferedRecord(main: number, sub: number): Uint8Array | undefined {
@@ -345,7 +356,7 @@ export class BufferedBackend implements RecordStore {
 
   /** Whether the active generation may be sealed now. */
   get #isSealable(): boolean {
-    if (this.#fault !== undefined) return false;
+    if (this.#fault !== undefined || this.#isHeld) return false;
     return this.#sealed.length === 0 || this.#bounds.isFull(this.#active);
   }
 
@@ -431,7 +442,11 @@ export class BufferedBackend implements RecordStore {
     for (const waiter of waiters) waiter.resolve();
     const next = this.#sealed[0];
     if (next !== undefined) this.#commit(next);
-    else if (this.#waiters.length !== 0) this.#scheduleSeal();
+    else this.#sealWhenDue();
+  }
+
+  #sealWhenDue(): void {
+    if (this.#waiters.length !== 0) this.#scheduleSeal();
     else if (this.#active.ops !== 0) this.#written();
   }
 

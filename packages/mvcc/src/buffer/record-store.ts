@@ -29,6 +29,13 @@ export interface RecordStore extends BufferedStore {
    * object is reused.
    */
   addRecord(main: number, sub: number, length: number, isTombstone: boolean): RecordLocation;
+  /**
+   * Begins no further commit until `releaseCommits`, since the buffer holds half a revision. Flushes
+   * and views wait. Commits that were sealed before go on.
+   */
+  holdCommits(): void;
+  /** The next commit is sealed in a later turn, so it has all that is written in this one. */
+  releaseCommits(): void;
   /** Deletes a record that the engine has. */
   deleteRecord(main: number, sub: number, isTombstone: boolean): void;
   /** A copy of a record, put or tombstone, that no commit has settled yet. */

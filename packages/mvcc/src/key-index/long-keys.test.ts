@@ -109,7 +109,14 @@ test("the keys of a lease become strings as they are deleted, not all before", (
 
 test("a deletion of long keys keeps few events that nobody watches", async () => {
   const notify = vi.fn();
-  const watchSink = { isWatched: true, wants: () => false, notify, passed() {}, reset() {} };
+  const watchSink = {
+    isWatched: true,
+    createdWatchers: 0,
+    wants: () => false,
+    notify,
+    passed() {},
+    reset() {},
+  };
   const { store, close } = await openStore({ store: { watchSink } });
   for (const key of LONG_KEYS) store.put(putOf(key, "v"));
   store.deleteRange(deleteOf({ key: "1", rangeEnd: "2" }));

@@ -81,17 +81,19 @@ export class TreeIndex {
    * from `firstSub` on. `visitor` gets each key and its lease (0n is "none"). The caller's
    * `replaced` is filled with the key's last revision before the delete. The index must not be used
    * meanwhile.
+   * @param at.keysMax ends the walk after this many keys, deleted ones included
+   * @returns where to go on, or undefined at the end
    */
   tombstoneRange(
     range: KeyRange,
-    at: { readonly main: number; readonly firstSub: number },
+    at: { readonly main: number; readonly firstSub: number; readonly keysMax?: number },
     replaced: FoundRevision,
     visitor: (key: string, lease: bigint) => void,
-  ): void {
-    const { main } = at;
+  ): string | undefined {
+    const { main, keysMax = Number.POSITIVE_INFINITY } = at;
     let sub = at.firstSub;
     const entries = this.#entries;
-    this.#walk(range, Number.POSITIVE_INFINITY, (leaf, i) => {
+    return this.#walk(range, keysMax, (leaf, i) => {
       const handle = leaf.valueAt(i);
       if (!entries.find(handle, main, replaced)) return;
       const lease = entries.leaseOf(handle);

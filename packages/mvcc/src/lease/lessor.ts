@@ -201,6 +201,11 @@ export class Lessor implements LeaseAttachments {
     return [...this.#keys.of(id)];
   }
 
+  /** As `keysOf`, read in chunks while it is iterated. Each key may be detached once yielded. */
+  iterateKeys(id: LeaseId): Iterable<string> {
+    return this.#keys.of(id);
+  }
+
   /** How many keys are attached, without reading them; 0 for an unknown lease. */
   keyCountOf(id: LeaseId): number {
     return this.#keys.countOf(id);

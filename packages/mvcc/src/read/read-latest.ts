@@ -27,7 +27,9 @@ export function readLatest(
   const { latest } = reader;
   const { bytes, start, end } = key;
   const { bytesMax = Number.POSITIVE_INFINITY } = into;
-  if (latest.find(bytes, start, end)) {
+  // The cache already has the puts of a paused write, and must not get back what that deleted.
+  const usesCache = state.pausedWrite === undefined;
+  if (usesCache && latest.find(bytes, start, end)) {
     into.bytes = latest.bytes;
     into.start = latest.start;
     into.end = latest.end;
@@ -46,7 +48,7 @@ export function readLatest(
   const startMs = state.clock.nowMs();
   const record = reader.readOnce(found.main, found.sub);
   state.keyReadsMs += state.clock.nowMs() - startMs;
-  latest.add(keyBytes, record);
+  if (usesCache) latest.add(keyBytes, record);
   into.bytes = record;
   into.end = record.length;
   return true;

@@ -40,6 +40,7 @@ export class FakeLeases implements LeaseAttachments {
 
 export class RecordingSink implements WatchSink {
   isWatched = true;
+  createdWatchers = 0;
   readonly told: RevisionEvents[] = [];
   /** Revisions while nobody watched. */
   readonly quiet: MainRevision[] = [];

@@ -1,14 +1,11 @@
-import {
-  apiError,
-  type etcdserverpb,
-  type RawRangeResponse,
-  type RawResponse,
-  type RawTxnResponse,
-} from "@kvorum/api";
+import { apiError, type etcdserverpb, type RawResponse, type RawTxnResponse } from "@kvorum/api";
+import { limits } from "../limits.js";
 import { keysReadBy, prefetchKeys } from "../read/prefetch.js";
-import { rangeNow } from "../read/range.js";
+import { type RangeAt, RangeRead, rangeNow } from "../read/range.js";
 import { readableRevision, type StoreState } from "../store-state.js";
-import { holdAll } from "./txn-compare.js";
+import { RangeDeletion } from "./deletions.js";
+import type { SteppedWrite } from "./sliced-write.js";
+import { Compares } from "./txn-compare.js";
 import { TxnLists } from "./txn-lists.js";
 import { checkPut, type WriteTransaction } from "./write-transaction.js";
 
@@ -18,19 +15,173 @@ import { checkPut, type WriteTransaction } from "./write-transaction.js";
  */
 type Outcomes = readonly boolean[];
 
-/** Chooses the branches of the whole tree by the state before any of its writes. */
-export function chooseBranches(
-  state: StoreState,
-  request: etcdserverpb.TxnRequest,
-  outcomes: boolean[] = [],
-): Outcomes {
-  if (state.records.isCold) prefetchKeys(state, keysReadBy(state, request.compare, []));
-  const succeeded = holdAll(state, request.compare);
-  outcomes.push(succeeded);
-  for (const { request: operation } of succeeded ? request.success : request.failure) {
-    if (operation?.$case === "requestTxn") chooseBranches(state, operation.value, outcomes);
+/** The chosen branch of one transaction, while its operations are walked. */
+interface Branch {
+  /** The branch that this transaction is nested in. */
+  readonly outer: Branch | undefined;
+  readonly succeeded: boolean;
+  readonly operations: readonly etcdserverpb.RequestOp[];
+  /** How many operations were begun. */
+  begun: number;
+  readonly responses: RawResponse[];
+}
+
+/**
+ * A write transaction in progress. It walks the tree twice: first it chooses all branches by the
+ * state before any of its writes, and after `checkTxn` it runs the chosen operations. Later
+ * operations see earlier ones. Ranges are skipped if no client awaits the reply, as in etcd, or if
+ * `TxnLists` does not admit them.
+ *
+ * A step throws what `checkTxn` throws. The request is borrowed until the last step.
+ */
+export class TxnApply implements SteppedWrite<RawTxnResponse> {
+  readonly #state: StoreState;
+  readonly #transaction: WriteTransaction;
+  readonly #request: etcdserverpb.TxnRequest;
+  readonly #outcomes: boolean[] = [];
+  readonly #lists: TxnLists;
+  #unitsLeft = 0;
+  /** The innermost branch that the walk is in. */
+  #branch: Branch | undefined;
+  /** In the first walk: the compares of the transaction whose branch is chosen next. */
+  #compares: Compares | undefined;
+  /** How many transactions the second walk has entered; 0 during the first. */
+  #entered = 0;
+  /** In the second walk: the range or deletion that has begun. */
+  #operation: RangeRead | RangeDeletion | undefined;
+  #response: RawTxnResponse | undefined;
+
+  constructor(state: StoreState, transaction: WriteTransaction, request: etcdserverpb.TxnRequest) {
+    this.#state = state;
+    this.#transaction = transaction;
+    this.#request = request;
+    this.#lists = new TxnLists(state.txnListsBytesMax);
+    this.#beginCompares(request);
   }
-  return outcomes;
+
+  step(units: number): boolean {
+    this.#unitsLeft = units;
+    if (this.#entered === 0) {
+      if (!this.#chooseBranches()) return false;
+      checkTxn(this.#state, this.#request, this.#outcomes.values());
+      if (hasManyOperations(this.#request, this.#outcomes)) this.#state.counters.txns++;
+      this.#enter(this.#request);
+    }
+    while (this.#response === undefined && this.#unitsLeft > 0) {
+      if (this.#operation === undefined) this.#beginOperation(this.#branch!);
+      else this.#stepOperation(this.#operation, units);
+    }
+    return this.#response !== undefined;
+  }
+
+  response(): RawTxnResponse {
+    return this.#lists.isCut ? { ...this.#response!, isCut: true } : this.#response!;
+  }
+
+  #beginCompares(request: etcdserverpb.TxnRequest): void {
+    const state = this.#state;
+    if (state.records.isCold) prefetchKeys(state, keysReadBy(state, request.compare, []));
+    this.#compares = new Compares(state, request);
+  }
+
+  /** @returns whether all are chosen */
+  #chooseBranches(): boolean {
+    while (this.#unitsLeft > 0) {
+      const [compares, branch] = [this.#compares, this.#branch];
+      if (compares !== undefined) {
+        this.#unitsLeft -= compares.step(this.#unitsLeft);
+        if (!compares.isDone) return false;
+        this.#outcomes.push(compares.succeeded);
+        this.#branch = branchOf(compares.request, compares.succeeded, branch);
+        this.#compares = undefined;
+      } else if (branch === undefined) return true;
+      else if (branch.begun === branch.operations.length) this.#branch = branch.outer;
+      else {
+        const { request } = branch.operations[branch.begun++]!;
+        if (request?.$case !== "requestTxn") continue;
+        this.#unitsLeft -= limits.rangeFetchUnits;
+        this.#beginCompares(request.value);
+      }
+    }
+    return false;
+  }
+
+  #enter(request: etcdserverpb.TxnRequest): void {
+    const state = this.#state;
+    this.#branch = branchOf(request, this.#outcomes[this.#entered++]!, this.#branch);
+    if (state.records.isCold && this.#transaction.isAnswered) {
+      prefetchKeys(state, keysReadBy(state, [], this.#branch.operations));
+    }
+  }
+
+  #leave({ outer, succeeded, responses }: Branch): void {
+    const { revision } = this.#transaction;
+    const response = { kind: "txn", revision, succeeded, responses } as const;
+    if (outer === undefined) this.#response = response;
+    else outer.responses.push(response);
+    this.#branch = outer;
+  }
+
+  #beginOperation(branch: Branch): void {
+    if (branch.begun === branch.operations.length) {
+      this.#leave(branch);
+      return;
+    }
+    const { request } = branch.operations[branch.begun++]!;
+    const transaction = this.#transaction;
+    this.#unitsLeft -= limits.rangeFetchUnits;
+    switch (request?.$case) {
+      case "requestRange":
+        if (transaction.isAnswered && this.#lists.admit(request.value)) this.#range(request.value);
+        break;
+      case "requestPut":
+        this.#add(transaction.put(request.value));
+        break;
+      case "requestDeleteRange": {
+        const deletion = new RangeDeletion(this.#state, transaction, request.value);
+        if (request.value.rangeEnd.length > 0) this.#operation = deletion;
+        else if (deletion.step(limits.rangeFetchUnits)) this.#add(deletion.response());
+        break;
+      }
+      case "requestTxn":
+        this.#enter(request.value);
+        break;
+    }
+  }
+
+  #range(request: etcdserverpb.RangeRequest): void {
+    const state = this.#state;
+    const { revision: headerRevision, budget } = this.#transaction;
+    const at = readableRevision(state, request.revision, headerRevision);
+    const when: RangeAt = { at, headerRevision };
+    state.counters.ranges++;
+    if (request.rangeEnd.length === 0) this.#add(rangeNow(state, request, when, budget));
+    else this.#operation = new RangeRead(state, request, when, { budget });
+  }
+
+  /** A walk over a range counts as a whole step. */
+  #stepOperation(operation: RangeRead | RangeDeletion, units: number): void {
+    this.#unitsLeft = 0;
+    if (!operation.step(units)) return;
+    this.#operation = undefined;
+    this.#add(operation.response());
+  }
+
+  #add(response: Exclude<RawResponse, RawTxnResponse>): void {
+    const { responses } = this.#branch!;
+    if (response.kind === "range") {
+      this.#lists.add(response);
+      responses.push(response);
+    } else responses.push(this.#lists.addWrite(response));
+  }
+}
+
+function branchOf(
+  { success, failure }: etcdserverpb.TxnRequest,
+  succeeded: boolean,
+  outer: Branch | undefined,
+): Branch {
+  return { outer, succeeded, operations: succeeded ? success : failure, begun: 0, responses: [] };
 }
 
 /**
@@ -38,7 +189,7 @@ export function chooseBranches(
  * @param path iterates over the `Outcomes`
  * @throws ApiError futureRevision | compacted | leaseNotFound | keyNotFound
  */
-export function checkTxn(
+function checkTxn(
   state: StoreState,
   { success, failure }: etcdserverpb.TxnRequest,
   path: Iterator<boolean, undefined>,
@@ -64,73 +215,11 @@ export function checkTxn(
  * Whether a write counts as a transaction in the metrics. etcd counts compares and operations
  * separately, so one of each does not. A nested transaction counts as many operations.
  */
-export function hasManyOperations(
+function hasManyOperations(
   { compare, success, failure }: etcdserverpb.TxnRequest,
   outcomes: Outcomes,
 ): boolean {
   return outcomes.length > 1 || compare.length > 1 || (outcomes[0] ? success : failure).length > 1;
-}
-
-/**
- * Runs the chosen path after `checkTxn` has passed. Later operations see earlier ones. Ranges are
- * skipped if no client awaits the reply, as in etcd, or if `TxnLists` does not admit them.
- */
-export function applyTxn(
-  state: StoreState,
-  request: etcdserverpb.TxnRequest,
-  path: Iterator<boolean, undefined>,
-  transaction: WriteTransaction,
-): RawTxnResponse {
-  const lists = new TxnLists(state.txnListsBytesMax);
-  const response = applyBranch(state, request, path, transaction, lists);
-  return lists.isCut ? { ...response, isCut: true } : response;
-}
-
-function applyBranch(
-  state: StoreState,
-  { success, failure }: etcdserverpb.TxnRequest,
-  path: Iterator<boolean, undefined>,
-  transaction: WriteTransaction,
-  lists: TxnLists,
-): RawTxnResponse {
-  const succeeded = path.next().value!;
-  const requests = succeeded ? success : failure;
-  if (state.records.isCold && transaction.isAnswered) {
-    prefetchKeys(state, keysReadBy(state, [], requests));
-  }
-  const responses: RawResponse[] = [];
-  for (const { request } of requests) {
-    switch (request?.$case) {
-      case "requestRange":
-        if (transaction.isAnswered && lists.admit(request.value)) {
-          const response = rangeInTxn(state, request.value, transaction);
-          lists.add(response);
-          responses.push(response);
-        }
-        break;
-      case "requestPut":
-        responses.push(lists.addWrite(transaction.put(request.value)));
-        break;
-      case "requestDeleteRange":
-        responses.push(lists.addWrite(transaction.deleteRange(request.value)));
-        break;
-      case "requestTxn":
-        responses.push(applyBranch(state, request.value, path, transaction, lists));
-        break;
-    }
-  }
-  return { kind: "txn", revision: transaction.revision, succeeded, responses };
-}
-
-function rangeInTxn(
-  state: StoreState,
-  request: etcdserverpb.RangeRequest,
-  transaction: WriteTransaction,
-): RawRangeResponse {
-  const headerRevision = transaction.revision;
-  const at = readableRevision(state, request.revision, headerRevision);
-  state.counters.ranges++;
-  return rangeNow(state, request, { at, headerRevision }, transaction.budget);
 }
 
 /**

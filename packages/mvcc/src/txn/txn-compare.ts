@@ -6,23 +6,61 @@ import { keyAfter } from "../key-index/tree-index.js";
 import { limits } from "../limits.js";
 import { prefetchRange } from "../read/prefetch.js";
 import { findNewest } from "../read/read-latest.js";
-import { readAtOnce, type SteppedRead } from "../read/time-slices.js";
+import type { SteppedRead } from "../read/time-slices.js";
 import { KeyValueReader } from "../record/key-value.js";
 import { type StoreState, toKeyOrRange } from "../store-state.js";
 
 const { Compare_CompareResult: Result, Compare_CompareTarget: Target } = etcdserverpb;
 
-/** All compares of a list hold at the current revision; an empty list holds. */
-export function holdAll(state: StoreState, compares: readonly etcdserverpb.Compare[]): boolean {
-  for (const compare of compares) if (!holds(state, compare)) return false;
-  return true;
+/**
+ * Evaluates a transaction's compares in steps, at the revision at which it is created. They succeed
+ * if all hold; an empty list does. The caller keeps that revision readable.
+ */
+export class Compares {
+  readonly request: etcdserverpb.TxnRequest;
+  /** Final once `isDone`. */
+  succeeded = true;
+  readonly #state: StoreState;
+  readonly #at: number;
+  #compared = 0;
+  #read: CompareRead | undefined;
+
+  constructor(state: StoreState, request: etcdserverpb.TxnRequest) {
+    this.request = request;
+    this.#state = state;
+    this.#at = state.currentRevision;
+  }
+
+  get isDone(): boolean {
+    return !this.succeeded || this.#compared === this.request.compare.length;
+  }
+
+  /**
+   * A range walk uses the whole step; a single key costs only its own units.
+   * @returns the units that were used
+   */
+  step(units: number): number {
+    const state = this.#state;
+    let used = 0;
+    for (; used < units && !this.isDone; this.#compared++) {
+      const compare = this.request.compare[this.#compared]!;
+      if (compare.rangeEnd.length === 0 && state.currentRevision === this.#at) {
+        this.succeeded = holdsForNewest(state, compare);
+        used += limits.rangeFetchUnits;
+        continue;
+      }
+      this.#read ??= new CompareRead(state, compare, this.#at);
+      if (!this.#read.step(units)) return units;
+      this.succeeded = this.#read.response();
+      this.#read = undefined;
+      used = units;
+    }
+    return used;
+  }
 }
 
-/** Evaluates a compare at the current revision, without yielding; see `CompareRead`. */
-export function holds(state: StoreState, compare: etcdserverpb.Compare): boolean {
-  if (compare.rangeEnd.length > 0) {
-    return readAtOnce(new CompareRead(state, compare, state.currentRevision));
-  }
+/** Evaluates the compare of a single key at the current revision. */
+function holdsForNewest(state: StoreState, compare: etcdserverpb.Compare): boolean {
   if (!findNewest(state, compare.key, found)) return holdsForMissing(compare);
   return isSatisfiedBy(compare, orderOfFound(state, compare, false));
 }
@@ -31,7 +69,7 @@ export function holds(state: StoreState, compare: etcdserverpb.Compare): boolean
  * Finds whether every key that a compare names satisfies it at `at`, which the caller keeps
  * readable.
  */
-export class CompareRead implements SteppedRead<boolean> {
+class CompareRead implements SteppedRead<boolean> {
   readonly #state: StoreState;
   readonly #compare: etcdserverpb.Compare;
   readonly #at: number;

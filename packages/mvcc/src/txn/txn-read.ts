@@ -12,7 +12,7 @@ import { type ReplyBudget, replyBudget } from "../read/reply-budget.js";
 import type { SteppedRead } from "../read/time-slices.js";
 import type { StoreState } from "../store-state.js";
 import { checkRangeRevision } from "./txn-apply.js";
-import { CompareRead, holds } from "./txn-compare.js";
+import { Compares } from "./txn-compare.js";
 import { TxnLists } from "./txn-lists.js";
 
 /**
@@ -28,9 +28,7 @@ export class TxnRead implements SteppedRead<RawTxnResponse> {
   readonly #budget: ReplyBudget;
   readonly #lists: TxnLists;
   readonly #responses: RawResponse[] = [];
-  #succeeded = true;
-  #compared = 0;
-  #compare: CompareRead | undefined;
+  readonly #compares: Compares;
   /** Undefined until the compares are over. */
   #ranges: etcdserverpb.RangeRequest[] | undefined;
   #range: RangeRead | undefined;
@@ -39,6 +37,7 @@ export class TxnRead implements SteppedRead<RawTxnResponse> {
     this.#budget = replyBudget(consumer);
     this.#state = state;
     this.#request = request;
+    this.#compares = new Compares(state, request);
     const { currentRevision, compactRevision } = state;
     this.#begun = { currentRevision, compactRevision };
     this.#lists = new TxnLists(state.txnListsBytesMax);
@@ -63,7 +62,8 @@ export class TxnRead implements SteppedRead<RawTxnResponse> {
 
   step(units: number): boolean {
     if (this.#ranges === undefined) {
-      if (!this.#stepCompares(units)) return false;
+      this.#compares.step(units);
+      if (!this.#compares.isDone) return false;
       this.#ranges = this.#chooseRanges();
     }
     if (!this.#stepRanges(this.#ranges, units)) return false;
@@ -78,39 +78,14 @@ export class TxnRead implements SteppedRead<RawTxnResponse> {
     const response = {
       kind: "txn",
       revision: this.#begun.currentRevision,
-      succeeded: this.#succeeded,
+      succeeded: this.#compares.succeeded,
       responses: this.#responses,
     } as const;
     return this.#lists.isCut ? { ...response, isCut: true } : response;
   }
 
-  /**
-   * A range walk uses the whole step; a single key costs only its own units.
-   * @returns whether the compares are done
-   */
-  #stepCompares(units: number): boolean {
-    const state = this.#state;
-    const at = this.#begun.currentRevision;
-    for (let left = units; this.#succeeded && this.#compared < this.#request.compare.length; ) {
-      if (left <= 0) return false;
-      const compare = this.#request.compare[this.#compared]!;
-      if (compare.rangeEnd.length === 0 && state.currentRevision === at) {
-        this.#succeeded = holds(state, compare);
-        left -= limits.rangeFetchUnits;
-      } else {
-        this.#compare ??= new CompareRead(state, compare, at);
-        if (!this.#compare.step(units)) return false;
-        this.#succeeded = this.#compare.response();
-        this.#compare = undefined;
-        left = 0;
-      }
-      this.#compared++;
-    }
-    return true;
-  }
-
   #chooseRanges(): etcdserverpb.RangeRequest[] {
-    const requests = this.#succeeded ? this.#request.success : this.#request.failure;
+    const requests = this.#compares.succeeded ? this.#request.success : this.#request.failure;
     return requests.map(({ request }) => {
       if (request?.$case !== "requestRange") throw apiError("keyNotFound");
       checkRangeRevision(this.#begun, request.value.revision);
@@ -118,7 +93,10 @@ export class TxnRead implements SteppedRead<RawTxnResponse> {
     });
   }
 
-  /** As `#stepCompares`. */
+  /**
+   * A range walk uses the whole step; a single key costs only its own units.
+   * @returns whether the ranges are done
+   */
   #stepRanges(ranges: readonly etcdserverpb.RangeRequest[], units: number): boolean {
     const state = this.#state;
     const headerRevision = this.#begun.currentRevision;

@@ -1,24 +1,15 @@
 import {
   apiError,
   type etcdserverpb,
-  type RawDeleteRangeResponse,
   type RawKeyValue,
   type RawPutResponse,
   type WriteConsumer,
 } from "@kvorum/api";
-import { bytesToLatin1 } from "@kvorum/base";
+import { assert, bytesToLatin1 } from "@kvorum/base";
 import { extendCrc32c } from "@kvorum/base/checksum";
-import { DeleteEvent } from "../history/delete-event.js";
 import { emptyRevision } from "../key-index/found-revision.js";
-import { limits } from "../limits.js";
-import { prefetchRevisions } from "../read/prefetch.js";
-import {
-  chargeBudget,
-  fitsReplyBudget,
-  type ReplyBudget,
-  replyBudget,
-} from "../read/reply-budget.js";
-import { UnreadRecords } from "../read/unread-records.js";
+import type { KeyRange } from "../key-index/packed/key-tree.js";
+import { type ReplyBudget, replyBudget } from "../read/reply-budget.js";
 import {
   encodeKeyValue,
   KeyValueReader,
@@ -27,8 +18,10 @@ import {
   writeKeyAlone,
   writeKeyValue,
 } from "../record/key-value.js";
-import { type StoreState, toKeyRange } from "../store-state.js";
-import type { Revision, StoreEvent } from "../types.js";
+import type { StoreState } from "../store-state.js";
+import type { Revision } from "../types.js";
+import { PreviousRecords } from "./previous-records.js";
+import { RevisionEventList } from "./revision-event-list.js";
 
 /**
  * Step 10 of the write path: all changes of one main revision. Each change is visible to the reads
@@ -40,18 +33,30 @@ export class WriteTransaction {
   #budget: ReplyBudget | undefined;
   readonly #state: StoreState;
   readonly #main: number;
+  readonly #keysBefore: number;
+  readonly #sumBefore: number;
+  /** The store's sum with the records so far. */
+  #sum: number;
   readonly #isWatched: boolean;
-  /** Undefined while nobody watches. */
-  #events: StoreEvent[] | undefined;
-  #isPartial = false;
+  /** Undefined while nobody watches, until the first pause. */
+  #events: RevisionEventList | undefined;
   #sub = 0;
-  #deletedKeyBytes = 0;
 
   constructor(state: StoreState, consumer: WriteConsumer = {}) {
+    assert(state.pausedWrite === undefined, "a write begins only after the previous one has ended");
     this.#consumer = consumer;
     this.#state = state;
     this.#main = state.currentRevision + 1;
+    this.#keysBefore = state.index.liveKeys;
+    this.#sumBefore = state.sum.value;
+    this.#sum = this.#sumBefore;
     this.#isWatched = state.watchSink?.isWatched ?? false;
+    if (this.#isWatched) this.#events = new RevisionEventList(state, { isWatched: true });
+  }
+
+  /** How many changes it has made so far. */
+  get changes(): number {
+    return this.#sub;
   }
 
   /** If false, nobody waits for the reply, so no records are read for it. */
@@ -75,7 +80,7 @@ export class WriteTransaction {
     let { value, lease } = request;
     const old =
       request.prevKv && this.isAnswered
-        ? readPrevious(this.#state, this.#find(request.key), this.budget)
+        ? new PreviousRecords(this.#state, this.budget).add(this.#find(request.key))
         : undefined;
     const prevKv = old?.prevKvs[0];
     if (request.ignoreValue || request.ignoreLease) {
@@ -92,75 +97,95 @@ export class WriteTransaction {
     return old?.unread === undefined ? response : { ...response, unread: old.unread };
   }
 
-  deleteRange(request: etcdserverpb.DeleteRangeRequest): RawDeleteRangeResponse {
-    const { index, counters } = this.#state;
-    counters.deletes++;
-    const previous: Revision[] = [];
-    const subBefore = this.#sub;
-    const notePrevious = (): void => {
-      if (request.prevKv && this.isAnswered) previous.push({ main: found.main, sub: found.sub });
-    };
-    if (request.rangeEnd.length === 0) {
-      const key = bytesToLatin1(request.key);
-      if (index.find(key, this.revision, found)) {
-        notePrevious();
-        this.#deleted(key, index.tombstone(key, this.#main, this.#sub));
-      }
-    } else {
-      const range = toKeyRange(request.key, request.rangeEnd);
-      const at = { main: this.#main, firstSub: this.#sub };
-      index.tombstoneRange(range, at, found, (key, lease) => {
-        notePrevious();
-        this.#deleted(key, lease);
-      });
-    }
-    const deleted = this.#sub - subBefore;
-    const { prevKvs, unread } = readPrevious(this.#state, previous, this.budget);
-    const response = { kind: "deleteRange", revision: this.revision, deleted, prevKvs } as const;
-    return unread === undefined ? response : { ...response, unread };
+  /**
+   * @param replaced gets the key's last revision
+   * @returns false if the key does not exist
+   */
+  delete(key: string, replaced?: Revision[]): boolean {
+    const { index } = this.#state;
+    if (!index.find(key, this.revision, found)) return false;
+    replaced?.push({ main: found.main, sub: found.sub });
+    this.#deleted(key, index.tombstone(key, this.#main, this.#sub));
+    return true;
   }
 
-  /** Deletes a key that exists. */
-  delete(key: string): void {
-    this.#state.counters.deletes++;
-    this.#deleted(key, this.#state.index.tombstone(key, this.#main, this.#sub));
+  /**
+   * Deletes from the start of the range, and looks at no more than `keysMax` keys.
+   * @param replaced gets the last revision of each deleted key
+   * @returns where to go on, or undefined at the end
+   */
+  deleteSome(range: KeyRange, keysMax: number, replaced?: Revision[]): string | undefined {
+    const at = { main: this.#main, firstSub: this.#sub, keysMax };
+    return this.#state.index.tombstoneRange(range, at, found, (key, lease) => {
+      replaced?.push({ main: found.main, sub: found.sub });
+      this.#deleted(key, lease);
+    });
+  }
+
+  /** Call it before other work runs. It hides the changes so far until `end`; see `SlicedWrite`. */
+  pause(): void {
+    const state = this.#state;
+    if (state.watchSink !== undefined) {
+      this.#events ??= new RevisionEventList(state, { isWatched: false });
+      this.#events.pause();
+    }
+    // Without a change there is nothing to hide, and the request may still be refused.
+    if (this.#sub === 0 || state.pausedWrite !== undefined) return;
+    state.pausedWrite = { keysBefore: this.#keysBefore, waiters: [] };
+    state.records.holdCommits();
+  }
+
+  /**
+   * After the last change: does one step of the work that `end` needs.
+   * @returns true if `end` may follow, in the same turn
+   */
+  prepareEnd(): boolean {
+    return this.#sub === 0 || (this.#events?.prepare(this.#sub) ?? true);
   }
 
   end(): void {
     if (this.#sub === 0) return;
-    const { watchSink, counters } = this.#state;
-    this.#state.currentRevision = this.#main;
+    const state = this.#state;
+    const { watchSink, counters, sum, pausedWrite } = state;
+    state.currentRevision = this.#main;
+    sum.value = sum.value === this.#sumBefore ? this.#sum : this.#sumFrom(sum.value);
+    if (pausedWrite !== undefined) {
+      state.pausedWrite = undefined;
+      state.records.releaseCommits();
+      for (const waiter of pausedWrite.waiters) waiter();
+    }
     if (watchSink === undefined) return;
     counters.events += this.#sub;
-    if (this.#events === undefined) watchSink.passed(this.#main);
-    else {
-      const revision = { main: this.#main, events: this.#events };
-      watchSink.notify(this.#isPartial ? { ...revision, isPartial: true } : revision);
+    const revision = this.#events?.revision();
+    if (revision === undefined) watchSink.passed(this.#main);
+    else watchSink.notify(revision);
+  }
+
+  /** Sums the records again, for an owner that has restarted the sum just before `end`. */
+  #sumFrom(start: number): number {
+    let sum = start;
+    for (let sub = 0; sub < this.#sub; sub++) {
+      sum = extendCrc32c(this.#state.records.bufferedRecord(this.#main, sub)!, sum);
     }
+    return sum;
   }
 
   /** Completes a deletion, once the index holds the tombstone at the next sub. */
   #deleted(key: string, lease: bigint): void {
-    const { records, reader, leases, watchSink, sum } = this.#state;
+    const { records, reader, leases } = this.#state;
     const main = this.#main;
     const sub = this.#sub++;
     const { bytes, start, end } = records.addRecord(main, sub, sizeOfKeyAlone(key), true);
     const keyStart = writeKeyAlone(key, bytes, start);
-    sum.value = extendCrc32c(bytes, sum.value, start, end);
+    this.#sum = extendCrc32c(bytes, this.#sum, start, end);
     // This also drops the key's `LiveEntry`, whose row may be reused for another key.
     reader.latest.remove(bytes, keyStart, end);
     if (lease !== 0n) leases.detach({ key, lease });
-    if (!this.#isWatched) return;
-    this.#deletedKeyBytes += key.length;
-    const isShort =
-      sub < limits.wholeRevisionEventsMax &&
-      this.#deletedKeyBytes <= limits.wholeRevisionKeyBytesMax;
-    if (isShort || watchSink!.wants(key)) this.#note(new DeleteEvent(key, main, sub));
-    else this.#isPartial = true;
+    if (this.#isWatched) this.#events!.addDeletion(key, sub);
   }
 
   #put(key: Uint8Array, value: Uint8Array, lease: bigint): void {
-    const { index, records, reader, leases, counters, slab, sum } = this.#state;
+    const { index, records, reader, leases, counters, slab } = this.#state;
     const main = this.#main;
     const sub = this.#sub++;
     // ignore_lease may carry over a lease that is gone: the record names it, nothing is attached.
@@ -174,7 +199,7 @@ export class WriteTransaction {
     const fields = { key, createRevision: created, modRevision: main, version, value, lease };
     const location = records.addRecord(main, sub, sizeOfKeyValue(fields), false);
     writeKeyValue(fields, location.bytes, location.start);
-    sum.value = extendCrc32c(location.bytes, sum.value, location.start, location.end);
+    this.#sum = extendCrc32c(location.bytes, this.#sum, location.start, location.end);
     reader.latest.putSought(key, location, outcome.entry);
     counters.puts++;
     counters.putBytes += key.length + value.length;
@@ -185,13 +210,7 @@ export class WriteTransaction {
     if (!this.#isWatched) return;
     const isCreate = created === main;
     const kv = encodeKeyValue(fields, slab);
-    this.#note({ type: "put", key: text, revision: { main, sub }, kv, isCreate });
-  }
-
-  /** Most revisions have one event, and an array created with it wastes no spare capacity. */
-  #note(event: StoreEvent): void {
-    if (this.#events === undefined) this.#events = [event];
-    else this.#events.push(event);
+    this.#events!.add({ type: "put", key: text, revision: { main, sub }, kv, isCreate });
   }
 
   /** The key's newest revision, or none. */
@@ -220,37 +239,3 @@ export function checkPut(state: StoreState, request: etcdserverpb.PutRequest): v
 const EMPTY = Buffer.alloc(0);
 const previousKv = new KeyValueReader();
 const found = emptyRevision();
-
-/** The old records of a deletion or a put, for `prev_kv`. */
-interface PreviousRecords {
-  readonly prevKvs: readonly RawKeyValue[];
-  readonly unread?: UnreadRecords;
-}
-
-/**
- * Reads as many previous records as the reply's budget allows, in groups and without caching them.
- * The remainder is listed as unread.
- * @throws as `RecordReader.read`
- */
-function readPrevious(
-  state: StoreState,
-  revisions: readonly Revision[],
-  budget: ReplyBudget,
-): PreviousRecords {
-  const prevKvs: RawKeyValue[] = [];
-  let i = 0;
-  for (; i < revisions.length; i++) {
-    const { main, sub } = revisions[i]!;
-    if (!fitsReplyBudget(state, budget, main, sub)) break;
-    if (i % limits.readAheadRecords === 0 && state.records.isCold) {
-      prefetchRevisions(state, revisions.slice(i, i + limits.readAheadRecords));
-    }
-    const record = state.reader.readOnce(main, sub);
-    chargeBudget(budget, record.length);
-    prevKvs.push(record);
-  }
-  if (i === revisions.length) return { prevKvs };
-  const unread = new UnreadRecords(state, state.currentRevision, budget);
-  for (const { main, sub } of revisions.slice(i)) unread.add(main, sub);
-  return { prevKvs, unread };
-}

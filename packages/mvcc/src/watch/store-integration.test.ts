@@ -26,6 +26,9 @@ beforeEach(async () => {
     get isWatched() {
       return hub?.isWatched ?? false;
     },
+    get createdWatchers() {
+      return hub?.createdWatchers ?? 0;
+    },
     wants: (key) => hub?.wants(key) ?? false,
     passed: (main) => hub?.passed(main),
     notify: (events) => hub?.notify(events),

@@ -58,6 +58,7 @@ export class WatchHub implements WatchSink {
   readonly #touched: Selector[] = [];
   /** The latest revision that synced watchers have been sent or have queued. */
   #revision: MainRevision = 0;
+  #createdWatchers = 0;
 
   constructor(options: WatchHubOptions) {
     const { source, clock, header, onError = () => {} } = options;
@@ -75,7 +76,7 @@ export class WatchHub implements WatchSink {
       streams: this.#streams,
       bursts: new Set(),
       chunk: Buffer.allocUnsafeSlow(watchLimits.chunkBytes),
-      onCreate: () => this.#noteRevision(),
+      onCreate: () => this.#noteWatcher(),
       flushSoon: (stream) => this.#flushSoon(stream),
       catchUpSoon: (stream) => this.#catchUp.add(stream),
       onOverfull: (stream) => this.#overfull.push(stream),
@@ -96,6 +97,10 @@ export class WatchHub implements WatchSink {
 
   get isWatched(): boolean {
     return this.#counters.watchers > 0;
+  }
+
+  get createdWatchers(): number {
+    return this.#createdWatchers;
   }
 
   wants(key: string): boolean {
@@ -202,7 +207,8 @@ export class WatchHub implements WatchSink {
   }
 
   /** The store was loaded, or went on while nobody watched: a new watcher starts from there. */
-  #noteRevision(): void {
+  #noteWatcher(): void {
+    this.#createdWatchers++;
     this.#revision = Math.max(this.#revision, this.#source.currentRevision);
   }
 

@@ -9,6 +9,7 @@ import {
   type WriteConsumer,
 } from "@kvorum/api";
 import type { LeaseId, LogIndex } from "@kvorum/base";
+import type { SlicedWrite } from "@kvorum/mvcc";
 import { AuthApplier, refuse } from "../auth/auth-applier.js";
 import type { AuthInfo } from "../auth/auth-info.js";
 import { RequestRefusals } from "../auth/request-refusals.js";
@@ -34,8 +35,11 @@ export interface ApplierOptions {
   readonly onClusterVersion: (version: string, previous: string) => void;
 }
 
+/** The write of an entry that can be long. */
+type Write = Pick<SlicedWrite<AppliedResponse>, "runSlice" | "end">;
+
 /**
- * Applies one decoded entry to the store: synchronous, and a function of the state and the entry
+ * Applies one decoded entry to the store. The result is a function of the state and the entry
  * alone, so that every member comes to the same state. A refusal is thrown as an ApiError and is the
  * same on every member; the local size of the engine only decides what the proposer is told.
  */
@@ -43,6 +47,10 @@ export class Applier {
   readonly #options: ApplierOptions;
   readonly #auth: AuthApplier;
   readonly #refusals: RequestRefusals;
+  /** What `prepare` has made of the next entry: its write, or the refusal that `apply` throws. */
+  #prepared: Write | ApiError | undefined;
+  /** The quota cost of the transaction that was begun last. */
+  #txnCost = 0;
 
   constructor(options: ApplierOptions) {
     const { opened, logger } = options;
@@ -52,31 +60,70 @@ export class Applier {
   }
 
   /**
+   * Does one time slice of the work of an entry that can be long, and leaves the state that others
+   * see as it is. It is optional: `apply` does what is left at once. But once it was called for an
+   * entry, that entry must be applied next.
+   * @returns false if it should be called again, in a later turn
+   */
+  prepare(proposal: DecodedProposal, consumer: WriteConsumer): boolean {
+    if (this.#prepared instanceof ApiError) return true;
+    try {
+      this.#prepared ??= this.#beginWrite(proposal, consumer);
+      return this.#prepared?.runSlice() ?? true;
+    } catch (error) {
+      if (!isRefusal(error)) throw error;
+      this.#prepared = error;
+      return true;
+    }
+  }
+
+  /**
    * @param consumer if false, nothing is read for the response
    * @throws ApiError the request was refused; nothing was written, unless the error is NOSPACE
    */
   apply(proposal: DecodedProposal, index: LogIndex, consumer: WriteConsumer): AppliedResponse {
-    const { alarms, store, auth } = this.#options.opened;
-    if (alarms.has(AlarmType.CORRUPT) && isCorruptCapped(proposal)) throw apiError("corrupt");
+    const { store, auth } = this.#options.opened;
     if (proposal.put !== undefined) {
       const cost = putCost(proposal.put);
+      this.#refuseWhenCorrupt();
       this.#refuseWhenCapped(cost);
       if (auth.isEnabled) refuse(this.#refusals.put(userOf(proposal), proposal.put));
       return this.#withinQuota(cost, store.put(proposal.put, consumer));
     }
-    if (proposal.txn !== undefined) {
-      const cost = txnCost(proposal.txn);
-      this.#refuseWhenCapped(cost);
-      if (auth.isEnabled) refuse(this.#refusals.txn(userOf(proposal), proposal.txn));
-      return this.#withinQuota(cost, store.txn(proposal.txn, consumer));
-    }
-    if (proposal.deleteRange !== undefined) {
-      const request = proposal.deleteRange;
-      if (auth.isEnabled) refuse(this.#refusals.deleteRange(userOf(proposal), request));
-      return store.deleteRange(request, consumer);
+    const write = this.#prepared ?? this.#beginWrite(proposal, consumer);
+    this.#prepared = undefined;
+    if (write instanceof ApiError) throw write;
+    if (write !== undefined) {
+      const response = write.end();
+      return proposal.txn === undefined ? response : this.#withinQuota(this.#txnCost, response);
     }
     if (proposal.other === undefined) return NONE;
+    if (isCorruptCapped(proposal.other)) this.#refuseWhenCorrupt();
     return this.#applyOther(proposal.other, userOf(proposal), index);
+  }
+
+  /** @returns undefined for an entry that is always short @throws ApiError as `apply` */
+  #beginWrite(proposal: DecodedProposal, consumer: WriteConsumer): Write | undefined {
+    if (proposal.put !== undefined) return undefined;
+    const { store, auth } = this.#options.opened;
+    const { txn, deleteRange, other } = proposal;
+    if (txn !== undefined) {
+      this.#txnCost = txnCost(txn);
+      this.#refuseWhenCorrupt();
+      this.#refuseWhenCapped(this.#txnCost);
+      if (auth.isEnabled) refuse(this.#refusals.txn(userOf(proposal), txn));
+      return store.beginTxn(txn, consumer);
+    }
+    if (deleteRange !== undefined) {
+      this.#refuseWhenCorrupt();
+      if (auth.isEnabled) refuse(this.#refusals.deleteRange(userOf(proposal), deleteRange));
+      return store.beginDeleteRange(deleteRange, consumer);
+    }
+    // Of several requests in one entry, the first in etcd's order counts.
+    if (other?.leaseRevoke === undefined || other.compaction || other.leaseGrant) return undefined;
+    this.#refuseWhenCorrupt();
+    refuse(this.#refusals.leaseKeys(userOf(proposal), "write", other.leaseRevoke.ID));
+    return this.#beginRevoke(other.leaseRevoke.ID);
   }
 
   #applyOther(
@@ -91,10 +138,6 @@ export class Applier {
       return { kind: "compaction", revision: store.currentRevision, done };
     }
     if (request.leaseGrant !== undefined) return this.#grant(request.leaseGrant);
-    if (request.leaseRevoke !== undefined) {
-      refuse(this.#refusals.leaseKeys(who, "write", request.leaseRevoke.ID));
-      return this.#revoke(request.leaseRevoke.ID);
-    }
     if (request.leaseCheckpoint !== undefined) {
       for (const { ID, remainingTTL } of request.leaseCheckpoint.checkpoints) {
         lessor.checkpoint(ID, remainingTTL);
@@ -132,12 +175,19 @@ export class Applier {
     return this.#withinQuota(cost, { kind: "leaseGrant", id: request.ID, ttl });
   }
 
-  #revoke(id: LeaseId): AppliedResponse {
+  /** The lease lasts until the deletion of its keys becomes visible. An unknown one has none. */
+  #beginRevoke(id: LeaseId): Write {
     const { store, lessor } = this.#options.opened;
     const deleted = lessor.keyCountOf(id);
     const firstKeys: string[] = [];
-    lessor.revoke(id, (keys) => store.deleteKeys(noteFirst(keys, firstKeys)));
-    return { kind: "leaseRevoke", revision: store.currentRevision, deleted, firstKeys };
+    const deletion = store.beginDeleteKeys(noteFirst(lessor.iterateKeys(id), firstKeys));
+    return {
+      runSlice: () => deletion.runSlice(),
+      end: () => {
+        lessor.revoke(id, () => deletion.end());
+        return { kind: "leaseRevoke", revision: store.currentRevision, deleted, firstKeys };
+      },
+    };
   }
 
   #alarm(request: etcdserverpb.AlarmRequest): AppliedResponse {
@@ -153,6 +203,10 @@ export class Applier {
       default:
         return { kind: "alarm", alarms: [] };
     }
+  }
+
+  #refuseWhenCorrupt(): void {
+    if (this.#options.opened.alarms.has(AlarmType.CORRUPT)) throw apiError("corrupt");
   }
 
   #refuseWhenCapped(cost: number): void {
@@ -180,18 +234,13 @@ function userOf({ username, authRevision }: DecodedProposal): AuthInfo {
   return { username, revision: authRevision };
 }
 
-/** Under a CORRUPT alarm these are refused; alarms, auth and membership still work. */
-function isCorruptCapped(proposal: DecodedProposal): boolean {
-  const { other } = proposal;
-  return (
-    proposal.put !== undefined ||
-    proposal.txn !== undefined ||
-    proposal.deleteRange !== undefined ||
-    other?.range !== undefined ||
-    other?.compaction !== undefined ||
-    other?.leaseGrant !== undefined ||
-    other?.leaseRevoke !== undefined
-  );
+/** A CORRUPT alarm refuses these, like all writes of keys. Alarms, auth and membership still work. */
+function isCorruptCapped({
+  range,
+  compaction,
+  leaseGrant,
+}: raftinternalpb.InternalRaftRequest): boolean {
+  return range !== undefined || compaction !== undefined || leaseGrant !== undefined;
 }
 
 /** True for an error from the error table. Any other error from an apply means a broken state. */

@@ -34,6 +34,7 @@ function open(consistentIndex = 0, overrides: Partial<ApplyLoopOptions> = {}): A
     clock,
     consistentIndex,
     consistentTerm: 1,
+    prepare: () => true,
     apply: (...given) => apply(...given),
     refuse: (owner, error) => owner.failed(error),
     takeOwner: (_high, low) => ({

@@ -26,6 +26,8 @@ export interface ApplyLoopOptions {
   /** The last entry that the engine already holds. */
   readonly consistentIndex: LogIndex;
   readonly consistentTerm: Term;
+  /** As `Applier.prepare`: false if the entry needs another time slice before `apply`. */
+  readonly prepare: (proposal: DecodedProposal, consumer: WriteConsumer) => boolean;
   readonly apply: (
     proposal: DecodedProposal,
     index: LogIndex,
@@ -38,7 +40,10 @@ export interface ApplyLoopOptions {
   readonly applyConfChange: (change: ConfChange, index: LogIndex) => void;
   /** An entry without data: a leader's first, or the stand-in for a conf change that it dropped. */
   readonly onEmptyEntry: (entry: { readonly term: Term; readonly opensTerm: boolean }) => void;
-  /** Called just before each entry is applied, so that its position and effects commit together. */
+  /**
+   * Called just before each entry's effects become visible, and in the same turn, so that its
+   * position and effects commit together.
+   */
   readonly onEntry: (entry: Entry) => void;
   /** Backpressure from the store: while true, entries wait. Polled every millisecond. */
   readonly underPressure: (queuedBytes: number) => boolean;
@@ -73,16 +78,29 @@ interface QueuedInstall {
   readonly reject: (error: unknown) => void;
 }
 
+/** A long entry that goes on in the next turn. */
+interface UnfinishedEntry {
+  readonly entry: Entry;
+  readonly proposal: DecodedProposal;
+  readonly owner: ProposalOwner | undefined;
+  readonly startMs: number;
+}
+
 /**
  * Applies committed entries in order, each exactly once. `appliedIndex` moves in the same turn as
  * the entry's effects, so an engine commit always holds both or neither. Replay after a crash
  * therefore begins right after the last entry that the engine has.
+ *
+ * A long entry is prepared over several turns, while Raft goes on. Nothing of it is visible before
+ * its last turn: until then the member is at the previous entry, for every purpose.
  */
 export class ApplyLoop {
   readonly #options: ApplyLoopOptions;
   readonly #queue = new Fifo<readonly Entry[] | QueuedInstall>();
   #fault: { readonly error: unknown } | undefined;
   #head = 0;
+  /** It has left the queue, and comes before all that is in it. */
+  #unfinished: UnfinishedEntry | undefined;
   /** Total size of the queued entries. */
   #queuedBytes = 0;
   #lastQueued: LogIndex = 0;
@@ -126,39 +144,56 @@ export class ApplyLoop {
     });
   }
 
+  /** Completes an unfinished entry at once, since the store can't commit or close with half of it. */
   stop(): void {
+    if (this.#stopped) return;
     this.#stopped = true;
+    if (this.#unfinished === undefined) return;
+    try {
+      this.#finish(this.#unfinished);
+    } catch (error) {
+      this.#fail(error);
+    }
   }
 
   #run = (): void => {
     this.#waiting = false;
     if (this.#stopped) return;
-    const { onApplied, underPressure, clock } = this.#options;
+    const { onApplied, clock } = this.#options;
     this.#nowMs = clock.nowMs();
     this.#sliceEndMs = this.#nowMs + serverLimits.applyTurnMsMax;
     // Short time slices must not let the queue grow until clients are refused.
     const isLong = this.#lastQueued - this.#appliedIndex > serverLimits.applyGapEntriesMax / 2;
     this.#sliceBytesLeft = isLong ? Number.POSITIVE_INFINITY : this.#options.turnBytesMax();
-    let budget: number = serverLimits.applyEntriesPerTurnMax;
-    for (let next = this.#queue.first; next !== undefined; next = this.#queue.first) {
-      if ("install" in next) {
-        this.#install(next);
-        return;
-      }
-      const isSpent = budget <= 0 || this.#isSliceOver;
-      if (isSpent || underPressure(this.#queuedBytes)) {
-        this.#continueLater(isSpent);
-        break;
-      }
-      try {
-        budget -= this.#applySome(next, budget);
-      } catch (error) {
-        this.#fail(error);
-        return;
-      }
+    try {
+      if (this.#unfinished !== undefined) this.#resume(this.#unfinished);
+      else if (this.#applyQueued() === "installing") return;
+    } catch (error) {
+      this.#fail(error);
+      return;
     }
     onApplied(this.#appliedIndex);
   };
+
+  #applyQueued(): "installing" | undefined {
+    let budget: number = serverLimits.applyEntriesPerTurnMax;
+    while (this.#unfinished === undefined) {
+      const next = this.#queue.first;
+      if (next === undefined) return undefined;
+      if ("install" in next) {
+        this.#install(next);
+        return "installing";
+      }
+      const isSpent = budget <= 0 || this.#isSliceOver;
+      if (isSpent || this.#options.underPressure(this.#queuedBytes)) {
+        this.#continueLater(isSpent);
+        return undefined;
+      }
+      budget -= this.#applySome(next, budget);
+    }
+    this.#continueLater(true);
+    return undefined;
+  }
 
   get #isSliceOver(): boolean {
     return (
@@ -178,7 +213,7 @@ export class ApplyLoop {
   #applySome(batch: readonly Entry[], most: number): number {
     const end = Math.min(batch.length, this.#head + most);
     const first = this.#head;
-    for (; this.#head < end && !this.#isSliceOver; this.#head++) {
+    for (; this.#head < end && this.#unfinished === undefined && !this.#isSliceOver; this.#head++) {
       const entry = batch[this.#head];
       assert(entry !== undefined, "a batch has no holes");
       this.#queuedBytes -= entry.data.length;
@@ -222,15 +257,16 @@ export class ApplyLoop {
     if (entry.index !== this.#appliedIndex + 1) {
       violated(`entries are applied without gap: ${entry.index} follows ${this.#appliedIndex}`);
     }
+    if (entry.type === EntryType.Normal && entry.data.length > 0) {
+      this.#begin(entry);
+      return;
+    }
     const { term } = entry;
     const opensTerm = term !== this.#appliedTerm;
-    this.#appliedIndex = entry.index;
-    this.#appliedTerm = term;
-    this.#options.onEntry(entry);
+    this.#moveTo(entry);
     switch (entry.type) {
       case EntryType.Normal:
-        if (entry.data.length === 0) this.#options.onEmptyEntry({ term, opensTerm });
-        else this.#applyNormal(entry.data);
+        this.#options.onEmptyEntry({ term, opensTerm });
         break;
       case EntryType.ConfChange:
         this.#applyConfChange(entry);
@@ -238,6 +274,12 @@ export class ApplyLoop {
       default:
         assert(false, `entry ${entry.index} has a type that no member proposes: ${entry.type}`);
     }
+  }
+
+  #moveTo(entry: Entry): void {
+    this.#appliedIndex = entry.index;
+    this.#appliedTerm = entry.term;
+    this.#options.onEntry(entry);
   }
 
   #applyConfChange(entry: Entry): void {
@@ -249,11 +291,34 @@ export class ApplyLoop {
     this.#options.applyConfChange(change, entry.index);
   }
 
-  #applyNormal(data: Uint8Array): void {
-    const { takeOwner, apply, refuse } = this.#options;
-    const proposal = decodeProposal(data);
+  #begin(entry: Entry): void {
+    const { takeOwner, prepare } = this.#options;
+    const proposal = decodeProposal(entry.data);
     const owner = takeOwner(proposal.idHigh, proposal.idLow);
-    if (owner !== undefined) this.#sliceBytesLeft -= data.length;
+    if (owner !== undefined) this.#sliceBytesLeft -= entry.data.length;
+    if (prepare(proposal, consumerOf(owner))) this.#applyNormal(entry, proposal, owner);
+    else this.#unfinished = { entry, proposal, owner, startMs: this.#nowMs };
+  }
+
+  /**
+   * No backpressure applies, since the write buffer can't drain before the entry's end. The next
+   * entry waits for a turn, so that a series of long ones lets commits and waiting readers in.
+   */
+  #resume(unfinished: UnfinishedEntry): void {
+    const { proposal, owner } = unfinished;
+    if (this.#options.prepare(proposal, consumerOf(owner))) this.#finish(unfinished);
+    this.#continueLater(true);
+  }
+
+  #finish({ entry, proposal, owner, startMs }: UnfinishedEntry): void {
+    this.#unfinished = undefined;
+    this.#nowMs = startMs;
+    this.#applyNormal(entry, proposal, owner);
+  }
+
+  #applyNormal(entry: Entry, proposal: DecodedProposal, owner: ProposalOwner | undefined): void {
+    const { apply, refuse } = this.#options;
+    this.#moveTo(entry);
     let response: AppliedResponse;
     try {
       response = apply(proposal, this.#appliedIndex, consumerOf(owner));

@@ -18,6 +18,7 @@ test("a backlog of large entries reaches the engine in commits of the usual size
   const buffered = new BufferedBackend({ ...common, backend, meter: { committed } });
   const value = Buffer.alloc(mvccLimits.commitBytesMax / 4);
   const loop = new ApplyLoop({
+    prepare: () => true,
     ...common,
     consistentIndex: 0,
     consistentTerm: 1,
@@ -73,6 +74,7 @@ test.each([
     const clock = new SimulatedClock();
     const opened = { buffered: { mustWritesWait: () => false }, watchHub: { isWatched } };
     const loop = new ApplyLoop({
+      prepare: () => true,
       clock,
       consistentIndex: 0,
       consistentTerm: 1,

@@ -48,8 +48,10 @@ export class PrimaryLeases {
     const catchesUp = this.#isBehind() || this.#isUnknown(id);
     if (!(await this.#isPrimary({ catchesUp }))) return { kind: "not-primary" };
     const { opened } = this.#options;
-    const answer = (): LeaseTimeToLiveAnswer => {
-      const { lessor } = opened;
+    const answer = (): LeaseTimeToLiveAnswer | Promise<LeaseTimeToLiveAnswer> => {
+      const { lessor, store } = opened;
+      const writeEnded = withKeys ? store.writeEnded() : undefined;
+      if (writeEnded !== undefined) return writeEnded.then(answer);
       if (!lessor.isPrimary) return { kind: "not-primary" };
       const found = lessor.timeToLive(id);
       if (found === undefined) return { kind: "not-found" };

@@ -433,6 +433,7 @@ export class Member {
       clock: options.clock,
       consistentIndex: disk.position.index,
       consistentTerm: disk.position.term,
+      prepare: (proposal, consumer) => applier.prepare(proposal, consumer),
       apply: (proposal, index, consumer) => applier.apply(proposal, index, consumer),
       takeOwner: (high, low) => this.consensus.proposer.take(high, low),
       refuse: (owner, error) => this.#noSpace.refuse(owner, error),

@@ -82,6 +82,9 @@ export async function openStore(opening: OpenStoreOptions): Promise<OpenedStore>
     get isWatched() {
       return hub?.isWatched ?? false;
     },
+    get createdWatchers() {
+      return hub?.createdWatchers ?? 0;
+    },
     wants: (key) => hub?.wants(key) ?? false,
     passed: (main) => hub?.passed(main),
     notify: (events) => hub?.notify(events),

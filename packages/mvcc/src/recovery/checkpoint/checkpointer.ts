@@ -306,9 +306,10 @@ export class Checkpointer {
     const header = { version: FORMAT_VERSION, revision, compactRevision } as const;
     const delta = () => this.#handOver(revision);
     const flush = async (): Promise<number> => {
-      const { currentRevision } = this.#state;
+      // The index already has the changes of a paused write, and the flush waits for its end.
+      const { currentRevision, pausedWrite } = this.#state;
       await records.flush();
-      return currentRevision;
+      return pausedWrite === undefined ? currentRevision : currentRevision + 1;
     };
     const source = { index, sizes: records.sizes, header, slice, flush, delta };
     const written = await writeCheckpoint(this.#options.checkpoints, source);

@@ -1,0 +1,45 @@
+import type { RawKeyValue } from "@kvorum/api";
+import { limits } from "../limits.js";
+import { prefetchRevisions } from "../read/prefetch.js";
+import { chargeBudget, fitsReplyBudget, type ReplyBudget } from "../read/reply-budget.js";
+import { UnreadRecords } from "../read/unread-records.js";
+import type { StoreState } from "../store-state.js";
+import type { Revision } from "../types.js";
+
+/** The old records of a deletion or a put, for `prev_kv`. */
+export class PreviousRecords {
+  readonly prevKvs: RawKeyValue[] = [];
+  /** What follows `prevKvs`. */
+  unread: UnreadRecords | undefined;
+  readonly #state: StoreState;
+  readonly #budget: ReplyBudget;
+
+  constructor(state: StoreState, budget: ReplyBudget) {
+    this.#state = state;
+    this.#budget = budget;
+  }
+
+  /**
+   * Reads as many records as the reply's budget allows, in groups and without caching them. The
+   * remainder is listed as unread.
+   * @throws as `RecordReader.read`
+   */
+  add(revisions: readonly Revision[]): this {
+    const [state, budget] = [this.#state, this.#budget];
+    for (let i = 0; i < revisions.length; i++) {
+      const { main, sub } = revisions[i]!;
+      if (!fitsReplyBudget(state, budget, main, sub)) {
+        this.unread ??= new UnreadRecords(state, state.currentRevision, budget);
+        this.unread.add(main, sub);
+        continue;
+      }
+      if (i % limits.readAheadRecords === 0 && state.records.isCold) {
+        prefetchRevisions(state, revisions.slice(i, i + limits.readAheadRecords));
+      }
+      const record = state.reader.readOnce(main, sub);
+      chargeBudget(budget, record.length);
+      this.prevKvs.push(record);
+    }
+    return this;
+  }
+}
