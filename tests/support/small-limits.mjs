@@ -25,6 +25,8 @@ const SMALLEST = new Map([
       spareSlabsMax: 1,
       recentGenerationsMax: 1,
       rangeChunkUnits: 100,
+      writeStepUnits: 20,
+      writeSliceSteps: 1,
       rangeStallRecords: 1,
       readAheadRecords: 2,
       rangeScanKeys: 1,

@@ -47,6 +47,8 @@ test("agrees with the model", async () => {
 
 async function run(seed: number): Promise<void> {
   const random = new RandomRequests(createPrng(seed));
+  const stepUnits = random.pick([1, 3, 250]) * limits.rangeFetchUnits;
+  vi.spyOn(limits, "writeStepUnits", "get").mockReturnValue(stepUnits as never);
   const model = new ModelStore();
   let opened = await openStore(bufferOf(random));
   for (const lease of [1n, -2n]) grant(model, opened.leases, lease);

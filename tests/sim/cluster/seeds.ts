@@ -1,5 +1,6 @@
 import { writeFileSync } from "node:fs";
 import { brotliDecompressSync } from "node:zlib";
+import { mvccLimits } from "@kvorum/mvcc";
 import { afterAll, beforeAll, describe, expect, test, vi } from "vitest";
 import { codecOf } from "../../../packages/backends/src/recordstream/codings.js";
 import { runSeed, type SeedOptions, sizeOf } from "./run-seed.js";
@@ -36,6 +37,13 @@ export function describeSeeds(suite: Suite): void {
     const spy = vi.spyOn(codecOf("brotli")!, "decompress");
     spy.mockImplementation(async (payload) => brotliDecompressSync(payload));
     return () => spy.mockRestore();
+  });
+
+  // Each transaction then takes several turns, as one with a million keys does.
+  beforeAll(() => {
+    const { writeStepUnits, writeSliceSteps, rangeFetchUnits } = mvccLimits;
+    Object.assign(mvccLimits, { writeStepUnits: rangeFetchUnits, writeSliceSteps: 1 });
+    return () => void Object.assign(mvccLimits, { writeStepUnits, writeSliceSteps });
   });
 
   afterAll(() => {

@@ -66,7 +66,7 @@ export class RevisionEventList {
     return false;
   }
 
-  /** Undefined if nobody wants any of the events. */
+  /** Undefined if nobody watches. Otherwise it has at least the first event. */
   revision(): RevisionEvents | undefined {
     if (this.#events === undefined) return undefined;
     const revision = { main: this.#main, events: this.#events };
@@ -84,7 +84,7 @@ export class RevisionEventList {
     for (let sub = 0, left = limits.writeStepUnits; sub < count; sub++) {
       const record = generation.record(main, sub)!;
       const event = storedEvent({ main, sub }, record, generation.isTombstone(main, sub));
-      if (keepsAll || watchSink!.wants(event.key)) this.add(event);
+      if (keepsAll || sub === 0 || watchSink!.wants(event.key)) this.add(event);
       else this.#isPartial = true;
       left -= limits.rangeFetchUnits;
       if (left > 0) continue;
