@@ -153,7 +153,12 @@ function leasedKeysOf({ opened }: Life): string[][] {
 
 function eventsOf({ responses }: FakeOutput) {
   const events = responses.flatMap((response) => response.events);
-  return events.map(({ type, kv }) => ({ type, ...plain(mvccpb.KeyValue.encode(kv!).finish()) }));
+  const plainOf = (kv: mvccpb.KeyValue) => plain(mvccpb.KeyValue.encode(kv).finish());
+  return events.map(({ type, kv, prevKv }) => ({
+    type,
+    ...plainOf(kv!),
+    previous: prevKv?.modRevision,
+  }));
 }
 
 /** A response with its unread records read. */
@@ -223,6 +228,7 @@ class Run {
       expect(life.loop.appliedIndex).toBe(index);
       this.#states.push(stateOf(life));
       this.#leasedKeys.push(leasedKeysOf(life));
+      await settled(this.#clock, store.compactionsDone());
       const { hash, hashRevision, compactRevision } = await settled(this.#clock, store.hashKv(0));
       this.#hashes.set(`${hashRevision} ${compactRevision}`, hash);
     }
@@ -327,13 +333,16 @@ class Run {
   #watch({ opened, watches }: Life, { key, from }: { key: string; from: number }): FakeOutput {
     const output = new FakeOutput({ form: "single" });
     const options = { output, fragmentBytes: 2 ** 20, progressIntervalMs: 60_000 };
-    const request = createRequest(key, { rangeEnd: key === "\0" ? key : "", startRevision: from });
+    const rangeEnd = key === "\0" ? key : "";
+    const request = createRequest(key, { rangeEnd, startRevision: from, prevKv: true });
     opened.watchHub.openStream(options).create(request);
     watches.push({ from, key, output });
     return output;
   }
 
   async #checkHash({ opened }: Life): Promise<void> {
+    // As in etcd, the hash of a store without keys depends on how far a compaction has come.
+    while (opened.store.isCompacting) await opened.store.compactionsDone();
     const { hash, hashRevision, compactRevision } = await opened.store.hashKv(0);
     expect(hash).toBe(this.#hashes.get(`${hashRevision} ${compactRevision}`));
   }
@@ -344,7 +353,8 @@ class Run {
     const index = await consistentIndexOf(view);
     const { revision, compactRevision } = this.#states[readPosition(() => index).index]!;
     const mains: number[] = [];
-    for await (const { keys } of view.scan("key")) mains.push(...keys.map(revisionKeyMain));
+    for await (const { keys } of view.scan("key"))
+      mains.push(...keys.map((key) => revisionKeyMain(key)));
     await view.close();
     const kept = this.#events.filter(({ mod }) => mod > compactRevision && mod <= revision);
     expect(mains.filter((main) => main > compactRevision)).toEqual(kept.map(({ mod }) => mod));
@@ -365,6 +375,10 @@ class Run {
           (key === "\0" || key === event.key),
       );
       const seen = eventsOf(output);
+      // A watcher that catches up after a compaction gets no old value at the compacted revision.
+      for (const [i, event] of seen.entries()) {
+        if (event.mod <= store.compactRevision) event.previous ??= wanted[i]?.previous;
+      }
       const isCompacted = output.responses.at(-1)!.compactRevision > 0;
       expect(seen).toEqual(isCompacted ? wanted.slice(0, seen.length) : wanted);
     }

@@ -102,6 +102,11 @@ export interface WatchSink {
   readonly createdWatchers: number;
   /** Whether any watcher selects the key, wherever it stands in the history. */
   wants(key: string): boolean;
+  /**
+   * Optional before `notify` of the same events: does most of its work, and yields after about
+   * `stepEvents` events. Watchers get nothing yet, and may come and go between the steps.
+   */
+  prepare(events: RevisionEvents, stepEvents: number): Iterator<void, void>;
   notify(events: RevisionEvents): void;
   /** A revision whose events nobody asked for. */
   passed(main: MainRevision): void;

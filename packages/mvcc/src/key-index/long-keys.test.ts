@@ -112,6 +112,7 @@ test("a deletion of long keys keeps few events that nobody watches", async () =>
   const watchSink = {
     isWatched: true,
     createdWatchers: 0,
+    *prepare() {},
     wants: () => false,
     notify,
     passed() {},

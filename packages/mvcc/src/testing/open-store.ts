@@ -53,6 +53,8 @@ export class RecordingSink implements WatchSink {
     this.quiet.push(main);
   }
 
+  *prepare(): Generator<void, void, void> {}
+
   notify(events: RevisionEvents): void {
     this.told.push(events);
   }

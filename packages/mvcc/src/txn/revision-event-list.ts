@@ -22,7 +22,9 @@ export class RevisionEventList {
   #chosenFor: number | undefined;
   /** How often the events were collected again. */
   #repeats = 0;
-  #repeating: Iterator<void, void> | undefined;
+  #isSinkPrepared = false;
+  /** The work that `prepare` has begun. */
+  #steps: Iterator<void, void> | undefined;
 
   /** @param options.isWatched if false, the transaction adds no events */
   constructor(state: StoreState, { isWatched }: { readonly isWatched: boolean }) {
@@ -54,15 +56,21 @@ export class RevisionEventList {
 
   /**
    * After the last of the revision's `count` changes: does one step of the remaining work.
-   * @returns true if no watcher lacks an event
+   * @returns true if no watcher lacks an event, and the sink has done what it can in advance
    */
   prepare(count: number): boolean {
     if (this.#chosenFor === undefined) return true;
-    if (this.#repeating?.next().done === false) return false;
-    const { createdWatchers } = this.#state.watchSink!;
-    if (!this.#isPartial || createdWatchers === this.#chosenFor) return true;
-    this.#chosenFor = createdWatchers;
-    this.#repeating = this.#collectAgain(count);
+    if (this.#steps?.next().done === false) return false;
+    const watchSink = this.#state.watchSink!;
+    if (this.#isPartial && watchSink.createdWatchers !== this.#chosenFor) {
+      this.#chosenFor = watchSink.createdWatchers;
+      this.#isSinkPrepared = false;
+      this.#steps = this.#collectAgain(count);
+      return false;
+    }
+    if (this.#isSinkPrepared || this.#events === undefined) return true;
+    this.#isSinkPrepared = true;
+    this.#steps = watchSink.prepare(this.revision()!, stepEvents());
     return false;
   }
 
@@ -81,15 +89,16 @@ export class RevisionEventList {
     const keepsAll = ++this.#repeats > 1;
     this.#events = undefined;
     this.#isPartial = false;
-    for (let sub = 0, left = limits.writeStepUnits; sub < count; sub++) {
+    for (let sub = 0; sub < count; sub++) {
+      if (sub > 0 && sub % stepEvents() === 0) yield;
       const record = generation.record(main, sub)!;
       const event = storedEvent({ main, sub }, record, generation.isTombstone(main, sub));
       if (keepsAll || sub === 0 || watchSink!.wants(event.key)) this.add(event);
       else this.#isPartial = true;
-      left -= limits.rangeFetchUnits;
-      if (left > 0) continue;
-      yield;
-      left = limits.writeStepUnits;
     }
   }
+}
+
+function stepEvents(): number {
+  return Math.ceil(limits.writeStepUnits / limits.rangeFetchUnits);
 }

@@ -31,6 +31,7 @@ beforeEach(async () => {
     },
     wants: (key) => hub?.wants(key) ?? false,
     passed: (main) => hub?.passed(main),
+    prepare: (events, stepEvents) => hub!.prepare(events, stepEvents),
     notify: (events) => hub?.notify(events),
     reset: () => hub?.reset(),
   };

@@ -1,9 +1,9 @@
 import type { Clock, MainRevision } from "@kvorum/base";
-import type { KeyAt, RevisionEvents, WatchSink, WatchSource } from "../types.js";
+import type { KeyAt, RevisionEvents, StoreEvent, WatchSink, WatchSource } from "../types.js";
 import { CatchUp } from "./catch-up/catch-up.js";
 import { EventLog, LoggedEvent } from "./catch-up/event-log.js";
 import { Batch } from "./delivery/batch.js";
-import { encodeEvents } from "./delivery/encoded-events.js";
+import { EncodedEvents, encodeEvents } from "./delivery/encoded-events.js";
 import { encodeHead } from "./delivery/wire.js";
 import { FutureWatchers } from "./future-watchers.js";
 import { watchLimits } from "./limits.js";
@@ -11,7 +11,7 @@ import type { WatchCounters } from "./output.js";
 import { SelectorIndex } from "./selector-index.js";
 import type { WatchCore } from "./watch-core.js";
 import { WatchStream, type WatchStreamOptions } from "./watch-stream.js";
-import type { HubStream, Selector } from "./watcher.js";
+import type { HubStream, ResponseKind, Selector } from "./watcher.js";
 
 export interface WatchHubOptions {
   readonly source: WatchSource;
@@ -20,6 +20,18 @@ export interface WatchHubOptions {
   readonly header: (revision: MainRevision) => Uint8Array;
   /** A history read failed; it is tried again. */
   readonly onError?: (error: unknown) => void;
+}
+
+/** What `prepare` has done for a revision. Its matches wait in the selectors. */
+interface Prepared {
+  readonly events: readonly StoreEvent[];
+  /** The count of created watchers when it began. Later ones may lack matches. */
+  readonly createdWatchers: number;
+  /** Each was made of `matches` events of its selector. */
+  readonly responses: Map<
+    ResponseKind,
+    { readonly matches: number; readonly encoded: EncodedEvents }
+  >;
 }
 
 /**
@@ -56,6 +68,7 @@ export class WatchHub implements WatchSink {
   /** Scratch of a dispatch. */
   readonly #found: Selector[] = [];
   readonly #touched: Selector[] = [];
+  #prepared: Prepared | undefined;
   /** The latest revision that synced watchers have been sent or have queued. */
   #revision: MainRevision = 0;
   #createdWatchers = 0;
@@ -112,6 +125,32 @@ export class WatchHub implements WatchSink {
   passed(main: MainRevision): void {
     this.#revision = main;
     this.#log.clear();
+    if (this.#prepared !== undefined) this.#forgetDispatch();
+  }
+
+  *prepare({ events }: RevisionEvents, stepEvents: number): Generator<void, void, void> {
+    this.#forgetDispatch();
+    const responses: Prepared["responses"] = new Map();
+    this.#prepared = { events, createdWatchers: this.#createdWatchers, responses };
+    for (let i = 0; i < events.length; i += stepEvents) {
+      this.#match(events.slice(i, i + stepEvents));
+      yield;
+    }
+    let bytesWithPrevious = 0;
+    for (const { kinds, matched } of this.#touched) {
+      for (const kind of kinds) {
+        const isPostponed = kind.prevKv && bytesWithPrevious >= watchLimits.turnEventBytesMax;
+        if (kind.cohorts.length === 0 || isPostponed) continue;
+        const encoded = new EncodedEvents();
+        for (let i = 0; i < matched.length; i += stepEvents) {
+          encodeEvents(kind, matched.slice(i, i + stepEvents), this.#source, encoded);
+          if (matched.length > watchLimits.fetchedEventsMax || responses.size % stepEvents === 0)
+            yield;
+        }
+        if (kind.prevKv) bytesWithPrevious += encoded.bytes;
+        responses.set(kind, { matches: matched.length, encoded });
+      }
+    }
   }
 
   /** Synchronous; sends nothing itself. */
@@ -125,8 +164,13 @@ export class WatchHub implements WatchSink {
     if (events.isPartial) this.#log.clear();
     else this.#log.append(events);
     for (const watcher of this.#future.takeDue(events.main)) watcher.stream.join(watcher);
-    this.#match(events);
+    if (this.#prepared?.events !== events.events) this.#prepared = undefined;
+    if (this.#prepared?.createdWatchers !== this.#createdWatchers) {
+      this.#forgetMatches();
+      this.#match(events.events);
+    }
     if (this.#touched.length > 0) this.#dispatch(events);
+    this.#forgetDispatch();
     while (this.#overfull.length > 0) this.#overfull.pop()!.settle();
   }
 
@@ -167,8 +211,8 @@ export class WatchHub implements WatchSink {
   }
 
   /** Collects, at each selector concerned, the events of the revision that it selects. */
-  #match(revision: RevisionEvents): void {
-    for (const event of revision.events) {
+  #match(events: readonly StoreEvent[]): void {
+    for (const event of events) {
       this.#found.length = 0;
       this.#index.match(event.key, this.#found);
       if (this.#found.length === 0) continue;
@@ -194,16 +238,33 @@ export class WatchHub implements WatchSink {
           for (const cohort of [...kind.cohorts]) cohort.stream.postpone(cohort, main);
           continue;
         }
-        const encoded = encodeEvents(kind, selector.matched, this.#source);
+        const encoded = this.#encode(kind);
         if (kind.prevKv) bytesWithPrevious += encoded.bytes;
         if (encoded.events.length === 0) continue;
         head ??= encodeHead(this.#header(main));
         const batch = new Batch({ from: main, next: main + 1, head, encoded });
         for (const cohort of kind.cohorts) cohort.stream.deliver(cohort, batch);
       }
-      selector.matched.length = 0;
     }
+  }
+
+  /** A prepared response lacks events if its selector was added while they were matched. */
+  #encode(kind: ResponseKind): EncodedEvents {
+    const { matched } = kind.selector;
+    const prepared = this.#prepared?.responses.get(kind);
+    if (prepared?.matches === matched.length) return prepared.encoded;
+    return encodeEvents(kind, matched, this.#source);
+  }
+
+  #forgetMatches(): void {
+    if (this.#touched.length === 0) return;
+    for (const { matched } of this.#touched) matched.length = 0;
     this.#touched.length = 0;
+  }
+
+  #forgetDispatch(): void {
+    this.#prepared = undefined;
+    this.#forgetMatches();
   }
 
   /** The store was loaded, or went on while nobody watched: a new watcher starts from there. */

@@ -87,6 +87,7 @@ export async function openStore(opening: OpenStoreOptions): Promise<OpenedStore>
     },
     wants: (key) => hub?.wants(key) ?? false,
     passed: (main) => hub?.passed(main),
+    prepare: (events, stepEvents) => hub!.prepare(events, stepEvents),
     notify: (events) => hub?.notify(events),
     reset: () => hub?.reset(),
   };

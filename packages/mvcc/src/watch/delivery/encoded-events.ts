@@ -56,13 +56,16 @@ export class EncodedEvents {
   }
 }
 
-/** Encodes the events of one revision that pass the filters of `kind`. */
+/**
+ * Encodes the events of one revision that pass the filters of `kind`.
+ * @param encoded has the revision's earlier events
+ */
 export function encodeEvents(
   kind: ResponseKind,
   events: readonly LoggedEvent[],
   source: WatchSource,
+  encoded = new EncodedEvents(),
 ): EncodedEvents {
-  const encoded = new EncodedEvents();
   // The old values of a short revision were mostly fetched before, see `WatchHub.readAhead`.
   const isLong = kind.prevKv && events.length > watchLimits.fetchedEventsMax;
   const wanted = isLong ? encoded.ahead(passing(kind, events), source) : events;
