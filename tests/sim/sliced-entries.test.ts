@@ -164,10 +164,8 @@ function eventsOf({ responses }: FakeOutput) {
 /** A response with its unread records read. */
 function simplify(response: RawResponse): unknown {
   if (response.kind === "txn") return { ...response, responses: response.responses.map(simplify) };
-  const { unread, kvs, prevKvs, prevKv, done, ...rest } = {
-    ...{ kvs: [], prevKvs: [], prevKv: undefined, done: undefined },
-    ...response,
-  };
+  const none = { kvs: [], prevKvs: [], prevKv: undefined, done: undefined };
+  const { unread, kvs, prevKvs, prevKv, done, ...rest } = { ...none, ...response };
   const later = [...(unread?.batches() ?? [])].flat();
   return {
     ...rest,

@@ -119,7 +119,7 @@ export class Applier {
       if (auth.isEnabled) refuse(this.#refusals.deleteRange(userOf(proposal), deleteRange));
       return store.beginDeleteRange(deleteRange, consumer);
     }
-    // Of several requests in one entry, the first in etcd's order counts.
+    // If an entry has several requests, the first in etcd's order counts.
     if (other?.leaseRevoke === undefined || other.compaction || other.leaseGrant) return undefined;
     this.#refuseWhenCorrupt();
     refuse(this.#refusals.leaseKeys(userOf(proposal), "write", other.leaseRevoke.ID));

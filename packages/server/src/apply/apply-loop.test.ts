@@ -272,3 +272,55 @@ test("a snapshot is taken behind what came before it, and what follows waits for
   expect(events.filter((event) => event.startsWith("apply"))).toEqual(["apply 11"]);
   expect(loop.appliedIndex).toBe(11);
 });
+
+describe("an entry of several time slices", () => {
+  /** Each entry takes three slices. */
+  function openSliced(): ApplyLoop {
+    let slices = 0;
+    return open(0, {
+      prepare: ({ idLow }) => {
+        events.push(`slice of ${idLow}`);
+        return ++slices % 3 === 0;
+      },
+      onEntry: ({ index }) => void events.push(`position ${index}`),
+    });
+  }
+
+  test("moves the position in its last slice, and the next entry waits for a turn", async () => {
+    openSliced().push(entries(1, 2));
+    await clock.run(0);
+    expect(events.slice(0, 11).join(", ")).toBe(
+      "slice of 1, applied 0, slice of 1, applied 0, " +
+        "slice of 1, position 1, apply 1, 1 answered none, applied 1, slice of 2, applied 1",
+    );
+  });
+
+  test("goes on under pressure, which only its end can relieve", async () => {
+    const loop = openSliced();
+    loop.push(entries(1, 2));
+    pressure = true;
+    await clock.run(10);
+    expect(loop.appliedIndex).toBe(1);
+    loop.stop();
+  });
+
+  test("ends before a snapshot is installed", async () => {
+    const loop = openSliced();
+    loop.push(entries(1, 1));
+    const installed = loop.install(async () => {
+      events.push(`install at ${loop.appliedIndex}`);
+      return { index: 9, term: 1 };
+    });
+    await clock.run(0);
+    await installed;
+    expect(events).toContain("install at 1");
+  });
+
+  test("is completed by a stop, and no later one is begun", async () => {
+    const loop = openSliced();
+    loop.push(entries(1, 2));
+    loop.stop();
+    await clock.run(10);
+    expect(events).toEqual(["slice of 1", "applied 0", "position 1", "apply 1", "1 answered none"]);
+  });
+});
