@@ -1,5 +1,7 @@
+import { etcdserverpb } from "@kvorum/api";
 import { SimulatedClock } from "@kvorum/base";
-import { afterEach, beforeEach, expect, test, vi } from "vitest";
+import { mvccLimits } from "@kvorum/mvcc";
+import { afterEach, beforeEach, expect, onTestFinished, test, vi } from "vitest";
 import { ProposalIds } from "../consensus/proposals/proposal-ids.js";
 import { Proposer } from "../consensus/proposals/proposer.js";
 import { ReadIndexQueue } from "../consensus/read-index.js";
@@ -200,4 +202,22 @@ test("a caller that goes while it waits for its turn is answered without a list"
   caller.cancelled = true;
   await clock.run(0);
   expect(await second).toMatchObject({ kind: "found", keys: [] });
+});
+
+test("a lease's keys are not listed while a write has deleted some of them", async () => {
+  vi.spyOn(mvccLimits, "writeStepUnits", "get").mockReturnValue(
+    mvccLimits.rangeFetchUnits as never,
+  );
+  vi.spyOn(mvccLimits, "writeSliceSteps", "get").mockReturnValue(1 as never);
+  onTestFinished(() => void vi.restoreAllMocks());
+  const { store, lessor } = opened;
+  const [a, b, c] = ["a", "b", "c"].map((key) => Buffer.from(key));
+  lessor.grant(1n, 10);
+  for (const key of [a, b, c]) store.put(etcdserverpb.PutRequest.fromPartial({ key, lease: 1n }));
+  const write = store.beginDeleteRange({ key: a!, rangeEnd: c!, prevKv: false });
+  expect(write.runSlice()).toBe(false);
+  const answer = leases.timeToLive(1n, true);
+  await new Promise(setImmediate);
+  write.end();
+  expect(await answer).toMatchObject({ keys: [c] });
 });

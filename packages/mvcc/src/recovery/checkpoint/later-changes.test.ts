@@ -1,7 +1,8 @@
 import { MemoryFileSystem } from "@kvorum/base";
-import { expect, test, vi } from "vitest";
-import { FakeLeases, openStore } from "../../testing/open-store.js";
-import { deleteOf, putOf } from "../../testing/requests.js";
+import { expect, onTestFinished, test, vi } from "vitest";
+import { limits } from "../../limits.js";
+import { FakeLeases, type OpenedStore, openStore } from "../../testing/open-store.js";
+import { deleteOf, op, putOf, txnOf } from "../../testing/requests.js";
 
 const LEASE = 7n;
 
@@ -9,6 +10,21 @@ function leasesWithOne(): FakeLeases {
   const leases = new FakeLeases();
   leases.grant(LEASE);
   return leases;
+}
+
+/** Begins a put of "a" that ends only once a flush waits for it. */
+function pauseUntilFlush({ store, buffered }: OpenedStore): void {
+  vi.spyOn(limits, "writeStepUnits", "get").mockReturnValue(limits.rangeFetchUnits as never);
+  vi.spyOn(limits, "writeSliceSteps", "get").mockReturnValue(1 as never);
+  onTestFinished(() => void vi.restoreAllMocks());
+  const write = store.beginTxn(txnOf([op.put(putOf("a", "2"))]));
+  expect(write.runSlice()).toBe(false);
+  const flush = buffered.flush.bind(buffered);
+  vi.spyOn(buffered, "flush").mockImplementationOnce(() => {
+    const flushed = flush();
+    write.end();
+    return flushed;
+  });
 }
 
 // The index forgets a key's lease with its next change. A member whose crash takes that change from the
@@ -48,31 +64,35 @@ test.each(["put", "deleted"])(
   },
 );
 
-test("an engine that is older than such a change does not use the checkpoint", async () => {
-  const putFirst = putOf("a", "1", { lease: LEASE });
-  const older = await openStore({ leases: leasesWithOne() });
-  older.store.put(putFirst);
-  await older.close();
-  const fs = new MemoryFileSystem();
-  const log = vi.fn();
-  const checkpoints = { fs, path: "/checkpoint", lookIntervalMs: 1, sinceBytesMin: 1 };
-  const first = await openStore({ leases: leasesWithOne(), store: { log, checkpoints } });
-  const fileOpen = fs.open.bind(fs);
-  vi.spyOn(fs, "open").mockImplementationOnce((path, mode) => {
-    first.store.put(putOf("a", "2"));
-    return fileOpen(path, mode);
-  });
-  const written = new Promise<MemoryFileSystem>((resolve) =>
-    log.mockImplementation((text) => text.includes("wrote a") && resolve(fs.crash("keep"))),
-  );
-  first.store.put(putFirst);
-  const kept = { ...checkpoints, fs: await written, lookIntervalMs: 1e6 };
-  await first.close();
-  const { leases, close } = await openStore({
-    disk: older.disk,
-    leases: leasesWithOne(),
-    store: { checkpoints: kept },
-  });
-  expect([...leases.keys.get(LEASE)!]).toEqual(["a"]);
-  await close();
-});
+test.each(["complete", "paused"])(
+  "an engine that is older than such a change, %s, does not use the checkpoint",
+  async (change) => {
+    const putFirst = putOf("a", "1", { lease: LEASE });
+    const older = await openStore({ leases: leasesWithOne() });
+    older.store.put(putFirst);
+    await older.close();
+    const fs = new MemoryFileSystem();
+    const log = vi.fn();
+    const checkpoints = { fs, path: "/checkpoint", lookIntervalMs: 1, sinceBytesMin: 1 };
+    const first = await openStore({ leases: leasesWithOne(), store: { log, checkpoints } });
+    const fileOpen = fs.open.bind(fs);
+    vi.spyOn(fs, "open").mockImplementationOnce((path, mode) => {
+      if (change === "complete") first.store.put(putOf("a", "2"));
+      else pauseUntilFlush(first);
+      return fileOpen(path, mode);
+    });
+    const written = new Promise<MemoryFileSystem>((resolve) =>
+      log.mockImplementation((text) => text.includes("wrote a") && resolve(fs.crash("keep"))),
+    );
+    first.store.put(putFirst);
+    const kept = { ...checkpoints, fs: await written, lookIntervalMs: 1e6 };
+    await first.close();
+    const { leases, close } = await openStore({
+      disk: older.disk,
+      leases: leasesWithOne(),
+      store: { checkpoints: kept },
+    });
+    expect([...leases.keys.get(LEASE)!]).toEqual(["a"]);
+    await close();
+  },
+);
