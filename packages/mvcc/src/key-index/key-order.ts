@@ -27,7 +27,7 @@ function sortRun(texts: readonly string[], order: Uint32Array, depth: number): v
     order.sort((left, right) => compareTexts(texts, left, right));
     return;
   }
-  const start = depth + commonLength(texts, order, depth);
+  const start = Math.max(depth, commonEnd(texts, order, depth));
   const packed = new Float64Array(order.length);
   for (let i = 0; i < order.length; i++) {
     packed[i] = charactersAt(texts[order[i]!]!, start) * TEXTS_MAX + order[i]!;
@@ -64,8 +64,13 @@ function compareTexts(texts: readonly string[], left: number, right: number): nu
   return leftText < rightText ? -1 : leftText === rightText ? left - right : 1;
 }
 
-/** Characters after `depth` that all texts share. */
-function commonLength(texts: readonly string[], order: Uint32Array, depth: number): number {
+/**
+ * Where the characters that all texts share end; at most `depth` if there are none after it.
+ *
+ * No call may follow the loop. V8 optimizes the loop during its first, long run, and would leave
+ * that code at the unseen call in every later run: a fifth of a restore's time.
+ */
+function commonEnd(texts: readonly string[], order: Uint32Array, depth: number): number {
   const first = texts[order[0]!]!;
   let end = first.length;
   for (let i = 1; i < order.length && end > depth; i++) {
@@ -74,7 +79,7 @@ function commonLength(texts: readonly string[], order: Uint32Array, depth: numbe
     while (at < end && text.charCodeAt(at) === first.charCodeAt(at)) at++;
     end = at;
   }
-  return Math.max(0, end - depth);
+  return end;
 }
 
 /** The four characters from `at` on as one number, zeros after the end. */
