@@ -1,14 +1,9 @@
 import type { RawRangeResponse, RawResponse } from "@kvorum/api";
 import { encodeProposal, etcdserverpb, mvccpb, ProposalField } from "@kvorum/api";
 import { createMemoryEngine, MemoryDisk } from "@kvorum/backends";
+import { readConsistentIndex } from "@kvorum/backends/digest";
 import { createPrng, MemoryFileSystem, SimulatedClock } from "@kvorum/base";
-import {
-  checkedView,
-  consistentIndexOf,
-  mvccLimits,
-  revisionKeyMain,
-  scrubStore,
-} from "@kvorum/mvcc";
+import { checkedView, mvccLimits, revisionKeyMain, scrubStore } from "@kvorum/mvcc";
 import { type Entry, EntryType } from "@kvorum/raft";
 import { afterEach, expect, test } from "vitest";
 import { limits as checkpointLimits } from "../../packages/mvcc/src/recovery/checkpoint/limits.js";
@@ -26,6 +21,8 @@ import { Quota } from "../../packages/server/src/quota.js";
 import { openStore } from "../../packages/server/src/state/open-store.js";
 import { readPosition, writePosition } from "../../packages/server/src/storage/position.js";
 import { openingOf } from "../../packages/server/src/testing/open-content.js";
+
+const UNPACED = { clock: new SimulatedClock(), pauseFactor: () => 0, isStopped: () => false };
 
 const RUNS = Number(process.env.KVORUM_SEEDS ?? 12);
 const ENTRIES = 70;
@@ -312,7 +309,7 @@ class Run {
     if (draw < 11) store.releaseCaches();
     else if (draw < 21) return this.#observe(this.#checkHash(life), "hash");
     else if (draw < 31) return this.#observe(this.#checkSnapshot(life), "snapshot");
-    else if (draw < 36) return this.#observe(scrubStore(buffered), "scrub");
+    else if (draw < 36) return this.#observe(scrubStore(buffered, UNPACED), "scrub");
     else if (draw < 50) {
       const key = random.chance(30) ? "\0" : random.key().toString("latin1");
       const from = Math.max(store.compactRevision + 1, store.currentRevision + 2 - random.below(4));
@@ -348,7 +345,7 @@ class Run {
   /** The view's newest revision is that of its applied index, and is whole. */
   async #checkSnapshot({ opened: { buffered } }: Life): Promise<void> {
     const view = await checkedView(buffered.sizes, () => buffered.view());
-    const index = await consistentIndexOf(view);
+    const index = await readConsistentIndex(view);
     const { revision, compactRevision } = this.#states[readPosition(() => index).index]!;
     const mains: number[] = [];
     for await (const { keys } of view.scan("key"))

@@ -90,7 +90,7 @@ export const CPU_SECONDS: Readonly<Record<string, number>> = {
   "packages/mvcc/src/key-index/tree-index.model.test.ts": 6,
   "packages/mvcc/src/read/range.large.test.ts": 7,
   "packages/mvcc/src/read/unread-records.test.ts": 4,
-  "packages/mvcc/src/record/checked-view.test.ts": 9,
+  "packages/mvcc/src/check/size-check.test.ts": 9,
   "packages/mvcc/src/record/record-arena.test.ts": 4,
   "packages/mvcc/src/recovery/checkpoint/checkpointer.model.test.ts": 5,
   "packages/mvcc/src/recovery/checkpoint/many-deletions.test.ts": 4,

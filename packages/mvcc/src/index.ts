@@ -1,6 +1,8 @@
 export { BufferedBackend } from "./buffer/buffered-backend.js";
 export type { EngineMeter } from "./buffer/buffered-backend-options.js";
 export type { BufferedStore } from "./buffer/buffered-store.js";
+export { checkStore, verifiedView } from "./check/digest-check.js";
+export { checkedView } from "./check/size-check.js";
 export type { Compaction } from "./compaction/compactor.js";
 export type { HashCaller, Hashes, RevisionHash } from "./compaction/hasher.js";
 export { isLoss, MvccError } from "./error.js";
@@ -18,7 +20,6 @@ export type { GatheredRead } from "./read/gathered-reads.js";
 export type { RangeChunk } from "./read/range-stream.js";
 export type { LatestRecord } from "./read/read-latest.js";
 export type { RangeReader } from "./read/time-slices.js";
-export { checkedView } from "./record/checked-view.js";
 export { encodeKeyValue, KeyValueReader } from "./record/key-value.js";
 export {
   decodeMetaRevision,
@@ -31,12 +32,6 @@ export {
 } from "./record/revision-key.js";
 export { Slab } from "./record/slab.js";
 export { decodeStored, requireBytes, storedNumber } from "./record/stored-value.js";
-export { verifiedView } from "./record/verified-view.js";
-export {
-  type CheckOptions,
-  checkStore,
-  consistentIndexOf,
-} from "./recovery/check-store.js";
 export { ArrivingIndex } from "./recovery/checkpoint/arriving-index.js";
 export { INDEX_ENDING, TOMBSTONES_ENDING } from "./recovery/checkpoint/checkpoint-location.js";
 export type { CheckpointOptions } from "./recovery/checkpoint/checkpointer.js";

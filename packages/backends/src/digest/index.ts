@@ -6,4 +6,9 @@ export {
   isConsistentIndex,
   StoreDigest,
 } from "./store-digest.js";
-export { readConsistentIndex, scanWithoutDigest, verifiedScan } from "./verified-scan.js";
+export {
+  comparedBatches,
+  readConsistentIndex,
+  scanWithoutDigest,
+  verifiedScan,
+} from "./verified-scan.js";

@@ -1,3 +1,4 @@
+import type { FastBatch } from "../fast-paths.js";
 import type { Bucket, ScanBatch, View } from "../port.js";
 import { PackedBatch, packedOf } from "../scan/packed-batch.js";
 import { CONSISTENT_INDEX_BYTES, isConsistentIndex, StoreDigest } from "./store-digest.js";
@@ -12,19 +13,38 @@ type Source = Pick<View, "scan">;
 export function verifiedScan(source: Source, errorOf: (difference: string) => Error): View["scan"] {
   const scan = scanWithoutDigest(source);
   let stored: Promise<Uint8Array | undefined> | undefined;
-  async function* scanWhole(bucket: Bucket): AsyncGenerator<ScanBatch, void> {
+  async function* scanWhole(bucket: Bucket): AsyncGenerator<FastBatch, void> {
     stored ??= readConsistentIndex(source);
     const expected = StoreDigest.decode(await stored);
-    const found = new StoreDigest();
-    for await (const batch of scan(bucket)) {
-      if (expected !== undefined) found.addBatch(bucket, batch);
-      yield batch;
-    }
-    const difference = expected?.differenceOf(found, bucket);
-    if (difference !== undefined) throw errorOf(difference);
+    if (expected === undefined) yield* scan(bucket);
+    else
+      yield* comparedBatches(bucket, scan(bucket), { expected, found: new StoreDigest(), errorOf });
   }
   return (bucket, range) =>
     (range?.start ?? range?.end) === undefined ? scanWhole(bucket) : scan(bucket, range);
+}
+
+export interface Comparison {
+  /** Undefined for a store without a digest, which passes. */
+  readonly expected: StoreDigest | undefined;
+  /** Gets the bucket's records; it must have none of them yet. */
+  readonly found: StoreDigest;
+  /** Makes the error from the description of a difference. */
+  readonly errorOf: (difference: string) => Error;
+}
+
+/** Passes on all batches of a bucket, and fails instead of ending if they don't fit the digest. */
+export async function* comparedBatches(
+  bucket: Bucket,
+  batches: AsyncIterable<FastBatch>,
+  { expected, found, errorOf }: Comparison,
+): AsyncGenerator<FastBatch, void> {
+  for await (const batch of batches) {
+    found.addBatch(bucket, batch);
+    yield batch;
+  }
+  const difference = expected?.differenceOf(found, bucket);
+  if (difference !== undefined) throw errorOf(difference);
 }
 
 /** The scans of a view, with `consistent_index` as etcd writes it. Nothing is compared. */

@@ -1,11 +1,11 @@
 import { apiError } from "@kvorum/api";
 import type { Bucket } from "@kvorum/backends";
 import { type MainRevision, turn, utf8 } from "@kvorum/base";
+import { verifiedView } from "../check/digest-check.js";
 import { emptyRevision } from "../key-index/found-revision.js";
 import { limits } from "../limits.js";
 import { BatchCursor } from "../record/batch-cursor.js";
 import { KeyValueReader } from "../record/key-value.js";
-import { verifiedView } from "../record/verified-view.js";
 import type { StoreState } from "../store-state.js";
 import { CrcGatherer, RevisionHasher } from "./revision-hasher.js";
 

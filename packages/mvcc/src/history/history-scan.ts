@@ -1,8 +1,8 @@
 import { type MainRevision, rethrowInvariant } from "@kvorum/base";
 import type { RecordStore } from "../buffer/record-store.js";
+import { checkedView } from "../check/size-check.js";
 import { limits } from "../limits.js";
 import type { BatchCursor } from "../record/batch-cursor.js";
-import { checkedView } from "../record/checked-view.js";
 import { nextBatches } from "../record/next-batches.js";
 import { encodeRevisionKey } from "../record/revision-key.js";
 import type { History, Revision } from "../types.js";
@@ -109,7 +109,7 @@ export class HistoryScan {
     const records = this.#records;
     const { main, sub } = this.#unloaded;
     const range = { start: encodeRevisionKey(main, sub), end: encodeRevisionKey(endMain, 0) };
-    const view = await checkedView(records.sizes, () => records.engineView(), endMain);
+    const view = await checkedView(records.sizes, () => records.engineView(), { endMain });
     const cursors = await nextBatches(view, range);
     // A long revision may have more batches than one view gives.
     const cut = cursors[limits.scanViewBatches - 1];

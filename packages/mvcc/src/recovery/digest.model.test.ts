@@ -16,22 +16,24 @@ import {
   SimulatedClock,
   utf8,
 } from "@kvorum/base";
+import { nodeClock } from "@kvorum/base/node";
 import { expect, test } from "vitest";
 import { BufferedBackend } from "../buffer/buffered-backend.js";
+import { checkStore, SMALL_BUCKETS, verifiedView } from "../check/digest-check.js";
 import { isLoss } from "../error.js";
-import { verifiedView } from "../record/verified-view.js";
 import { Store } from "../store.js";
 import { contentOf, ForgetfulEngine, nameOf } from "../testing/forgetful-engine.js";
 import { FakeLeases } from "../testing/open-store.js";
 import { RandomRequests } from "../testing/random-requests.js";
 import { copyOf, mortal, settled } from "../testing/simulated-process.js";
-import { checkStore, SMALL_BUCKETS } from "./check-store.js";
 import {
   INDEX_ENDING,
   removeIfPresent,
   TOMBSTONES_ENDING,
 } from "./checkpoint/checkpoint-location.js";
 import { scrubStore } from "./scrub-store.js";
+
+const UNPACED = { clock: nodeClock, pauseFactor: () => 0, isStopped: () => false };
 
 // KVORUM_SEED repeats a run, KVORUM_SEEDS makes more of each kind.
 const GIVEN_SEED = process.env.KVORUM_SEED;
@@ -176,7 +178,7 @@ class Run {
       this.#write(life);
       if (this.#prng.below(3) === 0) await this.#clock.run(this.#prng.below(12));
       // These run beside writes and compactions.
-      if (this.#prng.below(20) === 0) scrubStore(buffered).catch(note);
+      if (this.#prng.below(20) === 0) scrubStore(buffered, UNPACED).catch(note);
       if (this.#prng.below(40) === 0) store.hash().catch(note);
     }
     this.#engine.forget = undefined;
@@ -192,7 +194,7 @@ class Run {
     if (this.#alarms.length > 0) return;
     await buffered.flush();
     const damaged = await this.#engine.damagedBuckets(backend);
-    const error = await scrubStore(buffered).catch((thrown: unknown) => thrown);
+    const error = await scrubStore(buffered, UNPACED).catch((thrown: unknown) => thrown);
     if (damaged.length > 0) expect(error, `a scrub of ${damaged}`).toSatisfy(isLoss);
     if (!this.#hasStruck) expect(error, "a false alarm").toBeUndefined();
   }

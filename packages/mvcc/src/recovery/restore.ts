@@ -2,21 +2,20 @@ import type { Backend, View } from "@kvorum/backends";
 import { CONSISTENT_INDEX_KEY, StoreDigest } from "@kvorum/backends/digest";
 import { latin1ToBytes, rethrowInvariant, utf8 } from "@kvorum/base";
 import type { RecordStore } from "../buffer/record-store.js";
-import { isLoss } from "../error.js";
+import { compareBuckets, SMALL_BUCKETS } from "../check/digest-check.js";
+import { checkedView } from "../check/size-check.js";
+import { isLoss, lossError } from "../error.js";
 import type { TreeIndex } from "../key-index/tree-index.js";
 import { KeysByLease } from "../lease/keys-by-lease.js";
 import type { LeaseAttachments } from "../lease/lease-attachments.js";
 import { limits } from "../limits.js";
-import { checkedView } from "../record/checked-view.js";
 import { RecordSizes } from "../record/record-sizes.js";
 import { decodeMetaRevision, encodeRevisionKey } from "../record/revision-key.js";
 import type { RevisionGap, StrayRecord } from "../types.js";
-import { digestOfBuckets, requireDigest, SMALL_BUCKETS } from "./check-store.js";
 import { type CheckpointLocation, removeCheckpoint } from "./checkpoint/checkpoint-location.js";
 import type { CurrentCheckpoint } from "./checkpoint/checkpointer.js";
-import { fits } from "./checkpoint/fits.js";
 import { type LoadedCheckpoint, loadCheckpoint } from "./checkpoint/load-checkpoint.js";
-import { matchDigest } from "./checkpoint/match-digest.js";
+import { fits, matchDigest } from "./checkpoint/match-store.js";
 import { Restorer } from "./restorer.js";
 
 export const SCHEDULED_COMPACT_KEY = utf8("scheduledCompactRev");
@@ -143,8 +142,7 @@ async function readVerified(
 ): Promise<ReadIndex> {
   const { records, checkpoints, signal } = options;
   const stored = records.digest;
-  const found = await digestOfBuckets(view, SMALL_BUCKETS, { signal });
-  requireDigest({ stored, found }, SMALL_BUCKETS);
+  const found = await compareBuckets(view, stored, { buckets: SMALL_BUCKETS, signal });
   // Without a digest the checkpoint can't prove what the store holds, only that records are lost.
   const sizes = stored === undefined ? new RecordSizes() : records.sizes;
   const engineRecord = (main: number, sub: number) => records.engineRecord(main, sub);
@@ -156,7 +154,8 @@ async function readVerified(
   const whole = isResumed ? await checkedView(sizes, async () => view) : view;
   const index = await restorer.scan(whole, signal);
   records.sizes.addTo(found);
-  requireDigest({ stored, found }, ["key"]);
+  const difference = stored?.differenceOf(found, "key");
+  if (difference !== undefined) throw lossError(difference);
   records.digest ??= found;
   if (resumed !== undefined) await removeCheckpoint(checkpoints!);
   return { index, restorer };

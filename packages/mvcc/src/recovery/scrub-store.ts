@@ -1,90 +1,103 @@
-import { readConsistentIndex, StoreDigest } from "@kvorum/backends/digest";
-import { bytesToLatin1 } from "@kvorum/base";
+import { bytesToLatin1, type Clock, Pacer } from "@kvorum/base";
 import type { RecordStore } from "../buffer/record-store.js";
+import { checkStore, SMALL_BUCKETS } from "../check/digest-check.js";
+import { checkedView } from "../check/size-check.js";
 import { lossError } from "../error.js";
 import { BatchCursor } from "../record/batch-cursor.js";
-import { checkedView, lostRecords } from "../record/checked-view.js";
 import { encodeRevisionKey, revisionKeyMain, revisionKeySub } from "../record/revision-key.js";
-import type { Revision } from "../types.js";
-import { type CheckOptions, digestOfBuckets, requireDigest, SMALL_BUCKETS } from "./check-store.js";
 import { limits } from "./checkpoint/limits.js";
 
+export interface ScanPace {
+  readonly clock: Clock;
+  /** The ratio of pause to reading time. Called before each pause. */
+  readonly pauseFactor: () => number;
+  /** True ends the scan early, without an error. */
+  readonly isStopped: () => boolean;
+}
+
+export interface PacedScanOptions extends ScanPace {
+  readonly records: RecordStore;
+  /** The first and the last main revision to read; the engine has committed them. */
+  readonly from: number;
+  readonly upTo: number;
+  /** Also fails if the engine still has a record that a compaction has deleted. */
+  readonly findsLostDeletions?: boolean;
+}
+
 /**
- * `checkStore` for a store that is in use. It may take hours, so no view stays open for long, and
- * `pace` is called between views. The revisions therefore can't be summed. They are compared one by
- * one with `RecordSizes`, which matched the digest at the start and has changed with it since.
- * Abort it before the store is closed.
+ * Checks all of a store that is in use. That may take hours, so no view stays open for long: the
+ * small buckets are compared with the digest, and the revisions with their sizes. Stop it before
+ * the store is closed.
  * @throws MvccError "LOST"; BackendError of the scan
  */
-export async function scrubStore(records: RecordStore, options: CheckOptions = {}): Promise<void> {
-  const { signal, pace, onProgress } = options;
-  const { sizes } = records;
-  const endMain = sizes.lastPutMain + 1;
-  let doneBytes = 0;
-  const advance = async (bytes: number): Promise<void> => {
-    doneBytes += bytes;
-    onProgress?.(doneBytes);
-    await pace?.(bytes);
-    signal?.throwIfAborted();
-  };
-  await advance(await scrubSmallBuckets(records, signal));
-  const end = encodeRevisionKey(endMain, 0);
-  let from: Revision = { main: 0, sub: 0 };
-  for (let hasMore = true; hasMore; ) {
-    let [batches, bytes] = [0, 0];
-    const view = await checkedView(sizes, () => records.engineView(), endMain);
-    try {
-      const start = encodeRevisionKey(from.main, from.sub);
-      for await (const batch of view.scan("key", { start, end })) {
-        signal?.throwIfAborted();
-        const cursor = new BatchCursor(batch);
-        bytes += await compareRevisions(records, cursor, from);
-        from = revisionAfter(cursor);
-        cursor.recycle();
-        if (++batches === limits.viewBatches) break;
-      }
-      hasMore = batches === limits.viewBatches;
-    } finally {
-      await view.close();
+export async function scrubStore(records: RecordStore, pace: ScanPace): Promise<void> {
+  const upTo = records.sizes.lastPutMain;
+  // Opening this view also commits all revisions so far.
+  const view = await records.view();
+  await checkStore(view, { buckets: SMALL_BUCKETS }).finally(() => view.close());
+  for await (const _ of pacedScan({ ...pace, records, from: 0, upTo, findsLostDeletions: true }));
+}
+
+/**
+ * A throttled background scan of the committed records of bucket "key", through `checkedView`. A
+ * batch is valid until the next is requested: fresh memory for a whole store would keep the
+ * collector busy.
+ *
+ * Each view serves a few batches and is closed before the pause, since an engine can't reuse what a
+ * view pins, and its own checks wait for scans. So a compaction may delete records in between.
+ * Under a CPU limit the scan also sleeps briefly between batches, and at least as long between
+ * views.
+ * @throws (while iterating) BackendError "CORRUPT" naming the file; MvccError "LOST"
+ */
+export async function* pacedScan(options: PacedScanOptions): AsyncGenerator<BatchCursor, void> {
+  const { clock, pauseFactor, isStopped } = options;
+  for (let start = encodeRevisionKey(options.from, 0); !isStopped(); ) {
+    const startMs = clock.nowMs();
+    const pacer = new Pacer("background_scan", clock);
+    let sleptMs = 0;
+    const next = yield* scanSome(options, start, async () => {
+      const sleepMs = pauseFactor() > 0 ? pacer.cpuSleepMs(limits.batchWorkMs) : 0;
+      sleptMs += sleepMs;
+      if (sleepMs > 0) await pacer.sleep(sleepMs);
+      return sleptMs < limits.pauseMsMax;
+    });
+    if (next === undefined) return;
+    start = next;
+    let leftMs = Math.max(sleptMs, (clock.nowMs() - startMs - sleptMs) * pauseFactor());
+    for (; leftMs > 0 && !isStopped(); leftMs -= limits.pauseMsMax) {
+      await pacer.sleep(Math.min(leftMs, limits.pauseMsMax));
     }
-    await advance(bytes);
   }
 }
 
 /**
- * Checks that the committed revisions from `from` to the end of a batch are exactly those that the
- * store counts. It leaves the cursor at the last record.
- * @returns the bytes of the batch's keys and values
- * @throws MvccError "LOST"
+ * @param betweenBatches answers whether this view may serve another
+ * @returns where to go on; undefined at the end
  */
-export async function compareRevisions(
-  records: RecordStore,
-  cursor: BatchCursor,
-  from: Revision,
-): Promise<number> {
-  const { sizes } = records;
-  const uncounted: Buffer[] = [];
-  let totalBytes = 0;
-  for (let i = 0; i < cursor.count; i++) {
-    cursor.moveTo(i);
-    const { main, sub, bytes } = cursor;
-    const expected = sizes.of(main, sub);
-    totalBytes += bytes;
-    if (expected === 0) uncounted.push(cursor.copyKey());
-    else if (expected !== bytes) {
-      const what = `revision ${main}.${sub} has ${bytes} bytes instead of ${expected}`;
-      throw lossError(`the engine has lost a write to bucket "key": ${what}`);
+async function* scanSome(
+  { records, upTo, isStopped, findsLostDeletions }: PacedScanOptions,
+  start: Buffer,
+  betweenBatches: () => Promise<boolean>,
+): AsyncGenerator<BatchCursor, Buffer | undefined> {
+  let batches = 0;
+  const view = await checkedView(records.sizes, () => records.engineView(), {
+    endMain: upTo + 1,
+    onUncounted: findsLostDeletions ? (keys) => requireDeleted(records, keys) : undefined,
+  });
+  try {
+    for await (const batch of view.scan("key", { start, end: encodeRevisionKey(upTo + 1, 0) })) {
+      const cursor = new BatchCursor(batch);
+      yield cursor;
+      cursor.moveTo(cursor.count - 1);
+      const next = encodeRevisionKey(cursor.main, cursor.sub + 1);
+      cursor.recycle();
+      if (isStopped() || ++batches === limits.viewBatches) return next;
+      if (!(await betweenBatches())) return next;
     }
+    return undefined;
+  } finally {
+    await view.close();
   }
-  const to = revisionAfter(cursor);
-  const lacking = sizes.countStored(from, to) - (cursor.count - uncounted.length);
-  if (lacking > 0) throw lostRecords(lacking, { from, to });
-  if (uncounted.length > 0) await requireDeleted(records, uncounted);
-  return totalBytes;
-}
-
-export function revisionAfter({ main, sub }: Revision): Revision {
-  return { main, sub: sub + 1 };
 }
 
 /** A compaction may have deleted these records since the view was taken, so a new view decides. */
@@ -99,23 +112,6 @@ async function requireDeleted(records: RecordStore, keys: readonly Buffer[]): Pr
       const what = `revision ${revisionKeyMain(key)}.${revisionKeySub(key)} should not be there`;
       throw lossError(`the engine has lost a deletion in bucket "key": ${what}`);
     }
-  } finally {
-    await view.close();
-  }
-}
-
-/** Also commits all revisions so far. @returns the bytes that were read */
-async function scrubSmallBuckets(records: RecordStore, signal?: AbortSignal): Promise<number> {
-  let readBytes = 0;
-  const onProgress = (doneBytes: number): void => {
-    readBytes = doneBytes;
-  };
-  const view = await records.view();
-  try {
-    const stored = StoreDigest.decode(await readConsistentIndex(view));
-    const found = await digestOfBuckets(view, SMALL_BUCKETS, { signal, onProgress });
-    requireDigest({ stored, found }, SMALL_BUCKETS);
-    return readBytes;
   } finally {
     await view.close();
   }

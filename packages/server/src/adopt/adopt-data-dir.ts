@@ -10,7 +10,7 @@ import { readBoltFile } from "@kvorum/backends/boltfile";
 import { type LogIndex, messageOf, shellWord } from "@kvorum/base";
 import type { Conversion } from "../convert/conversion.js";
 import { refuseVolatile } from "../convert/convert-data-dir.js";
-import { copyToEngine, type NewStore } from "../convert/copy-to-engine.js";
+import { type ConversionTarget, copyToEngine } from "../convert/copy-to-engine.js";
 import { measureSample } from "../convert/estimate.js";
 import { type ConversionPlan, planCopy } from "../convert/plan.js";
 import { ConversionProgress, type ProgressOptions } from "../convert/progress.js";
@@ -163,7 +163,7 @@ async function convert(adoption: Adoption): Promise<Omit<AdoptionReport, "cluste
   const conversion: Conversion = { options, source, memberDirectory, progress };
   const name = receivedName(position.index, 0xc0);
   const warn = (message: string) => logger.warn(message);
-  const target: NewStore = { ...locked, engine, warn, name, index: position.index };
+  const target: ConversionTarget = { ...locked, engine, warn, name, index: position.index };
   const planned = await planCopy(conversion, {
     view: viewOfBolt(bolt),
     expectedBytes: bolt.sizeBytes,

@@ -15,6 +15,7 @@ import {
 import { cleanUpAfter, type FileSystem, messageOf } from "@kvorum/base";
 import type { OpenedRaftLog } from "../consensus/log/open-raft-log.js";
 import { confStateOf } from "../consensus/open-raft-node.js";
+import { type ContentHashes, totalOf } from "../convert/content-hashes.js";
 import { type Conversion, verifyCopy } from "../convert/conversion.js";
 import {
   type ConvertOptions,
@@ -22,7 +23,6 @@ import {
   SAVE_A_SNAPSHOT,
   withSource,
 } from "../convert/convert-data-dir.js";
-import { type StoreDigest, totalOf } from "../convert/digest.js";
 import { refuseAboveQuota } from "../convert/estimate.js";
 import { type SourceStore, viewToRead } from "../convert/open-source.js";
 import {
@@ -111,13 +111,13 @@ async function convert(
     keptPath: await findKeptDatabase(fs, dataDir),
   };
   const planned = await planDatabase(options, source, conversion);
-  const { plan, digest } = planned;
+  const { plan, hashes } = planned;
   if (log === undefined) return { ...plan, ...facts, afterBytes: undefined };
   // Both etcd and Kvorum remove files with such a name when they start.
   const database = join(dataDir.snapDirectory, "tmp-etcd-db");
   let afterBytes: number;
   try {
-    afterBytes = await writeVerified(conversion, database, digest).catch((error: unknown) => {
+    afterBytes = await writeVerified(conversion, database, hashes).catch((error: unknown) => {
       throw explainFullDisk(error, plan);
     });
     refuseAboveQuota({ ...plan, afterBytes, margin: 1, quotaBytes: options.quotaBytes });
@@ -185,10 +185,10 @@ async function measureBolt({ runs }: RecordSample): Promise<number> {
 async function writeVerified(
   conversion: Conversion,
   path: string,
-  digest: StoreDigest,
+  hashes: ContentHashes,
 ): Promise<number> {
   const { options, source, progress } = conversion;
-  const totalBytes = totalOf(digest, "bytes");
+  const totalBytes = totalOf(hashes, "bytes");
   const file = await options.fs.open(path, "create");
   try {
     progress.begin("copying", totalBytes);
@@ -197,7 +197,7 @@ async function writeVerified(
     const sizeBytes = await writing.finally(() => view.close());
     await file.sync();
     progress.begin("verifying", totalBytes);
-    await verifyCopy(conversion, viewOfBolt(await readBoltFile(file)), digest);
+    await verifyCopy(conversion, viewOfBolt(await readBoltFile(file)), hashes);
     return sizeBytes;
   } finally {
     await file.close();

@@ -1,5 +1,5 @@
 import type { Backend, Bucket } from "@kvorum/backends";
-import { consistentIndexOf, verifiedView } from "@kvorum/mvcc";
+import { checkStore } from "@kvorum/mvcc";
 
 /** The start looks up single keys in these buckets before it opens the store. */
 const ASKED_BY_NAME: readonly Bucket[] = ["members", "members_removed", "meta"];
@@ -12,11 +12,5 @@ const ASKED_BY_NAME: readonly Bucket[] = ["members", "members_removed", "meta"];
  */
 export async function checkBuckets(backend: Backend): Promise<void> {
   const view = await backend.view();
-  try {
-    await consistentIndexOf(view);
-    const verified = verifiedView(view);
-    for (const bucket of ASKED_BY_NAME) for await (const _ of verified.scan(bucket));
-  } finally {
-    await view.close();
-  }
+  await checkStore(view, { buckets: ASKED_BY_NAME }).finally(() => view.close());
 }

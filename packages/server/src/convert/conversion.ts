@@ -2,7 +2,12 @@
 import type { FastView } from "@kvorum/backends";
 import type { FileSystem } from "@kvorum/base";
 import { StorageError } from "../storage/storage-error.js";
-import { type BatchListener, differenceOf, digestOf, type StoreDigest } from "./digest.js";
+import {
+  type BatchListener,
+  type ContentHashes,
+  differenceOf,
+  hashesOf,
+} from "./content-hashes.js";
 import type { ConversionProgress } from "./progress.js";
 
 export interface Conversion {
@@ -23,13 +28,13 @@ export interface Conversion {
 }
 
 /** Reads a whole view as one step of the conversion, and closes it. */
-export async function digestAndClose(
+export async function hashAndClose(
   { options, progress }: Conversion,
   view: FastView,
   onBatch?: BatchListener,
-): Promise<StoreDigest> {
+): Promise<ContentHashes> {
   try {
-    return await digestOf(view, (bucket, records, bytes) => {
+    return await hashesOf(view, (bucket, records, bytes) => {
       options.signal?.throwIfAborted();
       onBatch?.(bucket, records, bytes);
       progress.advance(bytes);
@@ -46,9 +51,9 @@ export async function digestAndClose(
 export async function verifyCopy(
   conversion: Conversion,
   view: FastView,
-  source: StoreDigest,
+  source: ContentHashes,
 ): Promise<void> {
-  const difference = differenceOf({ source, copy: await digestAndClose(conversion, view) });
+  const difference = differenceOf({ source, copy: await hashAndClose(conversion, view) });
   if (difference === undefined) return;
   throw new StorageError(
     "CORRUPT",

@@ -1,6 +1,6 @@
 // Converts a stopped member's store to another engine, or rewrites it with the same one.
 //
-//   recover -> read: digest, sample -> estimate -> copy -> verify -> switch -> remove the old store
+//   recover -> read: hashes, sample -> estimate -> copy -> verify -> switch -> remove the old store
 //
 // The switch is one atomic write of engine.json. Until then the old store is the member's, and after
 // it the new one; a start removes whichever is left over. The WAL is not touched, so ids, term, vote
@@ -19,7 +19,7 @@ import { storedEngineOf } from "../storage/engine-file.js";
 import { receivedName } from "../storage/received-marks.js";
 import { StorageError } from "../storage/storage-error.js";
 import type { Conversion } from "./conversion.js";
-import { copyToEngine, type NewStore } from "./copy-to-engine.js";
+import { type ConversionTarget, copyToEngine } from "./copy-to-engine.js";
 import { measureSample } from "./estimate.js";
 import { type OpenSourceOptions, openSource, type SourceStore, viewToRead } from "./open-source.js";
 import { type ConversionReport, planCopy } from "./plan.js";
@@ -88,7 +88,7 @@ async function convert(
   const { dataDir, position } = source;
   const name = newStoreName(source);
   const context = installContext({ ...options, engine: options.to }, dataDir);
-  const target: NewStore = { ...context, name, index: position.index };
+  const target: ConversionTarget = { ...context, name, index: position.index };
   const checkpoint = await options.fs.stat(checkpointPath(dataDir.engineDirectory) + INDEX_ENDING);
   const member = { fs: options.fs, paths: dataDir, applied: position.index };
   const demands = dataDir.hasWal ? await kvorumStartDemands(member) : [];

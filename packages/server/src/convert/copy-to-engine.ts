@@ -6,13 +6,13 @@ import { type BuildContext, buildStore } from "../state/install-snapshot.js";
 import { openerOfRecords } from "../state/received-stores.js";
 import { removeStore } from "../state/remove-store.js";
 import { DiskReserve } from "../storage/snapshot/disk-reserve.js";
+import { totalOf } from "./content-hashes.js";
 import { type Conversion, verifyCopy } from "./conversion.js";
-import { totalOf } from "./digest.js";
 import { refuseAboveQuota } from "./estimate.js";
 import { explainFullDisk, type PlannedCopy, recheckSpace } from "./plan.js";
 
 /** The store that a conversion builds. */
-export interface NewStore extends BuildContext {
+export interface ConversionTarget extends BuildContext {
   /** The name of its directory within the member's directory. */
   readonly name: string;
   /** The source's applied index. */
@@ -25,7 +25,7 @@ export interface NewStore extends BuildContext {
  */
 export async function copyToEngine(
   conversion: Conversion,
-  target: NewStore,
+  target: ConversionTarget,
   planned: PlannedCopy,
 ): Promise<number> {
   const sizeBytes = await buildVerified(conversion, target, planned);
@@ -35,13 +35,13 @@ export async function copyToEngine(
 
 async function buildVerified(
   conversion: Conversion,
-  target: NewStore,
+  target: ConversionTarget,
   planned: PlannedCopy,
 ): Promise<number> {
-  const { plan, digest } = planned;
+  const { plan, hashes } = planned;
   const { options, source, progress } = conversion;
   const { fs, engine, warn, name, index } = target;
-  const totalBytes = totalOf(digest, "bytes");
+  const totalBytes = totalOf(hashes, "bytes");
   const open = async (directory: string): Promise<Backend> => {
     progress.begin("copying", totalBytes);
     await copyRecords(conversion, target, directory);
@@ -57,7 +57,7 @@ async function buildVerified(
     const view = await backend.view();
     // The comparison with the source is stricter than the digest's, and blames the right store.
     const copy = { scan: scanWithoutDigest(view), close: () => view.close() };
-    await verifyCopy(conversion, copy, digest);
+    await verifyCopy(conversion, copy, hashes);
     return backend.stat().sizeBytes;
   };
   try {
@@ -76,7 +76,7 @@ async function buildVerified(
 
 async function copyRecords(
   { options, source, memberDirectory, progress }: Conversion,
-  target: NewStore,
+  target: ConversionTarget,
   directory: string,
 ): Promise<void> {
   const { takesCompressed }: FastEngine = target.engine;

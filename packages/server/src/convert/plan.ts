@@ -1,7 +1,7 @@
 // The first step of a conversion: read the source, and refuse a copy that can't succeed.
 import type { FastView } from "@kvorum/backends";
-import { type Conversion, digestAndClose } from "./conversion.js";
-import { type StoreDigest, totalOf } from "./digest.js";
+import { type ContentHashes, totalOf } from "./content-hashes.js";
+import { type Conversion, hashAndClose } from "./conversion.js";
 import {
   type DiskSpace,
   isShort,
@@ -32,8 +32,8 @@ export interface ConversionReport extends ConversionPlan {
 
 export interface PlannedCopy {
   readonly plan: ConversionPlan;
-  /** The source's digest. */
-  readonly digest: StoreDigest;
+  /** The source's hashes. */
+  readonly hashes: ContentHashes;
   readonly demands: PlanOptions["demands"];
 }
 
@@ -61,10 +61,10 @@ export async function planCopy(
   const { fs, quotaBytes } = options;
   const sample = new RecordSample();
   progress.begin("reading", expectedBytes);
-  const digest = await digestAndClose(conversion, view, (bucket, records) =>
+  const hashes = await hashAndClose(conversion, view, (bucket, records) =>
     sample.add(bucket, records),
   );
-  const recordBytes = totalOf(digest, "bytes");
+  const recordBytes = totalOf(hashes, "bytes");
   const disksFor = (storeBytes: number): Promise<DiskSpace[]> => {
     const bytes = Math.ceil(DISK_FACTOR * (storeBytes + checkpointBytes)) + DISK_EXTRA_BYTES;
     return spaceByDisk(fs, [{ directory, convertingBytes: bytes, startBytes: bytes }, ...demands]);
@@ -78,7 +78,7 @@ export async function planCopy(
     : Math.ceil((sampleBytes * recordBytes) / sample.bytes);
   const [storeDisk, ...otherDisks] = await disksFor(estimatedBytes);
   const plan: ConversionPlan = {
-    records: totalOf(digest, "records"),
+    records: totalOf(hashes, "records"),
     beforeBytes: source.stat().sizeBytes,
     estimatedBytes,
     ...storeDisk!,
@@ -88,7 +88,7 @@ export async function planCopy(
   refuseAboveQuota({ ...plan, afterBytes: estimatedBytes, margin, quotaBytes });
   if (isShort(plan)) throw tooLittleDisk(plan);
   refuseShortStart(plan.otherDisks);
-  return { plan, digest, demands };
+  return { plan, hashes, demands };
 }
 
 /**

@@ -1,5 +1,5 @@
 import { join } from "node:path";
-import { type MemberId, messageOf, Pacer, rethrowInvariant, type Timer } from "@kvorum/base";
+import { type MemberId, messageOf, rethrowInvariant, type Timer } from "@kvorum/base";
 import { scrubStore } from "@kvorum/mvcc";
 import type { MemberOptions } from "../member-options.js";
 import { isCorruption } from "../state/is-corruption.js";
@@ -35,7 +35,6 @@ const RETRY_MS = 600_000;
 export class Scrubber {
   readonly #options: ScrubberOptions;
   readonly #path: string;
-  readonly #pacer: Pacer;
   readonly #stopping = new AbortController();
   #timer: Timer | undefined;
   #running: Promise<void> | undefined;
@@ -44,7 +43,6 @@ export class Scrubber {
   constructor(options: ScrubberOptions) {
     this.#options = options;
     this.#path = join(options.memberDirectory, "last-scrub");
-    this.#pacer = new Pacer("background_scan", options.member.clock);
   }
 
   /** The wall-clock time of the last successful scrub, even before a restart; undefined if none. */
@@ -66,7 +64,6 @@ export class Scrubber {
   async stop(): Promise<void> {
     this.#stopping.abort();
     this.#timer?.clear();
-    this.#pacer.wake();
     await this.#running;
   }
 
@@ -124,14 +121,9 @@ export class Scrubber {
     const { opened, member } = this.#options;
     const { buffered } = opened;
     const { signal } = this.#stopping;
-    let stepStartMs = member.clock.nowMs();
-    const pace = async (): Promise<void> => {
-      signal.throwIfAborted();
-      await this.#pacer.pace(member.clock.nowMs() - stepStartMs, PAUSE_FACTOR);
-      if (opened.buffered !== buffered) throw new Error("the store was replaced");
-      stepStartMs = member.clock.nowMs();
-    };
-    await scrubStore(buffered, { signal, pace });
+    const isStopped = () => signal.aborted || opened.buffered !== buffered;
+    await scrubStore(buffered, { clock: member.clock, pauseFactor: () => PAUSE_FACTOR, isStopped });
+    if (isStopped()) throw new Error("the scrub was stopped, or the store was replaced");
   }
 
   #nextDelayMs(): number | undefined {

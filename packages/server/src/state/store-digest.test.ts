@@ -29,6 +29,8 @@ import { isCorruption } from "./is-corruption.js";
 import { type OpenedStore, openStore } from "./open-store.js";
 import { writeDigest } from "./testing/write-digest.js";
 
+const UNPACED = { clock: nodeClock, pauseFactor: () => 0, isStopped: () => false };
+
 const PUT = etcdserverpb.PutRequest.decode(new Uint8Array(0));
 const POSITION = { index: 50, term: 3 };
 const directory = "/db";
@@ -91,7 +93,7 @@ describe.each(["lmdb", "leveldb?values=zstd", "sqlite", "memory"])("on %s", (nam
       await withView(viewOf(opened), asBolt),
       await withView(viewOf(opened), asRecords),
     ];
-    await scrubStore(opened.buffered);
+    await scrubStore(opened.buffered, UNPACED);
     expect(digestOf(opened.backend)?.count("key")).toBe(5);
     const withDigest = await seen();
     opened.buffered.digest = undefined;
@@ -112,7 +114,7 @@ describe.each(["lmdb", "leveldb?values=zstd", "sqlite", "memory"])("on %s", (nam
       () => withView(viewOf(opened), (view) => asBolt({ ...view, scan: unchecked(opened) })),
       () => withView(opened.backend.view(), checkStore),
       () => opened.store.hash(),
-      () => scrubStore(opened.buffered),
+      () => scrubStore(opened.buffered, UNPACED),
     ];
     for (const read of name === "memory" ? reads.toSpliced(2, 1) : reads) {
       const error = await read().catch((thrown: unknown) => thrown);

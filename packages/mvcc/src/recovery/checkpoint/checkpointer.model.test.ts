@@ -10,9 +10,9 @@ import {
 } from "@kvorum/base";
 import { afterEach, expect, test, vi } from "vitest";
 import { BufferedBackend } from "../../buffer/buffered-backend.js";
+import { checkedView } from "../../check/size-check.js";
 import { isLoss } from "../../error.js";
 import { limits as storeLimits } from "../../limits.js";
-import { checkedView } from "../../record/checked-view.js";
 import { Store } from "../../store.js";
 import { FakeLeases, putPosition } from "../../testing/open-store.js";
 import { RandomRequests } from "../../testing/random-requests.js";

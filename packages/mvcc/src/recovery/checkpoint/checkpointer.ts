@@ -1,13 +1,15 @@
-import { Pacer, rethrowInvariant, type Timer, turn } from "@kvorum/base";
+import { cleanUpAfter, Pacer, pause, rethrowInvariant, type Timer, turn } from "@kvorum/base";
 import { isLoss } from "../../error.js";
 import type { RecordTotal } from "../../record/record-sizes.js";
 import type { StoreState } from "../../store-state.js";
 import type { Tombstone } from "../../types.js";
-import { type CorruptionOptions, checkRecords } from "./check-records.js";
+import { pacedScan } from "../scrub-store.js";
 import {
   type CheckpointHeader,
   type CheckpointLocation,
   FORMAT_VERSION,
+  INDEX_ENDING,
+  removeIfPresent,
 } from "./checkpoint-location.js";
 import { CommittedHeads } from "./committed-heads.js";
 import { Delta, type DeltaEnd } from "./delta.js";
@@ -24,7 +26,14 @@ import { limits } from "./limits.js";
 import { TombstoneLog } from "./tombstone-log.js";
 import { writeCheckpoint } from "./write-checkpoint.js";
 
-export interface CheckpointOptions extends CheckpointLocation, DueOptions, CorruptionOptions {
+export interface CheckpointOptions extends CheckpointLocation, DueOptions {
+  /** Called when a record that the start skipped turns out to be corrupt or lost. */
+  readonly onCorruption?: (error: unknown) => void;
+  /**
+   * Tells corruption from a transient error, such as a lack of file descriptors. By default every
+   * error counts as corruption.
+   */
+  readonly isCorruption?: (error: unknown) => boolean;
   /** `limits.lookIntervalMs` when absent. */
   readonly lookIntervalMs?: number;
 }
@@ -103,8 +112,7 @@ export class Checkpointer {
     const { checkpoints, loaded } = options;
     if (loaded !== undefined) {
       this.#use(loaded);
-      const upTo = loaded.deltaEnd.revision;
-      this.startCheck = checkRecords(state, { ...options, upTo, isStopped: () => this.#isStopped });
+      this.startCheck = this.#scrubSkipped(loaded.deltaEnd.revision);
     }
     state.records.onCommitted((generation) => {
       if (this.#delta === undefined && this.#inFlight === undefined) this.#settled.forget();
@@ -336,5 +344,40 @@ export class Checkpointer {
       path,
       error: String(error),
     });
+  }
+
+  /**
+   * Scrubs the records that the start skipped, to find corruption even if no client reads them. The
+   * start has compared the checkpoint with the digest; this compares the engine with the checkpoint.
+   * @param upTo the last revision that the start took from the checkpoint
+   */
+  async #scrubSkipped(upTo: number): Promise<void> {
+    const { records, clock } = this.#state;
+    const { checkpoints, log } = this.#options;
+    const { fs, path, onCorruption, isCorruption = () => true } = checkpoints;
+    const pace = { clock, pauseFactor: () => limits.pauseFactor, isStopped: () => this.#isStopped };
+    let failures = 0;
+    for (let from = 0; !this.#isStopped; await pause(clock, limits.pauseMsMax)) {
+      try {
+        const scan = pacedScan({ ...pace, records, from, upTo, findsLostDeletions: true });
+        for await (const cursor of scan) {
+          cursor.moveTo(cursor.count - 1);
+          from = cursor.main;
+        }
+        return;
+      } catch (error) {
+        rethrowInvariant(error);
+        if (this.#isStopped) return;
+        if (!isCorruption(error)) {
+          const text = "failed to check stored records; trying again";
+          if (failures++ === 0) log?.(text, { error: String(error) });
+          continue;
+        }
+        // Without the checkpoint, the next start reads everything and fails with the cause.
+        await cleanUpAfter(error, () => removeIfPresent(fs, path + INDEX_ENDING));
+        onCorruption?.(error);
+        return;
+      }
+    }
   }
 }

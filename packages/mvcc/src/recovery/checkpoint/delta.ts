@@ -3,12 +3,12 @@ import { KeyValueReader } from "../../record/key-value.js";
 import { headOf } from "../../record/record-head.js";
 import type { RecordTotal } from "../../record/record-sizes.js";
 import type { StoreState } from "../../store-state.js";
+import { type PacedScanOptions, pacedScan } from "../scrub-store.js";
 import { type CheckpointLocation, INDEX_ENDING } from "./checkpoint-location.js";
 import type { CommittedHeads } from "./committed-heads.js";
 import { type DeltaFrame, DeltaFrameWriter, deltaFrameOf } from "./delta-frame.js";
 import { FrameWriter, readFrames } from "./frame-file.js";
 import { limits } from "./limits.js";
-import { type PacedScanOptions, pacedScan } from "./paced-scan.js";
 
 /** How far a checkpoint's file reaches with its delta. */
 export interface DeltaEnd {

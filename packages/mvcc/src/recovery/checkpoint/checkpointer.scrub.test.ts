@@ -8,12 +8,15 @@ import {
 } from "@kvorum/backends";
 import { CONSISTENT_INDEX_KEY } from "@kvorum/backends/digest";
 import { MemoryFileSystem } from "@kvorum/base";
+import { nodeClock } from "@kvorum/base/node";
 import { beforeEach, expect, test } from "vitest";
 import { encodeRevisionKey, revisionKeyMain } from "../../record/revision-key.js";
 import { openStore } from "../../testing/open-store.js";
 import { putOf } from "../../testing/requests.js";
 import { FINISHED_COMPACT_KEY } from "../restore.js";
 import { scrubStore } from "../scrub-store.js";
+
+const UNPACED = { clock: nodeClock, pauseFactor: () => 0, isStopped: () => false };
 
 const PATH = "/checkpoint-db";
 let fs: MemoryFileSystem;
@@ -111,7 +114,7 @@ test("a start amid a compaction's deletions uses the checkpoint, and counts what
   expect(again.buffered.sizes.heldCount).toBe(opened.buffered.sizes.heldCount);
   await again.store.startCheckEnded();
   await again.store.compactionsDone();
-  await scrubStore(again.buffered);
+  await scrubStore(again.buffered, UNPACED);
   expect(lines[0]).toHaveProperty("checkpoint-rev");
   expect(lines.filter((line) => line instanceof Error)).toEqual([]);
   await again.close();

@@ -1,6 +1,6 @@
 import { packedOf, type View } from "@kvorum/backends";
 import { expect, test } from "vitest";
-import { differenceOf, digestOf } from "./digest.js";
+import { differenceOf, hashesOf } from "./content-hashes.js";
 import { RecordSample } from "./sample.js";
 
 type Pair = readonly [key: string, value: string];
@@ -17,7 +17,7 @@ function digest(...batches: (readonly Pair[])[]) {
     },
     close: async () => {},
   };
-  return digestOf(view, () => {});
+  return hashesOf(view, () => {});
 }
 
 const [A, B, C]: [Pair, Pair, Pair] = [

@@ -7,8 +7,8 @@ import { recordStream } from "@kvorum/backends/recordstream";
 import { nodeClock } from "@kvorum/base/node";
 import { describe, expect, onTestFinished, test } from "vitest";
 import { BufferedBackend } from "../buffer/buffered-backend.js";
-import { checkedView } from "./checked-view.js";
-import { encodeRevisionKey } from "./revision-key.js";
+import { encodeRevisionKey } from "../record/revision-key.js";
+import { checkedView } from "./size-check.js";
 
 /** Three records each, so that batches and blocks of sizes end amid a revision. */
 const REVISIONS = 3_000;
@@ -30,7 +30,7 @@ async function filled(engine: string) {
       { bucket: "key", key: encodeRevisionKey(main, sub, sub === 2), value: undefined },
     ]);
   const view = () => checkedView(buffered.sizes, () => buffered.view());
-  return { buffered, put, lose, view };
+  return { backend, buffered, put, lose, view };
 }
 
 async function drain(parts: AsyncIterable<unknown>): Promise<string> {
@@ -82,6 +82,16 @@ describe.each(["memory", "lmdb", "leveldb", "sqlite"])("on %s", (engine) => {
     buffered.deleteRecord(REVISIONS - 1, 0, false);
     expect(await outcomes(opened)).toEqual(ONE_LOST);
   });
+});
+
+test("a record of another size fails a scan of any range that has it", async () => {
+  const { backend, view } = await filled("memory");
+  const key = encodeRevisionKey(10, 1);
+  await backend.commit([{ bucket: "key", key, value: Buffer.from("another") }]);
+  const opened = await view();
+  const scan = opened.scan("key", { start: key, end: encodeRevisionKey(11, 0) });
+  await expect(drain(scan)).rejects.toThrow("revision 10.1 has 24 bytes instead of 22");
+  await opened.close();
 });
 
 test("a range fails before the batch with the gap, and only if it has the gap", async () => {

@@ -2,7 +2,7 @@ import { BUCKETS, type Bucket, type PackedRecords, packedOf, type View } from "@
 import { crc32c } from "@kvorum/base/checksum";
 
 /** Count and hash of one bucket's records. Neither depends on the engine or on its batch sizes. */
-export interface BucketDigest {
+export interface BucketHash {
   readonly records: number;
   /** The total size of the keys and values, uncompressed. */
   readonly bytes: number;
@@ -12,7 +12,11 @@ export interface BucketDigest {
   readonly lengthsHash: number;
 }
 
-export type StoreDigest = ReadonlyMap<Bucket, BucketDigest>;
+/**
+ * What a conversion compares between source and copy. Unlike the store's digest it covers the values
+ * of revisions, and the order of all records.
+ */
+export type ContentHashes = ReadonlyMap<Bucket, BucketHash>;
 
 /** Sees each batch; it must copy what it keeps. `bytes` counts keys and values. */
 export type BatchListener = (bucket: Bucket, records: PackedRecords, bytes: number) => void;
@@ -21,30 +25,30 @@ export type BatchListener = (bucket: Bucket, records: PackedRecords, bytes: numb
  * Reads every record of a view, which also verifies each record's checksum.
  * @throws errors of the view and of `onBatch`
  */
-export async function digestOf(view: View, onBatch: BatchListener): Promise<StoreDigest> {
-  const digests = new Map<Bucket, BucketDigest>();
+export async function hashesOf(view: View, onBatch: BatchListener): Promise<ContentHashes> {
+  const hashes = new Map<Bucket, BucketHash>();
   for (const bucket of BUCKETS) {
-    let digest: BucketDigest = { records: 0, bytes: 0, contentHash: 0, lengthsHash: 0 };
+    let hash: BucketHash = { records: 0, bytes: 0, contentHash: 0, lengthsHash: 0 };
     for await (const batch of view.scan(bucket)) {
       const records = packedOf(batch);
-      const before = digest.bytes;
-      digest = extended(digest, records);
-      onBatch(bucket, records, digest.bytes - before);
+      const before = hash.bytes;
+      hash = extended(hash, records);
+      onBatch(bucket, records, hash.bytes - before);
       records.recycle?.();
     }
-    digests.set(bucket, digest);
+    hashes.set(bucket, hash);
   }
-  return digests;
+  return hashes;
 }
 
 /** Sums one field over all buckets. */
-export function totalOf(digest: StoreDigest, field: "records" | "bytes"): number {
-  return [...digest.values()].reduce((sum, bucket) => sum + bucket[field], 0);
+export function totalOf(hashes: ContentHashes, field: "records" | "bytes"): number {
+  return [...hashes.values()].reduce((sum, bucket) => sum + bucket[field], 0);
 }
 
 /** Describes the first bucket in which a copy differs from its source; undefined if none does. */
 export function differenceOf(
-  stores: Readonly<Record<"source" | "copy", StoreDigest>>,
+  stores: Readonly<Record<"source" | "copy", ContentHashes>>,
 ): string | undefined {
   for (const bucket of BUCKETS) {
     const source = textOf(stores.source.get(bucket)!);
@@ -54,14 +58,14 @@ export function differenceOf(
   return undefined;
 }
 
-function textOf({ records, bytes, contentHash, lengthsHash }: BucketDigest): string {
+function textOf({ records, bytes, contentHash, lengthsHash }: BucketHash): string {
   const hash = [contentHash, lengthsHash].map((part) => part.toString(16).padStart(8, "0"));
   return `${records} records of ${bytes} bytes with hash ${hash.join("")}`;
 }
 
-function extended(digest: BucketDigest, { count, bytes, bounds }: PackedRecords): BucketDigest {
+function extended(hash: BucketHash, { count, bytes, bounds }: PackedRecords): BucketHash {
   const lengths = new Uint32Array(2 * count);
-  let { contentHash, bytes: totalBytes } = digest;
+  let { contentHash, bytes: totalBytes } = hash;
   let runStart = bounds[0]!;
   for (let i = 0; i < count; i++) {
     const keyStart = bounds[3 * i]!;
@@ -76,6 +80,6 @@ function extended(digest: BucketDigest, { count, bytes, bounds }: PackedRecords)
     contentHash = crc32c(bytes.subarray(runStart, end), contentHash);
     runStart = nextStart;
   }
-  const lengthsHash = crc32c(new Uint8Array(lengths.buffer), digest.lengthsHash);
-  return { records: digest.records + count, bytes: totalBytes, contentHash, lengthsHash };
+  const lengthsHash = crc32c(new Uint8Array(lengths.buffer), hash.lengthsHash);
+  return { records: hash.records + count, bytes: totalBytes, contentHash, lengthsHash };
 }
