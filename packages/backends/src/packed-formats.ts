@@ -54,3 +54,16 @@ export interface PagesLayout {
  * "+sealed", values that are stored compressed may be sent unchanged.
  */
 export type Coding = `${"none" | "brotli" | "zstd"}${"" | "+sealed"}`;
+
+/** A file whose first `sizeBytes` are sent; they don't change meanwhile. */
+export interface SentFile {
+  readonly owner: FileOwner;
+  /** What the receiver calls it: letters, digits, dots and dashes. */
+  readonly name: string;
+  readonly sizeBytes: number;
+  /** Fills `into` from `position` on, and answers with the count; less only at the file's end. */
+  read(into: Buffer, position: number): number | Promise<number>;
+}
+
+/** Whether a sent file belongs to the store or to its index checkpoint. */
+export type FileOwner = "engine" | "checkpoint";

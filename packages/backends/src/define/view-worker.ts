@@ -5,6 +5,7 @@ import type { Bucket, ScanRange } from "../port.js";
 import type { BatchMemory } from "../scan/batch-memory.js";
 import { PackedBuilder } from "../scan/packed-batch.js";
 import { type ServedView, serveScans } from "../scan/serve-scans.js";
+import { chunksOf } from "../snapshot/view-chunks.js";
 import { type Request, respond } from "../thread/messages.js";
 import type { Scannable, Store } from "./definition.js";
 import { openInThread } from "./open-in-thread.js";
@@ -20,7 +21,7 @@ assert(port !== null, "this script runs in a worker thread");
 const data: WorkerData = workerData;
 let store: Promise<Store> | undefined;
 
-serveScans(port, data.directory, async (): Promise<ServedView> => {
+serveScans(port, { file: data.directory, chunksOf }, async (): Promise<ServedView> => {
   store ??= openInThread(data).catch((error: unknown) => {
     // The error may be transient, so the next view retries.
     store = undefined;

@@ -2,10 +2,11 @@ import { createPrng } from "@kvorum/base";
 import { expect, test } from "vitest";
 import { ChunkMemory } from "../boltfile/chunk-memory.js";
 import { noise } from "../conformance/model.js";
+import type { SentFile } from "../packed-formats.js";
 import { bytesOf, sourceOf } from "../recordstream/test-stream.js";
 import { PAYLOAD_BYTES_MAX, PIECE_HEADER_BYTES } from "./format.js";
 import { readPieces } from "./read-pieces.js";
-import { endMark, type SentFile, writePieces } from "./write-pieces.js";
+import { endMark, writePieces } from "./write-pieces.js";
 
 const seed = Number(process.env.KVORUM_SEED ?? Math.floor(Math.random() * 2 ** 31));
 

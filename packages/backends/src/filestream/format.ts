@@ -1,4 +1,5 @@
 import { crc32c } from "@kvorum/base/checksum";
+import type { FileOwner } from "../packed-formats.js";
 import { corruptStream } from "../recordstream/format.js";
 
 /**
@@ -26,8 +27,6 @@ export interface PieceHeader {
   readonly owner: FileOwner | "wait" | undefined;
   readonly nameBytes: number;
 }
-
-export type FileOwner = "engine" | "checkpoint";
 
 /** By their numbers. */
 const OWNERS = [undefined, "engine", "checkpoint", "wait"] as const;

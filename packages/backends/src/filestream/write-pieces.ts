@@ -1,17 +1,8 @@
 import type { ChunkMemory } from "../boltfile/chunk-memory.js";
 import { ChunkOutput } from "../boltfile/page-writer.js";
+import type { SentFile } from "../packed-formats.js";
 import { BackendError } from "../port.js";
-import { type FileOwner, PAYLOAD_BYTES_MAX, PIECE_HEADER_BYTES, sealPiece } from "./format.js";
-
-/** A file whose first `sizeBytes` are sent; they don't change meanwhile. */
-export interface SentFile {
-  readonly owner: FileOwner;
-  /** What the receiver calls it: letters, digits, dots and dashes. */
-  readonly name: string;
-  readonly sizeBytes: number;
-  /** Fills `into` from `position` on, and answers with the count; less only at the file's end. */
-  read(into: Buffer, position: number): number | Promise<number>;
-}
+import { PAYLOAD_BYTES_MAX, PIECE_HEADER_BYTES, sealPiece } from "./format.js";
 
 /**
  * Encodes files as a file stream, without the end mark, in buffers that `memory` can reuse. Each

@@ -1,20 +1,12 @@
 import type { MessagePort } from "node:worker_threads";
-import { assert, REPAIR_MEMBER } from "@kvorum/base";
-import { buildPages } from "../boltfile/build-pages.js";
-import { ChunkMemory } from "../boltfile/chunk-memory.js";
-import { verifiedScan } from "../digest/verified-scan.js";
 import { type SentError, sentError } from "../errors/sent-error.js";
-import { type SentFile, writePieces } from "../filestream/write-pieces.js";
-import type { ExpectedRecords, PackedRecords, PagesLayout } from "../packed-formats.js";
-import { BackendError, type Bucket, type ScanRange } from "../port.js";
-import { allowsSealed } from "../recordstream/codings.js";
-import { writeBlocks } from "../recordstream/write-blocks.js";
+import type { PackedRecords, PagesLayout, SentFile } from "../packed-formats.js";
+import type { Bucket, ScanRange } from "../port.js";
 import { type Request, respond } from "../thread/messages.js";
 import { BatchMemory } from "./batch-memory.js";
-import { PackedBatch } from "./packed-batch.js";
 import type { ScanAnswer, ScanRequest, ViewRequest } from "./scan-messages.js";
 
-/** A view inside the scanning thread. What it throws reaches the reader of the scan. */
+/** A view inside the scan thread. What it throws reaches the reader of the scan. */
 export interface ServedView {
   /**
    * The batches. Each has its own buffer, which is transferred to the reader.
@@ -29,19 +21,23 @@ export interface ServedView {
 type Batches = Iterator<PackedRecords, void> | AsyncIterator<PackedRecords, void>;
 
 /** A scan whose parts are produced on demand. */
-interface ServedScan {
+export interface ServedScan {
   readonly view: number;
   readonly parts: Batches | AsyncIterator<Buffer, PagesLayout> | AsyncIterator<Buffer, void>;
   /** Takes back the buffers of earlier parts. */
   giveBack(memory: readonly ArrayBuffer[]): void;
 }
 
-/**
- * The thread's side of `ScanThread`: answers its requests from the views that `open` makes.
- * @param file what to name in errors
- */
-export function serveScans(port: MessagePort, file: string, open: OpenView): void {
-  const server = new ScanServer(port, file, open);
+export interface ScanServerOptions {
+  /** The path to name in errors. */
+  readonly file: string;
+  /** Encodes a view as a snapshot. The snapshot formats provide it, since they build on scans. */
+  readonly chunksOf: (from: ServedView, request: ChunksRequest) => ServedScan;
+}
+
+/** The thread's side of `ScanThread`: answers its requests from the views that `open` makes. */
+export function serveScans(port: MessagePort, options: ScanServerOptions, open: OpenView): void {
+  const server = new ScanServer(port, options, open);
   port.on("message", (request: ScanRequest | Request<ViewRequest>) => server.take(request));
 }
 
@@ -50,13 +46,15 @@ type OpenView = (parameters: unknown) => ServedView | Promise<ServedView>;
 class ScanServer {
   readonly #port: MessagePort;
   readonly #file: string;
+  readonly #chunksOf: ScanServerOptions["chunksOf"];
   readonly #open: OpenView;
   readonly #views = new Map<number, ServedView>();
   readonly #scans = new Map<number, ServedScan>();
 
-  constructor(port: MessagePort, file: string, open: OpenView) {
+  constructor(port: MessagePort, { file, chunksOf }: ScanServerOptions, open: OpenView) {
     this.#port = port;
     this.#file = file;
+    this.#chunksOf = chunksOf;
     this.#open = open;
   }
 
@@ -105,7 +103,7 @@ class ScanServer {
     }
     this.#scans.set(
       scan,
-      request.kind === "scan" ? scanOf(from, request) : chunksOf(from, request),
+      request.kind === "scan" ? scanOf(from, request) : this.#chunksOf(from, request),
     );
     void this.#produce(scan);
   }
@@ -147,104 +145,10 @@ class ScanServer {
 }
 
 type RequestOf<Kind> = Extract<ScanRequest, { readonly kind: Kind }>;
-type ChunksRequest = RequestOf<"pages" | "blocks" | "files">;
+export type ChunksRequest = RequestOf<"pages" | "blocks" | "files">;
 
 function scanOf(from: ServedView, { view, bucket, start, end }: RequestOf<"scan">): ServedScan {
   const memory = new BatchMemory();
   const parts = from.scan(bucket, { start, end }, memory);
   return { view, parts, giveBack: (spare) => memory.give(spare) };
-}
-
-/** Builds chunks from batches that stay in this thread, and so in its CPU's cache. */
-function chunksOf(from: ServedView, request: ChunksRequest): ServedScan {
-  const memory = new ChunkMemory();
-  return {
-    view: request.view,
-    parts: partsOf(from, request, memory),
-    giveBack(spare) {
-      for (const chunk of spare) memory.give(Buffer.from(chunk));
-    },
-  };
-}
-
-function partsOf(
-  from: ServedView,
-  request: ChunksRequest,
-  memory: ChunkMemory,
-): ServedScan["parts"] {
-  if (request.kind === "files") {
-    assert(from.files !== undefined, "files are asked of engines that have a form for them");
-    return writePieces(from.files(), memory);
-  }
-  const wantsSealed = request.kind === "blocks" && allowsSealed(request.coding);
-  const counted = {
-    scan(bucket: Bucket) {
-      if (bucket !== "key") return batchesOf(from, bucket, new BatchMemory());
-      const sealed = wantsSealed ? new BatchMemory() : undefined;
-      return countedScan(batchesOf(from, bucket, new BatchMemory(sealed)), request.expected ?? []);
-    },
-  };
-  const errorOf = (what: string) => new BackendError("CORRUPT", what, { remedy: REPAIR_MEMBER });
-  const source = { scan: verifiedScan(counted, errorOf) };
-  if (request.kind === "pages") {
-    return buildPages(source, { pageSize: request.pageSize, memory }, request.rootPage);
-  }
-  return writeBlocks(source, memory, request.coding);
-}
-
-async function* batchesOf(
-  from: ServedView,
-  bucket: Bucket,
-  memory: BatchMemory,
-): AsyncGenerator<PackedBatch> {
-  const batches = from.scan(bucket, {}, memory);
-  try {
-    for (let step = await batches.next(); !step.done; step = await batches.next()) {
-      const records = step.value;
-      const recycle = (): void => {
-        memory.give([records.bytes.buffer as ArrayBuffer]);
-        if (records.sealed) memory.sealed?.give([records.sealed.bytes.buffer as ArrayBuffer]);
-      };
-      yield new PackedBatch({ ...records, recycle });
-    }
-  } finally {
-    await batches.return?.();
-  }
-}
-
-/**
- * Passes on the batches of a full scan, and fails before the end if records are missing. So output
- * built from an incomplete scan never looks complete.
- * @throws (while iterating) BackendError "CORRUPT"
- */
-async function* countedScan(
-  batches: AsyncIterable<PackedBatch>,
-  expected: readonly ExpectedRecords[],
-): AsyncGenerator<PackedBatch, void> {
-  const parts = expected.map(({ end, countMin }) => ({ end, lacking: countMin }));
-  for await (const batch of batches) {
-    let before = 0;
-    for (const part of parts) {
-      const below = countBelow(batch.packed, part.end);
-      part.lacking -= below - before;
-      before = below;
-    }
-    yield batch;
-  }
-  const lost = parts.reduce((sum, { lacking }) => sum + Math.max(0, lacking), 0);
-  if (lost === 0) return;
-  throw new BackendError("CORRUPT", `the engine has lost ${lost} of its records`, {
-    remedy: REPAIR_MEMBER,
-  });
-}
-
-function countBelow({ count, bytes, bounds }: PackedRecords, end: Uint8Array): number {
-  let low = 0;
-  for (let high = count; low < high; ) {
-    const middle = (low + high) >>> 1;
-    const key = bytes.subarray(bounds[3 * middle], bounds[3 * middle + 1]);
-    if (Buffer.compare(key, end) < 0) low = middle + 1;
-    else high = middle;
-  }
-  return low;
 }

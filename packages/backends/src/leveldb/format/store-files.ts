@@ -1,6 +1,6 @@
 import { readSync } from "node:fs";
 import { basename } from "node:path";
-import type { SentFile } from "../../filestream/write-pieces.js";
+import type { SentFile } from "../../packed-formats.js";
 import type { HeldFiles } from "../repair/held-files.js";
 import type { CheckedBlocks } from "./checked-blocks.js";
 import { Levels } from "./levels.js";

@@ -1,8 +1,7 @@
 import { messageOf, turn } from "@kvorum/base";
 import { nodeClock } from "@kvorum/base/node";
 import { CheckedBuilder } from "../../checksum/checked-builder.js";
-import type { SentFile } from "../../filestream/write-pieces.js";
-import type { PackedRecords } from "../../packed-formats.js";
+import type { PackedRecords, SentFile } from "../../packed-formats.js";
 import { BackendError, type Bucket, type ScanRange } from "../../port.js";
 import type { BatchMemory } from "../../scan/batch-memory.js";
 import type { ServedView } from "../../scan/serve-scans.js";

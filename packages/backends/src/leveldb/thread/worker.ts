@@ -7,6 +7,7 @@ import { warnOfUnusedSpace } from "../../errors/unused-space.js";
 import type { Bucket } from "../../port.js";
 import { serveScans } from "../../scan/serve-scans.js";
 import { serveVerification } from "../../scan/serve-verification.js";
+import { chunksOf } from "../../snapshot/view-chunks.js";
 import { warnThrough } from "../../thread/messages.js";
 import { boundsOfParts } from "../defragment.js";
 import { backlogOf, CommitThrottle } from "../format/backlog.js";
@@ -54,7 +55,7 @@ const queue = serveCommits<Work, unknown>(port, directory, {
 });
 
 // A view is opened only while no commit is in flight; see `holdFiles`.
-serveScans(port, directory, () =>
+serveScans(port, { file: directory, chunksOf }, () =>
   queue.run(async () => {
     const held = await holdFiles(store, { directory, manifest, onRemovalError });
     return new StoreView(directory, new StoreFiles(directory, held), verification);

@@ -3,6 +3,7 @@ import { assert } from "@kvorum/base";
 import { ReadAhead } from "../../prefetch/read-ahead.js";
 import { serveScans } from "../../scan/serve-scans.js";
 import { serveVerification } from "../../scan/serve-verification.js";
+import { chunksOf } from "../../snapshot/view-chunks.js";
 import { warnThrough } from "../../thread/messages.js";
 import { FileView, type ViewParameters } from "../format/file-view.js";
 import { type Structure, verifyTables } from "../format/verify.js";
@@ -19,7 +20,11 @@ const port = parentPort;
 assert(port !== null, "this script runs in a worker thread");
 const { file, structure } = workerData as ScanThreadData;
 const readAhead = new ReadAhead({ warn: warnThrough(port) });
-serveScans(port, file, (parameters) => new FileView(parameters as ViewParameters, readAhead));
+serveScans(
+  port,
+  { file, chunksOf },
+  (parameters) => new FileView(parameters as ViewParameters, readAhead),
+);
 if (structure !== undefined) {
   // Commits wait for the check, and soon writes do.
   const urgent = new ReadAhead({ warn: warnThrough(port), isUrgent: true });

@@ -2,6 +2,7 @@ import { parentPort, workerData } from "node:worker_threads";
 import { assert } from "@kvorum/base";
 import { ReadAhead } from "../../prefetch/read-ahead.js";
 import { serveScans } from "../../scan/serve-scans.js";
+import { chunksOf } from "../../snapshot/view-chunks.js";
 import { warnThrough } from "../../thread/messages.js";
 import { type Connection, openConnection } from "../connection.js";
 import { FileView } from "../format/file-view.js";
@@ -12,7 +13,7 @@ assert(parentPort !== null, "this script runs in a worker thread");
 const file: string = workerData.file;
 const readAhead = new ReadAhead({ warn: warnThrough(parentPort) });
 let asker: Connection | undefined;
-serveScans(parentPort, file, (parameters) => {
+serveScans(parentPort, { file, chunksOf }, (parameters) => {
   const { descriptor } = parameters as ViewParameters;
   asker ??= openConnection(file, { mayCreate: false });
   return new FileView({ file, descriptor, asker, readAhead });
