@@ -1,3 +1,9 @@
+export {
+  decodeInternalTimeToLive,
+  encodeInternalTimeToLive,
+  keysOfChunk,
+  LEASE_KEY_TAG,
+} from "./codec/lease-keys.js";
 export { lenientReader } from "./codec/lenient-reader.js";
 export { hasMoreItems, REQUEST_LISTS } from "./codec/list-items.js";
 export {

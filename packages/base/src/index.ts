@@ -41,7 +41,7 @@ export { QueueMeter, type QueueName, queueTotals, throttledMs } from "./scheduli
 export { Pacer } from "./scheduling/pacer.js";
 export { Semaphore, type Waiter, waiterOf } from "./scheduling/semaphore.js";
 export { TimeBudget } from "./scheduling/time-budget.js";
-export { pause, turn } from "./scheduling/turn.js";
+export { forEachInSlices, pause, turn } from "./scheduling/turn.js";
 export { SECTOR_BYTES } from "./sim/memory-file-node.js";
 export { type CrashMode, type Fault, MemoryFileSystem } from "./sim/memory-file-system.js";
 export { SimulatedClock } from "./sim/simulated-clock.js";

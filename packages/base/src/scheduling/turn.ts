@@ -5,6 +5,24 @@ export function turn(clock: Pick<Clock, "soon">): Promise<void> {
   return new Promise((resolve) => clock.soon(resolve));
 }
 
+/** Source: as long as a time slice of a long read. */
+const SLICE_MS = 3;
+
+/** Visits short items in order, and yields to the event loop every few milliseconds. */
+export async function forEachInSlices<Item>(
+  clock: Pick<Clock, "soon" | "nowMs">,
+  items: Iterable<Item>,
+  visit: (item: Item) => void,
+): Promise<void> {
+  let endMs = clock.nowMs() + SLICE_MS;
+  for (const item of items) {
+    visit(item);
+    if (clock.nowMs() < endMs) continue;
+    await turn(clock);
+    endMs = clock.nowMs() + SLICE_MS;
+  }
+}
+
 /** Resolves after the delay, on that clock, or as soon as `signal` is aborted. */
 export function pause(clock: Clock, delayMs: number, signal?: AbortSignal): Promise<void> {
   if (signal === undefined) return new Promise((resolve) => clock.after(delayMs, resolve));

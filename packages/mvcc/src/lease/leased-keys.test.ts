@@ -1,4 +1,5 @@
-import { createPrng } from "@kvorum/base";
+import { keysOfChunk } from "@kvorum/api";
+import { bytesToLatin1, createPrng } from "@kvorum/base";
 import { expect, test } from "vitest";
 import { TreeIndex } from "../key-index/tree-index.js";
 import { KeysByLease } from "./keys-by-lease.js";
@@ -7,6 +8,21 @@ import { LeasedKeys } from "./leased-keys.js";
 const LEASES = [1n, 2n, 255n, 256n, -1n, 2n ** 63n - 1n, -(2n ** 63n)];
 const LOST = 3n;
 const BEGINNINGS = ["\0", "\x01", "/events/", "\xff"];
+
+const textsOf = (chunks: Iterable<Uint8Array>) =>
+  [...chunks].flatMap(keysOfChunk).map((key) => bytesToLatin1(key));
+
+test("chunks have the keys as of the call, whatever changes before they are read", () => {
+  const keys = new LeasedKeys();
+  const before = Array.from({ length: 1_000 }, (_, i) => `/${"x".repeat(i % 200)}/${i}`).sort();
+  for (const key of before) keys.add(1n, key);
+  const chunks = keys.chunksOf(1n);
+  for (const key of before) {
+    keys.delete(1n, key);
+    keys.add(1n, `${key}/moved`);
+  }
+  expect(textsOf(chunks)).toEqual(before);
+});
 
 test.each([1, 2, 3])("has what a set for each lease has, seed %i", (seed) => {
   const prng = createPrng(seed);
@@ -28,6 +44,7 @@ test.each([1, 2, 3])("has what a set for each lease has, seed %i", (seed) => {
     for (const [each, wanted] of model) {
       const sorted = [...wanted].sort();
       expect([...keys.of(each)].join()).toBe(sorted.join());
+      if (round % 10 === 9) expect(textsOf(keys.chunksOf(each)).join()).toBe(sorted.join());
       expect(keys.countOf(each)).toBe(sorted.length);
       const span = sorted.length === 0 ? undefined : { first: sorted[0], last: sorted.at(-1) };
       expect(keys.spanOf(each)).toEqual(span);

@@ -1,4 +1,13 @@
-import { bigintToBytes, bytesToLatin1, type LeaseId } from "@kvorum/base";
+import { LEASE_KEY_TAG } from "@kvorum/api";
+import {
+  bigintToBytes,
+  bytesToLatin1,
+  type LeaseId,
+  latin1ToBytes,
+  varintSize,
+  writeVarint,
+} from "@kvorum/base";
+import type { CopiedKeys } from "../key-index/packed/key-leaf.js";
 import { type KeyRange, KeyTree } from "../key-index/packed/key-tree.js";
 import { TreeFiller } from "../key-index/packed/tree-filler.js";
 import { keyAfter } from "../key-index/tree-index.js";
@@ -52,6 +61,19 @@ export class LeasedKeys {
     }
   }
 
+  /**
+   * The keys that the lease has now, in byte order, as chunks of a LeaseTimeToLiveResponse. The call
+   * only copies packed leaves. Each chunk is encoded when it is iterated, which may be turns later.
+   */
+  chunksOf(lease: LeaseId): Iterable<Uint8Array> {
+    const copies: CopiedKeys[] = [];
+    this.#tree.walk(this.#rangeOf(lease), (leaf, from, to) => {
+      if (from < to) copies.push(leaf.copyKeys({ from, to }));
+      return true;
+    });
+    return encodeEach(copies);
+  }
+
   /** How many keys the lease has. */
   countOf(lease: LeaseId): number {
     return this.#tree.sizeOf(this.#rangeOf(lease));
@@ -97,6 +119,31 @@ const HEAD_LENGTH = 9;
 
 function headOf(lease: LeaseId): string {
   return `${bytesToLatin1(bigintToBytes(lease))}\0`;
+}
+
+function* encodeEach(copies: readonly CopiedKeys[]): Iterable<Uint8Array> {
+  for (const keys of copies) yield encodeChunk(keys);
+}
+
+/** Leaves out the head of each key, which may reach beyond the prefix into the suffix. */
+function encodeChunk(keys: CopiedKeys): Uint8Array {
+  const { suffixes, starts } = keys;
+  const prefix = latin1ToBytes(keys.prefix.slice(HEAD_LENGTH));
+  const skipped = Math.max(0, HEAD_LENGTH - keys.prefix.length);
+  const lengthAt = (i: number) => prefix.length + starts[i + 1]! - starts[i]! - skipped;
+  const count = starts.length - 1;
+  let bytes = 0;
+  for (let i = 0; i < count; i++) bytes += 1 + varintSize(lengthAt(i)) + lengthAt(i);
+  const chunk = Buffer.allocUnsafe(bytes);
+  for (let i = 0, to = 0; i < count; i++) {
+    chunk[to++] = LEASE_KEY_TAG;
+    to = writeVarint(chunk, to, lengthAt(i));
+    for (let at = 0; at < prefix.length; at++) chunk[to++] = prefix[at]!;
+    for (let at = starts[i]! + skipped, end = starts[i + 1]!; at < end; at++) {
+      chunk[to++] = suffixes[at]!;
+    }
+  }
+  return chunk;
 }
 
 function treeOf(keys: KeysByLease): KeyTree {

@@ -206,6 +206,11 @@ export class Lessor implements LeaseAttachments {
     return this.#keys.of(id);
   }
 
+  /** The keys that are attached now; see `LeasedKeys.chunksOf`. */
+  keyChunksOf(id: LeaseId): Iterable<Uint8Array> {
+    return this.#keys.chunksOf(id);
+  }
+
   /** How many keys are attached, without reading them; 0 for an unknown lease. */
   keyCountOf(id: LeaseId): number {
     return this.#keys.countOf(id);

@@ -173,11 +173,29 @@ test("a leader that hears from no quorum after a pause renews nothing", async ()
   expect(outcomes).toEqual(["notPrimaryLessor"]);
 });
 
+const CHUNK = Buffer.from("\x2a\x01a");
+
+test("a long list of keys is encoded over several turns", async () => {
+  opened.lessor.grant(1n, 1_000);
+  let encoded = 0;
+  vi.spyOn(opened.lessor, "keyChunksOf").mockImplementation(function* () {
+    for (; encoded < 100; encoded++) {
+      clock.stall(1);
+      yield CHUNK;
+    }
+  });
+  const answer = leases.timeToLive(1n, true);
+  await new Promise(setImmediate);
+  expect(encoded).toBeLessThan(10);
+  await clock.run(0);
+  expect(await answer).toMatchObject({ keyChunks: Array(100).fill(CHUNK) });
+});
+
 test("long lists of keys take turns, and one that waited is not given by a deposed leader", async () => {
   opened.lessor.grant(1n, 1_000);
-  const keysOf = vi.spyOn(opened.lessor, "keysOf").mockImplementation(() => {
+  const keysOf = vi.spyOn(opened.lessor, "keyChunksOf").mockImplementation(() => {
     clock.stall(20);
-    return ["a"];
+    return [CHUNK];
   });
   const answers = [true, true, false].map((withKeys) => leases.timeToLive(1n, withKeys));
   expect((await answers[2]!).kind).toBe("found");
@@ -192,16 +210,16 @@ test("long lists of keys take turns, and one that waited is not given by a depos
 
 test("a caller that goes while it waits for its turn is answered without a list", async () => {
   opened.lessor.grant(1n, 1_000);
-  vi.spyOn(opened.lessor, "keysOf").mockImplementation(() => {
+  vi.spyOn(opened.lessor, "keyChunksOf").mockImplementation(() => {
     clock.stall(20);
-    return ["a"];
+    return [CHUNK];
   });
   const caller = { peer: {}, cancelled: false };
   const [first, second] = [1, 2].map(() => leases.timeToLive(1n, true, caller));
   await first;
   caller.cancelled = true;
   await clock.run(0);
-  expect(await second).toMatchObject({ kind: "found", keys: [] });
+  expect(await second).toMatchObject({ kind: "found", keyChunks: [] });
 });
 
 test("a lease's keys are not listed while a write has deleted some of them", async () => {

@@ -1,5 +1,5 @@
 import { ApiError, etcdserverpb, ProposalField } from "@kvorum/api";
-import { type Clock, type LeaseId, latin1ToBytes } from "@kvorum/base";
+import { type Clock, forEachInSlices, type LeaseId } from "@kvorum/base";
 import type { RenewCallback } from "@kvorum/mvcc";
 import { type Waiter, WorkQueue } from "../admission/work-queue.js";
 import type { Consensus } from "../consensus/consensus.js";
@@ -47,7 +47,7 @@ export class PrimaryLeases {
   ): Promise<LeaseTimeToLiveAnswer> {
     const catchesUp = this.#isBehind() || this.#isUnknown(id);
     if (!(await this.#isPrimary({ catchesUp }))) return { kind: "not-primary" };
-    const { opened } = this.#options;
+    const { opened, clock } = this.#options;
     const answer = (): LeaseTimeToLiveAnswer | Promise<LeaseTimeToLiveAnswer> => {
       const { lessor, store } = opened;
       const writeEnded = withKeys ? store.writeEnded() : undefined;
@@ -55,11 +55,10 @@ export class PrimaryLeases {
       if (!lessor.isPrimary) return { kind: "not-primary" };
       const found = lessor.timeToLive(id);
       if (found === undefined) return { kind: "not-found" };
-      return {
-        kind: "found",
-        ...found,
-        keys: withKeys && !caller.cancelled ? lessor.keysOf(id).map(latin1ToBytes) : [],
-      };
+      const keyChunks: Uint8Array[] = [];
+      if (!withKeys || caller.cancelled) return { kind: "found", ...found, keyChunks };
+      const listed = forEachInSlices(clock, lessor.keyChunksOf(id), (one) => keyChunks.push(one));
+      return listed.then(() => ({ kind: "found", ...found, keyChunks }));
     };
     // The turns would never answer a cancelled caller, which holds a place of its connection.
     const waiter = { peer: caller.peer, cancelled: false };

@@ -100,14 +100,14 @@ describe("a question to another member", () => {
     };
     host.leaseTimeToLive = async (id, withKeys) => {
       asked.push(id, withKeys);
-      const keys = withKeys ? [new Uint8Array(Buffer.from("k"))] : [];
-      return { kind: "found", ttlSeconds: 8, grantedTtlSeconds: 9, keys };
+      const keyChunks = withKeys ? [Buffer.from("\x2a\x01k")] : [];
+      return { kind: "found", ttlSeconds: 8, grantedTtlSeconds: 9, keyChunks };
     };
     const id = -5n;
     expect(await client.leaseKeepAlive(target, id)).toEqual({ kind: "renewed", ttlSeconds: 9 });
     const found = await client.leaseTimeToLive(target, { id, withKeys: true });
     expect(found).toMatchObject({ kind: "found", ttlSeconds: 8, grantedTtlSeconds: 9 });
-    expect(found.kind === "found" && Buffer.from(found.keys[0]!).toString()).toBe("k");
+    expect(found.kind === "found" && Buffer.concat(found.keyChunks).toString()).toBe("\x2a\x01k");
     expect(asked).toEqual([id, id, true]);
     for (const kind of ["not-found", "not-primary", "timed-out"] as const) {
       host.leaseKeepAlive = async () => ({ kind });

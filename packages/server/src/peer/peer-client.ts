@@ -1,4 +1,4 @@
-import { etcdserverpb, leasepb } from "@kvorum/api";
+import { decodeInternalTimeToLive, etcdserverpb, leasepb } from "@kvorum/api";
 import {
   type Clock,
   type ClusterId,
@@ -269,11 +269,10 @@ export class PeerClient {
     const body = leasepb.LeaseInternalRequest.encode(asked).finish();
     const answer = await this.#postLease(target, "/leases/internal", body);
     if (answer.status !== 200) return leaseRefusal(answer);
-    const reply = decoded(() => leasepb.LeaseInternalResponse.decode(answer.body));
-    const lease = reply.LeaseTimeToLiveResponse;
-    if (lease?.ID !== id) throw new PeerError("MALFORMED", "lease: TTL id mismatch");
-    const { TTL, grantedTTL, keys } = lease;
-    return { kind: "found", ttlSeconds: TTL, grantedTtlSeconds: grantedTTL, keys };
+    const { response, keyChunks } = decoded(() => decodeInternalTimeToLive(answer.body));
+    const { ID, TTL, grantedTTL } = response;
+    if (ID !== id) throw new PeerError("MALFORMED", "lease: TTL id mismatch");
+    return { kind: "found", ttlSeconds: TTL, grantedTtlSeconds: grantedTTL, keyChunks };
   }
 
   async #get(target: Target, path: string): Promise<HttpAnswer> {

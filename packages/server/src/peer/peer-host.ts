@@ -97,8 +97,8 @@ export type LeaseTimeToLiveAnswer =
       /** What is left, rounded down. */
       readonly ttlSeconds: number;
       readonly grantedTtlSeconds: number;
-      /** Empty unless they were asked for. */
-      readonly keys: readonly Uint8Array[];
+      /** The keys in their wire format, see `keysOfChunk`. Empty unless they were asked for. */
+      readonly keyChunks: readonly Uint8Array[];
     }
   | LeaseRefusal;
 

@@ -346,7 +346,7 @@ describe("other pages", () => {
       kind: "found",
       ttlSeconds: 20,
       grantedTtlSeconds: 30,
-      keys: [Buffer.from("k")],
+      keyChunks: [Buffer.from("\x2a\x01k")],
     });
     const { status, bytes } = await left();
     expect(status).toBe(200);

@@ -220,6 +220,7 @@ describe("a lease", () => {
     const permissionCheckQueue = new WorkQueue("reads", new SimulatedClock());
     const options = { opened, identities, refusals, authority, replier, permissionCheckQueue };
     const service = new LeaseService({
+      clock,
       ...options,
       limits: { largeJobsMax: 1 },
     } as unknown as LeaseServiceOptions);
@@ -235,7 +236,7 @@ describe("a lease", () => {
 
   test("names no key that only the leader knows of, either", async () => {
     const request = LeaseTimeToLiveRequest.encode({ ID: 1n, keys: true }).finish();
-    ask(methodOver("a", "LeaseTimeToLive", { keys: [Buffer.from("z")] }), request);
+    ask(methodOver("a", "LeaseTimeToLive", { keyChunks: [Buffer.from("\x2a\x01z")] }), request);
     await clock.run(0);
     expect(heard).toEqual([DENIED]);
   });

@@ -68,6 +68,12 @@ export class KeyLeaf {
     into.add(this.#suffixes, this.#starts[i]! + Math.max(0, ofSuffix), this.#starts[i + 1]!);
   }
 
+  /** A copy of the keys from index `from` up to `to`, which later changes don't affect. */
+  copyKeys({ from, to }: { readonly from: number; readonly to: number }): CopiedKeys {
+    const suffixes = Buffer.from(this.#suffixes.subarray(0, this.#starts[to]));
+    return { prefix: this.#prefix, suffixes, starts: this.#starts.slice(from, to + 1) };
+  }
+
   /** Copies a key to `at` of `into`, where it must fit. */
   writeKey(i: number, into: Uint8Array, at: number): void {
     const prefix = this.#prefix;
@@ -240,6 +246,13 @@ export interface PackedKeys {
   readonly suffixes: Uint8Array;
   readonly starts: Int32Array;
   readonly values: Float64Array;
+}
+
+/** Key `i` is `prefix`, followed by the bytes of `suffixes` from `starts[i]` to `starts[i + 1]`. */
+export interface CopiedKeys {
+  readonly prefix: string;
+  readonly suffixes: Uint8Array;
+  readonly starts: Int32Array;
 }
 
 /** A leaf has `liveKeys` live keys at every revision from `since` on. */

@@ -61,7 +61,7 @@ function checking(identity: () => unknown) {
   };
   const service = new LeaseService({
     limits: { largeJobsMax: Number.POSITIVE_INFINITY },
-    opened: { auth: { isEnabled: true, anonymousRefusal() {} } },
+    opened: { auth: { isEnabled: true, anonymousRefusal() {}, adminRefusal() {} } },
     identities: { areNeeded: true, of: identity },
     refusals: { leaseKeys, keys() {} },
     authority: {

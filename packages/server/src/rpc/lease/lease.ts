@@ -3,10 +3,11 @@ import {
   apiError,
   decodeMessage,
   etcdserverpb,
+  keysOfChunk,
   limits,
   ProposalField,
 } from "@kvorum/api";
-import { assert, type Clock, type LeaseId } from "@kvorum/base";
+import { assert, type Clock, forEachInSlices, type LeaseId } from "@kvorum/base";
 import { type Method, Status, type StreamCall, type UnaryCall } from "@kvorum/grpc";
 import type { WorkQueue } from "../../admission/work-queue.js";
 import { refuse } from "../../auth/auth-applier.js";
@@ -193,20 +194,28 @@ export class LeaseService {
     asked: etcdserverpb.LeaseTimeToLiveRequest & { readonly deadlineMs: number },
     who: AuthInfo | undefined,
   ): Promise<void> {
-    const { authority, opened, refusals, replier } = this.#options;
+    const { authority, clock, opened, refusals, replier } = this.#options;
     const { ID, keys: withKeys, deadlineMs } = asked;
     const { revision } = opened.auth;
     const found = await authority.timeToLive(ID, withKeys, { caller: call, deadlineMs });
-    const keys = [...(found?.keys ?? [])];
+    const keyChunks = found?.keyChunks ?? [];
     if (withKeys) {
       const { auth } = opened;
-      if (auth.isEnabled && auth.revision !== revision) throw apiError("authOldRevision");
+      const check = (keys: readonly Uint8Array[]): void => {
+        if (auth.isEnabled && auth.revision !== revision) throw apiError("authOldRevision");
+        refuse(refusals.keys(who ?? NOBODY, "read", keys));
+      };
       // These keys come from the leader; a lagging member may not have checked them all.
-      refuse(refusals.keys(who ?? NOBODY, "read", keys));
+      if (auth.adminRefusal(who ?? NOBODY) !== undefined) {
+        await forEachInSlices(clock, keyChunks, (chunk) => check(keysOfChunk(chunk)));
+      }
+      check([]);
     }
     const times = { TTL: found?.ttlSeconds ?? -1, grantedTTL: found?.grantedTtlSeconds ?? 0 };
-    const body = LeaseTimeToLiveResponse.encode({ header: undefined, ID, ...times, keys }).finish();
-    call.respond(replier.withHeader(body));
+    const fields = { header: undefined, ID, ...times, keys: [] };
+    const head = replier.withHeader(LeaseTimeToLiveResponse.encode(fields).finish());
+    if (keyChunks.length === 0) call.respond(head);
+    else call.respondParts([head, ...keyChunks]);
   }
 
   #leases(call: UnaryCall): void {

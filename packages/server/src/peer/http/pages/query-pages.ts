@@ -1,4 +1,4 @@
-import { etcdserverpb, leasepb } from "@kvorum/api";
+import { encodeInternalTimeToLive, etcdserverpb, leasepb } from "@kvorum/api";
 import { hexId, messageOf, rethrowInvariant } from "@kvorum/base";
 import { etcdVersion } from "../../../config/version.js";
 import { respond, respondError } from "../../../http/respond.js";
@@ -209,16 +209,13 @@ async function serveLeaseTimeToLive({ host }: PeerPages, exchange: Exchange): Pr
     refuseLease(exchange, answer, 500);
     return;
   }
-  const reply = leasepb.LeaseInternalResponse.fromPartial({
-    LeaseTimeToLiveResponse: {
-      header: {},
-      ID: asked.ID,
-      TTL: answer.ttlSeconds,
-      grantedTTL: answer.grantedTtlSeconds,
-      keys: [...answer.keys],
-    },
-  });
-  respondBytes(exchange, leasepb.LeaseInternalResponse.encode(reply).finish());
+  const response = {
+    header: etcdserverpb.ResponseHeader.create(),
+    ID: asked.ID,
+    TTL: answer.ttlSeconds,
+    grantedTTL: answer.grantedTtlSeconds,
+  };
+  respondBytes(exchange, Buffer.concat(encodeInternalTimeToLive(response, answer.keyChunks)));
 }
 
 /** Reads the body of a POST. Other methods get a 405 without an Allow header, as in etcd. */
