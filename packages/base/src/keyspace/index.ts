@@ -17,7 +17,14 @@ export {
   isRemainder,
   PREFIX_SEGMENTS_MAX,
   parentOfPrefix,
-  rankTraffic,
   trafficWeight,
 } from "./traffic-ranking.js";
+export {
+  sumCounts,
+  sumTrafficRows,
+  TRAFFIC_COUNTS,
+  type TrafficCounts,
+  type TrafficList,
+  type TrafficRow,
+} from "./traffic-sum.js";
 export { type PrefixUsage, type Usage, UsageTally } from "./usage-tally.js";

@@ -1,4 +1,9 @@
-import { parentOfPrefix, rankTraffic, trafficWeight } from "@kvorum/base/keyspace";
+import {
+  sumCounts,
+  sumTrafficRows,
+  type TrafficCounts,
+  type TrafficRow,
+} from "@kvorum/base/keyspace";
 import { type Bytes, bytesFromBase64 } from "../api/bytes.js";
 import { CallError, Code, callErrorOf } from "../api/call-error.js";
 import type { Gateway } from "../api/gateway.js";
@@ -65,27 +70,18 @@ export class TrafficReader {
       }),
     );
     const answers = replies.flatMap(({ reply }) => (isAnswer(reply) ? [reply] : []));
-    const loads = (rowsOf: (answer: TrafficResponse) => readonly WireRow[] | undefined) =>
-      answers.flatMap((answer) => (rowsOf(answer) ?? []).map((row) => loadOf(row, answer)));
+    const rows = (name: "total" | "console" | "clients" | "methods" | "prefixes") =>
+      answers.flatMap((answer) => [answer[name] ?? []].flat().map((row) => rowOf(row, answer)));
     return {
-      total: loads(({ total }) => total && [total]).reduce(add, NO_LOAD),
-      console: loads(({ console }) => console && [console]).reduce(add, NO_LOAD),
-      clients: merge(
-        loads(({ clients }) => clients),
-        "address",
-      ),
-      methods: merge(
-        loads(({ methods }) => methods),
-        "method",
-      ),
-      prefixes: merge(
-        loads(({ prefixes }) => prefixes),
-        "prefix",
-      ),
+      total: loadOf(sumCounts(rows("total"))),
+      console: loadOf(sumCounts(rows("console"))),
+      clients: merge(rows("clients"), "address"),
+      methods: merge(rows("methods"), "method"),
+      prefixes: merge(rows("prefixes"), "prefix"),
       members: replies
         .map(({ reply, ...member }) => ({
           ...member,
-          load: isAnswer(reply) ? loadOf(reply.total ?? {}, reply) : reply,
+          load: isAnswer(reply) ? loadOf(rowOf(reply.total ?? {}, reply)) : reply,
         }))
         .sort((a, b) => a.name.localeCompare(b.name)),
       isApproximate: answers.some(({ approximate }) => approximate === true),
@@ -132,53 +128,48 @@ function isAnswer(reply: Reply): reply is TrafficResponse {
   return reply !== "unsupported" && !(reply instanceof CallError);
 }
 
-/** Members' windows differ after a restart, so counts become rates before they are added. */
-function loadOf(row: WireRow, { window_ms }: TrafficResponse): Load {
-  const seconds = Math.max(1, Number(window_ms ?? 0) / 1_000);
+type Names = Pick<Load, WireName>;
+
+/** Members' windows differ after a restart, so their counts are scaled to the full window. */
+function rowOf(row: WireRow, { window_ms }: TrafficResponse): TrafficRow & Names {
+  const scale = WINDOW_SECONDS / Math.max(1, Number(window_ms ?? 0) / 1_000);
   return {
     address: row.address ?? "",
     user: row.user ?? "",
     method: row.method ?? "",
     prefix: bytesFromBase64(row.prefix),
-    isOthers: row.others === true,
-    requestsPerSecond: Number(row.requests ?? 0) / seconds,
-    receivedBytesPerSecond: Number(row.received_bytes ?? 0) / seconds,
-    sentBytesPerSecond: Number(row.sent_bytes ?? 0) / seconds,
+    others: row.others === true,
+    requests: Number(row.requests ?? 0) * scale,
+    receivedBytes: Number(row.received_bytes ?? 0) * scale,
+    sentBytes: Number(row.sent_bytes ?? 0) * scale,
     errors: Number(row.errors ?? 0),
     watchers: Number(row.watchers ?? 0),
   };
 }
 
-const NO_LOAD = loadOf({}, {});
-
-/** The sum has the first one's name. */
-function add(a: Load, b: Load): Load {
+function loadOf(counts: TrafficCounts, names: Partial<Names> = {}): Load {
+  const { address = "", user = "", method = "", prefix = "" } = names;
   return {
-    ...a,
-    requestsPerSecond: a.requestsPerSecond + b.requestsPerSecond,
-    receivedBytesPerSecond: a.receivedBytesPerSecond + b.receivedBytesPerSecond,
-    sentBytesPerSecond: a.sentBytesPerSecond + b.sentBytesPerSecond,
-    errors: a.errors + b.errors,
-    watchers: a.watchers + b.watchers,
+    address,
+    user,
+    method,
+    prefix,
+    isOthers: false,
+    requestsPerSecond: counts.requests / WINDOW_SECONDS,
+    receivedBytesPerSecond: counts.receivedBytes / WINDOW_SECONDS,
+    sentBytesPerSecond: counts.sentBytes / WINDOW_SECONDS,
+    errors: counts.errors,
+    watchers: counts.watchers,
   };
 }
 
-function weightOf(load: Load): number {
-  const bytes = (load.receivedBytesPerSecond + load.sentBytesPerSecond) * WINDOW_SECONDS;
-  return trafficWeight(load.requestsPerSecond * WINDOW_SECONDS, bytes, load.watchers);
-}
-
-function merge(loads: readonly Load[], name: "address" | "method" | "prefix"): Load[] {
-  const isPrefix = name === "prefix";
-  const named = loads.filter(({ isOthers }) => !isOthers);
-  const { heaviest, rest } = rankTraffic(
-    named.map((load) => [isPrefix ? load.prefix : `${load[name]} ${load.user}`, load] as const),
-    { limit: ROWS_MAX, weightOf, add, parentOf: isPrefix ? parentOfPrefix : undefined },
+function merge(all: readonly (TrafficRow & Names)[], by: "address" | "method" | "prefix"): Load[] {
+  const arePrefixes = by === "prefix";
+  const nameOf = (row: Names) => (arePrefixes ? row.prefix : `${row[by]} ${row.user}`);
+  const byName = new Map(all.map((row) => [nameOf(row), row]));
+  const { rows, others } = sumTrafficRows(all, { limit: ROWS_MAX, nameOf, arePrefixes });
+  const loads = rows.map(([name, counts]) =>
+    loadOf(counts, arePrefixes ? { prefix: name } : byName.get(name)),
   );
-  const rows = heaviest
-    .map(([prefix, load]) => (isPrefix ? { ...load, prefix } : load))
-    .sort((a, b) => b.requestsPerSecond - a.requestsPerSecond || b.watchers - a.watchers);
-  const others = [...rest, ...loads.filter(({ isOthers }) => isOthers)];
-  if (others.length > 0) rows.push(others.reduce(add, { ...NO_LOAD, isOthers: true }));
-  return rows;
+  return others === undefined ? loads : [...loads, { ...loadOf(others), isOthers: true }];
 }

@@ -1,9 +1,9 @@
 import { isUtf8 } from "node:buffer";
 import { goQuote, hexId, humanBytes, latin1ToBytes, utf8 } from "@kvorum/base";
-import { isRemainder } from "@kvorum/base/keyspace";
+import { isRemainder, sumCounts, TRAFFIC_COUNTS, type TrafficCounts } from "@kvorum/base/keyspace";
 import { counted, type Report } from "./report.js";
 import type { MemberTraffic } from "./top-members.js";
-import { COUNTS, type Counts, sumOf, type TopList, type TrafficSum } from "./top-sum.js";
+import type { TopList, TrafficSum } from "./top-sum.js";
 
 const HEAD = ["requests", "in", "out", "errors", "watchers"];
 const ESTIMATES = "Some counts are estimates: busy connections and rare prefixes are sampled.";
@@ -38,7 +38,7 @@ export function printTop(report: Report, sum: TrafficSum, members: readonly Memb
     return isRemainder(name, prefixes) ? `${text} (the rest)` : text;
   });
   print("member", [
-    ...answered.map((member) => cells(sumOf([member.traffic.total]), nameOf(member))),
+    ...answered.map((member) => cells(sumCounts([member.traffic.total]), nameOf(member))),
     cells(sum.total, "(in total)"),
     cells(sum.console, "(web console and top, not in the total)"),
   ]);
@@ -80,7 +80,7 @@ export function topJson(sum: TrafficSum, members: readonly MemberTraffic[]): str
       ...(member.state === "error" && { error: member.error }),
       ...(member.state === "ok" && {
         window_ms: member.traffic.windowMs,
-        ...countsJson(sumOf([member.traffic.total])),
+        ...countsJson(sumCounts([member.traffic.total])),
       }),
     })),
   };
@@ -90,18 +90,18 @@ export function topJson(sum: TrafficSum, members: readonly MemberTraffic[]): str
   return `${JSON.stringify(report).replace(/[^\0-~]/g, inAscii)}\n`;
 }
 
-function countsJson({ requests, receivedBytes, sentBytes, errors, watchers }: Counts) {
+function countsJson({ requests, receivedBytes, sentBytes, errors, watchers }: TrafficCounts) {
   return { requests, received_bytes: receivedBytes, sent_bytes: sentBytes, errors, watchers };
 }
 
-function cells(counts: Counts, name: string): string[] {
-  const cell = (count: keyof Counts) =>
+function cells(counts: TrafficCounts, name: string): string[] {
+  const cell = (count: keyof TrafficCounts) =>
     count.endsWith("Bytes") ? humanBytes(counts[count]) : String(counts[count]);
-  return [...COUNTS.map(cell), name];
+  return [...TRAFFIC_COUNTS.map(cell), name];
 }
 
-function isZero(counts: Counts): boolean {
-  return COUNTS.every((count) => counts[count] === 0);
+function isZero(counts: TrafficCounts): boolean {
+  return TRAFFIC_COUNTS.every((count) => counts[count] === 0);
 }
 
 function clientOf(name: string): { readonly address: string; readonly user: string } {
