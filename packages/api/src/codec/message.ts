@@ -1,6 +1,6 @@
+import { isUtf8 } from "node:buffer";
 import { BinaryReader, BinaryWriter } from "@bufbuild/protobuf/wire";
-import { messageOf } from "@kvorum/base";
-import { strictText, strictUtf8 } from "./strict-utf8.js";
+import { messageOf, utf8, utf8Text } from "@kvorum/base";
 import { WireError } from "./wire-reader.js";
 
 /** The part of a generated message type that reads it. */
@@ -30,4 +30,23 @@ export function decodeMessage<Message>(type: DecodableType<Message>, bytes: Uint
 /** The counterpart of `decodeMessage`. @throws Error for a text with half a surrogate pair */
 export function encodeMessage<Message>(type: EncodableType<Message>, message: Message): Uint8Array {
   return type.encode(message, new BinaryWriter(strictUtf8)).finish();
+}
+
+/** Go's words, which clients of etcd see. */
+const NO_UTF8 = "string field contains invalid UTF-8";
+
+/**
+ * Go's protobuf accepts only valid UTF-8 in strings. Replacing invalid bytes, as JavaScript does,
+ * could turn two different user names into the same one.
+ * @throws Error for invalid UTF-8
+ */
+function strictText(bytes: Uint8Array): string {
+  if (!isUtf8(bytes)) throw new Error(NO_UTF8);
+  return utf8Text(bytes);
+}
+
+/** @throws Error for a lone surrogate, which UTF-8 can't encode */
+function strictUtf8(text: string): Uint8Array {
+  if (!text.isWellFormed()) throw new Error(NO_UTF8);
+  return utf8(text);
 }

@@ -1,5 +1,7 @@
 import { completionVerb } from "../cli/completion-verb.js";
+import { flagLines } from "../cli/help.js";
 import type { Tool } from "../cli/program.js";
+import { versionText } from "../cli/version.js";
 import { auth } from "./auth/auth.js";
 import { role } from "./auth/role.js";
 import { user } from "./auth/user.js";
@@ -10,7 +12,7 @@ import { member } from "./cluster/member.js";
 import { moveLeader } from "./cluster/move-leader.js";
 import { elect } from "./concurrency/elect.js";
 import { lock } from "./concurrency/lock.js";
-import { CtlContext } from "./context.js";
+import { CtlContext, offlineVerb } from "./context.js";
 import { du } from "./diagnostics/du.js";
 import { history } from "./diagnostics/history.js";
 import { revert } from "./diagnostics/revert.js";
@@ -27,10 +29,28 @@ import { defrag } from "./maintenance/defrag.js";
 import { snapshotRestore, snapshotStatus } from "./maintenance/snapshot-offline.js";
 import { snapshotSave } from "./maintenance/snapshot-save.js";
 import { makeMirror } from "./mirror/make-mirror.js";
-import { options } from "./options.js";
 import { ui } from "./ui.js";
-import { version } from "./version.js";
 import { watch } from "./watch/watch.js";
+
+const options = offlineVerb({
+  name: "options",
+  usage: "options",
+  summary: "Prints the flags that every command takes",
+  flags: {},
+  async run({ io }) {
+    io.stdout.write(`${flagLines(globals, "kvorumctl").join("\n")}\n`);
+  },
+});
+
+const version = offlineVerb({
+  name: "version",
+  usage: "version",
+  summary: "Prints the version of kvorumctl",
+  flags: {},
+  async run({ io }) {
+    io.stdout.write(versionText("etcdctl", "kvorumctl"));
+  },
+});
 
 /** kvorumctl: etcdctl's verbs. */
 export const kvorumctl: Tool<CtlContext> = {

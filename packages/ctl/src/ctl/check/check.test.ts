@@ -5,8 +5,7 @@ import { startTestNode, type TestNode } from "../../test-node.js";
 import { run } from "../../test-support.js";
 import { ctlVerb } from "../context.js";
 import { kvorumctl } from "../kvorumctl-tool.js";
-import { measureMemory } from "./check-datascale.js";
-import { residentMemory } from "./resident-memory.js";
+import { measureMemory, residentMemory } from "./check-datascale.js";
 
 let node: TestNode;
 let client: Client;

@@ -1,12 +1,13 @@
+import { spawn } from "node:child_process";
+import { once } from "node:events";
 import { type Client, ClientError, type Lock } from "@kvorum/client";
-import { badArguments, CtlError, errorText } from "../../cli/ctl-error.js";
+import { badArguments, CtlError, errorText, failure } from "../../cli/ctl-error.js";
 import { flag } from "../../cli/flags.js";
 import { type CtlContext, ctlVerb } from "../context.js";
 import { firstAborted } from "../first-aborted.js";
 import { readHeld } from "../read-held.js";
 import { type CommandFault, runCommand } from "../run-command.js";
 import { endProcesses } from "./end-processes.js";
-import { startWatchdog } from "./watchdog.js";
 import { graceMs, whileHeld } from "./while-held.js";
 
 /** What a --ttl of 0 means, as in etcdctl. */
@@ -147,4 +148,36 @@ function endCommand(command: {
 }): Promise<number[]> {
   const { key, pid, ttlSeconds } = command;
   return endProcesses({ pid, variable: `ETCD_LOCK_KEY=${key}` }, graceMs(ttlSeconds));
+}
+
+interface Watchdog {
+  /** Sets the last argument of the watchdog's command. */
+  tell(pid: number): void;
+  dismiss(): void;
+}
+
+/** The second `read` returns when this process has exited, which closes the pipe. */
+const SCRIPT = 'read pid; read nothing; exec "$@" $pid';
+
+/**
+ * Starts a shell that runs `command`, without an environment, if this process ends in any way
+ * before it has dismissed the shell.
+ * @throws CtlError if the shell can't be started
+ */
+async function startWatchdog(command: readonly string[]): Promise<Watchdog> {
+  // In a session of its own, it outlives Ctrl-C, a hang-up and a signal to the process group.
+  const shell = spawn("/bin/sh", ["-c", SCRIPT, "sh", ...command], {
+    detached: true,
+    env: {},
+    stdio: ["pipe", "ignore", "ignore"],
+  });
+  await once(shell, "spawn").catch((cause: unknown) => {
+    throw failure("error", cause, "cannot start the watchdog of the command");
+  });
+  // If somebody has killed the shell, this process still guards the command itself.
+  shell.stdin.on("error", () => {});
+  return {
+    tell: (pid) => void shell.stdin.write(`${pid}\n`),
+    dismiss: () => void shell.kill("SIGKILL"),
+  };
 }

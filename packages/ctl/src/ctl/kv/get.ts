@@ -1,8 +1,7 @@
-import type { Bytes, GetOptions } from "@kvorum/client";
+import type { Bytes, GetOptions, GetResponse } from "@kvorum/client";
 import { badArguments, CtlError } from "../../cli/ctl-error.js";
 import { type FlagValues, flag } from "../../cli/flags.js";
 import { ctlVerb } from "../context.js";
-import { collectStream } from "./collect-stream.js";
 import { isSerializable } from "./consistency.js";
 
 export const getFlags = {
@@ -145,3 +144,21 @@ function readBounds(flags: GetFlags): GetOptions {
     maxModRevision: Math.max(0, maxMod),
   };
 }
+
+/** Merges the chunks of a streamed read into the response that `get` gives without --stream. */
+async function collectStream(pieces: AsyncIterable<GetResponse>): Promise<GetResponse> {
+  let whole: GetResponse | undefined;
+  for await (const piece of pieces) {
+    if (whole === undefined) {
+      whole = piece;
+      continue;
+    }
+    for (const pair of piece.kvs) whole.kvs.push(pair);
+    // The last piece carries what is only known at the end.
+    const { kvs } = whole;
+    whole = { ...piece, header: piece.header.clusterId === 0n ? whole.header : piece.header, kvs };
+  }
+  return whole ?? { header: NO_HEADER, kvs: [], more: false, count: 0 };
+}
+
+const NO_HEADER = { clusterId: 0n, memberId: 0n, revision: 0, raftTerm: 0 };
