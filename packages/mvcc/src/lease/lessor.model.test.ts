@@ -197,7 +197,7 @@ class Run {
     expect(isSorted, `sorted by expiry: ${expiries}`).toBe(true);
     const actual = order.map((id) => {
       const { ttlSeconds, grantedTtlSeconds } = this.#lessor.timeToLive(id)!;
-      return `${id} ${ttlSeconds} ${grantedTtlSeconds} ${this.#lessor.keysOf(id)}`;
+      return `${id} ${ttlSeconds} ${grantedTtlSeconds} ${[...this.#lessor.iterateKeys(id)]}`;
     });
     const expected = [...this.#model].map(([id, { ttlSeconds, expiryMs, keys }]) => {
       const left = Math.trunc((expiryMs - nowMs) / 1_000) || 0;

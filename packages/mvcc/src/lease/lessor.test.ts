@@ -75,18 +75,18 @@ describe("attachments", () => {
     lessor.attach({ key: "b", lease: 1n, previous: 0n });
     lessor.attach({ key: "a", lease: 1n, previous: 0n });
     lessor.attach({ key: "b", lease: 2n, previous: 1n });
-    expect([lessor.keysOf(1n), lessor.keysOf(2n)]).toEqual([["a"], ["b"]]);
+    expect([[...lessor.iterateKeys(1n)], [...lessor.iterateKeys(2n)]]).toEqual([["a"], ["b"]]);
     lessor.detach({ key: "b", lease: 1n });
-    expect(lessor.keysOf(2n)).toEqual(["b"]);
+    expect([...lessor.iterateKeys(2n)]).toEqual(["b"]);
     lessor.detach({ key: "b", lease: 2n });
-    expect(lessor.keysOf(2n)).toEqual([]);
+    expect([...lessor.iterateKeys(2n)]).toEqual([]);
   });
 
   it("takes a key that names a missing lease off the one it had", () => {
     lessor.grant(1n, 60);
     lessor.attach({ key: "a", lease: 1n, previous: 0n });
     lessor.attach({ key: "a", lease: 9n, previous: 1n });
-    expect([lessor.keysOf(1n), lessor.keysOf(9n)]).toEqual([[], []]);
+    expect([[...lessor.iterateKeys(1n)], [...lessor.iterateKeys(9n)]]).toEqual([[], []]);
   });
 });
 
@@ -101,7 +101,7 @@ describe("revoke", () => {
     });
     expect(store.operations).toEqual(["a", "a\0", "b", "\xff", "delete lease 0000000000000001"]);
     expect(record(1n)).toBeUndefined();
-    expect(lessor.keysOf(1n)).toEqual([]);
+    expect([...lessor.iterateKeys(1n)]).toEqual([]);
     expect(() => revoke(1n)).toThrow("requested lease not found");
   });
 });
@@ -298,7 +298,7 @@ describe("load", () => {
     loaded.promote(0);
     expect(loaded.timeToLive(1n)).toEqual({ ttlSeconds: 5, grantedTtlSeconds: 5 });
     expect(loaded.timeToLive(-2n)).toEqual({ ttlSeconds: 400, grantedTtlSeconds: 1_000 });
-    expect(loaded.keysOf(1n)).toEqual([]);
+    expect([...loaded.iterateKeys(1n)]).toEqual([]);
   });
 
   it("replaces what was there and ends the primacy", async () => {

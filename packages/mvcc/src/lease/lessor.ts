@@ -196,12 +196,10 @@ export class Lessor implements LeaseAttachments {
     };
   }
 
-  /** The attached keys in byte order, one character a byte; none of an unknown lease. */
-  keysOf(id: LeaseId): string[] {
-    return [...this.#keys.of(id)];
-  }
-
-  /** As `keysOf`, read in chunks while it is iterated. Each key may be detached once yielded. */
+  /**
+   * The attached keys in byte order, one character a byte; none of an unknown lease. They are read
+   * in chunks while they are iterated, and each may be detached once yielded.
+   */
   iterateKeys(id: LeaseId): Iterable<string> {
     return this.#keys.of(id);
   }

@@ -86,7 +86,7 @@ it("tells of puts, transactions, deletes and revoked leases, live and from the h
   ] as const;
   const live = events.map(([revision, text]) => `0@${revision}: ${text}`);
   expect(await responses(7)).toEqual(["0@1: created", ...live]);
-  expect(lessor.keysOf(7n)).toEqual([]);
+  expect([...lessor.iterateKeys(7n)]).toEqual([]);
 
   await opened.buffered.flush();
   stream.create(createRequest("a", { ...watch, startRevision: 3 }));

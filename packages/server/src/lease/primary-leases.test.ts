@@ -237,5 +237,5 @@ test("a lease's keys are not listed while a write has deleted some of them", asy
   const answer = leases.timeToLive(1n, true);
   await new Promise(setImmediate);
   write.end();
-  expect(await answer).toMatchObject({ keys: [c] });
+  expect(await answer).toMatchObject({ keyChunks: [Buffer.from("\x2a\x01c")] });
 });
