@@ -127,6 +127,11 @@ export class ApplyLoop {
     return this.#appliedTerm;
   }
 
+  /** Whether a long entry is being prepared, between two of its time slices. */
+  get isEntryUnfinished(): boolean {
+    return this.#unfinished !== undefined;
+  }
+
   /** Committed entries, in log order. */
   push(entries: readonly Entry[]): void {
     this.#queue.push(entries);

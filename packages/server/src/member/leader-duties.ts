@@ -22,6 +22,8 @@ export interface LeaderDutiesOptions {
   readonly transfer: LeaderTransfer;
   /** Whether a member is of another history. Its hash would raise an alarm in a healthy cluster. */
   readonly isRefused: (id: MemberId) => boolean;
+  /** See `ApplyLoop.isEntryUnfinished`. */
+  readonly isEntryUnfinished: () => boolean;
   readonly onLeaseExpiry: (expiry: LeaseExpiry) => void;
 }
 
@@ -75,7 +77,9 @@ export function wireLeaderDuties(options: LeaderDutiesOptions): LeaderDuties {
   };
 }
 
-function wireStallWatch({ member, consensus, transfer }: LeaderDutiesOptions): StallWatch {
+function wireStallWatch(options: LeaderDutiesOptions): StallWatch {
+  const { member, consensus, transfer, isEntryUnfinished } = options;
+  const { clock, logger } = member;
   const { node, requestTimeoutMs: stallMs } = consensus;
   const onStall = ({ standsStill, appliedMin }: Stall): void => {
     // If all members are equally slow, this one is not to blame.
@@ -86,7 +90,7 @@ function wireStallWatch({ member, consensus, transfer }: LeaderDutiesOptions): S
       : "this leader applies entries too slowly; its disk or its engine can't keep pace";
     transfer.yieldLeadership(reason, fields, appliedMin).catch(member.onFault);
   };
-  return new StallWatch({ node, clock: member.clock, logger: member.logger, stallMs, onStall });
+  return new StallWatch({ node, clock, logger, stallMs, isEntryUnfinished, onStall });
 }
 
 function wireAutoCompactor(options: LeaderDutiesOptions): AutoCompactor | undefined {

@@ -172,6 +172,7 @@ export class Member {
       consensus,
       transfer: this.#transfer,
       isRefused: (id) => this.#history.guard.refuses(id),
+      isEntryUnfinished: () => this.applyLoop.isEntryUnfinished,
       onLeaseExpiry: (expiry) => this.requests.leaseExpired(expiry),
     });
     this.#snapshots = wireSnapshots({

@@ -5,16 +5,24 @@ import { type Stall, StallWatch } from "./stall-watch.js";
 
 const SECOND_MS = 1_000;
 
-type Node = { isLeader: boolean; appliedIndex: number; committedIndex: number };
+type Node = { isLeader: boolean; appliedIndex: number; committedIndex: number; isBusy?: boolean };
 
 /** The stall that is told first, and its second, of a node that `change` changes before each. */
 function stallOf(change: (node: Node, second: number) => unknown) {
   const clock = new SimulatedClock();
-  const node = { isLeader: true, appliedIndex: 10, committedIndex: 10 };
+  const node: Node = { isLeader: true, appliedIndex: 10, committedIndex: 10 };
   const stalls: Stall[] = [];
   const onStall = (stall: Stall) => stalls.push(stall);
-  new StallWatch({ node, clock, logger: recordingLogger(), stallMs: 7 * SECOND_MS, onStall });
-  for (let second = 1; second <= 60; second++) {
+  const isEntryUnfinished = () => node.isBusy === true;
+  new StallWatch({
+    node,
+    clock,
+    logger: recordingLogger(),
+    stallMs: 7 * SECOND_MS,
+    isEntryUnfinished,
+    onStall,
+  });
+  for (let second = 1; second <= 70; second++) {
     change(node, second);
     clock.advance(SECOND_MS);
     if (stalls.length > 0) return { second, ...stalls[0] };
@@ -46,6 +54,16 @@ test("a follower that is so far behind is told of as soon as it leads", () => {
   expect(stall?.second).toBe(30);
 });
 
+test("a leader that works on a long entry has a stall only after a minute", () => {
+  const busyUntil = (end: number) => (node: Node, second: number) => {
+    node.committedIndex = 11;
+    node.isBusy = second < end;
+    if (!node.isBusy) node.appliedIndex = 11;
+  };
+  expect(stallOf(busyUntil(50))).toBeUndefined();
+  expect(stallOf(busyUntil(100))).toMatchObject({ second: 64, standsStill: true });
+});
+
 test("a leader that is idle, or busy and a little behind, has no stall", () => {
   expect(stallOf(() => {})).toBeUndefined();
   const busy = (node: Node) => {
@@ -62,7 +80,14 @@ test("a follower that is behind warns once a minute, until it has caught up", ()
   const startMs = clock.nowMs();
   const logger = recordingLogger(() => warnedAt.push((clock.nowMs() - startMs) / SECOND_MS));
   const onStall = () => expect.unreachable();
-  new StallWatch({ node, clock, logger, stallMs: 7 * SECOND_MS, onStall });
+  new StallWatch({
+    node,
+    clock,
+    logger,
+    stallMs: 7 * SECOND_MS,
+    isEntryUnfinished: () => false,
+    onStall,
+  });
   clock.advance(100 * SECOND_MS);
   node.appliedIndex = 20;
   clock.advance(100 * SECOND_MS);

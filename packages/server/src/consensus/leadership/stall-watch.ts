@@ -15,6 +15,8 @@ export interface StallWatchOptions {
   readonly logger: Logger;
   /** How long a committed entry may wait. */
   readonly stallMs: number;
+  /** Whether the member is working on an entry that takes several time slices. */
+  readonly isEntryUnfinished: () => boolean;
   /** Called at every check during a stall, while this member leads. */
   readonly onStall: (stall: Stall) => void;
 }
@@ -25,6 +27,11 @@ const CHECKS = 7;
 const PACE_CHECKS = 2;
 /** A member stands still if it has applied nothing for this many checks. */
 const STILL_CHECKS = 5;
+/**
+ * This many checks in a row are skipped while long entries are applied: about a minute. Source: a
+ * write transaction that sorts a million keys by value takes up to ten seconds.
+ */
+const SKIPPED_CHECKS_MAX = 8 * CHECKS;
 const WARNING_INTERVAL_MS = 60_000;
 
 /**
@@ -38,6 +45,7 @@ export class StallWatch {
   readonly #timer: Timer;
   /** Newest first. */
   readonly #checks: { readonly applied: LogIndex; readonly committed: LogIndex }[] = [];
+  #unfinishedChecks = 0;
   #warnsFromMs = Number.NEGATIVE_INFINITY;
 
   constructor(options: StallWatchOptions) {
@@ -50,6 +58,8 @@ export class StallWatch {
   }
 
   #check(): void {
+    this.#unfinishedChecks = this.#options.isEntryUnfinished() ? this.#unfinishedChecks + 1 : 0;
+    if (this.#unfinishedChecks > 0 && this.#unfinishedChecks <= SKIPPED_CHECKS_MAX) return;
     const { isLeader, appliedIndex: applied, committedIndex: committed } = this.#options.node;
     if (this.#checks.unshift({ applied, committed }) <= CHECKS) return;
     const oldest = this.#checks.pop()!;
