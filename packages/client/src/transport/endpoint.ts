@@ -1,4 +1,3 @@
-import { isIP } from "node:net";
 import { basename } from "node:path";
 
 export type Address = { readonly host: string; readonly port: number } | { readonly path: string };
@@ -41,7 +40,7 @@ export function parseEndpoint(text: string): Endpoint {
 function overTcp(given: string): Pick<Endpoint, "target" | "address"> {
   // In Go, ":2379" means a port on this machine.
   const target = /^:\d+$/.test(given) ? `localhost${given}` : given;
-  const parts = isIP(target) === 0 ? /^(.*):(\d+)$/.exec(target) : null;
+  const parts = /^(\[.*\]|[^:]*):(\d+)$/.exec(target);
   // A URL has an IPv6 address in brackets, and its zone after "%25".
   const host = (parts?.[1] ?? target).replace(/^\[(.*)\]$/, "$1").replace("%25", "%");
   return { target, address: { host, port: Number(parts?.[2] ?? DEFAULT_PORT) } };

@@ -66,7 +66,7 @@ export class GrpcCall<Request, Response> implements CarriedCall {
   #connection: Http2Connection | undefined;
   #stream: ClientHttp2Stream | undefined;
   /** The messages that were written before the call had a stream. */
-  #unsent: Buffer[] | undefined;
+  #unsent: Uint8Array[] | undefined;
   /** Made when a message is first split across chunks. */
   #reader: MessageReader | undefined;
   #streamError: Error | undefined;
@@ -95,16 +95,11 @@ export class GrpcCall<Request, Response> implements CarriedCall {
 
   /** Sends one of several requests. @returns false if the caller should wait for `onDrain` */
   write(request: Request): boolean {
-    const frame = this.#frame(request);
-    if (frame === undefined) return false;
-    if (this.#stream === undefined) {
-      this.#unsent ??= [];
-      this.#unsent.push(frame);
-      return false;
-    }
-    const wasFull = this.#stream.writableNeedDrain;
-    if (this.#stream.write(frame)) return true;
-    if (!wasFull) this.#stream.once("drain", () => this.#drained());
+    const chunks = this.#frame(request);
+    if (chunks === undefined) return false;
+    if (this.#stream !== undefined) return this.#send(this.#stream, chunks);
+    if (this.#unsent === undefined) this.#unsent = chunks;
+    else this.#unsent.push(...chunks);
     return false;
   }
 
@@ -164,7 +159,10 @@ export class GrpcCall<Request, Response> implements CarriedCall {
     });
     const ended = () => this.#endWithoutStatus(stream, connection);
     stream.on("end", ended).on("close", ended);
-    if (this.#unsent !== undefined || this.#isHalfClosed) this.#flush(stream);
+    const unsent = this.#unsent;
+    this.#unsent = undefined;
+    if (unsent !== undefined && this.#send(stream, unsent)) this.#drained();
+    if (this.#isHalfClosed) stream.end();
   }
 
   #leaveQueue(): void {
@@ -172,12 +170,13 @@ export class GrpcCall<Request, Response> implements CarriedCall {
     this.#queueTimer?.clear();
   }
 
-  #flush(stream: ClientHttp2Stream): void {
-    for (const frame of this.#unsent ?? []) stream.write(frame);
-    this.#unsent = undefined;
-    if (this.#isHalfClosed) stream.end();
-    else if (stream.writableNeedDrain) stream.once("drain", () => this.#drained());
-    else this.#drained();
+  /** @returns false if `onDrain` will follow */
+  #send(stream: ClientHttp2Stream, chunks: readonly Uint8Array[]): boolean {
+    const wasFull = stream.writableNeedDrain;
+    for (const chunk of chunks) stream.write(chunk);
+    if (!stream.writableNeedDrain) return true;
+    if (!wasFull) stream.once("drain", () => this.#drained());
+    return false;
   }
 
   #drained(): void {
@@ -190,7 +189,7 @@ export class GrpcCall<Request, Response> implements CarriedCall {
   }
 
   /** Encodes a request with its prefix. Fails the call if the request can't be sent. */
-  #frame(request: Request): Buffer | undefined {
+  #frame(request: Request): Uint8Array[] | undefined {
     if (this.#isEnded || this.#isHalfClosed) return undefined;
     let message: Uint8Array;
     try {
@@ -206,11 +205,13 @@ export class GrpcCall<Request, Response> implements CarriedCall {
       this.fail(statusError(Status.RESOURCE_EXHAUSTED, text));
       return undefined;
     }
-    const frame = Buffer.allocUnsafe(MESSAGE_PREFIX_BYTES + message.length);
+    const isCopied = message.length <= COPIED_BYTES_MAX;
+    const frame = Buffer.allocUnsafe(MESSAGE_PREFIX_BYTES + (isCopied ? message.length : 0));
     frame[0] = UNCOMPRESSED;
     frame.writeUInt32BE(message.length, 1);
+    if (!isCopied) return [frame, message];
     frame.set(message, MESSAGE_PREFIX_BYTES);
-    return frame;
+    return [frame];
   }
 
   #receiveHeaders(stream: ClientHttp2Stream, headers: IncomingHttpHeaders): void {
@@ -324,6 +325,9 @@ export class GrpcCall<Request, Response> implements CarriedCall {
 }
 
 type AnyCall = GrpcCall<unknown, unknown>;
+
+/** A longer request is written apart from its prefix, since a copy costs more than a write. */
+const COPIED_BYTES_MAX = 64 * 1024;
 
 /** The first byte of a message's prefix. The client offers no compression. */
 const UNCOMPRESSED = 0;
