@@ -5,7 +5,7 @@ import type { Bytes } from "../kv/ops.js";
 import { compare, op } from "../kv/txn.js";
 import type { KeyValue, ResponseHeader } from "../responses.js";
 import { retryOnOverload } from "../retry/retry-on-overload.js";
-import { abortable, FIRST, KeyQueue, needsNewRead, patiently } from "./key-queue.js";
+import { abortable, FIRST, KeyQueue, needsNewRead, withoutDeadline } from "./key-queue.js";
 import { type RecipeClient, Session, type SessionOptions } from "./session.js";
 
 const { DELETE } = mvccpb.Event_EventType;
@@ -74,7 +74,7 @@ export class Election {
   ): AsyncGenerator<Proclamation, void, undefined> {
     const { signal } = options;
     // The first read fails at once on a wrong endpoint; later reads wait, as the watches do.
-    for (let read: CallOptions = { signal }; ; read = patiently(signal)) {
+    for (let read: CallOptions = { signal }; ; read = withoutDeadline(signal)) {
       try {
         yield* this.#observeOne(read);
       } catch (error) {

@@ -43,7 +43,7 @@ export class KeyQueue {
   /** Resolves when every key that came before this revision is gone. @throws ClientError */
   async waitUntilFirst(createRevision: number, signal: AbortSignal): Promise<void> {
     const maxCreateRevision = createRevision - 1;
-    const last = { ...LAST, maxCreateRevision, keysOnly: true, ...patiently(signal) };
+    const last = { ...LAST, maxCreateRevision, keysOnly: true, ...withoutDeadline(signal) };
     for (;;) {
       const { header, kvs } = await retryOnOverload(() => this.#client.kv.get(this.prefix, last));
       if (kvs.length === 0) return;
@@ -62,7 +62,7 @@ export class KeyQueue {
     signal: AbortSignal,
   ): Promise<ResponseHeader> {
     const { header, kvs } = await retryOnOverload(() =>
-      this.#client.kv.get(key, patiently(signal)),
+      this.#client.kv.get(key, withoutDeadline(signal)),
     );
     if (kvs[0]?.createRevision === createRevision) return header;
     throw new ClientError("UNKNOWN", apiErrorText("sessionExpired"));
@@ -106,7 +106,7 @@ export class KeyQueue {
     return this.#clock.every(limits.queueCheckMs, () => {
       if (isReading) return;
       isReading = true;
-      this.#client.kv.get(key, { keysOnly: true, ...patiently(signal) }).then(({ kvs }) => {
+      this.#client.kv.get(key, { keysOnly: true, ...withoutDeadline(signal) }).then(({ kvs }) => {
         isReading = false;
         if (kvs[0]?.createRevision !== createRevision) onDoubt();
       }, onDoubt);
@@ -149,6 +149,6 @@ export function needsNewRead(error: unknown): boolean {
 }
 
 /** Waits for a connection and a leader until the signal fires, as it does when a lease is lost. */
-export function patiently(signal: AbortSignal | undefined): CallOptions {
+export function withoutDeadline(signal: AbortSignal | undefined): CallOptions {
   return withHedging({ signal, timeoutMs: Number.POSITIVE_INFINITY });
 }
