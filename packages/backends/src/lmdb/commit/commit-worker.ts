@@ -20,6 +20,7 @@ import {
   statOf,
 } from "../environment.js";
 import { prefetchRecords } from "../format/prefetch-records.js";
+import { LMDB_COPY_SYNC_BYTES } from "../limits.js";
 import { SparseTail } from "../repair/sparse-tail.js";
 import { passGate } from "./exit-gate.js";
 import type { CommitThreadData, Result, Work } from "./messages.js";
@@ -118,7 +119,7 @@ class CommittingStore implements ServedStore<Work, Result> {
         });
         return;
       case "copyStep": {
-        const isComplete = this.#copy!.step();
+        const isComplete = this.#copy!.step(work.isLong ? LMDB_COPY_SYNC_BYTES : undefined);
         const { copiedBytes, pagesBytes } = this.#copy!;
         return { bytes: copiedBytes, pagesBytes, isComplete };
       }

@@ -8,8 +8,8 @@ export type Work =
   | { readonly kind: "open" }
   /** Creates an empty copy of the store. */
   | { readonly kind: "beginCopy" }
-  /** Copies some more. */
-  | { readonly kind: "copyStep" }
+  /** Copies some more; a long step is for a store without requests. */
+  | { readonly kind: "copyStep"; readonly isLong: boolean }
   /** Copies what is left; the store waits with commits. */
   | { readonly kind: "finishCopy" }
   /** Closes the copy, whatever its state. */

@@ -103,7 +103,7 @@ async function writeCopy(
 /**
  * Copies in steps so short that a waking thread soon gets a CPU. Every few steps the copy is synced
  * in the thread pool, because a large burst of disk writes would delay WAL syncs. Sleeps leave CPU
- * and disk to requests.
+ * and disk to requests. Without requests, the steps are long and there is no sleep.
  */
 async function copyInSteps(
   host: DefragmentHost,
@@ -115,15 +115,16 @@ async function copyInSteps(
   let doneBytes = 0;
   let copiedBytes = 0;
   let syncedBytes = 0;
+  let isIdle = false;
   for (let isComplete = false; !isComplete; ) {
     host.check();
     onProgress({ doneBytes, totalBytes });
     await checkFreeSpace(host.directory, totalBytes - doneBytes);
     const startMs = performance.now();
-    const { copied } = await host.commits.ask({ kind: "copyStep" });
+    const { copied } = await host.commits.ask({ kind: "copyStep", isLong: isIdle });
     isComplete = copied!.isComplete;
-    const skipsPauses =
-      host.maySkipPauses() || copied!.bytes - copiedBytes > LMDB_COPY_URGENT_BYTES;
+    const isUrgent = !isIdle && copied!.bytes - copiedBytes > LMDB_COPY_URGENT_BYTES;
+    isIdle = host.maySkipPauses();
     copiedBytes = copied!.bytes;
     if (isComplete || copiedBytes - syncedBytes >= LMDB_COPY_SYNC_BYTES) {
       await file.datasync();
@@ -132,7 +133,7 @@ async function copyInSteps(
     const tookMs = performance.now() - startMs;
     // In pages, as the total: a value of 2.1 kB takes one of 4 KiB.
     doneBytes = Math.min(totalBytes, copied!.pagesBytes);
-    if (!isComplete && !skipsPauses) await pacer.pace(tookMs, LMDB_SLEEP_RATIO);
+    if (!isComplete && !isIdle && !isUrgent) await pacer.pace(tookMs, LMDB_SLEEP_RATIO);
   }
   onProgress({ doneBytes: totalBytes, totalBytes });
 }

@@ -79,9 +79,9 @@ export class StoreCopy {
   }
 
   /** Brings over what has changed and copies on; true when the copy holds what the store holds. */
-  step(): boolean {
+  step(stepBytes = this.#stepBytes): boolean {
     const owedBytes = LMDB_COPY_PER_COMMITTED_BYTE * this.#committedBytes;
-    const enough = this.#copiedBytes + owedBytes + this.#stepBytes;
+    const enough = this.#copiedBytes + owedBytes + stepBytes;
     this.#committedBytes = 0;
     this.#tail.keepBehind(this.#pagesBytes);
     let isComplete = false;
