@@ -1,6 +1,6 @@
 import type { authpb, etcdserverpb, mvccpb } from "@kvorum/api";
 
-/** A message as grpc-js delivers it: its bytes are Buffers, views into the received message. */
+/** A message as the client delivers it: its bytes are Buffers, views into the received message. */
 export type Received<T> = T extends Uint8Array
   ? Buffer
   : T extends readonly (infer Element)[]

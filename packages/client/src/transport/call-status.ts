@@ -52,15 +52,16 @@ export function errorOfReset(end: StreamEnd, cause: Error | undefined): ClientEr
   if (rstCode === constants.NGHTTP2_REFUSED_STREAM && goawayCode !== rstCode && !hasResponse) {
     return statusError(Status.UNAVAILABLE, "Stream refused by server", { cause, isUnsent: true });
   }
-  // gRPC says RESOURCE_EXHAUSTED for this and CANCELLED for the next, which nobody would retry.
-  if (rstCode === constants.NGHTTP2_ENHANCE_YOUR_CALM) {
+  if (goawayCode === constants.NGHTTP2_ENHANCE_YOUR_CALM) {
     const text = "the server has closed the connection, perhaps for too many pings";
     return error(Status.UNAVAILABLE, text);
   }
   if (isBroken) return droppedError(cause);
   switch (rstCode) {
-    // HAProxy sends this when its server is gone.
+    // gRPC says CANCELLED and RESOURCE_EXHAUSTED for the first two, which nobody would retry.
+    // HAProxy sends CANCEL when its server is gone.
     case constants.NGHTTP2_CANCEL:
+    case constants.NGHTTP2_ENHANCE_YOUR_CALM:
     case constants.NGHTTP2_REFUSED_STREAM:
       return error(Status.UNAVAILABLE, "the server, or a proxy before it, has reset the call");
     case constants.NGHTTP2_NO_ERROR:

@@ -3,6 +3,7 @@ import { nodeClock } from "@kvorum/base/node";
 import { type ClientError, closedError, silentError, unconnectedError } from "../client-error.js";
 import type { ClientOptions } from "../client-options.js";
 import { limits } from "../limits.js";
+import { millisecondsOrNone } from "../milliseconds.js";
 import { type Credentials, credentialsFor } from "./credentials.js";
 import { Dial, type Dialed, startSilenceTimer } from "./dial.js";
 import type { Endpoint } from "./endpoint.js";
@@ -49,7 +50,8 @@ export class Channel {
     this.#endpoint = endpoint;
     this.#options = options;
     this.#credentials = credentialsFor(endpoint, options);
-    this.#keepaliveMs = Math.max(options.keepaliveTimeMs ?? 0, limits.keepaliveTimeMs);
+    const keepaliveMs = millisecondsOrNone("keepaliveTimeMs", options.keepaliveTimeMs);
+    this.#keepaliveMs = Math.max(keepaliveMs ?? 0, limits.keepaliveTimeMs);
     const orNone = (bytes: number) => (Number(bytes) === -1 ? Number.POSITIVE_INFINITY : bytes);
     this.#messageLimits = {
       sendBytesMax: orNone(options.sendBytesMax ?? limits.sendBytesMax),

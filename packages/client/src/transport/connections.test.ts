@@ -33,6 +33,7 @@ describe("TLS options", () => {
     ["text", { ca: Buffer.from("nothing") }, "ca holds no certificate in PEM"],
     ["DER", { key: der }, "key holds no private key in PEM"],
     ["a key", { cert: Buffer.from(pem) }, "cert holds no certificate but PRIVATE KEY"],
+    ["a key without a certificate", { key: Buffer.from(pem) }, "give both cert and key"],
   ])("that are %s are refused", (_, tls, reason) => {
     expect(() => open(tls)).toThrow(`the TLS options are not usable: ${reason}`);
   });

@@ -32,6 +32,8 @@ export class Dial {
   #addresses: Address[] = [];
   readonly #sockets = new Set<Socket>();
   #nextTimer: Timer | undefined;
+  /** The error to report. That of a handshake says more than that another address has refused. */
+  #error: Error | undefined;
   #isOver = false;
 
   /** Calls one of the callbacks later, unless the dial is cancelled first. */
@@ -70,10 +72,11 @@ export class Dial {
     const socket = credentials?.connect(address) ?? connectPlain(address);
     this.#sockets.add(socket.setNoDelay().unref());
     // These listeners stay. Later errors reach the calls through their streams.
-    const failed = (error: Error): void => {
+    const failed = (error: NodeJS.ErrnoException): void => {
       if (!this.#sockets.delete(socket)) return;
       socket.destroy();
-      if (this.#sockets.size + this.#addresses.length === 0) this.#fail(error);
+      if (this.#error === undefined || error.syscall !== "connect") this.#error = error;
+      if (this.#sockets.size + this.#addresses.length === 0) this.#fail(this.#error);
       else this.#tryNext();
     };
     socket.on("error", failed);
@@ -101,6 +104,8 @@ const CLOSED_EARLY = "the server has closed the connection during the handshake"
 
 async function resolve(address: Address): Promise<Address[]> {
   if ("path" in address || isIP(address.host) !== 0) return [address];
+  // Node's lookup finds no address for it, and reports no error.
+  if (address.host === "") throw new Error("the endpoint has no host: write it as host:port");
   const found = await new Promise<LookupAddress[]>((done, fail) => {
     sharedLookup(address.host, { all: true }, (error, all) => {
       if (error) fail(error);

@@ -20,3 +20,14 @@ test.each([
 test("the certificate of a socket names its host without the port", () => {
   expect(parseEndpoint("unixs:///run/localhost:2379").serverName).toBe("localhost");
 });
+
+test.each([
+  ["a.example:2379", { host: "a.example", port: 2379 }],
+  ["https://a.example", { host: "a.example", port: 443 }],
+  ["[::1]:2379", { host: "::1", port: 2379 }],
+  ["::1", { host: "::1", port: 443 }],
+  ["http://[fe80::1%25eth0]:2379", { host: "fe80::1%eth0", port: 2379 }],
+  ["unix://localhost:2379", { path: "localhost:2379" }],
+])("%s is dialed as %j", (text, address) => {
+  expect(parseEndpoint(text).address).toEqual(address);
+});

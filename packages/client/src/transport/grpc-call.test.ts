@@ -148,11 +148,13 @@ describe("a request", () => {
   });
 
   test("that is answered before it is uploaded gives its stream back", async () => {
-    const early: Handler = (stream) => refuse(stream.pause(), { "grpc-status": "8" });
-    const { kv } = await serve(early, {}, { maxConcurrentStreams: 1 });
-    for (let i = 0; i < 3; i++) {
-      await expect(kv.put("a", Buffer.alloc(1_000_000))).rejects.toMatchObject({ grpcCode: 8 });
-    }
+    const streams: ServerHttp2Stream[] = [];
+    const { kv } = await serve((stream) => {
+      streams.push(stream.pause());
+      refuse(stream, { "grpc-status": "8" });
+    });
+    await expect(kv.put("a", Buffer.alloc(1_000_000))).rejects.toMatchObject({ grpcCode: 8 });
+    await expect.poll(() => streams[0]!.rstCode).toBe(NGHTTP2_CANCEL);
   });
 });
 
@@ -188,6 +190,7 @@ describe("a write is not repeated, and fails", () => {
     ["a web page", "INTERNAL", "no uncompressed gRPC message", http(200)],
     ["a reset", "INTERNAL", "RST_STREAM with code 2", reset(2)],
     ["a proxy's reset", "UNAVAILABLE", "has reset the call", reset(NGHTTP2_CANCEL)],
+    ["a reset for overload", "UNAVAILABLE", "has reset the call", reset(NGHTTP2_ENHANCE_YOUR_CALM)],
     ["a reset for its security", "PERMISSION_DENIED", "not secure enough", reset(12)],
     ["no message", "UNIMPLEMENTED", "No message", body(Buffer.alloc(0))],
     ["two messages", "UNIMPLEMENTED", "Too many", body(Buffer.concat([PUT, PUT]))],

@@ -122,6 +122,32 @@ test("a name that can't be resolved is named in the error", async () => {
   });
 });
 
+test("an address that refuses does not hide why another has failed", async ({ skip }) => {
+  skip(process.platform !== "linux", "only Linux has 127.0.0.2 without set-up");
+  const port = Number((await deadEndpoint()).split(":")[1]);
+  const closing = createServer((socket) =>
+    socket
+      .on("error", () => {})
+      .resume()
+      .end(),
+  );
+  await once(closing.listen(port, "127.0.0.2"), "listening");
+  onTestFinished(() => void closing.close());
+  mockLookup(async () => ["127.0.0.2", "127.0.0.1"]);
+  const client = new Client({ endpoints: [`member.test:${port}`], dialTimeoutMs: 0 });
+  onTestFinished(() => client.close());
+  await expect(client.kv.get("a")).rejects.toThrow("closed the connection during the handshake");
+});
+
+test.each([
+  ["", "the endpoint has no host"],
+  ["127.0.0.1:99999", "99999"],
+])("the endpoint %j fails at once", async (endpoint, reason) => {
+  const client = new Client({ endpoints: [endpoint], dialTimeoutMs: 0 });
+  onTestFinished(() => client.close());
+  await expect(client.kv.get("a")).rejects.toThrow(reason);
+});
+
 test("the dials of an endpoint share their TLS context", async () => {
   const dials = vi.spyOn(tls, "connect");
   const endpoints = [`https://${await deadEndpoint()}`];
