@@ -2,7 +2,7 @@
 // types, the scripts of worker threads, and the page. It needs the sources and the libraries, but no build, so
 // that npm's `prepare` is quick when the package is installed from a clone.
 import { execFile } from "node:child_process";
-import { cpSync, mkdirSync, readFileSync, renameSync, rmSync } from "node:fs";
+import { cpSync, mkdirSync, readFileSync, renameSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { promisify } from "node:util";
 import { rolldown } from "rolldown";
@@ -14,6 +14,7 @@ import { buildPage, pageFiles } from "./page.mjs";
 import { byRequire, lazyRequires, scriptsByUrl, workspace } from "./plugins.mjs";
 import { identify, writeStamp } from "./stamp.mjs";
 import { dist, draft, isAsNewAsSources, markMade, root } from "./state.mjs";
+import { WORKSPACE_ENTRIES } from "./workspace-entries.mjs";
 
 /** The modules that programs import, as package.json exports them. */
 const MODULES = {
@@ -71,12 +72,31 @@ async function bundleModules() {
   return output;
 }
 
+/** A project that declares the modules from the sources alone, since there may be no build yet. */
+function declarationsProject(outDir) {
+  const paths = [...WORKSPACE_ENTRIES].map(([name, entry]) => [name, [join(root, `${entry}.ts`)]]);
+  return {
+    extends: join(root, "tsconfig.base.json"),
+    compilerOptions: {
+      composite: false,
+      noCheck: true,
+      emitDeclarationOnly: true,
+      sourceMap: false,
+      rootDir: root,
+      outDir,
+      paths: Object.fromEntries(paths),
+    },
+    files: Object.values(inputs(root, MODULES)),
+  };
+}
+
 async function bundleTypes() {
   const declarations = join(draft, "types");
   const compiler = join(root, "node_modules", "typescript", "bin", "tsc");
-  const tsc = [compiler, "-p", join(root, "scripts", "package")];
-  // Not those of the build, so that the package can be made without it.
-  await promisify(execFile)(process.execPath, [...tsc, "--outDir", declarations]);
+  const project = join(declarations, "tsconfig.json");
+  mkdirSync(declarations);
+  writeFileSync(project, JSON.stringify(declarationsProject(declarations)));
+  await promisify(execFile)(process.execPath, [compiler, "-p", project]);
   const bundle = await rolldown({
     ...options,
     input: inputs(declarations, MODULES, ".d.ts"),
