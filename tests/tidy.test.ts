@@ -2,6 +2,7 @@ import { existsSync, readdirSync, readFileSync } from "node:fs";
 import { basename, join, relative } from "node:path";
 import { fileURLToPath } from "node:url";
 import { describe, expect, test, vi } from "vitest";
+import { WORKSPACE_ENTRIES } from "../scripts/package/workspace-entries.mjs";
 import { DEADLINE_MS } from "./support/deadline.js";
 import { CPU_SECONDS } from "./support/test-costs.js";
 import { ISOLATED, QUICK, RUNTIME } from "./support/tiers.js";
@@ -29,28 +30,29 @@ const ARROWS: Record<string, readonly string[]> = {
 };
 
 /**
- * The folders and single files of `packages/server/src`, lowest first: each may import only what
- * stands before it. ARCHITECTURE.md says what the floors do.
+ * The parts of a package's `src`, lowest first: each may import only what stands before it. A file
+ * belongs to the longest name that its path begins with. ARCHITECTURE.md says what the parts do.
  */
-const SERVER_LAYERS = [
-  ["limits", "start-error", "admission"],
-  ["timing", "config", "observe"],
-  ["tls", "http", "v2", "cluster", "discovery", "storage", "history", "peer", "listen", "auth"],
-  ["quota", "state", "apply", "member-options", "consensus", "lease", "compaction"],
-  [
-    "corruption",
-    "membership",
-    "boot",
-    "repair",
-    "convert",
-    "adopt",
-    "gateway",
-    "rpc",
-    "diagnostics",
+const LAYERS: Record<string, readonly string[]> = {
+  server: [
+    ...within("shared", "limits start-error timing admission config observe"),
+    ...within("shared", "tls http cluster discovery"),
+    "data-dir",
+    "data-dir/history",
+    ...within("state-machine", "auth quota store apply"),
+    ...within("replication", "peer member-options consensus lease consistency membership link"),
+    ...within("api", "v2 gateway rpc ui"),
+    ...within("operations", "compaction boot diagnostics repair convert adopt backup salvage"),
+    ...within("process", "listen member serve executable"),
+    "embed",
+    "main",
+    "index",
   ],
-  ["backup", "salvage", "member", "ui", "serve"],
-  ["embed", "process", "main", "index"],
-].flat();
+};
+
+function within(group: string, names: string): string[] {
+  return names.split(" ").map((name) => `${group}/${name}`);
+}
 
 /** A file is split by concept. This limit only catches one that has grown to hold several. */
 const LINES_MAX = 700;
@@ -72,14 +74,14 @@ const MAY_TOUCH_THE_WORLD = [
   /^packages\/ctl\/src\//,
   /^bench\/src\//,
   /^packages\/server\/src\/main\.ts$/,
-  /^packages\/server\/src\/listen\//,
-  /^packages\/server\/src\/(observe|http|process|tls)\//,
-  /^packages\/server\/src\/peer\/http\/dialer\.ts$/,
-  /^packages\/server\/src\/diagnostics\/audit\/audit-worker\.ts$/,
-  /^packages\/server\/src\/discovery\/node-dns\.ts$/,
+  /^packages\/server\/src\/process\/(listen|executable)\//,
+  /^packages\/server\/src\/shared\/(observe|http|tls)\//,
+  /^packages\/server\/src\/replication\/peer\/http\/dialer\.ts$/,
+  /^packages\/server\/src\/operations\/diagnostics\/audit\/audit-worker\.ts$/,
+  /^packages\/server\/src\/shared\/discovery\/node-dns\.ts$/,
   /^packages\/ui\/src\/browser\//,
   // Asks whether an address is one, and which the machine has: facts of text and host, no traffic.
-  /^packages\/server\/src\/config\/(validate|default-host)\.ts$/,
+  /^packages\/server\/src\/shared\/config\/(validate|default-host)\.ts$/,
 ];
 
 const MAY_SET_TIMERS = [
@@ -91,7 +93,7 @@ const MAY_SET_TIMERS = [
   "packages/rocksdb/src/database.ts",
   "packages/rocksdb/src/repair/held-files.ts",
   // As text, for a process without this workspace's modules.
-  "packages/server/src/process/prepare-exit.ts",
+  "packages/server/src/process/executable/prepare-exit.ts",
 ];
 
 interface Source {
@@ -222,13 +224,13 @@ describe("the import graph", () => {
     expect(wrong).toEqual([]);
   });
 
-  test("a floor of the server imports only those below it", () => {
-    const server = "packages/server/src/";
+  test.each(Object.entries(LAYERS))("no import in %s runs upward", (name, layers) => {
+    const src = `packages/${name}/src/`;
     const floorOf = (path: string) => {
-      const [folder] = path.slice(server.length).split("/");
-      return SERVER_LAYERS.indexOf(folder!.replace(/\.ts$/, ""));
+      const matches = layers.filter((layer) => new RegExp(`^${src}${layer}[./]`).test(path));
+      return layers.indexOf(matches.sort((a, b) => b.length - a.length)[0]!);
     };
-    const files = shipped.filter(({ path }) => path.startsWith(server));
+    const files = shipped.filter(({ path }) => path.startsWith(src));
     expect(files.filter(({ path }) => floorOf(path) < 0).map(({ path }) => path)).toEqual([]);
     const wrong = files.flatMap((source) =>
       filesImportedBy(source)
@@ -280,13 +282,9 @@ describe("the import graph", () => {
   });
 
   test("an index stands only at a package's entry and names what it exports", () => {
-    const folders =
-      "checksum|progress|keyspace|adopt|backup|convert|repair|salvage|conformance|boltfile|recordstream|filestream|define|digest|storage|relay|ui|http2|wire";
-    const entry = new RegExp(`^packages/[a-z]+/src/(index|(${folders})/index)[.]ts$`);
-    const indexes = shipped.filter((source) => basename(source.path) === "index.ts");
-    expect(indexes.filter((source) => !entry.test(source.path)).map(({ path }) => path)).toEqual(
-      [],
-    );
+    const entries = [...WORKSPACE_ENTRIES.values()].map((entry) => `${entry}.ts`);
+    const indexes = shipped.map(({ path }) => path).filter((path) => basename(path) === "index.ts");
+    expect(indexes.filter((path) => !entries.includes(path))).toEqual([]);
     const stars = shipped.filter((source) => /^export \* from/m.test(source.text));
     expect(stars.map((source) => source.path)).toEqual([]);
   });

@@ -36,7 +36,7 @@ const DICTIONARY = /new URL\("([./]+)(dictionaries\/[\w.]+)", import\.meta\.url\
 
 const STAMP_URL = `new URL("../../../../dist/${STAMP}", import.meta.url)`;
 
-const PAGE = 'new URL("../../../ui/dist-page/", import.meta.url)';
+const PAGE = 'new URL("../../../../ui/dist-page/", import.meta.url)';
 
 /**
  * The threads that a start, a commit or a login waits for, with the extension of their scripts. Each
@@ -47,7 +47,7 @@ const THREADS = new Map([
   ["backends/src/lmdb/scan/scan-worker.ts", "cjs"],
   ["backends/src/sqlite/commit/commit-worker.ts", "cjs"],
   ["backends/src/sqlite/scan/scan-worker.ts", "cjs"],
-  ["server/src/auth/password-worker.ts", "cjs"],
+  ["server/src/state-machine/auth/password-worker.ts", "cjs"],
   // CommonJS has no top-level await.
   ["backends/src/leveldb/thread/worker.ts", "js"],
 ]);

@@ -1,5 +1,5 @@
 import { expect, onTestFinished, test } from "vitest";
-import { RecipeClient } from "../../packages/server/src/rpc/testing/recipe-client.js";
+import { RecipeClient } from "../../packages/server/src/api/rpc/testing/recipe-client.js";
 import { kvorumOn, TestCluster } from "../support/cluster.js";
 import { placeOf } from "../support/cluster-faults.js";
 import { sleep } from "../support/cluster-load.js";

@@ -111,7 +111,7 @@ test("a leader keeps its log for a follower that is connected and behind", async
 
 test("the members of a large store are started again without a snapshot", async () => {
   // Any store counts as large.
-  const limits = new URL("../../packages/server/dist/limits.js", import.meta.url);
+  const limits = new URL("../../packages/server/dist/shared/limits.js", import.meta.url);
   const patch = `import { serverLimits } from "${limits}"; serverLimits.lagStoreShare = 1e9;`;
   const main = fileURLToPath(new URL("main.js", limits));
   const command = () => [process.execPath, "--import", `data:text/javascript,${patch}`, main];

@@ -7,7 +7,7 @@ import { Client } from "@kvorum/client";
 import type { Method } from "@kvorum/grpc";
 import { afterEach, beforeEach, expect, onTestFinished, test } from "vitest";
 import { WebSocket } from "ws";
-import { createRoutes } from "../../packages/server/src/gateway/routes.js";
+import { createRoutes } from "../../packages/server/src/api/gateway/routes.js";
 import { type ServerProcess, type StartOptions, startKvorum } from "../support/processes.js";
 import { grpcFrame } from "../support/raw-grpc.js";
 

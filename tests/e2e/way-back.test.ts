@@ -4,16 +4,16 @@ import { type FileSystem, MemoryFileSystem } from "@kvorum/base";
 import { nodeClock, nodeFileSystem } from "@kvorum/base/node";
 import { Client } from "@kvorum/client";
 import { expect } from "vitest";
-import { convertToEtcd } from "../../packages/server/src/adopt/convert-to-etcd.js";
-import { readAsEtcd } from "../../packages/server/src/adopt/testing/etcd-start.js";
+import { dataDirPaths } from "../../packages/server/src/data-dir/data-dir-paths.js";
+import { startEmbedded } from "../../packages/server/src/embed.js";
+import { convertToEtcd } from "../../packages/server/src/operations/adopt/convert-to-etcd.js";
+import { readAsEtcd } from "../../packages/server/src/operations/adopt/testing/etcd-start.js";
 import {
   History,
   MEMBERS_MAX,
   seedsToRun,
-} from "../../packages/server/src/adopt/testing/history.js";
-import { startEmbedded } from "../../packages/server/src/embed.js";
-import { recordingLogger } from "../../packages/server/src/observe/testing/recording-logger.js";
-import { dataDirPaths } from "../../packages/server/src/storage/data-dir-paths.js";
+} from "../../packages/server/src/operations/adopt/testing/history.js";
+import { recordingLogger } from "../../packages/server/src/shared/observe/testing/recording-logger.js";
 import { eventually } from "../support/cluster.js";
 import { lastingPort } from "../support/cluster-ports.js";
 import { etcdOf } from "../support/etcd-adoption.js";

@@ -7,7 +7,7 @@ import { nodeClock } from "@kvorum/base/node";
 import { Client } from "@kvorum/client";
 import { expect, onTestFinished, test, vi } from "vitest";
 import { readMetrics } from "../../packages/client/src/relay/read-metrics.js";
-import { testAuthority, tlsFile } from "../../packages/server/src/tls/testing/test-tls.js";
+import { testAuthority, tlsFile } from "../../packages/server/src/shared/tls/testing/test-tls.js";
 
 /** The name that the client sends (SNI), and the one it verifies. The certificate has localhost and 127.0.0.1. */
 

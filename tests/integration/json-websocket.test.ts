@@ -2,7 +2,7 @@ import { expect } from "vitest";
 import {
   type OpenOptions,
   openWebSocket,
-} from "../../packages/server/src/gateway/testing/open-websocket.js";
+} from "../../packages/server/src/api/gateway/testing/open-websocket.js";
 import { isBefore37 } from "../support/etcd-release.js";
 import { findEtcd, startEtcd, startKvorum } from "../support/processes.js";
 import { testUnless } from "../support/skip.js";

@@ -5,8 +5,8 @@ import type { AddressInfo } from "node:net";
 import { Client, type TlsOptions } from "@kvorum/client";
 import { expect, onTestFinished, test } from "vitest";
 import { readTls } from "../../packages/ctl/src/ctl/security.js";
-import { commonNameOf } from "../../packages/server/src/tls/common-name.js";
-import { fileOf, issue, issueCa } from "../../packages/server/src/tls/testing/issue.js";
+import { commonNameOf } from "../../packages/server/src/shared/tls/common-name.js";
+import { fileOf, issue, issueCa } from "../../packages/server/src/shared/tls/testing/issue.js";
 
 const ca = await issueCa();
 const own = await issue({ by: ca });

@@ -15,11 +15,11 @@ import { readMetrics } from "@kvorum/client/relay";
 import { MessageType } from "@kvorum/raft";
 import { startEmbedded } from "@kvorum/server";
 import { afterAll, beforeAll, describe, expect, test, vi } from "vitest";
-import { openEtcdKv } from "../../packages/server/src/discovery/etcd-kv.js";
-import { PeerClient } from "../../packages/server/src/peer/peer-client.js";
-import { messageOf as raftMessage } from "../../packages/server/src/peer/testing/messages.js";
-import { TestCluster } from "../../packages/server/src/peer/testing/test-cluster.js";
-import { testAuthority, tlsFile } from "../../packages/server/src/tls/testing/test-tls.js";
+import { PeerClient } from "../../packages/server/src/replication/peer/peer-client.js";
+import { messageOf as raftMessage } from "../../packages/server/src/replication/peer/testing/messages.js";
+import { TestCluster } from "../../packages/server/src/replication/peer/testing/test-cluster.js";
+import { openEtcdKv } from "../../packages/server/src/shared/discovery/etcd-kv.js";
+import { testAuthority, tlsFile } from "../../packages/server/src/shared/tls/testing/test-tls.js";
 import { removeScratch, scratchDirectory } from "../support/scratch.js";
 
 /**

@@ -12,10 +12,10 @@ import { afterAll, afterEach, beforeEach, describe, expect, test, vi } from "vit
 import { openTransport } from "../../bench/src/wire/transport.js";
 import { kvorumctl } from "../../packages/ctl/src/ctl/kvorumctl-tool.js";
 import { run } from "../../packages/ctl/src/test-support.js";
-import { Dialer } from "../../packages/server/src/peer/http/dialer.js";
-import { fileOf, issue, issueCa } from "../../packages/server/src/tls/testing/issue.js";
-import type { Asker } from "../../packages/server/src/ui/cluster-access.js";
-import { RemoteApi } from "../../packages/server/src/ui/remote-api.js";
+import type { Asker } from "../../packages/server/src/api/ui/cluster-access.js";
+import { RemoteApi } from "../../packages/server/src/api/ui/remote-api.js";
+import { Dialer } from "../../packages/server/src/replication/peer/http/dialer.js";
+import { fileOf, issue, issueCa } from "../../packages/server/src/shared/tls/testing/issue.js";
 
 /** Everything that dials with TLS trusts the system's CAs, and explains any other certificate. */
 

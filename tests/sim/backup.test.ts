@@ -5,10 +5,10 @@ import { createPrng, MemoryFileSystem } from "@kvorum/base";
 import { nodeClock } from "@kvorum/base/node";
 import { OfflineStore } from "@kvorum/server/backup";
 import { expect, test } from "vitest";
-import { MemberSource } from "../../packages/server/src/backup/member-source.js";
-import type { MemberParts } from "../../packages/server/src/boot/open-member.js";
-import { proposeOnce } from "../../packages/server/src/consensus/proposals/propose-once.js";
-import type { Member } from "../../packages/server/src/member/member.js";
+import { MemberSource } from "../../packages/server/src/operations/backup/member-source.js";
+import type { MemberParts } from "../../packages/server/src/operations/boot/open-member.js";
+import type { Member } from "../../packages/server/src/process/member/member.js";
+import { proposeOnce } from "../../packages/server/src/replication/consensus/proposals/propose-once.js";
 import { put } from "../support/rpc.js";
 import { SimulatedMember } from "../support/simulated-member.js";
 

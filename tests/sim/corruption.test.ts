@@ -3,8 +3,8 @@ import { BackendError } from "@kvorum/backends";
 import { createPrng, type FileSystem } from "@kvorum/base";
 import { encodeRevisionKey } from "@kvorum/mvcc";
 import { expect, test, vi } from "vitest";
-import type { MemberOptions } from "../../packages/server/src/member-options.js";
-import { recordingLogger } from "../../packages/server/src/observe/testing/recording-logger.js";
+import type { MemberOptions } from "../../packages/server/src/replication/member-options.js";
+import { recordingLogger } from "../../packages/server/src/shared/observe/testing/recording-logger.js";
 import { SimulatedMember } from "../support/simulated-member.js";
 
 /** A sole member in simulated time, whose engine loses a record behind its back. */

@@ -12,14 +12,14 @@ import { op, plain, putOf, rangeOf, txnOf } from "../../packages/mvcc/src/testin
 import { mortal, settled } from "../../packages/mvcc/src/testing/simulated-process.js";
 import { FakeOutput } from "../../packages/mvcc/src/watch/testing/fake-output.js";
 import { createRequest } from "../../packages/mvcc/src/watch/testing/requests.js";
-import { Applier } from "../../packages/server/src/apply/applier.js";
-import { ApplyLoop } from "../../packages/server/src/apply/apply-loop.js";
-import { historyOf } from "../../packages/server/src/boot/open-history.js";
-import { Cluster } from "../../packages/server/src/cluster/cluster.js";
-import { encodeHistory } from "../../packages/server/src/history/history.js";
-import { Quota } from "../../packages/server/src/quota.js";
-import { openStore } from "../../packages/server/src/state/open-store.js";
-import { readPosition, writePosition } from "../../packages/server/src/storage/position.js";
+import { encodeHistory } from "../../packages/server/src/data-dir/history/history.js";
+import { readPosition, writePosition } from "../../packages/server/src/data-dir/position.js";
+import { historyOf } from "../../packages/server/src/operations/boot/open-history.js";
+import { Cluster } from "../../packages/server/src/shared/cluster/cluster.js";
+import { Applier } from "../../packages/server/src/state-machine/apply/applier.js";
+import { ApplyLoop } from "../../packages/server/src/state-machine/apply/apply-loop.js";
+import { Quota } from "../../packages/server/src/state-machine/quota.js";
+import { openStore } from "../../packages/server/src/state-machine/store/open-store.js";
 import { openingOf } from "../../packages/server/src/testing/open-content.js";
 
 const UNPACED = { clock: new SimulatedClock(), pauseFactor: () => 0, isStopped: () => false };

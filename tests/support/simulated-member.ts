@@ -7,14 +7,14 @@ import {
   syncNames,
   type Timer,
 } from "@kvorum/base";
-import { gates } from "../../packages/server/src/config/feature-gates.js";
-import { Member } from "../../packages/server/src/member/member.js";
-import type { MemberOptions } from "../../packages/server/src/member-options.js";
-import { createMetrics } from "../../packages/server/src/observe/metrics.js";
-import { PeerClient } from "../../packages/server/src/peer/peer-client.js";
-import type { RepairHost } from "../../packages/server/src/repair/open-or-repair.js";
-import { dataDirPaths } from "../../packages/server/src/storage/data-dir-paths.js";
-import { restoreSnapshot } from "../../packages/server/src/storage/snapshot/restore-snapshot.js";
+import { dataDirPaths } from "../../packages/server/src/data-dir/data-dir-paths.js";
+import { restoreSnapshot } from "../../packages/server/src/data-dir/snapshot/restore-snapshot.js";
+import type { RepairHost } from "../../packages/server/src/operations/repair/open-or-repair.js";
+import { Member } from "../../packages/server/src/process/member/member.js";
+import type { MemberOptions } from "../../packages/server/src/replication/member-options.js";
+import { PeerClient } from "../../packages/server/src/replication/peer/peer-client.js";
+import { gates } from "../../packages/server/src/shared/config/feature-gates.js";
+import { createMetrics } from "../../packages/server/src/shared/observe/metrics.js";
 import { SimulatedEngine } from "./simulated-engine.js";
 
 const PEER_URL = "http://127.0.0.1:1";

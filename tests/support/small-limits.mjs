@@ -6,7 +6,7 @@ import { limits as storeLimits } from "../../packages/mvcc/dist/limits.js";
 import { limits as checkpointLimits } from "../../packages/mvcc/dist/recovery/checkpoint/limits.js";
 import { watchLimits } from "../../packages/mvcc/dist/watch/limits.js";
 import { raftLimits } from "../../packages/raft/dist/limits.js";
-import { serverLimits } from "../../packages/server/dist/limits.js";
+import { serverLimits } from "../../packages/server/dist/shared/limits.js";
 
 /**
  * For `node --import small-limits.mjs?seed=7 main.js`: lowers the bounds at which a member changes its

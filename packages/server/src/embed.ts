@@ -2,15 +2,18 @@ import { resolve } from "node:path";
 import { checkedEngine, type Engine, loadEngine, shownBackend } from "@kvorum/backends";
 import { MemoryFileSystem, messageOf, unknownProtection } from "@kvorum/base";
 import { mapStacks, nodeClock } from "@kvorum/base/node";
-import type { Config, TlsConfig } from "./config/config.js";
-import type { FlagName } from "./config/flags.js";
-import { type ProgramOptions, readProgramOptions } from "./config/sources/program-options.js";
-import { createLogger } from "./observe/logger.js";
-import type { EngineObjects } from "./serve/choose-engine.js";
-import { REMOVED } from "./serve/start-member.js";
-import { type NodeOptions, type RunningNode, startNode } from "./serve/start-node.js";
+import type { EngineObjects } from "./process/serve/choose-engine.js";
+import { REMOVED } from "./process/serve/start-member.js";
+import { type NodeOptions, type RunningNode, startNode } from "./process/serve/start-node.js";
+import type { Config, TlsConfig } from "./shared/config/config.js";
+import type { FlagName } from "./shared/config/flags.js";
+import {
+  type ProgramOptions,
+  readProgramOptions,
+} from "./shared/config/sources/program-options.js";
+import { createLogger } from "./shared/observe/logger.js";
 
-export { StartError } from "./start-error.js";
+export { StartError } from "./shared/start-error.js";
 
 export interface EmbedOptions extends ProgramOptions {
   /**

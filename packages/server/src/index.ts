@@ -4,7 +4,7 @@ export {
   type EmbedOptions,
   startEmbedded,
 } from "./embed.js";
-export { Member } from "./member/member.js";
-export type { MemberOptions } from "./member-options.js";
-export type { RunningNode } from "./serve/start-node.js";
-export { StartError } from "./start-error.js";
+export { Member } from "./process/member/member.js";
+export type { RunningNode } from "./process/serve/start-node.js";
+export type { MemberOptions } from "./replication/member-options.js";
+export { StartError } from "./shared/start-error.js";

@@ -8,36 +8,36 @@ import {
   reportCrashesWithSourceLines,
   withManualPaths,
 } from "@kvorum/base/node";
-import type { Config, LoggingConfig } from "./config/config.js";
-import { detectDefaultHost } from "./config/default-host.js";
-import { hideSecrets } from "./config/hide-secrets.js";
-import { defaultLogging } from "./config/log-config.js";
-import type { Notice } from "./config/notice.js";
-import { type ParseResult, parseConfig } from "./config/parse-config.js";
-import { createLogger, type NodeLogger } from "./observe/logger.js";
-import { programName } from "./observe/program-name.js";
-import { boundGarbage, collectSmallHeap } from "./process/bound-garbage.js";
-import { conversionDisplay } from "./process/conversion-display.js";
-import { leaveRemovedDirectory } from "./process/leave-removed-directory.js";
-import { moduleStack } from "./process/module-stack.js";
-import { OperatorConsole } from "./process/operator-console.js";
-import { prepareExit } from "./process/prepare-exit.js";
-import { releaseWhenIdle } from "./process/release-when-idle.js";
-import { openServiceManager } from "./process/service-manager.js";
-import { showAsEtcd } from "./process/show-as-etcd.js";
+import { boundGarbage, collectSmallHeap } from "./process/executable/bound-garbage.js";
+import { conversionDisplay } from "./process/executable/conversion-display.js";
+import { leaveRemovedDirectory } from "./process/executable/leave-removed-directory.js";
+import { moduleStack } from "./process/executable/module-stack.js";
+import { OperatorConsole } from "./process/executable/operator-console.js";
+import { prepareExit } from "./process/executable/prepare-exit.js";
+import { releaseWhenIdle } from "./process/executable/release-when-idle.js";
+import { openServiceManager } from "./process/executable/service-manager.js";
+import { showAsEtcd } from "./process/executable/show-as-etcd.js";
 import {
   explainFailedStart,
   explainFault,
   explainRefusedConfig,
   explainRemoval,
   explainUnopenedLog,
-} from "./process/start-failure.js";
-import { Stopper } from "./process/stopper.js";
-import { trimHeap } from "./process/trim-heap.js";
-import type { ConversionDisplay } from "./serve/convert-at-start.js";
-import { sharedMemoryBytes } from "./serve/memory-budgets.js";
-import { type NodeOptions, type StartedNode, startNode } from "./serve/start-node.js";
-import { StartError } from "./start-error.js";
+} from "./process/executable/start-failure.js";
+import { Stopper } from "./process/executable/stopper.js";
+import { trimHeap } from "./process/executable/trim-heap.js";
+import type { ConversionDisplay } from "./process/serve/convert-at-start.js";
+import { sharedMemoryBytes } from "./process/serve/memory-budgets.js";
+import { type NodeOptions, type StartedNode, startNode } from "./process/serve/start-node.js";
+import type { Config, LoggingConfig } from "./shared/config/config.js";
+import { detectDefaultHost } from "./shared/config/default-host.js";
+import { hideSecrets } from "./shared/config/hide-secrets.js";
+import { defaultLogging } from "./shared/config/log-config.js";
+import type { Notice } from "./shared/config/notice.js";
+import { type ParseResult, parseConfig } from "./shared/config/parse-config.js";
+import { createLogger, type NodeLogger } from "./shared/observe/logger.js";
+import { programName } from "./shared/observe/program-name.js";
+import { StartError } from "./shared/start-error.js";
 
 /** V8 frees the buffers that a collection has found in another thread, well within this time. */
 const BUFFERS_FREED_MS = 500;

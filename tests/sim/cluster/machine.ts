@@ -8,16 +8,16 @@ import {
   messageOf,
 } from "@kvorum/base";
 import type { Entry, Message } from "@kvorum/raft";
-import type { MemberParts } from "../../../packages/server/src/boot/open-member.js";
-import type { Member } from "../../../packages/server/src/member/member.js";
-import type { MemberOptions } from "../../../packages/server/src/member-options.js";
-import type { PeerTransportOptions } from "../../../packages/server/src/peer/peer-transport.js";
+import type { MemberParts } from "../../../packages/server/src/operations/boot/open-member.js";
 import type {
   RepairHost,
   RunningRepair,
-} from "../../../packages/server/src/repair/open-or-repair.js";
-import { RepairError } from "../../../packages/server/src/repair/repair-error.js";
-import { isCorruption } from "../../../packages/server/src/state/is-corruption.js";
+} from "../../../packages/server/src/operations/repair/open-or-repair.js";
+import { RepairError } from "../../../packages/server/src/operations/repair/repair-error.js";
+import type { Member } from "../../../packages/server/src/process/member/member.js";
+import type { MemberOptions } from "../../../packages/server/src/replication/member-options.js";
+import type { PeerTransportOptions } from "../../../packages/server/src/replication/peer/peer-transport.js";
+import { isCorruption } from "../../../packages/server/src/state-machine/store/is-corruption.js";
 import type { SimulatedStore } from "../../support/simulated-engine.js";
 import { SimulatedMember } from "../../support/simulated-member.js";
 import type { Network } from "./network.js";

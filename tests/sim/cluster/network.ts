@@ -1,8 +1,8 @@
 import type { IncomingMessage } from "node:http";
 import { type Clock, pause } from "@kvorum/base";
-import type { DonationInbox } from "../../../packages/server/src/peer/http/pages/repair-pages.js";
-import { SnapshotBody } from "../../../packages/server/src/peer/http/pages/snapshot-body.js";
-import { PeerError } from "../../../packages/server/src/peer/peer-error.js";
+import type { DonationInbox } from "../../../packages/server/src/replication/peer/http/pages/repair-pages.js";
+import { SnapshotBody } from "../../../packages/server/src/replication/peer/http/pages/snapshot-body.js";
+import { PeerError } from "../../../packages/server/src/replication/peer/peer-error.js";
 import type { World } from "./world.js";
 
 /** TCP sends a lost SYN again after this time. Source: RFC 6298, the initial time-out. */

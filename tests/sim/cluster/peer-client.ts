@@ -1,26 +1,26 @@
 import { type MemberId, messageOf, pause, rethrowInvariant } from "@kvorum/base";
 import type { Message } from "@kvorum/raft";
-import { etcdVersion } from "../../../packages/server/src/config/version.js";
 import {
   decodeMessage,
   messageToBytes,
-} from "../../../packages/server/src/peer/codec/message-codec.js";
+} from "../../../packages/server/src/replication/peer/codec/message-codec.js";
 import {
   type DonorResponse,
   decodeDonorResponse,
   decodeRepairRequest,
   encodeRepairJson,
   type RepairRequest,
-} from "../../../packages/server/src/peer/codec/repair-codec.js";
+} from "../../../packages/server/src/replication/peer/codec/repair-codec.js";
 import {
   type DonationTarget,
   PeerClient,
   type RemoteCluster,
   type Target,
-} from "../../../packages/server/src/peer/peer-client.js";
-import { PeerError } from "../../../packages/server/src/peer/peer-error.js";
-import type { PromoteAnswer } from "../../../packages/server/src/peer/peer-host.js";
-import type { StoreChunks } from "../../../packages/server/src/peer/snapshot/post-store.js";
+} from "../../../packages/server/src/replication/peer/peer-client.js";
+import { PeerError } from "../../../packages/server/src/replication/peer/peer-error.js";
+import type { PromoteAnswer } from "../../../packages/server/src/replication/peer/peer-host.js";
+import type { StoreChunks } from "../../../packages/server/src/replication/peer/snapshot/post-store.js";
+import { etcdVersion } from "../../../packages/server/src/shared/config/version.js";
 import type { Dialing, Network } from "./network.js";
 import type { SimulatedTransport } from "./transport.js";
 import type { World } from "./world.js";

@@ -1,6 +1,6 @@
 import { bytesToLatin1, hexId, type LogIndex, type MemberId, type Term } from "@kvorum/base";
 import { type Entry, type Message, MessageType } from "@kvorum/raft";
-import type { Member } from "../../../packages/server/src/member/member.js";
+import type { Member } from "../../../packages/server/src/process/member/member.js";
 import type { Machine } from "./machine.js";
 import type { SimulatedCluster } from "./simulated-cluster.js";
 import type { World } from "./world.js";

@@ -1,8 +1,8 @@
 import { basename, join } from "node:path";
 import type { FileSystem, LogIndex } from "@kvorum/base";
-import { repairLimits } from "../../../packages/server/src/repair/limits.js";
-import { readValidSnapshots, readWal } from "../../../packages/server/src/storage/wal/read-wal.js";
-import { FOUNDING_TERM } from "../../../packages/server/src/storage/wal/records.js";
+import { readValidSnapshots, readWal } from "../../../packages/server/src/data-dir/wal/read-wal.js";
+import { FOUNDING_TERM } from "../../../packages/server/src/data-dir/wal/records.js";
+import { repairLimits } from "../../../packages/server/src/operations/repair/limits.js";
 import { PATHS } from "../../support/simulated-member.js";
 import { type Machine, UNNAMED_STORE } from "./machine.js";
 import type { SimulatedCluster } from "./simulated-cluster.js";

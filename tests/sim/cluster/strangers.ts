@@ -3,7 +3,7 @@ import { join } from "node:path";
 import { ApiError, etcdserverpb } from "@kvorum/api";
 import { pause } from "@kvorum/base";
 import { MessageType } from "@kvorum/raft";
-import { readEngineFile } from "../../../packages/server/src/storage/engine-file.js";
+import { readEngineFile } from "../../../packages/server/src/data-dir/engine-file.js";
 import { PATHS } from "../../support/simulated-member.js";
 import { putOf } from "./clients.js";
 import type { Faults } from "./faults.js";

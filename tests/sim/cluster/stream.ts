@@ -1,6 +1,6 @@
 import { type Message, MessageType } from "@kvorum/raft";
-import { messageToBytes } from "../../../packages/server/src/peer/codec/message-codec.js";
-import { peerLimits } from "../../../packages/server/src/peer/limits.js";
+import { messageToBytes } from "../../../packages/server/src/replication/peer/codec/message-codec.js";
+import { peerLimits } from "../../../packages/server/src/replication/peer/limits.js";
 import type { Network } from "./network.js";
 import type { World } from "./world.js";
 

@@ -1,19 +1,19 @@
 import { type Clock, type MemberId, rethrowInvariant, type Timer } from "@kvorum/base";
 import { type Message, MessageType, messageName } from "@kvorum/raft";
-import type { MemberTransport } from "../../../packages/server/src/member-options.js";
+import type { MemberTransport } from "../../../packages/server/src/replication/member-options.js";
 import {
   decodeMessage,
   messageToBytes,
-} from "../../../packages/server/src/peer/codec/message-codec.js";
-import { peerLimits } from "../../../packages/server/src/peer/limits.js";
-import type { PeerHost } from "../../../packages/server/src/peer/peer-host.js";
-import type { PeerTransportOptions } from "../../../packages/server/src/peer/peer-transport.js";
-import type { SnapshotContent } from "../../../packages/server/src/peer/snapshot/send-snapshot.js";
-import type { SnapshotForm } from "../../../packages/server/src/peer/snapshot/snapshot-form.js";
+} from "../../../packages/server/src/replication/peer/codec/message-codec.js";
+import { peerLimits } from "../../../packages/server/src/replication/peer/limits.js";
+import type { PeerHost } from "../../../packages/server/src/replication/peer/peer-host.js";
+import type { PeerTransportOptions } from "../../../packages/server/src/replication/peer/peer-transport.js";
+import type { SnapshotContent } from "../../../packages/server/src/replication/peer/snapshot/send-snapshot.js";
+import type { SnapshotForm } from "../../../packages/server/src/replication/peer/snapshot/snapshot-form.js";
 import {
   NumberedProposals,
   ProposalReceipts,
-} from "../../../packages/server/src/peer/stream/numbered-proposals.js";
+} from "../../../packages/server/src/replication/peer/stream/numbered-proposals.js";
 import type { Network } from "./network.js";
 import { Stream } from "./stream.js";
 import type { World } from "./world.js";

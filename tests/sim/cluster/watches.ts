@@ -1,6 +1,6 @@
 import { etcdserverpb, type mvccpb } from "@kvorum/api";
 import type { WatchStream } from "@kvorum/mvcc";
-import type { Member } from "../../../packages/server/src/member/member.js";
+import type { Member } from "../../../packages/server/src/process/member/member.js";
 import type { Machine } from "./machine.js";
 import type { World } from "./world.js";
 

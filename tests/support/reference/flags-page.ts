@@ -7,14 +7,14 @@ import type { Tool } from "../../../packages/ctl/src/cli/program.js";
 import { isGroup, type Verb } from "../../../packages/ctl/src/cli/verb.js";
 import { kvorumctl } from "../../../packages/ctl/src/ctl/kvorumctl-tool.js";
 import { kvorumutl } from "../../../packages/ctl/src/utl/kvorumutl-tool.js";
-import { gates } from "../../../packages/server/src/config/feature-gates.js";
-import { type Flag, flags } from "../../../packages/server/src/config/flags.js";
-import { flagHelp, SECTIONS } from "../../../packages/server/src/config/help.js";
+import { gates } from "../../../packages/server/src/shared/config/feature-gates.js";
+import { type Flag, flags } from "../../../packages/server/src/shared/config/flags.js";
+import { flagHelp, SECTIONS } from "../../../packages/server/src/shared/config/help.js";
 import {
   type LegacyFlag,
   legacyFlags,
-} from "../../../packages/server/src/config/legacy/legacy-flags.js";
-import { environmentNames } from "../../../packages/server/src/config/sources/environment.js";
+} from "../../../packages/server/src/shared/config/legacy/legacy-flags.js";
+import { environmentNames } from "../../../packages/server/src/shared/config/sources/environment.js";
 import { code, codeBlock, page, prose, table } from "./markdown.js";
 
 const TOOLS: readonly Tool<unknown>[] = [kvorumctl, kvorumutl];

@@ -1,9 +1,9 @@
 // docs/reference/metrics.md, from what the server's own metrics render.
 import { nodeClock } from "@kvorum/base/node";
-import { backupFamilies } from "../../../packages/server/src/backup/node-backup.js";
-import { withDefaultGates } from "../../../packages/server/src/config/feature-gates.js";
-import { createMetrics } from "../../../packages/server/src/observe/metrics.js";
-import type { NodeStats } from "../../../packages/server/src/observe/node-stats.js";
+import { backupFamilies } from "../../../packages/server/src/operations/backup/node-backup.js";
+import { withDefaultGates } from "../../../packages/server/src/shared/config/feature-gates.js";
+import { createMetrics } from "../../../packages/server/src/shared/observe/metrics.js";
+import type { NodeStats } from "../../../packages/server/src/shared/observe/node-stats.js";
 import { code, page, prose, table } from "./markdown.js";
 
 export interface ScrapedMetric {

@@ -1,9 +1,13 @@
 import { HeaderEncoder } from "@kvorum/api";
 import { createMemoryEngine, MemoryDisk } from "@kvorum/backends";
 import type { Clock } from "@kvorum/base";
-import type { MemberOptions } from "../member-options.js";
-import { createServerHistograms } from "../observe/server-histograms.js";
-import { type OpenedStore, type OpenStoreOptions, openStore } from "../state/open-store.js";
+import type { MemberOptions } from "../replication/member-options.js";
+import { createServerHistograms } from "../shared/observe/server-histograms.js";
+import {
+  type OpenedStore,
+  type OpenStoreOptions,
+  openStore,
+} from "../state-machine/store/open-store.js";
 
 /** A store with all that stands on it, over a memory engine. */
 export async function openContent(clock: Clock, disk = new MemoryDisk()): Promise<OpenedStore> {

@@ -1,0 +1,32 @@
+import type { Clock } from "@kvorum/base";
+import type { Metadata, Peer } from "@kvorum/grpc";
+import type { PageResponse } from "../../shared/http/page.js";
+import type { GatewayLimits } from "./limits.js";
+import type { LongJson } from "./long-json.js";
+import type { Route } from "./routes.js";
+import type { UnreadJson } from "./unread-json.js";
+
+/** Bytes of the calls' messages as gRPC would carry them. */
+export interface Traffic {
+  receivedBytes: number;
+  sentBytes: number;
+}
+
+/** The context of a call made over HTTP. */
+export interface CallContext {
+  readonly route: Route;
+  readonly metadata: Metadata;
+  readonly peer: Peer;
+  readonly response: PageResponse;
+  readonly clock: Clock;
+  /** On `clock.nowMs`, or Infinity. */
+  readonly deadlineMs: number;
+  readonly limits: GatewayLimits;
+  readonly traffic: Traffic;
+  readonly longJson: LongJson;
+  readonly unread: UnreadJson;
+  /** The unary calls whose replies are being streamed. A call is removed when it is over. */
+  readonly streamedReplies: Set<object>;
+  /** Called when the call ends, for any reason. */
+  readonly onOver: () => void;
+}

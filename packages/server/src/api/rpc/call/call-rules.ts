@@ -1,0 +1,130 @@
+import { type ApiErrorName, apiError, decodeMessage, etcdserverpb } from "@kvorum/api";
+import type { Method, StreamCall } from "@kvorum/grpc";
+import { parseListenUrls } from "../../../shared/config/listen-url.js";
+import { refuse } from "../../../state-machine/auth/auth-applier.js";
+import type { AuthInfo } from "../../../state-machine/auth/auth-info.js";
+import type { AuthStore } from "../../../state-machine/auth/auth-store.js";
+import type { Identities } from "./identities.js";
+import { onRequest } from "./on-request.js";
+
+/** Who may make a call whose rights don't depend on keys: any user, or those with the role "root". */
+type Rule = "user" | "admin";
+
+const MAINTENANCE = "/etcdserverpb.Maintenance";
+const CLUSTER = "/etcdserverpb.Cluster";
+const DIAGNOSTICS = "/kvorumpb.Diagnostics";
+
+const RULES: Readonly<Record<string, Rule>> = {
+  "/etcdserverpb.KV/Compact": "admin",
+  [`${MAINTENANCE}/Alarm`]: "admin",
+  [`${MAINTENANCE}/Defragment`]: "admin",
+  [`${MAINTENANCE}/Downgrade`]: "admin",
+  [`${MAINTENANCE}/Hash`]: "admin",
+  [`${MAINTENANCE}/HashKV`]: "admin",
+  [`${MAINTENANCE}/MoveLeader`]: "admin",
+  [`${MAINTENANCE}/Snapshot`]: "admin",
+  [`${MAINTENANCE}/Status`]: "user",
+  [`${CLUSTER}/MemberAdd`]: "admin",
+  [`${CLUSTER}/MemberPromote`]: "admin",
+  [`${CLUSTER}/MemberRemove`]: "admin",
+  [`${CLUSTER}/MemberUpdate`]: "admin",
+  [`${DIAGNOSTICS}/RevisionAt`]: "user",
+  [`${DIAGNOSTICS}/Engine`]: "user",
+  [`${DIAGNOSTICS}/RevisionTimes`]: "user",
+  [`${DIAGNOSTICS}/Traffic`]: "admin",
+};
+
+export interface CallRulesOptions {
+  readonly auth: AuthStore;
+  readonly identities: Identities;
+}
+
+/** Adds the permission check to the methods in `RULES`. With auth off it only tests a boolean. */
+export function applyCallRules(
+  methods: readonly [string, Method][],
+  options: CallRulesOptions,
+): [string, Method][] {
+  return methods.map(([path, method]) => {
+    const rule = RULES[path];
+    return [path, rule === undefined ? method : ruled(path, method, { ...options, rule })];
+  });
+}
+
+function ruled(
+  path: string,
+  method: Method,
+  { auth, identities, rule }: CallRulesOptions & { readonly rule: Rule },
+): Method {
+  const refusal = (who: AuthInfo | undefined, rule: Rule) =>
+    rule === "user" ? auth.anonymousRefusal(who) : auth.adminRefusal(who);
+  if (method.kind === "stream") {
+    const { open } = method;
+    return {
+      ...method,
+      open: (call) =>
+        openAtRequest(call, { identities, open, refusal: (who) => refusal(who, rule) }),
+    };
+  }
+  const { handle } = method;
+  return {
+    ...method,
+    handle: (call, message) => {
+      if (!identities.areNeeded) {
+        handle(call, message);
+        return;
+      }
+      const needed = needs(path, message, rule);
+      identities.identify(call, (who) => {
+        refuse(refusal(who, needed));
+        handle(call, message);
+      });
+    },
+  };
+}
+
+/** Rules that depend on the request: any user may list alarms, and bad URLs are refused first. */
+function needs(path: string, message: Buffer, rule: Rule): Rule {
+  if (path === `${MAINTENANCE}/Alarm`) {
+    const { AlarmRequest, AlarmRequest_AlarmAction: Action } = etcdserverpb;
+    return decodeMessage(AlarmRequest, message).action === Action.GET ? "user" : rule;
+  }
+  if (path === `${CLUSTER}/MemberAdd`) {
+    const { peerURLs } = decodeMessage(etcdserverpb.MemberAddRequest, message);
+    const parsed = parseListenUrls(peerURLs);
+    if (parsed.kind === "error" || parsed.value.length === 0) throw apiError("badMemberUrls");
+  }
+  return rule;
+}
+
+/**
+ * For a stream with one request. As in etcd, permission is checked when the request arrives: a
+ * client may have opened the stream long before, while it still had permission. The stream ends if
+ * the permission is lost later.
+ */
+function openAtRequest(
+  call: StreamCall,
+  options: {
+    readonly identities: Identities;
+    readonly refusal: (who: AuthInfo | undefined) => ApiErrorName | undefined;
+    readonly open: (call: StreamCall) => void;
+  },
+): void {
+  const { identities, refusal, open } = options;
+  onRequest(call, (borrowed) => {
+    const message = Buffer.from(borrowed);
+    // A stop, or the loss of the leader, may end the stream while it waits for a login to be
+    // applied.
+    let isEnded = false;
+    call.onCancel = () => {
+      isEnded = true;
+    };
+    const serve = (who: AuthInfo | undefined) => {
+      if (isEnded) return;
+      refuse(refusal(who));
+      identities.follow(call, who, (now) => refusal(now) === undefined);
+      open(call);
+      call.onMessage?.(message);
+    };
+    identities.identify(call, serve);
+  });
+}

@@ -1,0 +1,30 @@
+import type { UnaryCall } from "@kvorum/grpc";
+import type { ProposalOwner } from "../../../state-machine/apply/pending-proposals.js";
+import { fail } from "../response/reply.js";
+import { recordOf } from "./call-hook.js";
+
+/** How a call is answered once its proposal is applied. */
+export type Answer = Pick<ProposalOwner, "applied">;
+
+/**
+ * The owner of a proposal made for `call`. It passes errors to the call, and is over once the call
+ * is cancelled.
+ */
+export function ownerOfCall(call: UnaryCall, { applied }: Answer): ProposalOwner {
+  const record = recordOf(call);
+  record?.proposed();
+  return {
+    client: call.peer,
+    get isOver() {
+      return call.cancelled;
+    },
+    applied(response) {
+      record?.applied(response);
+      applied(response);
+    },
+    failed(error) {
+      record?.failed(error);
+      fail(call, error);
+    },
+  };
+}

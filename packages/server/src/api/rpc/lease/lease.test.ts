@@ -1,0 +1,103 @@
+import { SimulatedClock } from "@kvorum/base";
+import { expect, test } from "vitest";
+import { WorkQueue } from "../../../shared/admission/work-queue.js";
+import { LeaseService, type LeaseServiceOptions } from "./lease.js";
+
+test("long lists of leases take turns, and none is made for a caller that has gone", async () => {
+  const clock = new SimulatedClock();
+  let listed = 0;
+  const leases = () => {
+    clock.stall(20);
+    listed++;
+    return [];
+  };
+  const service = new LeaseService({
+    limits: { largeJobsMax: Number.POSITIVE_INFINITY },
+    opened: { auth: { anonymousRefusal() {} }, lessor: { leases } },
+    identities: {},
+    replier: { withHeader() {} },
+    readQueue: new WorkQueue("reads", clock),
+  } as unknown as LeaseServiceOptions);
+  const method = new Map(service.methods()).get("/etcdserverpb.Lease/LeaseLeases")!;
+  const calls = [1, 2, 3].map(() => ({ peer: {}, cancelled: false, respond() {} }));
+  for (const call of calls) if (method.kind === "unary") method.handle(call as never, Buffer.of());
+  expect(listed).toBe(1);
+  calls[1]!.cancelled = true;
+  await clock.run(0);
+  expect(listed).toBe(2);
+});
+
+test("a grant beyond what the memory allows is refused before it is proposed", () => {
+  const counters = { leases: 2 };
+  let proposed = 0;
+  const service = new LeaseService({
+    limits: { leasesMax: 3, largeJobsMax: 1 },
+    opened: { auth: { anonymousRefusal() {} }, lessor: { counters } },
+    identities: {},
+    ids: { next: () => 1n },
+    quota: { allows: () => true },
+    proposer: { propose: () => proposed++ },
+  } as unknown as LeaseServiceOptions);
+  const method = new Map(service.methods()).get("/etcdserverpb.Lease/LeaseGrant")!;
+  const grant = () => method.kind === "unary" && method.handle({} as never, Buffer.of());
+  grant();
+  counters.leases++;
+  expect(grant).toThrow("too many leases: the member's memory allows 3");
+  expect(proposed).toBe(1);
+});
+
+const CHECK_MS = 5;
+const FORBIDDEN = 13;
+
+/** Each check of a lease's keys takes `CHECK_MS`. */
+function checking(identity: () => unknown) {
+  const clock = new SimulatedClock();
+  const checked: number[] = [];
+  const failures: string[] = [];
+  const leaseKeys = (_who: unknown, _access: string, id: bigint) => {
+    clock.stall(CHECK_MS);
+    checked.push(Number(id));
+    return Number(id) === FORBIDDEN ? "permissionDenied" : undefined;
+  };
+  const service = new LeaseService({
+    limits: { largeJobsMax: Number.POSITIVE_INFINITY },
+    opened: { auth: { isEnabled: true, anonymousRefusal() {}, adminRefusal() {} } },
+    identities: { areNeeded: true, of: identity },
+    refusals: { leaseKeys, keys() {} },
+    authority: {
+      renew: (_: bigint, done: (ttl: number) => void) => done(9),
+      deadlineMs() {},
+      timeToLive() {},
+    },
+    replier: { withHeader() {}, currentRevision() {} },
+    permissionCheckQueue: new WorkQueue("reads", clock),
+  } as unknown as LeaseServiceOptions);
+  /** As one client, in one burst. */
+  const ask = (name: string, ids: number[]) => {
+    const method = new Map(service.methods()).get(`/etcdserverpb.Lease/${name}`)!;
+    const fail = (_: number, text: string) => failures.push(text);
+    const call = { peer: {}, fail, respond() {}, write() {}, pause() {}, onMessage(_: Buffer) {} };
+    if (method.kind === "stream") method.open(call as never);
+    for (const id of ids) {
+      if (method.kind === "unary") method.handle(call as never, Buffer.of(8, id, 16, 1));
+      else call.onMessage(Buffer.of(8, id));
+    }
+  };
+  return { clock, checked, failures, ask };
+}
+
+test.each([
+  ["LeaseKeepAlive", "at once", () => ({})],
+  ["LeaseKeepAlive", "later", async () => ({})],
+  ["LeaseTimeToLive", "at once", () => ({})],
+  ["LeaseTimeToLive", "later", async () => ({})],
+])("slow checks of %s take turns among clients, identified %s", async (name, _, identity) => {
+  const { clock, checked, failures, ask } = checking(identity);
+  ask(name, [1, 2, 3, 4, 5, 6, FORBIDDEN]);
+  ask(name, [99]);
+  await Promise.resolve();
+  expect(checked).toEqual([1, 2]);
+  await clock.run(100);
+  expect(checked).toEqual([1, 2, 3, 99, 4, 5, 6, FORBIDDEN]);
+  expect(failures).toEqual(["etcdserver: permission denied"]);
+});

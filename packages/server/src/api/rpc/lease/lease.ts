@@ -1,0 +1,242 @@
+import {
+  ApiError,
+  apiError,
+  decodeMessage,
+  etcdserverpb,
+  keysOfChunk,
+  limits,
+  ProposalField,
+} from "@kvorum/api";
+import { assert, type Clock, forEachInSlices, type LeaseId } from "@kvorum/base";
+import { type Method, Status, type StreamCall, type UnaryCall } from "@kvorum/grpc";
+import type { ProposalIds } from "../../../replication/consensus/proposals/proposal-ids.js";
+import type { Proposer } from "../../../replication/consensus/proposals/proposer.js";
+import type { LeaseAuthority } from "../../../replication/lease/lease-authority.js";
+import type { MemoryLimits } from "../../../replication/member-options.js";
+import type { WorkQueue } from "../../../shared/admission/work-queue.js";
+import { refuse } from "../../../state-machine/auth/auth-applier.js";
+import { type AuthInfo, NOBODY } from "../../../state-machine/auth/auth-info.js";
+import type { Access } from "../../../state-machine/auth/range-permissions.js";
+import type { RequestRefusals } from "../../../state-machine/auth/request-refusals.js";
+import type { Quota } from "../../../state-machine/quota.js";
+import type { OpenedStore } from "../../../state-machine/store/open-store.js";
+import { failWith } from "../call/guard.js";
+import type { Identities } from "../call/identities.js";
+import { type Answer, ownerOfCall } from "../call/owner-of-call.js";
+import { unary } from "../call/unary.js";
+import { queueRead } from "../response/read-admission.js";
+import { fail, type Replier } from "../response/reply.js";
+import { KeepAlive, type Renewed } from "./keep-alive.js";
+import { ReplyFetchLimiter } from "./reply-fetch-limiter.js";
+
+const {
+  LeaseGrantRequest,
+  LeaseGrantResponse,
+  LeaseLeasesResponse,
+  LeaseTimeToLiveRequest,
+  LeaseTimeToLiveResponse,
+} = etcdserverpb;
+
+export interface LeaseServiceOptions {
+  readonly clock: Clock;
+  readonly opened: OpenedStore;
+  readonly readQueue: WorkQueue;
+  /**
+   * The work queue for checking a user's permissions on a lease's keys. A check takes milliseconds
+   * if the keys lie in hundreds of granted ranges. Separate from `readQueue`, so that renewals
+   * don't wait for reads.
+   */
+  readonly permissionCheckQueue: WorkQueue;
+  readonly identities: Identities;
+  readonly refusals: RequestRefusals;
+  readonly authority: LeaseAuthority;
+  readonly limits: Pick<MemoryLimits, "leasesMax" | "largeJobsMax">;
+  readonly proposer: Proposer;
+  readonly ids: ProposalIds;
+  readonly quota: Quota;
+  readonly replier: Replier;
+  readonly onQuotaExceeded: (refuse: () => void) => void;
+}
+
+const NO_BYTES = new Uint8Array(0);
+
+/** etcdserverpb.Lease */
+export class LeaseService {
+  readonly #options: LeaseServiceOptions;
+  readonly #listFetches: ReplyFetchLimiter;
+
+  constructor(options: LeaseServiceOptions) {
+    this.#options = options;
+    this.#listFetches = new ReplyFetchLimiter(options.clock, options.limits.largeJobsMax);
+  }
+
+  methods(): [string, Method][] {
+    return [
+      ["/etcdserverpb.Lease/LeaseGrant", unary((call, message) => this.#grant(call, message))],
+      ["/etcdserverpb.Lease/LeaseRevoke", unary((call, message) => this.#revoke(call, message))],
+      [
+        "/etcdserverpb.Lease/LeaseKeepAlive",
+        { kind: "stream", open: (call) => this.#keepAlive(call) },
+      ],
+      [
+        "/etcdserverpb.Lease/LeaseTimeToLive",
+        unary((call, message) => this.#timeToLive(call, message)),
+      ],
+      ["/etcdserverpb.Lease/LeaseLeases", unary((call) => this.#leases(call))],
+    ];
+  }
+
+  #grant(call: UnaryCall, message: Buffer): void {
+    const { quota, onQuotaExceeded, ids, replier } = this.#options;
+    if (!quota.allows(limits.quotaLeaseBytes)) {
+      onQuotaExceeded(() => fail(call, apiError("noSpace")));
+      return;
+    }
+    const request = decodeMessage(LeaseGrantRequest, message);
+    this.#refuseTooMany();
+    while (request.ID === 0n) request.ID = ids.next() & 0x7fffffffffffffffn;
+    this.#propose(call, ProposalField.leaseGrant, LeaseGrantRequest.encode(request).finish(), {
+      applied(response) {
+        assert(response.kind === "leaseGrant", `a grant answers itself, not ${response.kind}`);
+        const body = { header: undefined, ID: response.id, TTL: response.ttl, error: "" };
+        call.respond(replier.withHeader(LeaseGrantResponse.encode(body).finish()));
+      },
+    });
+  }
+
+  /** Leases are on the heap, and a member with too many could not start again. @throws ApiError */
+  #refuseTooMany(): void {
+    const { leasesMax } = this.#options.limits;
+    if (this.#options.opened.lessor.counters.leases < leasesMax) return;
+    const text = `too many leases: the member's memory allows ${leasesMax}; revoke some, or give it more memory`;
+    throw new ApiError(Status.RESOURCE_EXHAUSTED, text);
+  }
+
+  #revoke(call: UnaryCall, message: Buffer): void {
+    const { replier } = this.#options;
+    const { LeaseRevokeRequest } = etcdserverpb;
+    // Re-encoded, so that no bytes after an end-group tag get into the entry.
+    const request = LeaseRevokeRequest.encode(decodeMessage(LeaseRevokeRequest, message)).finish();
+    this.#propose(call, ProposalField.leaseRevoke, request, {
+      applied: () => call.respond(replier.withHeader(NO_BYTES)),
+    });
+  }
+
+  /**
+   * Any user may propose; permissions on the lease's keys are checked when the entry is applied.
+   */
+  #propose(call: UnaryCall, field: ProposalField, request: Uint8Array, answer: Answer): void {
+    const { proposer, opened } = this.#options;
+    this.#identified(call, (who) => {
+      refuse(opened.auth.anonymousRefusal(who));
+      proposer.propose(field, request, ownerOfCall(call, answer), who);
+    });
+  }
+
+  /** Calls `next` with the caller; with authentication off, immediately and with undefined. */
+  #identified(call: UnaryCall, next: (who: AuthInfo | undefined) => void): void {
+    const { identities } = this.#options;
+    if (identities.areNeeded) identities.identify(call, next);
+    else next(undefined);
+  }
+
+  /**
+   * Like `#identified`, but runs `next` through `permissionCheckQueue`. A known token is looked up only after
+   * the wait. Otherwise a change of users during the wait would make its auth revision stale.
+   * @param onLateError receives the errors that occur after a wait
+   */
+  #identifiedInTurn(
+    call: UnaryCall | StreamCall,
+    next: (who: AuthInfo | undefined) => void,
+    onLateError: (error: unknown) => void,
+  ): void {
+    const { identities, permissionCheckQueue } = this.#options;
+    if (!identities.areNeeded) {
+      next(undefined);
+      return;
+    }
+    const waiting = permissionCheckQueue.run(call, () => {
+      const who = identities.of(call);
+      if (!(who instanceof Promise)) next(who);
+      else who.then((late) => permissionCheckQueue.run(call, () => next(late))).catch(onLateError);
+    });
+    if (waiting instanceof Promise) waiting.catch(onLateError);
+  }
+
+  #keepAlive(call: StreamCall): void {
+    const { replier, authority } = this.#options;
+    const renew = (id: LeaseId, done: (renewed: Renewed) => void) => {
+      const renewFor = (who: AuthInfo | undefined) => {
+        this.#refuseUnpermitted(who, "write", id);
+        authority.renew(id, (ttl) => done(typeof ttl === "number" ? ttl : { error: ttl }));
+      };
+      this.#identifiedInTurn(call, renewFor, (error) => done({ error }));
+    };
+    new KeepAlive(call, { replier, renew }).serve();
+  }
+
+  #timeToLive(call: UnaryCall, message: Buffer): void {
+    const request = decodeMessage(LeaseTimeToLiveRequest, message);
+    const failCall = (error: unknown) => failWith(call, error);
+    const answerFor = (who: AuthInfo | undefined) => {
+      if (request.keys) this.#refuseUnpermitted(who, "read", request.ID);
+      else refuse(this.#options.opened.auth.anonymousRefusal(who));
+      const asked = { ...request, deadlineMs: this.#options.authority.deadlineMs() };
+      const respond = () => this.#respondTimeToLive(call, asked, who);
+      if (request.keys) this.#listFetches.run(call, respond);
+      else respond().catch(failCall);
+    };
+    this.#identifiedInTurn(call, answerFor, failCall);
+  }
+
+  async #respondTimeToLive(
+    call: UnaryCall,
+    asked: etcdserverpb.LeaseTimeToLiveRequest & { readonly deadlineMs: number },
+    who: AuthInfo | undefined,
+  ): Promise<void> {
+    const { authority, clock, opened, refusals, replier } = this.#options;
+    const { ID, keys: withKeys, deadlineMs } = asked;
+    const { revision } = opened.auth;
+    const found = await authority.timeToLive(ID, withKeys, { caller: call, deadlineMs });
+    const keyChunks = found?.keyChunks ?? [];
+    if (withKeys) {
+      const { auth } = opened;
+      const check = (keys: readonly Uint8Array[]): void => {
+        if (auth.isEnabled && auth.revision !== revision) throw apiError("authOldRevision");
+        refuse(refusals.keys(who ?? NOBODY, "read", keys));
+      };
+      // These keys come from the leader; a lagging member may not have checked them all.
+      if (auth.adminRefusal(who ?? NOBODY) !== undefined) {
+        await forEachInSlices(clock, keyChunks, (chunk) => check(keysOfChunk(chunk)));
+      }
+      check([]);
+    }
+    const times = { TTL: found?.ttlSeconds ?? -1, grantedTTL: found?.grantedTtlSeconds ?? 0 };
+    const fields = { header: undefined, ID, ...times, keys: [] };
+    const head = replier.withHeader(LeaseTimeToLiveResponse.encode(fields).finish());
+    if (keyChunks.length === 0) call.respond(head);
+    else call.respondParts([head, ...keyChunks]);
+  }
+
+  #leases(call: UnaryCall): void {
+    this.#identified(call, (who) => {
+      const { opened, readQueue, replier } = this.#options;
+      // Check this first, since sorting a million leases takes seconds.
+      refuse(opened.auth.anonymousRefusal(who));
+      queueRead(call, readQueue, () => {
+        const ids = opened.lessor.leases();
+        for (const id of ids) this.#refuseUnpermitted(who, "read", id);
+        const leases = ids.map((ID) => ({ ID }));
+        const body = LeaseLeasesResponse.encode({ header: undefined, leases }).finish();
+        call.respond(replier.withHeader(body));
+      });
+    });
+  }
+
+  /** @throws ApiError unless the caller has this access to every key of the lease */
+  #refuseUnpermitted(who: AuthInfo | undefined, access: Access, id: LeaseId): void {
+    const { opened, refusals } = this.#options;
+    if (!opened.auth.isEnabled) return;
+    refuse(opened.auth.anonymousRefusal(who) ?? refusals.leaseKeys(who ?? NOBODY, access, id));
+  }
+}

@@ -1,0 +1,199 @@
+import { ApiError, apiError, decodeMessage, etcdserverpb, ProposalField } from "@kvorum/api";
+import { BackendError } from "@kvorum/backends";
+import { assert, type MemberId, messageOf, rethrowInvariant, type Semaphore } from "@kvorum/base";
+import { type Method, Status, type StreamCall, type UnaryCall } from "@kvorum/grpc";
+import { isLoss } from "@kvorum/mvcc";
+import type { Proposer } from "../../replication/consensus/proposals/proposer.js";
+import type { Downgrades } from "../../replication/membership/downgrades.js";
+import type { Logger } from "../../shared/observe/logger.js";
+import type { OpenedStore } from "../../state-machine/store/open-store.js";
+import { onRequest } from "./call/on-request.js";
+import { ownerOfCall } from "./call/owner-of-call.js";
+import { unary } from "./call/unary.js";
+import { fail, type Replier } from "./response/reply.js";
+import { type SnapshotSource, sendSnapshot } from "./snapshot.js";
+import type { SnapshotSlots } from "./snapshot-slots.js";
+
+const {
+  AlarmRequest,
+  AlarmResponse,
+  DefragmentResponse,
+  DowngradeRequest,
+  DowngradeRequest_DowngradeAction: DowngradeAction,
+  DowngradeResponse,
+  HashKVRequest,
+  HashKVResponse,
+  HashResponse,
+  MoveLeaderRequest,
+  StatusResponse,
+} = etcdserverpb;
+
+/** What Status reports beside the header. */
+export type StatusFacts = Omit<etcdserverpb.StatusResponse, "header">;
+
+export interface MaintenanceServiceOptions {
+  readonly memberId: MemberId;
+  readonly opened: OpenedStore;
+  readonly proposer: Proposer;
+  readonly replier: Replier;
+  readonly status: () => StatusFacts;
+  readonly defragment: () => Promise<void>;
+  /** @throws ApiError notLeader | badLeaderTransferee | timeoutLeaderTransfer */
+  readonly moveLeader: (target: MemberId) => Promise<void>;
+  readonly downgrades: Downgrades;
+  readonly snapshots: SnapshotSource;
+  readonly snapshotSlots: SnapshotSlots;
+  /** Each hash in progress holds a view of the store and its buffers. */
+  readonly hashSlots: Semaphore;
+  readonly logger: Logger;
+}
+
+/** etcdserverpb.Maintenance */
+export class MaintenanceService {
+  readonly #options: MaintenanceServiceOptions;
+
+  constructor(options: MaintenanceServiceOptions) {
+    this.#options = options;
+  }
+
+  methods(): [string, Method][] {
+    return [
+      ["/etcdserverpb.Maintenance/Alarm", unary((call, message) => this.#alarm(call, message))],
+      ["/etcdserverpb.Maintenance/Status", unary((call) => this.#status(call))],
+      ["/etcdserverpb.Maintenance/Defragment", unary((call) => this.#defragment(call))],
+      ["/etcdserverpb.Maintenance/Hash", unary((call) => this.#hash(call))],
+      ["/etcdserverpb.Maintenance/HashKV", unary((call, message) => this.#hashKv(call, message))],
+      [
+        "/etcdserverpb.Maintenance/MoveLeader",
+        unary((call, message) => this.#moveLeader(call, message)),
+      ],
+      [
+        "/etcdserverpb.Maintenance/Downgrade",
+        unary((call, message) => this.#downgrade(call, message)),
+      ],
+      [
+        "/etcdserverpb.Maintenance/Snapshot",
+        { kind: "stream", open: (call) => this.#snapshot(call) },
+      ],
+    ];
+  }
+
+  #alarm(call: UnaryCall, message: Buffer): void {
+    // Re-encoded, so that no bytes after an end-group tag get into the entry.
+    const request = AlarmRequest.encode(decodeMessage(AlarmRequest, message)).finish();
+    const { proposer, replier } = this.#options;
+    const owner = ownerOfCall(call, {
+      applied(response) {
+        assert(response.kind === "alarm", `an alarm answers itself, not ${response.kind}`);
+        const body = { header: undefined, alarms: [...response.alarms] };
+        call.respond(replier.withHeader(AlarmResponse.encode(body).finish()));
+      },
+    });
+    proposer.propose(ProposalField.alarm, request, owner);
+  }
+
+  #status(call: UnaryCall): void {
+    const body = StatusResponse.encode({ header: undefined, ...this.#options.status() }).finish();
+    call.respond(this.#options.replier.withHeader(body));
+  }
+
+  #defragment(call: UnaryCall): void {
+    this.#options.defragment().then(
+      () => call.respond(DefragmentResponse.encode({ header: undefined }).finish()),
+      (error: unknown) => this.#failLate(call, error),
+    );
+  }
+
+  #hash(call: UnaryCall): void {
+    this.#options.hashSlots
+      .run(() => this.#options.opened.store.hash(call), call)
+      .then(
+        (found) => {
+          if (found === undefined) return;
+          const { hash, revision } = found;
+          const body = HashResponse.encode({ header: undefined, hash }).finish();
+          call.respond(this.#options.replier.withHeader(body, revision));
+        },
+        (error: unknown) => this.#failLate(call, error),
+      );
+  }
+
+  #hashKv(call: UnaryCall, message: Buffer): void {
+    const { revision } = decodeMessage(HashKVRequest, message);
+    this.#options.hashSlots
+      .run(() => this.#options.opened.store.hashKv(revision, call), call)
+      .then(
+        (found) => {
+          if (found === undefined) return;
+          const body = HashKVResponse.encode({
+            header: undefined,
+            hash: found.hash,
+            compactRevision: found.compactRevision,
+            hashRevision: found.hashRevision,
+          }).finish();
+          call.respond(this.#options.replier.withHeader(body, found.currentRevision));
+        },
+        (error: unknown) => this.#failLate(call, error),
+      );
+  }
+
+  /** The answer has no header, as in etcd. */
+  #moveLeader(call: UnaryCall, message: Buffer): void {
+    const { targetID } = decodeMessage(MoveLeaderRequest, message);
+    this.#options.moveLeader(targetID).then(
+      () => call.respond(new Uint8Array(0)),
+      (error: unknown) => this.#failLate(call, error),
+    );
+  }
+
+  #downgrade(call: UnaryCall, message: Buffer): void {
+    this.#changeVersion(decodeMessage(DowngradeRequest, message)).then(
+      (version) => {
+        const body = DowngradeResponse.encode({ header: undefined, version }).finish();
+        call.respond(this.#options.replier.withHeader(body));
+      },
+      (error: unknown) => this.#failLate(call, error),
+    );
+  }
+
+  /** Resolves to the cluster version. @throws ApiError */
+  async #changeVersion(request: etcdserverpb.DowngradeRequest): Promise<string> {
+    const { downgrades } = this.#options;
+    switch (request.action) {
+      case DowngradeAction.VALIDATE:
+        return downgrades.validate(request.version);
+      case DowngradeAction.ENABLE:
+        return downgrades.enable(request.version);
+      case DowngradeAction.CANCEL:
+        return downgrades.cancel();
+      default:
+        throw apiError("unknownMethod");
+    }
+  }
+
+  #snapshot(call: StreamCall): void {
+    onRequest(call, () => {
+      const { snapshots, snapshotSlots } = this.#options;
+      snapshotSlots
+        .run(call, (onWait) => sendSnapshot(call, snapshots, onWait))
+        .catch((error: unknown) => this.#failLate(call, error));
+    });
+  }
+
+  /** Fails a call with an error from background work. Engine errors are passed on to the client. */
+  #failLate(call: UnaryCall | StreamCall, error: unknown): void {
+    rethrowInvariant(error);
+    if (error instanceof BackendError && error.code === "CLOSED") {
+      const text = "the member has taken over its leader's snapshot, or stops: try again";
+      fail(call, new ApiError(Status.UNAVAILABLE, text, { cause: error }));
+      return;
+    }
+    if (error instanceof BackendError || isLoss(error)) {
+      this.#options.logger.warn("the engine failed in a call of maintenance", {
+        error: error.message,
+      });
+    }
+    const isKnown = error instanceof ApiError;
+    fail(call, isKnown ? error : new ApiError(Status.UNKNOWN, messageOf(error), { cause: error }));
+  }
+}

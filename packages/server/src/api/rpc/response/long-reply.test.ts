@@ -1,0 +1,95 @@
+import { setFlagsFromString } from "node:v8";
+import { runInNewContext } from "node:vm";
+import type { Gap } from "@kvorum/api";
+import { nodeClock } from "@kvorum/base/node";
+import type { MessageSource, UnaryCall } from "@kvorum/grpc";
+import { expect, test, vi } from "vitest";
+import { WorkQueue } from "../../../shared/admission/work-queue.js";
+import { sendLongReply } from "./long-reply.js";
+
+const readQueue = new WorkQueue("reads", nodeClock);
+
+test("replies that may go on together are read in several turns", async () => {
+  const BATCH_MS = 20;
+  let [nowMs, pins] = [0, 0];
+  const clock = { ...nodeClock, nowMs: () => nowMs };
+  const unread = {
+    count: 1,
+    listBytes: 3,
+    keep() {
+      pins++;
+      return () => void pins--;
+    },
+    *batches() {
+      nowMs += BATCH_MS;
+      yield [Buffer.alloc(1)];
+    },
+  };
+  const gap: Gap = { at: 1, tag: 0x12, unread };
+  const [end, workQueue] = [vi.fn(), new WorkQueue("reads", clock)];
+  const sent = Array.from({ length: 30 }, () => {
+    const respondInPieces = () => ({ cancelled: false, writePieces: () => true, end });
+    const call = { cancelled: false, peer: {}, respondInPieces } as unknown as UnaryCall;
+    return sendLongReply(call, [Buffer.alloc(1), gap], { clock, workQueue, readQueue });
+  });
+  expect(pins).toBe(30);
+  while (pins > 0) {
+    const beforeMs = nowMs;
+    await new Promise<void>((resolve) => clock.soon(resolve));
+    expect(nowMs - beforeMs).toBeLessThanOrEqual(2 * BATCH_MS);
+  }
+  await Promise.all(sent);
+  expect(end).toHaveBeenCalledTimes(30);
+});
+
+test("a reply that waits keeps nothing of what it has sent", async () => {
+  let record: WeakRef<Buffer> | undefined;
+  const read = () => {
+    record = new WeakRef(Buffer.alloc(1));
+    return [record.deref()!];
+  };
+  function* batches() {
+    yield read();
+  }
+  const unread = { count: 1, listBytes: 3, keep: () => () => {}, batches };
+  const writePieces = ([source]: MessageSource[]) => void source!.copyNext(Buffer.alloc(3), 0, 3);
+  const pieces = { cancelled: false, writePieces, onCancel: () => {} };
+  const call = { cancelled: false, respondInPieces: () => pieces } as unknown as UnaryCall;
+  const options = { clock: nodeClock, workQueue: new WorkQueue("reads", nodeClock), readQueue };
+  const sent = sendLongReply(call, [{ at: 0, tag: 0x12, unread }], options);
+  await new Promise<void>((resolve) => nodeClock.soon(resolve));
+  setFlagsFromString("--expose-gc");
+  runInNewContext("gc")();
+  expect(record!.deref()).toBeUndefined();
+  pieces.onCancel();
+  await sent;
+});
+
+test.each([false, true])(
+  "a whole reply waits unread for room; cancelled: %s",
+  async (cancelled) => {
+    const [release, whenFree, respondParts] = [vi.fn(), vi.fn(), vi.fn()];
+    const batches = vi.fn(function* () {
+      yield [Buffer.alloc(1)];
+    });
+    const unread = { count: 1, listBytes: 3, keep: vi.fn(() => release), batches };
+    const call = {
+      cancelled: false,
+      defersLarge: true,
+      peer: { sendBuffer: { isShort: true, whenFree } },
+      respondParts,
+    };
+    const reply = [Buffer.alloc(1), { at: 1, tag: 0x12, unread }];
+    const options = { clock: nodeClock, workQueue: new WorkQueue("reads", nodeClock), readQueue };
+    const sent = sendLongReply(call as unknown as UnaryCall, reply, options);
+    const counts = () =>
+      [unread.keep, batches, respondParts, release].map((f) => f.mock.calls.length);
+    await vi.waitUntil(() => whenFree.mock.lastCall);
+    expect(counts()).toEqual([1, 0, 0, 0]);
+    call.cancelled = cancelled;
+    call.peer.sendBuffer.isShort = false;
+    whenFree.mock.lastCall![0]();
+    await sent;
+    expect(counts()).toEqual(cancelled ? [1, 0, 0, 1] : [1, 1, 1, 1]);
+  },
+);

@@ -1,0 +1,70 @@
+// Admission control for reads: when a read may begin, and when its reply may enter the connection's
+// send buffer.
+import type { RawResponse, UnreadList } from "@kvorum/api";
+import type { SendBufferState, UnaryCall } from "@kvorum/grpc";
+import type { WorkQueue } from "../../../shared/admission/work-queue.js";
+import { isLocal } from "../concurrency/local-client.js";
+import { failRead } from "./reply.js";
+
+/**
+ * Runs a read through the work queue, with backpressure from the call's connection.
+ * @param work as for `WorkQueue.runShortFirst`
+ * @throws what `work` throws synchronously; a later error fails the call
+ */
+export function queueRead(
+  call: UnaryCall,
+  workQueue: WorkQueue,
+  work: (isTrial: boolean) => void | Promise<void>,
+): void {
+  const done = workQueue.runShortFirst(call, work, sendBufferOf(call));
+  if (done instanceof Promise) done.catch((error: unknown) => failRead(call, error));
+}
+
+/**
+ * The send buffer of the call's connection. Undefined for local reads: their replies are not
+ * buffered, and delaying a lock's read would hold up other clients.
+ */
+export function sendBufferOf(call: UnaryCall): SendBufferState | undefined {
+  return isLocal(call) ? undefined : call.peer.sendBuffer;
+}
+
+/**
+ * Whether the send buffer is too full even for one long value. Such a value may overtake lists that
+ * are still to be read.
+ */
+export function isQueueFull(call: UnaryCall): boolean {
+  const sendBuffer = sendBufferOf(call);
+  return sendBuffer !== undefined && (sendBuffer.isFull ?? sendBuffer.isShort);
+}
+
+/**
+ * Answers once the send buffer has space. Other replies may have filled it while this read took
+ * several time slices. Few reads wait here, since no new ones begin while the buffer is full. The
+ * read's revision stays pinned, as for a slow client.
+ * @throws what `answer` throws synchronously; a later error fails the call
+ */
+export function answerWhenWritable(
+  call: UnaryCall,
+  response: RawResponse,
+  answer: (response: RawResponse) => void,
+): void {
+  if (call.cancelled) return;
+  const sendBuffer = sendBufferOf(call);
+  if (!sendBuffer?.isShort) {
+    answer(response);
+    return;
+  }
+  const releases = unreadOf(response).map((unread) => unread.keep());
+  // Go through a promise: the transport is in the middle of sending when it calls back.
+  new Promise<void>((resolve) => sendBuffer.whenFree(resolve))
+    .then(() => answerWhenWritable(call, response, answer))
+    .catch((error: unknown) => failRead(call, error))
+    .finally(() => {
+      for (const release of releases) release();
+    });
+}
+
+function unreadOf(response: RawResponse): UnreadList[] {
+  if (response.kind === "txn") return response.responses.flatMap(unreadOf);
+  return response.unread === undefined ? [] : [response.unread];
+}

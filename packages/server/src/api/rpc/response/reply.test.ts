@@ -1,0 +1,130 @@
+import {
+  etcdserverpb,
+  HeaderEncoder,
+  type RawRangeResponse,
+  WireWriter,
+  writeRangeChunk,
+  writeResponse,
+} from "@kvorum/api";
+import { type ClusterId, type MemberId, SimulatedClock } from "@kvorum/base";
+import type { MessagePart, SplicedMessage, StreamCall, UnaryCall } from "@kvorum/grpc";
+import { expect, test } from "vitest";
+import { WorkQueue } from "../../../shared/admission/work-queue.js";
+import { Replier } from "./reply.js";
+
+const TERM = 3;
+
+const header = new HeaderEncoder({ clusterId: 7n as ClusterId, memberId: 8n as MemberId });
+const clock = new SimulatedClock();
+const readQueue = new WorkQueue("reads", clock);
+const replier = new Replier({ clock, readQueue, header, term: () => TERM, revision: () => 900 });
+
+/** Collects what is sent, whichever way it goes. */
+class Recorder {
+  sent = Buffer.alloc(0);
+  sources = 0;
+
+  readonly respondCopy = (scratch: Uint8Array, length: number): void => {
+    this.sent = Buffer.from(scratch.subarray(0, length));
+  };
+  readonly respondSpliced = (message: SplicedMessage): void => {
+    const { head, headBytes, body, bodyStart, bodyEnd, tail } = message;
+    this.sent = Buffer.concat([
+      head.subarray(0, headBytes),
+      body.subarray(bodyStart, bodyEnd),
+      tail,
+    ]);
+  };
+  readonly respondParts = (parts: readonly MessagePart[]): void => {
+    this.sent = Buffer.concat(parts.map((part) => this.#bytesOf(part)));
+  };
+  readonly writeParts = (parts: readonly MessagePart[]): boolean => {
+    this.respondParts(parts);
+    return true;
+  };
+  readonly write = (message: Uint8Array): boolean => {
+    this.respondParts([message]);
+    return true;
+  };
+
+  #bytesOf(part: MessagePart): Uint8Array {
+    if (part instanceof Uint8Array) return part;
+    this.sources++;
+    const bytes = new Uint8Array(part.length);
+    part.copyNext(bytes, 0, part.length);
+    return bytes;
+  }
+}
+
+function rangeOf(records: number, options: { readonly more: boolean }): RawRangeResponse {
+  const kvs = Array.from({ length: records }, (_, i) => Buffer.alloc(100 + (i % 90), i));
+  return { kind: "range", revision: 1_000, kvs, more: options.more, count: records + 70 };
+}
+
+test.each([0, 5, 500])(
+  "a range of %i records is answered in the bytes of its encoding",
+  (records) => {
+    for (const more of [false, true]) {
+      const response = rangeOf(records, { more });
+      const recorder = new Recorder();
+      replier.respond(recorder as unknown as UnaryCall, response);
+      const writer = new WireWriter();
+      writeResponse(writer, header, TERM, response);
+      expect(recorder.sent.equals(writer.toBytes())).toBe(true);
+      expect(recorder.sources).toBe(records === 500 ? 1 : 0);
+    }
+  },
+);
+
+test.each([5, 500])("so is each message of a stream, here of %i records", (records) => {
+  for (const isLast of [false, true]) {
+    const whole = rangeOf(records, { more: true });
+    const response = isLast ? whole : { ...whole, revision: 0, more: false, count: 0 };
+    const recorder = new Recorder();
+    replier.sendChunk(recorder as unknown as StreamCall, response, isLast);
+    const writer = new WireWriter();
+    writeRangeChunk(writer, response, isLast ? { encoder: header, term: TERM } : undefined);
+    expect(recorder.sent.equals(writer.toBytes())).toBe(true);
+    expect(recorder.sources).toBe(records === 500 && !isLast ? 1 : 0);
+  }
+});
+
+test("one record is answered in the bytes of its encoding, with a header that is kept", () => {
+  let term = TERM;
+  const keeping = new Replier({ clock, readQueue, header, term: () => term, revision: () => 900 });
+  const writer = new WireWriter();
+  const records = [undefined, 0, 1, 127, 128, 20_000];
+  // The header is made anew when either number changes, and only then.
+  for (const [revision, nextTerm] of [
+    [1, 3] as const,
+    [1, 3] as const,
+    [300, 3] as const,
+    [300, 4] as const,
+    [2 ** 40, 4] as const,
+    [1, 3] as const,
+  ]) {
+    term = nextTerm;
+    for (const length of records) {
+      const kvs = length === undefined ? [] : [Buffer.alloc(length, 7)];
+      const recorder = new Recorder();
+      // It stands within other bytes, as it does in the store's memory.
+      const bytes = Buffer.concat([Buffer.alloc(5), ...kvs, Buffer.alloc(3)]);
+      const place = { bytes, start: 5, end: bytes.length - 3 };
+      const found = length === undefined ? undefined : place;
+      keeping.respondRecord(recorder as unknown as UnaryCall, revision, found);
+      const response = { kind: "range", revision, kvs, more: false, count: kvs.length } as const;
+      writeResponse(writer, header, term, response);
+      expect(recorder.sent.toString("hex")).toBe(writer.toBytes().toString("hex"));
+    }
+  }
+});
+
+test("a reply with a body of its own begins with the header", () => {
+  const body = Buffer.from("1805", "hex");
+  const { encode, create } = etcdserverpb.LeaseGrantResponse;
+  const ids = { clusterId: 7n, memberId: 8n, raftTerm: TERM };
+  for (const revision of [undefined, 0, 5]) {
+    const expected = create({ header: { ...ids, revision: revision ?? 900 }, TTL: 5 });
+    expect(replier.withHeader(body, revision)).toEqual(Buffer.from(encode(expected).finish()));
+  }
+});

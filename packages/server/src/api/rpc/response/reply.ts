@@ -1,0 +1,249 @@
+import {
+  ApiError,
+  apiError,
+  type HeaderEncoder,
+  type RawRangeResponse,
+  type RawResponse,
+  WireWriter,
+  writeRangeChunk,
+  writeResponse,
+} from "@kvorum/api";
+import { type Clock, type MainRevision, messageOf, type Term, varintSize } from "@kvorum/base";
+import {
+  type SplicedMessage,
+  Status,
+  type StatusCode,
+  type StreamCall,
+  type UnaryCall,
+} from "@kvorum/grpc";
+import { type LatestRecord, MvccError, mvccLimits } from "@kvorum/mvcc";
+import { WorkQueue } from "../../../shared/admission/work-queue.js";
+import { recordOf } from "../call/call-hook.js";
+import { type LongReply, type LongReplyOptions, sendLongReply, withGaps } from "./long-reply.js";
+import { isLongerThan, RecordsSource } from "./records-source.js";
+
+/**
+ * Above this size, a reply is handed to the transport in its own buffer instead of being copied,
+ * and a range's records are copied as they are sent.
+ */
+const COPIED_BYTES_MAX = 16 * 1024;
+
+const CUT_TEXT =
+  "transaction response too large; its writes were committed. Read the ranges separately or set a limit";
+
+/**
+ * Encodes replies with this member's header. One writer serves every call: a reply is encoded and
+ * handed over in one step.
+ */
+export class Replier {
+  readonly #writer = new WireWriter();
+  readonly #recordReply = new RecordReply();
+  readonly #long: LongReplyOptions;
+  readonly #header: HeaderEncoder;
+  readonly #term: () => Term;
+  readonly #revision: () => MainRevision;
+
+  /**
+   * @param options.term term of the last applied entry
+   * @param options.revision the store's current revision, for headers that carry no other
+   */
+  constructor(options: {
+    readonly clock: Clock;
+    readonly timeBudget?: Pick<Clock, "soon">;
+    readonly readQueue: WorkQueue;
+    readonly header: HeaderEncoder;
+    readonly term: () => Term;
+    readonly revision: () => MainRevision;
+  }) {
+    const { clock, timeBudget = clock, readQueue } = options;
+    this.#long = { clock: timeBudget, readQueue, workQueue: new WorkQueue("long_replies", clock) };
+    this.#header = options.header;
+    this.#term = options.term;
+    this.#revision = options.revision;
+  }
+
+  /**
+   * Ends a call with a key-value reply. A reply with unread records is sent in chunks, with
+   * backpressure, and may still fail. A range then fails with the error of `UnreadList.batches`.
+   * Anything else fails with a timeout, since any other error would imply that nothing was written.
+   */
+  respond(call: UnaryCall, response: RawResponse): void {
+    recordOf(call)?.answered(response);
+    if (response.kind === "txn" && response.isCut === true) {
+      call.fail(Status.RESOURCE_EXHAUSTED, CUT_TEXT);
+      return;
+    }
+    if (response.kind === "range" && isLongerThan(COPIED_BYTES_MAX, response.kvs)) {
+      const objectsBytes = response.kvs.length * mvccLimits.recordOverheadBytes;
+      call.hold?.(objectsBytes + (response.unread?.heldBytes ?? 0));
+      this.#respondRecords(call, response);
+      return;
+    }
+    const writer = this.#writer;
+    const gaps = writeResponse(writer, this.#header, this.#term(), response);
+    if (gaps !== undefined) {
+      call.hold?.(gaps.reduce((sum, { unread }) => sum + (unread.heldBytes ?? 0), writer.length));
+      this.#respondLong(call, withGaps(writer.take(), gaps), response.kind);
+    } else if (writer.length <= COPIED_BYTES_MAX) call.respondCopy(writer.buffer, writer.length);
+    else call.respond(writer.take());
+  }
+
+  #respondRecords(call: UnaryCall, response: RawRangeResponse): void {
+    const writer = this.#writer;
+    const term = this.#term();
+    const gaps = writeResponse(writer, this.#header, term, { ...response, kvs: [] });
+    const around = writer.toBytes();
+    const headerBytes = this.#header.size(response.revision, term);
+    const kvsStart = 1 + varintSize(headerBytes) + headerBytes;
+    const before = [around.subarray(0, kvsStart), new RecordsSource(response.kvs)];
+    if (gaps === undefined) call.respondParts([...before, around.subarray(kvsStart)]);
+    else this.#respondLong(call, [...before, ...withGaps(around, gaps, kvsStart)], "range");
+  }
+
+  #respondLong(call: UnaryCall, reply: LongReply, kind: RawResponse["kind"]): void {
+    sendLongReply(call, reply, this.#long).catch((error: unknown) => {
+      const mayHaveWritten = kind !== "range" && error instanceof ApiError;
+      failRead(call, mayHaveWritten ? apiError("timeout") : error);
+    });
+  }
+
+  /**
+   * Answers a single-key range with a copy of its record, if there is one. The header is encoded
+   * once per revision.
+   */
+  respondRecord(call: UnaryCall, revision: MainRevision, record: LatestRecord | undefined): void {
+    recordOf(call)?.found(record === undefined ? 0 : 1);
+    const reply = this.#recordReply;
+    const term = this.#term();
+    if (reply.revision !== revision || reply.term !== term) {
+      reply.setHeader(this.#header, revision, term);
+    }
+    if (record === undefined) {
+      call.respondCopy(reply.head, reply.headerBytes);
+      return;
+    }
+    reply.setRecord(record);
+    call.respondSpliced(reply);
+    // Drop the reference, which would keep the cache's memory alive.
+    reply.body = NO_BYTES;
+  }
+
+  /**
+   * Sends one message of a RangeStream, the last one with the header.
+   * @returns false when the sender should wait for the client
+   */
+  sendChunk(call: StreamCall, response: RawRangeResponse, isLast: boolean): boolean {
+    const writer = this.#writer;
+    if (!isLast && isLongerThan(COPIED_BYTES_MAX, response.kvs)) {
+      // The message consists only of the list, in field 1.
+      const records = new RecordsSource(response.kvs);
+      writer.reset();
+      writer.byte(0x0a);
+      writer.varint(records.length);
+      return call.writeParts([writer.toBytes(), records]);
+    }
+    const header = isLast ? { encoder: this.#header, term: this.#term() } : undefined;
+    writeRangeChunk(writer, response, header);
+    return call.write(writer.take());
+  }
+
+  /**
+   * A message whose field 1 is the header: `body` is the encoded message without it.
+   * @param revision goes into the header; the store's current one when left out, none when 0
+   */
+  withHeader(body: Uint8Array, revision: MainRevision = this.#revision()): Buffer {
+    const writer = this.#writer;
+    const term = this.#term();
+    writer.reset();
+    writer.byte(0x0a);
+    writer.varint(this.#header.size(revision, term));
+    this.#header.write(writer, revision, term);
+    writer.raw(body);
+    return writer.toBytes();
+  }
+
+  /** The store's revision now. */
+  currentRevision(): MainRevision {
+    return this.#revision();
+  }
+
+  /** The header message alone. */
+  header(revision: MainRevision = this.#revision()): Buffer {
+    return this.#header.encode(revision, this.#term());
+  }
+}
+
+const NO_BYTES = Buffer.alloc(0);
+
+/**
+ * The reply to a range that found one key, in pieces:
+ *
+ *     0a length header | 12 length        record        20 01 (the count)
+ *     head                                body          tail
+ */
+class RecordReply implements SplicedMessage {
+  readonly #writer = new WireWriter();
+  readonly tail = Buffer.from([0x20, 1]);
+  revision: MainRevision = -1;
+  term: Term = -1;
+  headerBytes = 0;
+  headBytes = 0;
+  body: Uint8Array = NO_BYTES;
+  bodyStart = 0;
+  bodyEnd = 0;
+
+  get head(): Buffer {
+    return this.#writer.buffer;
+  }
+
+  setHeader(header: HeaderEncoder, revision: MainRevision, term: Term): void {
+    const writer = this.#writer;
+    writer.reset();
+    writer.byte(0x0a);
+    writer.varint(header.size(revision, term));
+    header.write(writer, revision, term);
+    this.headerBytes = writer.length;
+    this.revision = revision;
+    this.term = term;
+  }
+
+  setRecord({ bytes, start, end }: LatestRecord): void {
+    const writer = this.#writer;
+    writer.length = this.headerBytes;
+    writer.byte(0x12);
+    writer.varint(end - start);
+    this.headBytes = writer.length;
+    this.body = bytes;
+    this.bodyStart = start;
+    this.bodyEnd = end;
+  }
+}
+
+export function fail(
+  call: { fail(code: StatusCode, message: string): void },
+  error: ApiError,
+): void {
+  call.fail(error.code as StatusCode, error.message);
+}
+
+/**
+ * Like `fail` for an ApiError. Rethrows other errors, except a fault that the store has already
+ * reported.
+ */
+export function failRead(call: UnaryCall | StreamCall, error: unknown): void {
+  if (error instanceof ApiError) fail(call, error);
+  // This status makes a client try another member.
+  else if (error instanceof MvccError && error.code === "UNREADABLE")
+    fail(call, apiError("stopped"));
+  else throw error;
+}
+
+/** Fails a call whose request is not valid protobuf, with grpc-go's unary or stream message. */
+export function failUndecodable(call: UnaryCall | StreamCall, error: unknown): void {
+  // A stream's handler sets `onMessage` before anything can fail.
+  const isStream = "onMessage" in call && call.onMessage !== undefined;
+  const what = isStream
+    ? "failed to unmarshal the received message"
+    : "error unmarshalling request";
+  call.fail(Status.INTERNAL, `grpc: ${what}: ${messageOf(error)}`);
+}

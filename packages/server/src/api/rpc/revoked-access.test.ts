@@ -1,0 +1,234 @@
+import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { Client, credentials } from "@grpc/grpc-js";
+import { etcdserverpb } from "@kvorum/api";
+import { Store } from "@kvorum/mvcc";
+import { afterEach, beforeEach, describe, expect, onTestFinished, test, vi } from "vitest";
+import { type EmbeddedServer, startEmbedded } from "../../embed.js";
+import { ReadIndexQueue } from "../../replication/consensus/read-index.js";
+import { openWebSocket } from "../gateway/testing/open-websocket.js";
+import { ChunkSender } from "./kv/chunk-sender.js";
+import { Pace } from "./response/pace.js";
+
+/** What becomes of running calls and of tokens when users and roles change. */
+
+const DENIED = "etcdserver: permission denied";
+const CANCELED = {
+  result: {
+    canceled: true,
+    cancel_reason: `rpc error: code = PermissionDenied desc = ${DENIED}`,
+  },
+};
+
+let server: EmbeddedServer;
+let root: string | undefined;
+
+afterEach(() => vi.restoreAllMocks());
+
+async function ask(path: string, request: object, token = root) {
+  const headers: Record<string, string> = token === undefined ? {} : { authorization: token };
+  const init = { method: "POST", body: JSON.stringify(request), headers };
+  const response = await fetch(`http://${server.endpoints[0]}/v3/${path}`, init);
+  return (await response.json()) as { token?: string; message?: string };
+}
+
+const logIn = async (name: string, password = "pw") =>
+  (await ask("auth/authenticate", { name, password })).token!;
+
+/** Makes a request as root, with a token of the present auth revision. */
+async function asRoot(path: string, request: object = {}): Promise<void> {
+  root = await logIn("root");
+  expect(await ask(path, request)).not.toHaveProperty("message");
+}
+
+const prefix = (name: string) => ({ key: btoa(`${name}/`), range_end: btoa(`${name}0`) });
+const put = (key: string) => asRoot("kv/put", { key: btoa(key), value: btoa("secret") });
+
+async function open(path: string, request: object, token?: string) {
+  const protocols = token === undefined ? [] : ["Bearer", token];
+  const stream = await openWebSocket(`ws://${server.endpoints[0]}/v3/${path}`, { protocols });
+  onTestFinished(() => stream.socket.terminate());
+  stream.send(request);
+  return stream;
+}
+
+async function watch(name: string, token?: string) {
+  const stream = await open("watch", { create_request: prefix(name) }, token);
+  expect(await stream.next()).not.toHaveProperty("result.canceled");
+  return stream;
+}
+
+/** Starts a member with authentication off. ann may read a/ and b/, by a role for each. */
+async function start(kind: string): Promise<void> {
+  const directory = mkdtempSync(join(tmpdir(), "kvorum-revoked-"));
+  onTestFinished(() => rmSync(directory, { recursive: true }));
+  writeFileSync(join(directory, "key"), "k".repeat(32));
+  const jwt = `jwt,sign-method=HS256,priv-key=${join(directory, "key")}`;
+  const flags = { "bcrypt-cost": "4", "auth-token": kind === "jwt" ? jwt : "simple" };
+  server = await startEmbedded({ backend: "memory", flags });
+  onTestFinished(() => server.stop());
+  for (const name of ["root", "ann"]) await asRoot("auth/user/add", { name, password: "pw" });
+  await asRoot("auth/user/grant", { user: "root", role: "root" });
+  for (const name of ["a", "b"]) {
+    await asRoot("auth/role/add", { name });
+    await asRoot("auth/role/grant", { name, perm: { permType: "READ", ...prefix(name) } });
+    await asRoot("auth/user/grant", { user: "ann", role: name });
+  }
+}
+
+const LOSSES: [path: string, request: object][] = [
+  ["user/delete", { name: "ann" }],
+  ["user/revoke", { name: "ann", role: "a" }],
+  ["role/delete", { role: "a" }],
+  ["role/revoke", { role: "a", ...prefix("a") }],
+  ["role/grant", { name: "a", perm: { permType: "WRITE", ...prefix("a") } }],
+];
+
+describe.each(["simple", "jwt"])("with %s tokens", (kind) => {
+  let ann: string;
+  beforeEach(async () => {
+    await start(kind);
+    await asRoot("auth/enable");
+    await put("a/leader");
+    ann = await logIn("ann");
+  });
+
+  test.each(LOSSES)("%s ends a watch and an observer", async (path, request) => {
+    const watching = await watch("a", ann);
+    const observing = await open("election/observe", { name: btoa("a") }, ann);
+    await observing.next();
+    await asRoot("auth/role/add", { name: "unrelated" });
+    await put("a/leader");
+    expect(await watching.next()).toHaveProperty("result.events");
+    expect(await observing.next()).toHaveProperty("result.kv");
+    await asRoot(`auth/${path}`, request);
+    await put("a/leader");
+    expect(await watching.next()).toMatchObject(CANCELED);
+    expect(await observing.next()).toMatchObject({ error: { message: DENIED } });
+  });
+
+  test("other watches of the stream run on", async () => {
+    const stream = await watch("a", ann);
+    stream.send({ create_request: prefix("b") });
+    await stream.next();
+    await asRoot("auth/user/revoke", { name: "ann", role: "a" });
+    for (const key of ["a/1", "b/1"]) await put(key);
+    expect(await stream.next()).toMatchObject(CANCELED);
+    const events = [{ kv: { key: btoa("b/1") } }];
+    expect(await stream.next()).toMatchObject({ result: { watch_id: "1", events } });
+  });
+
+  test("a new password ends the watches of the old one, to be resumed after a login", async () => {
+    const stream = await watch("a", ann);
+    await asRoot("auth/user/changepw", { name: "ann", password: "new" });
+    await put("a/1");
+    expect(await stream.next()).toMatchObject({ result: { watch_id: "-1" } });
+    expect(await stream.next()).toMatchObject({ error: { code: 14 } });
+  });
+
+  test("a token administers until its user has a new password, or is deleted", async () => {
+    await asRoot("auth/user/grant", { user: "ann", role: "root" });
+    const requests: [string, object][] = [
+      ["auth/user/list", {}],
+      ["maintenance/hash", {}],
+      ["cluster/member/list", {}],
+      ["lease/grant", { TTL: 60 }],
+    ];
+    const refusals = (token: string) =>
+      Promise.all(requests.map(async ([path, body]) => (await ask(path, body, token)).message));
+    const text = kind === "jwt" ? "revision of auth store is old" : "invalid auth token";
+    const refused = requests.map(() => `etcdserver: ${text}`);
+    expect(await refusals(ann)).toEqual(requests.map(() => undefined));
+    await asRoot("auth/user/changepw", { name: "ann", password: "new" });
+    expect(await refusals(ann)).toEqual(refused);
+    const second = await logIn("ann", "new");
+    await asRoot("auth/user/delete", { name: "ann" });
+    expect(await refusals(second)).toEqual(refused);
+    await asRoot("auth/user/add", { name: "ann", password: "new" });
+    await asRoot("auth/user/grant", { user: "ann", role: "root" });
+    expect(await refusals(second)).toEqual(refused);
+  });
+});
+
+describe("a call that waits", () => {
+  beforeEach(() => start("simple"));
+
+  test("for events from before auth enable is denied", async () => {
+    await put("a/leader");
+    const watching = await watch("a");
+    const observing = await open("election/observe", { name: btoa("a") });
+    await observing.next();
+    await asRoot("auth/enable");
+    await put("a/leader");
+    expect(await watching.next()).toMatchObject(CANCELED);
+    expect(await observing.next()).toMatchObject({ error: { message: DENIED } });
+  });
+
+  test("for its client to read a snapshot ends when the role root is revoked", async () => {
+    await asRoot("auth/user/grant", { user: "ann", role: "root" });
+    await asRoot("auth/enable");
+    const value = btoa("v".repeat(1_000_000));
+    for (const key of "abcd") await asRoot("kv/put", { key: btoa(key), value });
+    const { drained } = Pace.prototype;
+    vi.spyOn(Pace.prototype, "drained").mockImplementationOnce(async function (this: Pace) {
+      const waited = drained.call(this);
+      await asRoot("auth/user/revoke", { name: "ann", role: "root" });
+      await waited;
+    });
+    const stream = await open("maintenance/snapshot", {}, await logIn("ann"));
+    let last = "";
+    stream.socket.on("message", (data) => {
+      last = String(data);
+    });
+    await stream.closed;
+    expect(last).toContain(DENIED);
+  });
+
+  test("to stream a range is denied by auth enable", async () => {
+    const { run } = ChunkSender.prototype;
+    vi.spyOn(ChunkSender.prototype, "run").mockImplementationOnce(async function (
+      this: ChunkSender,
+    ) {
+      const isComplete = await run.call(this);
+      await asRoot("auth/enable");
+      return isComplete;
+    });
+    const client = new Client(server.endpoints[0]!, credentials.createInsecure());
+    onTestFinished(() => client.close());
+    const { RangeRequest } = etcdserverpb;
+    const request = RangeRequest.encode(RangeRequest.fromPartial({ key: Buffer.from("a") }));
+    const path = "/etcdserverpb.KV/RangeStream";
+    const same = (bytes: Buffer) => bytes;
+    const stream = client.makeServerStreamRequest(path, same, same, Buffer.from(request.finish()));
+    await expect(stream.toArray()).rejects.toThrow(DENIED);
+  });
+
+  test("to count keys tells nothing that was written after auth enable", async () => {
+    const { visitKeySizes } = Store.prototype;
+    vi.spyOn(Store.prototype, "visitKeySizes").mockImplementationOnce(async function (
+      this: Store,
+      ...asked
+    ) {
+      await asRoot("auth/enable");
+      await put("a/1");
+      return visitKeySizes.apply(this, asked);
+    });
+    expect((await ask("diagnostics/usage", {})).message).toBe("etcdserver: user name is empty");
+  });
+
+  test("for its member to catch up changes no user with a token that has ended", async () => {
+    await asRoot("auth/enable");
+    const old = await logIn("root");
+    const { wait } = ReadIndexQueue.prototype;
+    vi.spyOn(ReadIndexQueue.prototype, "wait").mockImplementationOnce(async function (
+      this: ReadIndexQueue,
+      owner,
+    ) {
+      await asRoot("auth/user/changepw", { name: "root", password: "new" });
+      wait.call(this, owner);
+    });
+    const { message } = await ask("auth/user/grant", { user: "ann", role: "root" }, old);
+    expect(message).toBe("etcdserver: invalid auth token");
+  });
+});

@@ -1,0 +1,270 @@
+import { type HeaderEncoder, limits } from "@kvorum/api";
+import { type MemberId, Semaphore, type Term } from "@kvorum/base";
+import { GrpcServer, type Method, transportLimits } from "@kvorum/grpc";
+import type { Consensus } from "../../replication/consensus/consensus.js";
+import type { ProposalIds } from "../../replication/consensus/proposals/proposal-ids.js";
+import type { LeaseAuthority } from "../../replication/lease/lease-authority.js";
+import type { MemberOptions, MemoryLimits } from "../../replication/member-options.js";
+import type { Downgrades } from "../../replication/membership/downgrades.js";
+import type { Membership } from "../../replication/membership/membership.js";
+import { WorkQueue } from "../../shared/admission/work-queue.js";
+import type { Passwords } from "../../state-machine/auth/passwords.js";
+import { RequestRefusals } from "../../state-machine/auth/request-refusals.js";
+import type { Quota } from "../../state-machine/quota.js";
+import type { OpenedStore } from "../../state-machine/store/open-store.js";
+import { JsonGateway } from "../gateway/json-gateway.js";
+import { gatewayLimitsOf } from "../gateway/limits.js";
+import { AuthService } from "./auth.js";
+import type { CallHook } from "./call/call-hook.js";
+import { CallLimits } from "./call/call-limits.js";
+import { CallMetrics } from "./call/call-metrics.js";
+import { applyCallRules } from "./call/call-rules.js";
+import { guardMethods } from "./call/guard.js";
+import { Identities } from "./call/identities.js";
+import type { OpenStreams } from "./call/open-streams.js";
+import { ClusterService } from "./cluster.js";
+import { ElectionService } from "./concurrency/election.js";
+import { LocalClient } from "./concurrency/local-client.js";
+import { LockService } from "./concurrency/lock.js";
+import { healthMethods } from "./health.js";
+import { KvService, type KvServiceOptions } from "./kv/kv.js";
+import { LeaseService } from "./lease/lease.js";
+import { MaintenanceService, type StatusFacts } from "./maintenance.js";
+import { Replier } from "./response/reply.js";
+import type { SnapshotSource } from "./snapshot.js";
+import { SnapshotSlots } from "./snapshot-slots.js";
+import { WatchService } from "./watch/watch.js";
+import type { WatchHistory } from "./watch/watch-history.js";
+
+export interface ServicesOptions {
+  readonly member: MemberOptions;
+  readonly memberId: MemberId;
+  readonly opened: OpenedStore;
+  readonly membership: Membership;
+  readonly downgrades: Downgrades;
+  readonly consensus: Consensus;
+  readonly ids: ProposalIds;
+  readonly leases: LeaseAuthority;
+  readonly quota: Quota;
+  readonly header: HeaderEncoder;
+  /** Term of the last applied entry. */
+  readonly term: () => Term;
+  readonly history: WatchHistory;
+  readonly status: () => StatusFacts;
+  readonly defragment: () => Promise<void>;
+  readonly moveLeader: (target: MemberId) => Promise<void>;
+  readonly snapshots: SnapshotSource;
+  readonly onQuotaExceeded: (refuse: () => void) => void;
+  readonly hook: CallHook;
+  readonly openStreams: OpenStreams;
+  readonly passwords: Passwords;
+  /** The methods of kvorumpb.Diagnostics, which is built on this layer. */
+  readonly diagnostics: (parts: {
+    readonly identities: Identities;
+    readonly replier: Replier;
+  }) => [string, Method][];
+}
+
+export interface WiredServices {
+  readonly grpc: GrpcServer;
+  readonly gateway: JsonGateway;
+  /** Calls the same methods from within this process. */
+  readonly local: LocalClient;
+  readonly callLimits: CallLimits;
+}
+
+const NO_LIMITS: MemoryLimits = {
+  listItemsMax: Number.POSITIVE_INFINITY,
+  leasesMax: Number.POSITIVE_INFINITY,
+  largeJobsMax: Number.POSITIVE_INFINITY,
+  callsBytesMax: Number.POSITIVE_INFINITY,
+  watchersBytesMax: Number.POSITIVE_INFINITY,
+  authBytesMax: Number.POSITIVE_INFINITY,
+};
+
+/** Builds all of a member's services, behind the guard, for gRPC and the JSON gateway. */
+export function wireServices(options: ServicesOptions): WiredServices {
+  const { member, opened, consensus, ids, hook } = options;
+  const { proposer, reads } = consensus;
+  const readQueue = new WorkQueue("reads", member.clock);
+  const replier = new Replier({
+    clock: member.clock,
+    timeBudget: { soon: (callback) => opened.store.timeBudget.soon(callback) },
+    readQueue,
+    header: options.header,
+    term: options.term,
+    revision: () => opened.store.currentRevision,
+  });
+  const { auth } = opened;
+  const identities = new Identities({
+    auth,
+    logger: member.logger,
+    takesCommonNames: member.auth?.takesCommonNames ?? false,
+  });
+  auth.onChange(() => options.openStreams.deny((call) => !identities.recheck(call)));
+  const { listItemsMax, callsBytesMax, watchersBytesMax, authBytesMax } =
+    member.memoryLimits ?? NO_LIMITS;
+  const callLimits = new CallLimits({ itemsMax: listItemsMax, bytesMax: callsBytesMax });
+  const services = [
+    ...keyServices(options, { identities, replier, readQueue, callLimits }),
+    new WatchService({
+      auth,
+      identities,
+      reads,
+      hub: opened.watchHub,
+      history: options.history,
+      watchersBytesMax,
+      fragmentBytes: member.requestBytesMax + limits.grpcOverheadBytes,
+      progressIntervalMs: member.watchProgressIntervalMs,
+      prng: member.prng,
+      clock: member.clock,
+    }),
+    new ClusterService({ membership: options.membership, reads, replier, auth, identities }),
+    maintenanceService(options, replier),
+    new AuthService({
+      auth,
+      identities,
+      proposer,
+      ids,
+      reads,
+      replier,
+      logger: member.logger,
+      passwords: options.passwords,
+      recordsBytesMax: authBytesMax,
+    }),
+  ];
+  const methods = applyCallRules(
+    services
+      .flatMap((service) => service.methods())
+      .concat(options.diagnostics({ identities, replier })),
+    { auth, identities },
+  );
+  const local = new LocalClient({ methods: new Map(methods), clock: member.clock, hook });
+  return { ...serve([...methods, ...healthMethods()], options, callLimits), local, callLimits };
+}
+
+function maintenanceService(options: ServicesOptions, replier: Replier): MaintenanceService {
+  const { member, opened, consensus } = options;
+  const { proposer } = consensus;
+  const { largeJobsMax } = member.memoryLimits ?? NO_LIMITS;
+  return new MaintenanceService({
+    memberId: options.memberId,
+    opened,
+    proposer,
+    replier,
+    status: options.status,
+    defragment: options.defragment,
+    moveLeader: options.moveLeader,
+    downgrades: options.downgrades,
+    snapshots: options.snapshots,
+    snapshotSlots: new SnapshotSlots(largeJobsMax, member.clock),
+    hashSlots: new Semaphore("hashes", largeJobsMax, member.clock),
+    logger: member.logger,
+  });
+}
+
+/** KV, Lease, and the services built on them. */
+function keyServices(
+  options: ServicesOptions,
+  {
+    identities,
+    replier,
+    readQueue,
+    callLimits,
+  }: Pick<KvServiceOptions, "identities" | "replier" | "readQueue" | "callLimits">,
+): readonly [KvService, LeaseService, LockService, ElectionService] {
+  const { member, opened, consensus, ids, quota, onQuotaExceeded } = options;
+  const { proposer, reads } = consensus;
+  const refusals = new RequestRefusals(opened.auth, () => opened.lessor);
+  const kv = new KvService({
+    clock: member.clock,
+    readQueue,
+    identities,
+    refusals,
+    opened,
+    proposer,
+    reads,
+    quota,
+    replier,
+    onQuotaExceeded,
+    callLimits,
+    txnOpsMax: member.txnOpsMax,
+    requestBytesMax: member.requestBytesMax,
+  });
+  const lease = new LeaseService({
+    clock: member.clock,
+    readQueue,
+    permissionCheckQueue: new WorkQueue("permission_checks", member.clock),
+    opened,
+    identities,
+    refusals,
+    authority: options.leases,
+    limits: member.memoryLimits ?? NO_LIMITS,
+    proposer,
+    ids,
+    quota,
+    replier,
+    onQuotaExceeded,
+  });
+  return [kv, lease, ...recipeServices([kv, lease], identities, options)];
+}
+
+/** Guards the methods and serves them over gRPC and the JSON gateway. */
+function serve(
+  methods: Iterable<[string, Method]>,
+  { member, consensus, openStreams, hook }: ServicesOptions,
+  callLimits: CallLimits,
+): { readonly grpc: GrpcServer; readonly gateway: JsonGateway } {
+  const { clock, logger, metrics } = member;
+  const guarded = guardMethods(methods, {
+    clock,
+    hook,
+    limits: callLimits,
+    calls: new CallMetrics({ metrics }),
+    standing: {
+      isLearner: () => consensus.node.isLearner,
+      hasLeader: () => consensus.node.leader !== 0n,
+      openStreams,
+    },
+  });
+  const messageBytesMax = member.requestBytesMax + limits.grpcOverheadBytes;
+  const transport = { ...transportLimits, ...member.transportLimits };
+  const gateway = new JsonGateway({
+    methods: guarded,
+    clock,
+    messageBytesMax,
+    limits: gatewayLimitsOf(transport, (member.memoryLimits ?? NO_LIMITS).listItemsMax),
+  });
+  const grpc = new GrpcServer({
+    methods: guarded,
+    clock,
+    maxReceiveMessageBytes: messageBytesMax,
+    concurrentStreamsMax: member.concurrentStreamsMax,
+    keepalive: member.keepalive,
+    limits: transport,
+    onError: (peer, error) => {
+      const fields = { remote: peer.address, error: error.message };
+      if (error.isOfLimit) logger.warn("closed a client's connection at a limit", fields);
+      else logger.debug("a client broke the protocol", fields);
+    },
+  });
+  return { grpc, gateway };
+}
+
+/** Locks and elections, which are made of requests to KV and Lease. */
+function recipeServices(
+  used: readonly [KvService, LeaseService],
+  identities: Identities,
+  { member, opened, openStreams, hook }: ServicesOptions,
+): [LockService, ElectionService] {
+  const client = new LocalClient({
+    methods: new Map(used.flatMap((service) => service.methods())),
+    clock: member.clock,
+    hook,
+  });
+  const options = { client, hub: opened.watchHub, openStreams };
+  return [
+    new LockService(options),
+    new ElectionService({ ...options, identities, auth: opened.auth }),
+  ];
+}

@@ -1,0 +1,46 @@
+import type { DecodableType, etcdserverpb } from "@kvorum/api";
+import type { Metadata, Peer } from "@kvorum/grpc";
+import type { HostAnswer } from "@kvorum/ui/host-api";
+import type { Pages } from "../../shared/http/page.js";
+
+/** Who asks: the page's request. */
+export interface Asker {
+  readonly metadata: Metadata;
+  readonly peer: Peer;
+}
+
+/** A server of the API, asked in the name of the page's user. */
+export interface ApiAccess {
+  /** Asks a unary method. @throws ApiError */
+  ask<Response>(
+    asker: Asker,
+    path: string,
+    request: Uint8Array,
+    responseType: DecodableType<Response>,
+  ): Promise<Response>;
+  /** Its API in JSON, under /v3/. */
+  readonly gateway: Pages;
+}
+
+/** One member, and no other. */
+export interface MemberAccess extends ApiAccess {
+  /** Its page /metrics. @throws an error whose message is shown */
+  metrics(): Promise<string>;
+}
+
+/**
+ * What the web console's host needs of a cluster. A member implements it with itself and the client
+ * URLs of the others, `kvorumctl ui` with the endpoints that it was given.
+ */
+export interface ClusterAccess extends ApiAccess {
+  readonly about: Pick<HostAnswer, "kind" | "endpoints" | "memberId" | "user">;
+  /**
+   * Reaches one member of the list that the cluster gave.
+   * @throws ApiError when none of its addresses answers as this member
+   */
+  member(member: etcdserverpb.Member, asker: Asker): Promise<MemberAccess>;
+  /** The page /metrics at a member's published URLs, whoever serves it there. @throws any error */
+  publishedMetrics(member: etcdserverpb.Member): Promise<string>;
+  /** Ends every call to other servers. */
+  close(): void;
+}

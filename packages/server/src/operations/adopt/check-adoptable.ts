@@ -1,0 +1,142 @@
+// The reasons to refuse an etcd directory. Nothing here writes.
+import { hexId, REPLACE_MEMBER } from "@kvorum/base";
+import type { DataDirPaths } from "../../data-dir/data-dir-paths.js";
+import { bySnapshot } from "../../data-dir/foreign-data.js";
+import { StorageError } from "../../data-dir/storage-error.js";
+import type { MemberOptions } from "../../replication/member-options.js";
+import { changeMembers } from "../../replication/membership/change-members.js";
+import { firstAnswer } from "../../replication/peer/first-answer.js";
+import { etcdVersion, majorMinor } from "../../shared/config/version.js";
+import {
+  missingDatabase,
+  receivedDatabasePath,
+} from "../../state-machine/store/install-snapshot.js";
+import { isLogForeign, membershipDifference } from "./check-membership.js";
+import { checkV2Store } from "./check-v2-store.js";
+import type { EtcdDatabase } from "./etcd-database.js";
+import { PEER_VERSION_TIMEOUT_MS } from "./limits.js";
+import { eventsOf, type LogSummary, summarizeLog } from "./log-summary.js";
+import { minorOf, type StoreState } from "./store-state.js";
+
+export interface CheckOptions
+  extends Pick<MemberOptions, "fs" | "clock" | "engine" | "logger" | "learnersMax" | "signal"> {
+  readonly peerClient: Pick<MemberOptions["peerClient"], "getVersion">;
+  /** "reversible" refuses etcd 3.5. */
+  readonly scope: "reversible" | "any";
+}
+
+/** The oldest etcd that can share a cluster with Kvorum, and take a member back. */
+const MIXED_MINOR_MIN = 6;
+
+/**
+ * @returns the cluster version, "X.Y.0", or empty if the cluster has not agreed on one
+ * @throws StorageError with the remedy
+ */
+export async function checkAdoptable(
+  options: CheckOptions,
+  paths: DataDirPaths,
+  database: EtcdDatabase,
+): Promise<string> {
+  const { position, cluster, storageVersion } = database;
+  // 3.4 stores no term, and its index lags behind its data, so the log can't be replayed from it.
+  if (position.index > 0 && position.term === 0) throw tooOld(options);
+  refuseNewer(storageVersion);
+  const log = await summarizeLog(options.fs, paths.walDirectory, position);
+  // The leader proposes a version only when all members run it, so an uncommitted one counts.
+  const version = eventsOf(log, "clusterVersion").at(-1)?.version ?? cluster.version;
+  checkVersion(options, version);
+  const downgrade = eventsOf(log, "downgrade").at(-1)?.target ?? cluster.downgrade.targetVersion;
+  if (downgrade !== "" && minorOf(downgrade) < MIXED_MINOR_MIN) {
+    const what = `the cluster is being downgraded to ${majorMinor(downgrade)}`;
+    throw refusal(`${what}. Start etcd, and run etcdctl downgrade cancel`);
+  }
+  checkLogFits(paths, database, log);
+  const sources = await checkV2Store(options, { paths, position, log, minor: minorOf(version) });
+  if (minorOf(version) < 7) {
+    const { learnersMax } = options;
+    const difference = membershipDifference({ ...sources, store: database, learnersMax });
+    if (difference !== undefined) {
+      const remedy = `To get new records, ${bySnapshot(options.engine.name)}`;
+      throw refusal(`its membership records disagree: ${difference}. ${remedy}`);
+    }
+  }
+  if (minorOf(version) < MIXED_MINOR_MIN) await refuseOldPeers(options, database, log);
+  return version;
+}
+
+function checkVersion(options: CheckOptions, version: string): void {
+  refuseNewer(version);
+  const minor = minorOf(version);
+  // A cluster has 3.0 until all its members have told their versions.
+  if (minor > 0 && minor < 5) throw tooOld(options);
+  if (minor >= MIXED_MINOR_MIN || options.scope === "any") return;
+  const found = minor === 0 ? "its cluster has no version yet, and may run" : "its cluster runs";
+  throw refusal(
+    `${found} etcd 3.5, to which there is no way back. Save a snapshot, stop all members, and ` +
+      "start each with --adopt-etcd-data (adopt-etcd-data: true in a configuration file); or " +
+      "upgrade to etcd 3.6 first",
+  );
+}
+
+function tooOld({ engine }: CheckOptions): StorageError {
+  const remedy = `Upgrade to etcd 3.5 or later; or ${bySnapshot(engine.name)}`;
+  return refusal(`its cluster runs etcd 3.4 or older. ${remedy}`);
+}
+
+function refuseNewer(version: string): void {
+  if (minorOf(version) <= minorOf(etcdVersion)) return;
+  throw refusal(
+    `its data has version ${JSON.stringify(version)}. Downgrade the cluster to etcd ` +
+      `${majorMinor(etcdVersion)} first (etcdctl downgrade enable)`,
+  );
+}
+
+/** The member's start checks much the same, but by then the directory is no longer etcd's. */
+function checkLogFits(paths: DataDirPaths, store: StoreState, log: LogSummary): void {
+  const { index, term } = store.position;
+  if (isLogForeign(store, log)) {
+    const what = `the log in ${paths.walDirectory} is of cluster ${hexId(log.metadata.clusterId)}`;
+    throw refusal(`${what}, and the database knows none of its members. Check --wal-dir`);
+  }
+  // The entries that a leader's snapshot has replaced can't stand in for it.
+  if (log.newest.index > index && log.termAt(log.newest.index) !== log.newest.term) {
+    throw missingDatabase(receivedDatabasePath(paths, log.newest.index));
+  }
+  if (log.termAt(index) === term) return;
+  // A follower of etcd may apply committed entries before its own WAL has them.
+  throw refusal(
+    `the database is at entry ${index} of term ${term}, which the log in ${paths.walDirectory} ` +
+      "lacks. Check --wal-dir. If etcd was killed, let it catch up with its cluster and stop it " +
+      `with SIGTERM; if it can't, ${REPLACE_MEMBER}`,
+  );
+}
+
+/** etcd 3.5 applies some requests differently, so its data and Kvorum's would diverge. */
+async function refuseOldPeers(
+  { peerClient, clock, signal, learnersMax }: CheckOptions,
+  { cluster, position }: StoreState,
+  log: LogSummary,
+): Promise<void> {
+  for (const { index, change } of eventsOf(log, "confChange")) {
+    if (index > position.index) changeMembers(cluster, change, learnersMax);
+  }
+  const ask = async (url: string, ended: AbortSignal) => {
+    const target = { url, timeoutMs: PEER_VERSION_TIMEOUT_MS, signal: ended };
+    return { url, version: (await peerClient.getVersion(target)).server };
+  };
+  const others = cluster.members().filter(({ id }) => id !== log.metadata.memberId);
+  const answers = await Promise.all(
+    others.map(({ peerUrls }) => firstAnswer(peerUrls, ask, { clock, signal })),
+  );
+  signal?.throwIfAborted();
+  const old = answers.find((answer) => answer && minorOf(answer.version) < MIXED_MINOR_MIN);
+  if (old === undefined) return;
+  throw refusal(
+    `the member at ${old.url} still runs etcd ${JSON.stringify(old.version)}, which can't share a ` +
+      "cluster with Kvorum. Stop all members first; or upgrade to etcd 3.6, which can",
+  );
+}
+
+function refusal(message: string): StorageError {
+  return new StorageError("INVALID", message);
+}

@@ -1,0 +1,198 @@
+import { join } from "node:path";
+import type { View } from "@kvorum/backends";
+import type { AppliedState, ApplyRules, BackupSource, BaseStream } from "@kvorum/backup";
+import { equalBytes, type LogIndex, type MainRevision, type Term } from "@kvorum/base";
+import { buildName, thisBuild } from "@kvorum/base/node";
+import { checkedView, type Store } from "@kvorum/mvcc";
+import { type Entry, EntryType } from "@kvorum/raft";
+import { SEGMENT_BYTES } from "../../data-dir/limits.js";
+import { readPosition } from "../../data-dir/position.js";
+import { endWith } from "../../data-dir/snapshot/end-with.js";
+import { paceSnapshot } from "../../data-dir/snapshot/pace-snapshot.js";
+import { sendStore } from "../../data-dir/snapshot/send-store.js";
+import { listSegments } from "../../data-dir/wal/read-wal.js";
+import type { Consensus } from "../../replication/consensus/consensus.js";
+import { minLeaseTtlSecondsOf } from "../../shared/timing.js";
+import type { MemberParts } from "../boot/open-member.js";
+import type { RevisionTimes } from "../diagnostics/history/revision-times.js";
+import { AppliedEntries } from "./applied-entries.js";
+import { memberBackupLimits } from "./limits.js";
+import { withoutSecrets } from "./without-secrets.js";
+
+const NO_DATA = new Uint8Array(0);
+
+/** What the backup uses of a running member. */
+export interface BackedUpMember {
+  readonly consensus: Consensus;
+  readonly revisionTimes: RevisionTimes;
+  noticeCorruption(error: unknown): void;
+  /** Sets the observer that is told of each entry before it is applied, and stops with the member. */
+  observe(create: (parts: MemberParts) => EntryObserver): void;
+}
+
+/** Follows a member's entries. */
+export interface EntryObserver {
+  /** Called just before each entry is applied. */
+  onEntry(entry: Entry): void;
+  /** Called when the member stops: after the last client's call, and while it may still lead. */
+  stop(): Promise<void>;
+}
+
+/**
+ * Connects the archiver to a running member. The write path only records each entry's index and
+ * term. The entries are read back from the WAL later, and wait there while the target is down.
+ */
+export class MemberSource implements BackupSource {
+  readonly rules: ApplyRules;
+  readonly #member: BackedUpMember;
+  readonly #parts: MemberParts;
+  readonly #backlogBytesMax: number;
+  readonly #entries: AppliedEntries;
+  #lastProposal: LogIndex = 0;
+  /** The store to which `#lastProposal` was applied. A leader's snapshot replaces the store. */
+  #store: Store | undefined;
+  /**
+   * Collects the applied states while a base waits for its view. One of them is the view's state.
+   */
+  #passed: AppliedState[] | undefined;
+  #retainedFor = "";
+  #basesOpened = 0;
+
+  constructor(member: BackedUpMember, parts: MemberParts, backlogBytesMax: number) {
+    const { options, disk } = parts;
+    this.#member = member;
+    this.#parts = parts;
+    this.#backlogBytesMax = options.isEphemeral
+      ? Math.min(backlogBytesMax, memberBackupLimits.ephemeralBacklogBytesMax)
+      : backlogBytesMax;
+    this.#entries = new AppliedEntries({ fs: options.fs, directory: disk.dataDir.walDirectory });
+    this.rules = {
+      release: buildName(thisBuild()),
+      minLeaseTtlSeconds: minLeaseTtlSecondsOf(options),
+      persistsLeaseCheckpoints: options.leaseCheckpoints?.persist ?? false,
+    };
+    disk.log.wal.retainedSequence = 0;
+  }
+
+  /** Call just before each entry is applied. */
+  onEntry(entry: Entry): void {
+    this.#entries.applied(entry);
+    if (!isProposal(entry)) return;
+    if (this.#passed !== undefined) this.#notePassed(this.#passed);
+    this.#lastProposal = entry.index;
+    this.#store = this.#parts.opened.store;
+  }
+
+  applied(): AppliedState | undefined {
+    const { store, auth } = this.#parts.opened;
+    if (store !== this.#store) return undefined;
+    const { currentRevision: revision } = store;
+    return { index: this.#lastProposal, revision, authRevision: auth.revision };
+  }
+
+  leaderTerm(): Term | undefined {
+    const { node } = this.#member.consensus;
+    return node.isLeader ? node.term : undefined;
+  }
+
+  catchUp(signal: AbortSignal): Promise<void> {
+    let abort = (): void => {};
+    return new Promise<void>((ready, failed) => {
+      signal.throwIfAborted();
+      abort = () => failed(signal.reason);
+      signal.addEventListener("abort", abort);
+      this.#member.consensus.reads.wait({ ready, failed });
+    }).finally(() => signal.removeEventListener("abort", abort));
+  }
+
+  async read(first: LogIndex, last: LogIndex): Promise<Uint8Array[] | undefined> {
+    const entries = await this.#entries.read(first, last);
+    return entries?.map((entry) => (isProposal(entry) ? withoutSecrets(entry.data) : NO_DATA));
+  }
+
+  isForcedAfter(index: LogIndex): boolean {
+    return this.#entries.isForcedAfter(index);
+  }
+
+  async retain(index: LogIndex): Promise<void> {
+    const { options, disk } = this.#parts;
+    const { fs, walSegmentBytes = SEGMENT_BYTES } = options;
+    const { walDirectory } = disk.dataDir;
+    const request = `${index} ${this.#lastProposal}`;
+    if (request === this.#retainedFor) return;
+    const segments = await listSegments(fs, walDirectory);
+    const wanted = segments.findLast((segment) => segment.index <= index)?.sequence ?? 0;
+    const freeBytes = (await fs.freeBytes?.(walDirectory)) ?? Number.POSITIVE_INFINITY;
+    const bytesMax = freeBytes < memberBackupLimits.freeBytesMin ? 0 : this.#backlogBytesMax;
+    const oldestAllowed = segments.at(-1)!.sequence - Math.floor(bytesMax / walSegmentBytes);
+    disk.log.wal.retainedSequence = Math.max(wanted, oldestAllowed);
+    this.#retainedFor = request;
+  }
+
+  timeOf(revision: MainRevision): number | undefined {
+    return this.#member.revisionTimes.timeOf(revision);
+  }
+
+  storeBytes(): number {
+    return this.#parts.opened.buffered.sizes.heldBytes;
+  }
+
+  async openBase(): Promise<BaseStream> {
+    const { options, disk, opened } = this.#parts;
+    const { clock, fs } = options;
+    const { buffered, store } = opened;
+    const passed: AppliedState[] = [];
+    this.#notePassed(passed);
+    this.#passed = passed;
+    let view: View | undefined;
+    let state: AppliedState | undefined;
+    try {
+      view = await checkedView(buffered.sizes, () => buffered.view());
+      const index = await indexOf(view);
+      this.#notePassed(passed);
+      // Entries that change nothing cause no commit to the engine, so the view's index may be lower
+      // than that of every collected state. The first state then has the same data as the view.
+      state = passed.findLast((each) => each.index <= index) ?? passed[0];
+      if (state === undefined || opened.store !== store) {
+        throw new Error("a leader's snapshot has replaced the store");
+      }
+    } catch (error) {
+      this.#member.noticeCorruption(error);
+      await view?.close();
+      throw error;
+    } finally {
+      if (this.#passed === passed) this.#passed = undefined;
+    }
+    const held = { view, checkpoint: new Map(), close: () => view.close() };
+    const spool = { fs, path: join(disk.dataDir.snapDirectory, `tmp-base${++this.#basesOpened}`) };
+    const sending = { spool, clock, sizeBytes: this.storeBytes() };
+    // The archive uses Brotli, because every version of Node can read it.
+    const { chunks, memory } = sendStore(held, { ...sending, form: "records", coding: "brotli" });
+    const requests = () => store.currentRevision + store.counters.ranges;
+    const watched = endWith(chunks, async (failure) => this.#member.noticeCorruption(failure));
+    return {
+      state,
+      chunks: paceSnapshot(watched, { clock, requests }),
+      recycle: (chunk) => memory.give(chunk),
+      close: async () => void (await chunks.return()),
+    };
+  }
+
+  #notePassed(passed: AppliedState[]): void {
+    const state = this.applied();
+    if (state !== undefined) passed.push(state);
+  }
+}
+
+function isProposal({ type, data }: Entry): boolean {
+  return type === EntryType.Normal && data.length > 0;
+}
+
+/** The index of the last entry that was applied to the view's data. */
+async function indexOf(view: View): Promise<LogIndex> {
+  const meta: (readonly [Uint8Array, Uint8Array])[] = [];
+  for await (const { keys, values } of view.scan("meta")) {
+    meta.push(...keys.map((key, i) => [key, values[i]!] as const));
+  }
+  return readPosition((_, wanted) => meta.find(([key]) => equalBytes(key, wanted))?.[1]).index;
+}

@@ -1,0 +1,110 @@
+import { join } from "node:path";
+import { Archive, Archiver, openTarget, readKeyFile } from "@kvorum/backup";
+import { goDuration, messageOf } from "@kvorum/base";
+import { nodeClock, nodeFileSystem } from "@kvorum/base/node";
+import type { BackupConfig } from "../../shared/config/backup-config.js";
+import type { Logger } from "../../shared/observe/logger.js";
+import type { MetricFamily, MetricType } from "../../shared/observe/metric-family.js";
+import { StartError } from "../../shared/start-error.js";
+import type { MemberParts } from "../boot/open-member.js";
+import type { RepairSource } from "../repair/sources/source.js";
+import { archiveSource } from "./archive-source.js";
+import { type BackedUpMember, MemberSource } from "./member-source.js";
+
+/** Continuous backup of a node. */
+export interface NodeBackup {
+  readonly families: readonly MetricFamily[];
+  /** The archive, from which the member can repair its store at startup. */
+  readonly repairSource: RepairSource;
+  /** Call before the member applies its first entry. The backup then stops with the member. */
+  attach(member: BackedUpMember): void;
+}
+
+/**
+ * Checks the backup URL, and reads the key and CA files. It doesn't contact the target, so the
+ * member can start while that is down.
+ * @throws StartError
+ */
+export async function openBackup(config: BackupConfig, logger: Logger): Promise<NodeBackup> {
+  const { keyFile, retentionMs, backlogBytesMax } = config;
+  const refuse = (cause: unknown): never => {
+    throw new StartError("failed to set up the backup", messageOf(cause), { cause });
+  };
+  const key = keyFile ? await readKeyFile(nodeFileSystem, keyFile).catch(refuse) : undefined;
+  const target = await openTarget(config.url, config.s3).catch(refuse);
+  const archive = new Archive({ target, key, clock: nodeClock });
+  logger.info("continuous backup is on", { url: target.url, encrypted: key !== undefined });
+  const onRetry = ({ message }: Error, delayMs: number): void =>
+    logger.warn("failed to read the backup", {
+      error: message,
+      "retry-after": goDuration(delayMs),
+    });
+  let running: Archiver | undefined;
+  return {
+    families: backupFamilies(() => running),
+    repairSource: archiveSource(new Archive({ target, key, clock: nodeClock, onRetry })),
+    attach: (member) =>
+      member.observe((parts) => {
+        const source = new MemberSource(member, parts, backlogBytesMax);
+        const stateFile = stateFileOf(parts);
+        const options = { archive, source, stateFile, logger, retentionMs };
+        const archiver = new Archiver({ ...options, clock: nodeClock });
+        running = archiver;
+        return {
+          onEntry: (entry) => source.onEntry(entry),
+          stop: () => archiver.stop().finally(() => target.close()),
+        };
+      }),
+  };
+}
+
+function stateFileOf({ options: { fs, isEphemeral }, disk: { dataDir } }: MemberParts) {
+  const path = join(dataDir.memberDirectory, "backup-state");
+  return isEphemeral ? undefined : { fs, path, isStale: !dataDir.hasWal };
+}
+
+/** What the metrics read from an `Archiver`. */
+interface ArchiverState extends Pick<Archiver, "lagMs" | "isActive"> {
+  readonly status: Pick<
+    Archiver["status"],
+    "revision" | "baseTimeMs" | "uploadedBytes" | "errors" | "gaps" | "lastError"
+  >;
+}
+
+type Row = readonly [name: string, MetricType, help: string, value: (of: ArchiverState) => number];
+
+// biome-ignore format: a table reads best as rows.
+const ROWS: readonly Row[] = [
+  ["kvorum_backup_lag_seconds", "gauge", "Age of the oldest entry that is not known to be backed up.", (of) => of.lagMs / 1000],
+  ["kvorum_backup_active", "gauge", "1 on the member that uploads the backup, 0 on the others.", (of) => Number(of.isActive)],
+  ["kvorum_backup_revision", "gauge", "Newest revision in the backup; 0 while unknown.", (of) => of.status.revision],
+  ["kvorum_backup_last_base_timestamp_seconds", "gauge", "Unix time at which the newest base was taken; 0 while unknown.", (of) => of.status.baseTimeMs / 1000],
+  ["kvorum_backup_uploaded_bytes_total", "counter", "Bytes that this member has uploaded to the backup.", (of) => of.status.uploadedBytes],
+  ["kvorum_backup_errors_total", "counter", "Failed attempts to read or write the backup.", (of) => of.status.errors],
+  ["kvorum_backup_gaps_total", "counter", "Gaps in the backup. Revisions in a gap may not be restorable.", (of) => of.status.gaps],
+];
+
+/** The backup's metrics. They have no samples until `archiver` returns one. */
+export function backupFamilies(archiver: () => ArchiverState | undefined): MetricFamily[] {
+  const families = ROWS.map(
+    ([name, type, help, value]): MetricFamily => ({
+      name,
+      type,
+      help,
+      samples() {
+        const running = archiver();
+        return running === undefined ? [] : [{ labels: {}, value: value(running) }];
+      },
+    }),
+  );
+  const lastError: MetricFamily = {
+    name: "kvorum_backup_last_error_info",
+    type: "gauge",
+    help: "1, labelled with the last error; absent while the backup works.",
+    samples() {
+      const error = archiver()?.status.lastError;
+      return error === undefined ? [] : [{ labels: { error }, value: 1 }];
+    },
+  };
+  return [...families, lastError];
+}

@@ -1,0 +1,133 @@
+// Converts a stopped member's store to another engine, or rewrites it with the same one.
+//
+//   recover -> read: hashes, sample -> estimate -> copy -> verify -> switch -> remove the old store
+//
+// The switch is one atomic write of engine.json. Until then the old store is the member's, and after
+// it the new one; a start removes whichever is left over. The WAL is not touched, so ids, term, vote
+// and entries stay as they are.
+import { basename } from "node:path";
+import type { Engine } from "@kvorum/backends";
+import { messageOf, withoutRemedy } from "@kvorum/base";
+import { INDEX_ENDING, verifiedView } from "@kvorum/mvcc";
+import { readCorruptionNote } from "../../data-dir/corruption-note.js";
+import { checkpointPath } from "../../data-dir/data-dir-paths.js";
+import { storedEngineOf } from "../../data-dir/engine-file.js";
+import { receivedName } from "../../data-dir/received-marks.js";
+import { StorageError } from "../../data-dir/storage-error.js";
+import { installContext } from "../../state-machine/store/install-snapshot.js";
+import { removeStore } from "../../state-machine/store/remove-store.js";
+import { refuseDiverged } from "../boot/check-suspect-store.js";
+import { blamesStore } from "../repair/proven-damage.js";
+import type { Conversion } from "./conversion.js";
+import { type ConversionTarget, copyToEngine } from "./copy-to-engine.js";
+import { measureSample } from "./estimate.js";
+import { type OpenSourceOptions, openSource, type SourceStore, viewToRead } from "./open-source.js";
+import { type ConversionReport, planCopy } from "./plan.js";
+import { ConversionProgress, type ProgressOptions } from "./progress.js";
+import { kvorumStartDemands, removalCredit } from "./start-demands.js";
+
+export interface ConvertOptions extends Omit<OpenSourceOptions, "engine">, ProgressOptions {
+  /** The directory's engine. */
+  readonly from: Engine;
+  readonly to: Engine;
+  /** The member's quota; undefined if it has none. */
+  readonly quotaBytes: number | undefined;
+}
+
+/**
+ * Locks the directory, converts its store, and unlocks it. If it throws, the directory still holds
+ * the member's data.
+ * @throws StorageError "INVALID" | "NO_SPACE" | "CORRUPT" with the remedy; as `openSource`;
+ *   BackendError or MvccError if the source is corrupt; the reason of `signal`
+ */
+export async function convertDataDir(options: ConvertOptions): Promise<ConversionReport> {
+  refuseVolatile(options.from, SAVE_A_SNAPSHOT);
+  refuseVolatile(options.to, "Give it a new --data-dir");
+  return withSource(options, (source, conversion) => convert(options, source, conversion));
+}
+
+/** The remedy for a directory of a volatile engine. */
+export const SAVE_A_SNAPSHOT =
+  "Save a snapshot of the running member with kvorumctl snapshot save, and restore it";
+
+/** @throws StorageError "INVALID" unless the engine is persistent */
+export function refuseVolatile({ name, capabilities }: Engine, remedy: string): void {
+  if (capabilities.persistent) return;
+  throw new StorageError("INVALID", `"${name}" keeps no store on the disk. ${remedy}`);
+}
+
+/** Keeps the directory locked, and its store open, while `work` runs. */
+export async function withSource<Result>(
+  options: Omit<ConvertOptions, "to">,
+  work: (source: SourceStore, conversion: Conversion) => Promise<Result>,
+): Promise<Result> {
+  const progress = new ConversionProgress(options);
+  try {
+    const source = await openSource({ ...options, engine: options.from });
+    try {
+      // The copy would have the same data, and no note.
+      refuseDiverged(source.dataDir, await readCorruptionNote({ ...options, ...source }));
+      const { memberDirectory } = source.dataDir;
+      const { backend } = source;
+      const view = async () => verifiedView(await backend.view());
+      const store = { view, stat: () => backend.stat() };
+      return await work(source, { options, source: store, memberDirectory, progress });
+    } finally {
+      await source.backend.close().finally(() => source.release());
+    }
+  } finally {
+    progress.stop();
+  }
+}
+
+async function convert(
+  options: ConvertOptions,
+  source: SourceStore,
+  conversion: Conversion,
+): Promise<ConversionReport> {
+  const { dataDir, position } = source;
+  const name = newStoreName(source);
+  const context = installContext({ ...options, engine: options.to }, dataDir);
+  const target: ConversionTarget = { ...context, name, index: position.index };
+  const checkpoint = await options.fs.stat(checkpointPath(dataDir.engineDirectory) + INDEX_ENDING);
+  const member = { fs: options.fs, paths: dataDir, applied: position.index };
+  const demands = dataDir.hasWal ? await kvorumStartDemands(member) : [];
+  demands.push(await removalCredit(options.fs, dataDir.engineDirectory));
+  const planned = await planCopy(conversion, {
+    ...(await viewToRead(source, options)),
+    checkpointBytes: checkpoint?.sizeBytes ?? 0,
+    measure: (sample) => measureSample(target, { sample, name }).catch(blameNewStore),
+    directory: dataDir.memberDirectory,
+    demands,
+  });
+  if (options.isDryRun) return { ...planned.plan, afterBytes: undefined };
+  const afterBytes = await copyToEngine(conversion, target, planned).catch(blameNewStore);
+  await dataDir.useEngineDirectory(name, storedEngineOf(options.to));
+  await removeOldStore(options, source);
+  return { ...planned.plan, afterBytes };
+}
+
+/** The old store has just been read in full, so these errors must not start its repair. */
+function blameNewStore(cause: unknown): never {
+  if (!blamesStore(cause)) throw cause;
+  const message = `the copy is corrupt: ${withoutRemedy(cause)}`;
+  throw new StorageError("CORRUPT", message, { cause });
+}
+
+/** The conversion is complete by now, so a failure here is only logged. */
+async function removeOldStore(options: ConvertOptions, source: SourceStore): Promise<void> {
+  const { engineDirectory: directory } = source.dataDir;
+  try {
+    await source.backend.close();
+    await removeStore({ fs: options.fs, directory, skipsPauses: () => true });
+  } catch (error) {
+    const message = "failed to remove the old store; the next start tries again";
+    options.logger.warn(message, { path: directory, error: messageOf(error) });
+  }
+}
+
+/** Named like a received snapshot, so that any release removes it if the conversion is cut off. */
+function newStoreName({ position, dataDir }: SourceStore): string {
+  const name = receivedName(position.index, 0xc0);
+  return name === basename(dataDir.engineDirectory) ? receivedName(position.index, 0xc1) : name;
+}

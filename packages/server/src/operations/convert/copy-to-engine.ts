@@ -1,0 +1,95 @@
+import { type Backend, batchBytes, type FastEngine } from "@kvorum/backends";
+import { scanWithoutDigest } from "@kvorum/backends/digest";
+import { byteSourceOf, type RecordBlock, recordStream } from "@kvorum/backends/recordstream";
+import type { LogIndex } from "@kvorum/base";
+import { DiskReserve } from "../../data-dir/snapshot/disk-reserve.js";
+import { type BuildContext, buildStore } from "../../state-machine/store/install-snapshot.js";
+import { openerOfRecords } from "../../state-machine/store/received-stores.js";
+import { removeStore } from "../../state-machine/store/remove-store.js";
+import { totalOf } from "./content-hashes.js";
+import { type Conversion, verifyCopy } from "./conversion.js";
+import { refuseAboveQuota } from "./estimate.js";
+import { explainFullDisk, type PlannedCopy, recheckSpace } from "./plan.js";
+
+/** The store that a conversion builds. */
+export interface ConversionTarget extends BuildContext {
+  /** The name of its directory within the member's directory. */
+  readonly name: string;
+  /** The source's applied index. */
+  readonly index: LogIndex;
+}
+
+/**
+ * Builds the new store by the path of a follower's snapshot, and verifies it.
+ * @returns its size. It is durable and closed; after a failure it is removed
+ */
+export async function copyToEngine(
+  conversion: Conversion,
+  target: ConversionTarget,
+  planned: PlannedCopy,
+): Promise<number> {
+  const sizeBytes = await buildVerified(conversion, target, planned);
+  await target.fs.syncDirectory(conversion.memberDirectory);
+  return sizeBytes;
+}
+
+async function buildVerified(
+  conversion: Conversion,
+  target: ConversionTarget,
+  planned: PlannedCopy,
+): Promise<number> {
+  const { plan, hashes } = planned;
+  const { options, source, progress } = conversion;
+  const { fs, engine, warn, name, index } = target;
+  const totalBytes = totalOf(hashes, "bytes");
+  const open = async (directory: string): Promise<Backend> => {
+    progress.begin("copying", totalBytes);
+    await copyRecords(conversion, target, directory);
+    progress.begin("verifying", totalBytes);
+    // Opened anew, so that the comparison sees what a start would find.
+    return engine.open({ directory, warn });
+  };
+  const explain = (error: unknown): never => {
+    throw explainFullDisk(error, plan);
+  };
+  const { backend, directory } = await buildStore(target, name, { index, open }).catch(explain);
+  const verifiedSize = async (): Promise<number> => {
+    const view = await backend.view();
+    // The comparison with the source is stricter than the digest's, and blames the right store.
+    const copy = { scan: scanWithoutDigest(view), close: () => view.close() };
+    await verifyCopy(conversion, copy, hashes);
+    return backend.stat().sizeBytes;
+  };
+  try {
+    const afterBytes = await verifiedSize()
+      .finally(() => backend.close())
+      .catch(explain);
+    const beforeBytes = source.stat().sizeBytes;
+    refuseAboveQuota({ beforeBytes, afterBytes, margin: 1, quotaBytes: options.quotaBytes });
+    await recheckSpace(conversion, planned);
+    return afterBytes;
+  } catch (error) {
+    await removeStore({ fs, directory, skipsPauses: () => true });
+    throw error;
+  }
+}
+
+async function copyRecords(
+  { options, source, memberDirectory, progress }: Conversion,
+  target: ConversionTarget,
+  directory: string,
+): Promise<void> {
+  const { takesCompressed }: FastEngine = target.engine;
+  const reserve = new DiskReserve(options.fs, memberDirectory);
+  const view = await source.view();
+  const stream = recordStream(view, takesCompressed ? "none+sealed" : "none");
+  const guarded = reserve.guardSource(byteSourceOf(stream.chunks, "the copy"), () =>
+    options.signal?.throwIfAborted(),
+  );
+  const onBlock = (block: RecordBlock) => progress.advance(batchBytes(block));
+  try {
+    await (await openerOfRecords(guarded, target, onBlock)(directory)).close();
+  } finally {
+    await stream.chunks.return().finally(() => view.close());
+  }
+}

@@ -1,0 +1,63 @@
+// How large the converted store will be, and whether it will fit the quota.
+import { join } from "node:path";
+import { humanBytes } from "@kvorum/base";
+import { type Fill, fillStore } from "../../data-dir/snapshot/fill-store.js";
+import { StorageError } from "../../data-dir/storage-error.js";
+import type { BuildContext } from "../../state-machine/store/install-snapshot.js";
+import { removeStore } from "../../state-machine/store/remove-store.js";
+import type { RecordSample } from "./sample.js";
+
+const MEBIBYTE = 1024 * 1024;
+
+/**
+ * The size of a store that holds just the sample. It is measured, not calculated, because only the
+ * engine knows how it packs and compresses these records. The trial store is removed again.
+ * @param name names an unused directory beside the member's store
+ */
+export async function measureSample(
+  { fs, engine, dataDir, warn }: BuildContext,
+  { sample, name }: { readonly sample: RecordSample; readonly name: string },
+): Promise<number> {
+  const directory = join(dataDir.memberDirectory, name);
+  const fill: Fill = async (importer) => {
+    for (const run of sample.runs) await importer.add(run.bucket, run);
+  };
+  const remove = () => removeStore({ fs, directory, skipsPauses: () => true });
+  await remove();
+  try {
+    await (await fillStore(engine, { directory, warn, fill })).close();
+    // An LSM tree compresses what is in its WAL only when it is opened again.
+    const store = await engine.open({ directory, warn });
+    try {
+      return store.stat().sizeBytes;
+    } finally {
+      await store.close();
+    }
+  } finally {
+    await remove();
+  }
+}
+
+/**
+ * A member above its quota raises NOSPACE, which stops writes in the whole cluster. A store that does
+ * not grow is accepted anyway: converting it may be the way back under the quota.
+ * @param sizes `quotaBytes` is undefined if there is no quota
+ * @throws StorageError "INVALID"
+ */
+export function refuseAboveQuota(sizes: {
+  readonly beforeBytes: number;
+  readonly afterBytes: number;
+  readonly margin: number;
+  readonly quotaBytes: number | undefined;
+}): void {
+  const { beforeBytes, afterBytes, margin, quotaBytes } = sizes;
+  if (quotaBytes === undefined || afterBytes * margin < quotaBytes) return;
+  if (afterBytes <= beforeBytes) return;
+  const enoughBytes = Math.ceil((1.25 * afterBytes) / MEBIBYTE) * MEBIBYTE;
+  throw new StorageError(
+    "INVALID",
+    `the store would grow from ${humanBytes(beforeBytes)} to about ${humanBytes(afterBytes)}, but ` +
+      `the quota is ${humanBytes(quotaBytes)}, so NOSPACE would stop the cluster's writes. Raise ` +
+      `--quota-backend-bytes to ${enoughBytes}, compact the history, or add ?values=zstd to the engine`,
+  );
+}

@@ -1,0 +1,78 @@
+import type { Worker } from "node:worker_threads";
+import { messageOf } from "@kvorum/base";
+import { onThreadMessage, startThread } from "@kvorum/base/node";
+import type { LogRotation } from "../../../shared/config/config.js";
+import type { AuditFile } from "./audit-queue.js";
+
+export interface AuditFileOptions {
+  readonly path: string;
+  readonly rotation: LogRotation;
+}
+
+/** The worker's answer to its start, and to each batch. */
+export type AuditAnswer =
+  | { readonly kind: "ok" }
+  | { readonly kind: "error"; readonly error: string };
+
+/**
+ * Writes the audit file in a thread of its own. A slow disk then blocks neither the event loop nor
+ * the thread pool that the WAL uses.
+ */
+export class AuditThread implements AuditFile {
+  readonly #worker: Worker;
+  #waiter: ((answer: AuditAnswer) => void) | undefined;
+  /** The answer to every batch once the thread has ended. */
+  #gone: AuditAnswer | undefined;
+
+  /** @throws Error that names the file and the remedy */
+  static async open(options: AuditFileOptions): Promise<AuditThread> {
+    const thread = new AuditThread(options);
+    try {
+      await thread.#answer();
+    } catch (cause) {
+      thread.close();
+      const remedy = "give --audit-log a regular file that this user may write";
+      throw new Error(`can't open the audit log ${options.path}: ${messageOf(cause)}; ${remedy}`, {
+        cause,
+      });
+    }
+    return thread;
+  }
+
+  private constructor(workerData: AuditFileOptions) {
+    // Use the built file even when running from source: a worker can't run TypeScript.
+    const script = new URL(
+      "../../../../dist/operations/diagnostics/audit/audit-worker.js",
+      import.meta.url,
+    );
+    this.#worker = startThread(script, { workerData });
+    onThreadMessage(this.#worker, (answer: AuditAnswer) => this.#waiter?.(answer));
+    this.#worker.on("error", (error) => this.#end(messageOf(error)));
+    this.#worker.on("exit", () => this.#end("its thread has ended"));
+  }
+
+  append(lines: string): Promise<void> {
+    this.#worker.postMessage(lines);
+    return this.#answer();
+  }
+
+  close(): void {
+    // A thread that hangs in a write must not keep the process alive.
+    this.#worker.unref();
+    this.#worker.terminate().catch(() => {});
+  }
+
+  async #answer(): Promise<void> {
+    const answer =
+      this.#gone ??
+      (await new Promise<AuditAnswer>((resolve) => {
+        this.#waiter = resolve;
+      }));
+    if (answer.kind === "error") throw new Error(answer.error);
+  }
+
+  #end(error: string): void {
+    this.#gone ??= { kind: "error", error };
+    this.#waiter?.(this.#gone);
+  }
+}

@@ -1,0 +1,201 @@
+import { ApiError, apiError, decodeMessage, kvorumpb } from "@kvorum/api";
+import { bytesToLatin1, type Clock, Semaphore } from "@kvorum/base";
+import { UsageTally } from "@kvorum/base/keyspace";
+import { type Method, Status, type UnaryCall } from "@kvorum/grpc";
+import { failWith } from "../../api/rpc/call/guard.js";
+import type { Identities } from "../../api/rpc/call/identities.js";
+import { unary } from "../../api/rpc/call/unary.js";
+import { sendBufferOf } from "../../api/rpc/response/read-admission.js";
+import type { Replier } from "../../api/rpc/response/reply.js";
+import type { ReadIndexQueue } from "../../replication/consensus/read-index.js";
+import { WorkQueue } from "../../shared/admission/work-queue.js";
+import { refuse } from "../../state-machine/auth/auth-applier.js";
+import { type AuthInfo, NOBODY } from "../../state-machine/auth/auth-info.js";
+import type { OpenedStore } from "../../state-machine/store/open-store.js";
+import type { RevisionTimes } from "./history/revision-times.js";
+import { diagnosticsLimits as limits } from "./limits.js";
+import { readableRanges } from "./readable-ranges.js";
+import type { Traffic } from "./traffic/traffic.js";
+
+export interface DiagnosticsServiceOptions {
+  readonly clock: Clock;
+  readonly opened: Pick<OpenedStore, "store" | "auth">;
+  readonly identities: Identities;
+  readonly replier: Replier;
+  readonly reads: ReadIndexQueue;
+  readonly times: RevisionTimes;
+  readonly traffic: Traffic;
+  readonly engineName: string;
+}
+
+interface AskedHistory {
+  readonly request: kvorumpb.KeyHistoryRequest;
+  readonly query: Parameters<OpenedStore["store"]["keyVersions"]>[0];
+  readonly who: AuthInfo;
+}
+
+const NO_BYTES = new Uint8Array(0);
+
+const UNKNOWN_TIME = {
+  future: "that time is in the future of the member's clock",
+  "too-old": "the member's record of times begins later",
+  "clock-step": "the member's clock skipped or repeated that time",
+  gap: "the member was stopped, cut off or behind at that time",
+} as const;
+
+/** kvorumpb.Diagnostics: the calls about stored keys and traffic. Nothing here enters the Raft log. */
+export class DiagnosticsService {
+  readonly #options: DiagnosticsServiceOptions;
+  readonly #scans: Semaphore;
+  readonly #histories: WorkQueue;
+
+  constructor(options: DiagnosticsServiceOptions) {
+    this.#options = options;
+    this.#scans = new Semaphore("diagnostics", limits.usageScansMax, options.clock);
+    this.#histories = new WorkQueue("diagnostics", options.clock);
+  }
+
+  methods(): [string, Method][] {
+    const method = (
+      name: string,
+      handle: (call: UnaryCall, message: Buffer) => Promise<void>,
+    ): [string, Method] => [
+      `/kvorumpb.Diagnostics/${name}`,
+      unary((call, message) => {
+        handle(call, message).catch((error: unknown) => failWith(call, error));
+      }),
+    ];
+    return [
+      method("Usage", (call, message) => this.#usage(call, message)),
+      method("Traffic", (call, message) => this.#traffic(call, message)),
+      method("KeyHistory", (call, message) => this.#keyHistory(call, message)),
+      method("RevisionTimes", (call, message) => this.#revisionTimes(call, message)),
+      method("RevisionAt", (call, message) => this.#revisionAt(call, message)),
+      method("Engine", (call) => this.#engine(call)),
+    ];
+  }
+
+  async #engine(call: UnaryCall): Promise<void> {
+    const { replier, engineName: name } = this.#options;
+    const body = kvorumpb.EngineResponse.encode({ header: undefined, name });
+    call.respond(replier.withHeader(body.finish()));
+  }
+
+  /** Needs no quorum: a cluster that is in trouble can still be asked. */
+  async #usage(call: UnaryCall, message: Buffer): Promise<void> {
+    const { opened, identities, replier } = this.#options;
+    const request = decodeMessage(kvorumpb.UsageRequest, message);
+    const prefix = bytesToLatin1(request.prefix);
+    const depth = inRange("depth", request.depth, Number.MAX_SAFE_INTEGER) || 1;
+    const rowsMax = inRange("limit", request.limit, limits.usageRowsMax) || limits.usageRows;
+    const caller = await identities.of(call);
+    const who = caller ?? NOBODY;
+    const { ranges, partial } = readableRanges(opened.auth, who, prefix);
+    await this.#scans.run(async () => {
+      const { store, auth } = opened;
+      const tally = new UsageTally({ prefix, depth, rowsMax });
+      const reader = {
+        get cancelled() {
+          return call.cancelled;
+        },
+        sharesTurns: true,
+      };
+      const retained = { retainedTombstones: 0, retainedBytes: 0 };
+      const at = await store.visitKeySizes(
+        ranges,
+        (key, sizes, retainedBytes) => {
+          tally.add(key, sizes);
+          if (retainedBytes > 0) retained.retainedTombstones++;
+          retained.retainedBytes += retainedBytes;
+        },
+        reader,
+      );
+      if (call.cancelled) return;
+      // Authentication may have been turned on while the scan waited for its turn.
+      refuse(auth.anonymousRefusal(caller) ?? auth.staleRefusal(who));
+      const compactRevision = Math.max(0, store.compactRevision);
+      const body = { header: undefined, ...tally.end(), ...retained, compactRevision, partial };
+      call.respond(replier.withHeader(kvorumpb.UsageResponse.encode(body).finish(), at));
+    }, call);
+  }
+
+  /** Needs no quorum either. The call rules have checked for the root role. */
+  async #traffic(call: UnaryCall, message: Buffer): Promise<void> {
+    const { traffic, replier } = this.#options;
+    const { limit } = decodeMessage(kvorumpb.TrafficRequest, message);
+    const report = await traffic.report(inRange("limit", limit, Number.MAX_SAFE_INTEGER));
+    const body = kvorumpb.TrafficResponse.encode({ header: undefined, ...report });
+    call.respond(replier.withHeader(body.finish()));
+  }
+
+  async #keyHistory(call: UnaryCall, message: Buffer): Promise<void> {
+    const { identities, reads } = this.#options;
+    // The message is only borrowed.
+    const request = decodeMessage(kvorumpb.KeyHistoryRequest, Buffer.from(message));
+    if (request.key.length === 0) throw apiError("emptyKey");
+    const { MAX_SAFE_INTEGER } = Number;
+    const query = {
+      key: bytesToLatin1(request.key),
+      before: inRange("before_revision", request.beforeRevision, MAX_SAFE_INTEGER) || Infinity,
+      versionsMax: inRange("limit", request.limit, limits.versionsMax) || limits.versions,
+      bytesMax: limits.versionsBytesMax,
+    };
+    if (!request.serializable) {
+      await new Promise<void>((ready, failed) => reads.wait({ ready, failed }));
+    }
+    const who = (await identities.of(call)) ?? NOBODY;
+    // A page may have megabytes, so it waits for a slot and for space in the send buffer.
+    const respond = () => this.#respondHistory(call, { request, query, who });
+    await this.#histories.run(call, respond, sendBufferOf(call));
+  }
+
+  async #respondHistory(call: UnaryCall, { request, query, who }: AskedHistory): Promise<void> {
+    const { opened, replier, times } = this.#options;
+    const { store, auth } = opened;
+    refuse(auth.accessRefusal(who, "read", { key: request.key, rangeEnd: NO_BYTES }));
+    const { currentRevision, compactRevision } = store;
+    const { versions, more } = await store.keyVersions(query, call);
+    if (call.cancelled) return;
+    refuse(auth.staleRefusal(who));
+    const body = kvorumpb.KeyHistoryResponse.encode({
+      header: undefined,
+      versions: versions.map((version) => ({
+        ...version,
+        timeMs: times.timeOf(version.revision) ?? 0,
+        valueBytes: version.value.length,
+        value: request.withValues ? version.value : NO_BYTES,
+      })),
+      more,
+      compactRevision: Math.max(0, compactRevision),
+    });
+    call.respond(replier.withHeader(body.finish(), currentRevision));
+  }
+
+  async #revisionTimes(call: UnaryCall, message: Buffer): Promise<void> {
+    const { replier, times } = this.#options;
+    const { revisions } = decodeMessage(kvorumpb.RevisionTimesRequest, message);
+    inRange("the number of revisions", revisions.length, limits.versionsMax);
+    const timesMs = revisions.map((revision) => BigInt(times.timeOf(Number(revision)) ?? 0));
+    const body = kvorumpb.RevisionTimesResponse.encode({ header: undefined, timesMs });
+    call.respond(replier.withHeader(body.finish()));
+  }
+
+  async #revisionAt(call: UnaryCall, message: Buffer): Promise<void> {
+    const { replier, times, clock } = this.#options;
+    const { timeMs, agoMs } = decodeMessage(kvorumpb.RevisionAtRequest, message);
+    const nowMs = Math.floor(clock.wallMs());
+    const found = times.revisionAt(agoMs === 0 ? timeMs : nowMs - agoMs);
+    if (found.kind === "unknown")
+      throw new ApiError(Status.OUT_OF_RANGE, UNKNOWN_TIME[found.reason]);
+    const { revision, clockStepMs } = found;
+    const body = { revision, timeMs: times.timeOf(revision) ?? 0, nowMs, clockStepMs };
+    const encoded = kvorumpb.RevisionAtResponse.encode({ header: undefined, ...body });
+    call.respond(replier.withHeader(encoded.finish()));
+  }
+}
+
+/** @throws ApiError unless `value` is from 0 to `max` */
+function inRange(name: string, value: number, max: number): number {
+  if (value >= 0 && value <= max) return value;
+  throw new ApiError(Status.INVALID_ARGUMENT, `${name} is ${value}, but must be from 0 to ${max}`);
+}

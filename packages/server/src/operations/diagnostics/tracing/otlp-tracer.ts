@@ -1,0 +1,130 @@
+import { type Metadata, Status, type StatusCode } from "@kvorum/grpc";
+import {
+  ROOT_CONTEXT,
+  type Span,
+  SpanKind,
+  SpanStatusCode,
+  type TextMapGetter,
+  type Tracer,
+} from "@opentelemetry/api";
+import { ExportResultCode, W3CTraceContextPropagator } from "@opentelemetry/core";
+import { OTLPTraceExporter } from "@opentelemetry/exporter-trace-otlp-grpc";
+import { resourceFromAttributes } from "@opentelemetry/resources";
+import {
+  BatchSpanProcessor,
+  ParentBasedSampler,
+  type SpanExporter,
+  TraceIdRatioBasedSampler,
+  TracerProvider,
+} from "@opentelemetry/sdk-trace";
+import type { HookedCall } from "../../../api/rpc/call/call-hook.js";
+import type { TracingConfig } from "../../../shared/config/config.js";
+import type { Logger } from "../../../shared/observe/logger.js";
+import type { ObservedMethod } from "../observed-method.js";
+import type { CallSpan, CallTracer } from "./call-tracer.js";
+import { plainCredentials } from "./plain-credentials.js";
+import { parseResourceAttributes } from "./resource-attributes.js";
+
+/** Also the longest that an unreachable collector delays a stop. */
+const EXPORT_TIMEOUT_MS = 3_000;
+
+/**
+ * Exports a server span for each sampled call, over OTLP. Names, attributes and sampling are those
+ * of etcd 3.7 (embed/config_tracing.go and otelgrpc 0.68): a caller's `traceparent` decides whether
+ * its call is sampled, and the ratio decides for the others. It registers nothing globally, so an
+ * embedding program keeps its own OpenTelemetry setup.
+ */
+export class OtlpTracer implements CallTracer {
+  readonly #provider: TracerProvider;
+  readonly #tracer: Tracer;
+  readonly #propagator = new W3CTraceContextPropagator();
+  readonly #needsParent: boolean;
+  readonly #logger: Logger;
+
+  constructor({ address, serviceName, instanceId, samplingRatio }: TracingConfig, logger: Logger) {
+    const instance = instanceId === "" ? {} : { "service.instance.id": instanceId };
+    // As in etcd, the flags win, so OTEL_SERVICE_NAME has no effect.
+    const given = parseResourceAttributes(process.env.OTEL_RESOURCE_ATTRIBUTES ?? "", logger);
+    this.#provider = new TracerProvider({
+      resource: resourceFromAttributes({ ...given, "service.name": serviceName, ...instance }),
+      sampler: new ParentBasedSampler({ root: new TraceIdRatioBasedSampler(samplingRatio) }),
+      spanProcessors: [new BatchSpanProcessor({ exporter: exporterTo(address, logger) })],
+    });
+    this.#tracer = this.#provider.getTracer("kvorum");
+    this.#needsParent = samplingRatio === 0;
+    this.#logger = logger;
+  }
+
+  begin({ path }: ObservedMethod, { metadata, peer }: HookedCall): CallSpan | undefined {
+    if (this.#needsParent && metadata.get("traceparent") === undefined) return undefined;
+    // Requests of the v2 API are no gRPC calls.
+    if (path.startsWith("/v2/")) return undefined;
+    const name = path.slice(1);
+    const parent = this.#propagator.extract(ROOT_CONTEXT, metadata, FROM_METADATA);
+    const span = this.#tracer.startSpan(name, { kind: SpanKind.SERVER }, parent);
+    if (!span.isRecording()) return undefined;
+    const { localAddress, localPort, remoteAddress } = peer.socket;
+    span.setAttributes({
+      "rpc.system.name": "grpc",
+      "rpc.method": name,
+      "server.address": localAddress,
+      "server.port": localPort,
+      "client.address": remoteAddress,
+    });
+    return { end: (code, message) => endSpan(span, code, message) };
+  }
+
+  async close(): Promise<void> {
+    await this.#provider.shutdown().catch((error: unknown) => {
+      this.#logger.warn("failed to stop distributed tracing", { error });
+    });
+  }
+}
+
+const FROM_METADATA: TextMapGetter<Metadata> = {
+  get: (metadata, name) => metadata.get(name),
+  keys: () => [],
+};
+
+const STATUS_NAMES = Object.keys(Status);
+
+/** The codes that are the server's fault. Any other leaves the span's status unset. */
+const SERVER_ERRORS: ReadonlySet<StatusCode> = new Set([
+  Status.UNKNOWN,
+  Status.DEADLINE_EXCEEDED,
+  Status.UNIMPLEMENTED,
+  Status.INTERNAL,
+  Status.UNAVAILABLE,
+  Status.DATA_LOSS,
+]);
+
+function endSpan(span: Span, code: StatusCode, message: string): void {
+  span.setAttribute("rpc.response.status_code", STATUS_NAMES[code]!);
+  if (SERVER_ERRORS.has(code)) span.setStatus({ code: SpanStatusCode.ERROR, message });
+  span.end();
+}
+
+/** Logs when exports begin to fail; the SDK would only tell its global handler. */
+function exporterTo(address: string, logger: Logger): SpanExporter {
+  const credentials = plainCredentials();
+  // After six timeouts the exporter opens a new channel, which must not share the dead connection.
+  credentials._equals = () => false;
+  const exporter = new OTLPTraceExporter({
+    // The exporter parses this as a URL, and "http:" would lose port 80.
+    url: address.startsWith("unix:") ? address : `grpc://${address}`,
+    credentials,
+    timeoutMillis: EXPORT_TIMEOUT_MS,
+  });
+  let isFailing = false;
+  return {
+    export: (spans, done) =>
+      exporter.export(spans, ({ code, error }) => {
+        const hasFailed = code !== ExportResultCode.SUCCESS;
+        if (hasFailed && !isFailing) logger.warn("failed to export spans", { address, error });
+        isFailing = hasFailed;
+        // After a reported failure the SDK would skip the exporter's shutdown.
+        done({ code: ExportResultCode.SUCCESS });
+      }),
+    shutdown: () => exporter.shutdown(),
+  };
+}

@@ -1,0 +1,73 @@
+import { BackendError } from "@kvorum/backends";
+import { type FileSystem, pause, withoutRemedy } from "@kvorum/base";
+import { StorageError } from "../../data-dir/storage-error.js";
+import { filesOfStore } from "../../data-dir/unnamed-stores.js";
+import type { MemberOptions } from "../../replication/member-options.js";
+import { isCorruption } from "../../state-machine/store/is-corruption.js";
+import { repairLimits } from "./limits.js";
+
+/**
+ * Calls `open`. If it fails with an error that blames the store, it is called again, and the error
+ * is thrown only if it recurs. The reason is that a library may report a transient EIO as
+ * corruption. SQLite does so for a failed read. LevelDB ignores a failed directory listing, and
+ * then reports its files as missing.
+ * Source: unixRead in os_unix.c, DBImpl::Recover in db_impl.cc.
+ */
+export async function confirmingDamage<Opened>(
+  { fs, clock, logger, signal, engine }: MemberOptions,
+  open: () => Promise<Opened>,
+): Promise<Opened> {
+  let endMs: number | undefined;
+  for (let reopens = 0; ; reopens++) {
+    try {
+      return await open();
+    } catch (error) {
+      if (!engine.capabilities.persistent || !blamesStore(error)) throw error;
+      endMs ??= clock.nowMs() + repairLimits.reopeningMsMax;
+      if (reopens >= (await reopensToConfirm(fs, error)) || clock.nowMs() > endMs) throw error;
+      logger.warn("the store may be corrupt; opening it again", { error: withoutRemedy(error) });
+      await pause(clock, repairLimits.reopenPauseMs, signal);
+      signal?.throwIfAborted();
+    }
+  }
+}
+
+/** How many times the error must recur before it is believed. */
+async function reopensToConfirm(fs: FileSystem, error: Error): Promise<number> {
+  if (error instanceof StorageError) {
+    // A transient read error can't make a store look missing, or of another history. It can make a
+    // store look outdated.
+    const isCertain =
+      needsPeer(error) ||
+      error.path === undefined ||
+      (await filesOfStore(fs, error.path)).length === 0;
+    return isCertain ? 0 : 1;
+  }
+  // A wrong checksum or digest is strong evidence, because the data was read successfully. A
+  // library's own report of corruption is weaker.
+  const isCompared = !(error instanceof BackendError) || error.message.includes("wrong checksum");
+  return isCompared ? 1 : repairLimits.reopensMax;
+}
+
+/**
+ * Whether only a peer can be the source of the repair. That is so if the WAL may have caused the
+ * corruption, because the backup archive is a copy of the WAL.
+ */
+export function needsPeer(damage: Error): boolean {
+  return damage instanceof StorageError && ["OTHER_HISTORY", "DIVERGED"].includes(damage.code);
+}
+
+/**
+ * Whether an error at startup shows that the store is corrupt or lost. An IO error may be
+ * transient.
+ */
+export function blamesStore(error: unknown): error is Error {
+  if (error instanceof StorageError) return error.isStoreLost;
+  return isCorruption(error) && !(error instanceof BackendError && error.code === "IO");
+}
+
+/** An empty directory may be the mount point of a volume that is not mounted. */
+export async function mayBeUnmounted(fs: FileSystem, engineDirectory: string): Promise<boolean> {
+  if ((await fs.stat(engineDirectory)) === undefined) return false;
+  return (await filesOfStore(fs, engineDirectory)).length === 0;
+}

@@ -1,0 +1,78 @@
+import { basename } from "node:path";
+import { asBuffer } from "@kvorum/base";
+import { receivedName } from "../../data-dir/received-marks.js";
+import { StorageError } from "../../data-dir/storage-error.js";
+import { type ClusterMember, memberFromJson } from "../../shared/cluster/cluster-member.js";
+import { clusterId, memberId } from "../../shared/cluster/ids.js";
+import { buildStore, hasReceived } from "../../state-machine/store/install-snapshot.js";
+import { beginRepair } from "../repair/replace-store.js";
+import { withNewHistory } from "./begin-history.js";
+import type { CompletedStore } from "./complete-store.js";
+import { storeFrom } from "./content.js";
+import { SALVAGE_REASON, type Salvage } from "./salvage.js";
+import { readSalvageLog, type SalvageLog } from "./salvage-log.js";
+import { switchHistory } from "./switch-history.js";
+
+/**
+ * The peer URL of a member whose own is lost. Source: the default of --initial-advertise-peer-urls.
+ */
+const DEFAULT_PEER_URL = "http://localhost:2380";
+
+/**
+ * Starts a new history from the data that is left, with this member as the cluster's only one.
+ * @returns the path of the old data directory; undefined if the loss was not approved
+ */
+export async function acceptLoss(
+  member: Salvage,
+  store: CompletedStore,
+): Promise<string | undefined> {
+  const { wal, own, dataDir, clock, approve } = member;
+  const { base, taken } = store;
+  const log = await readSalvageLog(member, { wal, position: base.position });
+  if (log.gap !== undefined && (await hasReceived(member, log.gap.last))) {
+    const what = "the member has received a newer store from its leader";
+    throw new StorageError("INVALID", `${what}. Start it, so that it installs that one`);
+  }
+  const { self, otherMembers } = findMembers(member, { store, log });
+  const cluster = {
+    members: [self],
+    self: self.id,
+    id: log.ids?.clusterId ?? clusterId([self.id]),
+  };
+  const inUse = basename(dataDir.engineDirectory);
+  // The name is like a received snapshot's, so that a start removes the store if the salvage is
+  // interrupted. The two numbers only keep it apart from the store in use.
+  const newStore = receivedName(1, inUse === receivedName(1, 0xe2) ? 0xe3 : 0xe2);
+  const replacement = base === own ? undefined : base.name;
+  const evidence = await withNewHistory(member, { store, log, cluster }, async (losses, view) => {
+    if (!approve({ kind: "loss", replacement, taken, losses, otherMembers })) return undefined;
+    const begun = await beginRepair(member, { error: SALVAGE_REASON, timeMs: clock.wallMs() });
+    const open = (directory: string) => storeFrom(view, { ...member, directory });
+    await (await buildStore(member, newStore, { index: 1, open })).backend.close();
+    return begun;
+  });
+  return evidence && switchHistory(member, { newStore, cluster, evidence });
+}
+
+/**
+ * Finds this member's record, and counts the other members. The peer URLs come from the WAL if
+ * possible, since it is newer. The name comes from the store.
+ */
+function findMembers(
+  { wal }: Salvage,
+  { store, log }: { readonly store: CompletedStore; readonly log: SalvageLog },
+): { readonly self: ClusterMember; readonly otherMembers: number } {
+  const stored = [...store.buckets.get("members")!.values()].map((value) =>
+    memberFromJson(asBuffer(value).toString()),
+  );
+  const logged = wal?.membersAt(wal.lastIndex);
+  const id = log.ids?.memberId ?? stored[0]?.id ?? memberId([DEFAULT_PEER_URL], "");
+  const record = stored.find((each) => each.id === id);
+  const known = [logged?.get(id)?.peerUrls, record?.peerUrls].find((urls) => urls?.length);
+  const peerUrls = known ?? [DEFAULT_PEER_URL];
+  const ids = logged ? [...logged.keys()] : stored.map((each) => each.id);
+  return {
+    self: { id, peerUrls, isLearner: false, name: record?.name ?? "", clientUrls: [] },
+    otherMembers: ids.filter((each) => each !== id).length,
+  };
+}

@@ -1,0 +1,110 @@
+// A salvage without a loss works like a repair: the member keeps its WAL, and stays in its cluster.
+import { checkStore, INDEX_ENDING } from "@kvorum/mvcc";
+import { readCorruptionNote, removeCorruptionNote } from "../../data-dir/corruption-note.js";
+import { checkpointPath } from "../../data-dir/data-dir-paths.js";
+import { secureLog } from "../../data-dir/wal/secure-log.js";
+import { readStoreHead } from "../../replication/consensus/log/complete-snapshot.js";
+import { isCorruption } from "../../state-machine/store/is-corruption.js";
+import { refuseOtherHistory } from "../boot/check-history.js";
+import type { MemberWal } from "../repair/member-wal.js";
+import { type Placement, placeStore } from "../repair/placement.js";
+import { RepairError } from "../repair/repair-error.js";
+import { beginRepair, buildNewStore, switchStore } from "../repair/replace-store.js";
+import { ownWal } from "../repair/sources/local-sources.js";
+import type { RepairSource } from "../repair/sources/source.js";
+import type { CompletedStore } from "./complete-store.js";
+import { storeFrom, viewOf } from "./content.js";
+import { SALVAGE_REASON, type Salvage } from "./salvage.js";
+import type { Survey } from "./survey.js";
+
+/** Its WAL has lost no entry. */
+type Member = Salvage & { readonly wal: MemberWal };
+
+/**
+ * Whether a store with all its records needs no repair: it opens, passes its check, and fits the
+ * WAL.
+ */
+export async function isIntact(member: Member, { position }: Survey): Promise<boolean> {
+  const { engine, dataDir, warn, wal } = member;
+  if (position === undefined || wal.termAt(position.index) !== position.term) return false;
+  try {
+    const backend = await engine.open({ directory: dataDir.engineDirectory, warn });
+    try {
+      await refuseOtherHistory(member, backend, wal.history);
+      const view = await backend.view();
+      await checkStore(view).finally(() => view.close());
+      return true;
+    } finally {
+      await backend.close();
+    }
+  } catch (error) {
+    if (isCorruption(error)) return false;
+    throw error;
+  }
+}
+
+/**
+ * Removes the index checkpoint and the corruption note. Either could make a start refuse an intact
+ * store.
+ */
+export async function clearSuspicion({ fs, dataDir }: Salvage): Promise<void> {
+  const checkpoint = checkpointPath(dataDir.engineDirectory) + INDEX_ENDING;
+  if ((await fs.stat(checkpoint)) !== undefined) await fs.remove(checkpoint);
+  await removeCorruptionNote({ fs, dataDir });
+  await fs.syncDirectory(dataDir.memberDirectory);
+}
+
+/**
+ * Makes a completed store the source of a repair.
+ * @returns undefined if the WAL can't continue it
+ */
+export async function sourceOf(
+  store: CompletedStore,
+  wal: MemberWal,
+): Promise<RepairSource | undefined> {
+  const head = await readStoreHead(viewOf(store));
+  let placement: Placement;
+  try {
+    placement = placeStore(wal, head);
+  } catch (error) {
+    if (error instanceof RepairError) return undefined;
+    throw error;
+  }
+  const name = "a salvage";
+  return {
+    name,
+    fetch: (context) =>
+      buildNewStore(context, { head, placement, source: name }, (directory) =>
+        storeFrom(viewOf(store), { ...context, directory }),
+      ),
+  };
+}
+
+/**
+ * Repairs the member if that is approved.
+ * @returns where the old store is kept
+ */
+export async function repairWith(
+  member: Member,
+  source: RepairSource,
+  { base, taken }: CompletedStore,
+): Promise<string | undefined> {
+  const replacement = base === member.own ? undefined : base.name;
+  return member.approve({ kind: "repair", replacement, taken })
+    ? repair(member, source)
+    : undefined;
+}
+
+/** As `repairWith`, for a WAL that has all entries. */
+export async function repairFromWal(member: Member): Promise<string | undefined> {
+  const report = { kind: "repair", replacement: ownWal.name, taken: new Map() } as const;
+  return member.approve(report) ? repair(member, ownWal) : undefined;
+}
+
+async function repair(member: Member, source: RepairSource): Promise<string | undefined> {
+  await secureLog(member.fs, member.dataDir.walDirectory);
+  const reason = (await readCorruptionNote(member))?.error ?? SALVAGE_REASON;
+  const evidence = await beginRepair(member, { error: reason, timeMs: member.clock.wallMs() });
+  const context = { ...member, evidence, signal: undefined, onProgress() {} };
+  return switchStore(context, await source.fetch(context), { reason });
+}

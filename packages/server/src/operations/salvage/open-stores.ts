@@ -1,0 +1,170 @@
+// Opens the stores that a salvage reads: the member's own, snapshots, and other members' directories.
+import { join } from "node:path";
+import { type Engine, isEngineName, lockDirectory, openRemains } from "@kvorum/backends";
+import { readBoltFile, verifySnapshotFile } from "@kvorum/backends/boltfile";
+import { withoutRemedy } from "@kvorum/base";
+import { engineOf } from "../../data-dir/data-dir.js";
+import { dataDirPaths } from "../../data-dir/data-dir-paths.js";
+import { readEngineFile } from "../../data-dir/engine-file.js";
+import { compareHistories } from "../../data-dir/history/compare-histories.js";
+import { openSnapshot } from "../../data-dir/snapshot/open-snapshot.js";
+import { StorageError } from "../../data-dir/storage-error.js";
+import { loadStoredEngine } from "../../data-dir/stored-engine.js";
+import { filesOfStore } from "../../data-dir/unnamed-stores.js";
+import { isCorruption } from "../../state-machine/store/is-corruption.js";
+import type { Salvage, SalvageOptions } from "./salvage.js";
+import { recordsIn, type Survey, surveyStore } from "./survey.js";
+
+/** Takes what must be called when the salvage is over. */
+type OnHeld = (release: () => Promise<void>) => void;
+
+/** @throws StorageError if a source can't be used, or if nothing at all could give a store */
+export async function openStores(
+  options: SalvageOptions,
+  member: Pick<Salvage, "engine" | "dataDir" | "wal">,
+  onHeld: OnHeld,
+): Promise<Pick<Salvage, "own" | "stores">> {
+  const { fs, sources, isForced } = options;
+  const { engine, dataDir, wal } = member;
+  const directory = dataDir.engineDirectory;
+  const own = await surveyFiles(options, { engine, directory }, directory).catch((error) => {
+    const isLost = error instanceof StorageError && error.code === "NOT_FOUND";
+    if (!isLost && !isCorruption(error)) throw error;
+    if (sources.length === 0 && !wal?.isComplete) throw unreadableStore(error);
+    return undefined;
+  });
+  if (own !== undefined) isOfHistory(own, { wal, own: undefined }, FOREIGN_STORE);
+  const stores = own === undefined ? [] : [own];
+  const realPath = async (path: string) => ((await fs.stat(path)) && fs.realPath?.(path)) ?? path;
+  const seen = new Set([await realPath(dataDir.path)]);
+  for (const path of sources) {
+    // A list of all members' directories may include this one, which is already locked. It is
+    // skipped.
+    if (seen.size === seen.add(await realPath(path)).size) continue;
+    const isDirectory = (await fs.stat(path))?.isDirectory;
+    const source = await (isDirectory ? openMember : surveySnapshot)(options, path, onHeld);
+    if (!isOfHistory(source, { wal, own }, "Leave it out") && !isForced) {
+      const what = `nothing proves that ${path} is of this member's history`;
+      const remedy = "If you are sure that it is from after the last restore, add --force";
+      throw new StorageError("INVALID", `${what}. ${remedy}`, { path });
+    }
+    stores.push(source);
+  }
+  return { own, stores };
+}
+
+const FOREIGN_STORE =
+  "Put back the store and the WAL that belong together, or move one of them away";
+
+export function unreadableStore(cause: Error): StorageError {
+  const what = `nothing of the store can be read (${withoutRemedy(cause)})`;
+  const remedy =
+    "Give --from a snapshot or another member's stopped directory, or restore a backup. Without " +
+    "any of them the data are lost: to begin empty, move the data directory and the WAL away";
+  return new StorageError("NOT_FOUND", `${what}. ${remedy}`, { cause });
+}
+
+/**
+ * Loads a data directory's engine. A built-in one gets the settings that the directory records.
+ * @throws StorageError "NOT_FOUND" | "WRONG_ENGINE"
+ */
+export async function engineIn({ fs, loadEngine }: SalvageOptions, dataDir: string) {
+  const paths = dataDirPaths(dataDir);
+  const stored = (await engineOf(fs, dataDir)) && (await readEngineFile(fs, paths));
+  if (!stored) {
+    throw new StorageError("NOT_FOUND", `${dataDir} holds no data of a member`, { path: dataDir });
+  }
+  const named = isEngineName(stored.engine) ? undefined : await loadEngine(stored.engine);
+  const engine = await loadStoredEngine(stored, { named, howToName: "--backend PATH_OR_PACKAGE" });
+  return { engine, directory: join(paths.memberDirectory, stored.directory) };
+}
+
+/**
+ * Surveys a store from its files. They are open only while they are read, so that the engine can
+ * open the store in between.
+ * @throws StorageError "NOT_FOUND" or BackendError "CORRUPT" if nothing of it can be read
+ */
+async function surveyFiles(
+  { fs, warn, onProgress }: SalvageOptions,
+  { engine, directory }: { readonly engine: Engine; readonly directory: string },
+  name: string,
+): Promise<Survey> {
+  const empty = new StorageError("NOT_FOUND", `there is no store in ${directory}`);
+  const files = await filesOfStore(fs, directory);
+  // A built-in engine would create a store in an empty directory. An engine module is still tried,
+  // because it may keep its data elsewhere.
+  if (isEngineName(engine.name) && files.length === 0) throw empty;
+  const stats = await Promise.all(files.map((file) => fs.stat(join(directory, file))));
+  const totalBytes = stats.reduce((sum, stat) => sum + (stat?.sizeBytes ?? 0), 0);
+  async function* revisions() {
+    const remains = await openRemains(engine, { directory, warn });
+    let [count, doneBytes] = [0, 0];
+    try {
+      for await (const remnant of remains.read("key")) {
+        if (remnant.kind === "record") doneBytes += remnant.value.length;
+        // The total is raised if needed, since an engine may compress its records.
+        if (++count % PROGRESS_RECORDS === 0)
+          onProgress?.(doneBytes, Math.max(doneBytes, totalBytes));
+        yield remnant;
+      }
+    } finally {
+      await remains.close();
+    }
+  }
+  const remains = await openRemains(engine, { directory, warn });
+  const small = await surveyStore(name, remains.read).finally(() => remains.close());
+  const survey = { ...small, revisions };
+  if (survey.position !== undefined) return survey;
+  for await (const { kind } of revisions()) if (kind === "record") return survey;
+  throw empty;
+}
+
+const PROGRESS_RECORDS = 1_024;
+
+async function openMember(options: SalvageOptions, path: string, onHeld: OnHeld): Promise<Survey> {
+  const { lock = lockDirectory } = options;
+  // The directory is checked before it is locked, since locking would create it, and again
+  // afterwards.
+  await engineIn(options, path);
+  const held = await lock(dataDirPaths(path).memberDirectory);
+  onHeld(() => held.release());
+  return surveyFiles(options, await engineIn(options, path), path).catch((cause: unknown) => {
+    if (!isCorruption(cause)) throw cause;
+    const what = `nothing of the store in ${path} can be read (${withoutRemedy(cause)})`;
+    throw new StorageError("CORRUPT", `${what}. Leave it out`, { path, cause });
+  });
+}
+
+async function surveySnapshot(
+  { fs }: SalvageOptions,
+  path: string,
+  onHeld: OnHeld,
+): Promise<Survey> {
+  const file = await openSnapshot(fs, path);
+  onHeld(() => file.close());
+  await verifySnapshotFile(file, { skipHashCheck: false });
+  const bolt = await readBoltFile(file);
+  return surveyStore(path, (bucket) => recordsIn(bolt.scan(bucket)));
+}
+
+/**
+ * Whether a store is known to share the member's history. That is the WAL's history or, without a
+ * WAL, that of the member's own store.
+ * @throws StorageError "OTHER_HISTORY" if the histories are known to differ
+ */
+function isOfHistory(
+  { name, history, position }: Survey,
+  { wal, own }: Pick<Salvage, "wal" | "own">,
+  remedy: string,
+): boolean {
+  const known = wal?.history ?? own?.history;
+  if (history === undefined || known === undefined) return false;
+  const found = compareHistories({ name: "it", history }, { name: "the member", history: known });
+  if (found.kind === "other") {
+    const what = `${name} is of another history, as from before a restore or a salvage`;
+    throw new StorageError("OTHER_HISTORY", `${what}: ${found.difference}. ${remedy}`);
+  }
+  // The snapshot of a stopped member may have entries that were never committed.
+  const { index, term } = position!;
+  return found.kind === "same" && (history.index >= index || wal?.termAt(index) === term);
+}

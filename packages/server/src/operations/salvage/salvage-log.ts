@@ -1,0 +1,87 @@
+import { type ClusterId, type LogIndex, type MemberId, withoutRemedy } from "@kvorum/base";
+import { type Entry, EntryType } from "@kvorum/raft";
+import type { Position } from "../../data-dir/position.js";
+import { StorageError } from "../../data-dir/storage-error.js";
+import { collectWal, readOutline } from "../../data-dir/wal/read-wal.js";
+import type { InstallContext } from "../../state-machine/store/install-snapshot.js";
+import { entriesToApply } from "../backup/stopped-log.js";
+import { startFor } from "../boot/take-up-received.js";
+import type { MemberWal } from "../repair/member-wal.js";
+
+/** The entries that a WAL has after a store's position. The WAL may have a gap before them. */
+export interface SalvageLog {
+  /** Undefined if nothing of the WAL is readable. */
+  readonly ids: { readonly memberId: MemberId; readonly clusterId: ClusterId } | undefined;
+  /**
+   * The entries after the store's position that the WAL no longer has; undefined if it has them
+   * all.
+   */
+  readonly gap: { readonly first: LogIndex; readonly last: LogIndex } | undefined;
+  /** Why the WAL may lack entries at its end. */
+  readonly damage: string | undefined;
+  /** The number of `entries`. */
+  readonly count: number;
+  /** Yields the entries, except for membership changes. */
+  entries(): AsyncIterable<Entry>;
+}
+
+/**
+ * Reads what is left of the WAL after a store's position.
+ * @param known `wal` is undefined if the WAL is corrupt or missing. The entries before the
+ *   corruption are read then.
+ */
+export async function readSalvageLog(
+  { fs, dataDir }: InstallContext,
+  known: { readonly wal: MemberWal | undefined; readonly position: Position | undefined },
+): Promise<SalvageLog> {
+  const { wal, position = { index: 0, term: 0 } } = known;
+  const place = { fs, directory: dataDir.walDirectory };
+  let damage: string | undefined;
+  const onCorruption = (error: unknown): undefined => {
+    if (!isWalDamage(error)) throw error;
+    damage ??= withoutRemedy(error);
+  };
+  const read = async () => {
+    const { snapshots } =
+      wal ?? (await readOutline(fs, place.directory, position.index, onCorruption));
+    const snapshot = startFor(snapshots, position) ?? snapshots[0] ?? position;
+    const loading = { applied: Number.MAX_SAFE_INTEGER, bytesMax: 0 };
+    return {
+      snapshot,
+      ...(await collectWal({ ...place, snapshot, loading, onCorruption })).content,
+    };
+  };
+  const log = await read().catch(onCorruption);
+  const none = { ids: log?.metadata, gap: undefined, count: 0, async *entries() {} };
+  if (log === undefined) return { ...none, damage };
+  // Without the store's position no entry is applied. Applying one twice could revive a deleted
+  // key.
+  if (known.position === undefined)
+    return { ...none, damage: "the store no longer says which of its entries it has" };
+  const { snapshot, metadata, hardState } = log;
+  const atStore = log.entries.find(({ index }) => index === position.index) ?? position;
+  const isReplaced = log.replacedBy !== undefined || atStore.term !== position.term;
+  const entries = isReplaced ? [] : log.entries;
+  const after = Math.max(position.index, snapshot.index);
+  const lastIndex = snapshot.index + entries.length;
+  const needed = Math.max(hardState.commit, after);
+  if (lastIndex < needed) damage ??= `it ends with entry ${lastIndex}, before entry ${needed}`;
+  return {
+    ids: metadata,
+    gap: after > position.index ? { first: position.index + 1, last: after } : undefined,
+    damage,
+    count: Math.max(0, lastIndex - after),
+    async *entries() {
+      const range = { after, commit: needed };
+      for await (const entry of entriesToApply(place, { entries, hardState }, range)) {
+        if (entry.type === EntryType.Normal) yield entry;
+      }
+    },
+  };
+}
+
+/** Whether an error shows that the WAL is corrupt or missing. An IO error may be transient. */
+export function isWalDamage(error: unknown): error is StorageError {
+  const codes: readonly StorageError["code"][] = ["NOT_FOUND", "CORRUPT", "SNAPSHOT_MISMATCH"];
+  return error instanceof StorageError && codes.includes(error.code);
+}

@@ -1,0 +1,106 @@
+import type { Op } from "@kvorum/backends";
+import { type CrashMode, type FileSystem, MemoryFileSystem, utf8 } from "@kvorum/base";
+import { nodeClock } from "@kvorum/base/node";
+import { encodeKeyValue, encodeRevisionKey, revisionKeyMain } from "@kvorum/mvcc";
+import { expect, test } from "vitest";
+import { writePosition } from "../../data-dir/position.js";
+import { writeDigest } from "../../state-machine/store/testing/write-digest.js";
+import { closeDisk, type OpenedDisk, openDisk } from "../boot/open-disk.js";
+import { bootOptions } from "../boot/testing/boot-options.js";
+import { fileEngine } from "../convert/testing/file-engine.js";
+import { watched } from "../convert/testing/watched.js";
+import { salvageDataDir } from "./salvage-data-dir.js";
+import { recordsIn } from "./survey.js";
+
+const POSITION = { index: 200, term: 2 };
+const NOBODY = { learners: [], votersOutgoing: [], learnersNext: [], autoLeave: false };
+const lock = async () => ({ release: async () => {} });
+
+async function withDisk<Result>(
+  { fs, dataDir }: { readonly fs: FileSystem; readonly dataDir: string },
+  use: (disk: OpenedDisk) => Promise<Result>,
+): Promise<Result> {
+  const engine = fileEngine("files", fs);
+  const disk = await openDisk(
+    bootOptions({ fs, engine, dataDir, lockDirectory: lock, walSegmentBytes: 4096 }),
+  );
+  try {
+    return await use(disk);
+  } finally {
+    await disk.backend.close();
+    await closeDisk(disk);
+  }
+}
+
+/** Its WAL begins at a snapshot, and its store has lost revision 3. */
+async function damagedMember(): Promise<MemoryFileSystem> {
+  const fs = new MemoryFileSystem({ hasJournal: false });
+  await withDisk({ fs, dataDir: "/data" }, async ({ backend, log }) => {
+    const ops = [2, 3, 4].map((main): Op => {
+      const fields = { createRevision: main, modRevision: main, version: 1, lease: 0n };
+      const value = encodeKeyValue({ ...fields, key: utf8(`k${main}`), value: utf8("") });
+      return { bucket: "key", key: encodeRevisionKey(main, 0), value };
+    });
+    writePosition((bucket, key, value) => ops.push({ bucket, key, value }), POSITION);
+    await backend.commit(ops);
+    await writeDigest(backend);
+    await backend.commit([{ bucket: "key", key: encodeRevisionKey(3, 0), value: undefined }]);
+    await log.wal.saveSnapshot({ ...POSITION, confState: { ...NOBODY, voters: [log.memberId] } });
+    await log.wal.append({ term: 2, vote: 7n, commit: POSITION.index }, [], { sync: true });
+  });
+  return fs;
+}
+
+function salvage(fs: FileSystem) {
+  const place = { fs, dataDir: "/data", lock, loadEngine: async () => fileEngine("files", fs) };
+  return salvageDataDir({
+    ...place,
+    clock: nodeClock,
+    sources: [],
+    isForced: true,
+    approve: () => true,
+  });
+}
+
+/** What a start finds. */
+function started(fs: FileSystem, dataDir = "/data"): Promise<string> {
+  return withDisk({ fs, dataDir }, async ({ backend, log }) => {
+    const view = await backend.view();
+    const revisions: number[] = [];
+    for await (const { key } of recordsIn(view.scan("key"))) revisions.push(revisionKeyMain(key));
+    await view.close();
+    return `term ${log.hardState.term}, revisions ${revisions}`;
+  });
+}
+
+const OLD = "term 2, revisions 2,4";
+const NEW = "term 1, revisions 2,4,1000000004";
+
+test.each<CrashMode>(["keep", "drop", "tear"])(
+  "after a crash (%s) at any step a start finds one history or names the command, which finishes",
+  async (mode) => {
+    const outcomes = new Set<string>();
+    for (let step = 0; ; step++) {
+      const before = await damagedMember();
+      let fs: FileSystem | undefined;
+      let steps = 0;
+      const crash = (): void => {
+        if (steps++ === step) fs = before.crash(mode);
+      };
+      await Promise.allSettled([salvage(watched(before, crash))]);
+      if (fs === undefined) break;
+      outcomes.add(await started(fs).catch((error: Error) => error.message));
+      await salvage(fs);
+      expect(await started(fs), `step ${step}`).toBe(NEW);
+      const aside = (await fs.list("/data/member")).findLast((name) =>
+        name.startsWith("salvaged-"),
+      );
+      expect(await started(fs, `/data/member/${aside}`), `step ${step}`).toBe(OLD);
+    }
+    outcomes.delete(NEW);
+    expect([...outcomes]).toEqual([
+      OLD,
+      "a salvage of /data was interrupted. To finish it, run kvorumutl accept --data-dir /data",
+    ]);
+  },
+);

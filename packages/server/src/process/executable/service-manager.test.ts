@@ -1,0 +1,44 @@
+import { mkdtempSync, rmSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { DgramSocket } from "node-unix-socket";
+import { afterAll, expect, test, vi } from "vitest";
+import type { Logger } from "../../shared/observe/logger.js";
+import { openServiceManager } from "./service-manager.js";
+
+const directory = mkdtempSync(join(tmpdir(), "kvorum-notify-"));
+afterAll(() => rmSync(directory, { recursive: true }));
+
+function fakeLogger() {
+  const write = vi.fn();
+  const logger: Logger = { debug: write, info: write, warn: write, error: write, fatal: write };
+  return { logger, messages: () => write.mock.calls.map(([message]) => message) };
+}
+
+test("a manager is told each state", async () => {
+  const path = join(directory, "notify");
+  const manager = new DgramSocket();
+  manager.bind(path);
+  const heard = new Promise((resolve) => manager.once("data", (data) => resolve(String(data))));
+  const { logger, messages } = fakeLogger();
+  const notify = await openServiceManager(path, logger);
+  await notify("READY=1");
+  expect(await heard).toBe("READY=1");
+  expect(messages()).toEqual(["notifying init daemon", "successfully notified init daemon"]);
+  manager.close();
+});
+
+test.each([join(directory, "nobody"), "@kvorum-test/nobody"])(
+  "a manager at %s who can't be told is a line in the log",
+  async (address) => {
+    const { logger, messages } = fakeLogger();
+    await (await openServiceManager(address, logger))("READY=1");
+    expect(messages().at(-1)).toBe("failed to notify systemd for readiness");
+  },
+);
+
+test("without a manager nothing is said", async () => {
+  const { logger, messages } = fakeLogger();
+  await (await openServiceManager(undefined, logger))("READY=1");
+  expect(messages()).toEqual([]);
+});

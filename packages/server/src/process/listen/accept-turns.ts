@@ -1,0 +1,88 @@
+import type { Socket } from "node:net";
+import type { Clock } from "@kvorum/base";
+import { serverLimits } from "../../shared/limits.js";
+
+/**
+ * Lets new connections in while existing ones keep the member busy. libuv accepts one connection
+ * per event loop turn, and a turn that serves a thousand busy connections is slow, so a backlog of
+ * a hundred would wait for seconds. Busy connections are therefore paused until the backlog is
+ * accepted, or until new connections have had half of the time:
+ *
+ * ```
+ *  accepted --> the turn was short ---------------------------------> nothing to do
+ *          `--> it was long --> busy ones wait --> nobody came for 10 ms --> read again
+ * ```
+ */
+export class AcceptTurns {
+  readonly #clock: Clock;
+  /** Those that are read; each has sent something. */
+  readonly #read = new Set<Socket>();
+  readonly #waiting = new Set<Socket>();
+  #isLooking = false;
+  #hasAccepted = false;
+  /** The last look, and the last one that found a new connection. */
+  #lookedMs = 0;
+  #acceptedMs = 0;
+  /** When the paused connections resume at the latest; undefined: none is paused. */
+  #waitingUntilMs: number | undefined;
+
+  constructor(clock: Clock) {
+    this.#clock = clock;
+  }
+
+  /** `socket` may have to wait from now on, paused. */
+  add(socket: Socket): void {
+    this.#read.add(socket);
+    socket.once("close", () => {
+      this.#read.delete(socket);
+      this.#waiting.delete(socket);
+    });
+  }
+
+  /** A connection was accepted: there may be more. */
+  accepted(): void {
+    this.#hasAccepted = true;
+    if (this.#isLooking) return;
+    this.#isLooking = true;
+    this.#lookedMs = this.#clock.nowMs();
+    this.#clock.soon(this.#look);
+  }
+
+  /** Runs once per turn, from an accepted connection until a turn that accepts none. */
+  readonly #look = (): void => {
+    const nowMs = this.#clock.nowMs();
+    const turnMs = nowMs - this.#lookedMs;
+    this.#lookedMs = nowMs;
+    if (this.#hasAccepted) this.#acceptedMs = nowMs;
+    const untilMs = this.#waitingUntilMs;
+    if (untilMs === undefined) {
+      if (turnMs >= serverLimits.slowTurnMs) {
+        const { least, most } = serverLimits.acceptingMs;
+        this.#waitingUntilMs = nowMs + Math.min(most, Math.max(least, turnMs));
+        this.#holdAll();
+      }
+    } else if (nowMs - this.#acceptedMs >= serverLimits.newcomerMs || nowMs >= untilMs) {
+      this.#waitingUntilMs = undefined;
+      this.#readAll();
+    } else this.#holdAll();
+    this.#isLooking = this.#hasAccepted || this.#waitingUntilMs !== undefined;
+    this.#hasAccepted = false;
+    if (this.#isLooking) this.#clock.soon(this.#look);
+  };
+
+  #holdAll(): void {
+    for (const socket of this.#read) {
+      socket.pause();
+      this.#waiting.add(socket);
+    }
+    this.#read.clear();
+  }
+
+  #readAll(): void {
+    for (const socket of this.#waiting) {
+      socket.resume();
+      this.#read.add(socket);
+    }
+    this.#waiting.clear();
+  }
+}

@@ -1,0 +1,130 @@
+import { once } from "node:events";
+import { connect, Socket } from "node:net";
+import { text } from "node:stream/consumers";
+import { nodeClock } from "@kvorum/base/node";
+import { afterEach, describe, expect, it } from "vitest";
+import { serverLimits } from "../../shared/limits.js";
+import type { LogFields, Logger } from "../../shared/observe/logger.js";
+import { recordingLogger } from "../../shared/observe/testing/recording-logger.js";
+import { ClientListener } from "./client-listener.js";
+import { type Caller, ConnectionLimit } from "./connection-limit.js";
+import { readFileLimit } from "./file-limit.js";
+import { HeldPort } from "./held-port.js";
+import { PeerListener } from "./peer-listener.js";
+import { testPort } from "./testing/test-port.js";
+
+const ends: (() => void)[] = [];
+afterEach(() => {
+  for (const end of ends.splice(0)) end();
+});
+
+const { memberConnectionsKept, waitingConnectionsMax } = serverLimits;
+
+/** A port that greets whom it serves. */
+async function greeter(
+  connectionLimit: ConnectionLimit,
+  options: { readonly caller?: Caller; readonly logger?: Logger } = {},
+): Promise<string> {
+  const { caller = "client", logger = recordingLogger() } = options;
+  const port = new HeldPort(testPort({ connectionLimit, logger }), caller);
+  ends.push(() => port.close());
+  await port.listen();
+  port.serve(
+    (socket) => socket.write("hello"),
+    () => {},
+  );
+  return port.address;
+}
+
+interface Visit {
+  readonly socket: Socket;
+  /** "hello" when served, "" when closed without a word. */
+  readonly greeting: Promise<string>;
+}
+
+function visit(at: string): Visit {
+  const socket = connect(Number(at.split(":")[1]), "127.0.0.1");
+  ends.push(() => socket.destroy());
+  socket.on("error", () => {});
+  const greeting = new Promise<string>((resolve) => {
+    socket.once("data", (bytes) => resolve(String(bytes)));
+    socket.once("close", () => resolve(""));
+  });
+  return { socket, greeting };
+}
+
+describe("the limit of connections", () => {
+  it("lets clients of all ports wait for a place, and closes those beyond", async () => {
+    const limit = new ConnectionLimit(2);
+    const lines: LogFields[] = [];
+    const logger = recordingLogger((_, message, fields) => lines.push({ message, ...fields }));
+    const ports = [await greeter(limit, { logger }), await greeter(limit)] as const;
+    const served = ports.map(visit);
+    expect(await Promise.all(served.map(({ greeting }) => greeting))).toEqual(["hello", "hello"]);
+    const waiting: Visit[] = [];
+    for (let i = 0; i < waitingConnectionsMax; i++) {
+      waiting.push(visit(ports[0]));
+      await new Promise((resolve) => waiting[i]!.socket.once("connect", resolve));
+    }
+    for (let i = 0; i < 2; i++) expect(await visit(ports[0]).greeting).toBe("");
+    const message =
+      "closing new connections: the others leave no file descriptors or memory for them";
+    expect(lines).toEqual([{ message, address: ports[0], connections: 1 }]);
+    served[1]!.socket.destroy();
+    expect(await waiting[0]!.greeting).toBe("hello");
+    // One that gave up waiting takes nobody's place.
+    waiting[1]!.socket.destroy();
+    waiting[0]!.socket.destroy();
+    expect(await waiting[2]!.greeting).toBe("hello");
+  });
+
+  it("keeps places for other members", async () => {
+    const limit = new ConnectionLimit(1);
+    const clients = await greeter(limit);
+    const members = await greeter(limit, { caller: "member" });
+    expect(await visit(clients).greeting).toBe("hello");
+    const all = Array.from({ length: memberConnectionsKept }, () => visit(members).greeting);
+    expect(new Set(await Promise.all(all))).toEqual(new Set(["hello"]));
+  });
+
+  it("ends idle HTTP connections for those that wait", async () => {
+    const connectionLimit = new ConnectionLimit(1);
+    const listener = new ClientListener({ ...testPort({ connectionLimit }), clock: nodeClock });
+    ends.push(() => listener.close());
+    await listener.listen();
+    listener.serve({ grpc: undefined, http: (_, response) => response.end("page") });
+    const ask = async () => {
+      const { socket, greeting } = visit(listener.address);
+      socket.write("GET / HTTP/1.1\r\nHost: a\r\n\r\n");
+      return await greeting;
+    };
+    expect(await ask()).toContain("page");
+    expect(await ask()).toContain("page");
+  });
+
+  it("spares a member's connection whose answer is being sent", async () => {
+    const connectionLimit = new ConnectionLimit(1);
+    const listener = new PeerListener(testPort({ connectionLimit }));
+    ends.push(() => listener.close());
+    await listener.listen();
+    // More than the system takes for a client that does not read.
+    const answer = "x".repeat(32 * 1024 * 1024);
+    listener.serve((_, response) => response.end(answer));
+    const socket = connect(Number(listener.address.split(":")[1]), "127.0.0.1");
+    socket.write("GET / HTTP/1.1\r\nHost: a\r\nConnection: close\r\n\r\n");
+    await once(socket, "readable");
+    for (let i = 0; i < 2; i++) connectionLimit.admit(new Socket(), "client", () => {});
+    expect((await text(socket)).length).toBeGreaterThan(answer.length);
+  });
+
+  it("has plenty left only while connections leave it", () => {
+    const limit = new ConnectionLimit(serverLimits.descriptorsPlenty);
+    expect(limit.hasPlenty).toBe(true);
+    limit.admit(new Socket(), "client", () => {});
+    expect(limit.hasPlenty).toBe(false);
+  });
+
+  it("comes from the process", () => {
+    expect(readFileLimit()).toBeGreaterThan(0);
+  });
+});

@@ -1,0 +1,91 @@
+import type { Socket } from "node:net";
+import { Semaphore } from "@kvorum/base";
+import { nodeClock } from "@kvorum/base/node";
+import { serverLimits } from "../../shared/limits.js";
+import type { Logger } from "../../shared/observe/logger.js";
+import { readFileLimit } from "./file-limit.js";
+
+/** As in etcd's log. */
+const LINE = "file descriptor limit of the process is too low; please set higher";
+
+/** Who connects to a port. */
+export type Caller = "client" | "member";
+
+/**
+ * Reserves file descriptors for the WAL, the engine and the other members, by limiting how many
+ * connections are served at one time on all ports together:
+ *
+ * ```
+ *  descriptors of the process
+ *  |-- shared: clients, and members beyond theirs ------------|-- 150 kept back ----------------|
+ *                                                             | members | waiting | own files   |
+ * ```
+ *
+ * A connection beyond the limit waits, unread, until another one closes, as it would in etcd's
+ * backlog; when too many wait already it is refused.
+ */
+export class ConnectionLimit {
+  readonly #shared: Semaphore;
+  readonly #ofMembers = new Semaphore("connections", serverLimits.memberConnectionsKept, nodeClock);
+  readonly #onShortage = new Set<() => void>();
+
+  /** @param shared how many connections are served beside those kept for members */
+  constructor(shared: number) {
+    this.#shared = new Semaphore("connections", shared, nodeClock);
+  }
+
+  /**
+   * Calls `serve` as soon as there is a slot for `socket`, which holds it until it is closed.
+   * @returns false when too many wait for one: `socket` is to be closed
+   */
+  admit(socket: Socket, caller: Caller, serve: () => void): boolean {
+    const isReserved = caller === "member" && this.#ofMembers.free > 0;
+    const semaphore = isReserved ? this.#ofMembers : this.#shared;
+    const begin = (): void => {
+      socket.once("close", () => semaphore.release());
+      serve();
+    };
+    if (semaphore.tryAcquire()) begin();
+    else {
+      if (semaphore.queueLength >= serverLimits.waitingConnectionsMax) return false;
+      socket.once("close", semaphore.enqueue(begin));
+      for (const closeIdle of this.#onShortage) closeIdle();
+    }
+    return true;
+  }
+
+  /** Whether so many descriptors are unused that the member may take more than are kept for it. */
+  get hasPlenty(): boolean {
+    return this.#shared.free >= serverLimits.descriptorsPlenty;
+  }
+
+  /**
+   * @param closeIdle closes idle connections; called when other connections are waiting
+   * @returns a function that unregisters it
+   */
+  onShortage(closeIdle: () => void): () => void {
+    this.#onShortage.add(closeIdle);
+    return () => this.#onShortage.delete(closeIdle);
+  }
+}
+
+let ofProcess: ConnectionLimit | undefined;
+
+/**
+ * The limit that all members in this process share, as they share its descriptors and its memory.
+ * @param memorySlots how many connections the memory allows
+ */
+export function connectionLimitOfProcess(logger: Logger, memorySlots: number): ConnectionLimit {
+  ofProcess ??= new ConnectionLimit(Math.min(memorySlots, sharedSlots(readFileLimit(), logger)));
+  return ofProcess;
+}
+
+/** Under a very low limit clients get a share of it, and less is kept back. */
+function sharedSlots(fileLimit: number, logger: Logger): number {
+  const { descriptorsKept, clientShareMin } = serverLimits;
+  const share = Math.ceil(fileLimit * clientShareMin);
+  if (fileLimit - descriptorsKept >= share) return fileLimit - descriptorsKept;
+  const remedy = `raise it to ${descriptorsKept / (1 - clientShareMin)} or more`;
+  logger.warn(LINE, { error: `the process may open ${fileLimit} files (ulimit -n): ${remedy}` });
+  return share;
+}

@@ -1,0 +1,14 @@
+import { recordingLogger } from "../../../shared/observe/testing/recording-logger.js";
+import { ConnectionLimit } from "../connection-limit.js";
+import type { HeldPortOptions } from "../held-port.js";
+
+/** A plain port of 127.0.0.1 that the system chooses, with room for everybody. */
+export function testPort(options: Partial<HeldPortOptions> = {}): HeldPortOptions {
+  return {
+    address: { host: "127.0.0.1", port: 0 },
+    tls: undefined,
+    connectionLimit: new ConnectionLimit(Number.POSITIVE_INFINITY),
+    logger: recordingLogger(),
+    ...options,
+  };
+}

@@ -1,0 +1,519 @@
+import type { RequestListener } from "node:http";
+import type { ClusterId, MemberId, Timer } from "@kvorum/base";
+import type { GrpcServer } from "@kvorum/grpc";
+import type { JsonGateway } from "../../api/gateway/json-gateway.js";
+import type { CallLimits } from "../../api/rpc/call/call-limits.js";
+import { OpenStreams } from "../../api/rpc/call/open-streams.js";
+import type { LocalClient } from "../../api/rpc/concurrency/local-client.js";
+import type { StatusFacts } from "../../api/rpc/maintenance.js";
+import { type WiredServices, wireServices } from "../../api/rpc/services.js";
+import { RemovalWatch } from "../../data-dir/removal-watch.js";
+import type { EntryObserver } from "../../operations/backup/member-source.js";
+import { closeMember, type MemberParts } from "../../operations/boot/open-member.js";
+import { DiagnosticsService } from "../../operations/diagnostics/diagnostics-service.js";
+import { RevisionTimes } from "../../operations/diagnostics/history/revision-times.js";
+import { RequestObserver } from "../../operations/diagnostics/request-observer.js";
+import { type ScrubParts, wireScrubber } from "../../operations/repair/detect/wire-scrubber.js";
+import { openOrRepair, type RepairHost } from "../../operations/repair/open-or-repair.js";
+import { type PastRepair, readRepairs } from "../../operations/repair/repair-history.js";
+import { StoreDonor } from "../../operations/repair/sources/store-donor.js";
+import { Consensus } from "../../replication/consensus/consensus.js";
+import { LeaderTransfer } from "../../replication/consensus/leadership/leader-transfer.js";
+import { ProposalIds } from "../../replication/consensus/proposals/proposal-ids.js";
+import { LeaseAuthority } from "../../replication/lease/lease-authority.js";
+import { PeerLink } from "../../replication/link/peer-link.js";
+import type { MemberOptions } from "../../replication/member-options.js";
+import { applyConfChange } from "../../replication/membership/apply-conf-change.js";
+import {
+  type MembershipParts,
+  wireMembership,
+} from "../../replication/membership/wire-membership.js";
+import type { Cluster } from "../../shared/cluster/cluster.js";
+import { ApplyLoop } from "../../state-machine/apply/apply-loop.js";
+import { ApplyMetrics } from "../../state-machine/apply/apply-metrics.js";
+import { applyPauses } from "../../state-machine/apply/apply-pauses.js";
+import { writtenKeys } from "../../state-machine/apply/written-keys.js";
+import { authLimits } from "../../state-machine/auth/limits.js";
+import { Passwords } from "../../state-machine/auth/passwords.js";
+import { Quota } from "../../state-machine/quota.js";
+import { installContext } from "../../state-machine/store/install-snapshot.js";
+import type { OpenedStore } from "../../state-machine/store/open-store.js";
+import { ReceivedStores } from "../../state-machine/store/received-stores.js";
+import { type LeaderDuties, wireLeaderDuties } from "./leader-duties.js";
+import { Leadership } from "./leadership.js";
+import { MemberLog } from "./member-log.js";
+import { statusFacts } from "./member-status.js";
+import { NoSpaceAlarm } from "./no-space-alarm.js";
+import { StoreMaintenance } from "./store-maintenance.js";
+import { WatchTokens } from "./watch-tokens.js";
+import { wireApplier } from "./wire-applier.js";
+import { type HistoryParts, wireHistory } from "./wire-history.js";
+import { type RaftParts, wireRaftNode } from "./wire-raft-node.js";
+import { type SnapshotParts, wireSnapshots } from "./wire-snapshots.js";
+
+/**
+ * A running member: the composition root. Both data paths are wired here and nowhere else.
+ *
+ * ```
+ *  openMember -> engine, Store (leases, keys, watch hub, alarms), Cluster
+ *           \--> WAL ---> raft node -> Consensus -> ApplyLoop -> Applier -> Store
+ *  GrpcServer, JsonGateway -> guard -> services -> Proposer, ReadIndexQueue (in Consensus) and Store
+ * ```
+ */
+export class Member {
+  readonly id: MemberId;
+  readonly clusterId: ClusterId;
+  readonly cluster: Cluster;
+  readonly store: OpenedStore;
+  readonly consensus: Consensus;
+  readonly applyLoop: ApplyLoop;
+  readonly quota: Quota;
+  readonly maintenance: StoreMaintenance;
+  readonly revisionTimes: RevisionTimes;
+  /** Give `grpc` the clients' connections, and `gateway` their HTTP requests under /v3/. */
+  readonly grpc: GrpcServer;
+  readonly gateway: JsonGateway;
+  readonly callLimits: CallLimits;
+  /** The member as a client of itself. */
+  readonly local: LocalClient;
+  /** The hook on the request path: traffic, audit log and tracing. */
+  readonly requests: RequestObserver;
+  readonly watchTokens: WatchTokens;
+  readonly #parts: MemberParts;
+  readonly #log: MemberLog;
+  readonly #raft: RaftParts;
+  readonly #ids: ProposalIds;
+  readonly #membership: MembershipParts;
+  readonly #received: ReceivedStores;
+  readonly #history: HistoryParts;
+  readonly #peers: PeerLink;
+  readonly #noSpace: NoSpaceAlarm;
+  readonly #duties: LeaderDuties;
+  readonly #snapshots: SnapshotParts;
+  readonly #openStreams: OpenStreams;
+  readonly #transfer: LeaderTransfer;
+  readonly #applyStats: ApplyMetrics;
+  readonly #leadership: Leadership;
+  readonly #leases: LeaseAuthority;
+  readonly #passwords: Passwords;
+  readonly #scrub: ScrubParts;
+  #repairs: readonly PastRepair[] = [];
+  /** Periodically logs why the member does not serve yet. */
+  #reminder: Timer | undefined;
+  #removalWatch: RemovalWatch | undefined;
+  #observer: EntryObserver | undefined;
+  #stopping: Promise<void> | undefined;
+
+  /**
+   * Opens the data directory, joins or begins the cluster, and publishes this member. Resolves when
+   * it serves clients.
+   * @param onOpened called with the member and its peer port's handler, before other members are
+   *   contacted. The member can report its status, but must not be given clients yet.
+   * @throws StorageError | BackendError naming what is wrong with the directory or its files
+   */
+  static async start(
+    options: MemberOptions,
+    onOpened: (peerHandler: RequestListener, member: Member) => void,
+    repairHost: RepairHost = {},
+  ): Promise<Member> {
+    const member = new Member(await openOrRepair(options, repairHost), repairHost);
+    try {
+      await member.revisionTimes.open();
+      member.#repairs = await readRepairs({ fs: options.fs, dataDir: member.#parts.disk.dataDir });
+      onOpened(member.#peers.handle, member);
+      await member.#begin();
+    } catch (error) {
+      await member.stop();
+      throw error;
+    }
+    return member;
+  }
+
+  private constructor(parts: MemberParts, repairHost: RepairHost) {
+    this.#parts = parts;
+    const { options, disk, opened, cluster } = parts;
+    const { clock } = options;
+    this.id = disk.log.memberId;
+    this.clusterId = disk.log.clusterId;
+    this.#log = new MemberLog(options, { memberId: this.id, clusterId: this.clusterId });
+    this.cluster = cluster;
+    this.store = opened;
+    this.requests = new RequestObserver({ ...options, auth: opened.auth });
+    this.quota = new Quota(options.quotaBytes, () => opened.buffered.stat().sizeBytes);
+    this.#ids = new ProposalIds({ memberId: this.id, wallMs: clock.wallMs() });
+    this.maintenance = this.#wireMaintenance();
+    this.#received = new ReceivedStores(installContext(options, disk.dataDir), disk.position.index);
+    const probe = () => this.#peers.probe();
+    this.#history = wireHistory(parts, { consensus: () => this.consensus, probe });
+    this.#peers = this.#wirePeers();
+    this.#leadership = this.#wireLeadership();
+    this.#raft = wireRaftNode(parts, () => this.consensus.wake());
+    this.consensus = this.#wireConsensus();
+    this.revisionTimes = RevisionTimes.of(parts, this.consensus);
+    this.watchTokens = new WatchTokens(parts, this.consensus.reads);
+    this.#leases = new LeaseAuthority(parts, this.consensus);
+    this.#noSpace = new NoSpaceAlarm(this.consensus.proposer, opened.alarms, this.id);
+    this.#applyStats = new ApplyMetrics(options, this.#log);
+    this.applyLoop = this.#wireApplyLoop();
+    this.#membership = wireMembership({
+      member: options,
+      id: this.id,
+      cluster,
+      consensus: this.consensus,
+      ids: this.#ids,
+      peers: this.#peers,
+      storageVersion: () => this.maintenance.storageVersion(),
+      setStorageVersion: (version) => this.maintenance.setStorageVersion(version),
+    });
+    const { consensus } = this;
+    this.#transfer = new LeaderTransfer({ ...options, consensus, cluster, peers: this.#peers });
+    this.#duties = wireLeaderDuties({
+      id: this.id,
+      member: options,
+      opened,
+      cluster,
+      consensus,
+      transfer: this.#transfer,
+      isRefused: (id) => this.#history.guard.refuses(id),
+      isEntryUnfinished: () => this.applyLoop.isEntryUnfinished,
+      onLeaseExpiry: (expiry) => this.requests.leaseExpired(expiry),
+    });
+    this.#snapshots = wireSnapshots({
+      parts,
+      consensus: this.consensus,
+      applyLoop: this.applyLoop,
+      peers: this.#peers,
+      received: this.#received,
+    });
+    this.#openStreams = new OpenStreams({
+      clock,
+      electionTimeoutMs: options.electionTimeoutMs,
+      hasLeader: () => this.consensus.node.leader !== 0n,
+    });
+    this.#passwords = new Passwords(options.auth?.bcryptCost ?? authLimits.bcryptCost);
+    const services = this.#wireServices();
+    ({ grpc: this.grpc, gateway: this.gateway, local: this.local } = services);
+    this.callLimits = services.callLimits;
+    this.#scrub = this.#wireScrubber(repairHost);
+    this.#log.opened(parts);
+  }
+
+  /** The first error that showed the store to be corrupt; undefined while it counts as intact. */
+  get corruption(): Error | undefined {
+    return this.#parts.corruption.error;
+  }
+
+  /**
+   * Takes the error of a read of the store that no request depends on. If it is corruption, the
+   * member notes it and serves on until it can be repaired. Other errors are ignored.
+   */
+  noticeCorruption(error: unknown): void {
+    this.#parts.corruption.notice(error);
+  }
+
+  /** The past repairs of this member's store, oldest first. */
+  get repairs(): readonly PastRepair[] {
+    return this.#repairs;
+  }
+
+  /**
+   * Stops gracefully: requests in flight are answered or fail with "server stopped". Idempotent.
+   * @param drained the member stays open until this settles, for requests that its host serves
+   */
+  stop(drained?: Promise<unknown>): Promise<void> {
+    this.#stopping ??= this.#stop(drained);
+    return this.#stopping;
+  }
+
+  /** Call it from `onOpened`, before the first entry is applied. A member has one observer. */
+  observe(create: (parts: MemberParts) => EntryObserver): void {
+    this.#observer = create(this.#parts);
+  }
+
+  status(): StatusFacts {
+    const { opened, cluster } = this.#parts;
+    return statusFacts({
+      node: this.consensus.node,
+      applyLoop: this.applyLoop,
+      alarms: opened.alarms,
+      cluster,
+      quota: this.quota,
+      size: opened.buffered.stat(),
+      storageVersion: this.maintenance.storageVersion(),
+    });
+  }
+
+  /** The counters of the member's parts since the start. */
+  counts() {
+    return {
+      leaderChanges: this.#leadership.changes,
+      slowApplies: this.#applyStats.slow,
+      expiredLeases: this.#duties.expirer.expired,
+      lateHeartbeats: this.consensus.lateHeartbeats,
+      learnerPromotions: this.#membership.membership.promotions,
+      snapshotsInstalling: this.#snapshots.installer.isInstalling ? 1 : 0,
+      lastScrubMs: this.#scrub.scrubber.lastSuccessMs,
+      refusedPeers: this.#history.guard.refusedCount,
+      divergedPeers: this.#history.divergence.differingCount,
+      walWriteBytes: this.#parts.disk.log.writes.bytes,
+    };
+  }
+
+  async #begin(): Promise<void> {
+    const { options, disk, opened } = this.#parts;
+    const { walDirectory } = disk.dataDir;
+    const engineDirectory = () => opened.engineDirectory;
+    this.#removalWatch = new RemovalWatch({ ...options, walDirectory, engineDirectory });
+    this.#peers.connect(disk.remotes);
+    this.#peers.membersChanged(this.cluster.members());
+    this.consensus.start();
+    this.consensus.campaignIfAlone();
+    const { node, requestTimeoutMs } = this.consensus;
+    this.#reminder = options.clock.every(requestTimeoutMs, () =>
+      this.#log.unpublished(requestTimeoutMs, {
+        hasLeader: node.leader !== 0n,
+        committedIndex: node.committedIndex,
+        appliedIndex: this.applyLoop.appliedIndex,
+      }),
+    );
+    // The others take a member that has published, but has no entry of a leader, for emptied.
+    await this.#history.led;
+    await this.#membership.publisher.publishAttributes({
+      id: this.id,
+      name: options.name,
+      clientUrls: options.advertiseClientUrls,
+    });
+    this.#reminder.clear();
+    this.revisionTimes.start();
+    this.#log.published(requestTimeoutMs);
+    await this.#scrub.scrubber.start();
+  }
+
+  /** The other members no longer answer, so calls that wait for them would only delay the stop. */
+  #removed(): void {
+    this.#log.removed();
+    this.#parts.options.onRemoved();
+    this.#leases.stop();
+    this.consensus.refuse();
+  }
+
+  async #stop(drained: Promise<unknown> | undefined): Promise<void> {
+    const { publisher, versions, changes, downgrades } = this.#membership;
+    this.#log.closing();
+    this.#reminder?.clear();
+    this.#removalWatch?.stop();
+    publisher.stop();
+    versions.stop();
+    downgrades.stop();
+    changes.stop();
+    this.#duties.stop();
+    this.maintenance.stop();
+    this.#openStreams.stop();
+    this.#scrub.repairExit.stop();
+    const scrubEnded = this.#scrub.scrubber.stop();
+    await Promise.all([this.grpc.drain(), this.gateway.drain(), drained, scrubEnded]);
+    this.#passwords.close();
+    this.#leases.stop();
+    await this.#observer?.stop();
+    await this.#transfer.handOver();
+    await this.consensus.stop();
+    this.applyLoop.stop();
+    await this.revisionTimes.close();
+    await this.#raft.backlog.stop();
+    await this.requests.close();
+    await this.#snapshots.compactor.stop();
+    await this.#snapshots.installer.stop();
+    await this.#peers.stop();
+    await this.#received.close();
+    await this.store.store.beforeStop();
+    await closeMember(this.#parts);
+    this.#log.closed();
+  }
+
+  #wirePeers(): PeerLink {
+    const { options, disk, opened, cluster } = this.#parts;
+    const common = {
+      member: options,
+      id: this.id,
+      cluster,
+      opened,
+      context: installContext(options, disk.dataDir),
+      consensus: () => this.consensus,
+      onCorruption: (error: Error) => {
+        this.noticeCorruption(error);
+        const reason = "this leader can't read its store to send it";
+        this.#transfer.yieldLeadership(reason, { error: error.message }).catch(options.onFault);
+      },
+    };
+    return new PeerLink({
+      ...common,
+      donor: new StoreDonor({
+        ...common,
+        position: () => this.#parts.position.current,
+        history: () => this.#parts.history.build(),
+        corruption: () => this.corruption,
+      }),
+      received: this.#received,
+      guard: this.#history.guard,
+      membership: () => this.#membership.membership,
+      storageVersion: () => this.maintenance.storageVersion(),
+      onRemoved: () => this.#removed(),
+    });
+  }
+
+  #wireLeadership(): Leadership {
+    const { options, opened } = this.#parts;
+    return new Leadership({
+      opened,
+      electionTimeoutMs: options.electionTimeoutMs,
+      consensus: () => this.consensus,
+      membership: () => this.#membership,
+      leases: () => this.#leases,
+    });
+  }
+
+  #wireMaintenance(): StoreMaintenance {
+    const { options, opened, disk } = this.#parts;
+    return new StoreMaintenance({
+      member: options,
+      opened,
+      snapDirectory: disk.dataDir.snapDirectory,
+      onScanError: (error) => this.noticeCorruption(error),
+    });
+  }
+
+  #wireScrubber({ archive }: RepairHost): ScrubParts {
+    const peers = {
+      isConnected: (id: MemberId) => this.#peers.connectedSinceMs(id) !== undefined,
+      handOver: () => this.#transfer.handOver(),
+    };
+    return wireScrubber(this.#parts, peers, archive);
+  }
+
+  #wireConsensus(): Consensus {
+    const { options, disk, cluster } = this.#parts;
+    return new Consensus({
+      node: this.#raft.node,
+      ids: this.#ids,
+      clock: options.clock,
+      log: disk.log.wal,
+      heartbeatIntervalMs: options.heartbeatIntervalMs,
+      electionTimeoutMs: options.electionTimeoutMs,
+      initialElectionTickAdvance: options.initialElectionTickAdvance,
+      requestBytesMax: options.requestBytesMax,
+      queuedBytesMax: options.proposalsQueuedBytesMax,
+      apply: (entries) => this.applyLoop.push(entries),
+      onLogging: (entries) => this.#parts.opened.watchHub.readAhead(writtenKeys(entries)),
+      send: (messages) => this.#peers.send(messages),
+      isSnapshotAhead: (id) => this.#peers.isSnapshotAhead(id),
+      onTick: (lateMs) => options.metrics.histograms.eventLoopDelay.observe(lateMs / 1000),
+      onLateHeartbeat: (to, exceededMs) => this.#log.lateHeartbeat(to, exceededMs),
+      snapshots: {
+        save: (snapshot) => {
+          this.#membership.changes.snapshotCame();
+          return this.#snapshots.installer.save(snapshot);
+        },
+        install: async (snapshot, stop) => {
+          await this.#snapshots.installer.install(snapshot, stop);
+          this.#membership.publisher.repeat();
+        },
+      },
+      onSoftState: (state) => this.#leadership.softStateChanged(state),
+      onFault: options.onFault,
+      connectedSinceMs: (id) => this.#peers.connectedSinceMs(id),
+      members: () => cluster.members().map(({ id }) => id),
+    });
+  }
+
+  #wireApplyLoop(): ApplyLoop {
+    const { options, disk, opened, cluster, position, history } = this.#parts;
+    const applier = wireApplier(this.#parts, {
+      quota: this.quota,
+      log: this.#log,
+      maintenance: this.maintenance,
+      onQuotaExceeded: () => this.#noSpace.raise(),
+    });
+    return new ApplyLoop({
+      clock: options.clock,
+      consistentIndex: disk.position.index,
+      consistentTerm: disk.position.term,
+      prepare: (proposal, consumer) => applier.prepare(proposal, consumer),
+      apply: (proposal, index, consumer) => applier.apply(proposal, index, consumer),
+      takeOwner: (high, low) => this.consensus.proposer.take(high, low),
+      refuse: (owner, error) => this.#noSpace.refuse(owner, error),
+      applyConfChange: (change) =>
+        applyConfChange(
+          {
+            id: this.id,
+            cluster,
+            opened,
+            peers: this.#peers,
+            consensus: this.consensus,
+            changes: this.#membership.changes,
+            learnersMax: options.learnersMax,
+            clock: options.clock,
+            logger: options.logger,
+            onRemoved: () => this.#removed(),
+          },
+          change,
+        ),
+      onEmptyEntry: (entry) => {
+        this.#membership.changes.emptyEntry(entry);
+        this.#leadership.termBegan(entry.term);
+      },
+      onEntry: (entry) => {
+        this.#observer?.onEntry(entry);
+        position.current = entry;
+        history.applying(entry, opened.store.currentRevision);
+      },
+      ...applyPauses(opened, this.quota.quotaBytes, () => this.consensus.node.isLeader),
+      onApplied: (index) => {
+        this.#history.applied();
+        this.revisionTimes.applied();
+        this.consensus.applied(index);
+        this.#membership.changes.retry();
+        if (this.consensus.node.leader === 0n) this.consensus.campaignIfAlone();
+        this.#snapshots.compactor.applied(index);
+      },
+      onOutcome: (proposal, response, tookMs) =>
+        this.#applyStats.outcome(proposal, response, tookMs),
+      onFault: (error) => opened.buffered.fail(error),
+    });
+  }
+
+  #wireServices(): WiredServices {
+    const { options, opened, header, position } = this.#parts;
+    return wireServices({
+      member: options,
+      memberId: this.id,
+      opened,
+      header,
+      quota: this.quota,
+      ids: this.#ids,
+      membership: this.#membership.membership,
+      downgrades: this.#membership.downgrades,
+      consensus: this.consensus,
+      leases: this.#leases,
+      term: () => position.current.term,
+      history: this.watchTokens,
+      status: () => this.status(),
+      defragment: () => this.maintenance.defragment(),
+      moveLeader: (target) => this.#transfer.moveTo(target),
+      snapshots: this.maintenance,
+      onQuotaExceeded: (refuse) => this.#noSpace.raise(refuse),
+      hook: this.requests,
+      openStreams: this.#openStreams,
+      passwords: this.#passwords,
+      diagnostics: (parts) =>
+        new DiagnosticsService({
+          ...parts,
+          opened,
+          clock: options.clock,
+          reads: this.consensus.reads,
+          times: this.revisionTimes,
+          traffic: this.requests.traffic,
+          engineName: options.engine.name,
+        }).methods(),
+    });
+  }
+}

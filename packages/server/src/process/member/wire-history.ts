@@ -1,0 +1,47 @@
+import { encodeHistory } from "../../data-dir/history/history.js";
+import { FOUNDING_TERM } from "../../data-dir/wal/records.js";
+import type { MemberParts } from "../../operations/boot/open-member.js";
+import type { Consensus } from "../../replication/consensus/consensus.js";
+import { DivergenceWatch } from "../../replication/consistency/divergence-watch.js";
+import { HistoryGuard } from "../../replication/link/history-guard.js";
+
+export interface HistoryParts {
+  readonly guard: HistoryGuard;
+  readonly divergence: DivergenceWatch;
+  /** Resolves once the member has applied a leader's entry, which is then in its WAL. */
+  readonly led: Promise<void>;
+  /** Call it after each batch of applied entries. */
+  applied(): void;
+}
+
+/** Compares the member's history with the others', and passes on what it gains. */
+export function wireHistory(
+  parts: MemberParts,
+  { consensus, probe }: { readonly consensus: () => Consensus; readonly probe: () => void },
+): HistoryParts {
+  const { options: member, disk, cluster, corruption, history: applied, publishedInLog } = parts;
+  const { memberId: id, history: logged, wal } = disk.log;
+  const onOutvoted = (error: Error) => corruption.outvoted(error);
+  const divergence = new DivergenceWatch({ ...member, cluster, applied, probe, onOutvoted });
+  const shared = { member, id, cluster, applied, logged, publishedInLog, consensus, divergence };
+  const guard = new HistoryGuard(shared);
+  let onLed = () => {};
+  const led = new Promise<void>((resolve) => {
+    onLed = resolve;
+  });
+  if (applied.term > FOUNDING_TERM) onLed();
+  return {
+    guard,
+    divergence,
+    led,
+    applied() {
+      if (!applied.takeNews()) return;
+      if (applied.term > FOUNDING_TERM) onLed();
+      // While it replays its WAL, the member learns nothing new.
+      if (applied.index < logged.index) return;
+      wal.saveHistory(encodeHistory(applied.build())).catch(member.onFault);
+      guard.compareAgain();
+      probe();
+    },
+  };
+}

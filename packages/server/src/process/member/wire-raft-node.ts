@@ -1,0 +1,41 @@
+import type { RawNode } from "@kvorum/raft";
+import { EntryReader } from "../../data-dir/wal/entry-reader.js";
+import type { MemberParts } from "../../operations/boot/open-member.js";
+import { ApplyBacklog } from "../../replication/consensus/log/apply-backlog.js";
+import { UnloadedEntries } from "../../replication/consensus/log/unloaded-entries.js";
+import {
+  confStateOf,
+  openRaftNode,
+  snapshotAt,
+} from "../../replication/consensus/open-raft-node.js";
+
+export interface RaftParts {
+  readonly node: RawNode;
+  readonly backlog: ApplyBacklog;
+}
+
+/**
+ * Creates the Raft core and the readers for entries that it no longer holds in memory.
+ * @param wake schedules the Ready loop
+ */
+export function wireRaftNode(parts: MemberParts, wake: () => void): RaftParts {
+  const { options, disk, cluster, position } = parts;
+  const confState =
+    disk.position.index > 0
+      ? confStateOf(cluster.members())
+      : (disk.log.confState ?? confStateOf([]));
+  const node: RawNode = openRaftNode({
+    member: options,
+    log: disk.log,
+    confState,
+    consistentIndex: disk.position.index,
+    snapshot: () => snapshotAt(position.current, cluster.members()),
+    unloaded: (low) => unloaded.from(low),
+    backlog: (low) => backlog.take(low),
+  });
+  const log = new EntryReader({ fs: options.fs, directory: disk.dataDir.walDirectory });
+  const { clock, logger } = options;
+  const unloaded = new UnloadedEntries({ node, log, wake, clock, logger });
+  const backlog = new ApplyBacklog({ node, log, wake, onFault: options.onFault });
+  return { node, backlog };
+}

@@ -1,0 +1,84 @@
+import { SEGMENT_BYTES } from "../../data-dir/limits.js";
+import { timedSnapStore } from "../../data-dir/snap-files/timed-snap-store.js";
+import { recordHistory } from "../../operations/boot/open-history.js";
+import type { MemberParts } from "../../operations/boot/open-member.js";
+import type { Consensus } from "../../replication/consensus/consensus.js";
+import { LaggingFollowers } from "../../replication/consensus/log/lagging-followers.js";
+import { LogCompactor } from "../../replication/consensus/log/log-compactor.js";
+import { SnapshotInstaller } from "../../replication/consensus/log/snapshot-installer.js";
+import type { Peers } from "../../replication/consensus/peers.js";
+import type { ApplyLoop } from "../../state-machine/apply/apply-loop.js";
+import { installContext } from "../../state-machine/store/install-snapshot.js";
+import type { ReceivedStores } from "../../state-machine/store/received-stores.js";
+
+export interface SnapshotsWiring {
+  readonly parts: MemberParts;
+  readonly consensus: Consensus;
+  readonly applyLoop: ApplyLoop;
+  readonly peers: Peers;
+  readonly received: ReceivedStores;
+}
+
+/** Both uses of snapshots: compacting the log, and installing the leader's snapshot. */
+export interface SnapshotParts {
+  readonly compactor: LogCompactor;
+  readonly installer: SnapshotInstaller;
+}
+
+/** Creates both parts. The compactor starts its purge timer. */
+export function wireSnapshots(wiring: SnapshotsWiring): SnapshotParts {
+  const { parts, consensus, applyLoop, peers, received } = wiring;
+  const { options, disk, opened, opening, cluster, position } = parts;
+  const { logger, walSegmentBytes = SEGMENT_BYTES } = options;
+  const { log, dataDir, backend } = disk;
+  const lagging = new LaggingFollowers({
+    member: options,
+    status: () => consensus.node.status(),
+    isConnected: (id) => peers.connectedSinceMs(id) !== undefined,
+    logBytesAfter: (index) =>
+      (1 + log.wal.segmentsBetween(index, Number.POSITIVE_INFINITY)) * walSegmentBytes,
+    storeBytes: () => opened.buffered.stat().sizeInUseBytes,
+  });
+  const compactor = new LogCompactor(
+    {
+      member: options,
+      node: consensus.node,
+      wal: log.wal,
+      snaps: timedSnapStore(options, dataDir.snapDirectory),
+      isPersistent: backend.capabilities.persistent,
+      isLogNeeded: () => peers.needsLog(),
+      spareFollowers: (wanted) => lagging.spare(wanted),
+      storeSegments: () => Math.ceil(opened.buffered.sizes.heldBytes / walSegmentBytes),
+      proposedBytes: () => consensus.proposer.keptBytes,
+      flush: () => opened.buffered.flush(),
+      applied: () => position.current,
+      confState: () => consensus.node.status().confState,
+      membership: () => ({
+        members: cluster.members(),
+        removed: cluster.removed(),
+        clusterVersion: cluster.version === "" ? undefined : cluster.version,
+      }),
+    },
+    log.compacted.index,
+  );
+  const installer = new SnapshotInstaller({
+    context: installContext(options, dataDir),
+    received,
+    opened,
+    opening,
+    cluster,
+    clock: options.clock,
+    logger,
+    applyLoop,
+    compactor,
+    // A new member knows no other yet, and without streams it can't keep up with a busy leader.
+    onBegin: (members) => peers.connect(members),
+    onPosition: (taken, history) => {
+      position.current = taken;
+      parts.history.replace(taken, history);
+    },
+    onContent: () => recordHistory(parts),
+    onMembers: () => peers.membersChanged(cluster.members()),
+  });
+  return { compactor, installer };
+}

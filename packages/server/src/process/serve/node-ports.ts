@@ -1,0 +1,217 @@
+import type { RequestListener } from "node:http";
+import { hostname } from "node:os";
+import type { V2Api } from "../../api/v2/v2-api.js";
+import { StartingHandler } from "../../replication/peer/http/starting-handler.js";
+import type { Config } from "../../shared/config/config.js";
+import {
+  type ClientHttpOptions,
+  createClientHttp,
+  createMetricsHttp,
+} from "../../shared/http/client-http.js";
+import type { HealthOptions } from "../../shared/http/health.js";
+import type { NodeHealth } from "../../shared/http/node-health.js";
+import type { Pages } from "../../shared/http/page.js";
+import type { Logger } from "../../shared/observe/logger.js";
+import type { Metrics } from "../../shared/observe/metrics.js";
+import { bindClients, bindPeers, type Listening, tlsFields } from "../listen/bind-listeners.js";
+import { type ConnectionLimit, connectionLimitOfProcess } from "../listen/connection-limit.js";
+import type { PeerListener } from "../listen/peer-listener.js";
+import type { Member } from "../member/member.js";
+import { healthOf } from "./member-health.js";
+import { memoryBudgetsOf, memoryCountsOf, sharedMemoryBytes } from "./memory-budgets.js";
+import type { NodeRepair } from "./repair-at-start.js";
+import type { MemberUi } from "./ui-of-member.js";
+
+export interface NodePortsOptions {
+  readonly config: Config;
+  readonly logger: Logger;
+  /** As /debug/vars may show it to anybody: without secrets. */
+  readonly commandLine: readonly string[];
+  readonly repair: NodeRepair;
+}
+
+/** What answers on the node's ports; undefined: switched off. */
+export interface Served {
+  readonly member: Member;
+  readonly metrics: Metrics;
+  readonly v2: V2Api | undefined;
+  readonly ui: MemberUi | undefined;
+}
+
+const SERVING = {
+  plain: "serving client traffic insecurely; this is strongly discouraged!",
+  tls: "serving client traffic securely",
+} as const;
+
+/**
+ * A node's ports, and what they serve at each stage of its start. Connections to a port that
+ * serves nothing yet wait.
+ *
+ * ```
+ *              peers                metrics    clients
+ *  bound       -                    -          -
+ *  converting  -                    probes     -
+ *  repairing   a donor's store      probes     probes
+ *  opened      all                  all        as before
+ *  serving     all                  all        all
+ * ```
+ */
+export class NodePorts {
+  /** The client and metrics ports. */
+  readonly listening: readonly Listening[];
+  readonly #options: NodePortsOptions;
+  readonly #peerPorts: readonly PeerListener[];
+  readonly #connectionLimit: ConnectionLimit;
+  readonly #starting: StartingHandler;
+  #servesPeers = false;
+  #metricsPages: Pages | undefined;
+
+  /** @throws StartError naming the address; no port stays bound then */
+  static async bind(options: NodePortsOptions): Promise<NodePorts> {
+    const { config, logger } = options;
+    const { connections } = memoryCountsOf(sharedMemoryBytes());
+    const connectionLimit = connectionLimitOfProcess(logger, connections);
+    const binding = { config, logger, connectionLimit };
+    const peerPorts = await bindPeers(binding);
+    const listening = await bindClients(binding).catch((error: unknown) => {
+      for (const port of peerPorts) port.close();
+      throw error;
+    });
+    return new NodePorts(options, { peerPorts, listening, connectionLimit });
+  }
+
+  private constructor(
+    options: NodePortsOptions,
+    bound: {
+      readonly peerPorts: readonly PeerListener[];
+      readonly listening: readonly Listening[];
+      readonly connectionLimit: ConnectionLimit;
+    },
+  ) {
+    this.#options = options;
+    this.listening = bound.listening;
+    this.#peerPorts = bound.peerPorts;
+    this.#connectionLimit = bound.connectionLimit;
+    this.#starting = new StartingHandler(() => options.repair.running?.inbox);
+    if (options.config.featureGates.InitialCorruptCheck) this.#servePeers(this.#starting.handle);
+  }
+
+  get hasSpareDescriptors(): boolean {
+    return this.#connectionLimit.hasPlenty;
+  }
+
+  /** The web console's URL on the first TCP port that serves HTTP. */
+  get uiUrl(): string | undefined {
+    const port = this.listening.find(
+      ({ serves, listener }) =>
+        serves.endsWith("http") && /^(\[.*\]|[\d.]+):\d+$/.test(listener.address),
+    );
+    if (port === undefined) return undefined;
+    const address = port.listener.address.replace(/^(0\.0\.0\.0|\[::\]):/, "127.0.0.1:");
+    return `${port.security.includes("plain") ? "http" : "https"}://${address}/ui/`;
+  }
+
+  /**
+   * Starts before the member serves, as in etcd. The member may wait minutes for a quorum or a large
+   * snapshot, and an unanswered liveness probe would get it killed every time. A later call
+   * replaces the responses.
+   */
+  serveMetrics(node: NodeHealth, metrics: Metrics): void {
+    const isFirst = this.#metricsPages === undefined;
+    this.#metricsPages = createMetricsHttp(this.#healthOptions(node, metrics));
+    const http: Pages = (request, response) => this.#metricsPages?.(request, response);
+    for (const { listener, serves } of this.listening) {
+      if (isFirst && serves === "metrics") listener.serve({ grpc: undefined, http });
+    }
+  }
+
+  /** Call it at most once, before `serveOpened`. */
+  serveWhileRepairing(metrics: Metrics): void {
+    const { repair } = this.#options;
+    const node = repair.health(() => metrics.text());
+    this.#servePeers(this.#starting.handle);
+    this.serveMetrics(node, metrics);
+    const pages = this.#clientPages(this.#healthOptions(node, metrics), {
+      gateway: repair.defer,
+      v2: repair.defer,
+      ui: repair.defer,
+      // The member checks the deferred requests again.
+      refusesCommonNames: () => false,
+    });
+    for (const { listener, serves } of this.listening) {
+      if (serves.endsWith("http")) listener.serveEarly(pages);
+    }
+  }
+
+  serveOpened(served: Pick<Served, "member" | "metrics">, peerHandler: RequestListener): void {
+    const { logger } = this.#options;
+    this.#starting.handOver(peerHandler);
+    this.#servePeers(peerHandler);
+    for (const { address } of this.#peerPorts) logger.info("serving peer traffic", { address });
+    this.serveMetrics(this.#healthOf(served), served.metrics);
+  }
+
+  serveClients(served: Served): void {
+    const { config, logger, repair } = this.#options;
+    const { member, metrics, v2, ui } = served;
+    const pages = this.#clientPages(this.#healthOptions(this.#healthOf(served), metrics), {
+      gateway: config.grpc.gateway ? member.gateway.pages : undefined,
+      v2: v2?.pages,
+      ui: ui?.pages,
+      largeRequestsBytesMax: memoryBudgetsOf(sharedMemoryBytes()).calls,
+      refusesCommonNames: () =>
+        config.clientTls.clientCertAuth && config.grpc.gateway && member.store.auth.isEnabled,
+    });
+    if (config.clientTls.certFile !== undefined || config.clientTls.keyFile !== undefined) {
+      logger.info("starting with client TLS", tlsFields(config.clientTls));
+    }
+    for (const { listener, serves, security } of this.listening) {
+      if (serves === "metrics") continue;
+      logger.info("ready to serve client requests");
+      listener.serve({
+        grpc: serves === "http" ? undefined : member.grpc,
+        http: serves === "grpc" ? undefined : pages,
+      });
+      for (const kind of security) {
+        logger.info(SERVING[kind], { traffic: serves, address: listener.address });
+      }
+    }
+    repair.resume(pages);
+  }
+
+  /** Ends every connection of the node at once. */
+  close(): void {
+    for (const { listener } of this.listening) listener.close();
+    for (const port of this.#peerPorts) port.close();
+  }
+
+  #servePeers(handler: RequestListener): void {
+    if (!this.#servesPeers) for (const port of this.#peerPorts) port.serve(handler);
+    this.#servesPeers = true;
+  }
+
+  #clientPages(
+    health: HealthOptions,
+    parts: Pick<
+      ClientHttpOptions,
+      "gateway" | "v2" | "ui" | "refusesCommonNames" | "largeRequestsBytesMax"
+    >,
+  ): Pages {
+    const { http, listen, clustering } = this.#options.config;
+    const { corsOrigins, hostWhitelist } = http;
+    const urls = [...listen.clientUrls, ...clustering.advertiseClientUrls];
+    const ownHosts = [hostname(), ...urls.map(({ host }) => host)];
+    return createClientHttp({ ...health, ...parts, corsOrigins, hostWhitelist, ownHosts });
+  }
+
+  #healthOf({ member, metrics }: Pick<Served, "member" | "metrics">): NodeHealth {
+    const { commandLine } = this.#options;
+    return healthOf(member, { commandLine, metricsText: () => metrics.text() });
+  }
+
+  #healthOptions(node: NodeHealth, metrics: Metrics): HealthOptions {
+    const { config, logger } = this.#options;
+    const { requestTimeoutMs } = config.raft;
+    return { node, requestTimeoutMs, counters: metrics.labelled, logger };
+  }
+}

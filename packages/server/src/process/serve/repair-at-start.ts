@@ -1,0 +1,83 @@
+// What a node adds to the repair of its member's store: sources, and showing that it goes on.
+
+import type { RepairHost, RunningRepair } from "../../operations/repair/open-or-repair.js";
+import type { Config } from "../../shared/config/config.js";
+import { parseInitialCluster } from "../../shared/config/initial-cluster.js";
+import { hrefsOf } from "../../shared/config/listen-url.js";
+import type { NodeHealth } from "../../shared/http/node-health.js";
+import type { PageRequest, PageResponse, Pages } from "../../shared/http/page.js";
+import { respondError } from "../../shared/http/respond.js";
+import { serverLimits } from "../../shared/limits.js";
+import { publicReason } from "../../shared/observe/repair-metrics.js";
+import type { ConversionDisplay } from "./convert-at-start.js";
+import { healthWhileConverting } from "./member-health.js";
+
+export interface NodeRepairOptions {
+  readonly config: Config;
+  readonly archive: RepairHost["archive"];
+  readonly display: ConversionDisplay | undefined;
+  /** Called once, when the first repair begins. The node must then serve its ports. */
+  readonly onBegin: () => void;
+}
+
+export class NodeRepair implements RepairHost {
+  readonly peerUrls: readonly string[];
+  readonly archive: RepairHost["archive"];
+  readonly #options: NodeRepairOptions;
+  readonly #waiting = new Map<PageRequest, PageResponse>();
+  #running: RunningRepair | undefined;
+  #hasBegun = false;
+
+  constructor(options: NodeRepairOptions) {
+    this.#options = options;
+    this.archive = options.archive;
+    // A member that has a WAL starts with any --initial-cluster, also an invalid one.
+    const parsed = parseInitialCluster(options.config.clustering.initialCluster);
+    const members = parsed.kind === "ok" ? parsed.members : [];
+    this.peerUrls = members.flatMap(({ peerUrls }) => hrefsOf(peerUrls));
+  }
+
+  /** The repair that is going on. */
+  get running(): RunningRepair | undefined {
+    return this.#running;
+  }
+
+  readonly onRepair = (repair: RunningRepair | undefined): void => {
+    const { config, display, onBegin } = this.#options;
+    const isNew = this.#running === undefined;
+    this.#running = repair;
+    if (!this.#hasBegun) onBegin();
+    this.#hasBegun = true;
+    const store = `the store of ${config.member.dataDir}`;
+    if (repair === undefined) display?.show("finished", `The repair of ${store} has ended`);
+    else if (isNew) display?.show("begun", `Repairing ${store}: ${repair.reason}`);
+    else display?.show("running", `Repairing: ${repair.status}`);
+  };
+
+  /** Alive, so that a liveness probe does not kill the process, but not ready. */
+  health(metricsText: () => Promise<string>): NodeHealth {
+    const whyNotReady = (): string => {
+      const repair = this.#running;
+      if (repair === undefined) return "the store was repaired, and the member is starting";
+      return `the store is being repaired (${publicReason(repair.reason)}): ${repair.status}`;
+    };
+    const linearizableRead = () => Promise.reject(new Error(whyNotReady()));
+    return { ...healthWhileConverting(metricsText), linearizableRead };
+  }
+
+  /** For the requests that need the member. They wait, as connections do at any start. */
+  readonly defer: Pages = (request, response) => {
+    if (this.#waiting.size >= serverLimits.earlyConnectionsMax) {
+      respondError(response, 503, "this member is repairing its store");
+      return;
+    }
+    this.#waiting.set(request, response);
+    response.on("close", () => this.#waiting.delete(request));
+  };
+
+  /** Passes the deferred requests on. */
+  resume(pages: Pages): void {
+    for (const [request, response] of this.#waiting) pages(request, response);
+    this.#waiting.clear();
+  }
+}

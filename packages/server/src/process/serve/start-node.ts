@@ -1,0 +1,251 @@
+import type { RequestListener } from "node:http";
+import { etcdserverpb, healthpb, kvorumpb, v3electionpb, v3lockpb } from "@kvorum/api";
+import { lockDirectory, reserveSpace } from "@kvorum/backends";
+import { hexId, messageOf } from "@kvorum/base";
+import { nodeClock, nodeFileSystem } from "@kvorum/base/node";
+import { openRequestOutputs } from "../../operations/diagnostics/open-outputs.js";
+import type { RequestOutputs } from "../../operations/diagnostics/request-observer.js";
+import type { MemberOptions } from "../../replication/member-options.js";
+import type { Config, TlsConfig } from "../../shared/config/config.js";
+import type { ListenUrl } from "../../shared/config/listen-url.js";
+import type { Logger } from "../../shared/observe/logger.js";
+import { createMetrics, type Metrics } from "../../shared/observe/metrics.js";
+import { StartError } from "../../shared/start-error.js";
+import { settleAutoTls } from "../../shared/tls/auto-tls.js";
+import type { Member } from "../member/member.js";
+import { type ChosenEngine, chooseEngine, type EngineObjects } from "./choose-engine.js";
+import type { ConversionDisplay } from "./convert-at-start.js";
+import { healthWhileConverting } from "./member-health.js";
+import { memberOptionsOf } from "./member-options-of.js";
+import { budgetUseOf, factsOf, statsOf } from "./member-stats.js";
+import { memoryBudgetsOf, sharedMemoryBytes } from "./memory-budgets.js";
+import { NodePorts, type Served } from "./node-ports.js";
+import { NodeRepair } from "./repair-at-start.js";
+import { StartLog } from "./start-log.js";
+import { startMember } from "./start-member.js";
+import { uiOfMember } from "./ui-of-member.js";
+import { openV2 } from "./v2-of-member.js";
+import { warnOfStored } from "./warn-of-stored.js";
+
+/** A node as the `kvorum` executable runs it: a member, its listeners and its pages. */
+export interface RunningNode {
+  readonly member: Member;
+  /** "host:port" of each client listener. */
+  readonly addresses: readonly string[];
+  /** Graceful; idempotent. */
+  stop(): Promise<void>;
+}
+
+export interface NodeOptions {
+  readonly config: Config;
+  readonly logger: Logger;
+  /** As /debug/vars may show it to anybody: without secrets. */
+  readonly commandLine: readonly string[];
+  /** The log or the engine failed: the process must end. */
+  readonly onFault: (error: unknown) => void;
+  /** The member was removed from its cluster for good: the node should be stopped. */
+  readonly onRemoved: () => void;
+  /** Gives up the start. */
+  readonly signal?: AbortSignal | undefined;
+  /** Where the data directory is; absent: on this machine's disk. */
+  readonly disk?: Pick<MemberOptions, "fs" | "lockDirectory" | "isEphemeral">;
+  readonly engines?: EngineObjects;
+  readonly conversionDisplay?: ConversionDisplay;
+}
+
+/** A node that has just started, with what a banner says of it. */
+export interface StartedNode extends RunningNode {
+  /** The engine in use and its settings. */
+  readonly engine: string;
+  /** The URL of the web console; undefined if no TCP port serves it. */
+  readonly uiUrl: string | undefined;
+}
+
+/** Time that a stopping node gives its clients to end their calls; then they are cut off. */
+const DRAIN_MAX_MS = 5_000;
+/**
+ * The same for the other members; a leader still needs them after that, to hand over leadership.
+ */
+const PEERS_MAX_MS = 15_000;
+/**
+ * How long a stopping member stays open for HTTP requests. It is shorter than `DRAIN_MAX_MS`, so a
+ * probe that waits for a lost quorum gets its error before it is cut off.
+ */
+const PAGES_MAX_MS = 1_000;
+
+/**
+ * Binds the listeners, starts the member, and serves.
+ * @throws StartError saying what failed, with which address or file, and what to do
+ */
+export async function startNode(given: NodeOptions): Promise<StartedNode> {
+  const { logger, disk = { fs: { ...nodeFileSystem, reserveSpace } } } = given;
+  const chosen = await chooseEngine({ ...given, fs: disk.fs });
+  const { engine } = chosen;
+  const startLog = new StartLog(given.config, logger);
+  await startLog.found(disk.fs);
+  const config = await withGeneratedCertificates(given);
+  const options = { ...given, config };
+  const backup =
+    config.backup &&
+    (await (
+      await import("../../operations/backup/node-backup.js")
+    ).openBackup(config.backup, logger));
+  const repair = new NodeRepair({
+    config,
+    archive: backup?.repairSource,
+    display: given.conversionDisplay,
+    onBegin: () => ports.serveWhileRepairing(metrics),
+  });
+  const ports: NodePorts = await NodePorts.bind({ ...options, repair });
+  let member: Member | undefined;
+  let outputs: RequestOutputs | undefined;
+  const budgets = memoryBudgetsOf(sharedMemoryBytes(), config.backend.cacheBytes);
+  const metrics: Metrics = createMetrics({
+    services: SERVICES,
+    extensive: config.metrics.extensive,
+    featureGates: config.featureGates,
+    clock: nodeClock,
+    families: backup?.families,
+    stats: () => (member === undefined ? {} : statsOf(member)),
+    budgets: () => (member === undefined ? [] : budgetUseOf(member, budgets)),
+    facts: () => factsOf(member, { engine: engine.name, repairing: repair.running?.reason }),
+  });
+  const { onFault, onRemoved, signal } = options;
+  try {
+    const { version: nodeVersion, platform, arch: architecture } = process;
+    await startLog.starting(disk.fs, { nodeVersion, platform, architecture }, chosen.label);
+    const parts = { ...disk, engine, metrics, logger, onFault, onRemoved, signal };
+    const hasSpareDescriptors = () => ports.hasSpareDescriptors;
+    outputs = await openRequestOutputs(config.diagnostics, { logger, metrics });
+    const onOpened = (opened: Member, peerHandler: RequestListener): void => {
+      member = opened;
+      member.requests.attach(outputs!);
+      backup?.attach(opened);
+      ports.serveOpened({ member, metrics }, peerHandler);
+    };
+    const memberOptions = memberOptionsOf(config, { ...parts, hasSpareDescriptors });
+    await convertIfNeeded(options, { chosen, memberOptions, ports, repair });
+    member = await startMember(memberOptions, onOpened, repair);
+  } catch (error) {
+    ports.close();
+    await outputs?.close();
+    if (error instanceof StartError && error.level === "error") throw error;
+    throw new StartError("discovery failed", explained(error), { cause: error });
+  }
+  const v2 = config.http.servesV2 ? await openV2(member, config, logger) : undefined;
+  // The page asks by the API in JSON.
+  const servesUi = config.http.servesUi && config.grpc.gateway;
+  const metricsText = () => metrics.text();
+  const ui = servesUi ? uiOfMember({ member, config, logger, metricsText }) : undefined;
+  warnOfStored(member, config, logger);
+  ports.serveClients({ member, metrics, v2, ui });
+  startLog.serving(hexId(member.id));
+  const uiUrl = ui && ports.uiUrl;
+  return { ...running({ member, v2, ui }, ports), engine: chosen.label, uiUrl };
+}
+
+/** Runs once the ports are bound and the flags are checked, so a start that must fail converts nothing. */
+async function convertIfNeeded(
+  options: NodeOptions,
+  start: {
+    readonly chosen: ChosenEngine;
+    readonly memberOptions: MemberOptions;
+    readonly ports: NodePorts;
+    readonly repair: NodeRepair;
+  },
+): Promise<void> {
+  const { config, engines, conversionDisplay: display } = options;
+  const { chosen, memberOptions, repair } = start;
+  if (chosen.convertFrom === undefined && !chosen.adopts) return;
+  const { metrics } = memberOptions;
+  start.ports.serveMetrics(
+    healthWhileConverting(() => metrics.text()),
+    metrics,
+  );
+  if (chosen.convertFrom === undefined) {
+    const { adoptAtStart } = await import("./adopt-at-start.js");
+    return adoptAtStart(memberOptions, { config, display });
+  }
+  const { convertAtStart } = await import("./convert-at-start.js");
+  await convertAtStart(memberOptions, {
+    config,
+    stored: chosen.convertFrom,
+    engines,
+    display,
+    repair,
+  });
+}
+
+/** Plug'n'Play replaces Node's file handles by its own, which can't sync. */
+function explained(error: unknown): string {
+  const message = messageOf(error);
+  if (process.versions.pnp === undefined || !message.includes("not implemented")) return message;
+  return `${message} Yarn's Plug'n'Play can't sync files: set "nodeLinker: node-modules" in .yarnrc.yml`;
+}
+
+function running(
+  { member, v2, ui }: Pick<Served, "member" | "v2" | "ui">,
+  ports: NodePorts,
+): RunningNode {
+  const { listening } = ports;
+  const close = () => ports.close();
+  return {
+    member,
+    addresses: listening
+      .filter(({ serves }) => serves.startsWith("grpc"))
+      .map(({ listener }) => listener.address),
+    async stop() {
+      const pagesDrained = Promise.all(listening.map(({ listener }) => listener.drain()));
+      const closeClients = () => {
+        for (const { listener } of listening) listener.close();
+      };
+      const timers = [
+        nodeClock.after(DRAIN_MAX_MS, closeClients),
+        nodeClock.after(PEERS_MAX_MS, close),
+      ];
+      const patience = new Promise<void>((over) =>
+        timers.push(nodeClock.after(PAGES_MAX_MS, over)),
+      );
+      try {
+        v2?.stop();
+        ui?.stop();
+        await member.stop(Promise.race([pagesDrained, patience]));
+        await pagesDrained;
+      } finally {
+        for (const timer of timers) timer.clear();
+        close();
+      }
+    },
+  };
+}
+
+/** The configuration with the files of `--peer-auto-tls` and `--auto-tls` in it. */
+async function withGeneratedCertificates({ config, logger }: NodeOptions): Promise<Config> {
+  const { clientTls, peerTls, listen, member } = config;
+  const disk = { dataDir: member.dataDir, fs: nodeFileSystem, lock: lockDirectory };
+  const common = { ...disk, clock: nodeClock, logger };
+  const settle = (endpoint: "client" | "peer", tls: TlsConfig, listenUrls: readonly ListenUrl[]) =>
+    settleAutoTls({ ...common, config: tls, endpoint, listenUrls }).catch((cause: unknown) => {
+      const line = `failed to get ${endpoint} self-signed certs`;
+      throw new StartError(line, messageOf(cause), { cause });
+    });
+  return {
+    ...config,
+    peerTls: await settle("peer", peerTls, listen.peerUrls),
+    clientTls: await settle("client", clientTls, [...listen.clientUrls, ...listen.clientHttpUrls]),
+  };
+}
+
+/** Every service that is served, for the metrics' lines. */
+const SERVICES = [
+  etcdserverpb.KVDefinition,
+  etcdserverpb.WatchDefinition,
+  etcdserverpb.LeaseDefinition,
+  etcdserverpb.ClusterDefinition,
+  etcdserverpb.MaintenanceDefinition,
+  etcdserverpb.AuthDefinition,
+  v3electionpb.ElectionDefinition,
+  v3lockpb.LockDefinition,
+  healthpb.HealthDefinition,
+  kvorumpb.DiagnosticsDefinition,
+];

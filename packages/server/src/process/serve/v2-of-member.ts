@@ -1,0 +1,95 @@
+import { etcdserverpb } from "@kvorum/api";
+import { hexId, prefixEnd, utf8 } from "@kvorum/base";
+import { nodeClock } from "@kvorum/base/node";
+import type { Caller } from "../../api/rpc/concurrency/local-client.js";
+import { watchKeys } from "../../api/rpc/concurrency/watch-keys.js";
+import type { V2Access } from "../../api/v2/access.js";
+import type { V2Api } from "../../api/v2/v2-api.js";
+import { NO_METADATA, v2Observer } from "../../operations/diagnostics/v2-calls.js";
+import type { Config } from "../../shared/config/config.js";
+import { createInnerPeer } from "../../shared/http/inner-peer.js";
+import type { Logger } from "../../shared/observe/logger.js";
+import type { Member } from "../member/member.js";
+import { memoryBudgetsOf, sharedMemoryBytes } from "./memory-budgets.js";
+
+/** The v2 API on this member; its code is loaded only now. */
+export async function openV2(member: Member, config: Config, logger: Logger): Promise<V2Api> {
+  if (config.compaction.autoCompaction.mode === "off") {
+    logger.warn("tools of the v2 API never compact, and the store grows until its quota", {
+      remedy: "start with --auto-compaction-retention=1h",
+    });
+  }
+  const { V2Api } = await import("../../api/v2/v2-api.js");
+  const keysBytesMax = memoryBudgetsOf(sharedMemoryBytes()).v2_keys;
+  const access = accessTo(member, config);
+  const api = new V2Api({ access, clock: nodeClock, logger, keysBytesMax });
+  member.store.auth.onChange(() => api.endWatches());
+  return api;
+}
+
+const CLUSTER = "/etcdserverpb.Cluster";
+
+/** What the API may ask of this member. */
+export function accessTo(member: Member, config: Config): V2Access {
+  const own = { metadata: NO_METADATA, peer: createInnerPeer("v2") };
+  const observe = v2Observer(member.requests, (caller) => accessAs(caller, member, config));
+  return { ...accessAs(own, member, config), observe };
+}
+
+function accessAs(caller: Caller, member: Member, config: Config): V2Access {
+  const { local, consensus, store } = member;
+  const { MemberAddRequest, MemberListRequest, MemberRemoveRequest, MemberUpdateRequest } =
+    etcdserverpb;
+  const { MemberAddResponse, MemberListResponse } = etcdserverpb;
+  const askForMembers = (name: string, request: Uint8Array) =>
+    local.ask(caller, `${CLUSTER}/${name}`, request, MemberListResponse);
+  return {
+    memberId: member.id,
+    clusterId: hexId(member.clusterId),
+    requestTimeoutMs: config.raft.requestTimeoutMs,
+    txnOpsMax: config.limits.txnOpsMax,
+    requestBytesMax: config.limits.requestBytesMax,
+    isAudited: config.diagnostics.audit !== undefined,
+    range: (request) => local.range(caller, request),
+    txn: (request, waiter) => local.txn(waiter ? { ...caller, waiter } : caller, request),
+    async members(options = { linearizable: false }) {
+      const request = MemberListRequest.encode(options).finish();
+      return (await askForMembers("MemberList", request)).members;
+    },
+    async addMember(peerUrls) {
+      const add = { peerURLs: [...peerUrls], isLearner: false };
+      const request = MemberAddRequest.encode(add).finish();
+      const path = `${CLUSTER}/MemberAdd`;
+      return (await local.ask(caller, path, request, MemberAddResponse)).member!;
+    },
+    async removeMember(ID) {
+      await askForMembers("MemberRemove", MemberRemoveRequest.encode({ ID }).finish());
+    },
+    async updateMember(ID, peerUrls) {
+      const request = MemberUpdateRequest.encode({ ID, peerURLs: [...peerUrls] }).finish();
+      await askForMembers("MemberUpdate", request);
+    },
+    watchPuts: ({ prefix, startRevision, signal, take }) => {
+      const key = utf8(prefix);
+      const rangeEnd = prefixEnd(key);
+      const filters = [etcdserverpb.WatchCreateRequest_FilterType.NODELETE];
+      return watchKeys(store.watchHub, {
+        key,
+        rangeEnd,
+        startRevision,
+        filters,
+        signal,
+        take: ({ events }) => {
+          for (const { kv } of events) take(kv!.value);
+          return "more";
+        },
+      });
+    },
+    standing: () => ({
+      leader: consensus.node.leader,
+      term: consensus.node.term,
+      committedIndex: consensus.node.committedIndex,
+      isAuthEnabled: store.auth.isEnabled,
+    }),
+  };
+}

@@ -1,0 +1,192 @@
+import {
+  assert,
+  type ClusterId,
+  type LogIndex,
+  type MemberId,
+  type Term,
+  utf8,
+} from "@kvorum/base";
+import {
+  ConfChangeType,
+  type ConfState,
+  type Entry,
+  encodeConfChange,
+  type HardState,
+} from "@kvorum/raft";
+import { type History, HistoryBuilder, historyFrom } from "../../../data-dir/history/history.js";
+import { SEGMENT_BYTES } from "../../../data-dir/limits.js";
+import type { WalSnapshot } from "../../../data-dir/wal/records.js";
+import { Wal } from "../../../data-dir/wal/wal.js";
+import { type ClusterMember, memberToJson } from "../../../shared/cluster/cluster-member.js";
+import { clusterId, memberId } from "../../../shared/cluster/ids.js";
+import type { InitialCluster } from "../../../shared/config/initial-cluster.js";
+import { serverLimits } from "../../../shared/limits.js";
+import type { MemberOptions } from "../../member-options.js";
+import { LogWrites, type LogWritesOptions } from "./log-writes.js";
+
+/** The Raft log, opened or newly created. */
+export interface OpenedRaftLog {
+  readonly wal: Wal;
+  readonly memberId: MemberId;
+  readonly clusterId: ClusterId;
+  readonly hardState: HardState;
+  /** The log begins after this. */
+  readonly compacted: { readonly index: LogIndex; readonly term: Term };
+  /** Configuration at `compacted`, when a snapshot record gives it. */
+  readonly confState: ConfState | undefined;
+  /**
+   * For the core only, which empties this array: it may hold 100 MB, mostly needed only briefly.
+   */
+  readonly entries: Entry[];
+  /**
+   * Normal entries up to this index were loaded without data, to save memory. All are committed.
+   */
+  readonly unloadedTo?: LogIndex;
+  /** Up to the last entry, without sums. */
+  readonly history: History;
+  readonly writes: LogWrites;
+}
+
+/** The options for opening an existing WAL. */
+export type LogOptions = Pick<MemberOptions, "fs" | "clock" | "unsafeNoSync" | "walSegmentBytes"> &
+  Partial<Pick<MemberOptions, "engine">> &
+  LogWritesOptions;
+
+/**
+ * Opens the WAL at `start`, the newest snapshot that the engine's content covers (undefined: at its
+ * beginning). Later entries that the engine already has are skipped when they are applied.
+ * @throws StorageError when the WAL is corrupt in the middle or lacks what the engine needs
+ */
+export async function openRaftLog(
+  options: LogOptions,
+  {
+    walDir,
+    start,
+    applied,
+    saved,
+  }: {
+    readonly walDir: string;
+    readonly start: WalSnapshot | undefined;
+    /** The engine has the entries up to here. */
+    readonly applied: LogIndex;
+    /** The history that the WAL has last saved. */
+    readonly saved?: Uint8Array | undefined;
+  },
+): Promise<OpenedRaftLog> {
+  const { logger } = options;
+  const compacted = { index: start?.index ?? 0, term: start?.term ?? 0 };
+  const writes = new LogWrites(options);
+  const history = historyFrom(saved, compacted);
+  const opened = await Wal.open({
+    ...walOptions(options, writes),
+    directory: walDir,
+    snapshot: compacted,
+    onEntry: (entry) => history.append(entry),
+    loading: {
+      applied,
+      bytesMax: serverLimits.logMemoryBytesMax,
+      entryOverheadBytes: serverLimits.entryOverheadBytes,
+    },
+  });
+  history.cutTo(compacted.index + opened.entries.length);
+  if (opened.repair !== undefined) {
+    logger.warn("repaired a torn tail of the write-ahead log", { ...opened.repair });
+  }
+  return {
+    wal: opened.wal,
+    memberId: opened.metadata.memberId,
+    clusterId: opened.metadata.clusterId,
+    hardState: opened.hardState,
+    compacted,
+    confState: start?.confState,
+    entries: opened.entries,
+    unloadedTo: opened.unloadedTo,
+    history: history.build(Math.max(opened.hardState.commit, applied)),
+    writes,
+  };
+}
+
+/** Creates an empty WAL for a member that joins a running cluster. The leader fills it. */
+export async function createJoiningRaftLog(
+  options: MemberOptions,
+  walDir: string,
+  { clusterId: cluster, self }: { readonly clusterId: ClusterId; readonly self: ClusterMember },
+): Promise<OpenedRaftLog> {
+  const writes = new LogWrites(options);
+  const metadata = { memberId: self.id, clusterId: cluster };
+  const wal = await Wal.create({ ...walOptions(options, writes), directory: walDir, metadata });
+  return {
+    wal,
+    memberId: self.id,
+    clusterId: cluster,
+    hardState: { term: 0, vote: 0n, commit: 0 },
+    compacted: { index: 0, term: 0 },
+    confState: undefined,
+    entries: [],
+    history: new HistoryBuilder().build(),
+    writes,
+  };
+}
+
+/**
+ * Creates the WAL of a new cluster: one conf change for each initial member, in ascending id,
+ * committed from the start. Every member builds the identical log.
+ */
+export async function createRaftLog(
+  options: MemberOptions,
+  { walDir, members: named }: { readonly walDir: string; readonly members: InitialCluster },
+): Promise<OpenedRaftLog> {
+  const { initialClusterToken } = options;
+  const members = [...named]
+    .map(([name, peerUrls]) => ({ name, peerUrls, id: memberId(peerUrls, initialClusterToken) }))
+    .sort((a, b) => (a.id < b.id ? -1 : 1));
+  const self = members.find((member) => member.name === options.name);
+  assert(self !== undefined, `the initial cluster names this member, "${options.name}"`);
+  const cluster = clusterId(members.map((member) => member.id));
+  const entries = members.map(
+    (member, i): Entry => ({
+      term: 1,
+      index: i + 1,
+      ...encodeConfChange({
+        id: 0n,
+        type: ConfChangeType.AddNode,
+        nodeId: member.id,
+        context: utf8(memberToJson({ ...member, isLearner: false, clientUrls: [] })),
+      }),
+    }),
+  );
+  const history = new HistoryBuilder();
+  for (const entry of entries) history.append(entry);
+  const hardState: HardState = { term: 1, vote: 0n, commit: entries.length };
+  const writes = new LogWrites(options);
+  const wal = await Wal.create({
+    ...walOptions(options, writes),
+    directory: walDir,
+    metadata: { memberId: self.id, clusterId: cluster },
+    // Written as part of the creation, so that a start never finds a WAL without members.
+    initial: { hardState, entries },
+  });
+  return {
+    wal,
+    memberId: self.id,
+    clusterId: cluster,
+    hardState,
+    compacted: { index: 0, term: 0 },
+    confState: undefined,
+    entries,
+    history: history.build(),
+    writes,
+  };
+}
+
+function walOptions(options: LogOptions, writes: LogWrites) {
+  const { fs, clock, unsafeNoSync, walSegmentBytes: segmentBytes = SEGMENT_BYTES } = options;
+  return {
+    fs,
+    clock,
+    segmentBytes,
+    isDurable: !unsafeNoSync,
+    isEngineVolatile: options.engine?.capabilities.persistent === false,
+    onWritten: writes.note.bind(writes),
+  };
+}

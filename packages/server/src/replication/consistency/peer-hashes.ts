@@ -1,0 +1,66 @@
+import { type ClusterId, hexId, type MainRevision, type MemberId, messageOf } from "@kvorum/base";
+import type { ClusterMember } from "../../shared/cluster/cluster-member.js";
+import type { Logger } from "../../shared/observe/logger.js";
+import type { HashKvReply, PeerClient } from "../peer/peer-client.js";
+
+/** What another member answered when it was asked for the hash of a revision. */
+export interface PeerHash {
+  readonly id: MemberId;
+  readonly peerUrls: readonly string[];
+  /** Its kind is also "failed" if the member did not respond at all. */
+  readonly reply: HashKvReply;
+}
+
+/** Limits how long the other members may take to respond. */
+export interface Patience {
+  /** Time that is added to the usual timeout. */
+  readonly extraMs?: number;
+  /** Aborts the requests in flight, whose replies are then "failed". */
+  readonly signal?: AbortSignal | undefined;
+}
+
+/** Asks every other member for its hash of a revision; never throws. */
+export type AskPeerHashes = (
+  revision: MainRevision,
+  patience?: Patience,
+) => Promise<readonly PeerHash[]>;
+
+/** `AskPeerHashes` over /members/hashkv. Asks all members in parallel, each one's URLs in order. */
+export function askPeerHashes(options: {
+  readonly id: MemberId;
+  readonly clusterId: ClusterId;
+  readonly members: () => readonly ClusterMember[];
+  readonly peerClient: Pick<PeerClient, "hashKv">;
+  /** The timeout of the request to each URL. */
+  readonly timeoutMs: number;
+  readonly logger: Logger;
+}): AskPeerHashes {
+  const { id, clusterId, members, peerClient, logger } = options;
+  const ask = async (
+    peer: ClusterMember,
+    revision: MainRevision,
+    { extraMs = 0, signal }: Patience,
+  ): Promise<PeerHash> => {
+    const timeoutMs = options.timeoutMs + Math.ceil(extraMs);
+    let reply: HashKvReply = { kind: "failed", reason: "no peer URL" };
+    for (const url of peer.peerUrls) {
+      try {
+        reply = await peerClient.hashKv({ url, timeoutMs, signal }, { clusterId, revision });
+      } catch (error) {
+        reply = { kind: "failed", reason: messageOf(error) };
+      }
+      if (reply.kind === "hash" || signal?.aborted) break;
+      logger.warn("failed hash kv request", {
+        "local-member-id": hexId(id),
+        "requested-revision": revision,
+        "remote-peer-endpoint": url,
+        error: reply.kind === "failed" ? reply.reason : reply.kind,
+      });
+    }
+    return { id: peer.id, peerUrls: peer.peerUrls, reply };
+  };
+  return (revision, patience = {}) => {
+    const others = members().filter((peer) => peer.id !== id && peer.peerUrls.length > 0);
+    return Promise.all(others.map((peer) => ask(peer, revision, patience)));
+  };
+}

@@ -1,0 +1,154 @@
+import { type ApiError, apiError } from "@kvorum/api";
+import type { Clock, LeaseId } from "@kvorum/base";
+import type { Waiter } from "../../shared/admission/work-queue.js";
+import type { Cluster } from "../../shared/cluster/cluster.js";
+import type { OpenedStore } from "../../state-machine/store/open-store.js";
+import type { Consensus } from "../consensus/consensus.js";
+import type { MemberOptions } from "../member-options.js";
+import type { LeaseTimeToLiveAnswer } from "../peer/peer-host.js";
+import { LeaseForwarder } from "./lease-forwarder.js";
+import { PrimaryLeases } from "./primary-leases.js";
+
+/** @param outcome the granted TTL in seconds, 0 for a lease that is gone, or why nobody could say */
+export type RenewalDone = (outcome: number | ApiError) => void;
+
+type FoundLease = Extract<LeaseTimeToLiveAnswer, { kind: "found" }>;
+
+interface Asker {
+  readonly caller?: Waiter;
+  /** The original deadline, if the request has already waited in a queue. */
+  readonly deadlineMs?: number;
+}
+
+export interface LeaseAuthorityParts {
+  readonly options: Pick<MemberOptions, "clock" | "logger" | "peerClient" | "hasSpareDescriptors">;
+  readonly opened: OpenedStore;
+  readonly cluster: Cluster;
+}
+
+/** Pause before the leader is asked again. Source: etcd LeaseRenew. */
+const RETRY_MS = 50;
+/**
+ * The same without a leader, unless one is announced first; one that was lost only for a moment may
+ * not be. Source: etcd's waitLeader, at the default election time-out.
+ */
+const LEADERLESS_RETRY_MS = 1_000;
+
+/**
+ * Leases live on the leader. This class asks the leader, local or remote, until it answers or the
+ * request times out. On the leader itself a renewal is done before `renew` returns.
+ */
+export class LeaseAuthority {
+  readonly #node: Consensus["node"];
+  readonly #primary: PrimaryLeases;
+  readonly #forwarder: LeaseForwarder;
+  readonly #clock: Clock;
+  readonly #timeoutMs: number;
+  /** Wakes the requests that wait for a leader. */
+  readonly #leaderless = new Set<() => void>();
+  #isStopped = false;
+
+  constructor({ options, opened, cluster }: LeaseAuthorityParts, consensus: Consensus) {
+    const { node } = consensus;
+    const { clock, logger, peerClient, hasSpareDescriptors = () => false } = options;
+    this.#node = node;
+    this.#primary = new PrimaryLeases({ opened, clock, consensus });
+    const leader = () =>
+      this.#isStopped || node.isLeader ? undefined : cluster.member(node.leader);
+    this.#forwarder = new LeaseForwarder({
+      clock,
+      logger,
+      peerClient,
+      leader,
+      hasSpareDescriptors,
+    });
+    this.#clock = clock;
+    this.#timeoutMs = consensus.requestTimeoutMs;
+  }
+
+  /** Until when the leader is asked for a request that arrives now, on the clock's `nowMs`. */
+  deadlineMs(): number {
+    return this.#clock.nowMs() + this.#timeoutMs;
+  }
+
+  /** Calls `done` once; its ApiError is noLeader | timeout | stopped. */
+  renew(id: LeaseId, done: RenewalDone): void {
+    this.#renewUntil(id, this.deadlineMs(), done);
+  }
+
+  /**
+   * Undefined: there is no such lease.
+   * @throws ApiError noLeader | timeout | stopped | canceled
+   */
+  async timeToLive(
+    id: LeaseId,
+    withKeys: boolean,
+    { caller, deadlineMs = this.deadlineMs() }: Asker = {},
+  ): Promise<FoundLease | undefined> {
+    for (;;) {
+      const own = await this.#primary.timeToLive(id, withKeys, caller);
+      const answer =
+        own.kind === "not-primary"
+          ? await this.#forwarder.timeToLive({ id, withKeys }, deadlineMs, caller)
+          : own;
+      if (answer?.kind === "found") return answer;
+      if (answer?.kind === "not-found") return undefined;
+      if (caller?.cancelled) throw apiError("canceled");
+      const failure = this.#failureAt(deadlineMs);
+      if (failure !== undefined) throw failure;
+      await new Promise<void>((resolve) => this.#retry(deadlineMs, resolve));
+    }
+  }
+
+  /** The leader has changed: requests waiting for the previous leader are sent again. */
+  leaderChanged(): void {
+    this.#forwarder.hangUp();
+    for (const wake of this.#leaderless) wake();
+  }
+
+  /** What waits for the leader fails with "server stopped". */
+  stop(): void {
+    this.#isStopped = true;
+    this.leaderChanged();
+  }
+
+  #renewUntil(id: LeaseId, deadlineMs: number, done: RenewalDone): void {
+    this.#primary.renew(id, (outcome) => {
+      if (outcome === "leaseNotFound") done(0);
+      else if (outcome !== "notPrimaryLessor") done(outcome);
+      else void this.#renewRemotely(id, deadlineMs, done);
+    });
+  }
+
+  async #renewRemotely(id: LeaseId, deadlineMs: number, done: RenewalDone): Promise<void> {
+    const answer = await this.#forwarder.renew(id, deadlineMs);
+    if (answer?.kind === "renewed") return done(answer.ttlSeconds);
+    if (answer?.kind === "not-found") return done(0);
+    const failure = this.#failureAt(deadlineMs);
+    if (failure !== undefined) return done(failure);
+    this.#retry(deadlineMs, () => this.#renewUntil(id, deadlineMs, done));
+  }
+
+  /** Without a leader a request sleeps until there is one: thousands that poll delay the election. */
+  #retry(deadlineMs: number, again: () => void): void {
+    if (this.#node.leader !== 0n) {
+      this.#clock.after(RETRY_MS, again);
+      return;
+    }
+    const wake = (): void => {
+      timer.clear();
+      this.#leaderless.delete(wake);
+      this.#clock.soon(again);
+    };
+    const leftMs = Math.ceil(deadlineMs - this.#clock.nowMs());
+    const timer = this.#clock.after(Math.min(leftMs, LEADERLESS_RETRY_MS), wake);
+    this.#leaderless.add(wake);
+  }
+
+  /** The error that ends the retries; undefined to try again. */
+  #failureAt(deadlineMs: number): ApiError | undefined {
+    if (this.#isStopped) return apiError("stopped");
+    if (this.#clock.nowMs() < deadlineMs) return undefined;
+    return apiError(this.#node.leader === 0n ? "noLeader" : "timeout");
+  }
+}

@@ -1,0 +1,174 @@
+import { historypb } from "@kvorum/api";
+import { SimulatedClock } from "@kvorum/base";
+import { FUZZ_TIMEOUT_MS, fuzz } from "@kvorum/base/testing";
+import { expect, test } from "vitest";
+import { AppliedHistory } from "../../data-dir/history/applied-history.js";
+import { HistoryBuilder, type Origin } from "../../data-dir/history/history.js";
+import { logOf } from "../../data-dir/history/test-support.js";
+import { recordingLogger } from "../../shared/observe/testing/recording-logger.js";
+import { HistoryGuard, type HistoryGuardOptions } from "./history-guard.js";
+
+const OURS = { 1: [0], 2: [0, 1, 2] };
+const OTHER = { 1: [0], 2: [0, 7, 8] };
+const THIRD = { 1: [0], 2: [0, 9] };
+const BLANK = { 1: [0] };
+
+interface Setting {
+  /** The members that it has seen publish. */
+  readonly published?: readonly bigint[];
+  /** The terms before this index are unknown, as after an upgrade or an adoption. */
+  readonly knownFrom?: number;
+  readonly origin?: Origin;
+  readonly leader?: bigint;
+}
+
+/** One of three voters. */
+function memberOf(id: bigint, terms: Record<number, number[]>, setting: Setting = {}) {
+  const { published = [], knownFrom = 1, leader = 0n } = setting;
+  const builder = new HistoryBuilder();
+  for (const entry of logOf(terms).slice(knownFrom - 1)) builder.append(entry);
+  builder.origin = setting.origin ?? builder.origin;
+  const clock = new SimulatedClock();
+  const voters = [1n, 2n, 3n].map((each) => ({
+    id: each,
+    clientUrls: published.includes(each) ? ["http://127.0.0.1:1"] : [],
+  }));
+  const faults: string[] = [];
+  const lines: string[] = [];
+  const reads: { ready(): void; failed(): void }[] = [];
+  const applied = new AppliedHistory(clock, builder.build());
+  const guard = new HistoryGuard({
+    id,
+    applied,
+    logged: builder.build(),
+    publishedInLog: new Set(),
+    member: {
+      clock,
+      logger: recordingLogger((_, message) => lines.push(message)),
+      onFault: (error: Error) => faults.push(error.message),
+    },
+    cluster: {
+      members: () => voters,
+      voters: () => voters,
+      member: (wanted: bigint) => voters.find((each) => each.id === wanted),
+    },
+    consensus: () => ({ node: { leader }, reads: { wait: (read: never) => reads.push(read) } }),
+    divergence: { heard() {} },
+  } as unknown as HistoryGuardOptions);
+  return { id, guard, applied, faults, lines, reads };
+}
+
+type Member = ReturnType<typeof memberOf>;
+
+/** @returns whether both sides go on */
+function probe(from: Member, to: Member): boolean {
+  const { announcement, isRefused } = to.guard.answer(from.id, from.guard.announce(to.id));
+  return from.guard.heard(to.id, announcement) && !isRefused;
+}
+
+test("a member ends only once a quorum that agrees contradicts it", () => {
+  const odd = memberOf(1n, OURS);
+  expect(probe(odd, memberOf(2n, OTHER))).toBe(false);
+  expect(probe(odd, memberOf(3n, THIRD))).toBe(false);
+  expect(odd.guard.refusedCount).toBe(2);
+  expect(odd.faults).toEqual([]);
+  for (const id of [3n, 2n]) probe(odd, memberOf(id, OTHER));
+  expect(odd.faults).toEqual([
+    expect.stringMatching(/members 2, 3, which are a quorum: they differ since entry 3.*remove 1/),
+  ]);
+});
+
+test("strangers that have come one after the other are no quorum", () => {
+  const member = memberOf(1n, OURS);
+  for (const id of [2n, 2n, 3n, 3n]) probe(member, memberOf(id, OTHER));
+  expect(member.faults).toEqual([]);
+});
+
+test("a member that has gone silent no longer counts, and stays refused", () => {
+  const member = memberOf(1n, OURS);
+  probe(member, memberOf(2n, OTHER));
+  member.guard.missed(2n);
+  probe(member, memberOf(3n, OTHER));
+  expect(member.faults).toEqual([]);
+  expect(member.guard.refuses(2n)).toBe(true);
+  expect(probe(member, memberOf(2n, OURS))).toBe(true);
+  expect(member.guard.refuses(2n)).toBe(false);
+});
+
+test("a request of a stranger says nothing against the member whose id it has", () => {
+  const member = memberOf(1n, OURS);
+  for (const id of [2n, 3n]) expect(probe(memberOf(id, OTHER), member)).toBe(false);
+  expect([member.guard.refuses(2n), member.faults]).toEqual([false, []]);
+});
+
+test("etcd and Kvorum 0.3.0, which announce nothing, are admitted", () => {
+  const { guard } = memberOf(1n, OURS);
+  expect([guard.answer(2n, "").isRefused, guard.heard(2n, "")]).toEqual([false, true]);
+});
+
+test("a member without entries is admitted, unless it has run before", () => {
+  const blank = memberOf(1n, BLANK);
+  expect(probe(blank, memberOf(2n, OURS))).toBe(true);
+  for (const id of [2n, 3n, 2n]) {
+    expect(probe(blank, memberOf(id, OURS, { published: [1n] }))).toBe(false);
+  }
+  expect(blank.faults).toEqual([expect.stringContaining("It has forgotten its votes")]);
+});
+
+const RESTORED = { origin: { revision: 5, hash: 1n }, published: [1n, 2n, 3n] };
+const upgraded = (id: bigint, leader = 0n) =>
+  memberOf(id, { 1: [0], 2: [0, 0, 0, 0, 0, 0], 7: [0, 0, 5] }, { knownFrom: 9, leader });
+
+test("a member of unknown origin is refused if it is ahead of the commit index", () => {
+  const [survivor, restored] = [upgraded(1n), [2n, 3n].map((id) => memberOf(id, OURS, RESTORED))];
+  for (const member of restored) {
+    expect(probe(survivor, member)).toBe(false);
+    expect(survivor.faults).toEqual([]);
+    member.reads[0]!.ready();
+    expect(probe(survivor, member)).toBe(false);
+  }
+  probe(survivor, restored[0]!);
+  expect(survivor.faults).toEqual([expect.stringContaining("this member has applied entry 10")]);
+});
+
+test("a member of unknown origin is admitted if no ReadIndex is possible without it", () => {
+  const member = memberOf(2n, OURS, RESTORED);
+  expect(probe(upgraded(1n), member)).toBe(false);
+  member.reads[0]!.failed();
+  expect(probe(upgraded(1n), member)).toBe(true);
+});
+
+test("but not if it is a founder that never ran here, and has no leader", () => {
+  const member = memberOf(2n, OURS, { ...RESTORED, published: [2n, 3n] });
+  probe(upgraded(1n), member);
+  member.reads[0]!.failed();
+  expect(probe(upgraded(1n), member)).toBe(false);
+  member.reads[1]!.failed();
+  expect(probe(upgraded(1n, 3n), member)).toBe(true);
+});
+
+test(
+  "no announcement makes the guard throw",
+  async () => {
+    const valid = Buffer.from(memberOf(2n, OURS).guard.announce(1n), "base64");
+    const outcomes = await fuzz({
+      name: "history announcement",
+      inputs: 2_000,
+      run(mutator, count) {
+        const { guard, lines } = memberOf(1n, OURS);
+        const { history, ...rest } = historypb.Announcement.decode(valid);
+        const epoch = mutator.pick(history!.epochs);
+        const field = mutator.pick(["term", "first", "last", "proposalIndex", "beganMs"] as const);
+        epoch[field] = Number(mutator.integer(BigInt(epoch[field])) % 2n ** 53n);
+        const changed = historypb.Announcement.encode({ ...rest, history }).finish();
+        const bytes = mutator.oneIn(2) ? mutator.protobuf(valid) : Buffer.from(changed);
+        guard.answer(2n, bytes.toString("base64"));
+        count(guard.heard(2n, bytes.toString("base64")) ? (lines[0] ?? "admitted") : "refused");
+      },
+    });
+    for (const outcome of ["admitted", "refused", "failed to read"]) {
+      expect(outcomes).toContain(outcome);
+    }
+  },
+  FUZZ_TIMEOUT_MS,
+);

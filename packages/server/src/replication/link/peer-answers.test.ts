@@ -1,0 +1,41 @@
+import { SimulatedClock } from "@kvorum/base";
+import type { HashCaller } from "@kvorum/mvcc";
+import { expect, test } from "vitest";
+import { enableUsers } from "../../testing/enable-users.js";
+import { openContent } from "../../testing/open-content.js";
+import { PeerAnswers, type PeerAnswersOptions } from "./peer-answers.js";
+
+test.each([
+  [undefined, { kind: "failed", reason: "etcdserver: user name is empty" }],
+  ["ann.1", { kind: "failed", reason: "etcdserver: permission denied" }],
+  ["root.1", { kind: "promoted", members: [] }],
+])("a promotion that a peer brings needs the token of root: %s", async (token, answer) => {
+  const clock = new SimulatedClock();
+  const opened = await openContent(clock);
+  enableUsers(opened.auth);
+  const answers = new PeerAnswers({
+    opened,
+    clock,
+    consensus: { requestTimeoutMs: 7_000 },
+    membership: () => ({ promoteHere: async () => [] }),
+  } as unknown as PeerAnswersOptions);
+  expect(await answers.promote(2n, token)).toEqual(answer);
+});
+
+test.each([
+  [{}, "failed"],
+  [{ timeoutMs: 300_000 }, "hash"],
+])("a hash of minutes is made only for a member that waits for it: %j", async (patience, kind) => {
+  const clock = new SimulatedClock();
+  const hashKv = async (_revision: number, caller: HashCaller) => {
+    clock.stall(1_000);
+    caller.onProgress?.(200e6, 20e9);
+    return {};
+  };
+  const answers = new PeerAnswers({
+    opened: { store: { hashKv } },
+    clock,
+    consensus: { requestTimeoutMs: 7_000 },
+  } as unknown as PeerAnswersOptions);
+  expect(await answers.hashKv(5, { cancelled: false, ...patience })).toMatchObject({ kind });
+});

@@ -1,0 +1,145 @@
+import { ApiError, apiErrorText } from "@kvorum/api";
+import {
+  type Clock,
+  type LeaseId,
+  type MainRevision,
+  type MemberId,
+  messageOf,
+  rethrowInvariant,
+} from "@kvorum/base";
+import { MvccError } from "@kvorum/mvcc";
+import type { Cluster } from "../../shared/cluster/cluster.js";
+import type { ClusterMember } from "../../shared/cluster/cluster-member.js";
+import { refuse } from "../../state-machine/auth/auth-applier.js";
+import type { OpenedStore } from "../../state-machine/store/open-store.js";
+import type { Consensus } from "../consensus/consensus.js";
+import { PrimaryLeases } from "../lease/primary-leases.js";
+import type { Membership } from "../membership/membership.js";
+import { timedCaller } from "../membership/timed-caller.js";
+import type {
+  DowngradeAnswer,
+  HashAsker,
+  HashKvAnswer,
+  LeaseKeepAliveAnswer,
+  LeaseTimeToLiveAnswer,
+  PeerQueries,
+  PeerVersions,
+  PromoteAnswer,
+} from "../peer/peer-host.js";
+
+export interface PeerAnswersOptions {
+  readonly opened: OpenedStore;
+  readonly cluster: Cluster;
+  readonly consensus: Consensus;
+  readonly clock: Clock;
+  readonly membership: () => Membership;
+  readonly storageVersion: () => string;
+}
+
+/** Answers the other members' queries. */
+export class PeerAnswers implements PeerQueries {
+  readonly #options: PeerAnswersOptions;
+  readonly #leases: PrimaryLeases;
+
+  constructor(options: PeerAnswersOptions) {
+    this.#options = options;
+    this.#leases = new PrimaryLeases(options);
+  }
+
+  members(): readonly ClusterMember[] {
+    return this.#options.cluster.members();
+  }
+
+  async promote(id: MemberId, token: string | undefined): Promise<PromoteAnswer> {
+    try {
+      const { consensus, clock } = this.#options;
+      const deadlineMs = clock.nowMs() + consensus.requestTimeoutMs;
+      const caller = {
+        get cancelled() {
+          return clock.nowMs() >= deadlineMs;
+        },
+      };
+      const { auth } = this.#options.opened;
+      const who = token === undefined ? undefined : await auth.holderOf(token, caller);
+      refuse((who && auth.loginRefusal(who)) ?? auth.adminRefusal(who));
+      const members = await this.#options.membership().promoteHere(id, caller);
+      return { kind: "promoted", members };
+    } catch (error) {
+      switch (error instanceof ApiError ? error.message : "") {
+        case apiErrorText("memberNotFound"):
+          return { kind: "unknown-member" };
+        case apiErrorText("memberNotLearner"):
+          return { kind: "not-a-learner" };
+        case apiErrorText("learnerNotReady"):
+          return { kind: "learner-not-ready" };
+        default:
+          return failed(error);
+      }
+    }
+  }
+
+  async hashKv(revision: MainRevision, caller: HashAsker): Promise<HashKvAnswer> {
+    try {
+      const { opened, clock, consensus } = this.#options;
+      const timed = timedCaller(caller, clock, caller.timeoutMs ?? consensus.requestTimeoutMs);
+      return { kind: "hash", ...(await opened.store.hashKv(revision, timed)) };
+    } catch (error) {
+      switch (error instanceof ApiError ? error.message : "") {
+        case apiErrorText("compacted"):
+          return { kind: "compacted" };
+        case apiErrorText("futureRevision"):
+          return { kind: "future-revision" };
+        default:
+          return failed(error);
+      }
+    }
+  }
+
+  renewLeases(ids: readonly LeaseId[]): Promise<number[]> {
+    return this.#leases.renewBatch(ids);
+  }
+
+  leaseKeepAlive(id: LeaseId): Promise<LeaseKeepAliveAnswer> {
+    return new Promise((resolve) => {
+      this.#leases.renew(id, (outcome) => {
+        if (outcome === "leaseNotFound") resolve({ kind: "not-found" });
+        else if (outcome === "notPrimaryLessor") resolve({ kind: "not-primary" });
+        else resolve({ kind: "renewed", ttlSeconds: outcome });
+      });
+    });
+  }
+
+  leaseTimeToLive(id: LeaseId, withKeys: boolean): Promise<LeaseTimeToLiveAnswer> {
+    return this.#leases.timeToLive(id, withKeys);
+  }
+
+  downgradeEnabled(): Promise<DowngradeAnswer> {
+    const { consensus, cluster } = this.#options;
+    return new Promise((resolve) => {
+      consensus.reads.wait({
+        ready: () => resolve({ kind: "known", enabled: cluster.downgrade.enabled }),
+        failed: (error) => resolve(failed(error)),
+      });
+    });
+  }
+
+  version(): PeerVersions {
+    const { cluster, storageVersion } = this.#options;
+    let storage = "";
+    try {
+      storage = storageVersion();
+    } catch (error) {
+      // The store has reported this read as the member's fault, and a listener must not throw.
+      if (!(error instanceof MvccError && error.code === "UNREADABLE")) throw error;
+    }
+    return {
+      cluster: cluster.version === "" ? undefined : cluster.version,
+      storage: storage === "" ? undefined : storage,
+    };
+  }
+}
+
+function failed(error: unknown): { readonly kind: "failed"; readonly reason: string } {
+  rethrowInvariant(error);
+  return { kind: "failed", reason: messageOf(error) };
+}

@@ -1,0 +1,247 @@
+import { setMaxListeners } from "node:events";
+import type { RequestListener } from "node:http";
+import { apiError } from "@kvorum/api";
+import { COMPRESSED_FORMAT_VERSION, type FastEngine } from "@kvorum/backends";
+import type { Coding } from "@kvorum/backends/recordstream";
+import { hexId, type MemberId } from "@kvorum/base";
+import { type Message, MessageType } from "@kvorum/raft";
+import type { Cluster } from "../../shared/cluster/cluster.js";
+import type { ClusterMember } from "../../shared/cluster/cluster-member.js";
+import type { InstallContext } from "../../state-machine/store/install-snapshot.js";
+import type { OpenedStore } from "../../state-machine/store/open-store.js";
+import type { ReceivedStores } from "../../state-machine/store/received-stores.js";
+import type { Consensus } from "../consensus/consensus.js";
+import type { Peers } from "../consensus/peers.js";
+import type { MemberOptions, MemberTransport } from "../member-options.js";
+import type { DonorResponse, RepairRequest } from "../peer/codec/repair-codec.js";
+import { KeptConnections } from "../peer/http/dialer.js";
+import type { Target } from "../peer/peer-client.js";
+import { PeerTransport } from "../peer/peer-transport.js";
+import type { TakenForms } from "../peer/snapshot/snapshot-form.js";
+import type { HistoryGuard } from "./history-guard.js";
+import { PeerAnswers, type PeerAnswersOptions } from "./peer-answers.js";
+import { SnapshotExchange, type SnapshotExchangeOptions } from "./snapshot-exchange.js";
+
+/** Sends this member's store to a peer that repairs its own. */
+export interface Donor {
+  /** Whether a transfer needs the Raft log to be kept. */
+  readonly needsLog: boolean;
+  respond(request: RepairRequest, coding: Coding): Promise<DonorResponse>;
+  stop(): Promise<void>;
+}
+
+export interface PeerLinkOptions extends Omit<PeerAnswersOptions, "consensus" | "clock"> {
+  readonly member: MemberOptions;
+  readonly id: MemberId;
+  readonly cluster: Cluster;
+  readonly opened: OpenedStore;
+  readonly context: InstallContext;
+  readonly received: ReceivedStores;
+  readonly guard: HistoryGuard;
+  readonly donor: Donor;
+  /** Wired after this: it sends through here. */
+  readonly consensus: () => Consensus;
+  /** The others say that this member was removed for good. */
+  readonly onRemoved: () => void;
+  readonly onCorruption: SnapshotExchangeOptions["onCorruption"];
+}
+
+/**
+ * Connects to the other members over etcd's peer protocol: Raft messages, snapshots and queries.
+ */
+export class PeerLink implements Peers {
+  /** For the peer port. */
+  readonly handle: RequestListener;
+  readonly #options: PeerLinkOptions;
+  readonly #transport: MemberTransport;
+  readonly #snapshots: SnapshotExchange;
+  readonly #donor: Donor;
+  /** Reused, because a leader keeps polling the members' versions. */
+  readonly #kept = new KeptConnections();
+  readonly #stopping = new AbortController();
+  #answers: PeerAnswers | undefined;
+
+  constructor(options: PeerLinkOptions) {
+    this.#options = options;
+    const { member, id, cluster, consensus, guard, onRemoved } = options;
+    setMaxListeners(0, this.#stopping.signal);
+    const answers = () => {
+      this.#answers ??= new PeerAnswers({
+        ...options,
+        clock: member.clock,
+        consensus: consensus(),
+      });
+      return this.#answers;
+    };
+    const { createTransport = (wiring) => new PeerTransport(wiring) } = member;
+    this.#transport = createTransport({
+      memberId: id,
+      clusterId: cluster.id,
+      ownPeerUrls: member.advertisePeerUrls,
+      electionTimeoutMs: member.electionTimeoutMs,
+      clock: member.clock,
+      logger: member.logger,
+      metrics: member.metrics,
+      timeouts: member.peerTimeouts,
+      ...takenForms(member.engine, options.context),
+      ...(member.dialTls === undefined ? {} : { dialTls: member.dialTls }),
+      host: {
+        history: guard,
+        step: (message) => this.#step(message),
+        isRemoved: (other) => cluster.isRemoved(other),
+        reportUnreachable: (other) => consensus().node.reportUnreachable(other),
+        keepsProposal: ({ entries }) => consensus().proposer.keeps(entries),
+        awaitedEntries: ({ entries }) => consensus().proposer.awaitedOf(entries),
+        reportSnapshot: (sent, arrived) => this.#snapshots.report(sent, arrived),
+        receiveSnapshot: (message, db) => this.#snapshots.receiveDatabase(message, db),
+        receiveStore: (message, store) => this.#snapshots.receiveStore(message, store),
+        dropSnapshot: (message) => this.#snapshots.drop(message),
+        donate: (request, coding) => this.#donor.respond(request, coding),
+        onRemoved,
+        members: () => answers().members(),
+        promote: (other, token) => answers().promote(other, token),
+        hashKv: (revision, caller) => answers().hashKv(revision, caller),
+        renewLeases: (leases) => answers().renewLeases(leases),
+        leaseKeepAlive: (lease) => answers().leaseKeepAlive(lease),
+        leaseTimeToLive: (lease, withKeys) => answers().leaseTimeToLive(lease, withKeys),
+        downgradeEnabled: () => answers().downgradeEnabled(),
+        version: () => answers().version(),
+      },
+    });
+    this.handle = this.#transport.handle;
+    this.#snapshots = new SnapshotExchange({ ...options, transport: this.#transport });
+    this.#donor = options.donor;
+  }
+
+  send(all: readonly Message[]): void {
+    const messages = all.some(this.#isToRefused)
+      ? all.filter((each) => !this.#isToRefused(each))
+      : all;
+    if (messages.some(isSnapshot)) {
+      for (const message of messages) if (isSnapshot(message)) this.#snapshots.send(message);
+      this.#transport.send(messages.filter((message) => !isSnapshot(message)));
+    } else {
+      this.#transport.send(messages);
+    }
+  }
+
+  /** Exchanges histories with all members now. */
+  probe(): void {
+    this.#transport.probe();
+  }
+
+  needsLog(): boolean {
+    return this.#snapshots.needsLog || this.#donor.needsLog;
+  }
+
+  isSnapshotAhead(id: MemberId): boolean {
+    return this.#snapshots.isAheadFor(id);
+  }
+
+  connectedSinceMs(id: MemberId): number | undefined {
+    return this.#options.guard.refuses(id) ? undefined : this.#transport.connectedSinceMs(id);
+  }
+
+  membersChanged(members: readonly ClusterMember[]): void {
+    const others = members.filter(({ id }) => id !== this.#options.id);
+    const known = new Set(this.#transport.stat().peers.map(({ id }) => id));
+    for (const { id, peerUrls } of others) {
+      if (known.delete(id)) this.#transport.updatePeer(id, peerUrls);
+      else this.#transport.addPeer(id, peerUrls);
+    }
+    // Others that were dialed may be members by entries that are not applied yet.
+    for (const id of known) if (this.#options.cluster.isRemoved(id)) this.#transport.removePeer(id);
+  }
+
+  connect(members: readonly Pick<ClusterMember, "id" | "peerUrls">[]): void {
+    for (const { id, peerUrls } of members) this.#transport.addPeer(id, peerUrls);
+  }
+
+  async serverVersionOf(member: ClusterMember): Promise<string | undefined> {
+    const { peerClient } = this.#options.member;
+    const kept = this.#kept;
+    const versions = await this.#ask(member.id, (at) => peerClient.getVersion({ ...at, kept }));
+    return versions?.server;
+  }
+
+  async promoteAtLeader(
+    id: MemberId,
+    token: string | undefined,
+  ): Promise<readonly ClusterMember[] | undefined> {
+    const { peerClient } = this.#options.member;
+    const leader = this.#options.consensus().node.leader;
+    const answer = await this.#ask(leader, (target) => peerClient.postPromote(target, id, token));
+    switch (answer?.kind) {
+      case "promoted":
+        return answer.members;
+      case "unknown-member":
+        throw apiError("memberNotFound");
+      case "not-a-learner":
+        throw apiError("memberNotLearner");
+      case "learner-not-ready":
+        throw apiError("learnerNotReady");
+      default:
+        return undefined;
+    }
+  }
+
+  async stop(): Promise<void> {
+    this.#stopping.abort();
+    this.#kept.close();
+    await Promise.all([this.#transport.stop(), this.#donor.stop()]);
+    this.#snapshots.stop();
+  }
+
+  #step(message: Message): void {
+    const isRefused = this.#options.guard.refuses(message.from);
+    if (!isRefused) this.#options.consensus().step(message);
+    if (!isSnapshot(message)) return;
+    if (isRefused) this.#snapshots.drop(message);
+    else this.#snapshots.stepped(message);
+  }
+
+  /** A snapshot still goes, since Raft waits for its outcome. Its receiver judges it. */
+  readonly #isToRefused = (message: Message): boolean =>
+    this.#options.guard.refuses(message.to) && !isSnapshot(message);
+
+  /** Asks a member at each of its URLs; undefined when none answers. */
+  async #ask<Answer>(
+    id: MemberId,
+    question: (target: Target) => Promise<Answer>,
+  ): Promise<Answer | undefined> {
+    if (this.#options.guard.refuses(id)) return undefined;
+    const timeoutMs = this.#options.consensus().requestTimeoutMs;
+    for (const url of this.#options.cluster.member(id)?.peerUrls ?? []) {
+      try {
+        return await question({ url, timeoutMs, signal: this.#stopping.signal });
+      } catch (error) {
+        this.#options.member.logger.debug("a member did not answer", {
+          "member-id": hexId(id),
+          url,
+          error: String(error),
+        });
+      }
+    }
+    return undefined;
+  }
+}
+
+function takenForms(engine: FastEngine, context: InstallContext): TakenForms {
+  return {
+    // A non-persistent engine is rebuilt from the received db file at each start.
+    takesRecords: engine.capabilities.persistent,
+    takesCompressed: engine.takesCompressed,
+    fileForm: fileFormOf(engine, context),
+  };
+}
+
+/** Files that may hold compressed values go only to a directory whose version allows for them. */
+function fileFormOf({ name, fileForm }: FastEngine, context: InstallContext): string | undefined {
+  if (fileForm === undefined) return undefined;
+  const mayBeCompressed = context.dataDir.formatVersion >= COMPRESSED_FORMAT_VERSION;
+  return encodeURIComponent(`${name}-${fileForm}${mayBeCompressed ? "-zstd" : ""}`);
+}
+
+function isSnapshot(message: Message): boolean {
+  return message.type === MessageType.Snap;
+}

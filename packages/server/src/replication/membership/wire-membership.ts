@@ -1,0 +1,100 @@
+import type { MemberId } from "@kvorum/base";
+import type { Cluster } from "../../shared/cluster/cluster.js";
+import type { ClusterMember } from "../../shared/cluster/cluster-member.js";
+import { etcdVersion } from "../../shared/config/version.js";
+import type { Consensus } from "../consensus/consensus.js";
+import type { Peers } from "../consensus/peers.js";
+import type { ProposalIds } from "../consensus/proposals/proposal-ids.js";
+import { proposeInternal } from "../consensus/proposals/propose-once.js";
+import type { MemberOptions } from "../member-options.js";
+import { ConfChanges } from "./conf-changes.js";
+import { Downgrades } from "./downgrades.js";
+import { Membership } from "./membership.js";
+import { Publisher } from "./publisher.js";
+import { VersionMonitor } from "./version-monitor.js";
+
+/** A member must have been connected this long to count. Source: etcd HealthInterval. */
+const HEALTH_INTERVAL_MS = 5_000;
+
+export interface MembershipWiring {
+  readonly member: MemberOptions;
+  readonly id: MemberId;
+  readonly cluster: Cluster;
+  readonly consensus: Consensus;
+  readonly ids: ProposalIds;
+  readonly peers: Peers;
+  readonly storageVersion: () => string;
+  readonly setStorageVersion: (version: string) => void;
+}
+
+/** What changes and watches over the cluster's membership and versions. */
+export interface MembershipParts {
+  readonly changes: ConfChanges;
+  readonly membership: Membership;
+  readonly publisher: Publisher;
+  readonly versions: VersionMonitor;
+  readonly downgrades: Downgrades;
+}
+
+/** Creates the membership parts. The version monitor and the downgrades start their timers. */
+export function wireMembership(wiring: MembershipWiring): MembershipParts {
+  const { member, id, cluster, consensus, ids, peers } = wiring;
+  const { clock, logger } = member;
+  const { node, proposer } = consensus;
+  const { requestTimeoutMs } = consensus;
+  const changes = new ConfChanges({
+    node,
+    ids,
+    clock,
+    timeoutMs: requestTimeoutMs,
+    wake: () => consensus.wake(),
+  });
+  const publisher = new Publisher({ proposer, ids, clock });
+  const connectedFor = (other: MemberId): number => {
+    if (other === id) return Number.POSITIVE_INFINITY;
+    const since = peers.connectedSinceMs(other);
+    return since === undefined ? -1 : clock.nowMs() - since;
+  };
+  const membership = new Membership({
+    cluster,
+    changes,
+    node,
+    clock,
+    logger,
+    requestTimeoutMs,
+    isStrict: member.strictReconfigCheck,
+    health: () => ({
+      members: cluster.members(),
+      isConnected: (other) => connectedFor(other) >= HEALTH_INTERVAL_MS,
+      isActive: (other) => connectedFor(other) >= 0,
+    }),
+    onPromotionFailed: (reason) => member.metrics.labelled.promoteFailures.cell(reason).value++,
+    promoteAtLeader: (other, token) => peers.promoteAtLeader(other, token),
+  });
+  const shared = {
+    cluster,
+    clock,
+    logger,
+    isLeader: () => node.isLeader,
+    serverVersionOf: async (other: ClusterMember) =>
+      other.id === id ? etcdVersion : await peers.serverVersionOf(other),
+  };
+  const downgrades = new Downgrades({
+    ...shared,
+    catchUp: () =>
+      new Promise((resolve, reject) => {
+        consensus.reads.wait({ ready: resolve, failed: reject });
+      }),
+    propose: async ({ enabled, targetVersion: ver }) => {
+      await proposeInternal({ proposer, ids }, { downgradeInfoSet: { enabled, ver } });
+    },
+    checkIntervalMs: member.downgradeCheckIntervalMs ?? 0,
+  });
+  const versions = new VersionMonitor({
+    ...shared,
+    setClusterVersion: (version) => publisher.setClusterVersion(version, shared.isLeader),
+    storageVersion: wiring.storageVersion,
+    setStorageVersion: wiring.setStorageVersion,
+  });
+  return { changes, membership, publisher, versions, downgrades };
+}

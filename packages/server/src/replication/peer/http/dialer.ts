@@ -1,0 +1,136 @@
+import {
+  type ClientRequest,
+  Agent as HttpAgent,
+  type RequestOptions,
+  request as requestHttp,
+} from "node:http";
+import { Agent as HttpsAgent, request as requestHttps } from "node:https";
+import type { TcpSocketConnectOpts } from "node:net";
+import type { SecureContext, TLSSocket } from "node:tls";
+import type { Clock } from "@kvorum/base";
+import { explainUntrusted, limitDial, sharedLookup, systemTrustContext } from "@kvorum/base/node";
+import type { DialTls } from "../../../shared/tls/dial-tls.js";
+import { peerLimits } from "../limits.js";
+import { PeerError } from "../peer-error.js";
+import { explainRefusal } from "./explain-refusal.js";
+
+export interface DialerOptions {
+  /** For https URLs; undefined: the system's CAs, no certificate of its own. */
+  readonly tls: DialTls | undefined;
+  readonly clock: Clock;
+  /** For the name's lookup and the TCP connection. The TLS handshake has a limit of its own. */
+  readonly dialTimeoutMs: number;
+}
+
+export interface DialRequest {
+  /** "http://host:port", "https://…", "unix://path" or "unixs://path". */
+  readonly url: string;
+  /** Begins with "/". */
+  readonly path: string;
+  readonly method: "GET" | "POST";
+  readonly headers: Readonly<Record<string, string>>;
+  readonly signal: AbortSignal | undefined;
+  /** How long the caller waits for an answer, if that is bounded. */
+  readonly timeoutMs?: number;
+  /** Takes the connection from here and gives it back; undefined: one of its own. */
+  readonly kept?: KeptConnections | undefined;
+}
+
+/**
+ * Connections that stay open between requests. A connection over TLS costs both sides many times
+ * what a small request does. The far end closes what stays idle.
+ */
+export class KeptConnections {
+  readonly #plain = new HttpAgent({ keepAlive: true });
+  // A resumed TLS session is not verified again, so sessions are never resumed.
+  readonly #secure = new HttpsAgent({ keepAlive: true, maxCachedSessions: 0 });
+
+  /** For Node's `agent` option. */
+  agentFor(isSecure: boolean): HttpAgent {
+    return isSecure ? this.#secure : this.#plain;
+  }
+
+  /** Ends them, those in use too. */
+  close(): void {
+    this.#plain.destroy();
+    this.#secure.destroy();
+  }
+}
+
+/**
+ * Opens HTTP/1.1 requests to peers. Each gets its own connection unless the caller passes `kept`.
+ * Streams need their own connection; repeated requests use kept ones.
+ */
+export class Dialer {
+  readonly #options: DialerOptions;
+  #systemContext: SecureContext | undefined;
+
+  constructor(options: DialerOptions) {
+    this.#options = options;
+  }
+
+  /** The caller listens for "response" and "error". @throws Error for a URL that is none */
+  open({ url, path, method, headers, signal, kept, timeoutMs }: DialRequest): ClientRequest {
+    const target = targetOf(url);
+    const options: RequestOptions & Pick<TcpSocketConnectOpts, "autoSelectFamilyAttemptTimeout"> = {
+      ...target.address,
+      path,
+      method,
+      headers,
+      lookup: sharedLookup,
+      autoSelectFamilyAttemptTimeout: this.#addressTimeoutMs(timeoutMs),
+      agent: kept?.agentFor(target.isSecure) ?? false,
+      ...(signal === undefined ? {} : { signal }),
+    };
+    const request = target.isSecure
+      ? requestHttps({ ...options, ...(this.#options.tls?.options() ?? this.#systemTrust()) })
+      : requestHttp(options);
+    request.setSocketKeepAlive(true, peerLimits.tcpKeepAliveMs);
+    request.once("socket", (socket) => {
+      if (request.reusedSocket) return;
+      socket.setNoDelay(true);
+      limitDial(socket, {
+        clock: this.#options.clock,
+        connectMs: this.#options.dialTimeoutMs,
+        handshakeMs: peerLimits.handshakeTimeoutMs,
+        errorOf: (what) => new PeerError("TIMED_OUT", `dial ${url}: ${what}`),
+      });
+      if (!target.isSecure) return;
+      this.#options.tls?.attach?.(socket as TLSSocket);
+      explainUntrusted(socket, "give its CA with --peer-trusted-ca-file");
+      explainRefusal(request, socket);
+    });
+    return request;
+  }
+
+  #systemTrust() {
+    this.#systemContext ??= systemTrustContext();
+    return { secureContext: this.#systemContext };
+  }
+
+  /** Time-out for each address of a name but the last. Node's default is too low for a far peer. */
+  #addressTimeoutMs(timeoutMs = Number.POSITIVE_INFINITY): number {
+    const { msMin, shareOfDial, shareOfCall } = peerLimits.addressTimeout;
+    const shareMs = Math.min(shareOfDial * this.#options.dialTimeoutMs, shareOfCall * timeoutMs);
+    return Math.round(Math.max(msMin, shareMs));
+  }
+}
+
+interface Target {
+  readonly isSecure: boolean;
+  readonly address: RequestOptions;
+}
+
+/** An IPv6 zone, as in `[fe80::1%25eth0]`, which URL can't parse. Source: RFC 6874. */
+const ZONE = /%25([^\]]+)(?=\])/;
+
+function targetOf(url: string): Target {
+  const unix = /^(unixs?):\/\/(.+)$/.exec(url);
+  if (unix) return { isSecure: unix[1] === "unixs", address: { socketPath: unix[2]! } };
+  const { protocol, hostname, port } = new URL(url.replace(ZONE, ""));
+  const zone = ZONE.exec(url)?.[1];
+  const isSecure = protocol === "https:";
+  // URL keeps an IPv6 address in brackets, which sockets don't know.
+  const host = hostname.replace(/^\[(.*)\]$/, "$1") + (zone === undefined ? "" : `%${zone}`);
+  return { isSecure, address: { host, port: port === "" ? (isSecure ? 443 : 80) : Number(port) } };
+}

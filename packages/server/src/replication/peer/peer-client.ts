@@ -1,0 +1,356 @@
+import { decodeInternalTimeToLive, etcdserverpb, leasepb } from "@kvorum/api";
+import {
+  type Clock,
+  type ClusterId,
+  hexId,
+  type LeaseId,
+  type MainRevision,
+  type MemberId,
+  messageOf,
+  parseGoBool,
+} from "@kvorum/base";
+import type { Message } from "@kvorum/raft";
+import type { ClusterMember } from "../../shared/cluster/cluster-member.js";
+import type { DialTls } from "../../shared/tls/dial-tls.js";
+import { parseMembers } from "./codec/members-json.js";
+import { decodeNumbers, encodeNumbers, RENEWALS_PATH } from "./codec/renewals-codec.js";
+import {
+  type DonorResponse,
+  decodeDonorResponse,
+  encodeRepairJson,
+  REPAIR_PATH,
+  REPAIR_STORE_PATH,
+  type RepairRequest,
+  TICKET_HEADER,
+} from "./codec/repair-codec.js";
+import { firstAnswer } from "./first-answer.js";
+import { Dialer, type KeptConnections } from "./http/dialer.js";
+import { callPeer, type HttpAnswer } from "./http/http-call.js";
+import {
+  headerOf,
+  type LocalIdentity,
+  parseHexId,
+  requestHeaders,
+  TIMEOUT_HEADER,
+} from "./http/peer-headers.js";
+import { peerLimits } from "./limits.js";
+import { PeerError } from "./peer-error.js";
+import type {
+  HashKvAnswer,
+  LeaseKeepAliveAnswer,
+  LeaseTimeToLiveAnswer,
+  PromoteAnswer,
+} from "./peer-host.js";
+import { postStore, type StoreChunks } from "./snapshot/post-store.js";
+
+export interface PeerClientOptions {
+  readonly clock: Clock;
+  readonly electionTimeoutMs: number;
+  /** For https URLs. */
+  readonly dialTls?: DialTls;
+}
+
+/** A cluster as one of its members describes it. */
+export interface RemoteCluster {
+  readonly clusterId: ClusterId;
+  /** At least one. */
+  readonly members: readonly ClusterMember[];
+}
+
+/** What GET /version says; fields that the member's release does not know are empty. */
+export interface RemoteVersions {
+  /** "X.Y.Z" */
+  readonly server: string;
+  /** "X.Y.Z" or "not_decided". */
+  readonly cluster: string;
+  /** "X.Y.Z" or "unknown". */
+  readonly storage: string;
+}
+
+/** One member's page at one URL. */
+export interface Target {
+  /** Peer URL, without a path. */
+  readonly url: string;
+  /** For the whole call. */
+  readonly timeoutMs: number;
+  readonly signal?: AbortSignal | undefined;
+  /** Without them the call has a connection of its own. */
+  readonly kept?: KeptConnections;
+}
+
+/** The member that has ordered a store. */
+export interface DonationTarget {
+  /** Its registered peer URLs. */
+  readonly urls: readonly string[];
+  readonly ticket: string;
+  readonly signal: AbortSignal;
+}
+
+export type HashKvReply = HashKvAnswer | { readonly kind: "cluster-mismatch" };
+export type TimeToLiveReply = LeaseTimeToLiveAnswer;
+
+/**
+ * The requests that members send each other outside of raft. Each is one HTTP call with a time-out
+ * and a limit on the response size. Every method throws PeerError when the response is missing or
+ * not understood; it is up to the caller to try the next URL or member.
+ */
+export class PeerClient {
+  readonly #clock: Clock;
+  readonly #dialer: Dialer;
+
+  constructor({ clock, electionTimeoutMs, dialTls }: PeerClientOptions) {
+    const dialTimeoutMs = peerLimits.dialTimeoutBaseMs + electionTimeoutMs;
+    this.#clock = clock;
+    this.#dialer = new Dialer({ tls: dialTls, clock, dialTimeoutMs });
+  }
+
+  /**
+   * The cluster as described by the first of `urls` to list members; `timeoutMs` applies per URL.
+   * @param onFailure called for each URL that fails
+   */
+  async getMembers(
+    urls: readonly string[],
+    timeoutMs: number,
+    onFailure: (address: string, error: PeerError) => void = () => {},
+    signal?: AbortSignal,
+  ): Promise<RemoteCluster> {
+    const ask = (url: string, ended: AbortSignal) =>
+      this.#getMembersAt({ url, timeoutMs, signal: ended });
+    const found = await firstAnswer(urls, ask, {
+      clock: this.#clock,
+      signal,
+      onFailure: (url, error) => onFailure(`${url}/members`, asPeerError(error)),
+    });
+    if (found !== undefined) return found;
+    const text = "could not retrieve cluster information from the given URLs";
+    throw new PeerError("UNREACHABLE", text);
+  }
+
+  async #getMembersAt(target: Target): Promise<RemoteCluster> {
+    const { headers, body } = await this.#get(target, "/members");
+    const members = parseMembers(body.toString("utf8"));
+    const clusterId = parseHexId(headerOf(headers, "x-etcd-cluster-id"));
+    if (clusterId === undefined) throw new PeerError("MALFORMED", "no cluster ID");
+    if (members.length === 0) throw new PeerError("REFUSED", "it knows no members yet");
+    return { clusterId, members };
+  }
+
+  async getVersion(target: Target): Promise<RemoteVersions> {
+    const { body } = await this.#get(target, "/version");
+    const { etcdserver = "", etcdcluster = "", storage = "" } = parseObject(body);
+    return { server: String(etcdserver), cluster: String(etcdcluster), storage: String(storage) };
+  }
+
+  async getDowngradeEnabled(target: Target): Promise<boolean> {
+    const { body } = await this.#get(target, "/downgrade/enabled");
+    const text = body.toString("utf8");
+    const isEnabled = parseGoBool(text);
+    if (isEnabled !== undefined) return isEnabled;
+    throw new PeerError("MALFORMED", `parsing ${JSON.stringify(text)}: invalid syntax`);
+  }
+
+  /** @param token identifies the user who asked; undefined without auth */
+  async postPromote(
+    target: Target,
+    id: MemberId,
+    token: string | undefined,
+  ): Promise<PromoteAnswer | { readonly kind: "timed-out" }> {
+    const headers: Record<string, string> = token === undefined ? {} : { Authorization: token };
+    const answer = await this.#call(target, {
+      path: `/members/promote/${id}`,
+      method: "POST",
+      headers,
+    });
+    const text = answer.body.toString("utf8").trimEnd();
+    if (answer.status === 200) return { kind: "promoted", members: parseMembers(text) };
+    if (answer.status === 404) return { kind: "unknown-member" };
+    if (answer.status === 408) return { kind: "timed-out" };
+    if (answer.status === 412 && text.includes("in sync with leader")) {
+      return { kind: "learner-not-ready" };
+    }
+    if (answer.status === 412 && text.includes("only promote a learner")) {
+      return { kind: "not-a-learner" };
+    }
+    return { kind: "failed", reason: `member promote: unknown error(${text})` };
+  }
+
+  /** @param revision 0 means the latest */
+  async hashKv(
+    target: Target,
+    { clusterId, revision }: { readonly clusterId: ClusterId; readonly revision: MainRevision },
+  ): Promise<HashKvReply> {
+    const body = Buffer.from(JSON.stringify(revision === 0 ? {} : { revision }));
+    const headers = {
+      "Content-Type": "application/json",
+      "X-Etcd-Cluster-ID": hexId(clusterId),
+      [TIMEOUT_HEADER]: String(target.timeoutMs),
+      // A GET with a body: node:http must be told that there is one.
+      "Content-Length": String(body.length),
+    };
+    const request = { path: "/members/hashkv", method: "GET", headers, body } as const;
+    const answer = await this.#call(target, request);
+    const text = answer.body.toString("utf8").trimEnd();
+    if (answer.status === 200) return readHash(answer.body);
+    if (answer.status === 400 && text.includes("has been compacted")) return { kind: "compacted" };
+    if (answer.status === 400 && text.includes("is a future revision")) {
+      return { kind: "future-revision" };
+    }
+    if (answer.status === 412 && text.includes("cluster ID mismatch")) {
+      return { kind: "cluster-mismatch" };
+    }
+    return { kind: "failed", reason: `unknown error: ${text}` };
+  }
+
+  /** Asks for a store to repair this member with; with a ticket, orders it. */
+  async askDonor(
+    target: Target,
+    local: LocalIdentity,
+    request: Omit<RepairRequest, "from">,
+  ): Promise<DonorResponse> {
+    const body = encodeRepairJson({ ...request, from: local.memberId });
+    const headers = { ...requestHeaders(local), "Content-Type": "application/json" };
+    const answer = await this.#call(target, { path: REPAIR_PATH, method: "POST", headers, body });
+    if (answer.status !== 200) throw refused(answer);
+    return decodeDonorResponse(answer.body);
+  }
+
+  /** Sends a store to the member that has ordered it, at the first of its URLs that responds. */
+  async postDonation(order: DonationTarget, message: Message, content: StoreChunks): Promise<void> {
+    const { urls, ticket, signal } = order;
+    const timeoutMs = peerLimits.handshakeTimeoutMs;
+    // The store is read only once, so the URL must be known before. Any status will do.
+    const reach = async (url: string, ended: AbortSignal) => {
+      const target = { url, timeoutMs, signal: ended };
+      await this.#call(target, { path: REPAIR_PATH, method: "GET", headers: {} });
+      return url;
+    };
+    let failure: unknown = new PeerError("UNREACHABLE", "the member has no peer URL");
+    const onFailure = (_: string, error: unknown) => {
+      failure = error;
+    };
+    const url = await firstAnswer(urls, reach, { clock: this.#clock, signal, onFailure });
+    if (url === undefined) throw failure;
+    const post = { url, path: REPAIR_STORE_PATH, headers: { [TICKET_HEADER]: ticket }, signal };
+    const route = { dialer: this.#dialer, clock: this.#clock };
+    const answer = await postStore(route, { ...post, message, content, probes: false });
+    if (answer instanceof PeerError) throw answer;
+    if (answer.status !== 204) throw refused(answer);
+  }
+
+  /** Renews a lease at the leader. */
+  async leaseKeepAlive(target: Target, id: LeaseId): Promise<LeaseKeepAliveAnswer> {
+    const body = etcdserverpb.LeaseKeepAliveRequest.encode({ ID: id }).finish();
+    const answer = await this.#postLease(target, "/leases", body);
+    if (answer.status !== 200) return leaseRefusal(answer);
+    const { ID, TTL } = decoded(() => etcdserverpb.LeaseKeepAliveResponse.decode(answer.body));
+    if (ID !== id) throw new PeerError("MALFORMED", "lease: renew id mismatch");
+    return { kind: "renewed", ttlSeconds: TTL };
+  }
+
+  /**
+   * Renews at the leader those leases that it can renew without waiting.
+   * @returns each lease's TTL, 0 if not renewed; undefined when the leader refuses this endpoint
+   */
+  async renewLeases(target: Target, ids: readonly LeaseId[]): Promise<number[] | undefined> {
+    const { status, body } = await this.#postLease(target, RENEWALS_PATH, encodeNumbers(ids));
+    // etcd says 404; a proxy that knows etcd's pages may say anything.
+    if (status !== 200) return undefined;
+    const ttls = decoded(() => decodeNumbers(body));
+    if (ttls.length === ids.length) return ttls.map(Number);
+    throw new PeerError("MALFORMED", `lease: ${ttls.length} answers to ${ids.length} renewals`);
+  }
+
+  /** Asks the leader for what is left of a lease. */
+  async leaseTimeToLive(
+    target: Target,
+    { id, withKeys }: { readonly id: LeaseId; readonly withKeys: boolean },
+  ): Promise<TimeToLiveReply> {
+    const asked = { LeaseTimeToLiveRequest: { ID: id, keys: withKeys } };
+    const body = leasepb.LeaseInternalRequest.encode(asked).finish();
+    const answer = await this.#postLease(target, "/leases/internal", body);
+    if (answer.status !== 200) return leaseRefusal(answer);
+    const { response, keyChunks } = decoded(() => decodeInternalTimeToLive(answer.body));
+    const { ID, TTL, grantedTTL } = response;
+    if (ID !== id) throw new PeerError("MALFORMED", "lease: TTL id mismatch");
+    return { kind: "found", ttlSeconds: TTL, grantedTtlSeconds: grantedTTL, keyChunks };
+  }
+
+  async #get(target: Target, path: string): Promise<HttpAnswer> {
+    const answer = await this.#call(target, { path, method: "GET", headers: {} });
+    const { status, body } = answer;
+    if (status === 200) return answer;
+    const text = `GET ${target.url}${path}: ${status} ${body.toString("utf8", 0, 200).trimEnd()}`;
+    throw new PeerError("REFUSED", text, { status });
+  }
+
+  #postLease(target: Target, path: string, body: Uint8Array): Promise<HttpAnswer> {
+    const headers = { "Content-Type": "application/protobuf" };
+    const answerBytesMax = peerLimits.leaseAnswerBytesMax;
+    return this.#call(target, { path, method: "POST", headers, body, answerBytesMax });
+  }
+
+  #call(
+    { url, timeoutMs, signal, kept }: Target,
+    request: {
+      readonly path: string;
+      readonly method: "GET" | "POST";
+      readonly headers: Readonly<Record<string, string>>;
+      readonly body?: Uint8Array;
+      readonly answerBytesMax?: number;
+    },
+  ): Promise<HttpAnswer> {
+    const { body, answerBytesMax = peerLimits.membersBytesMax, ...rest } = request;
+    return callPeer(
+      { dialer: this.#dialer, clock: this.#clock },
+      { ...rest, url, timeoutMs, body, answerBytesMax, signal, kept },
+    );
+  }
+}
+
+function refused({ status, body }: HttpAnswer): PeerError {
+  return new PeerError("REFUSED", body.toString("utf8", 0, 1000).trimEnd(), { status });
+}
+
+function readHash(body: Buffer): HashKvAnswer {
+  const { header, hash = 0, compact_revision = 0, hash_revision = 0 } = parseObject(body);
+  const currentRevision = (header as { revision?: unknown } | undefined)?.revision ?? 0;
+  const numbers = [currentRevision, hash, compact_revision, hash_revision];
+  if (!numbers.every((value) => Number.isSafeInteger(value))) {
+    throw new PeerError("MALFORMED", "a hash that is no number");
+  }
+  const [current, sum, compact, upTo] = numbers as [number, number, number, number];
+  return {
+    kind: "hash",
+    currentRevision: current,
+    hash: sum,
+    compactRevision: compact,
+    hashRevision: upTo,
+  };
+}
+
+function leaseRefusal({ status, body }: HttpAnswer): LeaseKeepAliveAnswer & TimeToLiveReply {
+  const text = body.toString("utf8").trimEnd();
+  if (status === 404) return { kind: "not-found" };
+  if (status === 408) return { kind: "timed-out" };
+  if (text === "not a primary lessor") return { kind: "not-primary" };
+  throw new PeerError("REFUSED", `lease: unknown error(${text})`, { status });
+}
+
+function parseObject(body: Buffer): Readonly<Record<string, unknown>> {
+  const parsed: unknown = decoded(() => JSON.parse(body.toString("utf8")));
+  if (typeof parsed === "object" && parsed !== null) return parsed as Record<string, unknown>;
+  throw new PeerError("MALFORMED", "an answer that is no JSON object");
+}
+
+function decoded<Value>(decode: () => Value): Value {
+  try {
+    return decode();
+  } catch (error) {
+    throw asPeerError(error);
+  }
+}
+
+function asPeerError(error: unknown): PeerError {
+  if (error instanceof PeerError) return error;
+  return new PeerError("MALFORMED", messageOf(error), { cause: error });
+}

@@ -1,0 +1,113 @@
+import type { Coding } from "@kvorum/backends/recordstream";
+import type { LeaseId, MainRevision, MemberId } from "@kvorum/base";
+import type { HashCaller } from "@kvorum/mvcc";
+import type { Entry, Message } from "@kvorum/raft";
+import type { ArrivingStore } from "../../data-dir/snapshot/send-store.js";
+import type { ClusterMember } from "../../shared/cluster/cluster-member.js";
+import type { DonorResponse, RepairRequest } from "./codec/repair-codec.js";
+import type { HistoryGate } from "./history-gate.js";
+
+/**
+ * What a member does for the others, as its transport sees it. Methods that return a promise report
+ * refusals in their result; a rejected promise is answered with 500.
+ */
+export interface PeerHost extends PeerQueries {
+  readonly history: HistoryGate;
+  /** Takes a message of another member into raft. Addressed to this member, not of a removed one. */
+  step(message: Message): void;
+  isRemoved(id: MemberId): boolean;
+  /** A message to `id` was lost, so raft should probe before it sends more. */
+  reportUnreachable(id: MemberId): void;
+  /** Whether a proposal given to the transport may yet have to be repeated. */
+  keepsProposal(proposal: Message): boolean;
+  /** The entries of such a proposal to repeat now: those that a caller waits for. */
+  awaitedEntries(proposal: Message): readonly Entry[];
+  /** Once for each snapshot given to the transport. */
+  reportSnapshot(sent: Pick<Message, "to" | "term">, arrived: boolean): void;
+  /**
+   * Saves a leader's db file; resolves once it is durable. The transport then steps `message`.
+   * @param db the file's bytes as they arrive; ends early with an error when the sender goes away
+   */
+  receiveSnapshot(message: Message, db: AsyncIterable<Buffer>): Promise<void>;
+  /** The same of a leader's store as records or files. */
+  receiveStore(message: Message, store: ArrivingStore): Promise<void>;
+  /** Discards the snapshot of a `message` that is not stepped, e.g. from a since-removed sender. */
+  dropSnapshot(message: Message): void;
+  /** Responds to a member that repairs its store, and begins to send this one if it is ordered. */
+  donate(request: RepairRequest, coding: Coding): Promise<DonorResponse>;
+  /** Another member says that this one was removed from the cluster for good. May come repeatedly. */
+  onRemoved(): void;
+}
+
+/** What others may ask besides raft, each a page of the peer port. */
+export interface PeerQueries {
+  /** Sorted by id. */
+  members(): readonly ClusterMember[];
+  /** @param token identifies the user who asked for it; undefined without one */
+  promote(id: MemberId, token: string | undefined): Promise<PromoteAnswer>;
+  /** @param revision 0 means the latest */
+  hashKv(revision: MainRevision, caller: HashAsker): Promise<HashKvAnswer>;
+  /** @returns the TTL of each in seconds; 0 for one that is expired, unknown or has a checkpoint */
+  renewLeases(ids: readonly LeaseId[]): Promise<number[]>;
+  /** Waits until committed entries are applied before it reports a lease as not found. */
+  leaseKeepAlive(id: LeaseId): Promise<LeaseKeepAliveAnswer>;
+  leaseTimeToLive(id: LeaseId, withKeys: boolean): Promise<LeaseTimeToLiveAnswer>;
+  /** After a linearizable read. */
+  downgradeEnabled(): Promise<DowngradeAnswer>;
+  version(): PeerVersions;
+}
+
+export type PromoteAnswer =
+  | { readonly kind: "promoted"; readonly members: readonly ClusterMember[] }
+  | { readonly kind: "unknown-member" | "not-a-learner" | "learner-not-ready" }
+  /** Logged; the caller is told nothing. */
+  | { readonly kind: "failed"; readonly reason: string };
+
+export interface HashAsker extends HashCaller {
+  /** How long it waits, if it has said so. */
+  readonly timeoutMs?: number;
+}
+
+export type HashKvAnswer =
+  | {
+      readonly kind: "hash";
+      /** The store's revision when it was hashed. */
+      readonly currentRevision: MainRevision;
+      /** Unsigned, 32 bits. */
+      readonly hash: number;
+      /** -1 when nothing was compacted. */
+      readonly compactRevision: MainRevision;
+      /** Up to which the hash goes. */
+      readonly hashRevision: MainRevision;
+    }
+  | { readonly kind: "compacted" | "future-revision" }
+  | { readonly kind: "failed"; readonly reason: string };
+
+export type LeaseRefusal = {
+  readonly kind: "not-found" | "not-primary" | "timed-out";
+};
+
+export type LeaseKeepAliveAnswer =
+  | { readonly kind: "renewed"; readonly ttlSeconds: number }
+  | LeaseRefusal;
+
+export type LeaseTimeToLiveAnswer =
+  | {
+      readonly kind: "found";
+      /** What is left, rounded down. */
+      readonly ttlSeconds: number;
+      readonly grantedTtlSeconds: number;
+      /** The keys in their wire format, see `keysOfChunk`. Empty unless they were asked for. */
+      readonly keyChunks: readonly Uint8Array[];
+    }
+  | LeaseRefusal;
+
+export type DowngradeAnswer =
+  | { readonly kind: "known"; readonly enabled: boolean }
+  | { readonly kind: "failed"; readonly reason: string };
+
+/** "X.Y.Z"; undefined while undecided. */
+export interface PeerVersions {
+  readonly cluster: string | undefined;
+  readonly storage: string | undefined;
+}

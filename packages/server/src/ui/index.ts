@@ -1,8 +1,0 @@
-export { isOfOtherSite, namesThisMachine } from "../http/browser-request.js";
-export type { Pages } from "../http/page.js";
-export type { Asker, ClusterAccess } from "./cluster-access.js";
-export { MemberConnections } from "./member-connections.js";
-export { PageFiles } from "./page-files.js";
-export { RemoteApi } from "./remote-api.js";
-export { SAFE_HEADERS } from "./send-file.js";
-export { UiHost } from "./ui-host.js";
