@@ -20,6 +20,9 @@ export function workspace(root, ending) {
   };
 }
 
+/** A `new URL` that the formatter has spread over four lines, since its path is long. */
+const WRAPPED_URL = /new URL\(\n *("[^"]+"),\n *import\.meta\.url,\n *\)/g;
+
 const SCRIPT = /new URL\("([./]+\w*)\/dist\/([\w/-]+)\.js", import\.meta\.url\)/g;
 
 const OTHER_FILE =
@@ -87,6 +90,7 @@ function scripts(root, { place, page }) {
     transform(code, id) {
       if (!code.includes("import.meta.url")) return null;
       const named = code
+        .replaceAll(WRAPPED_URL, "(new URL($1, import.meta.url)\n\n\n)")
         .replaceAll(OTHER_FILE, (_, name) => otherFile(root, id, name))
         .replace(STAMP_URL, () => place.call(this, STAMP, STAMP))
         .replaceAll(DICTIONARY, (_, up, name) => place.call(this, join(id, "..", up, name), name))
