@@ -10,7 +10,7 @@ import { filesLeftOut, ISOLATED, tierOf } from "./tests/support/tiers.js";
 const here = fileURLToPath(new URL(".", import.meta.url));
 
 const UNITS = ["packages/*/src/**/*.test.ts", "tests/*.test.ts", "tests/sim/**/*.test.ts"];
-const ENGINES = ["packages/{backends,rocksdb}/src/**/*.test.ts"];
+const ENGINES = ["packages/{backends,conformance,rocksdb}/src/**/*.test.ts"];
 const PROCESSES = ["bench/src/**/*.test.ts", "tests/**/*.test.ts"];
 const AFTER_UNITS = { sequence: { groupOrder: 1 } };
 

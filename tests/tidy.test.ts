@@ -25,7 +25,8 @@ const ARROWS: Record<string, readonly string[]> = {
   // `client` for its page's host alone, which asks other members.
   server: ["base", "api", "raft", "backends", "mvcc", "grpc", "client", "ui", "backup"],
   client: ["base", "api", "grpc"],
-  ctl: ["base", "api", "backends", "backup", "client", "server"],
+  conformance: ["base", "backends", "client"],
+  ctl: ["base", "api", "backends", "conformance", "backup", "client", "server"],
   bench: ["base", "api", "backends", "mvcc", "grpc", "server"],
 };
 
@@ -61,13 +62,13 @@ const FUNCTION_LINES_MAX = 70;
 /** A table as a function, since each of its rows is an object of its own. */
 const LONG_FUNCTIONS: readonly string[] = ["createLabelledFamilies"];
 /** Suites of tests that are shipped: the cases of one stand in one function. */
-const SUITE = /^packages\/backends\/src\/conformance\//;
+const SUITE = /^packages\/conformance\/src\/port\//;
 
 /** Adapters of the ports, and packages that own their IO; everything else goes through ports. */
 const MAY_TOUCH_THE_WORLD = [
   /^packages\/base\/src\/node\//,
   /^packages\/base\/src\/node\.ts$/,
-  /^packages\/(backends|rocksdb)\/src\//,
+  /^packages\/(backends|conformance|rocksdb)\/src\//,
   /^packages\/backup\/src\/target\//,
   /^packages\/grpc\/src\//,
   /^packages\/client\/src\//,

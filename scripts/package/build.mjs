@@ -21,11 +21,11 @@ const MODULES = {
   index: "packages/server/src/embed",
   client: "packages/client/src/index",
   engine: "packages/backends/src/define/index",
-  conformance: "packages/backends/src/conformance/test-engine",
+  conformance: "packages/conformance/src/test-engine",
 };
 /** A script that only a command names, which the modules' bundle would not find by itself. */
 const SCRIPTS = {
-  "scripts/ctl-utl-check-engine-runner": "packages/ctl/src/utl/check-engine/runner",
+  "scripts/conformance-check-runner": "packages/conformance/src/check/runner",
 };
 const BENCH = { "kvorum-bench": "bench/src/main" };
 

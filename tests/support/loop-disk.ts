@@ -1,4 +1,4 @@
-import { FILE_SYSTEMS, type FileSystemName, LoopDisk } from "@kvorum/backends/conformance";
+import { FILE_SYSTEMS, type FileSystemName, LoopDisk } from "@kvorum/conformance";
 import { scratchDirectory } from "./processes.js";
 
 export { type FileSystemName, LoopDisk };

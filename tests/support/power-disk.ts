@@ -1,4 +1,4 @@
-import { type FileSystemName, PowerDisk } from "@kvorum/backends/conformance";
+import { type FileSystemName, PowerDisk } from "@kvorum/conformance";
 import { usableFileSystems } from "./loop-disk.js";
 
 export { PowerDisk };

@@ -70,7 +70,7 @@ export const GUARD = [
 export const NOT_GUARD: Readonly<Record<string, string>> = {
   "packages/backends/src/memory/disk.test.ts": "it tests the disk of the simulations",
   "packages/ctl/src/ctl/verbs.test.ts": "it tests the commands' arguments and output",
-  "packages/ctl/src/utl/check-engine/verb.test.ts": "it tests the command around the kit",
+  "packages/ctl/src/utl/check-engine.test.ts": "it tests the command around the kit",
   "tests/cluster/lab.test.ts": "power-loss.test.ts restores a snapshot on each engine",
   "tests/e2e/auth.test.ts": "the backup tests restore users and roles",
   "tests/e2e/check-engine.test.ts": "each engine.test.ts has the kit, with fewer crashes",

@@ -16,6 +16,7 @@ export type {
   Remains,
   Remnant,
 } from "./fast-paths.js";
+export { SCAN_BATCH_BYTES_MAX, SCAN_BATCH_RECORDS_MAX } from "./limits.js";
 export { checkedEngine, loadEngine } from "./load-engine.js";
 export { MemoryDisk } from "./memory/disk.js";
 export { createMemoryEngine, type MemoryEngineOptions } from "./memory/engine.js";
@@ -42,6 +43,8 @@ export {
   type ScanRange,
   type View,
 } from "./port.js";
+export { portOnly } from "./port-only.js";
 export { openRemains } from "./remains/open-remains.js";
 export { batchBytes, packedOf } from "./scan/packed-batch.js";
+export { yieldToEvents } from "./scan/scan-batch.js";
 export { redactorOf, shownBackend } from "./secret-settings.js";

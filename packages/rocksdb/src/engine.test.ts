@@ -14,8 +14,8 @@ import {
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
-import { testEngine } from "@kvorum/backends/conformance";
 import { BackendError } from "@kvorum/backends/define";
+import { testEngine } from "@kvorum/conformance";
 import { expect, onTestFinished, test, vi } from "vitest";
 import { compact } from "./compact.js";
 import { closeDatabase, openDatabase } from "./database.js";

@@ -1,7 +1,7 @@
 import { createPrng } from "@kvorum/base";
 import { crc32c } from "@kvorum/base/checksum";
+import { noise } from "@kvorum/conformance";
 import { expect, test } from "vitest";
-import { noise } from "../conformance/model.js";
 import { PackedBatch } from "../scan/packed-batch.js";
 import { CheckedBuilder } from "./checked-builder.js";
 import { CHECKSUM_BYTES, recordChecksum } from "./record-checksum.js";

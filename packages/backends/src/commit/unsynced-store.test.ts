@@ -10,9 +10,8 @@ import {
 import { open } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
+import { collectNow, revisionKey } from "@kvorum/conformance";
 import { afterEach, beforeEach, describe, expect, test, vi } from "vitest";
-import { collectNow } from "../conformance/context.js";
-import { revisionKey } from "../conformance/model.js";
 import { engine as lmdb } from "../lmdb/engine.js";
 import type { Op } from "../port.js";
 import { packedOf } from "../scan/packed-batch.js";

@@ -1,8 +1,8 @@
+import { noise, revisionKey } from "@kvorum/conformance";
 import { describe, expect, test } from "vitest";
 import { BUCKET_IDS } from "../checksum/bucket-id.js";
 import { CheckedBuilder } from "../checksum/checked-builder.js";
 import { compressSealed, unseal, unsealCopy, writeSealed } from "../checksum/record-checksum.js";
-import { noise, revisionKey } from "../conformance/model.js";
 import { COMPRESSED_VALUE_BYTES } from "../limits.js";
 import type { Bucket } from "../port.js";
 import { PackedBatch } from "../scan/packed-batch.js";

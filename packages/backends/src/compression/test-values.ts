@@ -1,4 +1,4 @@
-import { noise } from "../conformance/model.js";
+import { noise } from "@kvorum/conformance";
 
 /** Hexadecimal digits, which zstd halves and Snappy can't shorten. */
 export function textOf(length: number, seed: number): Buffer {

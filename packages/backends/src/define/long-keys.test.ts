@@ -1,6 +1,6 @@
 import { compareBytes } from "@kvorum/base";
+import { noise } from "@kvorum/conformance";
 import { expect, test } from "vitest";
-import { noise } from "../conformance/model.js";
 import type { Store, StoredEntry } from "./definition.js";
 import { withLongKeys } from "./long-keys.js";
 

@@ -1,7 +1,7 @@
 import { createPrng } from "@kvorum/base";
+import { noise } from "@kvorum/conformance";
 import { expect, test } from "vitest";
 import { ChunkMemory } from "../boltfile/chunk-memory.js";
-import { noise } from "../conformance/model.js";
 import type { SentFile } from "../packed-formats.js";
 import { bytesOf, sourceOf } from "../recordstream/test-stream.js";
 import { PAYLOAD_BYTES_MAX, PIECE_HEADER_BYTES } from "./format.js";

@@ -1,9 +1,9 @@
 import { closeSync, mkdtempSync, openSync, readdirSync, readFileSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
+import { noise, revisionKey } from "@kvorum/conformance";
 import { ClassicLevel } from "classic-level";
 import { afterAll, beforeEach, expect, test, vi } from "vitest";
-import { noise, revisionKey } from "../conformance/model.js";
 import type { FastBackend } from "../fast-paths.js";
 import { Defragmentation } from "../lifecycle/defragmentation.js";
 import type { DefragmentProgress, Op } from "../port.js";

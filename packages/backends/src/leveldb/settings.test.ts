@@ -1,9 +1,8 @@
 import { mkdtempSync, readdirSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
+import { collectNow, Model, noise, revisionKey } from "@kvorum/conformance";
 import { afterAll, expect, test } from "vitest";
-import { collectNow } from "../conformance/context.js";
-import { Model, noise, revisionKey } from "../conformance/model.js";
 import { loadEngine } from "../load-engine.js";
 import type { Op } from "../port.js";
 import { engine } from "./engine.js";

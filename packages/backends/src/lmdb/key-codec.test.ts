@@ -1,5 +1,5 @@
+import { noise } from "@kvorum/conformance";
 import { expect, test } from "vitest";
-import { noise } from "../conformance/model.js";
 import { HEAD_BYTES, isLongKey, joinLong, splitLong, storedKey } from "./key-codec.js";
 
 test("keys up to the length of a head are stored as they are, longer ones under a hash", () => {

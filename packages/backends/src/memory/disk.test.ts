@@ -1,5 +1,5 @@
+import { testEngine } from "@kvorum/conformance";
 import { expect, test } from "vitest";
-import { testEngine } from "../conformance/index.js";
 import type { Op } from "../port.js";
 import { MemoryDisk } from "./disk.js";
 import { createMemoryEngine } from "./engine.js";

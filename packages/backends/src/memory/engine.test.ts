@@ -1,4 +1,4 @@
+import { testEngine } from "@kvorum/conformance";
 import { test } from "vitest";
-import { testEngine } from "../conformance/index.js";
 
 testEngine({ engine: "memory", test });

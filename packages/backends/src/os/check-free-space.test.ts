@@ -2,9 +2,8 @@ import { execFileSync } from "node:child_process";
 import { mkdtempSync, rmSync, statfsSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
+import { collectNow, noise, revisionKey } from "@kvorum/conformance";
 import { expect, onTestFinished, test } from "vitest";
-import { collectNow } from "../conformance/context.js";
-import { noise, revisionKey } from "../conformance/model.js";
 import { loadEngine } from "../load-engine.js";
 
 const keys = Array.from({ length: 120 }, (_, i) => revisionKey(i + 1, 0));

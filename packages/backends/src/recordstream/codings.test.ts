@@ -1,8 +1,8 @@
 import { mkdtemp, rm } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
+import { noise, revisionKey } from "@kvorum/conformance";
 import { expect, onTestFinished, test, vi } from "vitest";
-import { noise, revisionKey } from "../conformance/model.js";
 import { loadEngine } from "../load-engine.js";
 import type { Coding } from "../packed-formats.js";
 import type { Op } from "../port.js";

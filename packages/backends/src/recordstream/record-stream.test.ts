@@ -1,9 +1,9 @@
 import { mkdtemp, rm } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
+import { noise, revisionKey } from "@kvorum/conformance";
 import { afterEach, describe, expect, test } from "vitest";
 import { ChunkMemory } from "../boltfile/chunk-memory.js";
-import { noise, revisionKey } from "../conformance/model.js";
 import { loadEngine } from "../load-engine.js";
 import { createMemoryEngine } from "../memory/engine.js";
 import type { Backend, Op, View } from "../port.js";

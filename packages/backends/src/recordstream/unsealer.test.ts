@@ -1,14 +1,12 @@
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
+import { assertRecords, collectNow, Model, noise, revisionKey } from "@kvorum/conformance";
 import { expect, onTestFinished, test } from "vitest";
 import { BUCKET_IDS } from "../checksum/bucket-id.js";
 import { CHECKSUM_BYTES, compressSealed, writeSealed } from "../checksum/record-checksum.js";
 import { packOps, unpackOps } from "../commit/packed-ops.js";
 import { textOf } from "../compression/test-values.js";
-import { assertRecords } from "../conformance/assertions.js";
-import { collectNow } from "../conformance/context.js";
-import { Model, noise, revisionKey } from "../conformance/model.js";
 import type { FastEngine } from "../fast-paths.js";
 import { loadEngine } from "../load-engine.js";
 import type { Coding } from "../packed-formats.js";

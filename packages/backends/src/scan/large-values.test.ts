@@ -1,9 +1,9 @@
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
+import { noise, revisionKey } from "@kvorum/conformance";
 import { expect, onTestFinished, test, vi } from "vitest";
 import { packOps } from "../commit/packed-ops.js";
-import { noise, revisionKey } from "../conformance/model.js";
 import { SCAN_WAITING_BATCHES } from "../limits.js";
 import { writeOps } from "../lmdb/commit/write-ops.js";
 import { openEnvironment } from "../lmdb/environment.js";

@@ -1,6 +1,6 @@
 import { createPrng } from "@kvorum/base";
+import { noise } from "@kvorum/conformance";
 import { expect, test } from "vitest";
-import { noise } from "../conformance/model.js";
 import { SCAN_BATCH_BYTES_MAX, SCAN_BATCH_RECORDS_MAX } from "../limits.js";
 import type { PackedRecords } from "../packed-formats.js";
 import { PackedBatch, PackedBuilder, packedOf } from "./packed-batch.js";

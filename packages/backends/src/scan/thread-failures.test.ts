@@ -1,9 +1,9 @@
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
+import { collectNow } from "@kvorum/conformance";
 import { expect, onTestFinished, test, vi } from "vitest";
 import { CommitThread } from "../commit/commit-thread.js";
-import { collectNow } from "../conformance/context.js";
 import { loadEngine } from "../load-engine.js";
 import { ScanThread } from "./scan-thread.js";
 

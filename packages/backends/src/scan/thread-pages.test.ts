@@ -1,10 +1,10 @@
 import { mkdtemp, readdir, readFile, rm, writeFile } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
+import { noise, revisionKey } from "@kvorum/conformance";
 import { afterEach, describe, expect, test } from "vitest";
 import { collectBytes } from "../boltfile/test-support.js";
 import { writeBoltFile } from "../boltfile/write.js";
-import { noise, revisionKey } from "../conformance/model.js";
 import type { FastView } from "../fast-paths.js";
 import { loadEngine } from "../load-engine.js";
 import type { Backend, Op, View } from "../port.js";

@@ -1,9 +1,8 @@
 import { mkdtempSync, rmSync, statSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
+import { collectNow, revisionKey } from "@kvorum/conformance";
 import { afterAll, expect, test } from "vitest";
-import { collectNow } from "../conformance/context.js";
-import { revisionKey } from "../conformance/model.js";
 import type { DefragmentProgress, Op } from "../port.js";
 import { engine } from "./engine.js";
 import { SQLITE_VACUUM_WAL_BYTES_MAX, SQLITE_WAL_BYTES } from "./limits.js";

@@ -5,7 +5,7 @@ import { accept } from "./accept.js";
 import { backupList } from "./backup/list.js";
 import { backupRestore } from "./backup/restore.js";
 import { backupVerify } from "./backup/verify.js";
-import { checkEngine } from "./check-engine/verb.js";
+import { checkEngine } from "./check-engine.js";
 import { globals, type UtlContext } from "./context.js";
 import { convert } from "./convert.js";
 import { defrag } from "./defrag.js";

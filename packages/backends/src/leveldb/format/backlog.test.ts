@@ -1,6 +1,6 @@
 import { SimulatedClock } from "@kvorum/base";
+import { revisionKey } from "@kvorum/conformance";
 import { expect, test } from "vitest";
-import { revisionKey } from "../../conformance/model.js";
 import { storedKey } from "../key-codec.js";
 import { backlogOf, CommitThrottle } from "./backlog.js";
 import type { LiveFiles } from "./version-edit.js";

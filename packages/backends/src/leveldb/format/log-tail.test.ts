@@ -10,8 +10,8 @@ import {
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { createPrng } from "@kvorum/base";
+import { noise, revisionKey } from "@kvorum/conformance";
 import { afterAll, beforeAll, expect, test } from "vitest";
-import { noise, revisionKey } from "../../conformance/model.js";
 import type { Op } from "../../port.js";
 import { engine } from "../engine.js";
 import { FIRST_KEY } from "../key-codec.js";

@@ -10,9 +10,8 @@ import {
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { MessageChannel } from "node:worker_threads";
+import { collectNow, noise, revisionKey } from "@kvorum/conformance";
 import { afterAll, beforeAll, expect, test } from "vitest";
-import { collectNow } from "../../conformance/context.js";
-import { noise, revisionKey } from "../../conformance/model.js";
 import type { Op, ScanRange } from "../../port.js";
 import { serveVerification } from "../../scan/serve-verification.js";
 import { engine } from "../engine.js";

@@ -9,8 +9,8 @@ import {
 } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
+import { noise } from "@kvorum/conformance";
 import { afterAll, expect, test } from "vitest";
-import { noise } from "../../conformance/model.js";
 import type { View } from "../../port.js";
 import { engine } from "../engine.js";
 import { Manifest } from "../format/manifest.js";

@@ -1,9 +1,9 @@
 import { appendFileSync, cpSync, mkdtempSync, readFileSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
+import { noise } from "@kvorum/conformance";
 import { afterAll, beforeAll, expect, test } from "vitest";
 import { writeSealed } from "../../checksum/record-checksum.js";
-import { noise } from "../../conformance/model.js";
 import { engine } from "../engine.js";
 import { logRecords } from "../format/log-format.js";
 import { Manifest } from "../format/manifest.js";

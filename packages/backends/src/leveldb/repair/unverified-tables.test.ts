@@ -1,9 +1,8 @@
 import { cpSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { basename, join } from "node:path";
+import { collectNow, noise, revisionKey } from "@kvorum/conformance";
 import { afterAll, beforeAll, expect, test } from "vitest";
-import { collectNow } from "../../conformance/context.js";
-import { noise, revisionKey } from "../../conformance/model.js";
 import { engine } from "../engine.js";
 import { readLiveFiles } from "../format/read-live-files.js";
 import type { StoredRange } from "../format/record-cursor.js";

@@ -12,10 +12,10 @@ import {
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { createPrng } from "@kvorum/base";
+import { noise } from "@kvorum/conformance";
 import { ClassicLevel } from "classic-level";
 import { afterAll, afterEach, beforeEach, expect, test, vi } from "vitest";
 import { writeSealed } from "../../checksum/record-checksum.js";
-import { noise } from "../../conformance/model.js";
 import { BatchMemory } from "../../scan/batch-memory.js";
 import { Manifest } from "../format/manifest.js";
 import { StoreFiles } from "../format/store-files.js";

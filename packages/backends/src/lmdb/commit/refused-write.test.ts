@@ -2,8 +2,8 @@ import { spawnSync } from "node:child_process";
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
+import { noise, revisionKey } from "@kvorum/conformance";
 import { expect, onTestFinished, test } from "vitest";
-import { noise, revisionKey } from "../../conformance/model.js";
 import { engine } from "../engine.js";
 
 const PROGRAM = `

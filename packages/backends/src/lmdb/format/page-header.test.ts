@@ -1,9 +1,8 @@
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
+import { collectNow, noise, revisionKey } from "@kvorum/conformance";
 import { expect, onTestFinished, test } from "vitest";
-import { collectNow } from "../../conformance/context.js";
-import { noise, revisionKey } from "../../conformance/model.js";
 import type { Op } from "../../port.js";
 import { dataFile } from "../data-file.js";
 import { engine } from "../engine.js";

@@ -2,10 +2,8 @@ import { mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "nod
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { bytesToLatin1, createPrng, latin1ToBytes } from "@kvorum/base";
+import { assertRecords, collectNow, Model, noise, revisionKey } from "@kvorum/conformance";
 import { afterAll, beforeAll, expect, test } from "vitest";
-import { assertRecords } from "../../conformance/assertions.js";
-import { collectNow } from "../../conformance/context.js";
-import { Model, noise, revisionKey } from "../../conformance/model.js";
 import { BackendError, type Op } from "../../port.js";
 import { BatchMemory } from "../../scan/batch-memory.js";
 import { engine } from "../engine.js";

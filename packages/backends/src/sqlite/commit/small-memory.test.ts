@@ -1,8 +1,8 @@
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
+import { revisionKey } from "@kvorum/conformance";
 import { expect, onTestFinished, test, vi } from "vitest";
-import { revisionKey } from "../../conformance/model.js";
 import type { FastBackend } from "../../fast-paths.js";
 import { ColdReads } from "../../prefetch/cold-reads.js";
 import { engine } from "../engine.js";

@@ -1,8 +1,8 @@
 import { cpSync, existsSync, mkdtempSync, readFileSync, rmSync, statSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
+import { noise, revisionKey } from "@kvorum/conformance";
 import { afterAll, expect, test, vi } from "vitest";
-import { noise, revisionKey } from "../../conformance/model.js";
 import type { Op, View } from "../../port.js";
 import { openConnection } from "../connection.js";
 import { engine } from "../engine.js";

@@ -2,8 +2,8 @@ import { closeSync, mkdtempSync, openSync, readFileSync, rmSync, writeFileSync }
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { createPrng } from "@kvorum/base";
+import { noise, revisionKey } from "@kvorum/conformance";
 import { afterAll, expect, test } from "vitest";
-import { noise, revisionKey } from "../../conformance/model.js";
 import { ReadAhead } from "../../prefetch/read-ahead.js";
 import { countPagesRead } from "../../testing/count-pages-read.js";
 import { recordsOf, TestStore } from "../test-store.js";

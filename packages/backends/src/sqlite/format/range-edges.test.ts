@@ -1,8 +1,8 @@
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
+import { noise, revisionKey } from "@kvorum/conformance";
 import { afterAll, expect, test } from "vitest";
-import { noise, revisionKey } from "../../conformance/model.js";
 import { TestStore } from "../test-store.js";
 import { BRANCH_HEADER_BYTES, CELL_COUNT_AT, LAST_CHILD_AT } from "./page-format.js";
 

@@ -4,8 +4,8 @@ import { copyFileSync, mkdirSync, mkdtempSync, rmSync, statSync, writeFileSync }
 import { open } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
+import { noise, revisionKey } from "@kvorum/conformance";
 import { afterAll, expect, test } from "vitest";
-import { noise, revisionKey } from "../../conformance/model.js";
 import type { Backend } from "../../port.js";
 import { openConnection } from "../connection.js";
 import { engine } from "../engine.js";

@@ -2,8 +2,8 @@ import { copyFileSync, mkdtempSync, readFileSync, rmSync, statSync, writeFileSyn
 import { open } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
+import { noise, revisionKey } from "@kvorum/conformance";
 import { afterAll, beforeAll, expect, onTestFinished, test, vi } from "vitest";
-import { noise, revisionKey } from "../../conformance/model.js";
 import { engine } from "../engine.js";
 import { SYNC_STEP_BYTES, verifyWal } from "./verify-wal.js";
 

@@ -2,8 +2,8 @@ import { mkdtempSync, rmSync, statSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { createPrng } from "@kvorum/base";
+import { noise, revisionKey } from "@kvorum/conformance";
 import { afterAll, afterEach, beforeEach, expect, test } from "vitest";
-import { noise, revisionKey } from "../../conformance/model.js";
 import type { FileView } from "../format/file-view.js";
 import { type Records, recordsOf, TestStore } from "../test-store.js";
 
