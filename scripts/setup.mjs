@@ -59,7 +59,7 @@ function isInstalled() {
 const LIBRARIES = {
   /** Before Node 22.14 it is compiled, once; later versions of Node have it from their own `npm ci`. */
   async sqlite() {
-    const library = built("backends/dist/sqlite/library.js");
+    const library = built("backends/dist/engines/sqlite/library.js");
     const { sqliteLibraries } = await import(library);
     return sqliteLibraries().map(({ name, specifier, isCompiled }) => ({
       folder: isCompiled ? "sqlite" : "sqlite-binaries",

@@ -21,7 +21,7 @@ const pages = [
 /** The changelog also speaks of messages, flags and metrics that are gone. */
 const currentPages = pages.filter(({ path }) => path !== "CHANGELOG.md");
 
-/** Folders from which a page may name a file in short, such as `consensus/proposals/proposer.ts`. */
+/** Folders from which a page may name a file in short, such as `api/rpc/services.ts`. */
 const NAMED_FROM = ["", "packages", "packages/server/src", "packages/mvcc/src"];
 
 /** Flags that belong to other programs. */

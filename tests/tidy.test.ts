@@ -35,6 +35,16 @@ const ARROWS: Record<string, readonly string[]> = {
  * belongs to the longest name that its path begins with. ARCHITECTURE.md says what the parts do.
  */
 const LAYERS: Record<string, readonly string[]> = {
+  backends: [
+    "port",
+    ...within("shared", "limits errors os settings compression prefetch thread lifecycle scan"),
+    ...within("shared", "checksum digest commit remains"),
+    ...within("snapshot", "boltfile recordstream filestream view-chunks"),
+    "define",
+    ...within("engines", "lmdb leveldb sqlite memory engine-names secret-settings load-engine"),
+    "engine-api",
+    "index",
+  ],
   server: [
     ...within("shared", "limits start-error timing admission config observe"),
     ...within("shared", "tls http cluster discovery"),
@@ -92,7 +102,7 @@ const MAY_SET_TIMERS = [
   "packages/base/src/node/signal-echo.ts",
   // Have no clock, as an engine of somebody else.
   "packages/rocksdb/src/database.ts",
-  "packages/rocksdb/src/repair/held-files.ts",
+  "packages/rocksdb/src/recovery/held-files.ts",
   // As text, for a process without this workspace's modules.
   "packages/server/src/process/executable/prepare-exit.ts",
 ];
@@ -462,13 +472,13 @@ describe("native calls and the engines' private formats", () => {
       .filter(({ text }) =>
         [...text.matchAll(/^import (?!type )([^;]*) from "([^"]+)"/gm)].some(
           ([, names, from]) =>
-            from!.includes("/repair/") || (from!.startsWith("node:fs") && writers.test(names!)),
+            from!.includes("/recovery/") || (from!.startsWith("node:fs") && writers.test(names!)),
         ),
       );
     expect(wrong.map(({ path }) => path)).toEqual([]);
   });
 
-  test("the manual names the installed versions, so an update gets format/ and repair/ checked", () => {
+  test("the manual names the installed versions, so an update gets format/ and recovery/ checked", () => {
     const page = readFileSync(join(root, "docs/internals/storage-formats.md"), "utf8");
     const known = [...page.matchAll(/^\| \w+ \| `([^`]+)` ([\d.]+) \|/gm)];
     const pinned = ["backends", "rocksdb"]

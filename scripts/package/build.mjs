@@ -20,7 +20,7 @@ import { WORKSPACE_ENTRIES } from "./workspace-entries.mjs";
 const MODULES = {
   index: "packages/server/src/embed",
   client: "packages/client/src/index",
-  engine: "packages/backends/src/define/index",
+  engine: "packages/backends/src/engine-api",
   conformance: "packages/conformance/src/test-engine",
 };
 /** A script that only a command names, which the modules' bundle would not find by itself. */

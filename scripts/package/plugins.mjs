@@ -46,13 +46,13 @@ const PAGE = 'new URL("../../../../ui/dist-page/", import.meta.url)';
  * is bundled into one file: loading it as some twenty ES modules took up to half of a thread's start.
  */
 const THREADS = new Map([
-  ["backends/src/lmdb/commit/commit-worker.ts", "cjs"],
-  ["backends/src/lmdb/scan/scan-worker.ts", "cjs"],
-  ["backends/src/sqlite/commit/commit-worker.ts", "cjs"],
-  ["backends/src/sqlite/scan/scan-worker.ts", "cjs"],
+  ["backends/src/engines/lmdb/commit/commit-worker.ts", "cjs"],
+  ["backends/src/engines/lmdb/scan/scan-worker.ts", "cjs"],
+  ["backends/src/engines/sqlite/commit/commit-worker.ts", "cjs"],
+  ["backends/src/engines/sqlite/scan/scan-worker.ts", "cjs"],
   ["server/src/state-machine/auth/password-worker.ts", "cjs"],
   // CommonJS has no top-level await.
-  ["backends/src/leveldb/thread/worker.ts", "js"],
+  ["backends/src/engines/leveldb/thread/worker.ts", "js"],
 ]);
 
 /** @returns the code of one of `THREADS`, for a file in scripts/, and its line table */

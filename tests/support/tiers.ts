@@ -27,7 +27,7 @@ const CPU_SECONDS_PER_SECOND = 1.4;
 
 /** Slow, but in the quick tier: a change that breaks one of these must be noticed at once. */
 export const QUICK = [
-  "packages/backends/src/memory/engine.test.ts",
+  "packages/backends/src/engines/memory/engine.test.ts",
   "packages/backup/src/model.test.ts",
   "packages/mvcc/src/store.model.test.ts",
   "packages/mvcc/src/watch/watch-hub.model.test.ts",
@@ -44,7 +44,7 @@ const GUARD_WORDS =
 
 /** These guard data, too, but their paths don't say so. */
 export const GUARD = [
-  "packages/backends/src/boltfile/etcd.test.ts",
+  "packages/backends/src/snapshot/boltfile/etcd.test.ts",
   "packages/ctl/src/utl/data-dir-verbs.test.ts",
   "packages/mvcc/src/compaction/compactor.test.ts",
   "packages/mvcc/src/recovery/checkpoint/checkpointer.model.test.ts",
@@ -68,7 +68,7 @@ export const GUARD = [
  * tiers.test.ts fails for such a file that is in neither list.
  */
 export const NOT_GUARD: Readonly<Record<string, string>> = {
-  "packages/backends/src/memory/disk.test.ts": "it tests the disk of the simulations",
+  "packages/backends/src/engines/memory/disk.test.ts": "it tests the disk of the simulations",
   "packages/ctl/src/ctl/verbs.test.ts": "it tests the commands' arguments and output",
   "packages/ctl/src/utl/check-engine.test.ts": "it tests the command around the kit",
   "tests/cluster/lab.test.ts": "power-loss.test.ts restores a snapshot on each engine",
@@ -85,11 +85,11 @@ export const NOT_GUARD: Readonly<Record<string, string>> = {
  */
 export const RUNTIME = [
   "packages/rocksdb/",
-  "packages/backends/src/scan/scan-thread.test.ts",
-  "packages/backends/src/compression/load-zstd.test.ts",
-  "packages/backends/src/compression/zstd.test.ts",
-  "packages/backends/src/lmdb/commit/exit-gate.test.ts",
-  "packages/backends/src/recordstream/codings.test.ts",
+  "packages/backends/src/shared/scan/scan-thread.test.ts",
+  "packages/backends/src/shared/compression/load-zstd.test.ts",
+  "packages/backends/src/shared/compression/zstd.test.ts",
+  "packages/backends/src/engines/lmdb/commit/exit-gate.test.ts",
+  "packages/backends/src/snapshot/recordstream/codings.test.ts",
   "packages/grpc/src/feed.test.ts",
   "packages/server/src/api/gateway/stream-json-call.test.ts",
   "packages/server/src/replication/link/snapshot-exchange.test.ts",
@@ -108,20 +108,20 @@ export const RUNTIME = [
 export const ISOLATED = [
   "bench/src/commands/compare.test.ts",
   "bench/src/commands/golden.test.ts",
-  "packages/backends/src/lifecycle/idle-check.test.ts",
-  "packages/backends/src/prefetch/read-ahead.test.ts",
-  "packages/backends/src/commit/unsynced-store.test.ts",
-  "packages/backends/src/os/directory-lock.refusal.test.ts",
-  "packages/backends/src/lmdb/environment.test.ts",
-  "packages/backends/src/lmdb/commit/exit-gate.test.ts",
-  "packages/backends/src/lmdb/format/tree-walk.test.ts",
-  "packages/backends/src/lmdb/commit/start-commits.test.ts",
-  "packages/backends/src/sqlite/commit/checkpoints.test.ts",
-  "packages/backends/src/sqlite/commit/wal.test.ts",
-  "packages/backends/src/sqlite/library.test.ts",
+  "packages/backends/src/shared/lifecycle/idle-check.test.ts",
+  "packages/backends/src/shared/prefetch/read-ahead.test.ts",
+  "packages/backends/src/shared/commit/unsynced-store.test.ts",
+  "packages/backends/src/shared/os/directory-lock.refusal.test.ts",
+  "packages/backends/src/engines/lmdb/environment.test.ts",
+  "packages/backends/src/engines/lmdb/commit/exit-gate.test.ts",
+  "packages/backends/src/engines/lmdb/format/tree-walk.test.ts",
+  "packages/backends/src/engines/lmdb/commit/start-commits.test.ts",
+  "packages/backends/src/engines/sqlite/commit/checkpoints.test.ts",
+  "packages/backends/src/engines/sqlite/commit/wal.test.ts",
+  "packages/backends/src/engines/sqlite/library.test.ts",
   "packages/rocksdb/src/disk-pace.test.ts",
   "packages/rocksdb/src/engine.test.ts",
-  "packages/rocksdb/src/repair/held-files.test.ts",
+  "packages/rocksdb/src/recovery/held-files.test.ts",
   "packages/rocksdb/src/format/read-ahead.test.ts",
 ];
 

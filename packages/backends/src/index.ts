@@ -1,10 +1,11 @@
 export { REPAIR_MEMBER, REPLACE_MEMBER } from "@kvorum/base";
-export { loadZstd } from "./compression/load-zstd.js";
-export { COMPRESSED_FORMAT_VERSION } from "./compression/value-encoding.js";
 export { type DefinedEngine, defineEngine } from "./define/define-engine.js";
 export type { EngineDefinition, Store } from "./define/definition.js";
-export { ENGINE_NAMES, isEngineName, OPTIONAL_ENGINE_NAMES } from "./engine-names.js";
-export { namesEio } from "./errors/backend-errors.js";
+export { ENGINE_NAMES, isEngineName, OPTIONAL_ENGINE_NAMES } from "./engines/engine-names.js";
+export { checkedEngine, loadEngine } from "./engines/load-engine.js";
+export { MemoryDisk } from "./engines/memory/disk.js";
+export { createMemoryEngine, type MemoryEngineOptions } from "./engines/memory/engine.js";
+export { redactorOf, shownBackend } from "./engines/secret-settings.js";
 export type {
   CommitInParts,
   CompressedOp,
@@ -15,17 +16,8 @@ export type {
   FillingStore,
   Remains,
   Remnant,
-} from "./fast-paths.js";
-export { SCAN_BATCH_BYTES_MAX, SCAN_BATCH_RECORDS_MAX } from "./limits.js";
-export { checkedEngine, loadEngine } from "./load-engine.js";
-export { MemoryDisk } from "./memory/disk.js";
-export { createMemoryEngine, type MemoryEngineOptions } from "./memory/engine.js";
-export { claimFile } from "./os/claim-file.js";
-export { type DirectoryLock, lockDirectory } from "./os/directory-lock.js";
-export { type FileLocks, fileLocks } from "./os/file-locks.js";
-export { nativeError } from "./os/native-library.js";
-export { reserveSpace } from "./os/reserve-space.js";
-export type { ExpectedRecords, PackedRecords } from "./packed-formats.js";
+} from "./port/fast-paths.js";
+export type { ExpectedRecords, PackedRecords } from "./port/packed-formats.js";
 export {
   type Backend,
   BackendError,
@@ -42,9 +34,17 @@ export {
   type ScanBatch,
   type ScanRange,
   type View,
-} from "./port.js";
-export { portOnly } from "./port-only.js";
-export { openRemains } from "./remains/open-remains.js";
-export { batchBytes, packedOf } from "./scan/packed-batch.js";
-export { yieldToEvents } from "./scan/scan-batch.js";
-export { redactorOf, shownBackend } from "./secret-settings.js";
+} from "./port/port.js";
+export { portOnly } from "./port/port-only.js";
+export { loadZstd } from "./shared/compression/load-zstd.js";
+export { COMPRESSED_FORMAT_VERSION } from "./shared/compression/value-encoding.js";
+export { namesEio } from "./shared/errors/backend-errors.js";
+export { SCAN_BATCH_BYTES_MAX, SCAN_BATCH_RECORDS_MAX } from "./shared/limits.js";
+export { claimFile } from "./shared/os/claim-file.js";
+export { type DirectoryLock, lockDirectory } from "./shared/os/directory-lock.js";
+export { type FileLocks, fileLocks } from "./shared/os/file-locks.js";
+export { nativeError } from "./shared/os/native-library.js";
+export { reserveSpace } from "./shared/os/reserve-space.js";
+export { openRemains } from "./shared/remains/open-remains.js";
+export { batchBytes, packedOf } from "./shared/scan/packed-batch.js";
+export { yieldToEvents } from "./shared/scan/scan-batch.js";

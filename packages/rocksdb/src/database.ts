@@ -4,8 +4,8 @@ import { setTimeout as delay } from "node:timers/promises";
 import type { RocksDatabase, RocksDatabaseOptions } from "@harperfast/rocksdb-js";
 import { BackendError, BUCKETS, type Bucket, REPAIR_MEMBER } from "@kvorum/backends/define";
 import { refusePartial } from "./format/refuse-partial.js";
-import { checkMark, removeMark, writeMark } from "./repair/closed-mark.js";
-import { forgetUnfinished } from "./repair/forget-unfinished.js";
+import { checkMark, removeMark, writeMark } from "./recovery/closed-mark.js";
+import { forgetUnfinished } from "./recovery/forget-unfinished.js";
 
 type Library = typeof import("@harperfast/rocksdb-js");
 

@@ -2,7 +2,7 @@ import { writeFileSync } from "node:fs";
 import { brotliDecompressSync } from "node:zlib";
 import { mvccLimits } from "@kvorum/mvcc";
 import { afterAll, beforeAll, describe, expect, test, vi } from "vitest";
-import { codecOf } from "../../../packages/backends/src/recordstream/codings.js";
+import { codecOf } from "../../../packages/backends/src/snapshot/recordstream/codings.js";
 import { runSeed, type SeedOptions, sizeOf } from "./run-seed.js";
 
 /** A change of the product changes what a seed does, so a rare path may take more seeds. */

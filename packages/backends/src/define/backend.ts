@@ -1,10 +1,5 @@
 import { asBuffer, bytesToLatin1, messageOf } from "@kvorum/base";
-import { checkOps } from "../commit/check-ops.js";
-import { isSqliteCorrupt, toEngineError } from "../errors/backend-errors.js";
-import type { DeletedRecords, FastBackend } from "../fast-paths.js";
-import { EstimatedSize, treeBytes } from "../lifecycle/estimated-size.js";
-import { Lifecycle } from "../lifecycle/lifecycle.js";
-import { checkFreeSpace } from "../os/check-free-space.js";
+import type { DeletedRecords, FastBackend } from "../port/fast-paths.js";
 import type {
   BackendStat,
   Bucket,
@@ -13,12 +8,17 @@ import type {
   Op,
   OpenOptions,
   View,
-} from "../port.js";
-import { ColdReads, type DiskReads } from "../prefetch/cold-reads.js";
-import { diskReads } from "../prefetch/read-ahead.js";
-import type { LazyScanThread } from "../scan/lazy-scan-thread.js";
-import { yieldToEvents } from "../scan/scan-batch.js";
-import { ThreadView } from "../scan/thread-view.js";
+} from "../port/port.js";
+import { checkOps } from "../shared/commit/check-ops.js";
+import { isSqliteCorrupt, toEngineError } from "../shared/errors/backend-errors.js";
+import { EstimatedSize, treeBytes } from "../shared/lifecycle/estimated-size.js";
+import { Lifecycle } from "../shared/lifecycle/lifecycle.js";
+import { checkFreeSpace } from "../shared/os/check-free-space.js";
+import { ColdReads, type DiskReads } from "../shared/prefetch/cold-reads.js";
+import { diskReads } from "../shared/prefetch/read-ahead.js";
+import type { LazyScanThread } from "../shared/scan/lazy-scan-thread.js";
+import { yieldToEvents } from "../shared/scan/scan-batch.js";
+import { ThreadView } from "../shared/scan/thread-view.js";
 import { COPY_PREFIX, CopiedView, makeCopy, type StoreCopy } from "./copied-view.js";
 import type { Store } from "./definition.js";
 import { checkedValue } from "./stored-records.js";

@@ -3,10 +3,10 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { setTimeout as delay } from "node:timers/promises";
 import { afterEach, beforeEach, expect, test } from "vitest";
-import { ChunkMemory } from "../boltfile/chunk-memory.js";
-import type { FastBackend, FastView } from "../fast-paths.js";
-import { readPieces } from "../filestream/read-pieces.js";
-import { endMark, waitMark } from "../filestream/write-pieces.js";
+import type { FastBackend, FastView } from "../port/fast-paths.js";
+import { ChunkMemory } from "../snapshot/boltfile/chunk-memory.js";
+import { readPieces } from "../snapshot/filestream/read-pieces.js";
+import { endMark, waitMark } from "../snapshot/filestream/write-pieces.js";
 import { defineEngine } from "./define-engine.js";
 
 let directory: string;

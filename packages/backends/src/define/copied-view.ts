@@ -1,13 +1,13 @@
 import { open, readdir, rm } from "node:fs/promises";
 import { join } from "node:path";
 import { nodeClock } from "@kvorum/base/node";
-import { ChunkMemory } from "../boltfile/chunk-memory.js";
-import { toBackendError } from "../errors/backend-errors.js";
-import type { FastBatch, FastView } from "../fast-paths.js";
-import { FILE_NAME } from "../filestream/format.js";
-import { waitMark, writePieces } from "../filestream/write-pieces.js";
-import type { PagesMemory } from "../packed-formats.js";
-import { BackendError, BUCKETS, type Bucket, type ScanRange, type View } from "../port.js";
+import type { FastBatch, FastView } from "../port/fast-paths.js";
+import type { PagesMemory } from "../port/packed-formats.js";
+import { BackendError, BUCKETS, type Bucket, type ScanRange, type View } from "../port/port.js";
+import { toBackendError } from "../shared/errors/backend-errors.js";
+import { ChunkMemory } from "../snapshot/boltfile/chunk-memory.js";
+import { FILE_NAME } from "../snapshot/filestream/format.js";
+import { waitMark, writePieces } from "../snapshot/filestream/write-pieces.js";
 import type { Store } from "./definition.js";
 import { WAIT_MARK_MS } from "./limits.js";
 

@@ -5,12 +5,12 @@ import { setTimeout as delay } from "node:timers/promises";
 import { bytesToLatin1, latin1ToBytes } from "@kvorum/base";
 import { testEngine } from "@kvorum/conformance";
 import { afterAll, describe, expect, onTestFinished, test, vi } from "vitest";
-import type { FastBackend } from "../fast-paths.js";
-import { EstimatedSize } from "../lifecycle/estimated-size.js";
-import { COLD_READS_SAMPLE_PERIOD, UNUSED_BYTES_MIN } from "../limits.js";
-import { BUCKETS, type Op } from "../port.js";
-import { yieldToEvents } from "../scan/scan-batch.js";
-import { createSortedRecords } from "../scan/sorted-records.js";
+import type { FastBackend } from "../port/fast-paths.js";
+import { BUCKETS, type Op } from "../port/port.js";
+import { EstimatedSize } from "../shared/lifecycle/estimated-size.js";
+import { COLD_READS_SAMPLE_PERIOD, UNUSED_BYTES_MIN } from "../shared/limits.js";
+import { yieldToEvents } from "../shared/scan/scan-batch.js";
+import { createSortedRecords } from "../shared/scan/sorted-records.js";
 import { defineEngine } from "./define-engine.js";
 import type { Scannable, Store } from "./definition.js";
 
@@ -170,7 +170,7 @@ test.each([
 
 test("a module that doesn't export its engine is told", async () => {
   const directory = join(parent, "unexported");
-  const module = new URL("../../dist/limits.js", import.meta.url).href;
+  const module = new URL("../../dist/shared/limits.js", import.meta.url).href;
   const closed: string[] = [];
   const close = () => void closed.push("store");
   const open = () => ({ ...storeInMemory(), close });

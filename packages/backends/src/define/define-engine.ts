@@ -1,22 +1,26 @@
 import { types } from "node:util";
-import { formatOf, VALUE_SETTINGS, type ValueEncoding } from "../compression/value-encoding.js";
-import { toEngineError } from "../errors/backend-errors.js";
-import { prepareDirectory, syncDirectory } from "../os/directory.js";
 import {
   type Backend,
   BackendError,
   type Capabilities,
   type Engine,
   type OpenOptions,
-} from "../port.js";
-import { ownEngine } from "../port-only.js";
-import { LazyScanThread } from "../scan/lazy-scan-thread.js";
+} from "../port/port.js";
+import { ownEngine } from "../port/port-only.js";
+import {
+  formatOf,
+  VALUE_SETTINGS,
+  type ValueEncoding,
+} from "../shared/compression/value-encoding.js";
+import { toEngineError } from "../shared/errors/backend-errors.js";
+import { prepareDirectory, syncDirectory } from "../shared/os/directory.js";
+import { LazyScanThread } from "../shared/scan/lazy-scan-thread.js";
 import {
   readSettings,
   type SettingsDeclaration,
   type SettingValues,
-} from "../settings/read-settings.js";
-import { EngineThread } from "../thread/engine-thread.js";
+} from "../shared/settings/read-settings.js";
+import { EngineThread } from "../shared/thread/engine-thread.js";
 import { DefinedBackend } from "./backend.js";
 import { removeCopies } from "./copied-view.js";
 import type { EngineDefinition, Store } from "./definition.js";

@@ -1,7 +1,7 @@
 import { createHash } from "node:crypto";
 import { asBuffer, compareBytes } from "@kvorum/base";
-import { KEY_BYTES_MAX } from "../limits.js";
-import type { Op } from "../port.js";
+import type { Op } from "../port/port.js";
+import { KEY_BYTES_MAX } from "../shared/limits.js";
 import type { Scannable, Store, StoredEntry, StoredRange } from "./definition.js";
 
 const HASH_BYTES = 32;

@@ -1,8 +1,8 @@
 import { bytesToLatin1, compareBytes, equalBytes, latin1ToBytes } from "@kvorum/base";
-import { SCAN_BATCH_BYTES_MAX, SCAN_BATCH_RECORDS_MAX } from "../limits.js";
-import type { Bucket, ScanBatch } from "../port.js";
-import { ScanBatchBuilder } from "../scan/scan-batch.js";
-import { createSortedRecords, type SortedRecords } from "../scan/sorted-records.js";
+import type { Bucket, ScanBatch } from "../port/port.js";
+import { SCAN_BATCH_BYTES_MAX, SCAN_BATCH_RECORDS_MAX } from "../shared/limits.js";
+import { ScanBatchBuilder } from "../shared/scan/scan-batch.js";
+import { createSortedRecords, type SortedRecords } from "../shared/scan/sorted-records.js";
 import type { StoredRange } from "./definition.js";
 import type { Part } from "./stored-records.js";
 

@@ -1,5 +1,5 @@
-import { exportedEngine } from "../engine-module.js";
-import { BackendError } from "../port.js";
+import { exportedEngine } from "../port/engine-module.js";
+import { BackendError } from "../port/port.js";
 import type { DefinedEngine } from "./define-engine.js";
 import type { Store } from "./definition.js";
 import { withLongKeys } from "./long-keys.js";

@@ -1,8 +1,8 @@
 import { asBuffer } from "@kvorum/base";
-import { unseal } from "../checksum/record-checksum.js";
-import { KEY_BYTES_MAX } from "../limits.js";
-import { BackendError, type Bucket, type ScanBatch, type ScanRange } from "../port.js";
-import { ScanBatchBuilder } from "../scan/scan-batch.js";
+import { BackendError, type Bucket, type ScanBatch, type ScanRange } from "../port/port.js";
+import { unseal } from "../shared/checksum/record-checksum.js";
+import { KEY_BYTES_MAX } from "../shared/limits.js";
+import { ScanBatchBuilder } from "../shared/scan/scan-batch.js";
 import type { Scannable, StoredEntry, StoredRange } from "./definition.js";
 
 /** A record as the engine returned it. With corrupt data, `stored` can be anything. */

@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { UNUSED_BYTES_MIN } from "../limits.js";
+import { UNUSED_BYTES_MIN } from "../shared/limits.js";
 import { UnusedSpace } from "./unused-space.js";
 
 test("a store is compacted when a quarter is unused, and again when as much was written", () => {

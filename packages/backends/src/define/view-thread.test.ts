@@ -3,9 +3,9 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { pathToFileURL } from "node:url";
 import { afterAll, expect, test } from "vitest";
-import type { FastBatch } from "../fast-paths.js";
-import { loadEngine } from "../load-engine.js";
-import type { View } from "../port.js";
+import { loadEngine } from "../engines/load-engine.js";
+import type { FastBatch } from "../port/fast-paths.js";
+import type { View } from "../port/port.js";
 
 const place = mkdtempSync(join(tmpdir(), "kvorum-moments-"));
 afterAll(() => rmSync(place, { recursive: true }));
@@ -18,7 +18,7 @@ writeFileSync(
   engine,
   `import { appendFileSync, existsSync, readdirSync, readFileSync, writeFileSync } from "node:fs";
   import { join } from "node:path";
-  import { defineEngine } from ${built("define/index.js")};
+  import { defineEngine } from ${built("engine-api.js")};
   const tell = (what) => appendFileSync(${JSON.stringify(join(place, "told"))}, what + "\\n");
   export const engine = defineEngine({
     name: "moments",

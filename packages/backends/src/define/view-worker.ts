@@ -1,12 +1,12 @@
 import { parentPort, workerData } from "node:worker_threads";
 import { assert } from "@kvorum/base";
-import type { PackedRecords } from "../packed-formats.js";
-import type { Bucket, ScanRange } from "../port.js";
-import type { BatchMemory } from "../scan/batch-memory.js";
-import { PackedBuilder } from "../scan/packed-batch.js";
-import { type ServedView, serveScans } from "../scan/serve-scans.js";
+import type { PackedRecords } from "../port/packed-formats.js";
+import type { Bucket, ScanRange } from "../port/port.js";
+import type { BatchMemory } from "../shared/scan/batch-memory.js";
+import { PackedBuilder } from "../shared/scan/packed-batch.js";
+import { type ServedView, serveScans } from "../shared/scan/serve-scans.js";
+import { type Request, respond } from "../shared/thread/messages.js";
 import { chunksOf } from "../snapshot/view-chunks.js";
-import { type Request, respond } from "../thread/messages.js";
 import type { Scannable, Store } from "./definition.js";
 import { openInThread } from "./open-in-thread.js";
 import { readPart, storedRange } from "./stored-records.js";

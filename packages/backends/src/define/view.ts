@@ -1,7 +1,13 @@
-import { toEngineError } from "../errors/backend-errors.js";
-import type { Health } from "../lifecycle/health.js";
-import { BackendError, type Bucket, type ScanBatch, type ScanRange, type View } from "../port.js";
-import { yieldToEvents } from "../scan/scan-batch.js";
+import {
+  BackendError,
+  type Bucket,
+  type ScanBatch,
+  type ScanRange,
+  type View,
+} from "../port/port.js";
+import { toEngineError } from "../shared/errors/backend-errors.js";
+import type { Health } from "../shared/lifecycle/health.js";
+import { yieldToEvents } from "../shared/scan/scan-batch.js";
 import type { StoredMoment, StoredRange } from "./definition.js";
 import { OldValues } from "./old-values.js";
 import { type Part, readPart, storedRange } from "./stored-records.js";

@@ -1,11 +1,11 @@
 import { parentPort, workerData } from "node:worker_threads";
 import { assert } from "@kvorum/base";
-import { BUCKET_NAMES } from "../checksum/bucket-id.js";
-import { unpackOps } from "../commit/packed-ops.js";
-import { serveCommits } from "../commit/serve-commits.js";
-import { loadZstd } from "../compression/load-zstd.js";
-import { toEngineError } from "../errors/backend-errors.js";
-import type { BackendStat, Op } from "../port.js";
+import type { BackendStat, Op } from "../port/port.js";
+import { BUCKET_NAMES } from "../shared/checksum/bucket-id.js";
+import { unpackOps } from "../shared/commit/packed-ops.js";
+import { serveCommits } from "../shared/commit/serve-commits.js";
+import { loadZstd } from "../shared/compression/load-zstd.js";
+import { toEngineError } from "../shared/errors/backend-errors.js";
 import type { Store } from "./definition.js";
 import { openInThread } from "./open-in-thread.js";
 import type { WorkerData } from "./worker-data.js";

@@ -3,7 +3,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { pathToFileURL } from "node:url";
 import { expect, onTestFinished, test } from "vitest";
-import { loadEngine } from "../load-engine.js";
+import { loadEngine } from "../engines/load-engine.js";
 
 test.each([
   ["keeps the bytes of its writes", undefined, 1],
@@ -15,7 +15,7 @@ test.each([
   // It reports as its size how much of the first key it can still read.
   writeFileSync(
     module,
-    `import { defineEngine } from "${new URL("../../dist/define/index.js", import.meta.url)}";
+    `import { defineEngine } from "${new URL("../../dist/engine-api.js", import.meta.url)}";
     let first;
     export const engine = defineEngine({
       name: "keeper",

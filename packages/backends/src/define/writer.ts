@@ -1,10 +1,10 @@
-import { BUCKET_IDS } from "../checksum/bucket-id.js";
-import { CHECKSUM_BYTES, compressSealed, writeSealed } from "../checksum/record-checksum.js";
-import { CommitThread } from "../commit/commit-thread.js";
-import type { ValueEncoding } from "../compression/value-encoding.js";
-import type { BackendStat, Op } from "../port.js";
-import { yieldToEvents } from "../scan/scan-batch.js";
-import { EngineThread } from "../thread/engine-thread.js";
+import type { BackendStat, Op } from "../port/port.js";
+import { BUCKET_IDS } from "../shared/checksum/bucket-id.js";
+import { CHECKSUM_BYTES, compressSealed, writeSealed } from "../shared/checksum/record-checksum.js";
+import { CommitThread } from "../shared/commit/commit-thread.js";
+import type { ValueEncoding } from "../shared/compression/value-encoding.js";
+import { yieldToEvents } from "../shared/scan/scan-batch.js";
+import { EngineThread } from "../shared/thread/engine-thread.js";
 import type { Store } from "./definition.js";
 import { COMPRESSED_AT_ONCE_BYTES } from "./limits.js";
 import type { WorkerData } from "./worker-data.js";

@@ -1,15 +1,15 @@
 import { assert, REPAIR_MEMBER } from "@kvorum/base";
-import { buildPages } from "../boltfile/build-pages.js";
-import { ChunkMemory } from "../boltfile/chunk-memory.js";
-import { verifiedScan } from "../digest/verified-scan.js";
-import { writePieces } from "../filestream/write-pieces.js";
-import type { ExpectedRecords, PackedRecords } from "../packed-formats.js";
-import { BackendError, type Bucket } from "../port.js";
-import { allowsSealed } from "../recordstream/codings.js";
-import { writeBlocks } from "../recordstream/write-blocks.js";
-import { BatchMemory } from "../scan/batch-memory.js";
-import { PackedBatch } from "../scan/packed-batch.js";
-import type { ChunksRequest, ServedScan, ServedView } from "../scan/serve-scans.js";
+import type { ExpectedRecords, PackedRecords } from "../port/packed-formats.js";
+import { BackendError, type Bucket } from "../port/port.js";
+import { verifiedScan } from "../shared/digest/verified-scan.js";
+import { BatchMemory } from "../shared/scan/batch-memory.js";
+import { PackedBatch } from "../shared/scan/packed-batch.js";
+import type { ChunksRequest, ServedScan, ServedView } from "../shared/scan/serve-scans.js";
+import { buildPages } from "./boltfile/build-pages.js";
+import { ChunkMemory } from "./boltfile/chunk-memory.js";
+import { writePieces } from "./filestream/write-pieces.js";
+import { allowsSealed } from "./recordstream/codings.js";
+import { writeBlocks } from "./recordstream/write-blocks.js";
 
 /**
  * Encodes a view in one of the three snapshot formats, inside its scan thread. The batches then stay

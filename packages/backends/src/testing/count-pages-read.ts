@@ -1,7 +1,7 @@
 import fs from "node:fs";
 import { syncBuiltinESMExports } from "node:module";
 import { expect, vi } from "vitest";
-import { ReadAhead } from "../prefetch/read-ahead.js";
+import { ReadAhead } from "../shared/prefetch/read-ahead.js";
 
 export interface PagesRead {
   readonly all: number;

@@ -4,8 +4,8 @@ import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { assertRecords, collectNow, Model, noise, testEngine } from "@kvorum/conformance";
 import { test } from "vitest";
-import { loadEngine } from "../load-engine.js";
-import type { Op } from "../port.js";
+import { loadEngine } from "../engines/load-engine.js";
+import type { Op } from "../port/port.js";
 import { COSTLY } from "./test-kit.js";
 
 /**
@@ -26,7 +26,9 @@ const BEYOND_LIBRARY: Readonly<Record<string, Readonly<Record<string, string>>>>
 /** Tests the engine that reads and writes the stores of `name` by the calls of its library alone. */
 export function testByLibrary(name: "lmdb" | "leveldb" | "sqlite"): void {
   // The built file from both the sources and the build: a child can't run TypeScript.
-  const byLibrary = fileURLToPath(new URL(`../../dist/${name}/by-library.js`, import.meta.url));
+  const byLibrary = fileURLToPath(
+    new URL(`../../dist/engines/${name}/by-library.js`, import.meta.url),
+  );
 
   testEngine({
     engine: byLibrary,

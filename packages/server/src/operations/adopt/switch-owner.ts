@@ -4,7 +4,8 @@
 //   to Kvorum:  mark -> engine.json -> link the database -> note onto snap/db -> unmark
 //   to etcd:    mark -> database onto snap/db -> remove engine.json and the store -> unmark
 //
-// The mark tells an interrupted switch from files that somebody copied back (storage/foreign-data.ts).
+// The mark tells an interrupted switch from files that somebody copied back
+// (data-dir/foreign-data.ts).
 
 import type { FileSystem } from "@kvorum/base";
 import type { DataDirPaths } from "../../data-dir/data-dir-paths.js";

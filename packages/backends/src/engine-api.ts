@@ -1,0 +1,34 @@
+export { REPAIR_MEMBER, REPLACE_MEMBER } from "@kvorum/base";
+export { type DefinedEngine, defineEngine } from "./define/define-engine.js";
+export type {
+  CompactionRequest,
+  EngineDefinition,
+  Scannable,
+  Store,
+  StoredEntry,
+  StoredMoment,
+  StoredRange,
+  StoreOptions,
+} from "./define/definition.js";
+export { loadEngine } from "./engines/load-engine.js";
+export {
+  type Backend,
+  BackendError,
+  type BackendErrorCode,
+  type BackendStat,
+  BUCKETS,
+  type Bucket,
+  type Capabilities,
+  COMMIT_OPS_MAX,
+  type CommitHints,
+  type DefragmentProgress,
+  type Engine,
+  type Op,
+  type OpenOptions,
+  type ScanBatch,
+  type ScanRange,
+  type View,
+} from "./port/port.js";
+export { nativeError } from "./shared/os/native-library.js";
+export { type ReclaimOptions, reclaimFile } from "./shared/os/reclaim-file.js";
+export type { SettingsDeclaration, SettingValues } from "./shared/settings/read-settings.js";

@@ -1,0 +1,3 @@
+import { testByLibrary } from "../../testing/test-by-library.js";
+
+testByLibrary("leveldb");

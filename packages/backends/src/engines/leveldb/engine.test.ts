@@ -1,0 +1,3 @@
+import { testKit } from "../../testing/test-kit.js";
+
+testKit("leveldb");

@@ -1,0 +1,23 @@
+import { mkdtempSync, rmSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { expect, onTestFinished, test, vi } from "vitest";
+import { testByLibrary } from "../../testing/test-by-library.js";
+import { engine } from "./by-library.js";
+
+testByLibrary("lmdb");
+
+test("a defragmentation copies large values a few at a time", async () => {
+  const directory = mkdtempSync(join(tmpdir(), "kvorum-by-library-"));
+  onTestFinished(() => rmSync(directory, { recursive: true }));
+  const store = await engine.open({ directory });
+  const value = Buffer.alloc(1024 * 1024, 1);
+  const keys = Array.from({ length: 24 }, (_, i) => Buffer.of(i + 1));
+  await store.commit(keys.map((key) => ({ bucket: "key", key, value })));
+  const pauses = vi.spyOn(globalThis, "setImmediate");
+  onTestFinished(() => pauses.mockRestore());
+  await store.defragment(() => {});
+  expect(pauses.mock.calls.length).toBeGreaterThanOrEqual(6);
+  expect(keys.filter((key) => !value.equals(store.get("key", key)!))).toEqual([]);
+  await store.close();
+});

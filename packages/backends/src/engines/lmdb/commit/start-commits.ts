@@ -1,0 +1,62 @@
+import { messageOf } from "@kvorum/base";
+import { isOutOfThreads, nodeClock } from "@kvorum/base/node";
+import type { OpenOptions } from "../../../port/port.js";
+import { CommitThread } from "../../../shared/commit/commit-thread.js";
+import { EngineThread } from "../../../shared/thread/engine-thread.js";
+import {
+  THREAD_START_PAUSE_MS,
+  THREAD_START_PAUSE_MS_MAX,
+  THREAD_START_WAIT_MS,
+} from "../limits.js";
+import { ExitGate } from "./exit-gate.js";
+import type { Commits, CommitThreadData } from "./messages.js";
+
+/** Starts the thread that writes to `file`. @throws Error as `startThread` does */
+export function startCommits(
+  data: Omit<CommitThreadData, "gate">,
+  warn?: OpenOptions["warn"],
+): Commits {
+  const gate = new ExitGate();
+  try {
+    const thread = new EngineThread({
+      script: new URL("../../../../dist/engines/lmdb/commit/commit-worker.js", import.meta.url),
+      workerData: { ...data, gate: gate.cells } satisfies CommitThreadData,
+      file: data.file,
+      warn,
+    });
+    thread.listen({ onExit: () => gate.release() });
+    return new CommitThread(thread);
+  } catch (error) {
+    gate.release();
+    throw error;
+  }
+}
+
+/**
+ * Resolves once the thread has opened the store. Waits out a shortage of threads or descriptors:
+ * it may last only a moment, while a commit that fails ends the member.
+ */
+export async function awaitCommits(...start: Parameters<typeof startCommits>): Promise<Commits> {
+  const [, warn] = start;
+  const deadlineMs = nodeClock.nowMs() + THREAD_START_WAIT_MS;
+  for (let tries = 1; ; tries++) {
+    let commits: Commits | undefined;
+    try {
+      commits = startCommits(...start);
+      await commits.ask({ kind: "open" });
+      return commits;
+    } catch (error) {
+      // When descriptors run out, module loaders report only that the module was not found.
+      const isShortage =
+        isOutOfThreads(error) || commits?.thread.isGone || NO_DESCRIPTOR.test(messageOf(error));
+      await commits?.close();
+      if (!isShortage || nodeClock.nowMs() >= deadlineMs) throw error;
+      if (tries === 1) warn?.(`commits wait: ${messageOf(error)}`);
+      const pauseMs = Math.min(tries * THREAD_START_PAUSE_MS, THREAD_START_PAUSE_MS_MAX);
+      await new Promise<void>((resolve) => nodeClock.after(pauseMs, resolve));
+    }
+  }
+}
+
+/** Matches the message, since only the text of a system error arrives from the thread. */
+const NO_DESCRIPTOR = /E[MN]FILE|too many open files/i;

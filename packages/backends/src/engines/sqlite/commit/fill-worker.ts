@@ -1,0 +1,28 @@
+import { parentPort, workerData } from "node:worker_threads";
+import { assert } from "@kvorum/base";
+import { serveCommits } from "../../../shared/commit/serve-commits.js";
+import { type Connection, openConnection } from "../connection.js";
+import type { WriterData } from "../messages.js";
+import { prepareTables } from "../tables.js";
+import { openPackedWriter, type PackedWriter } from "./table-writer.js";
+
+/** The commit thread of an `UnsyncedStore`, which syncs the pages itself. */
+const port = parentPort;
+assert(port !== null, "this script runs in a worker thread");
+const { file, values } = workerData as WriterData;
+
+let connection: Connection | undefined;
+let write: PackedWriter | undefined;
+
+serveCommits<"open", undefined>(port, file, {
+  work() {
+    connection = openConnection(file, { isDurable: false });
+    prepareTables(connection);
+    write = connection.transaction(openPackedWriter(connection, values));
+  },
+  commit(packed) {
+    assert(write !== undefined, "the store is opened before its first commit");
+    write(packed);
+  },
+  close: () => connection?.close(),
+});

@@ -1,0 +1,43 @@
+import type { BackendStat, DefragmentProgress } from "../../port/port.js";
+import { STEP_FREE_SPACE_FACTOR } from "../../shared/limits.js";
+import { checkFreeSpace } from "../../shared/os/check-free-space.js";
+import { SQLITE_VACUUM_STEP_BYTES } from "./limits.js";
+import type { Work } from "./messages.js";
+
+/** What a defragmentation needs of the store. */
+export interface DefragmentHost {
+  readonly directory: string;
+  stat(): BackendStat;
+  ask(work: Work): Promise<void>;
+  /** Waits until a step may add to SQLite's WAL. @param report may end the wait by throwing */
+  awaitWalSpace(report: () => void): Promise<void>;
+  /** Truncates the file, now or when the last view closes. */
+  finish(): Promise<void>;
+}
+
+/**
+ * Reclaims as many pages as are free now, in small steps between commits. The store's size is no
+ * measure of progress: the pages that a step moves make SQLite's WAL grow by more than the file
+ * shrinks.
+ *
+ * SQLite searches its free list for each page that it moves, so the time is quadratic in the free
+ * space: with 6 GB free a step took 380 ms. `kvorumutl convert` is the quick way for such a store.
+ *
+ * Rejected: `auto_vacuum = FULL` does all in one commit, which can't be interrupted. For 6 GB it
+ * took 55 s and a WAL of 6 GB. Sorting the free list means writing frames into SQLite's live WAL.
+ */
+export async function defragment(
+  host: DefragmentHost,
+  onProgress: (progress: DefragmentProgress) => void,
+): Promise<void> {
+  const { sizeBytes, sizeInUseBytes } = host.stat();
+  const totalBytes = sizeBytes - sizeInUseBytes;
+  for (let doneBytes = 0; doneBytes < totalBytes; doneBytes += SQLITE_VACUUM_STEP_BYTES) {
+    await host.awaitWalSpace(() => onProgress({ doneBytes, totalBytes }));
+    const stepBytes = Math.min(SQLITE_VACUUM_STEP_BYTES, totalBytes - doneBytes);
+    await checkFreeSpace(host.directory, STEP_FREE_SPACE_FACTOR * stepBytes);
+    await host.ask("vacuum");
+  }
+  await host.finish();
+  onProgress({ doneBytes: totalBytes, totalBytes });
+}

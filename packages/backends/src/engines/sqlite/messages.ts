@@ -1,0 +1,26 @@
+import type { BackendStat } from "../../port/port.js";
+import type { CommitThread } from "../../shared/commit/commit-thread.js";
+import type { SqliteSettings } from "./settings.js";
+
+/** What a writing thread is started with. */
+export interface WriterData extends SqliteSettings {
+  readonly file: string;
+}
+
+/** The store's requests to its commit thread, other than commits. */
+export type Work =
+  /** Answered when the store is open. */
+  | "open"
+  /** Gives one step of free pages back. */
+  | "vacuum"
+  /** Checkpoints the WAL, and truncates both it and the file. */
+  | "checkpoint";
+
+/** Every answer is the size of the store after it. */
+export type Committer = CommitThread<Work, BackendStat>;
+
+/** What a view in the scanning thread needs from the store. */
+export interface ViewParameters {
+  /** A read-only descriptor of the file. */
+  readonly descriptor: number;
+}

@@ -1,3 +1,0 @@
-import { testByLibrary } from "../testing/test-by-library.js";
-
-testByLibrary("leveldb");

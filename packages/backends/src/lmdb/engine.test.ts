@@ -1,3 +1,0 @@
-import { testKit } from "../testing/test-kit.js";
-
-testKit("lmdb");

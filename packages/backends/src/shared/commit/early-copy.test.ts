@@ -1,0 +1,28 @@
+import { mkdtempSync, rmSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { expect, onTestFinished, test } from "vitest";
+import { loadEngine } from "../../engines/load-engine.js";
+import type { FastBackend } from "../../port/fast-paths.js";
+import type { Op } from "../../port/port.js";
+
+test.for(["lmdb", "leveldb", "sqlite"])(
+  "%s needs nothing of a commit once it has said so",
+  async (name) => {
+    const directory = mkdtempSync(join(tmpdir(), "kvorum-copied-"));
+    const backend: FastBackend = await (await loadEngine(name)).open({ directory });
+    onTestFinished(async () => {
+      await backend.close();
+      rmSync(directory, { recursive: true });
+    });
+    const op = { bucket: "meta", key: Buffer.from("key"), value: Buffer.from("value") } as const;
+    const ops: Op[] = [op];
+    await backend.commit(ops, () => {
+      op.key.fill(0);
+      op.value.fill(0);
+      ops.length = 0;
+    });
+    expect(ops).toEqual([]);
+    expect(String(backend.get("meta", Buffer.from("key")))).toBe("value");
+  },
+);

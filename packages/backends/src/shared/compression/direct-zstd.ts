@@ -1,0 +1,118 @@
+import { isMainThread } from "node:worker_threads";
+import { loadNativeLibrary } from "@kvorum/base/node";
+import { BackendError } from "../../port/port.js";
+import { OUT_OF_MEMORY, ZSTD_LEVEL, type Zstd } from "./zstd.js";
+
+/**
+ * Calls the zstd inside Node, or else the system's, through koffi. It prepares the dictionary once
+ * for many values and writes into the caller's memory.
+ *
+ * Rejected: the bindings on npm. They need a compiler, or make a context for each value, and took
+ * three to five times as long to decompress one of 9 kB.
+ */
+export class DirectZstd implements Zstd {
+  readonly #library = loadLibrary();
+  readonly #dictionary: Buffer;
+  #compressing: Prepared | undefined;
+  #decompressing: Prepared | undefined;
+  #frame = Buffer.alloc(0);
+
+  /** @throws Error if koffi or the library is missing */
+  constructor(dictionary: Buffer) {
+    this.#dictionary = dictionary;
+  }
+
+  compress(value: Uint8Array): Uint8Array {
+    const library = this.#library;
+    // The worst case. Source: ZSTD_COMPRESSBOUND.
+    const frameBytesMax = value.length + (value.length >> 8) + 64;
+    if (this.#frame.length < frameBytesMax) this.#frame = Buffer.allocUnsafeSlow(2 * frameBytesMax);
+    const { context, dictionary } = this.#compressing ?? this.#prepareCompressing();
+    const length = library.compress(
+      context,
+      this.#frame,
+      frameBytesMax,
+      value,
+      value.length,
+      dictionary,
+    );
+    if (library.isError(length)) throw failure(library.errorName(length));
+    return this.#frame.subarray(0, Number(length));
+  }
+
+  decompress({ frame, value }: Parameters<Zstd["decompress"]>[0]): boolean {
+    const { decompress, errorCode, errorName } = this.#library;
+    const { context, dictionary } = this.#decompressing ?? this.#prepareDecompressing();
+    const length = decompress(context, value, value.length, frame, frame.length, dictionary);
+    if (Number(length) === value.length) return true;
+    if (errorCode(length) === OUT_OF_MEMORY) throw failure(errorName(length));
+    return false;
+  }
+
+  #prepareCompressing(): Prepared {
+    const { createCCtx, createCDict } = this.#library;
+    const dictionary = createCDict(this.#dictionary, this.#dictionary.length, ZSTD_LEVEL);
+    this.#compressing = { context: createCCtx(), dictionary };
+    return this.#adopt(this.#compressing);
+  }
+
+  #prepareDecompressing(): Prepared {
+    const { createDCtx, createDDict } = this.#library;
+    const dictionary = createDDict(this.#dictionary, this.#dictionary.length);
+    this.#decompressing = { context: createDCtx(), dictionary };
+    return this.#adopt(this.#decompressing);
+  }
+
+  #adopt(prepared: Prepared): Prepared {
+    if (prepared.context === null || prepared.dictionary === null) {
+      this.#free();
+      throw failure("not enough memory");
+    }
+    // A worker is ended without notice and would leak this memory, so it keeps none between tasks.
+    if (!isMainThread) queueMicrotask(() => this.#free());
+    return prepared;
+  }
+
+  /** The library's functions accept null. */
+  #free(): void {
+    this.#library.freeCCtx(this.#compressing?.context ?? null);
+    this.#library.freeCDict(this.#compressing?.dictionary ?? null);
+    this.#library.freeDCtx(this.#decompressing?.context ?? null);
+    this.#library.freeDDict(this.#decompressing?.dictionary ?? null);
+    this.#compressing = undefined;
+    this.#decompressing = undefined;
+  }
+}
+
+/** Pointers into the library's memory. */
+interface Prepared {
+  readonly context: unknown;
+  readonly dictionary: unknown;
+}
+
+/** Only functions of the stable interface, which all versions 1.x share. Source: zstd.h. */
+function loadLibrary() {
+  const ofSystem = process.platform === "darwin" ? "libzstd.1.dylib" : "libzstd.so.1";
+  // Never both: the system's functions would call those of Node's other version.
+  const library = loadNativeLibrary(process.versions.zstd === undefined ? ofSystem : null);
+  const buffers = "(void *, void *, size_t, const void *, size_t, const void *)";
+  return {
+    createCCtx: library.func("void *ZSTD_createCCtx()"),
+    createDCtx: library.func("void *ZSTD_createDCtx()"),
+    createCDict: library.func("void *ZSTD_createCDict(const void *, size_t, int)"),
+    createDDict: library.func("void *ZSTD_createDDict(const void *, size_t)"),
+    freeCCtx: library.func("size_t ZSTD_freeCCtx(void *)"),
+    freeDCtx: library.func("size_t ZSTD_freeDCtx(void *)"),
+    freeCDict: library.func("size_t ZSTD_freeCDict(void *)"),
+    freeDDict: library.func("size_t ZSTD_freeDDict(void *)"),
+    compress: library.func(`size_t ZSTD_compress_usingCDict${buffers}`),
+    decompress: library.func(`size_t ZSTD_decompress_usingDDict${buffers}`),
+    isError: library.func("unsigned int ZSTD_isError(size_t)"),
+    errorCode: library.func("int ZSTD_getErrorCode(size_t)"),
+    errorName: library.func("const char *ZSTD_getErrorName(size_t)"),
+  };
+}
+
+function failure(reason: string): BackendError {
+  return new BackendError("IO", `zstd failed: ${reason}; give the member more memory`);
+}

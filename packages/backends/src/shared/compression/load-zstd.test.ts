@@ -1,0 +1,43 @@
+import { spawnSync } from "node:child_process";
+import { expect, test } from "vitest";
+import { readDictionary } from "./load-zstd.js";
+import { zlibZstd } from "./zlib-zstd.js";
+
+const BUILT = new URL("../../../dist/index.js", import.meta.url);
+
+/** What a process prints that asks for compressed values after `sabotage` has run. */
+function outputAfter(sabotage: string): string {
+  const script = `${sabotage};
+    import("${BUILT}").then(async ({ loadEngine, loadZstd }) => {
+      await loadEngine("leveldb");
+      console.log("plain works");
+      await loadEngine("leveldb?values=zstd");
+      loadZstd(console.log);
+    }).catch((error) => console.log(error.code, error.message))`;
+  return spawnSync(process.execPath, ["-e", script], { encoding: "utf8" }).stdout;
+}
+
+test("without koffi Node's own zstd takes over with a warning, or the error says what to install", () => {
+  const output = outputAfter(`const Module = require("node:module"), { _load } = Module;
+    Module._load = (name, ...rest) => _load(name === "koffi" ? "no-koffi" : name, ...rest)`);
+  expect(output).toMatch(
+    zlibZstd(readDictionary()) === undefined
+      ? /^plain works\nENGINE .*need zstd.*no-koffi.*--include=optional/
+      : /^plain works\ncan't call zstd .* several times as long/,
+  );
+});
+
+test("nothing is compressed with a damaged dictionary", () => {
+  const output = outputAfter(`const fs = require("node:fs"), { readFileSync: read } = fs;
+    fs.readFileSync = (path, how) => /zdict$/.test(path) ? read(path).fill(0, 900, 909) : read(path, how)`);
+  expect(output).toMatch(/^plain works\nENGINE .*kubernetes.zdict \(it is corrupt\): install/);
+});
+
+test("a shortage of descriptors is no broken installation", () => {
+  const output = outputAfter(`const fs = require("node:fs"), { readFileSync: read } = fs;
+    fs.readFileSync = (path, how) => {
+      if (/zdict$/.test(path)) throw Object.assign(new Error("EMFILE"), { code: "EMFILE" });
+      return read(path, how);
+    }`);
+  expect(output).toMatch(/EMFILE\n$/);
+});

@@ -1,0 +1,78 @@
+import { createHash } from "node:crypto";
+import { once } from "node:events";
+import { Worker } from "node:worker_threads";
+import { createPrng } from "@kvorum/base";
+import { describe, expect, test } from "vitest";
+import { COMPRESSED_VALUE_BYTES } from "../limits.js";
+import { plainLengthOf } from "./compressed-value.js";
+import { DirectZstd } from "./direct-zstd.js";
+import { readDictionary } from "./load-zstd.js";
+import { textOf } from "./test-values.js";
+import { zlibZstd } from "./zlib-zstd.js";
+
+const seed = Number(process.env.KVORUM_SEED ?? Date.now() % 2 ** 31);
+const dictionary = readDictionary();
+const ofNode = zlibZstd(dictionary);
+if (ofNode === undefined) console.log("skipped: node:zlib has no zstd with a dictionary here");
+const WAYS = Object.entries({ direct: new DirectZstd(dictionary), ...(ofNode && { ofNode }) });
+
+test("the dictionary is the one that stores of version 3 need", () => {
+  expect(createHash("sha256").update(dictionary).digest("hex")).toBe(
+    "c7331a0c807eca9b841cb30978e0e6c85c608b257883bb56e08f02c0a74bc366",
+  );
+});
+
+describe.each(WAYS)("%s", (_, zstd) => {
+  const { least, most } = COMPRESSED_VALUE_BYTES;
+
+  test.each([least, 65_791, 65_792, 600_000, most])("every way reads %i bytes", (length) => {
+    const text = textOf(length, 1);
+    const frame = Buffer.from(zstd.compress(text));
+    expect(plainLengthOf(frame)).toBe(length);
+    for (const [, reader] of WAYS) {
+      const value = Buffer.alloc(length);
+      expect(reader.decompress({ frame, value })).toBe(true);
+      expect(value.equals(text)).toBe(true);
+    }
+  });
+
+  test("a frame that is cut, or of another length, is refused", () => {
+    const frame = Buffer.from(zstd.compress(textOf(1_000, 1)));
+    for (const length of [0, 999, 1_001]) {
+      expect(zstd.decompress({ frame, value: Buffer.alloc(length) })).toBe(false);
+    }
+    for (let end = 0; end < frame.length; end++) {
+      const cut = { frame: frame.subarray(0, end), value: Buffer.alloc(1_000) };
+      expect(zstd.decompress(cut), `cut at ${end}`).toBe(false);
+    }
+  });
+
+  test(`a damaged frame writes nothing outside its value (KVORUM_SEED=${seed})`, () => {
+    const prng = createPrng(seed);
+    const whole = Buffer.from(zstd.compress(textOf(2_000, 1)));
+    const memory = Buffer.alloc(2_200);
+    for (let round = 0; round < 2_000; round++) {
+      const frame = Buffer.from(whole);
+      frame[prng.below(round % 2 === 0 ? 16 : frame.length)] = prng.below(256);
+      expect(plainLengthOf(frame) ?? 0).toBeLessThanOrEqual(most);
+      zstd.decompress({ frame, value: memory.subarray(100, 2_100) });
+    }
+    expect(memory.fill(0, 100, 2_100)).toEqual(Buffer.alloc(2_200));
+  });
+});
+
+test("a worker goes on after it has freed its contexts, and can be ended amid a call", async () => {
+  const built = new URL("../../../dist/shared/compression/load-zstd.js", import.meta.url);
+  const script = `import("${built}").then(async ({ loadZstd }) => {
+    for (let round = 0, zstd = loadZstd(), value = Buffer.alloc(100_000); ; round++) {
+      const isRead = zstd.decompress({ frame: zstd.compress(value), value });
+      if (round < 3) await new Promise(setImmediate);
+      if (round === 3) require("node:worker_threads").parentPort.postMessage(isRead);
+    }
+  })`;
+  for (let round = 0; round < 5; round++) {
+    const worker = new Worker(script, { eval: true });
+    expect(await once(worker, "message")).toEqual([true]);
+    await worker.terminate();
+  }
+});

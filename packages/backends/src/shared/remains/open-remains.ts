@@ -1,0 +1,29 @@
+import type { FastEngine, Remains, Remnant } from "../../port/fast-paths.js";
+import type { Bucket, OpenOptions, ScanRange } from "../../port/port.js";
+import { toBackendError } from "../errors/backend-errors.js";
+import { readAroundGaps } from "./read-around-gaps.js";
+
+/**
+ * Opens a store to read what is left of it. An engine without a reader for that is opened as usual,
+ * and read through the port, which never shows a damaged record.
+ * @throws BackendError "CORRUPT" if nothing can be read; others of the engine
+ */
+export async function openRemains(engine: FastEngine, options: OpenOptions): Promise<Remains> {
+  if (engine.openRemains !== undefined) {
+    return engine.openRemains(options.directory).catch((error: unknown) => {
+      throw toBackendError(error, options.directory);
+    });
+  }
+  const backend = await engine.open(options);
+  async function* scan(bucket: Bucket, range: ScanRange): AsyncIterable<Remnant> {
+    const view = await backend.view();
+    try {
+      for await (const { keys, values } of view.scan(bucket, range)) {
+        for (const [i, key] of keys.entries()) yield { kind: "record", key, value: values[i]! };
+      }
+    } finally {
+      await view.close();
+    }
+  }
+  return { read: (bucket) => readAroundGaps(bucket, scan), close: () => backend.close() };
+}

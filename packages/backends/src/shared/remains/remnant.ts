@@ -1,0 +1,23 @@
+import type { Remnant } from "../../port/fast-paths.js";
+import { BackendError } from "../../port/port.js";
+import { CHECKSUM_BYTES, type StoredRecord, unseal } from "../checksum/record-checksum.js";
+import { namesEio } from "../errors/backend-errors.js";
+
+export const GAP: Remnant = { kind: "gap" };
+
+/** Checks a stored record, whose bytes it keeps. */
+export function remnantOf(record: StoredRecord): Remnant {
+  const { key, stored } = record;
+  try {
+    return { kind: "record", key, value: unseal(record) };
+  } catch (error) {
+    requireDamage(error);
+    return { kind: "damaged", key, value: stored.subarray(0, -CHECKSUM_BYTES) };
+  }
+}
+
+/** Throws the error on, unless it means corruption or a bad sector. */
+export function requireDamage(error: unknown): void {
+  if (error instanceof BackendError && error.code === "CORRUPT") return;
+  if (!(error instanceof Error && namesEio(error.message))) throw error;
+}

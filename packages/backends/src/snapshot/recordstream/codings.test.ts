@@ -1,0 +1,78 @@
+import { mkdtemp, rm } from "node:fs/promises";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { noise, revisionKey } from "@kvorum/conformance";
+import { expect, onTestFinished, test, vi } from "vitest";
+import { loadEngine } from "../../engines/load-engine.js";
+import type { Coding } from "../../port/packed-formats.js";
+import type { Op } from "../../port/port.js";
+import { BEST_CODING, codecOf } from "./codings.js";
+import { readBlocks } from "./read-blocks.js";
+import { recordStream } from "./record-stream.js";
+import { bytesOf, sourceOf } from "./test-stream.js";
+
+const isNode20 = process.versions.node.startsWith("20.");
+if (isNode20) console.log("skipped: zstd and the freeing of blocks: Node 20 has neither");
+
+/** A block each: a large one, one that can't be compressed, and a small one. */
+const VALUES = [Buffer.alloc(2_000_000, "pod"), noise(2_000_000, 1), Buffer.alloc(500, "node")];
+const OPS = VALUES.map((value, i): Op => ({ bucket: "key", key: revisionKey(i, 0), value }));
+
+async function streamOf(engine: string, coding: Coding): Promise<Buffer> {
+  const directory = await mkdtemp(join(tmpdir(), "kvorum-codings-"));
+  const store = await (await loadEngine(engine)).open({ directory });
+  try {
+    await store.commit(OPS);
+    return await bytesOf(recordStream(await store.view(), coding));
+  } finally {
+    await store.close();
+    await rm(directory, { recursive: true });
+  }
+}
+
+// The number in a block's header. A Node without zstd takes Brotli for it.
+test.each([
+  ["memory", "brotli", 1],
+  ["lmdb", "brotli", 1],
+  ["memory", "zstd", BEST_CODING === "zstd" ? 2 : 1],
+  ["lmdb", "zstd", BEST_CODING === "zstd" ? 2 : 1],
+] as const)(
+  "the records of %s arrive as they are when %s is asked for",
+  async (engine, coding, id) => {
+    const bytes = await streamOf(engine, coding);
+    expect(bytes[13]).toBe(id);
+    const arrived: Buffer[] = [];
+    for await (const { values, packed } of readBlocks(sourceOf(bytes))) {
+      arrived.push(...values.map((value) => Buffer.from(value)));
+      packed!.recycle?.();
+    }
+    expect(arrived.map((value, i) => value.equals(VALUES[i]!))).toEqual([true, true, true]);
+  },
+);
+
+test.skipIf(isNode20)("a block that is freed gives up its memory, and no other", async () => {
+  const bytes = await streamOf("memory", "zstd");
+  expect(bytes[13]).toBe(2);
+  const left: number[] = [];
+  for await (const { values, packed } of readBlocks(sourceOf(bytes))) {
+    packed!.recycle?.();
+    left.push(values[0]!.length);
+  }
+  // The second lies in the memory of the stream, the third in Node's pool.
+  expect(left).toEqual([0, 2_000_000, 500]);
+});
+
+test.each(["brotli", "zstd"] as const)(
+  "%s allocates by the content, not by its claimed length",
+  async (coding) => {
+    const codec = codecOf(coding)!;
+    const content = Buffer.alloc(40_000_000, "pod");
+    const payload = codec.compress(content);
+    const allocate = vi.spyOn(Buffer, "allocUnsafe");
+    onTestFinished(() => allocate.mockRestore());
+    expect((await codec.decompress(payload, 2 ** 30)).equals(content)).toBe(true);
+    const largest = Math.max(...allocate.mock.calls.map(([bytes]) => bytes));
+    expect(largest).toBeGreaterThan(0);
+    expect(largest).toBeLessThanOrEqual(content.length);
+  },
+);
