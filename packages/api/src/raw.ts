@@ -83,7 +83,4 @@ export interface RawTxnResponse {
 }
 
 export type RawResponse =
-  | RawRangeResponse
-  | RawPutResponse
-  | RawDeleteRangeResponse
-  | RawTxnResponse;
+  RawRangeResponse | RawPutResponse | RawDeleteRangeResponse | RawTxnResponse;

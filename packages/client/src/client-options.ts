@@ -25,8 +25,7 @@ export interface TlsOptions extends TlsCertificates {
 
 /** A user's name and password, or a token that was issued elsewhere (JWT). */
 export type AuthOptions =
-  | { readonly username: string; readonly password: string }
-  | { readonly token: string };
+  { readonly username: string; readonly password: string } | { readonly token: string };
 
 export interface ClientOptions {
   /** `host:port`, `http(s)://host:port` or `unix(s)://path`; at least one. */

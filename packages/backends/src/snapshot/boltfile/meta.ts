@@ -23,8 +23,7 @@ export interface Meta {
 }
 
 export type MetaResult =
-  | { readonly ok: true; readonly meta: Meta }
-  | { readonly ok: false; readonly reason: string };
+  { readonly ok: true; readonly meta: Meta } | { readonly ok: false; readonly reason: string };
 
 /** Decodes the meta page that starts at `offset`; its page ids are the caller's to check. */
 export function decodeMeta(bytes: Buffer, offset: number): MetaResult {

@@ -9,12 +9,7 @@ export interface Commits extends Shape {
 }
 
 export type Step =
-  | Commits
-  | "defragment"
-  | "keep defragmenting"
-  | "keep a view"
-  | "reopen"
-  | "close";
+  Commits | "defragment" | "keep defragmenting" | "keep a view" | "reopen" | "close";
 
 /**
  * The input of one child process. The child checks that the store is in one of the `allowed`

@@ -1,12 +1,5 @@
 export type Action =
-  | "get"
-  | "create"
-  | "set"
-  | "update"
-  | "delete"
-  | "compareAndSwap"
-  | "compareAndDelete"
-  | "expire";
+  "get" | "create" | "set" | "update" | "delete" | "compareAndSwap" | "compareAndDelete" | "expire";
 
 /** A node as answers show it. Its fields are in etcd's order; what is empty or 0 is left out. */
 export interface NodeView {

@@ -2,13 +2,7 @@ import type { V2Event } from "./event.js";
 import type { KeyRequest } from "./key-request.js";
 
 type Kind =
-  | "gets"
-  | "sets"
-  | "delete"
-  | "update"
-  | "create"
-  | "compareAndSwap"
-  | "compareAndDelete";
+  "gets" | "sets" | "delete" | "update" | "create" | "compareAndSwap" | "compareAndDelete";
 
 const KINDS: readonly Kind[] = [
   ...(["gets", "sets", "delete", "update", "create"] as const),

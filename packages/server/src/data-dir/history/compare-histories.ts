@@ -9,8 +9,7 @@ import type { Epoch, History, Origin } from "./history.js";
  * - "unknown": the two have too little in common to tell.
  */
 export type Comparison =
-  | { readonly kind: "same" | "unknown" }
-  | { readonly kind: "other"; readonly difference: string };
+  { readonly kind: "same" | "unknown" } | { readonly kind: "other"; readonly difference: string };
 
 /** A history, and what a message calls it, such as "the WAL". */
 export interface Side {

@@ -31,6 +31,7 @@ export function readableRanges(
       const from = bytesToLatin1(granted.start);
       const to = granted.end && bytesToLatin1(granted.end);
       const isShorter = to !== undefined && (end === undefined || to < end);
+      // biome-ignore lint/complexity/useMathMinMax: these are strings
       return { start: from > start ? from : start, end: isShorter ? to : end };
     })
     .filter((range) => range.end === undefined || range.start < range.end);

@@ -88,8 +88,7 @@ export type LeaseRefusal = {
 };
 
 export type LeaseKeepAliveAnswer =
-  | { readonly kind: "renewed"; readonly ttlSeconds: number }
-  | LeaseRefusal;
+  { readonly kind: "renewed"; readonly ttlSeconds: number } | LeaseRefusal;
 
 export type LeaseTimeToLiveAnswer =
   | {

@@ -12,12 +12,7 @@ import { type ListenUrl, parseListenUrls } from "./listen-url.js";
 
 /** A duration is in nanoseconds, exactly as in Go; `FlagValues.durationMs` converts. */
 export type FlagValue =
-  | string
-  | boolean
-  | number
-  | readonly string[]
-  | readonly ListenUrl[]
-  | Partial<FeatureGates>;
+  string | boolean | number | readonly string[] | readonly ListenUrl[] | Partial<FeatureGates>;
 
 export type FlagValueResult =
   | { readonly kind: "ok"; readonly value: FlagValue }

@@ -84,7 +84,7 @@ export class PendingProposals {
     this.#slots.push(owner);
     // A queued request may be older than those that overtook it, but expiry needs ascending times.
     const latestMs = slot === 0 ? startMs : this.#startsMs[slot - 1]!;
-    this.#startsMs.push(startMs < latestMs ? latestMs : startMs);
+    this.#startsMs.push(Math.max(startMs, latestMs));
     this.#size++;
   }
 

@@ -11,8 +11,7 @@ export interface AuditFileOptions {
 
 /** The worker's answer to its start, and to each batch. */
 export type AuditAnswer =
-  | { readonly kind: "ok" }
-  | { readonly kind: "error"; readonly error: string };
+  { readonly kind: "ok" } | { readonly kind: "error"; readonly error: string };
 
 /**
  * Writes the audit file in a thread of its own. A slow disk then blocks neither the event loop nor

@@ -51,6 +51,7 @@ export function nextScrubDelayMs(schedule: ScrubSchedule): number {
 function slotDelayMsOf(schedule: ScrubSchedule): number {
   const { intervalMs, members, wallMs, id } = schedule;
   // The lowest id shifts all slots, so that clusters on shared disks don't all scrub at midnight.
+  // biome-ignore lint/complexity/useMathMinMax: these are bigints
   const lowest = members.reduce((min, each) => (each < min ? each : min), id);
   const shift = Number(lowest % 1_000n) / 1_000;
   const phaseMs = (shift + rankOf(schedule) / Math.max(1, members.length)) * intervalMs;
