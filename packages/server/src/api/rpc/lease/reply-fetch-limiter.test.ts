@@ -30,7 +30,7 @@ test("a lease's keys are fetched no faster than their client reads them", async 
     identities: {},
     authority: { timeToLive, deadlineMs: () => deadlineMs },
     refusals: { keys() {} },
-    opened: { auth: { anonymousRefusal() {} } },
+    opened: { auth: { anonymousRefusal() {}, adminRefusal() {} } },
     replier: { withHeader() {} },
   } as unknown as LeaseServiceOptions);
   const method = new Map(service.methods()).get("/etcdserverpb.Lease/LeaseTimeToLive")!;
