@@ -162,8 +162,13 @@ export class CatchUp {
     )) {
       const from = this.#revisionToRead(watchers);
       const slice = this.#readIndexed(selector, from);
-      if (slice !== undefined) this.#serve(watchers, slice);
-      else {
+      if (slice !== undefined) {
+        this.#serve(watchers, slice);
+        // A read that nobody needs any more is dropped now, while a minor collection can free it.
+        const hasPassed = ({ state, next }: Watcher) => state !== "lagging" || next >= slice.next;
+        const isPassed = watchers.length === selector.watchers && watchers.every(hasPassed);
+        if (isPassed) this.#indexedSlices.drop(slice);
+      } else {
         // The index refuses only the compacted revision itself, not the later ones.
         const isCompacted = from === source.compactRevision;
         const scansUntil = from + (isCompacted ? 1 : watchLimits.scannedRevisionsMin);

@@ -88,6 +88,10 @@ export class SliceCache {
     });
   }
 
+  drop(slice: LogSlice): void {
+    this.#slices = this.#slices.filter((kept) => kept !== slice);
+  }
+
   /** Drops all but the few that were used last. */
   keepFew(): void {
     this.#slices = this.#slices.slice(-watchLimits.slicesMax);
