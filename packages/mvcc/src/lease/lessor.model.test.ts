@@ -191,7 +191,7 @@ class Run {
 
   #compare(): void {
     const nowMs = this.#clock.nowMs();
-    const order = this.#lessor.leases();
+    const order = [...this.#lessor.leases()].flat();
     const expiries = order.map((id) => this.#model.get(id)?.expiryMs ?? Number.NaN);
     const isSorted = expiries.every((expiry, i) => i === 0 || expiry >= expiries[i - 1]!);
     expect(isSorted, `sorted by expiry: ${expiries}`).toBe(true);

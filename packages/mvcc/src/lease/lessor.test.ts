@@ -3,6 +3,7 @@ import { bigintToBytes, type LeaseId, TimeHeap } from "@kvorum/base";
 import { beforeEach, describe, expect, it, onTestFinished, vi } from "vitest";
 import { ManualClock } from "../watch/testing/manual-clock.js";
 import { Lessor } from "./lessor.js";
+import { leaseLimits } from "./limits.js";
 import { FakeBufferedStore } from "./testing/fake-buffered-store.js";
 
 const MINUTE_MS = 60_000;
@@ -167,7 +168,21 @@ describe("the primary", () => {
     lessor.grant(1n, 30);
     lessor.grant(2n, 10);
     lessor.grant(3n, 20);
-    expect(lessor.leases()).toEqual([2n, 3n, 1n]);
+    expect([...lessor.leases()].flat()).toEqual([2n, 3n, 1n]);
+  });
+
+  it("lists many leases in short steps, as they were when the list began", () => {
+    lessor.promote(0);
+    const ids = Array.from({ length: 5_000 }, (_, i) => BigInt(i + 1));
+    for (const id of ids) lessor.grant(id, 10_000 - Number(id));
+    const steps: bigint[][] = [];
+    for (const step of lessor.leases()) {
+      steps.push(step);
+      lessor.grant(BigInt(-steps.length), 10);
+    }
+    expect(steps.flat()).toEqual(ids.reverse());
+    expect(Math.max(...steps.map(({ length }) => length))).toBe(leaseLimits.listedPerStepMax);
+    expect(steps.findIndex(({ length }) => length > 0)).toBeGreaterThan(10);
   });
 
   it("pauses while it loads many leases", async () => {
@@ -307,6 +322,6 @@ describe("load", () => {
     store.delete("lease", bigintToBytes(1n));
     await lessor.load();
     expect(lessor.isPrimary).toBe(false);
-    expect(lessor.leases()).toEqual([]);
+    expect([...lessor.leases()].flat()).toEqual([]);
   });
 });

@@ -9,6 +9,7 @@ import { type Lease, secondsLeft } from "./lease.js";
 import type { LeaseAttachments } from "./lease-attachments.js";
 import { type KeySpan, LeasedKeys } from "./leased-keys.js";
 import { leaseLimits } from "./limits.js";
+import { listByExpiry } from "./list-by-expiry.js";
 import { orderByExpiry } from "./order-by-expiry.js";
 
 export interface LessorOptions {
@@ -219,10 +220,9 @@ export class Lessor implements LeaseAttachments {
     return this.#keys.spanOf(id, from);
   }
 
-  /** All leases, earliest expiry first. */
-  leases(): LeaseId[] {
-    const sorted = [...this.#leases.values()].sort(byExpiry);
-    return sorted.map((lease) => lease.id);
+  /** The leases that exist now; see `listByExpiry`. */
+  leases(): Iterable<LeaseId[]> {
+    return listByExpiry([...this.#leases.values()]);
   }
 
   has(id: LeaseId): boolean {
@@ -328,10 +328,4 @@ function newLease(id: LeaseId, ttlSeconds: number): Lease {
     checkpointMs: Number.POSITIVE_INFINITY,
     isRevoked: false,
   };
-}
-
-function byExpiry(left: Lease, right: Lease): number {
-  // Infinity minus Infinity is NaN, and on a follower every expiry is Infinity.
-  if (left.expiryMs === right.expiryMs) return 0;
-  return left.expiryMs < right.expiryMs ? -1 : 1;
 }

@@ -18,4 +18,6 @@ export const leaseLimits = {
   visitedKeyBytesMax: 256 * 1024,
   /** Leases that a load decodes between two pauses: some tens of milliseconds. Own figure. */
   loadedPerTurnMax: 10_000,
+  /** Leases that one step of a list reads, sorts or returns: below a millisecond. Own figure. */
+  listedPerStepMax: 1_000,
 } as const;

@@ -1,3 +1,4 @@
+import { etcdserverpb } from "@kvorum/api";
 import { SimulatedClock } from "@kvorum/base";
 import { expect, test } from "vitest";
 import { WorkQueue } from "../../../shared/admission/work-queue.js";
@@ -12,6 +13,7 @@ test("long lists of leases take turns, and none is made for a caller that has go
     return [];
   };
   const service = new LeaseService({
+    clock,
     limits: { largeJobsMax: Number.POSITIVE_INFINITY },
     opened: { auth: { anonymousRefusal() {} }, lessor: { leases } },
     identities: {},
@@ -19,12 +21,38 @@ test("long lists of leases take turns, and none is made for a caller that has go
     readQueue: new WorkQueue("reads", clock),
   } as unknown as LeaseServiceOptions);
   const method = new Map(service.methods()).get("/etcdserverpb.Lease/LeaseLeases")!;
-  const calls = [1, 2, 3].map(() => ({ peer: {}, cancelled: false, respond() {} }));
+  const calls = [1, 2, 3].map(() => ({ peer: {}, cancelled: false, respondParts() {} }));
   for (const call of calls) if (method.kind === "unary") method.handle(call as never, Buffer.of());
   expect(listed).toBe(1);
   calls[1]!.cancelled = true;
   await clock.run(0);
   expect(listed).toBe(2);
+});
+
+test("a long list of leases lets other work run, and arrives whole", async () => {
+  const clock = new SimulatedClock();
+  const happened: unknown[] = [];
+  function* leases() {
+    for (const id of [3n, 1n, 2n]) {
+      clock.stall(20);
+      yield [id];
+    }
+  }
+  const service = new LeaseService({
+    clock,
+    limits: { largeJobsMax: 1 },
+    opened: { auth: { anonymousRefusal() {} }, lessor: { leases } },
+    identities: {},
+    replier: { withHeader: (body: Uint8Array) => body },
+    readQueue: new WorkQueue("reads", clock),
+  } as unknown as LeaseServiceOptions);
+  const respondParts = (parts: Uint8Array[]) =>
+    happened.push(etcdserverpb.LeaseLeasesResponse.decode(Buffer.concat(parts)).leases);
+  const method = new Map(service.methods()).get("/etcdserverpb.Lease/LeaseLeases")!;
+  clock.soon(() => happened.push("other work"));
+  if (method.kind === "unary") method.handle({ peer: {}, respondParts } as never, Buffer.of());
+  await clock.run(100);
+  expect(happened).toEqual(["other work", [{ ID: 3n }, { ID: 1n }, { ID: 2n }]]);
 });
 
 test("a grant beyond what the memory allows is refused before it is proposed", () => {

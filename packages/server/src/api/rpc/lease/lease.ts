@@ -220,17 +220,26 @@ export class LeaseService {
 
   #leases(call: UnaryCall): void {
     this.#identified(call, (who) => {
-      const { opened, readQueue, replier } = this.#options;
+      const { opened, readQueue } = this.#options;
       // Check this first, since sorting a million leases takes seconds.
       refuse(opened.auth.anonymousRefusal(who));
-      queueRead(call, readQueue, () => {
-        const ids = opened.lessor.leases();
-        for (const id of ids) this.#refuseUnpermitted(who, "read", id);
-        const leases = ids.map((ID) => ({ ID }));
-        const body = LeaseLeasesResponse.encode({ header: undefined, leases }).finish();
-        call.respond(replier.withHeader(body));
+      // A list may be long, so it waits for a slot and does nothing in a trial.
+      queueRead(call, readQueue, async (isTrial) => {
+        if (!isTrial) await this.#respondLeases(call, who);
       });
     });
+  }
+
+  async #respondLeases(call: UnaryCall, who: AuthInfo | undefined): Promise<void> {
+    const { clock, opened, replier } = this.#options;
+    const parts: Uint8Array[] = [];
+    await forEachInSlices(clock, opened.lessor.leases(), (ids) => {
+      if (ids.length === 0) return;
+      for (const id of ids) this.#refuseUnpermitted(who, "read", id);
+      const leases = ids.map((ID) => ({ ID }));
+      parts.push(LeaseLeasesResponse.encode({ header: undefined, leases }).finish());
+    });
+    call.respondParts([replier.withHeader(Buffer.alloc(0)), ...parts]);
   }
 
   /** @throws ApiError unless the caller has this access to every key of the lease */
