@@ -27,6 +27,15 @@ test("ascending by key is no request to sort, as keys come so anyway", () => {
   expect(rangeRequest("a", { order: "descend" }).sortOrder).toBe(DESCEND);
 });
 
+test("a sort with a limit names its order, or the server would sort only the first keys", () => {
+  const { ASCEND, NONE } = etcdserverpb.RangeRequest_SortOrder;
+  expect(rangeRequest("a", { sortBy: "value", limit: 3 }).sortOrder).toBe(ASCEND);
+  expect(rangeRequest("a", { sortBy: "mod", order: "none", limit: 3 }).sortOrder).toBe(ASCEND);
+  expect(rangeRequest("a", { limit: 3 }).sortOrder).toBe(NONE);
+  // A streamed range takes no order.
+  expect(rangeRequest("a", { sortBy: "value" }).sortOrder).toBe(NONE);
+});
+
 test("operations and conditions carry what they were made of", () => {
   expect(op.put("k", "v", { lease: 7n, prevKv: true })).toEqual({
     request: {

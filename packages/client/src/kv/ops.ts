@@ -126,13 +126,11 @@ export function strictKeyRange(verb: "delete" | "grant", key: Bytes, range: KeyR
 }
 
 export function rangeRequest(key: Bytes, options: GetOptions): etcdserverpb.RangeRequest {
-  const ascendsByKey = options.order === "ascend" && (options.sortBy ?? "key") === "key";
   return RangeRequest.create({
     ...keyRange(key, options),
     limit: options.limit ?? 0,
     revision: options.revision ?? 0,
-    // Keys come in ascending order anyway; clientv3 drops the request to sort for the same reason.
-    sortOrder: ascendsByKey ? ORDERS.none : ORDERS[options.order ?? "none"],
+    sortOrder: ORDERS[orderOf(options)],
     sortTarget: TARGETS[options.sortBy ?? "key"],
     serializable: options.serializable ?? false,
     keysOnly: options.keysOnly ?? false,
@@ -142,6 +140,13 @@ export function rangeRequest(key: Bytes, options: GetOptions): etcdserverpb.Rang
     minCreateRevision: options.minCreateRevision ?? 0,
     maxCreateRevision: options.maxCreateRevision ?? 0,
   });
+}
+
+function orderOf({ order = "none", sortBy = "key", limit }: GetOptions): keyof typeof ORDERS {
+  // Keys come in ascending order anyway; clientv3 drops the request to sort for the same reason.
+  if (sortBy === "key") return order === "ascend" ? "none" : order;
+  // Without an order, a server applies the limit first, and sorts only the keys that are left.
+  return order === "none" && limit ? "ascend" : order;
 }
 
 export function putRequest(key: Bytes, value: Bytes, options: PutOptions): etcdserverpb.PutRequest {
