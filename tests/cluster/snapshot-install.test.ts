@@ -113,7 +113,7 @@ test("the members of a large store are started again without a snapshot", async 
   // Any store counts as large.
   const limits = new URL("../../packages/server/dist/shared/limits.js", import.meta.url);
   const patch = `import { serverLimits } from "${limits}"; serverLimits.lagStoreShare = 1e9;`;
-  const main = fileURLToPath(new URL("main.js", limits));
+  const main = fileURLToPath(new URL("../../packages/server/dist/main.js", import.meta.url));
   const command = () => [process.execPath, "--import", `data:text/javascript,${patch}`, main];
   const cluster = await TestCluster.start({
     programs: Array(3).fill({ ...kvorumOn("lmdb"), command }),

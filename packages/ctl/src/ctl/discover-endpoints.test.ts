@@ -97,7 +97,10 @@ test("--insecure-discovery=false drops plain endpoints", async () => {
 test("--insecure-discovery=false wants a certificate for the domain", async () => {
   zone = { "_etcd-client-ssl._tcp.a.test": [[0, port]] };
   const { code, err } = await ctl(trust, "--insecure-discovery=false", "get", "k");
-  expect([code, err]).toEqual([1, expect.stringContaining("ERR_TLS_CERT_ALTNAME_INVALID")]);
+  expect([code, err]).toEqual([
+    1,
+    expect.stringContaining("does not match certificate's altnames"),
+  ]);
 });
 
 test("--insecure-discovery=false speaks TLS to the domain without any TLS flag", async () => {

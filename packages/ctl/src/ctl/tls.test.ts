@@ -117,11 +117,11 @@ describe("files that can't be used", () => {
     });
     expect(await put(`--cert=${text}`, `--key=${key}`)).toEqual({
       code: 128,
-      error: "Error: tls: failed to find any PEM data in certificate input",
+      error: expect.stringContaining(`PEM data in certificate input: ${text} holds no certificate`),
     });
     expect(await put(`--cert=${ca}`, `--key=${text}`)).toEqual({
       code: 128,
-      error: "Error: tls: failed to find any PEM data in key input",
+      error: expect.stringContaining(`PEM data in key input: ${text} holds no private key`),
     });
     expect(await put(`--cert=${ca}`, `--key=${other}`)).toEqual({
       code: 128,
