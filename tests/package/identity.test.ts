@@ -85,9 +85,7 @@ describe("the commit of", () => {
 
   test("a clone is renewed by a build that has nothing to bundle", () => {
     const { folder } = repository();
-    cpSync(join(root, "scripts", "package"), join(folder, "scripts", "package"), {
-      recursive: true,
-    });
+    cpSync(join(root, "scripts"), join(folder, "scripts"), { recursive: true });
     symlinkSync(join(root, "node_modules"), join(folder, "node_modules"));
     for (const path of ["packages/ui/dist-page", "dist"])
       mkdirSync(join(folder, path), { recursive: true });
