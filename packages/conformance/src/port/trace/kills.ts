@@ -5,7 +5,7 @@ import { CrashingStore } from "../crash/crashing-store.js";
 import { BALLAST, USUAL } from "../crash/kills.js";
 import type { Step } from "../crash/round.js";
 import { HISTORY } from "./history.js";
-import { NAME_CALLS, WRITE_CALLS } from "./strace.js";
+import { NAME_CALLS, PLAIN_WRITE_CALLS } from "./strace.js";
 import { TracedWriter, testTraced } from "./traced-writer.js";
 
 /**
@@ -21,7 +21,7 @@ const INTERRUPTED: readonly (readonly [what: string, steps: readonly Step[]])[] 
  * Checks kills while the engine creates a store, and while it recovers one from an earlier kill.
  */
 export function testKilledOpen(context: ConformanceContext): void {
-  const stopsAfter = `${NAME_CALLS}|${WRITE_CALLS}`;
+  const stopsAfter = `${NAME_CALLS}|${PLAIN_WRITE_CALLS}`;
   testTraced(context, "a trace of creation: each kill leaves a usable store", (engine, directory) =>
     killAtEachChange(new TracedWriter(context, engine, directory), {
       steps: ["close"],

@@ -36,7 +36,10 @@ export interface TraceListener {
 
 /** The stops and failures that strace injects into the traced process. */
 export interface Tampering {
-  /** The process stops after each call whose name matches this regular expression. */
+  /**
+   * The process stops after each call whose name matches this regular expression. It must match no
+   * copy between files: the signal would interrupt the copy at its start, each time it is restarted.
+   */
   readonly stopsAfter?: string;
   /**
    * The call that fails with EIO. strace numbers the calls from 1, separately for each name and
@@ -51,11 +54,13 @@ export interface Tampering {
 }
 
 export const SYNC_CALLS = "f(data)?sync|msync";
+/** The calls that write from memory to a file. */
+export const PLAIN_WRITE_CALLS = "p?writev?(64|2)?";
 /**
  * The calls that write to a file. A copy between files, such as sendfile, is reported to the
  * listener as a plain write.
  */
-export const WRITE_CALLS = "p?writev?(64|2)?|copy_file_range|splice|sendfile(64)?";
+export const WRITE_CALLS = `${PLAIN_WRITE_CALLS}|copy_file_range|splice|sendfile(64)?`;
 /** The calls that can create, truncate, rename or remove a file. */
 export const NAME_CALLS = "(open|rename|link|unlink|mkdir)(at2?)?|creat|rmdir|f?truncate(64)?";
 const OTHER_CALLS = "lseek|fallocate|mmap2?|sync(fs)?";
