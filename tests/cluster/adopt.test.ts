@@ -11,7 +11,7 @@ import {
   versionsAt,
 } from "../support/etcd-adoption.js";
 import { checkLinearizability } from "../support/linearizability.js";
-import { maintenance, cluster as membership } from "../support/rpc.js";
+import { kv, maintenance, cluster as membership, put } from "../support/rpc.js";
 
 /** Three members of the real etcd become Kvorum on their own directories, under writes. */
 
@@ -66,6 +66,9 @@ async function addAndRemoveLearner(cluster: TestCluster): Promise<void> {
   const { rpc } = await cluster.leader();
   const request = { peerURLs: ["http://127.0.0.1:1"], isLearner: true };
   const { member } = await settled(() => rpc.call(membership.memberAdd, request));
+  // etcd 3.5's leader answers before its Raft knows that the change is applied. A later write's
+  // answer proves that it does.
+  await rpc.call(kv.put, put({ key: Buffer.from("after-learner") }));
   await settled(() => rpc.call(membership.memberRemove, { ID: member!.ID }));
 }
 
