@@ -178,6 +178,9 @@ const LOST_MAX: Record<string, number> = {
   head: BLOCK_KEYS,
   "lost-write": BLOCK_KEYS,
   older: PURGED - OLDER,
+  // If the member has committed before the older files came, SQLite writes its newest applied index
+  // into them when it closes. The salvage then applies none of the WAL's entries again.
+  "older under a running sqlite": KEYS - OLDER,
   truncate: PURGED,
   "zero-length": OLDER,
 };
@@ -215,6 +218,7 @@ describe.each(["lmdb", "leveldb", "sqlite"])("%s", (engine) => {
     await Promise.race([server.exited, Promise.allSettled([client.maintenance.hashKv(0)])]);
     await client.close();
     await server.stop();
-    await expectWayBack(member, kind, startApart);
+    const isMixed = kind === "older" && engine === "sqlite";
+    await expectWayBack(member, isMixed ? "older under a running sqlite" : kind, startApart);
   });
 });
