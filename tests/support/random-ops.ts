@@ -113,7 +113,7 @@ export class RandomOps {
 
   #range(): etcdserverpb.RangeRequest {
     const bound = () => (this.#chance(10) ? Math.max(1, this.revision - this.#prng.below(60)) : 0);
-    return range({
+    const request = range({
       key: this.#key(),
       rangeEnd: this.#rangeEnd(),
       limit: this.#chance(30) ? this.#prng.below(8) : 0,
@@ -128,6 +128,9 @@ export class RandomOps {
       minCreateRevision: bound(),
       maxCreateRevision: bound(),
     });
+    // With a limit but no order, etcd sorts only the first keys. See docs/compatibility.md.
+    if (request.limit > 0 && request.sortTarget !== 0) request.sortOrder ||= 1;
+    return request;
   }
 
   #compare(): etcdserverpb.Compare {

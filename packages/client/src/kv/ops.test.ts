@@ -27,7 +27,7 @@ test("ascending by key is no request to sort, as keys come so anyway", () => {
   expect(rangeRequest("a", { order: "descend" }).sortOrder).toBe(DESCEND);
 });
 
-test("a sort with a limit names its order, or the server would sort only the first keys", () => {
+test("a sort with a limit names its order, or etcd would sort only the first keys", () => {
   const { ASCEND, NONE } = etcdserverpb.RangeRequest_SortOrder;
   expect(rangeRequest("a", { sortBy: "value", limit: 3 }).sortOrder).toBe(ASCEND);
   expect(rangeRequest("a", { sortBy: "mod", order: "none", limit: 3 }).sortOrder).toBe(ASCEND);

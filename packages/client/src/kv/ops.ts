@@ -145,7 +145,7 @@ export function rangeRequest(key: Bytes, options: GetOptions): etcdserverpb.Rang
 function orderOf({ order = "none", sortBy = "key", limit }: GetOptions): keyof typeof ORDERS {
   // Keys come in ascending order anyway; clientv3 drops the request to sort for the same reason.
   if (sortBy === "key") return order === "ascend" ? "none" : order;
-  // Without an order, a server applies the limit first, and sorts only the keys that are left.
+  // Without an order, etcd applies the limit first, and sorts only the keys that are left.
   return order === "none" && limit ? "ascend" : order;
 }
 

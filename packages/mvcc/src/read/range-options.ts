@@ -11,12 +11,12 @@ export interface IndexedItem extends Readonly<FoundRevision> {
 type RangeRequest = etcdserverpb.RangeRequest;
 const { RangeRequest_SortOrder: SortOrder, RangeRequest_SortTarget: SortTarget } = etcdserverpb;
 
-/** Whether the index's own order is the one asked for, or close enough not to fetch everything. */
-export function isDefaultOrdering({ sortOrder, sortTarget }: RangeRequest): boolean {
-  return (
-    sortOrder === SortOrder.NONE ||
-    (sortTarget === SortTarget.KEY && sortOrder === SortOrder.ASCEND)
-  );
+/**
+ * Whether the request wants its keys in the index's own order. The order NONE means ASCEND. etcd
+ * differs for NONE with another target: it applies the limit first, and sorts only those keys.
+ */
+export function isInKeyOrder({ sortOrder, sortTarget }: RangeRequest): boolean {
+  return sortTarget === SortTarget.KEY && sortOrder !== SortOrder.DESCEND;
 }
 
 export function hasRevisionFilters(request: RangeRequest): boolean {

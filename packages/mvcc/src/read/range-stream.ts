@@ -15,7 +15,7 @@ import { readableRevision, type StoreState, toKeyRange } from "../store-state.js
 import { BatchTimer } from "./batch-timer.js";
 import { prefetchRange } from "./prefetch.js";
 import { type RangeAt, RangeRead } from "./range.js";
-import { hasRevisionFilters, isDefaultOrdering } from "./range-options.js";
+import { hasRevisionFilters, isInKeyOrder } from "./range-options.js";
 import { endsBatch, portionOf, type ReplyBudget, replyBudget } from "./reply-budget.js";
 import { runTimeSlice } from "./time-slices.js";
 
@@ -43,14 +43,15 @@ export function* rangeChunks(
   requestBytesMax: number,
   consumer?: ReplyConsumer,
 ): Generator<RangeChunk, void, void> {
-  if (!isDefaultOrdering(request)) throw apiError("streamSortUnsupported");
+  const isSorted = !isInKeyOrder(request);
+  const hasOrder = request.sortOrder !== etcdserverpb.RangeRequest_SortOrder.NONE;
+  if (isSorted && hasOrder) throw apiError("streamSortUnsupported");
   if (hasRevisionFilters(request)) throw apiError("streamFilterUnsupported");
   const revision = state.currentRevision;
   const at = readableRevision(state, request.revision, revision);
   const pin = state.pins.lend(at);
   try {
     // As in etcd, a single key or a negative limit gets one chunk, unless the result is long.
-    const isSorted = request.sortTarget !== etcdserverpb.RangeRequest_SortTarget.KEY;
     const isWhole =
       request.countOnly || request.rangeEnd.length === 0 || request.limit < 0 || isSorted;
     const refuseIfLost = (): void => {

@@ -59,12 +59,9 @@ describe("order", () => {
     },
   );
 
-  test("without an order only the first keys beyond the limit are sorted", () => {
-    const response = read({ sortTarget: By.VALUE, limit: 1 });
-    expect([keys(response), response.more, response.count]).toEqual(["b", true, 3]);
-    const create = read({ sortTarget: By.CREATE, limit: 1 });
-    expect(keys(create)).toBe("a");
-    expect(keys(read({ sortTarget: By.CREATE, sortOrder: Order.ASCEND, limit: 1 }))).toBe("c");
+  test("without an order, all keys are sorted before the limit applies", () => {
+    const response = read({ sortTarget: By.CREATE, limit: 1 });
+    expect([keys(response), response.more, response.count]).toEqual(["c", true, 3]);
   });
 });
 

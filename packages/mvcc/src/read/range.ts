@@ -13,7 +13,7 @@ import { RangeItems } from "./range-items.js";
 import {
   hasRevisionFilters,
   type IndexedItem,
-  isDefaultOrdering,
+  isInKeyOrder,
   keyOnly,
   passesFilters,
   withoutValue,
@@ -148,13 +148,11 @@ export class RangeRead implements SteppedRead<RawRangeResponse> {
       (state.txnListsBytesMax * limits.replyObjectsShare) / limits.recordOverheadBytes;
     this.#objectBytes = Math.ceil(limits.replyReadBytes / recordsMax);
     this.#next = this.#range.start;
-    const isSortedByKey = request.sortTarget === SortTarget.KEY;
-    const fetchesAll = !isDefaultOrdering(request) || hasRevisionFilters(request);
+    const fetchesAll = !isInKeyOrder(request) || hasRevisionFilters(request);
     this.#limit = request.limit > 0 ? request.limit : Number.POSITIVE_INFINITY;
-    if (fetchesAll || !isSortedByKey) this.#items = new RangeItems(state.reader, request);
+    if (fetchesAll) this.#items = new RangeItems(state.reader, request);
     if (request.countOnly) this.#fetchMax = 0;
-    else if (this.#readsDirectly) this.#fetchMax = this.#limit;
-    else this.#fetchMax = fetchesAll ? Number.POSITIVE_INFINITY : this.#limit + 1;
+    else this.#fetchMax = fetchesAll ? Number.POSITIVE_INFINITY : this.#limit;
   }
 
   get heldBytes(): number {

@@ -58,14 +58,7 @@ export class ModelStore {
     const count = all.length;
     if (request.countOnly) return { kvs: [], more: false, count, revision: current };
     const { sortOrder, sortTarget, limit } = request;
-    const isFiltered =
-      request.minModRevision !== 0 ||
-      request.maxModRevision !== 0 ||
-      request.minCreateRevision !== 0 ||
-      request.maxCreateRevision !== 0;
-    const isNatural =
-      sortOrder === Order.NONE || (sortTarget === By.KEY && sortOrder === Order.ASCEND);
-    let kvs = isNatural && !isFiltered && limit > 0 ? all.slice(0, limit + 1) : all;
+    let kvs = all;
     if (request.maxModRevision !== 0) kvs = kvs.filter((kv) => kv.mod <= request.maxModRevision);
     if (request.minModRevision !== 0) kvs = kvs.filter((kv) => kv.mod >= request.minModRevision);
     if (request.maxCreateRevision !== 0) {
