@@ -217,7 +217,17 @@ describe("a call that waits", () => {
     expect((await ask("diagnostics/usage", {})).message).toBe("etcdserver: user name is empty");
   });
 
-  test("for its member to catch up changes no user with a token that has ended", async () => {
+  test.each([
+    ["auth/user/grant", { user: "ann", role: "root" }],
+    ["kv/compaction", { revision: 1 }],
+    ["maintenance/alarm", { action: "ACTIVATE", alarm: "NOSPACE", memberID: 1 }],
+    ["maintenance/downgrade", { action: "ENABLE", version: "3.6" }],
+    ["maintenance/transfer-leadership", { targetID: 1 }],
+    ["cluster/member/add", { peerURLs: ["http://127.0.0.1:1"], isLearner: true }],
+    ["cluster/member/promote", { ID: 1 }],
+    ["cluster/member/remove", { ID: 1 }],
+    ["cluster/member/update", { ID: 1, peerURLs: ["http://127.0.0.1:1"] }],
+  ])("for its member to catch up refuses %s with a token that has ended", async (path, request) => {
     await asRoot("auth/enable");
     const old = await logIn("root");
     const { wait } = ReadIndexQueue.prototype;
@@ -228,7 +238,19 @@ describe("a call that waits", () => {
       await asRoot("auth/user/changepw", { name: "root", password: "new" });
       wait.call(this, owner);
     });
-    const { message } = await ask("auth/user/grant", { user: "ann", role: "root" }, old);
-    expect(message).toBe("etcdserver: invalid auth token");
+    expect((await ask(path, request, old)).message).toBe("etcdserver: invalid auth token");
+  });
+
+  test.each([
+    ["maintenance/alarm", { action: "GET" }],
+    ["maintenance/status", {}],
+    ["maintenance/hash", {}],
+    ["maintenance/defragment", {}],
+  ])("%s doesn't wait for its member to catch up", async (path, request) => {
+    await asRoot("auth/enable");
+    root = await logIn("root");
+    const wait = vi.spyOn(ReadIndexQueue.prototype, "wait");
+    expect(await ask(path, request)).not.toHaveProperty("message");
+    expect(wait).not.toHaveBeenCalled();
   });
 });

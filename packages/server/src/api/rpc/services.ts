@@ -137,7 +137,7 @@ export function wireServices(options: ServicesOptions): WiredServices {
     services
       .flatMap((service) => service.methods())
       .concat(options.diagnostics({ identities, replier })),
-    { auth, identities },
+    { auth, identities, reads },
   );
   const local = new LocalClient({ methods: new Map(methods), clock: member.clock, hook });
   return { ...serve([...methods, ...healthMethods()], options, callLimits), local, callLimits };

@@ -1,33 +1,39 @@
 import { type ApiErrorName, apiError, decodeMessage, etcdserverpb } from "@kvorum/api";
 import type { Method, StreamCall } from "@kvorum/grpc";
+import type { ReadIndexQueue } from "../../../replication/consensus/read-index.js";
 import { parseListenUrls } from "../../../shared/config/listen-url.js";
 import { refuse } from "../../../state-machine/auth/auth-applier.js";
 import type { AuthInfo } from "../../../state-machine/auth/auth-info.js";
 import type { AuthStore } from "../../../state-machine/auth/auth-store.js";
+import { failWith } from "./guard.js";
 import type { Identities } from "./identities.js";
 import { onRequest } from "./on-request.js";
 
-/** Who may make a call whose rights don't depend on keys: any user, or those with the role "root". */
-type Rule = "user" | "admin";
+/**
+ * Who may make a call whose rights don't depend on keys: any user, or an admin, who has the role
+ * "root". A "change" is an admin's call that changes the cluster. Its permission is not checked
+ * again when it is applied, so the member catches up first: it may not know of a revocation yet.
+ */
+type Rule = "user" | "admin" | "change";
 
 const MAINTENANCE = "/etcdserverpb.Maintenance";
 const CLUSTER = "/etcdserverpb.Cluster";
 const DIAGNOSTICS = "/kvorumpb.Diagnostics";
 
 const RULES: Readonly<Record<string, Rule>> = {
-  "/etcdserverpb.KV/Compact": "admin",
-  [`${MAINTENANCE}/Alarm`]: "admin",
+  "/etcdserverpb.KV/Compact": "change",
+  [`${MAINTENANCE}/Alarm`]: "change",
   [`${MAINTENANCE}/Defragment`]: "admin",
-  [`${MAINTENANCE}/Downgrade`]: "admin",
+  [`${MAINTENANCE}/Downgrade`]: "change",
   [`${MAINTENANCE}/Hash`]: "admin",
   [`${MAINTENANCE}/HashKV`]: "admin",
-  [`${MAINTENANCE}/MoveLeader`]: "admin",
+  [`${MAINTENANCE}/MoveLeader`]: "change",
   [`${MAINTENANCE}/Snapshot`]: "admin",
   [`${MAINTENANCE}/Status`]: "user",
-  [`${CLUSTER}/MemberAdd`]: "admin",
-  [`${CLUSTER}/MemberPromote`]: "admin",
-  [`${CLUSTER}/MemberRemove`]: "admin",
-  [`${CLUSTER}/MemberUpdate`]: "admin",
+  [`${CLUSTER}/MemberAdd`]: "change",
+  [`${CLUSTER}/MemberPromote`]: "change",
+  [`${CLUSTER}/MemberRemove`]: "change",
+  [`${CLUSTER}/MemberUpdate`]: "change",
   [`${DIAGNOSTICS}/RevisionAt`]: "user",
   [`${DIAGNOSTICS}/Engine`]: "user",
   [`${DIAGNOSTICS}/RevisionTimes`]: "user",
@@ -37,6 +43,7 @@ const RULES: Readonly<Record<string, Rule>> = {
 export interface CallRulesOptions {
   readonly auth: AuthStore;
   readonly identities: Identities;
+  readonly reads: Pick<ReadIndexQueue, "wait">;
 }
 
 /** Adds the permission check to the methods in `RULES`. With auth off it only tests a boolean. */
@@ -53,7 +60,7 @@ export function applyCallRules(
 function ruled(
   path: string,
   method: Method,
-  { auth, identities, rule }: CallRulesOptions & { readonly rule: Rule },
+  { auth, identities, reads, rule }: CallRulesOptions & { readonly rule: Rule },
 ): Method {
   const refusal = (who: AuthInfo | undefined, rule: Rule) =>
     rule === "user" ? auth.anonymousRefusal(who) : auth.adminRefusal(who);
@@ -74,10 +81,20 @@ function ruled(
         return;
       }
       const needed = needs(path, message, rule);
-      identities.identify(call, (who) => {
-        refuse(refusal(who, needed));
-        handle(call, message);
-      });
+      const serve = () =>
+        identities.identify(call, (who) => {
+          refuse(refusal(who, needed));
+          handle(call, message);
+        });
+      if (needed !== "change") {
+        serve();
+        return;
+      }
+      new Promise<void>((ready, failed) => reads.wait({ ready, failed }))
+        .then(() => {
+          if (!call.cancelled) serve();
+        })
+        .catch((error: unknown) => failWith(call, error));
     },
   };
 }
