@@ -4,7 +4,7 @@ import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { promisify } from "node:util";
 
-/** The release that users upgrade from. After a release, this becomes its commit and version. */
+/** The release that users upgrade from. It changes when the version in package.json rises. */
 export const PREVIOUS = { commit: "4279cb671b363a751aa8b3069e5d241fd44c3e93", version: "0.3.0" };
 
 const root = fileURLToPath(new URL("../..", import.meta.url));
