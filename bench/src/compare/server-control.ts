@@ -31,6 +31,7 @@ export function controlOf(host: Host): ServerControl {
   };
   return {
     dataDir,
+    endpoints: host.members.map(({ endpoint }) => endpoint),
     backend: host.target.backend,
     async restart() {
       await Promise.all(host.members.map((member) => member.stop()));

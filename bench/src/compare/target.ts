@@ -83,7 +83,8 @@ export async function kvorumTarget(contender: string): Promise<Target> {
     isReference: false,
     isPersistent: capabilities.persistent,
     utility: { command: process.execPath, args: [KVORUMUTL] },
-    restoreArgs: ["--backend", engine],
+    // As etcdutl does, the restore must keep the snapshot's revisions and history.
+    restoreArgs: ["--backend", engine, "--bump-revision", "0"],
   };
   return withFlags(target, flags);
 }

@@ -8,14 +8,13 @@ import { SLICE_MS, Tally } from "../load/tally.js";
 import { RpcClient } from "../workloads/rpc-client.js";
 import { awaitEvents, openWatch } from "../workloads/watching.js";
 import type { WorkloadContext } from "../workloads/workload.js";
+import { Compactor, compactionInterval } from "./compactor.js";
 import { ExpectedStore, type Key, matches, type State, type Write } from "./expected-store.js";
 import { bytesOf, type History } from "./history.js";
 import { runInKeyOrder, type Task } from "./key-order.js";
 import { type Traffic, watchedPrefixes } from "./traffic.js";
 
 const CONNECTIONS = 4;
-/** A compaction follows each pass, but in a short history only after this many writes. */
-const COMPACTION_WRITES_MIN = 5_000;
 const LEASE_TTL_SECONDS = 30 * 24 * 3600;
 const ALL_KEYS = { key: Buffer.of(0), rangeEnd: Buffer.of(0), countOnly: true };
 
@@ -40,8 +39,7 @@ export class Player {
   #restoredKeys = 0;
   #position = 0;
   #revision = 0;
-  /** What the next compaction removes the history below; 0 if there is none to remove. */
-  #compactable = 0;
+  #compactor!: Compactor;
 
   constructor(history: History, traffic: Traffic) {
     this.#history = history;
@@ -50,7 +48,7 @@ export class Player {
     this.#store = new ExpectedStore(history, this.#prefixes);
   }
 
-  /** Grants the history's leases anew, and compacts what the snapshot brought along. */
+  /** Grants the history's leases anew, and compacts the history that is not replayed. */
   setUp(context: WorkloadContext): Promise<LoadResult> {
     const leases = new Set(this.#history.steps.flat().map(({ lease }) => lease));
     leases.delete(0n);
@@ -63,7 +61,9 @@ export class Player {
       async (client) => {
         const { header, count } = await client.range(ALL_KEYS);
         [this.#restoredKeys, this.#revision] = [count, header!.revision];
-        await client.compact(this.#revision);
+        const firstReplayed = this.#history.steps[0]![0]!.revision;
+        this.#compactor = new Compactor(Math.min(this.#revision, firstReplayed - 1));
+        await this.settle(context);
       },
     );
   }
@@ -71,8 +71,7 @@ export class Player {
   /** Makes `writes` transactions at the load's rate, or at full speed and with compactions. */
   play(context: WorkloadContext, writes: number): Promise<LoadResult> {
     const { ratePerSecond } = context.load;
-    const passWrites = this.#history.steps.length;
-    const turnWrites = passWrites * Math.ceil(COMPACTION_WRITES_MIN / passWrites);
+    const turnWrites = compactionInterval(this.#history);
     return withRun(context, async (run) => {
       const { tally, reads } = run;
       await this.#watch(run);
@@ -97,6 +96,11 @@ export class Player {
       const figures = { ...(reads.total > 0 && { readP99Us: reads.latencies.summary().p99Us }) };
       return { ...resultOf(tally, { ...time, unit: "writes", figures }), putBytes: run.putBytes };
     });
+  }
+
+  /** Waits until the compactions so far have ended. */
+  settle(context: WorkloadContext): Promise<void> {
+    return this.#compactor.settle(context);
   }
 
   /** Reads every key that was written or deleted, and counts all keys of the store. */
@@ -171,11 +175,8 @@ export class Player {
     await Promise.all(opened);
   }
 
-  /** Compacts as an API server does: up to the revision at which the previous compaction began. */
-  async #compact(run: Run): Promise<void> {
-    const revision = this.#compactable;
-    this.#compactable = this.#position === 0 ? 0 : this.#revision;
-    if (revision > 0) await attempt(run, () => run.clients[0]!.compact(revision));
+  #compact(run: Run): Promise<void> {
+    return attempt(run, () => this.#compactor.compact(run.clients[0]!, this.#revision));
   }
 
   /** The next transaction, behind its share of the reads, which go to the key that it guards. */

@@ -4,6 +4,7 @@ import type { Row } from "../compare/settings.js";
 import { awaitCommits } from "../load/await-commits.js";
 import { formatNumber, formatWhole } from "../report/format.js";
 import { ownServer, type Workload, type WorkloadContext } from "../workloads/workload.js";
+import { compactionInterval } from "./compactor.js";
 import type { History } from "./history.js";
 import { IN_FLIGHT_MAX } from "./key-order.js";
 import { Player } from "./player.js";
@@ -48,6 +49,8 @@ export function planReplay(options: ReplayOptions): ReplayPlan {
   );
   const passes = Math.round((perSecond * seconds) / steps.length);
   const writes = passes > 0 ? passes * steps.length : Math.ceil(perSecond * seconds);
+  // Without a write before it, the run's second compaction would have nothing to remove.
+  const warmupWrites = Math.max(1, Math.ceil(perSecond * options.warmupSeconds));
   const steadyRate =
     options.ratePerSecond ??
     Math.ceil(Math.min(STEADY_MAX.writes, STEADY_MAX.bytes / meanStepBytes, perSecond / 3));
@@ -64,14 +67,16 @@ export function planReplay(options: ReplayOptions): ReplayPlan {
     async prepare(context) {
       const player = new Player(history, traffic);
       players.set(ownServer(context).dataDir, player);
-      const warmUp = () => player.play(context, Math.ceil(perSecond * options.warmupSeconds));
+      const warmUp = () => player.play(context, warmupWrites);
       for (const step of [() => player.setUp(context), warmUp]) {
         const errors = Object.keys((await step()).errors);
         if (errors.length > 0) throw new BenchError("CHECK", errors.join("; "));
       }
+      await player.settle(context);
       await awaitCommits(context.load);
     },
     run: (context) => playerOf(context).play(context, writes),
+    settle: (context) => playerOf(context).settle(context),
   };
   const steady: Workload = {
     name: "replay-steady",
@@ -90,11 +95,12 @@ export function planReplay(options: ReplayOptions): ReplayPlan {
       { ...rowOf(steady), family: STEADY, load: { ratePerSecond: steadyRate } },
       rowOf(check),
     ],
-    described: { ...describe(options), steadyRate, writesAtFullSpeed: writes },
+    described: { ...describe(options, writes), steadyRate, writesAtFullSpeed: writes },
   };
 }
 
-function describe({ history, traffic, trafficSource }: ReplayOptions): Record<string, string> {
+function describe({ history, traffic, trafficSource }: ReplayOptions, writes: number) {
+  const interval = compactionInterval(history);
   const { steps, revisions, parallelism, skippedDeletions } = history;
   const replayed = new Set(steps.map(([change]) => change!.revision)).size;
   const part = replayed < revisions ? `${formatWhole(replayed)} of its ` : "its ";
@@ -104,6 +110,9 @@ function describe({ history, traffic, trafficSource }: ReplayOptions): Record<st
       `${part}${formatWhole(revisions)} revisions${skippedDeletions > 0 ? skipped : ""}. Writes ` +
       `of one key keep their order, which allows about ${formatNumber(Math.round(parallelism))} ` +
       `at a time; the bench sends up to ${IN_FLIGHT_MAX}`,
+    compactions:
+      `one for every ${formatWhole(interval)} writes at full speed, ` +
+      `${Math.ceil(writes / interval)} in all, and none at the fixed rate`,
     traffic:
       `${traffic.readsPerWrite.toFixed(2)} reads for each write, and ${traffic.watchers} watchers ` +
       `with ${traffic.eventsPerChange.toFixed(2)} events for each change, ${trafficSource}`,

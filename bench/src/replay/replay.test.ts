@@ -10,7 +10,7 @@ import { startServer } from "../compare/server-process.js";
 import { kvorumTarget } from "../compare/target.js";
 import { DEFAULT_LOAD } from "../load/load-options.js";
 import { type Change, saveSnapshot, times } from "../snapshot/test-snapshots.js";
-import { withClient } from "../workloads/rpc-client.js";
+import { RpcClient, withClient } from "../workloads/rpc-client.js";
 import { ExpectedStore } from "./expected-store.js";
 import { readHistory } from "./history.js";
 import { runInKeyOrder } from "./key-order.js";
@@ -202,6 +202,25 @@ it.each(["replay", "advise"])(
     expect(shown).not.toContain("secret");
   },
 );
+
+it("waits for compactions only outside the timed writes, and prints their rule", async () => {
+  await save(
+    [{ key: "k", value: "old" }],
+    times(2_500, (i) => ({ key: `k${i % 100}`, value: "new" })),
+  );
+  const compact = vi.spyOn(RpcClient.prototype, "compact");
+  const { screen } = await reportOf(
+    argsOf("replay", "--snapshot", file, "--seconds=0.75", "--rate=1000"),
+  );
+  const calls = compact.mock.calls.map(([revision, { physical = true } = {}]) =>
+    physical ? `wait for ${revision}` : `ask for ${revision}`,
+  );
+  // The set-up, a warm-up of 200 writes, and a run of 7,500.
+  expect(calls.join(", ")).toBe(
+    "wait for 2, wait for 2, ask for 2502, ask for 2702, wait for 2702",
+  );
+  expect(screen).toMatch(/one for every 5,000 writes at full\s+speed, 2 in all/);
+});
 
 it("replays the recording of a control plane, which is small and holds no credential", async () => {
   const { options } = await reportOf(argsOf("replay"));

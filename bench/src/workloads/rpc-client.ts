@@ -49,9 +49,10 @@ export class RpcClient {
     return TxnResponse.decode(await this.#call("KV/Txn", bytes));
   }
 
-  async compact(revision: number): Promise<void> {
+  /** @param options.physical the response waits until the history is deleted */
+  async compact(revision: number, { physical = true } = {}): Promise<void> {
     const { CompactionRequest } = etcdserverpb;
-    const bytes = CompactionRequest.encode({ revision, physical: true }).finish();
+    const bytes = CompactionRequest.encode({ revision, physical }).finish();
     await this.#call("KV/Compact", bytes);
   }
 

@@ -23,6 +23,7 @@ export async function runMetered(
     const commitWaitMs = await awaitCommits(load);
     if (!isOpenLoop) result = sustained(result, commitWaitMs);
   }
+  await workload.settle?.(context);
   if (before === undefined || !workload.isRead) return result;
   const after = await cacheCounts(load);
   const hits = after.hits - before.hits;

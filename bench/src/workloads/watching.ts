@@ -6,7 +6,8 @@ import { WatchCall, type WatchCallOptions } from "./watch-call.js";
 
 /** Without an event for so long, those that are missing count as lost. */
 export const SILENCE_MS = 10_000;
-const POLL_MS = 20;
+/** Short, since a server's background work goes on untimed until the last event is noticed. */
+const POLL_MS = 2;
 
 /**
  * Opens a watch stream; resolves once all its watchers are created.

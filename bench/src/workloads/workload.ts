@@ -7,6 +7,8 @@ import type { Dataset } from "./dataset.js";
 /** What a workload may do to the server beyond its requests, where the run owns it. */
 export interface ServerControl {
   readonly dataDir: string;
+  /** Of all members, whichever of them the load goes to. */
+  readonly endpoints: readonly string[];
   /** The value of `--backend`; undefined for etcd. */
   readonly backend: string | undefined;
   /** Stops the server as an operator does and starts it on the same data. */
@@ -109,6 +111,8 @@ export interface Workload<Context = WorkloadContext, Result = LoadResult> {
   /** Brings the server into the state that `run` measures; nothing of it is timed or charged. */
   readonly prepare?: (context: Context) => Promise<unknown>;
   run(context: Context): Promise<Result>;
+  /** Waits for work that `run` left in the background. That work is charged, but not timed. */
+  readonly settle?: (context: WorkloadContext) => Promise<unknown>;
 }
 
 /** @throws BenchError "CHECK" against a server that somebody else runs */
