@@ -2,7 +2,7 @@ import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { Client, credentials } from "@grpc/grpc-js";
-import { etcdserverpb } from "@kvorum/api";
+import { apiError, etcdserverpb } from "@kvorum/api";
 import { Store } from "@kvorum/mvcc";
 import { afterEach, beforeEach, describe, expect, onTestFinished, test, vi } from "vitest";
 import { type EmbeddedServer, startEmbedded } from "../../embed.js";
@@ -217,8 +217,8 @@ describe("a call that waits", () => {
     expect((await ask("diagnostics/usage", {})).message).toBe("etcdserver: user name is empty");
   });
 
-  test.each([
-    ["auth/user/grant", { user: "ann", role: "root" }],
+  const ADMINISTRATION: [string, object][] = [
+    ["maintenance/defragment", {}],
     ["kv/compaction", { revision: 1 }],
     ["maintenance/alarm", { action: "ACTIVATE", alarm: "NOSPACE", memberID: 1 }],
     ["maintenance/downgrade", { action: "ENABLE", version: "3.6" }],
@@ -227,25 +227,47 @@ describe("a call that waits", () => {
     ["cluster/member/promote", { ID: 1 }],
     ["cluster/member/remove", { ID: 1 }],
     ["cluster/member/update", { ID: 1, peerURLs: ["http://127.0.0.1:1"] }],
-  ])("for its member to catch up refuses %s with a token that has ended", async (path, request) => {
-    await asRoot("auth/enable");
-    const old = await logIn("root");
+  ];
+
+  test.each(ADMINISTRATION)("to learn of auth enable refuses %s by nobody", async (path, body) => {
     const { wait } = ReadIndexQueue.prototype;
     vi.spyOn(ReadIndexQueue.prototype, "wait").mockImplementationOnce(async function (
       this: ReadIndexQueue,
       owner,
     ) {
-      await asRoot("auth/user/changepw", { name: "root", password: "new" });
+      await asRoot("auth/enable");
       wait.call(this, owner);
     });
-    expect((await ask(path, request, old)).message).toBe("etcdserver: invalid auth token");
+    expect((await ask(path, body)).message).toBe("etcdserver: user name is empty");
   });
+
+  test("in vain for its member to catch up still defragments", async () => {
+    const wait = vi.spyOn(ReadIndexQueue.prototype, "wait");
+    wait.mockImplementation((owner) => owner.failed(apiError("timeout")));
+    expect(await ask("maintenance/defragment", {})).not.toHaveProperty("message");
+  });
+
+  test.each([["auth/user/grant", { user: "ann", role: "root" }], ...ADMINISTRATION])(
+    "for its member to catch up refuses %s with a token that has ended",
+    async (path, request) => {
+      await asRoot("auth/enable");
+      const old = await logIn("root");
+      const { wait } = ReadIndexQueue.prototype;
+      vi.spyOn(ReadIndexQueue.prototype, "wait").mockImplementationOnce(async function (
+        this: ReadIndexQueue,
+        owner,
+      ) {
+        await asRoot("auth/user/changepw", { name: "root", password: "new" });
+        wait.call(this, owner);
+      });
+      expect((await ask(path, request, old)).message).toBe("etcdserver: invalid auth token");
+    },
+  );
 
   test.each([
     ["maintenance/alarm", { action: "GET" }],
     ["maintenance/status", {}],
     ["maintenance/hash", {}],
-    ["maintenance/defragment", {}],
   ])("%s doesn't wait for its member to catch up", async (path, request) => {
     await asRoot("auth/enable");
     root = await logIn("root");

@@ -137,7 +137,7 @@ export function wireServices(options: ServicesOptions): WiredServices {
     services
       .flatMap((service) => service.methods())
       .concat(options.diagnostics({ identities, replier })),
-    { auth, identities, reads },
+    { auth, identities, reads, hasLeader: () => consensus.node.leader !== 0n },
   );
   const local = new LocalClient({ methods: new Map(methods), clock: member.clock, hook });
   return { ...serve([...methods, ...healthMethods()], options, callLimits), local, callLimits };

@@ -12,9 +12,11 @@ import { onRequest } from "./on-request.js";
 /**
  * Who may make a call whose rights don't depend on keys: any user, or an admin, who has the role
  * "root". A "change" is an admin's call that changes the cluster. Its permission is not checked
- * again when it is applied, so the member catches up first: it may not know of a revocation yet.
+ * again when it is applied, so the member catches up first: it may not know yet that
+ * authentication is on, or of a revocation. "upkeep" changes only this member, and must work in an
+ * outage too, so the member catches up if it can.
  */
-type Rule = "user" | "admin" | "change";
+type Rule = "user" | "admin" | "upkeep" | "change";
 
 const MAINTENANCE = "/etcdserverpb.Maintenance";
 const CLUSTER = "/etcdserverpb.Cluster";
@@ -23,7 +25,7 @@ const DIAGNOSTICS = "/kvorumpb.Diagnostics";
 const RULES: Readonly<Record<string, Rule>> = {
   "/etcdserverpb.KV/Compact": "change",
   [`${MAINTENANCE}/Alarm`]: "change",
-  [`${MAINTENANCE}/Defragment`]: "admin",
+  [`${MAINTENANCE}/Defragment`]: "upkeep",
   [`${MAINTENANCE}/Downgrade`]: "change",
   [`${MAINTENANCE}/Hash`]: "admin",
   [`${MAINTENANCE}/HashKV`]: "admin",
@@ -44,9 +46,10 @@ export interface CallRulesOptions {
   readonly auth: AuthStore;
   readonly identities: Identities;
   readonly reads: Pick<ReadIndexQueue, "wait">;
+  readonly hasLeader: () => boolean;
 }
 
-/** Adds the permission check to the methods in `RULES`. With auth off it only tests a boolean. */
+/** Adds the permission check to the methods in `RULES`. */
 export function applyCallRules(
   methods: readonly [string, Method][],
   options: CallRulesOptions,
@@ -60,7 +63,7 @@ export function applyCallRules(
 function ruled(
   path: string,
   method: Method,
-  { auth, identities, reads, rule }: CallRulesOptions & { readonly rule: Rule },
+  { auth, identities, reads, hasLeader, rule }: CallRulesOptions & { readonly rule: Rule },
 ): Method {
   const refusal = (who: AuthInfo | undefined, rule: Rule) =>
     rule === "user" ? auth.anonymousRefusal(who) : auth.adminRefusal(who);
@@ -76,21 +79,20 @@ function ruled(
   return {
     ...method,
     handle: (call, message) => {
-      if (!identities.areNeeded) {
-        handle(call, message);
-        return;
-      }
       const needed = needs(path, message, rule);
       const serve = () =>
         identities.identify(call, (who) => {
           refuse(refusal(who, needed));
           handle(call, message);
         });
-      if (needed !== "change") {
+      const isUpkeep = needed === "upkeep";
+      if (isUpkeep ? !hasLeader() : needed !== "change") {
         serve();
         return;
       }
-      new Promise<void>((ready, failed) => reads.wait({ ready, failed }))
+      new Promise<unknown>((go, fail) =>
+        reads.wait({ ready: () => go(undefined), failed: isUpkeep ? go : fail }),
+      )
         .then(() => {
           if (!call.cancelled) serve();
         })
