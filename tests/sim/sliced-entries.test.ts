@@ -111,7 +111,6 @@ async function start(machine: Machine) {
         machine.responses[index] = error.message;
       },
     }),
-    refuse: (owner, error) => owner.failed(error),
     onEntry(entry) {
       position = entry;
       history.applying(entry, opened.store.currentRevision);

@@ -118,7 +118,7 @@ function snapshotMethod(): Method {
     call.onMessage = () => heard.push("sent");
   };
   const path = "/etcdserverpb.Maintenance/Snapshot";
-  const rules = { auth: opened.auth, identities, reads: { wait() {} } };
+  const rules = { auth: opened.auth, identities, reads: { wait() {} }, hasLeader: () => true };
   return applyCallRules([[path, { kind: "stream", open }]], rules)[0]![1];
 }
 

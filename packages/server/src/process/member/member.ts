@@ -152,7 +152,7 @@ export class Member {
     this.revisionTimes = RevisionTimes.of(parts, this.consensus);
     this.watchTokens = new WatchTokens(parts, this.consensus.reads);
     this.#leases = new LeaseAuthority(parts, this.consensus);
-    this.#noSpace = new NoSpaceAlarm(this.consensus.proposer, opened.alarms, this.id);
+    this.#noSpace = new NoSpaceAlarm(this.consensus.proposer, this.id);
     this.#applyStats = new ApplyMetrics(options, this.#log);
     this.applyLoop = this.#wireApplyLoop();
     this.#membership = wireMembership({
@@ -440,7 +440,6 @@ export class Member {
       prepare: (proposal, consumer) => applier.prepare(proposal, consumer),
       apply: (proposal, index, consumer) => applier.apply(proposal, index, consumer),
       takeOwner: (high, low) => this.consensus.proposer.take(high, low),
-      refuse: (owner, error) => this.#noSpace.refuse(owner, error),
       applyConfChange: (change) =>
         applyConfChange(
           {

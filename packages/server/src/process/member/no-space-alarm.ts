@@ -1,36 +1,21 @@
-import { type ApiError, apiErrorName, etcdserverpb, ProposalField } from "@kvorum/api";
+import { etcdserverpb, ProposalField } from "@kvorum/api";
 import type { MemberId } from "@kvorum/base";
 import type { Proposer } from "../../replication/consensus/proposals/proposer.js";
-import type { ProposalOwner } from "../../state-machine/apply/pending-proposals.js";
-import type { Alarms } from "../../state-machine/store/alarms.js";
 
 const { AlarmRequest, AlarmRequest_AlarmAction, AlarmType } = etcdserverpb;
 
 /** Raises NOSPACE for this member through the Raft log, one proposal at a time. */
 export class NoSpaceAlarm {
   readonly #proposer: Proposer;
-  readonly #alarms: Alarms;
   readonly #request: Uint8Array;
   /** Callbacks that wait for the pending proposal; undefined if none is pending. */
   #waiting: (() => void)[] | undefined;
 
-  constructor(proposer: Proposer, alarms: Alarms, memberID: MemberId) {
-    this.#alarms = alarms;
+  constructor(proposer: Proposer, memberID: MemberId) {
     this.#proposer = proposer;
     const alarm = AlarmType.NOSPACE;
     const action = AlarmRequest_AlarmAction.ACTIVATE;
     this.#request = AlarmRequest.encode({ action, memberID, alarm }).finish();
-  }
-
-  /**
-   * Tells the owner that its entry was refused. A refusal for lack of space waits until the alarm
-   * is raised, so that a script that lists the alarms next finds it. Source: etcd's
-   * applyEntryNormal.
-   */
-  refuse(owner: ProposalOwner, error: ApiError): void {
-    const isNew = apiErrorName(error.message) === "noSpace" && !this.#alarms.has(AlarmType.NOSPACE);
-    if (isNew) this.raise(() => owner.failed(error));
-    else owner.failed(error);
   }
 
   /**

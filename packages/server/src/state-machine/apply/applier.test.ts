@@ -126,11 +126,11 @@ test("a user who may only read a key changes it in no way", () => {
 });
 
 describe("the quota", () => {
-  test("exceeded while applying: the write stands, its proposer is told otherwise", () => {
+  test("exceeded while applying: the write succeeds, and the alarm is raised", () => {
     sizeBytes = QUOTA_BYTES;
-    expect(() => applier.apply(put("a"))).toThrow(NO_SPACE);
-    expect(() => applier.apply(txn(putOf("b")))).toThrow(NO_SPACE);
-    expect(() => applier.apply(grant(5n))).toThrow(NO_SPACE);
+    expect(applier.apply(put("a"))).toMatchObject({ revision: 2 });
+    expect(applier.apply(txn(putOf("b")))).toMatchObject({ revision: 3 });
+    expect(applier.apply(grant(5n))).toMatchObject({ id: 5n });
     expect(exceeded).toBe(3);
     expect(opened.store.currentRevision).toBe(3);
     expect(opened.lessor.timeToLive(5n)).toBeDefined();

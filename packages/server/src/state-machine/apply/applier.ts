@@ -41,7 +41,7 @@ type Write = Pick<SlicedWrite<AppliedResponse>, "runSlice" | "end">;
 /**
  * Applies one decoded entry to the store. The result is a function of the state and the entry
  * alone, so that every member comes to the same state. A refusal is thrown as an ApiError and is the
- * same on every member; the local size of the engine only decides what the proposer is told.
+ * same on every member; the local size of the engine only decides whether it raises NOSPACE.
  */
 export class Applier {
   readonly #options: ApplierOptions;
@@ -79,7 +79,7 @@ export class Applier {
 
   /**
    * @param consumer if false, nothing is read for the response
-   * @throws ApiError the request was refused; nothing was written, unless the error is NOSPACE
+   * @throws ApiError the request was refused; nothing was written
    */
   apply(proposal: DecodedProposal, index: LogIndex, consumer: WriteConsumer): AppliedResponse {
     const { store, auth } = this.#options.opened;
@@ -88,14 +88,14 @@ export class Applier {
       this.#refuseWhenCorrupt();
       this.#refuseWhenCapped(cost);
       if (auth.isEnabled) refuse(this.#refusals.put(userOf(proposal), proposal.put));
-      return this.#withinQuota(cost, store.put(proposal.put, consumer));
+      return this.#checkQuota(cost, store.put(proposal.put, consumer));
     }
     const write = this.#prepared ?? this.#beginWrite(proposal, consumer);
     this.#prepared = undefined;
     if (write instanceof ApiError) throw write;
     if (write !== undefined) {
       const response = write.end();
-      return proposal.txn === undefined ? response : this.#withinQuota(this.#txnCost, response);
+      return proposal.txn === undefined ? response : this.#checkQuota(this.#txnCost, response);
     }
     if (proposal.other === undefined) return NONE;
     if (isCorruptCapped(proposal.other)) this.#refuseWhenCorrupt();
@@ -172,7 +172,7 @@ export class Applier {
     const cost = limits.quotaLeaseBytes;
     this.#refuseWhenCapped(cost);
     const ttl = this.#options.opened.lessor.grant(request.ID, request.TTL);
-    return this.#withinQuota(cost, { kind: "leaseGrant", id: request.ID, ttl });
+    return this.#checkQuota(cost, { kind: "leaseGrant", id: request.ID, ttl });
   }
 
   /** The lease lasts until the deletion of its keys becomes visible. An unknown one has none. */
@@ -213,12 +213,14 @@ export class Applier {
     if (cost > 0 && this.#options.opened.alarms.has(AlarmType.NOSPACE)) throw apiError("noSpace");
   }
 
-  /** The write is kept either way. Over the quota, its proposer gets NOSPACE. */
-  #withinQuota(cost: number, response: AppliedResponse): AppliedResponse {
+  /**
+   * A write that passed the quota when it was proposed may exceed it by now. All members have
+   * applied it, so it succeeds; etcd reports NOSPACE for it. The alarm refuses the later writes.
+   */
+  #checkQuota(cost: number, response: AppliedResponse): AppliedResponse {
     const { quota, onQuotaExceeded } = this.#options;
-    if (quota.allows(cost)) return response;
-    onQuotaExceeded();
-    throw apiError("noSpace");
+    if (!quota.allows(cost)) onQuotaExceeded();
+    return response;
   }
 }
 

@@ -36,7 +36,6 @@ function open(consistentIndex = 0, overrides: Partial<ApplyLoopOptions> = {}): A
     consistentTerm: 1,
     prepare: () => true,
     apply: (...given) => apply(...given),
-    refuse: (owner, error) => owner.failed(error),
     takeOwner: (_high, low) => ({
       applied: ({ kind }) => void events.push(`${low} answered ${kind}`),
       failed: (error) => void events.push(`${low} refused: ${error.message}`),

@@ -1,11 +1,6 @@
 // Step 8 of the write path: applies entries in order, skipping those up to consistentIndex.
 
-import {
-  type ApiError,
-  type DecodedProposal,
-  decodeProposal,
-  type WriteConsumer,
-} from "@kvorum/api";
+import { type DecodedProposal, decodeProposal, type WriteConsumer } from "@kvorum/api";
 import {
   assert,
   type Clock,
@@ -35,8 +30,6 @@ export interface ApplyLoopOptions {
   ) => AppliedResponse;
   /** The proposer of an entry on this member, if it still waits. */
   readonly takeOwner: (high: number, low: number) => ProposalOwner | undefined;
-  /** Tells such a proposer that its entry was refused. */
-  readonly refuse: (owner: ProposalOwner, error: ApiError) => void;
   readonly applyConfChange: (change: ConfChange, index: LogIndex) => void;
   /** An entry without data: a leader's first, or the stand-in for a conf change that it dropped. */
   readonly onEmptyEntry: (entry: { readonly term: Term; readonly opensTerm: boolean }) => void;
@@ -322,7 +315,7 @@ export class ApplyLoop {
   }
 
   #applyNormal(entry: Entry, proposal: DecodedProposal, owner: ProposalOwner | undefined): void {
-    const { apply, refuse } = this.#options;
+    const { apply } = this.#options;
     this.#moveTo(entry);
     let response: AppliedResponse;
     try {
@@ -330,7 +323,7 @@ export class ApplyLoop {
     } catch (error) {
       if (!isRefusal(error)) throw error;
       this.#measure(proposal, undefined);
-      if (owner !== undefined) refuse(owner, error);
+      owner?.failed(error);
       return;
     }
     this.#measure(proposal, response);

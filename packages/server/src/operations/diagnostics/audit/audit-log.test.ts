@@ -37,7 +37,7 @@ test("a write whose client has gone gets one line, once its outcome is known", (
 test.each([
   ["timeout", "unknown"],
   ["stopped", "unknown"],
-  ["noSpace", "unknown"],
+  ["noSpace", "refused"],
   ["canceled", "refused"],
   ["proposalDropped", "refused"],
   ["permissionDenied", "refused"],

@@ -23,7 +23,6 @@ export interface AuditedCall {
   readonly request: Buffer | undefined;
   /** For a local request: the method that the client called. */
   readonly via: string | undefined;
-  readonly isProposed: boolean;
   /** The user of its token, if that has been verified. */
   user(): string | undefined;
   /** Verifies its token now. Undefined if it has none, or one that is plainly nobody's. */
@@ -58,7 +57,7 @@ export class AuditLog {
   /** Logs a write, whatever its outcome, and any other call that was refused. @returns if it did */
   call(call: AuditedCall, outcome: Outcome): boolean {
     const { method, request } = call;
-    const result = resultOf(outcome, call);
+    const result = resultOf(outcome);
     if (result !== "refused" && (writesLocally(method) || !isWrite(method, request))) return false;
     const fields = this.#head(call, result);
     if (request !== undefined) requestFields(fields, method.name, request, outcome.response);
@@ -74,7 +73,7 @@ export class AuditLog {
   /** No client asks for an expiry, so its line has no address. */
   leaseExpired({ id, outcome }: LeaseExpiry): void {
     const ended = "kind" in outcome ? { code: Status.OK, message: "", response: outcome } : outcome;
-    const result = resultOf(ended, { isProposed: true });
+    const result = resultOf(ended);
     // A refused revocation deleted nothing, and is retried if the lease still exists.
     if (result === "refused") return;
     this.#finish(
@@ -138,7 +137,7 @@ const CANCELLATIONS: Readonly<Record<number, string>> = {
 };
 
 /** "unknown" if the request may have taken effect, or may still do so. */
-function resultOf({ code, message }: Outcome, call: Pick<AuditedCall, "isProposed">): Result {
+function resultOf({ code, message }: Outcome): Result {
   if (code === Status.OK) return "ok";
   switch (apiErrorName(message)) {
     // "canceled" is for a write that was dropped before it was proposed.
@@ -146,9 +145,6 @@ function resultOf({ code, message }: Outcome, call: Pick<AuditedCall, "isPropose
     case "noLeader":
     case "unhealthy":
       return "refused";
-    // The write that exceeds the quota is kept, and gets the same error as those after it.
-    case "noSpace":
-      return call.isProposed ? "unknown" : "refused";
     case "timeoutLeaderTransfer":
       return "unknown";
     default:
