@@ -56,6 +56,10 @@ exports.start = (name, run) => {
   // A member says when it serves: its threads have started, and the first requests are about to come.
   if (run === "long" && isKept) process.once("kvorum:serving", optimizeEarly);
   else if (run === "long") setTimeout(optimizeEarly, KEEP_AFTER_MS).unref();
+  if (run === "long") {
+    process.once("kvorum:serving", () => freeCompilerMemory("at once"));
+    setTimeout(freeCompilerMemory, KEEP_AFTER_MS, "at once").unref();
+  }
   free(cachedData);
   // Known to Node as if it had loaded it: other files of the bundle require it.
   const module = new Module(file);
@@ -133,8 +137,8 @@ function allocateAllYoung() {
 
 /**
  * Lets Maglev compile a function after 30 calls instead of 400 to 900, so that the first thousand
- * requests don't run in the interpreter. That costs up to 50 MiB. V8 prints an error for a flag that
- * it lacks, and Maglev is off in older versions. Source: TieringManager in V8.
+ * requests don't run in the interpreter. V8 prints an error for a flag that it lacks, and Maglev is
+ * off in older versions. Source: TieringManager in V8.
  */
 function optimizeEarly() {
   if (!process.versions.node.startsWith("24.")) return;
@@ -144,6 +148,18 @@ function optimizeEarly() {
     if (process.execArgv.some((given) => given.replaceAll("_", "-").startsWith(flag))) continue;
     require("node:v8").setFlagsFromString(`${flag}=30`);
   }
+}
+
+/**
+ * By default Maglev frees the memory of its finished jobs only when no other job waits. A member's
+ * first load queues hundreds, which then held 40 to 60 MiB, and the C library kept that afterwards.
+ * Source: MaglevConcurrentDispatcher in V8.
+ * @param {"at once" | "when idle"} when the latter is V8's default
+ */
+function freeCompilerMemory(when) {
+  if (!process.versions.node.startsWith("24.")) return;
+  const prefix = when === "at once" ? "--no-" : "--";
+  require("node:v8").setFlagsFromString(`${prefix}maglev-destroy-on-background`);
 }
 
 /**
@@ -315,6 +331,8 @@ function keepCode(script, file, run) {
   const keep = () => {
     process.off("exit", keep);
     clearTimeout(timer);
+    // The next start has V8's default, and would refuse code that was kept under another value.
+    if (run === "long") freeCompilerMemory("when idle");
     // Containers that share the package may all be process 1.
     const begun = `${file}.${process.pid}-${Math.random().toString(36).slice(2)}`;
     try {

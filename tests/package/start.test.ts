@@ -69,17 +69,27 @@ test("a server's objects die young again after a burst", () => {
   expect(Math.max(...runTwice(BURST))).toBeLessThan(2e6);
 });
 
-/** Prints 1 if V8's flags change when the member serves, and stays until the code is kept. */
-const SERVE = `const { cachedDataVersionTag } = require("node:v8");
-const before = cachedDataVersionTag();
+/** Prints 1 if V8 gets this flag when the member serves, and stays until the code is kept. */
+const setsWhenServing = (flag: string) => `const v8 = require("node:v8");
+const { setFlagsFromString } = v8;
+const flags = [];
+v8.setFlagsFromString = (flag) => (flags.push(flag), setFlagsFromString(flag));
 process.emit("kvorum:serving");
-console.log(String(Number(cachedDataVersionTag() !== before)));
+console.log(String(Number(flags.includes("${flag}"))));
 setTimeout(() => {}, 2_100);`;
 
+const SERVE = setsWhenServing("--invocation-count-for-maglev=30");
+const IF_MAGLEV = Number(process.versions.node.startsWith("24."));
+
 test("a member whose code is kept optimizes early once it serves, if its Node can", () => {
-  expect(runTwice(SERVE)).toEqual([0, process.versions.node.startsWith("24.") ? 1 : 0]);
+  expect(runTwice(SERVE)).toEqual([0, IF_MAGLEV]);
 });
 
 test("but not where memory is scarce", () => {
   expect(runTwice(SERVE, "--max-semi-space-size=1")).toEqual([0, 0]);
+});
+
+test("a member frees the compiler's memory at once, also at its first start", () => {
+  const serve = setsWhenServing("--no-maglev-destroy-on-background");
+  expect(runTwice(serve)).toEqual([IF_MAGLEV, IF_MAGLEV]);
 });
