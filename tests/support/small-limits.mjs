@@ -47,7 +47,6 @@ const SMALLEST = new Map([
       indexCompactionUnits: 2,
       compactionSortStep: 2,
       compactionSliceSteps: 1,
-      compactionHashBytes: 1,
       compactionStepRecords: 2,
       compactionPatienceMin: 10,
       scanViewBatches: 1,

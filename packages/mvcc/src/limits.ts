@@ -239,11 +239,6 @@ export const limits = {
    */
   compactionSliceMs: 0.5,
   compactionSliceSteps: 32,
-  /**
-   * A compaction computes its hash, as etcd does, if the store has at most this many bytes. Hashing
-   * reads all of them. The bound does not apply if members compare these hashes.
-   */
-  compactionHashBytes: 64 * 1024 ** 2,
   /** Default of the compactor: --compaction-batch-limit of etcd, in records. */
   compactionBatchLimit: 1_000,
   /** Default of the compactor: --compaction-sleep-interval of etcd. */

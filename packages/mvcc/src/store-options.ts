@@ -18,8 +18,8 @@ export interface StoreOptions {
   /** Records that a compaction deletes between two pauses. */
   readonly compactionBatchLimit?: number;
   readonly compactionSleepMs?: number;
-  /** A compaction computes its hash, which reads everything, in stores up to this size. */
-  readonly compactionHashBytes?: number;
+  /** Whether each compaction computes its hash, which reads the whole store. Default: no. */
+  readonly hashesCompactions?: boolean;
   /** Where a large store saves its index, so that a start needn't read all values. Optional. */
   readonly checkpoints?: CheckpointOptions | undefined;
   /** The counters of the store that this one replaces; new ones when absent. */

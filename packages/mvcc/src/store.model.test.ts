@@ -232,8 +232,7 @@ async function compact(opened: OpenedStore, model: Model, random: RandomRequests
 async function compareHash(opened: OpenedStore, model: Model, random: RandomRequests) {
   await opened.store.compactionsDone();
   const revision = Math.max(1, model.compactRevision) + random.below(3);
-  const isCached = opened.store.compactionHashes().some((hash) => hash.revision === revision);
-  if (revision > model.revision || isCached) return;
+  if (revision > model.revision) return;
   const { hash } = await opened.store.hashKv(revision);
   expect({ revision, hash }).toEqual({ revision, hash: model.hashKv(revision) });
 }

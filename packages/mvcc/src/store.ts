@@ -133,11 +133,10 @@ export class Store implements WatchSource {
     this.#hasher = new Hasher(state);
     this.#gathered = new GatheredReads(state);
     this.#history = new HistoryReader(state);
-    const hashBytesMax = options.compactionHashBytes ?? limits.compactionHashBytes;
     this.#compactor = new Compactor(state, {
       batchLimit: options.compactionBatchLimit ?? limits.compactionBatchLimit,
       sleepMs: options.compactionSleepMs ?? limits.compactionSleepMs,
-      isHashWanted: () => state.records.sizes.heldBytes <= hashBytesMax,
+      isHashWanted: options.hashesCompactions ?? false,
       checkpoints: this.#checkpointer,
       onHash: (hash) => this.#hasher.store(hash),
       onScanError: options.onScanError,

@@ -127,7 +127,7 @@ test("a restart resumes what a crash has interrupted", async () => {
   await crashed.buffered.flush();
   disk.crash();
 
-  opened = await openStore({ disk });
+  opened = await openStore({ disk, store: { hashesCompactions: true } });
   expect(opened.store.compactRevision).toBe(15);
   await opened.store.compactionsDone();
   expect(await stored()).toEqual(["15.0", "16.0", "17.0", "18.0", "19.0", "20.0", "21.0"]);
@@ -136,25 +136,19 @@ test("a restart resumes what a crash has interrupted", async () => {
   expect(opened.store.compactionHashes()).toEqual([]);
 });
 
-test("reads no record for its work, unless the hash is wanted", async () => {
+test.each([
+  ["reads no record by default, however small the store", {}, 0],
+  ["reads the store if the hash is wanted", { hashesCompactions: true }, 1],
+])("%s", async (_, options, hashes) => {
   await opened.close();
-  opened = await openStore({ store: { compactionHashBytes: 1_000 } });
+  opened = await openStore({ store: options });
   const { store, backend } = opened;
-  let views = 0;
-  const open = backend.view.bind(backend);
-  backend.view = () => {
-    views++;
-    return open();
-  };
+  const view = vi.spyOn(backend, "view");
   for (let i = 0; i < 10; i++) store.put(putOf("a", "small"));
   await store.compact(5).done;
-  expect(views).toBeGreaterThan(0);
-  expect(store.compactionHashes()).toHaveLength(1);
-  views = 0;
-  for (let i = 0; i < 10; i++) store.put(putOf("a", "x".repeat(100)));
-  await store.compact(15).done;
-  expect([views, store.compactionHashes().length]).toEqual([0, 1]);
-  expect((await stored())[0]).toBe("15.0");
+  expect(Math.sign(view.mock.calls.length)).toBe(hashes);
+  expect(store.compactionHashes()).toHaveLength(hashes);
+  expect((await stored())[0]).toBe("5.0");
 });
 
 test("closing stops a compaction, which the next open resumes", async () => {
@@ -235,7 +229,7 @@ describe("beside other work", () => {
 
   test("pauses as short as they may be while nobody uses the store", async () => {
     const working = new WorkingClock();
-    await openWorking(working, { compactionHashBytes: 0 });
+    await openWorking(working);
     put(5 * 256);
     await opened.store.compact(5 * 256).done;
     expect(working.delaysMs).toEqual([1, 1, 1, 1, 1]);
@@ -243,7 +237,7 @@ describe("beside other work", () => {
 
   test("pauses several times as long as it worked, deletions counted", async () => {
     const working = new WorkingClock();
-    await openWorking(working, { compactionHashBytes: 0 });
+    await openWorking(working);
     working.duringPause = () => put(limits.compactionIdleOperations + 1);
     put(5 * 256);
     await opened.store.compact(5 * 256).done;
@@ -260,7 +254,7 @@ describe("beside other work", () => {
 
   test("makes up for pauses that were too long", async () => {
     const working = new WorkingClock();
-    await openWorking(working, { compactionHashBytes: 0 });
+    await openWorking(working);
     working.duringPause = () => put(limits.compactionIdleOperations + 1);
     working.lateMs = 0;
     put(20 * 256);
@@ -276,7 +270,7 @@ describe("beside other work", () => {
 
   test("pauses no more when many revisions have come meanwhile", async () => {
     const working = new WorkingClock();
-    await openWorking(working, { compactionHashBytes: 0 });
+    await openWorking(working);
     put(10_000);
     let pauses = 0;
     working.duringPause = () => {
@@ -290,7 +284,7 @@ describe("beside other work", () => {
 
   test("pauses although its revision lay far back when it was asked for", async () => {
     const working = new WorkingClock();
-    await openWorking(working, { compactionHashBytes: 0 });
+    await openWorking(working);
     put(10_000 + 2 * limits.compactionPatienceMin);
     working.duringPause = vi.fn(() => put(limits.compactionIdleOperations + 1));
     await opened.store.compact(10_000).done;
@@ -320,7 +314,7 @@ describe("beside other work", () => {
 
   test("hashes several batches from one view, and closes it before it works on them", async () => {
     const working = new WorkingClock();
-    await openWorking(working);
+    await openWorking(working, { hashesCompactions: true });
     const { backend } = opened;
     const open = backend.view.bind(backend);
     let views = 0;

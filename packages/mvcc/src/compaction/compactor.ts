@@ -21,7 +21,7 @@ export interface CompactorOptions {
   /** The shortest pause. */
   readonly sleepMs: number;
   /** Whether to hash the store up to the revision, which reads all of it. */
-  readonly isHashWanted: () => boolean;
+  readonly isHashWanted: boolean;
   /** Logs deleted tombstones, so that a start from a checkpoint needn't read all records. */
   readonly checkpoints: Pick<Checkpointer, "compactionBegins" | "noteCompactions"> | undefined;
   readonly onHash: (hash: RevisionHash) => void;
@@ -167,7 +167,7 @@ export class Compactor {
 
   /** Comparable with that of other members only if the compaction before had finished here. */
   async #hash(job: Job, pace: CompactionPace): Promise<RevisionHash | undefined> {
-    if (!job.isPreviousDone || !this.#options.isHashWanted()) return undefined;
+    if (!job.isPreviousDone || !this.#options.isHashWanted) return undefined;
     const { revision, previousRevision } = job;
     const pause = (workMs: number): Promise<void> => {
       this.#checkRunning();

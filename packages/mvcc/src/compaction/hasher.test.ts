@@ -10,7 +10,7 @@ import { CrcGatherer } from "./revision-hasher.js";
 
 let opened: OpenedStore;
 beforeEach(async () => {
-  opened = await openStore();
+  opened = await openStore({ store: { hashesCompactions: true } });
 });
 afterEach(() => opened.close());
 
@@ -183,7 +183,7 @@ test("the hash of everything leaves out what belongs to the member", async () =>
 });
 
 test("a compaction does not overtake a hash whose view comes late", async () => {
-  const late = await openStore({ store: { compactionHashBytes: 0 } });
+  const late = await openStore();
   onTestFinished(() => late.close());
   for (let i = 0; i < 6; i++) late.store.put(putOf("k", `${i}`));
   await late.buffered.flush();

@@ -37,7 +37,7 @@ async function observed(disk: MemoryDisk, isPacked: boolean): Promise<unknown> {
   const open = async (): Promise<OpenedStore> => {
     const engine = await createMemoryEngine({ disk }).open({ directory: "/store" });
     const backend = isPacked ? packedBackend(engine) : engine;
-    return openStore({ disk, buffer: { backend } });
+    return openStore({ disk, buffer: { backend }, store: { hashesCompactions: true } });
   };
   let opened = await open();
   for (let i = 0; i < 40; i++) {

@@ -246,9 +246,8 @@ async function openContent(
       txnListsBytesMax: options.txnListsBytesMax,
       compactionBatchLimit: options.compactionBatchKeys,
       compactionSleepMs: options.compactionSleepMs,
-      ...(options.corruptionChecks?.compactHashMs === undefined
-        ? {}
-        : { compactionHashBytes: Number.POSITIVE_INFINITY }),
+      // Only CompactHashCheck uses these hashes. A leader, also etcd's, skips a peer without one.
+      hashesCompactions: options.corruptionChecks?.compactHashMs !== undefined,
       checkpoints: checkpointsOf(options, engineDirectory),
       onScanError,
       sum,
