@@ -60,7 +60,8 @@ function restoreArgs(cluster: TestCluster, member: ClusterMember, file: string):
 }
 
 async function restore(cluster: TestCluster, member: ClusterMember, file: string): Promise<void> {
-  expect(await run(kvorumutl, restoreArgs(cluster, member, file))).toMatchObject({ code: 0 });
+  const args = [...restoreArgs(cluster, member, file), "--bump-revision=0"];
+  expect(await run(kvorumutl, args)).toMatchObject({ code: 0 });
 }
 
 async function expectEnd(member: ClusterMember, message: RegExp): Promise<void> {
@@ -168,7 +169,7 @@ etcd.test(
       expect(await ctl(...args.split(" "))).toMatchObject({ code: 0 });
     }
     const file = await snapshotWith(source.at(0), "restored");
-    for (const bump of [[], ["--bump-revision=1000", "--mark-compacted"]]) {
+    for (const bump of [["--bump-revision=0"], ["--bump-revision=1000", "--mark-compacted"]]) {
       const cluster = await create(["lmdb", "leveldb", "sqlite"].map(kvorumOn), [ADOPT]);
       for (const [i, member] of cluster.members.entries()) {
         const args = [...restoreArgs(cluster, member, file), ...bump];

@@ -90,7 +90,7 @@ function restore(member: ClusterMember, file: string): Promise<void> {
       `--initial-cluster=${name}=${peerUrl}`,
       `--initial-advertise-peer-urls=${peerUrl}`,
     ];
-    const place = [`--name=${name}`, `--data-dir=${spec.dataDir}`];
+    const place = [`--name=${name}`, `--data-dir=${spec.dataDir}`, "--bump-revision=0"];
     return run("kvorumutl", "snapshot", "restore", file, ...place, ...peers);
   });
 }

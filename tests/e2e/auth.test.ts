@@ -133,7 +133,8 @@ testUnless(etcd === undefined || !hasCtl ? "no etcd and etcdctl on PATH" : undef
     const peer = "http://127.0.0.1:1";
     const dataDir = join(directory, "kvorum");
     const initial = ["--initial-cluster", `default=${peer}`, "--initial-advertise-peer-urls", peer];
-    await run(KVORUMUTL, ["snapshot", "restore", there, "--data-dir", dataDir, ...initial]);
+    const flags = ["--data-dir", dataDir, "--bump-revision=0", ...initial];
+    await run(KVORUMUTL, ["snapshot", "restore", there, ...flags]);
     const node = await startKvorum("lmdb", { dataDir, args: FAST });
     const second = etcdctl(node.endpoint);
     expect(hashOf(await second.out(root, "endpoint", "hashkv"))).toBe(hashOf(hash));

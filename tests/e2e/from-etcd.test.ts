@@ -54,6 +54,7 @@ describe("a snapshot of the real etcd", () => {
       const peer = "http://127.0.0.1:1";
       await run(KVORUMUTL, [
         ...["snapshot", "restore", file, "--backend", engine, "--data-dir", dataDir],
+        "--bump-revision=0",
         ...["--initial-cluster", `default=${peer}`, "--initial-advertise-peer-urls", peer],
       ]);
       const node = await startKvorum(engine, { dataDir });

@@ -80,7 +80,8 @@ describe.each(CASES)("with %s on %s a power loss", (engine, fileSystem) => {
     disk.cutPower();
     expect(readdirSync(directory)).toContain("saved.db");
 
-    await run("kvorumutl", "snapshot", "restore", file, "--backend", engine, "--data-dir", dataDir);
+    const flags = ["--backend", engine, "--data-dir", dataDir, "--bump-revision=0"];
+    await run("kvorumutl", "snapshot", "restore", file, ...flags);
     disk.cutPower();
     expect(await withNode(dataDir, hashOf), "restored").toBe(hash);
 

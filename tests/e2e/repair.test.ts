@@ -482,6 +482,7 @@ describe("a member that was restored, with the ids, indexes and terms of the clu
     const cluster = ["--initial-cluster", `default=${peerUrl}`];
     const urls = ["--initial-advertise-peer-urls", peerUrl];
     const args = ["snapshot", "restore", inRoot("origin.db"), "--data-dir", dataDir];
+    args.push("--bump-revision=0");
     expect(await run(kvorumutl, [...args, ...cluster, ...urls])).toMatchObject({ code: 0 });
     expected = await withMember(async (client) => {
       await putMany(client, "new", 10);

@@ -25,7 +25,8 @@ test.each([
     comparedBases: 1,
   });
   const dataDir = join(directory, "data");
-  await backupJson("restore", ...source, "--to-revision", `${revision}`, "--data-dir", dataDir);
+  const to = ["--data-dir", dataDir, "--bump-revision=0"];
+  await backupJson("restore", ...source, "--to-revision", `${revision}`, ...to);
 
   const server = await startEmbedded({ dataDir });
   const client = new Client({ endpoints: server.endpoints });

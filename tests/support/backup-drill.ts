@@ -130,7 +130,8 @@ export async function restoredState(
   const directory = scratchDirectory("restored");
   const [dataDir, file] = [join(directory, "data"), join(directory, "snapshot.db")];
   const to = server === "etcd" ? ["--output", file] : ["--data-dir", dataDir, "--backend", server];
-  const report = await backupJson("restore", ...source, "--to-revision", `${revision}`, ...to);
+  const point = ["--to-revision", `${revision}`, "--bump-revision=0"];
+  const report = await backupJson("restore", ...source, ...point, ...to);
   expect(report.revision).toBe(revision);
   const etcd = findEtcd()!;
   if (server === "etcd") {

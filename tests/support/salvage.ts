@@ -75,7 +75,7 @@ export class SoleMember {
       await this.saveSnapshot(client, "founding.db");
     });
     rmSync(this.dataDir, { recursive: true });
-    const flags = ["--data-dir", this.dataDir, "--backend", this.engine];
+    const flags = ["--data-dir", this.dataDir, "--backend", this.engine, "--bump-revision=0"];
     const restored = await run(kvorumutl, [
       "snapshot",
       "restore",

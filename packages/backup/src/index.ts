@@ -3,7 +3,13 @@ export { BackupError } from "./backup-error.js";
 export type { AppliedState, ApplyRules, Manifest } from "./format/headers.js";
 export { readKeyFile } from "./format/key.js";
 export type { BaseId } from "./format/names.js";
-export { type Listing, listArchive, readCatalog, type WindowSummary } from "./read/catalog.js";
+export {
+  highestRevision,
+  type Listing,
+  listArchive,
+  readCatalog,
+  type WindowSummary,
+} from "./read/catalog.js";
 export { type ClockStep, clockStepText } from "./read/clock-steps.js";
 export { proposalFrom } from "./read/proposal-from.js";
 export { type Progress, Replay } from "./read/replay.js";

@@ -91,7 +91,8 @@ async function restore(trial: Trial): Promise<void> {
     await writeFile(file, chunks);
   });
   const dataDir = `${trial.dataDir}-restored`;
-  await runKvorumutl("snapshot", "restore", file, `--backend=${backend}`, `--data-dir=${dataDir}`);
+  const flags = [`--backend=${backend}`, `--data-dir=${dataDir}`, "--bump-revision=0"];
+  await runKvorumutl("snapshot", "restore", file, ...flags);
   await TrialMember.run({ backend, dataDir }, ({ client }) =>
     load.verify(client, "after a restore"),
   );

@@ -171,7 +171,8 @@ function buildVerb<Context>(
     const context = tool.createContext(io, globals);
     try {
       const flags = Object.fromEntries(readFlags(command, verb.flags));
-      await verb.run(context, { args, flags, separator: scanned.separator });
+      const isSet = (name: string) => optionValue(command, name) !== undefined;
+      await verb.run(context, { args, flags, isSet, separator: scanned.separator });
     } finally {
       tool.closeContext(context);
     }

@@ -4,6 +4,8 @@ import type { Flags, FlagValues } from "./flags.js";
 export interface Invocation<F extends Flags> {
   readonly args: readonly string[];
   readonly flags: FlagValues<F>;
+  /** Whether the command line has that flag, even if with its default value. */
+  readonly isSet: (name: string) => boolean;
   /** How many of `args` stand before a "--"; undefined without one. */
   readonly separator: number | undefined;
 }

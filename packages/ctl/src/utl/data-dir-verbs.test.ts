@@ -21,6 +21,7 @@ beforeAll(async () => {
     ...["snapshot", "restore", file, "--data-dir", dataDir, "--backend=sqlite", "--name=a"],
     "--initial-cluster=a=http://127.0.0.1:2380,b=http://127.0.0.1:3380",
     "--initial-advertise-peer-urls=http://127.0.0.1:2380",
+    "--bump-revision=0",
   ]);
 });
 

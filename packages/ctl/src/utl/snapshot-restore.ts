@@ -3,10 +3,16 @@ import { ENGINE_NAMES, loadEngine, lockDirectory, OPTIONAL_ENGINE_NAMES } from "
 import { hexId } from "@kvorum/base";
 import { nodeFileSystem } from "@kvorum/base/node";
 import { ProgressBar } from "@kvorum/base/progress";
-import { type RestoreOptions, type RestoreReport, restoreSnapshot } from "@kvorum/server/storage";
+import {
+  REVISION_BUMP,
+  type RestoreOptions,
+  type RestoreReport,
+  restoreSnapshot,
+} from "@kvorum/server/storage";
 import { badArguments, CtlError, failure } from "../cli/ctl-error.js";
 import { type FlagValues, flag } from "../cli/flags.js";
 import type { Io } from "../cli/io.js";
+import type { Invocation } from "../cli/verb.js";
 import { consoleLine } from "./console-line.js";
 import { utlVerb } from "./context.js";
 import { restoreAsOwner } from "./owner/as-owner.js";
@@ -32,7 +38,10 @@ export const restoreFlags = {
     "Ignore snapshot integrity hash value (required if copied from data directory)",
   ),
   "initial-memory-map-size": flag.uint("Accepted and ignored: no engine needs it"),
-  "bump-revision": flag.uint("How much to increase the latest revision after restore"),
+  "bump-revision": flag.uint(
+    "How much to increase the latest revision after restore; 0 keeps the revisions and their " +
+      `history (default: ${REVISION_BUMP}, with --mark-compacted)`,
+  ),
   "mark-compacted": flag.bool(
     "Mark the latest revision after restore as the point of scheduled compaction (required if " +
       "--bump-revision > 0, disallowed otherwise)",
@@ -44,14 +53,23 @@ export const restoreFlags = {
   ),
 } as const;
 
-type Given = FlagValues<typeof restoreFlags>;
+type Given = FlagValues<typeof restoreFlags> & { readonly isBumpImplicit: boolean };
+
+/** Without either flag, a restore bumps and compacts, so that no watch resumes in its history. */
+export function withDefaultBump<F extends typeof restoreFlags>(call: Invocation<F>) {
+  const isBumpImplicit = !call.isSet("bump-revision") && !call.isSet("mark-compacted");
+  const bump = isBumpImplicit ? { "bump-revision": REVISION_BUMP, "mark-compacted": true } : {};
+  return { ...call.flags, ...bump, isBumpImplicit };
+}
 
 export const snapshotRestore = utlVerb({
   name: "restore",
   usage: "restore <filename> --data-dir {output dir} [options]",
   summary: "Restores an etcd member snapshot to an etcd directory",
   flags: restoreFlags,
-  async run({ io }, { args, flags: given }) {
+  async run({ io }, call) {
+    const { args } = call;
+    const given = withDefaultBump(call);
     const [file] = args;
     if (file === undefined || args.length !== 1) {
       throw badArguments("snapshot restore requires exactly one argument");
@@ -60,7 +78,8 @@ export const snapshotRestore = utlVerb({
       throw badArguments("--mark-compacted required if --revision-bump > 0");
     }
     try {
-      await restoreMember(io, file, given);
+      const { latestRevision } = await restoreMember(io, file, given);
+      if (given.isBumpImplicit) consoleLine(io, bumpText(latestRevision));
       await warnOfAlarms(io, file);
     } catch (cause) {
       if (isAbsent(cause, file))
@@ -69,6 +88,16 @@ export const snapshotRestore = utlVerb({
     }
   },
 });
+
+function bumpText(revision: number): string {
+  return (
+    `bumped the revision from ${revision} to ${revision + REVISION_BUMP} and marked it as ` +
+    "compacted, so that watchers list again; --bump-revision 0 keeps the revisions. If the " +
+    "cluster was already restored or forced after this snapshot was saved, it needs a larger " +
+    `bump: restore with --bump-revision ${2 * REVISION_BUMP} --mark-compacted, and add ` +
+    `${REVISION_BUMP} for each further time`
+  );
+}
 
 /** Whether the snapshot itself is not there. */
 function isAbsent(error: unknown, file: string): boolean {
@@ -90,6 +119,7 @@ export async function restoreOptionsOf(file: string, given: Given): Promise<Rest
     skipHashCheck: given["skip-hash-check"],
     bumpRevision: given["bump-revision"],
     markCompacted: given["mark-compacted"],
+    isBumpImplicit: given.isBumpImplicit,
     lock: lockDirectory,
   };
 }

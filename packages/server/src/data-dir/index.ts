@@ -1,7 +1,11 @@
 export { engineOf } from "./data-dir.js";
 export { defragmentDataDir, type OpenedToDefragment } from "./defragment-data-dir.js";
 export { refuseAsSnapshot } from "./foreign-data.js";
-export { checkRestoreOptions, type RestoreOptions } from "./snapshot/restore-options.js";
+export {
+  checkRestoreOptions,
+  REVISION_BUMP,
+  type RestoreOptions,
+} from "./snapshot/restore-options.js";
 export { type RestoreReport, restoreSnapshot } from "./snapshot/restore-snapshot.js";
 export type { StoppedStoreLocation } from "./stopped-store.js";
 export { StorageError } from "./storage-error.js";

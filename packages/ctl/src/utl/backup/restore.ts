@@ -1,7 +1,14 @@
 import { join } from "node:path";
-import { type Archive, parseBackupUrl, type RestorePoint, restore, timeText } from "@kvorum/backup";
+import {
+  type Archive,
+  highestRevision,
+  parseBackupUrl,
+  type RestorePoint,
+  restore,
+  timeText,
+} from "@kvorum/backup";
 import { nodeClock } from "@kvorum/base/node";
-import { checkRestoreOptions } from "@kvorum/server/storage";
+import { checkRestoreOptions, REVISION_BUMP } from "@kvorum/server/storage";
 import { badArguments } from "../../cli/ctl-error.js";
 import { type FlagValues, flag } from "../../cli/flags.js";
 import type { Io } from "../../cli/io.js";
@@ -10,7 +17,12 @@ import { consoleWarning } from "../console-line.js";
 import { formatOf, utlVerb } from "../context.js";
 import { asOwner } from "../owner/as-owner.js";
 import { warnOfAlarms } from "../restored-alarms.js";
-import { restoreFlags, restoreMember, restoreOptionsOf } from "../snapshot-restore.js";
+import {
+  restoreFlags,
+  restoreMember,
+  restoreOptionsOf,
+  withDefaultBump,
+} from "../snapshot-restore.js";
 import { writeSnapshot } from "../snapshot-save.js";
 import { archiveFlags, withArchive, withWorkspace } from "./archive-access.js";
 import { checkDestinations } from "./check-destinations.js";
@@ -28,12 +40,14 @@ const flags = {
   ...restoreFlags,
 } as const;
 
-type Given = FlagValues<typeof flags>;
+type Given = FlagValues<typeof flags> & { readonly isBumpImplicit: boolean };
 
 interface Outcome {
   readonly timeline: string;
   readonly revision: number;
-  /** The revision of the member in `dataDir`, after --bump-revision. */
+  /** The revision of the file `output`, if it was bumped beyond another timeline. */
+  readonly outputRevision: number | undefined;
+  /** The revision of the member in `dataDir`, if it was bumped. */
   readonly bumpedRevision: number | undefined;
   /** Null if the backup doesn't know when the cluster had this state. */
   readonly time: string | null;
@@ -50,12 +64,13 @@ export const backupRestore = utlVerb({
   async run(context, call) {
     const { io } = context;
     const format = formatOf(context, { simple: asText, json: JSON.stringify });
-    const point = pointOf(call.flags);
+    const given = withDefaultBump(call);
+    const point = pointOf(given);
     const outcome = await withArchive(io, call, async (archive) => {
-      await checkFlags(call.flags);
+      await checkFlags(given, call.flags);
       const work = async () => {
         const workDir = await checkDestinations(call.flags);
-        return restoreTo(io, { archive, point }, { ...call.flags, "work-dir": workDir });
+        return restoreTo(io, { archive, point }, { ...given, "work-dir": workDir });
       };
       const { "data-dir": dataDir, "wal-dir": walDir, backend } = call.flags;
       if (dataDir === "") return work();
@@ -83,12 +98,13 @@ function pointOf({ "to-revision": revision, "to-time": time }: Given): RestorePo
 }
 
 /** Before the download, which may take minutes. */
-async function checkFlags(given: Given): Promise<void> {
+async function checkFlags(given: Given, typed: FlagValues<typeof flags>): Promise<void> {
   const { output, "data-dir": dataDir } = given;
   if (output === "" && dataDir === "") throw badArguments("give --output, --data-dir or both");
   if (dataDir !== "") await checkRestoreOptions(await restoreOptionsOf(output, given));
   for (const [name, { initial }] of dataDir === "" ? Object.entries(restoreFlags) : []) {
-    if (given[name as keyof Given] !== initial) throw badArguments(`--${name} needs --data-dir`);
+    if (typed[name as keyof typeof flags] !== initial)
+      throw badArguments(`--${name} needs --data-dir`);
   }
 }
 
@@ -111,8 +127,10 @@ async function restoreTo(
     space.endProgress();
     const { revision } = replica;
     const file = output ?? join(space.directory, "snapshot.db");
+    let lead = 0;
     try {
-      const snapshot = await replica.snapshot();
+      if (given.isBumpImplicit) lead = leadOver(await highestRevision(wanted.archive), revision);
+      const snapshot = await replica.snapshot(lead);
       await writeSnapshot(io, snapshot, file).finally(() => snapshot.chunks.return());
     } finally {
       await replica.close();
@@ -122,14 +140,30 @@ async function restoreTo(
     const bump = given["bump-revision"];
     const bumpedRevision = member && bump > 0 ? member.latestRevision + bump : undefined;
     const time = timeMs === undefined ? null : timeText(timeMs);
-    return { timeline, revision, bumpedRevision, time, replayedEntries, output, dataDir };
+    const outputRevision = output !== undefined && lead > 0 ? revision + lead : undefined;
+    const revisions = { revision, outputRevision, bumpedRevision };
+    return { timeline, ...revisions, time, replayedEntries, output, dataDir };
   });
 }
 
-function asText({ timeline, revision, bumpedRevision, time, output, dataDir }: Outcome): string {
+/**
+ * What the snapshot's revision must gain, so that the default bump of its restore goes at least half
+ * a bump beyond `highest`. It is a number of whole bumps, usually none. So members that are restored
+ * one after the other get the same revision, even if the archive grows meanwhile.
+ */
+function leadOver(highest: number, revision: number): number {
+  return Math.round(Math.max(0, highest - revision) / REVISION_BUMP) * REVISION_BUMP;
+}
+
+function asText(outcome: Outcome): string {
+  const { timeline, revision, outputRevision, bumpedRevision, time, output, dataDir } = outcome;
   const when = time === null ? "whose time is unknown" : `as of ${time}`;
   const where = [output, dataDir].filter((path) => path !== undefined).join(" and ");
   const restored = `Restored revision ${revision}, ${when}, from timeline ${timeline} to ${where}`;
-  if (bumpedRevision === undefined) return restored;
-  return `${restored}\nBumped the revision of ${dataDir} from ${revision} to ${bumpedRevision}`;
+  const bumped = (path: string | undefined, to: number | undefined) =>
+    to === undefined
+      ? ""
+      : `\nBumped the revision of ${path} from ${revision} to ${to} and marked it as compacted; ` +
+        "--bump-revision 0 keeps the revisions";
+  return restored + bumped(output, outputRevision) + bumped(dataDir, bumpedRevision);
 }

@@ -14,6 +14,12 @@ import { LOST_AND_FOUND } from "../unnamed-stores.js";
 import { isNoLogData } from "../wal/open-log.js";
 import type { SnapshotProgress } from "./save-snapshot.js";
 
+/**
+ * How far a new history raises the revision, so that no client has seen a revision of it.
+ * Source: etcd's advice for a restore.
+ */
+export const REVISION_BUMP = 1_000_000_000;
+
 /** The flags of `etcdutl snapshot restore`, and the engine to restore into. */
 export interface RestoreOptions {
   readonly fs: FileSystem;
@@ -35,6 +41,11 @@ export interface RestoreOptions {
   readonly bumpRevision: number;
   /** Marks the raised revision as compacted. Not without `bumpRevision`. */
   readonly markCompacted: boolean;
+  /**
+   * The user gave neither flag, so etcdutl would have kept the revisions. The cluster then gets
+   * another id than etcdutl's, which keeps out an etcd member that was restored without the bump.
+   */
+  readonly isBumpImplicit?: boolean;
   readonly onProgress?: SnapshotProgress;
   /** As `openDataDir`'s: a simulated file system needs none. */
   readonly lock?: (directory: string) => Promise<DirectoryLock>;
@@ -103,7 +114,9 @@ async function planCluster(options: RestoreOptions): Promise<NewCluster> {
   });
   members.sort((left, right) => (left.id < right.id ? -1 : 1));
   const self = members.find((member) => member.name === options.name)!;
-  return { members, self: self.id, id: clusterId(members.map((member) => member.id)) };
+  const ids = members.map((member) => member.id);
+  if (options.isBumpImplicit) ids.push(BigInt(REVISION_BUMP));
+  return { members, self: self.id, id: clusterId(ids) };
 }
 
 /**

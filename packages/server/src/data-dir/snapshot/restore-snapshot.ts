@@ -1,9 +1,10 @@
 import { join } from "node:path";
 import type { Op } from "@kvorum/backends";
 import { BackendError, lockDirectory } from "@kvorum/backends";
-import { verifySnapshotFile } from "@kvorum/backends/boltfile";
+import { readBoltFile, verifySnapshotFile } from "@kvorum/backends/boltfile";
 import {
   cleanUpAfter,
+  equalBytes,
   type File,
   type FileSystem,
   goQuote,
@@ -12,7 +13,7 @@ import {
   syncNames,
   utf8,
 } from "@kvorum/base";
-import { encodeRevisionKey, SCHEDULED_COMPACT_KEY } from "@kvorum/mvcc";
+import { decodeMetaRevision, encodeRevisionKey, SCHEDULED_COMPACT_KEY } from "@kvorum/mvcc";
 import { ConfChangeType, type ConfState, type Entry, encodeConfChange } from "@kvorum/raft";
 import { memberToJson } from "../../shared/cluster/cluster-member.js";
 import { type DataDir, openDataDir } from "../data-dir.js";
@@ -153,7 +154,10 @@ async function restoreContent(
       onBatch: (bucket, batch) => index.offer(bucket, batch),
       ...(options.onProgress === undefined ? {} : { onProgress: options.onProgress }),
     });
-    const puts = foundingPuts(options, into.cluster, report.latestRevision);
+    // A compaction may be beyond the last record, as right after --force-new-cluster.
+    const latestRevision = Math.max(report.latestRevision, await compactRevisionOf(into.source));
+    report = { ...report, latestRevision };
+    const puts = foundingPuts(options, into.cluster, latestRevision);
     for (const { bucket, key, value } of puts) {
       const batch = { keys: [key], values: [value] };
       index.offer(bucket, batch);
@@ -164,20 +168,31 @@ async function restoreContent(
   return report;
 }
 
+async function compactRevisionOf(file: File): Promise<number> {
+  for await (const { keys, values } of (await readBoltFile(file)).scan("meta")) {
+    const at = keys.findIndex((key) => equalBytes(key, SCHEDULED_COMPACT_KEY));
+    if (at !== -1) return decodeMetaRevision(values[at]);
+  }
+  return -1;
+}
+
+/** An empty record at the new revision, and a compaction that is to run up to it. */
+export function bumpPuts(revision: number): Put[] {
+  requireCountable(revision);
+  const key = encodeRevisionKey(revision, 0);
+  return [
+    { bucket: "key", key, value: Buffer.alloc(0) },
+    { bucket: "meta", key: SCHEDULED_COMPACT_KEY, value: key },
+  ];
+}
+
 /** What the new cluster's first entries would have written, and the revision's raise. */
 export function foundingPuts(
   options: Pick<RestoreOptions, "markCompacted" | "bumpRevision">,
   cluster: NewCluster,
   latestRevision: number,
 ): Put[] {
-  const ops: Put[] = [];
-  if (options.markCompacted) {
-    requireCountable(latestRevision + options.bumpRevision);
-    // An empty record at the new revision, and a compaction that is to run up to it.
-    const revision = encodeRevisionKey(latestRevision + options.bumpRevision, 0);
-    ops.push({ bucket: "key", key: revision, value: Buffer.alloc(0) });
-    ops.push({ bucket: "meta", key: SCHEDULED_COMPACT_KEY, value: revision });
-  }
+  const ops = options.markCompacted ? bumpPuts(latestRevision + options.bumpRevision) : [];
   for (const member of cluster.members) {
     const key = utf8(hexId(member.id));
     ops.push({ bucket: "members", key, value: utf8(memberToJson(member)) });
