@@ -4,7 +4,7 @@ import type { Target } from "../compare/target.js";
 import type { History } from "../replay/history.js";
 import { RECORDED_METRICS } from "../replay/recording.js";
 import { planReplay, type ReplayPlan } from "../replay/replay-plan.js";
-import { trafficOf } from "../replay/traffic.js";
+import { readTraffic } from "../replay/traffic.js";
 import type { CommandLine } from "./command-line.js";
 import { numberOf, readFileOf } from "./flag-values.js";
 import type { Flags } from "./flags.js";
@@ -40,11 +40,11 @@ export function restorable(targets: readonly Target[], flags: Flags): Target[] {
 /** Reads `--metrics` first, so that a wrong file costs no reading of a snapshot. @throws BenchError */
 export function replayPlanner({ flags, given }: CommandLine): (history: History) => ReplayPlan {
   const path = flags.metrics ?? RECORDED_METRICS;
-  const traffic = trafficOf(readFileOf("metrics", path), path);
+  const trafficOf = readTraffic(readFileOf("metrics", path), path);
   const isAssumed = flags.snapshot !== undefined && flags.metrics === undefined;
   const trafficSource = isAssumed
     ? "assumed from a Kubernetes cluster; --metrics FILE takes yours"
-    : "as its metrics count them";
+    : "from the cluster's metrics";
   // The short warm-up that suits plain puts would leave the code of transactions and watches cold.
   const lengthOf = (name: keyof Flags) => numberOf(given, name) ?? (flags.quick ? 1 : 2);
   const lengths = {
@@ -53,5 +53,6 @@ export function replayPlanner({ flags, given }: CommandLine): (history: History)
     warmupSeconds: lengthOf("warmup"),
   };
   const ratePerSecond = numberOf(flags, "rate");
-  return (history) => planReplay({ history, traffic, trafficSource, ...lengths, ratePerSecond });
+  const fixed = { ...lengths, ratePerSecond, trafficSource, isOwnTraffic: path === flags.metrics };
+  return (history) => planReplay({ ...fixed, history, traffic: trafficOf(history) });
 }

@@ -1,6 +1,6 @@
 import { mvccpb } from "@kvorum/api";
 import { bytesToLatin1 } from "@kvorum/base";
-import type { Change, History, KeyState } from "./history.js";
+import { type Change, type History, type KeyState, PASS_SUFFIX } from "./history.js";
 
 /** A state that a key has had, or will have once its write is answered. */
 export interface State extends KeyState {
@@ -34,27 +34,17 @@ export class ExpectedStore {
   /** Keys that were created, less those that were deleted. */
   addedKeys = 0;
   readonly #history: History;
-  readonly #watchersByName = new Map<string, number>();
+  readonly #watchersByName: ReadonlyMap<string, number>;
 
-  constructor(history: History, watchedPrefixes: readonly string[]) {
+  constructor(history: History, watchersByName: ReadonlyMap<string, number>) {
     this.#history = history;
-    const watchers = new Map<string, number>();
-    for (const prefix of watchedPrefixes) watchers.set(prefix, (watchers.get(prefix) ?? 0) + 1);
-    const lengths = [...new Set(watchedPrefixes.map(({ length }) => length))];
-    for (const { name } of history.steps.flat()) {
-      const prefixes = lengths.filter((n) => n <= name.length).map((n) => name.slice(0, n));
-      const count = prefixes.reduce((sum, prefix) => sum + (watchers.get(prefix) ?? 0), 0);
-      this.#watchersByName.set(name, count);
-    }
+    this.#watchersByName = watchersByName;
   }
 
-  /**
-   * Notes the next change. A key that the history creates gets the pass as a suffix, which keeps it
-   * within its watched prefixes. Older keys change in place.
-   */
+  /** Notes the next change. Keys that are older than the history change in place. */
   plan({ name, value, lease }: Change, pass: number): Write {
     const restored = this.#history.olderKeys.get(name);
-    const ownName = restored === undefined ? `${name}~pass${pass}` : name;
+    const ownName = restored === undefined ? name + PASS_SUFFIX + pass : name;
     let key = this.keys.get(ownName);
     if (key === undefined) {
       const [bytes, first] = [Buffer.from(ownName, "latin1"), { ...(restored ?? ABSENT) }];

@@ -28,6 +28,8 @@ export interface History {
   readonly revisions: number;
   /** Deletions that are left out, because neither the store nor the steps hold their keys. */
   readonly skippedDeletions: number;
+  /** The changes of the steps and the skipped deletions, and how many revisions have a deletion. */
+  readonly mix: Readonly<Record<"puts" | "deletions" | "deletingRevisions", number>>;
   /** The steps divided by the longest chain of steps that must wait for one another. */
   readonly parallelism: number;
   readonly meanStepBytes: number;
@@ -36,6 +38,9 @@ export interface History {
   readonly records: number;
   readonly storeBytes: number;
 }
+
+/** A key that the history creates is a new one in each pass: it gets this suffix, and the pass. */
+export const PASS_SUFFIX = "~pass";
 
 /** What a transaction may hold: etcd's `--max-txn-ops`, and less than its `--max-request-bytes`. */
 const STEP_MAX = { changes: 128, bytes: 2 ** 20 };
@@ -111,9 +116,15 @@ function repeatable(all: readonly Change[][]) {
     for (const { name } of step) chains.set(name, chain);
     longestChain = Math.max(longestChain, chain);
   }
+  const deletions = all.flat().filter(({ value }) => value === undefined);
   return {
     steps,
     olderKeys,
+    mix: {
+      puts: all.flat().length - deletions.length,
+      deletions: deletions.length,
+      deletingRevisions: new Set(deletions.map(({ revision }) => revision)).size,
+    },
     skippedDeletions: all.flat().length - steps.flat().length,
     parallelism: steps.length / longestChain,
     meanStepBytes: bytesOf(steps.flat()) / steps.length,

@@ -1,9 +1,9 @@
 import { etcdserverpb, mvccpb } from "@kvorum/api";
-import { prefixEnd } from "@kvorum/base";
 import { nodeClock } from "@kvorum/base/node";
 import { BenchError } from "../bench-error.js";
 import { connectAll } from "../load/connect-all.js";
 import { type LoadResult, resultOf } from "../load/load-result.js";
+import { readMetrics } from "../load/server-metrics.js";
 import { SLICE_MS, Tally } from "../load/tally.js";
 import { RpcClient } from "../workloads/rpc-client.js";
 import { awaitEvents, openWatch } from "../workloads/watching.js";
@@ -12,10 +12,12 @@ import { Compactor, compactionInterval } from "./compactor.js";
 import { ExpectedStore, type Key, matches, type State, type Write } from "./expected-store.js";
 import { bytesOf, type History } from "./history.js";
 import { runInKeyOrder, type Task } from "./key-order.js";
-import { type Traffic, watchedPrefixes } from "./traffic.js";
+import { LEASE_TTL_SECONDS, LeaseLoad } from "./lease-load.js";
+import type { Traffic } from "./traffic.js";
+import type { Range, WatchPlan } from "./watch-plan.js";
 
-const CONNECTIONS = 4;
-const LEASE_TTL_SECONDS = 30 * 24 * 3600;
+/** Rounded up, so that all members get as many. */
+const CONNECTIONS_MIN = 4;
 const ALL_KEYS = { key: Buffer.of(0), rangeEnd: Buffer.of(0), countOnly: true };
 
 /** What one run has counted so far. */
@@ -34,18 +36,25 @@ interface Run {
 export class Player {
   readonly #history: History;
   readonly #readsPerWrite: number;
-  readonly #prefixes: readonly string[];
+  readonly #watched: readonly Range[];
+  readonly #leases: LeaseLoad;
   readonly #store: ExpectedStore;
   #restoredKeys = 0;
+  /** The servers' count of events before the replay. */
+  #eventsBefore = 0;
+  /** Since then: the events that arrived, and the changes that were made. */
+  #events = 0;
+  #changes = 0;
   #position = 0;
   #revision = 0;
   #compactor!: Compactor;
 
-  constructor(history: History, traffic: Traffic) {
+  constructor(history: History, traffic: Traffic, watches: WatchPlan) {
     this.#history = history;
     this.#readsPerWrite = traffic.readsPerWrite;
-    this.#prefixes = watchedPrefixes(history, traffic);
-    this.#store = new ExpectedStore(history, this.#prefixes);
+    this.#watched = watches.ranges;
+    this.#leases = new LeaseLoad(traffic.leaseCallsPerWrite);
+    this.#store = new ExpectedStore(history, watches.watchersByName);
   }
 
   /** Grants the history's leases anew, and compacts the history that is not replayed. */
@@ -59,6 +68,10 @@ export class Player {
         this.#store.leases.set(lease, await client.grantLease(LEASE_TTL_SECONDS));
       },
       async (client) => {
+        const { renewed } = this.#leases;
+        for (const lease of this.#store.leases.values()) renewed.push(lease);
+        if (renewed.length === 0) renewed.push(await client.grantLease(LEASE_TTL_SECONDS));
+        this.#eventsBefore = await countedEvents(context);
         const { header, count } = await client.range(ALL_KEYS);
         [this.#restoredKeys, this.#revision] = [count, header!.revision];
         const firstReplayed = this.#history.steps[0]![0]!.revision;
@@ -78,12 +91,11 @@ export class Player {
       context.onConnected?.();
       let startMs = nodeClock.nowMs();
       for (const one of [tally, reads]) one.measure(startMs, Number.POSITIVE_INFINITY);
-      const next = (dueMs: number | undefined): Task => this.#nextStep(run, dueMs);
       for (let left = writes; ; ) {
         const count = ratePerSecond === undefined ? Math.min(left, turnWrites) : left;
         const compaction = ratePerSecond === undefined && this.#compact(run);
-        if (ratePerSecond === undefined) await this.#inPasses(next, count);
-        else await runInKeyOrder(next, { count, ratePerSecond });
+        if (ratePerSecond === undefined) await this.#inPasses(run, count);
+        else await this.#send(run, { writes: count, ratePerSecond });
         await Promise.all([compaction, awaitEvents(tally, () => run.missingEvents)]);
         left -= count;
         if (left === 0 || tally.errorCount > 0) break;
@@ -103,10 +115,14 @@ export class Player {
     return this.#compactor.settle(context);
   }
 
-  /** Reads every key that was written or deleted, and counts all keys of the store. */
-  check(context: WorkloadContext): Promise<LoadResult> {
+  /**
+   * Reads every key that was written or deleted, counts all keys of the store, and compares the
+   * events that arrived with the server's own count.
+   */
+  async check(context: WorkloadContext): Promise<LoadResult> {
     const keys = [...this.#store.keys.values()];
-    return this.#each(
+    const events = (await countedEvents(context)) - this.#eventsBefore;
+    const result = await this.#each(
       context,
       keys,
       (client, key) => read(client, key, key.last),
@@ -114,8 +130,11 @@ export class Player {
         const { count } = await client.range(ALL_KEYS);
         const expected = this.#restoredKeys + this.#store.addedKeys;
         if (count !== expected) throw wrong(`the store holds ${count} keys, not ${expected}`);
+        if (Number.isNaN(events) || events === this.#events) return;
+        throw wrong(`the server counts ${events} events, but ${this.#events} arrived`);
       },
     );
+    return { ...result, figures: { eventsPerChange: events / this.#changes } };
   }
 
   /** Makes a timed call for each item, and then an untimed one. */
@@ -131,7 +150,7 @@ export class Player {
       tally.measure(startMs, Number.POSITIVE_INFINITY);
       let i = 0;
       const next = (): Task => {
-        const [client, item] = [clients[i % CONNECTIONS]!, items[i++]!];
+        const [client, item] = [clients[i % clients.length]!, items[i++]!];
         return { keys: [], run: () => attempt(run, () => call(client, item), { tally }) };
       };
       await runInKeyOrder(next, { count: items.length });
@@ -142,21 +161,38 @@ export class Player {
   }
 
   /** Passes don't overlap at full speed, or their copies of a hot key would run side by side. */
-  async #inPasses(next: (dueMs: number | undefined) => Task, writes: number): Promise<void> {
+  async #inPasses(run: Run, writes: number): Promise<void> {
     const { length } = this.#history.steps;
     for (const end = this.#position + writes; this.#position < end; ) {
       const count = Math.min(end - this.#position, length - (this.#position % length));
-      await runInKeyOrder(next, { count });
+      await this.#send(run, { writes: count });
     }
+  }
+
+  /** Sends the next writes, each after its share of the lease calls. */
+  #send(run: Run, { writes, ratePerSecond }: { writes: number; ratePerSecond?: number }) {
+    const [leases, position] = [this.#leases, this.#position];
+    const count = writes + leases.callsUpTo(position + writes) - leases.callsUpTo(position);
+    let turn = 0;
+    const next = (dueMs: number | undefined): Task => {
+      const call = leases.next(this.#position + 1);
+      if (call === undefined) return this.#nextStep(run, dueMs);
+      const client = run.clients[turn++ % run.clients.length]!;
+      return { keys: call.keys, run: () => attempt(run, () => call.run(client)) };
+    };
+    const callsPerSecond = ratePerSecond && (ratePerSecond * count) / writes;
+    return runInKeyOrder(next, { count, ratePerSecond: callsPerSecond });
   }
 
   async #watch(run: Run): Promise<void> {
     this.#store.forgetPast();
-    const opened = this.#prefixes.map((prefix, i) => {
-      const [key, seen] = [Buffer.from(prefix, "latin1"), new Map<Key, State>()];
-      return openWatch(run.clients[i % CONNECTIONS]!.connection, {
-        key,
-        rangeEnd: prefixEnd(key),
+    const opened = this.#watched.map(({ start, end }, i) => {
+      const seen = new Map<Key, State>();
+      return openWatch(run.clients[i % run.clients.length]!.connection, {
+        key: Buffer.from(start, "latin1"),
+        rangeEnd: Buffer.from(end, "latin1"),
+        // A follower may not have applied the last writes yet.
+        startRevision: this.#revision + 1,
         watchers: 1,
         prevKv: true,
         sharesRevisions: true,
@@ -167,6 +203,7 @@ export class Player {
         },
         onEvents: (count, { arrivedMs }) => {
           run.missingEvents -= count;
+          this.#events += count;
           run.lastMs = Math.max(run.lastMs, arrivedMs);
         },
         onFault: (fault) => run.tally.error(withoutDetails(fault)),
@@ -186,7 +223,7 @@ export class Player {
     const step = steps[position % steps.length]!;
     const pass = Math.floor(position / steps.length);
     const writes = step.map((change) => this.#store.plan(change, pass));
-    const client = run.clients[position % CONNECTIONS]!;
+    const client = run.clients[position % run.clients.length]!;
     const readsUpTo = (end: number): number => Math.floor(end * this.#readsPerWrite);
     const reads = readsUpTo(position + 1) - readsUpTo(position);
     const { key, before } = writes[0]!;
@@ -195,6 +232,7 @@ export class Player {
       run.tally.revision(revision);
       this.#revision = Math.max(this.#revision, revision);
       run.putBytes += bytesOf(step);
+      this.#changes += step.length;
       for (const { key } of writes) run.missingEvents += key.watchers;
     };
     return {
@@ -212,13 +250,20 @@ export class Player {
 }
 
 async function withRun<T>({ load }: WorkloadContext, work: (run: Run) => Promise<T>): Promise<T> {
-  const connections = await connectAll(load, CONNECTIONS);
+  const members = load.endpoints.length;
+  const connections = await connectAll(load, members * Math.ceil(CONNECTIONS_MIN / members));
   const clients = connections.map((connection) => new RpcClient(connection));
   const [tally, reads] = [new Tally(SLICE_MS), new Tally(Number.POSITIVE_INFINITY)];
   const run = { clients, tally, reads, putBytes: 0, missingEvents: 0, lastMs: nodeClock.nowMs() };
   return work(run).finally(() => {
     for (const connection of connections) connection.close();
   });
+}
+
+/** How many events the members say that they have sent; NaN if one doesn't say. */
+async function countedEvents({ load }: WorkloadContext): Promise<number> {
+  const pages = await Promise.all(load.endpoints.map((address) => readMetrics(address, load.tls)));
+  return pages.reduce((sum, page) => sum + (page("etcd_debugging_mvcc_events_total") ?? NaN), 0);
 }
 
 /** Makes a call, and counts its error, or in `tally` its latency. */

@@ -2,19 +2,22 @@ import { BenchError } from "../bench-error.js";
 import { STEADY } from "../compare/run-record.js";
 import type { Row } from "../compare/settings.js";
 import { awaitCommits } from "../load/await-commits.js";
-import { formatNumber, formatWhole } from "../report/format.js";
+import { formatList, formatNumber, formatWhole } from "../report/format.js";
 import { ownServer, type Workload, type WorkloadContext } from "../workloads/workload.js";
 import { compactionInterval } from "./compactor.js";
 import type { History } from "./history.js";
 import { IN_FLIGHT_MAX } from "./key-order.js";
 import { Player } from "./player.js";
 import type { Traffic } from "./traffic.js";
+import { planWatches, type WatchPlan } from "./watch-plan.js";
 
 export interface ReplayOptions {
   readonly history: History;
   readonly traffic: Traffic;
-  /** Where the traffic comes from, worded to follow it: "as --metrics counts them". */
+  /** Where the traffic comes from, worded to follow "The numbers are". */
   readonly trafficSource: string;
+  /** Whether that is the user's own page. The recording's has only the lines of the KV service. */
+  readonly isOwnTraffic: boolean;
   readonly seconds: number;
   /** Unless the user has set them, a low fixed rate gets more. */
   readonly areSecondsGiven: boolean;
@@ -41,11 +44,14 @@ export function planReplay(options: ReplayOptions): ReplayPlan {
   const { history, traffic, seconds } = options;
   const { steps, meanStepBytes, parallelism } = history;
   const changesPerWrite = steps.flat().length / steps.length;
+  const watches = planWatches(history, traffic);
+  const { grants, renewals, revocations } = traffic.leaseCallsPerWrite;
+  const callsPerWrite = traffic.readsPerWrite + grants + renewals + revocations;
   const perSecond = Math.min(
-    SECOND.writes,
+    SECOND.writes / (1 + grants + revocations),
     (SECOND.serialCalls * parallelism) / (1 + traffic.readsPerWrite),
     SECOND.bytes / meanStepBytes,
-    SECOND.messages / (traffic.readsPerWrite + changesPerWrite * (1 + traffic.eventsPerChange)),
+    SECOND.messages / (callsPerWrite + changesPerWrite * (1 + watches.eventsPerChange)),
   );
   const passes = Math.round((perSecond * seconds) / steps.length);
   const writes = passes > 0 ? passes * steps.length : Math.ceil(perSecond * seconds);
@@ -65,7 +71,7 @@ export function planReplay(options: ReplayOptions): ReplayPlan {
     family: "At full speed",
     isWrite: true,
     async prepare(context) {
-      const player = new Player(history, traffic);
+      const player = new Player(history, traffic, watches);
       players.set(ownServer(context).dataDir, player);
       const warmUp = () => player.play(context, warmupWrites);
       for (const step of [() => player.setUp(context), warmUp]) {
@@ -95,11 +101,16 @@ export function planReplay(options: ReplayOptions): ReplayPlan {
       { ...rowOf(steady), family: STEADY, load: { ratePerSecond: steadyRate } },
       rowOf(check),
     ],
-    described: { ...describe(options, writes), steadyRate, writesAtFullSpeed: writes },
+    described: {
+      ...describeWrites(history, writes),
+      ...describeTraffic(options, watches),
+      steadyRate,
+      writesAtFullSpeed: writes,
+    },
   };
 }
 
-function describe({ history, traffic, trafficSource }: ReplayOptions, writes: number) {
+function describeWrites(history: History, writes: number) {
   const interval = compactionInterval(history);
   const { steps, revisions, parallelism, skippedDeletions } = history;
   const replayed = new Set(steps.map(([change]) => change!.revision)).size;
@@ -113,8 +124,39 @@ function describe({ history, traffic, trafficSource }: ReplayOptions, writes: nu
     compactions:
       `one for every ${formatWhole(interval)} writes at full speed, ` +
       `${Math.ceil(writes / interval)} in all, and none at the fixed rate`,
+  };
+}
+
+/** The events of the replay may differ by this fraction from those of the metrics without a remark. */
+const EVENTS_TOLERANCE = 0.05;
+/** How many of the methods that are not replayed the report names. */
+const LEFT_OUT_MAX = 3;
+
+function describeTraffic(options: ReplayOptions, { ranges, eventsPerChange }: WatchPlan) {
+  const { traffic, trafficSource, isOwnTraffic } = options;
+  const { grants, renewals, revocations } = traffic.leaseCallsPerWrite;
+  const leases =
+    `, ${grants.toFixed(2)} lease grants, ${renewals.toFixed(2)} renewals and ` +
+    `${revocations.toFixed(2)} revocations`;
+  const isAsCounted =
+    Math.abs(eventsPerChange - traffic.eventsPerChange) <=
+      EVENTS_TOLERANCE * traffic.eventsPerChange && ranges.length === traffic.watchers;
+  const counted =
+    `. The metrics have ${traffic.watchers} watchers and ${traffic.eventsPerChange.toFixed(2)} ` +
+    "events a change, which the replay can't match";
+  const percent = (fraction: number): string => `${(100 * fraction).toFixed(1)} %`;
+  const leftOut = traffic.leftOut.map(([method, fraction]) => `${method} (${percent(fraction)})`);
+  const covered = traffic.leftOut.reduce((rest, [, fraction]) => rest - fraction, 1);
+  const named = formatList(leftOut.slice(0, LEFT_OUT_MAX));
+  return {
     traffic:
-      `${traffic.readsPerWrite.toFixed(2)} reads for each write, and ${traffic.watchers} watchers ` +
-      `with ${traffic.eventsPerChange.toFixed(2)} events for each change, ${trafficSource}`,
+      `${traffic.readsPerWrite.toFixed(2)} reads${grants + renewals > 0 ? leases : ""} for each ` +
+      `write, and ${ranges.length} watchers with ${eventsPerChange.toFixed(2)} events for each ` +
+      `change${isAsCounted ? "" : counted}. The numbers are ${trafficSource}`,
+    ...(isOwnTraffic && {
+      coverage:
+        `${percent(covered)} of the requests that your metrics count` +
+        (named === "" ? "" : `. Most of the others are ${named}`),
+    }),
   };
 }

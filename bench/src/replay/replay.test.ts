@@ -9,14 +9,18 @@ import type { Comparison } from "../compare/run-record.js";
 import { startServer } from "../compare/server-process.js";
 import { kvorumTarget } from "../compare/target.js";
 import { DEFAULT_LOAD } from "../load/load-options.js";
+import { readMetrics } from "../load/server-metrics.js";
 import { type Change, saveSnapshot, times } from "../snapshot/test-snapshots.js";
 import { RpcClient, withClient } from "../workloads/rpc-client.js";
+import { openWatch } from "../workloads/watching.js";
 import { ExpectedStore } from "./expected-store.js";
 import { readHistory } from "./history.js";
 import { runInKeyOrder } from "./key-order.js";
 import { Player } from "./player.js";
 import { RECORDED_METRICS, withRecording } from "./recording.js";
-import { trafficOf, watchedPrefixes } from "./traffic.js";
+import { planReplay } from "./replay-plan.js";
+import { readTraffic } from "./traffic.js";
+import { planWatches } from "./watch-plan.js";
 
 let directory: string;
 let file: string;
@@ -43,18 +47,58 @@ grpc_server_started_total{grpc_method="Put",grpc_service="etcdserverpb.KV"} 500
 grpc_server_started_total{grpc_method="Range",grpc_service="etcdserverpb.KV"} 1.5e+03
 grpc_server_started_total{grpc_method="Txn",grpc_service="etcdserverpb.KV"} 500
 grpc_server_started_total{grpc_method="Watch",grpc_service="etcdserverpb.Watch"} 9
+grpc_server_started_total{grpc_method="LeaseGrant"} 5e+02
+grpc_server_started_total{grpc_method="LeaseKeepAlive"} 7
+grpc_server_started_total{grpc_method="LeaseRevoke"} 250
+grpc_server_started_total{grpc_method="Status"} 200
+grpc_server_msg_received_total{grpc_method="Status"} 200
+grpc_server_msg_received_total{grpc_method="LeaseKeepAlive"} 3000
+grpc_server_msg_received_total{grpc_method="Watch"} 50
 etcd_debugging_mvcc_slow_watcher_total 7
 etcd_debugging_mvcc_watcher_total 20
 etcd_debugging_mvcc_events_total 2000
-etcd_mvcc_delete_total 100
+etcd_mvcc_delete_total 1
 etcd_mvcc_put_total 900`;
-const TRAFFIC = { readsPerWrite: 1.5, eventsPerChange: 2, watchers: 20 };
+const TRAFFIC = {
+  readsPerWrite: 1.5,
+  leaseCallsPerWrite: { grants: 0.5, renewals: 3, revocations: 0.25 },
+  eventsPerChange: 2,
+  watchers: 20,
+  leftOut: [
+    ["Status", 200 / 6500],
+    ["Watch", 50 / 6500],
+  ] as const,
+};
+
+/** `puts` puts, and then `deletions` of their keys, in one revision or in one each. */
+async function historyOf(puts: number, deletions: number, { joins }: { joins: boolean }) {
+  await save(
+    [],
+    [
+      ...times(puts, (i) => ({ key: `k${i}`, value: "v" })),
+      ...times(deletions, (i) => ({ key: `k${i}`, joins: joins && i > 0 })),
+    ],
+  );
+  return readHistory(file);
+}
 
 it.each([
   ["as it is served", Buffer.from(PAGE)],
   ["with a BOM and CRLF", Buffer.from(`\ufeff${PAGE.replaceAll("\n", "\r\n")}`)],
-])("reads a metrics page %s", (_, page) => {
-  expect(trafficOf(page, "page")).toEqual(TRAFFIC);
+])("reads a metrics page %s", async (_, page) => {
+  const history = await historyOf(900, 100, { joins: true });
+  expect(readTraffic(page, "page")(history)).toEqual(TRAFFIC);
+});
+
+it.each([
+  ["one call deletes them all", 1, 100, true],
+  ["a revoked lease counts a call for each", 100, 100, true],
+  ["most calls find no key", 5000, 100, false],
+  ["the history has a larger share of them", 100, 800, false],
+])("finds the 100 deleted keys where %s", async (_, calls, deletions, joins) => {
+  const page = Buffer.from(PAGE.replace("delete_total 1", `delete_total ${calls}`));
+  const history = await historyOf(900, deletions, { joins });
+  expect(readTraffic(page, "page")(history).eventsPerChange).toBe(2);
 });
 
 it.each([
@@ -65,7 +109,7 @@ it.each([
   ],
   [PAGE.replaceAll("} 500", "} 0"), "counts no write"],
 ])("refuses a metrics page that can't tell the traffic: %#", (page, reason) => {
-  expect(() => trafficOf(Buffer.from(page), "page")).toThrow(`--metrics page ${reason}`);
+  expect(() => readTraffic(Buffer.from(page), "page")).toThrow(`--metrics page ${reason}`);
 });
 
 it("leaves idle the watchers that would get more events than were counted", async () => {
@@ -73,9 +117,47 @@ it("leaves idle the watchers that would get more events than were counted", asyn
     [],
     times(40, (i) => ({ key: `/r/${i % 4 ? "pods" : "nodes"}/a/${i}`, value: "" })),
   );
-  const prefixes = watchedPrefixes(await readHistory(file), TRAFFIC);
+  const prefixes = planWatches(await readHistory(file), TRAFFIC).ranges.map(({ start }) => start);
   expect(prefixes.slice(0, 4)).toEqual(["/r/pods/", "/r/nodes/", "/r/pods/", "/r/nodes/"]);
   expect(prefixes.slice(4)).toEqual(new Array(16).fill("/kvorum-bench/idle/"));
+});
+
+it.each<[string, (i: number) => string, number, number]>([
+  ["a prefix for each service", (i) => `/services/s${i}/one`, 5, 5],
+  ["no common prefix", (i) => `${String.fromCharCode(i + 56)}/x`, 3, 2.5],
+  ["nested prefixes", (i) => (i % 2 ? `/a/${i}` : `/a/b/${i}`), 4, 1.5],
+  ["one prefix, of which a part is watched", (i) => `k${i}`, 100, 0.2],
+  ["watchers that had gone", (i) => `k${i}`, 0, 3],
+])("causes the counted events with %s", async (_, keyOf, watchers, eventsPerChange) => {
+  await save(
+    [],
+    times(200, (i) => ({ key: keyOf(i), value: "" })),
+  );
+  const plan = planWatches(await readHistory(file), { ...TRAFFIC, watchers, eventsPerChange });
+  const watchersOf = (key: string) =>
+    plan.ranges.filter(({ start, end }) => key >= start && (end === "\0" || key < end)).length;
+  let events = 0;
+  for (const [name, count] of plan.watchersByName) {
+    expect(watchersOf(`${name}~pass12`)).toBe(count);
+    events += count;
+  }
+  expect([events / 200, plan.eventsPerChange]).toEqual([eventsPerChange, eventsPerChange]);
+});
+
+it("says so if it can't cause the counted events", async () => {
+  await save(
+    [],
+    [
+      { key: "hot", value: "" },
+      { key: "hot", value: "" },
+    ],
+  );
+  const { described } = planReplay({
+    ...{ history: await readHistory(file), traffic: { ...TRAFFIC, eventsPerChange: 0.4 } },
+    ...{ trafficSource: "", isOwnTraffic: true, ratePerSecond: undefined },
+    ...{ seconds: 1, areSecondsGiven: true, warmupSeconds: 1 },
+  });
+  expect(described.traffic).toMatch(/0\.00 events for each change.* 0\.40 .* can't match/);
 });
 
 it("holds only the newest part of a long history, whose first keys are then older ones", async () => {
@@ -120,7 +202,7 @@ it.each([
 ])("judges an event, and takes none twice: %#", async (partial, fault) => {
   await save([{ key: "k", value: "old" }], [{ key: "k", value: "new" }]);
   const history = await readHistory(file);
-  const [store, seen] = [new ExpectedStore(history, ["k"]), new Map()];
+  const [store, seen] = [new ExpectedStore(history, new Map()), new Map()];
   store.plan(history.steps[0]![0]!, 0);
   const event = mvccpb.Event.fromPartial(partial);
   expect(store.eventFault(event, seen)).toEqual(fault && expect.stringContaining(fault));
@@ -140,7 +222,9 @@ it("notices a server that holds something else than was written", async () => {
   });
   onTestFinished(stop);
   const context = { load: { ...DEFAULT_LOAD, endpoints: [endpoint] }, server: undefined };
-  const player = new Player(await readHistory(file), TRAFFIC);
+  const history = await readHistory(file);
+  const unwatched = planWatches(history, { ...TRAFFIC, eventsPerChange: 0 });
+  const player = new Player(history, TRAFFIC, unwatched);
   expect((await player.setUp(context)).errors).toEqual({});
   expect((await player.play(context, 1)).errors).toEqual({});
   await withClient(context.load, async (client) => {
@@ -198,7 +282,13 @@ it.each(["replay", "advise"])(
     expect(options.history).toMatch(
       /^its 405 revisions, without 149 deletions .* about 4 at a time/,
     );
-    expect(screen).toMatch(/CPU per write.*1\.50 reads for each write.*A snapshot has no times/s);
+    const text = screen.replace(/\s+/g, " ");
+    expect(text).toMatch(/CPU per write.*A snapshot has no times/);
+    expect(text).toContain("1.50 reads, 0.50 lease grants, 3.00 renewals and 0.25 revocations for");
+    expect(text).toMatch(/with 1\.90 events for each change.* own count is \d\.\d\d events a/);
+    expect(text).toContain(
+      "covers 96.2 % of the requests that your metrics count. Most of the others are Status (3.1 %) and Watch (0.8 %).",
+    );
     expect(shown).not.toContain("secret");
   },
 );
@@ -220,6 +310,40 @@ it("waits for compactions only outside the timed writes, and prints their rule",
     "wait for 2, wait for 2, ask for 2502, ask for 2702, wait for 2702",
   );
   expect(screen).toMatch(/one for every 5,000 writes at full\s+speed, 2 in all/);
+});
+
+it("makes the lease calls of the metrics, as the server counts them", async () => {
+  await save([], [{ key: "k", value: "v", lease: 7n }]);
+  const { endpoint, stop } = await startServer(await kvorumTarget("memory"), {
+    dataDir: join(directory, "data"),
+  });
+  onTestFinished(stop);
+  const context = { load: { ...DEFAULT_LOAD, endpoints: [endpoint] }, server: undefined };
+  const history = await readHistory(file);
+  const player = new Player(history, TRAFFIC, planWatches(history, TRAFFIC));
+  await player.setUp(context);
+  expect((await player.play(context, 7)).errors).toEqual({});
+  const paced = { ...context, load: { ...context.load, ratePerSecond: 1000 } };
+  expect((await player.play(paced, 13)).errors).toEqual({});
+  const metrics = await readMetrics(endpoint, undefined);
+  const counts = ["granted", "renewed", "revoked"].map((name) =>
+    metrics(`etcd_debugging_lease_${name}_total`),
+  );
+  // One lease is the history's.
+  expect(counts).toEqual([1 + 10, 60, 5]);
+  expect((await player.check(context)).figures).toEqual({ eventsPerChange: 2 });
+  // The server also counts the event that another client gets.
+  await withClient(
+    context.load,
+    ({ connection }) =>
+      new Promise((onEvents, onFault) => {
+        const watched = { key: Buffer.from("k~pass0"), rangeEnd: Buffer.alloc(0), watchers: 1 };
+        openWatch(connection, { ...watched, startRevision: 1, onEvents, onFault }).catch(onFault);
+      }),
+  );
+  expect((await player.check(context)).errors).toEqual({
+    "the server counts 41 events, but 40 arrived": 1,
+  });
 });
 
 it("replays the recording of a control plane, which is small and holds no credential", async () => {

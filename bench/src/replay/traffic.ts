@@ -5,65 +5,96 @@ import type { History } from "./history.js";
 /** What clients do beside their writes, which no snapshot tells. */
 export interface Traffic {
   readonly readsPerWrite: number;
+  readonly leaseCallsPerWrite: LeaseCalls;
   /** How many watchers get the event of a change, on average. */
   readonly eventsPerChange: number;
   readonly watchers: number;
+  /** The fraction of all requests that each method has which is not replayed, largest first. */
+  readonly leftOut: readonly (readonly [method: string, fraction: number])[];
 }
 
-/** Each watcher gets a stream of its own. */
-const WATCHERS_MAX = 10_000;
+export interface LeaseCalls {
+  readonly grants: number;
+  readonly renewals: number;
+  /** At most as many as the grants. */
+  readonly revocations: number;
+}
+
+const WRITES = ["Txn", "Put", "DeleteRange"];
+/** Counted by their calls, since `etcd_mvcc_range_total` also counts reads within transactions. */
+const READS = ["Range", "RangeStream"];
+const REPLAYED = [...WRITES, ...READS, "Compact", "LeaseGrant", "LeaseKeepAlive", "LeaseRevoke"];
+/** One call of these carries many requests. */
+const STREAMS = ["LeaseKeepAlive", "Watch"];
 
 /**
- * Reads the `/metrics` page of etcd or Kvorum. Reads are counted by their calls, since
- * `etcd_mvcc_range_total` also counts those within transactions.
+ * Reads the `/metrics` page of etcd or Kvorum. The traffic also depends on the history, which takes
+ * much longer to read, so a wrong page is refused before that.
  * @throws BenchError "USAGE"
  */
-export function trafficOf(file: Buffer, path: string): Traffic {
+export function readTraffic(file: Buffer, path: string): (history: History) => Traffic {
   const refuse = (reason: string): never => {
     const remedy = "Save the page of a member that clients use: curl http://HOST:2379/metrics";
     throw new BenchError("USAGE", `--metrics ${path} ${reason}. ${remedy}`);
   };
   const decoded = decodeText(file);
   const page = decoded.kind === "text" ? decoded.text : refuse(decoded.message);
-  const sum = (name: string, labels = ""): number => {
-    const samples = page.matchAll(new RegExp(`^${name}(\\{.*\\})? +(\\S+)`, "gm"));
-    const all = [...samples].map(([, own = "", value]) => (own.match(labels) ? Number(value) : 0));
-    const isUsable = all.length > 0 && all.every((value) => value >= 0 && value < Infinity);
-    return isUsable ? all.reduce((a, b) => a + b) : refuse(`has no number for ${name}`);
+  const samples = (name: string, { isOptional = false } = {}) => {
+    const all = [...page.matchAll(new RegExp(`^${name}(\\{.*\\})? +(\\S+)`, "gm"))].map(
+      ([, labels = "", value]) => [/grpc_method="(\w+)"/.exec(labels)?.[1] ?? "", +value!] as const,
+    );
+    const isUsable = all.every(([, value]) => value >= 0 && value < Infinity);
+    return isUsable && (isOptional || all.length > 0) ? all : refuse(`has no number for ${name}`);
   };
-  const calls = (methods: string) => sum("grpc_server_started_total", `grpc_method="(${methods})"`);
-  const writes = calls("Txn|Put|DeleteRange");
-  const changes = sum("etcd_mvcc_put_total") + sum("etcd_mvcc_delete_total");
-  if (writes === 0 || changes === 0) refuse("counts no write of a client");
-  return {
-    readsPerWrite: calls("Range|RangeStream") / writes,
-    eventsPerChange: sum("etcd_debugging_mvcc_events_total") / changes,
-    watchers: Math.min(WATCHERS_MAX, sum("etcd_debugging_mvcc_watcher_total")),
-  };
+  const requests = [
+    ...samples("grpc_server_started_total").filter(([method]) => !STREAMS.includes(method)),
+    ...samples("grpc_server_msg_received_total", { isOptional: true }).filter(([method]) =>
+      STREAMS.includes(method),
+    ),
+  ];
+  const calls = (...methods: string[]) => sum(requests.filter(([one]) => methods.includes(one)));
+  const writes = calls(...WRITES);
+  const puts = sum(samples("etcd_mvcc_put_total"));
+  const deleteCalls = sum(samples("etcd_mvcc_delete_total"));
+  if (writes === 0 || puts === 0) refuse("counts no write of a client");
+  const events = sum(samples("etcd_debugging_mvcc_events_total"));
+  const watchers = sum(samples("etcd_debugging_mvcc_watcher_total"));
+  const revocations = Math.min(calls("LeaseRevoke"), calls("LeaseGrant"));
+  const others = [...new Set(requests.map(([method]) => method))]
+    .filter((method) => !REPLAYED.includes(method))
+    .map((method) => [method, calls(method)] as const);
+  return (history) => ({
+    readsPerWrite: calls(...READS) / writes,
+    leaseCallsPerWrite: {
+      grants: calls("LeaseGrant") / writes,
+      renewals: calls("LeaseKeepAlive") / writes,
+      revocations: revocations / writes,
+    },
+    eventsPerChange: events / (puts + deletedKeys({ puts, deleteCalls }, history)),
+    watchers,
+    leftOut: [...others, ["LeaseRevoke", calls("LeaseRevoke") - revocations] as const]
+      .filter(([, count]) => count > 0)
+      .map(([method, count]) => [method, count / sum(requests)] as const)
+      .sort(([, a], [, b]) => b - a),
+  });
 }
 
-/** A kind of key: up to the second slash, as in "/registry/pods/", or the first, or one byte. */
-const KIND = /^\/?(?:[^/]+\/){1,2}|^./s;
-/** Most of an API server's watchers are of kinds that never change. */
-const IDLE_PREFIX = "/kvorum-bench/idle/";
+function sum(samples: readonly (readonly [string, number])[]): number {
+  return samples.reduce((total, [, value]) => total + value, 0);
+}
 
 /**
- * The prefix of each watcher. The busiest kinds of keys get one after the other, until the events
- * are as many as the traffic says; the other watchers stay idle.
+ * Estimates how many keys were deleted. No metric counts them: `etcd_mvcc_delete_total` counts calls
+ * of DeleteRange, whether they delete many keys or none (etcd's mvcc/metrics_txn.go).
+ *
+ * The history gives two estimates, of which the lower is taken. The one from the puts is too high if
+ * the history caught a clean-up. The one from the calls is too high if calls found no key, or if a
+ * revision has several calls, as that of a revoked lease has.
  */
-export function watchedPrefixes({ steps }: History, traffic: Traffic): string[] {
-  const changes = new Map<string, number>();
-  const names = steps.flat().map(({ name }) => name);
-  for (const name of names) {
-    const prefix = KIND.exec(name)![0];
-    changes.set(prefix, (changes.get(prefix) ?? 0) + 1);
-  }
-  const kinds = [...changes].sort(([, a], [, b]) => b - a);
-  let missingEvents = traffic.eventsPerChange * names.length;
-  return Array.from({ length: traffic.watchers }, (_, i) => {
-    const [prefix, events] = kinds[i % kinds.length]!;
-    if (missingEvents < events / 2) return IDLE_PREFIX;
-    missingEvents -= events;
-    return prefix;
-  });
+function deletedKeys(page: { puts: number; deleteCalls: number }, { mix }: History): number {
+  if (mix.deletions === 0) return 0;
+  return Math.min(
+    (page.puts * mix.deletions) / mix.puts,
+    (page.deleteCalls * mix.deletions) / mix.deletingRevisions,
+  );
 }

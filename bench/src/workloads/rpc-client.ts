@@ -66,6 +66,11 @@ export class RpcClient {
     return LeaseGrantResponse.decode(await this.#call("Lease/LeaseGrant", bytes)).ID;
   }
 
+  async revokeLease(id: bigint): Promise<void> {
+    const bytes = etcdserverpb.LeaseRevokeRequest.encode({ ID: id }).finish();
+    await this.#call("Lease/LeaseRevoke", bytes);
+  }
+
   async status(): Promise<etcdserverpb.StatusResponse> {
     const bytes = await this.#call("Maintenance/Status", Buffer.alloc(0));
     return etcdserverpb.StatusResponse.decode(bytes);
