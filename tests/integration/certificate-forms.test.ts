@@ -32,7 +32,6 @@ interface Setting {
   /** The name under which a server is called. Default: 127.0.0.1. */
   readonly host?: string;
   readonly maxVersion?: "TLSv1.2";
-  readonly warnings?: string[];
 }
 
 const ACCEPTED = "accepted";
@@ -76,8 +75,8 @@ async function serve({ leaf: { cert, key }, maxVersion }: Setting): Promise<stri
 
 /** What a member makes of a peer that answers with this certificate. */
 async function atDialer(setting: Setting): Promise<string> {
-  const { ca, config, host, warnings } = setting;
-  const logger = recordingLogger((_level, _message, { error }) => warnings?.push(String(error)));
+  const { ca, config, host } = setting;
+  const logger = recordingLogger(() => {});
   const tls = createDialTls({ ...MUTUAL_TLS, trustedCaFile: fileOf(ca.cert), ...config }, logger);
   const request = new Dialer({ tls, clock: nodeClock, dialTimeoutMs: 60_000 }).open({
     url: await serve(setting),
@@ -91,9 +90,9 @@ async function atDialer(setting: Setting): Promise<string> {
   return once(request.end(), "response").then(() => ACCEPTED, String);
 }
 
-function clientOptions({ ca, host, warnings }: Setting) {
+function clientOptions({ ca, host }: Setting) {
   const tls = { ca: ca.cert, ...(host === undefined ? {} : { serverName: host }) };
-  return { tls, onWarning: (text: string) => void warnings?.push(text) };
+  return { tls, onWarning: () => {} };
 }
 
 async function atClient(setting: Setting): Promise<string> {
@@ -254,14 +253,10 @@ test("an IPv6 address is verified", async () => {
   await expectAt([atClient, atMetrics], { ca, leaf, host: "::2" }, BAD_NAME);
 });
 
-test("a server that matches by common name alone is accepted with a warning", async () => {
+test("a server that matches by common name alone is refused, with the remedy", async () => {
   const ca = await issueCa();
   const leaf = await issue({ by: ca, subject: "CN=m0.store", hosts: [] });
-  for (const place of CALLERS) {
-    const warnings: string[] = [];
-    expect(await place({ ca, leaf, host: "m0.store", warnings })).toBe(ACCEPTED);
-    expect(warnings).toEqual([expect.stringContaining("subjectAltName=DNS:m0.store")]);
-  }
+  await expectAt(CALLERS, { ca, leaf, host: "m0.store" }, /subjectAltName=DNS:m0.store/);
 });
 
 test("the log has OpenSSL's reason where Node has no code for it", async () => {

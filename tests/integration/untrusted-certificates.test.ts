@@ -8,7 +8,16 @@ import { messageOf } from "@kvorum/base";
 import { nodeClock } from "@kvorum/base/node";
 import { Client } from "@kvorum/client";
 import { Relay } from "@kvorum/client/relay";
-import { afterAll, afterEach, beforeEach, describe, expect, test, vi } from "vitest";
+import {
+  afterAll,
+  afterEach,
+  beforeEach,
+  describe,
+  expect,
+  onTestFinished,
+  test,
+  vi,
+} from "vitest";
 import { openTransport } from "../../bench/src/wire/transport.js";
 import { kvorumctl } from "../../packages/ctl/src/ctl/kvorumctl-tool.js";
 import { run } from "../../packages/ctl/src/test-support.js";
@@ -131,6 +140,18 @@ test("NODE_TLS_REJECT_UNAUTHORIZED does not put the S3 target's CA file out of f
   const target = await openTarget("s3://bucket/prefix", options);
   const created = target.create("name", Buffer.of(1)).finally(() => target.close());
   await expect(created).rejects.toThrow("is not trusted");
+});
+
+test("the S3 target refuses a server that matches only by its common name", async () => {
+  const leaf = await issue({ by: ca, subject: "CN=localhost", hosts: [] });
+  const named = createSecureServer({ ...leaf, allowHTTP1: true }, (_, response) => response.end());
+  await once(named.listen(0, "127.0.0.1"), "listening");
+  onTestFinished(() => void named.close());
+  const endpoint = `https://localhost:${(named.address() as AddressInfo).port}`;
+  const options = { endpoint, region: "here", usesPathStyle: true, caFile: fileOf(ca.cert) };
+  const target = await openTarget("s3://bucket/prefix", options);
+  const created = target.create("name", Buffer.of(1)).finally(() => target.close());
+  await expect(created).rejects.toThrow("subjectAltName=DNS:localhost");
 });
 
 test.each([

@@ -1,6 +1,6 @@
 import { request as requestHttp } from "node:http";
 import { request as requestHttps } from "node:https";
-import { nodeClock } from "@kvorum/base/node";
+import { checkServerName, nodeClock } from "@kvorum/base/node";
 import { contextOf, type TlsOptions } from "../wire/transport.js";
 
 /** Looks up a metric without labels; undefined if the server has none of that name. */
@@ -25,6 +25,7 @@ export function readPage(
 ): Promise<Buffer> {
   const trust = tls && {
     secureContext: contextOf(tls),
+    checkServerIdentity: checkServerName,
     rejectUnauthorized: tls.skipVerify !== true,
   };
   // No connection outlives its answer.

@@ -1,7 +1,7 @@
 import { connect as connectTcp, type Socket } from "node:net";
 import { connect as connectTls, createSecureContext, type SecureContext } from "node:tls";
 import { messageOf } from "@kvorum/base";
-import { explainUntrusted, systemTrustContext } from "@kvorum/base/node";
+import { checkServerName, explainUntrusted, systemTrustContext } from "@kvorum/base/node";
 import { BenchError } from "../bench-error.js";
 
 /** What proves the server and, where asked for, the client; PEM. */
@@ -79,6 +79,7 @@ function openTls({ host, port, onBytes }: TransportOptions, tls: TlsOptions): So
     ALPNProtocols: ["h2"],
     rejectUnauthorized: tls.skipVerify !== true,
     secureContext: contextOf(tls),
+    checkServerIdentity: checkServerName,
   });
   explainUntrusted(socket, "give its CA with --cacert");
   socket.on("data", (bytes: Buffer) => onBytes(bytes, bytes.length));

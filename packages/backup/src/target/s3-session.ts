@@ -5,6 +5,7 @@ import { S3Client, type S3ClientConfig, type S3ServiceException } from "@aws-sdk
 import { decodePem, messageOf, systemCode } from "@kvorum/base";
 import {
   asTrustAnchors,
+  checkServerName,
   explainUntrusted,
   limitDial,
   nodeClock,
@@ -278,7 +279,12 @@ function regionOfProfile(): Promise<string> {
 function agentFor(ca: Buffer | undefined): Agent {
   // With a CA file, certificates are checked even under NODE_TLS_REJECT_UNAUTHORIZED=0.
   const trust = ca ? { ca, rejectUnauthorized: true } : { secureContext: systemTrustContext() };
-  const agent = new Agent({ keepAlive: true, maxSockets: 50, ...trust });
+  const agent = new Agent({
+    keepAlive: true,
+    maxSockets: 50,
+    checkServerIdentity: checkServerName,
+    ...trust,
+  });
   const connect = agent.createConnection.bind(agent);
   agent.createConnection = (options, callback) => {
     const socket = connect(options, callback) as Socket;

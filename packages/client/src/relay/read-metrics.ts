@@ -80,7 +80,7 @@ function open(text: string, options: ReadOptions, signal: AbortSignal) {
     ...(prepared.ca ? {} : { secureContext: systemTrustContext(prepared) }),
     // An IP address is verified, but may not be sent as the server's name.
     ...(serverName === undefined ? {} : { servername: isIP(serverName) === 0 ? serverName : "" }),
-    checkServerIdentity: (host, peer) => checkServerName(serverName ?? host, peer, onWarning),
+    checkServerIdentity: (host, peer) => checkServerName(serverName ?? host, peer),
   });
   return request.once("socket", (socket) => {
     trust.attach(socket as TLSSocket, "serverAuth");

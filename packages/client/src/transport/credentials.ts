@@ -83,7 +83,7 @@ export class Credentials {
       ALPNProtocols: ["h2"],
       // An IP address is verified, but may not be sent as the server's name (RFC 6066).
       ...(isIP(name) === 0 ? { servername: name } : {}),
-      checkServerIdentity: (_host, peer) => checkServerName(name, peer, this.#warn),
+      checkServerIdentity: (_host, peer) => checkServerName(name, peer),
     });
     trust.attach(socket, "serverAuth");
     // A call that runs into its deadline says no more than that, so this is a warning too.

@@ -3,10 +3,8 @@ import { expect, test } from "vitest";
 import { checkServerName } from "./server-name.js";
 
 function verdict(host: string, subjectaltname: string | undefined, CN = "other") {
-  let isWarned = false;
   const certificate = { subjectaltname, subject: { CN } } as PeerCertificate;
-  const error = checkServerName(host, certificate, () => (isWarned = true));
-  return error ? "refused" : isWarned ? "warned" : "accepted";
+  return checkServerName(host, certificate) ? "refused" : "accepted";
 }
 
 test.each([
@@ -42,9 +40,9 @@ test.each([
   expect(verdict(host, names)).toBe("refused");
 });
 
-test("the common name counts, with a warning, only for a host name and without DNS names", () => {
-  expect(verdict("a.test", undefined, "a.test")).toBe("warned");
-  expect(verdict("a.test", "IP Address:10.0.0.1", "a.test")).toBe("warned");
+test("the common name never counts", () => {
+  expect(verdict("a.test", undefined, "a.test")).toBe("refused");
+  expect(verdict("a.test", "IP Address:10.0.0.1", "a.test")).toBe("refused");
   expect(verdict("a.test", "DNS:b.test", "a.test")).toBe("refused");
   expect(verdict("m0.store", undefined, "*.store")).toBe("refused");
   expect(verdict("::1", undefined, "::1")).toBe("refused");

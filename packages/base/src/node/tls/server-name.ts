@@ -3,31 +3,20 @@ import { checkServerIdentity, type PeerCertificate } from "node:tls";
 
 /**
  * Checks that a server's certificate is for `host`; for the option `checkServerIdentity`. It
- * accepts what Go accepts, and also the host names that only Node accepts: partial wildcards, and
- * the common name of a certificate without DNS names.
- * @param warn is told when only the common name matches
+ * accepts what Go accepts, and also partial wildcards, as Node does. The common name never counts:
+ * a CA that signs clients' certificates lets their owners choose it.
  */
-export function checkServerName(
-  host: string,
-  certificate: PeerCertificate,
-  warn: (text: string) => void,
-): Error | undefined {
+export function checkServerName(host: string, certificate: PeerCertificate): Error | undefined {
   const names = parseAltNames(certificate.subjectaltname);
   if (matchesHost(names, host)) return undefined;
   // Node 24.18 takes an IPv6 address for a host name (nodejs/node#64144), so it is not asked.
-  if (isIP(host) !== 0) {
-    const reason = `IP: ${host} is not in the cert's list: ${names.ips.map(canonicalIp).join(", ")}`;
-    const error = new Error(`Hostname/IP does not match certificate's altnames: ${reason}`);
-    return Object.assign(error, { code: "ERR_TLS_CERT_ALTNAME_INVALID", reason, host });
-  }
-  const mismatch = checkServerIdentity(host, certificate);
-  if (mismatch === undefined && names.dnsNames.length === 0) {
-    warn(
-      `the certificate of ${host} matches by its common name alone, which etcd and other Go ` +
-        `programs refuse: reissue it with subjectAltName=DNS:${host}`,
-    );
-  }
-  return mismatch;
+  const isAddress = isIP(host) !== 0;
+  if (!isAddress && names.dnsNames.length > 0) return checkServerIdentity(host, certificate);
+  const reason = isAddress
+    ? `IP: ${host} is not in the cert's list: ${names.ips.map(canonicalIp).join(", ")}`
+    : `it has no DNS name, and its common name doesn't count: reissue it with subjectAltName=DNS:${host}`;
+  const error = new Error(`Hostname/IP does not match certificate's altnames: ${reason}`);
+  return Object.assign(error, { code: "ERR_TLS_CERT_ALTNAME_INVALID", reason, host });
 }
 
 /** The subject alternative names of a certificate that can name a host. */

@@ -31,11 +31,6 @@ export function createDialTls(config: TlsConfig, logger: Logger): DialTls {
   const files = new WatchedFiles(paths);
   const identity = new ClientIdentityCheck(config);
   const ciphers = opensslCiphers(config.cipherSuites);
-  const warned = new Set<string>();
-  const warnOnce = (error: string) => {
-    if (!warned.has(error)) logger.warn("peer certificate has no DNS name", { error });
-    warned.add(error);
-  };
   let trust: DirectTrust | undefined;
   const fixed: ConnectionOptions = {
     ALPNProtocols: ["http/1.1"],
@@ -43,7 +38,7 @@ export function createDialTls(config: TlsConfig, logger: Logger): DialTls {
     maxVersion: nodeVersion(config.maxVersion) ?? "TLSv1.3",
     rejectUnauthorized: !config.autoTls,
     checkServerIdentity(host, certificate) {
-      const mismatch = checkServerName(host, certificate, warnOnce);
+      const mismatch = checkServerName(host, certificate);
       if (mismatch !== undefined) return mismatch;
       // Node hands over the whole chain, whatever the type says.
       const reason = identity.refusalOf(certificate as DetailedPeerCertificate);
