@@ -51,8 +51,9 @@ export { editsBetween } from "./text/edits-between.js";
 export { goDuration } from "./text/go-duration.js";
 export { goQuote, runeSize } from "./text/go-quote.js";
 export { humanBytes } from "./text/human-bytes.js";
+export { isLoopbackHost } from "./text/is-loopback-host.js";
 export { isPeerUrl } from "./text/is-peer-url.js";
-export { namesProtection, unknownProtection } from "./text/names-protection.js";
+export { lettersOf, namesProtection, unknownProtection } from "./text/names-protection.js";
 export {
   parseDurationWithDays,
   parseGoBool,

@@ -267,8 +267,8 @@ test("workers of node:cluster don't share a port", () => {
 test("TLS that would have no effect is refused", async () => {
   const options = { backend: "memory", dataDir: scratch(), flags: { "auto-tls": true } };
   await (await startEmbedded({ ...options, listenClientUrl: "https://127.0.0.1:0" })).stop();
-  const misspelt = { ...options, listenClientUrls: "https://127.0.0.1:0" };
-  await expect(startEmbedded(misspelt)).rejects.toThrow("auto-tls would have no effect");
+  const plain = { ...options, flags: { "trusted-ca-file": "ca.pem" } };
+  await expect(startEmbedded(plain)).rejects.toThrow("trusted-ca-file would have no effect");
   const misplaced = { backend: "memory", clientCertAuth: true };
   await expect(startEmbedded(misplaced)).rejects.toThrow('has no option "clientCertAuth"');
 });

@@ -1,4 +1,5 @@
-import { readFileSync } from "node:fs";
+import { existsSync, readFileSync } from "node:fs";
+import { join } from "node:path";
 import { getHeapStatistics } from "node:v8";
 import { redactorOf } from "@kvorum/backends";
 import { messageOf, stackOf } from "@kvorum/base";
@@ -52,6 +53,7 @@ async function main(): Promise<void> {
     argv: process.argv.slice(2),
     env: process.env,
     readFile: (path) => readFileSync(path),
+    hasMember: (dataDir) => existsSync(join(dataDir, "member")),
     defaultHost: detectDefaultHost(),
     isCalledEtcd: programName() === "etcd",
     findLogProblem,

@@ -1,20 +1,26 @@
-const WORDS = new RegExp(
-  [
-    "tls|ssl|cipher|crypt|secur|cert|crl|trusted|allowed|(ca|key)[-_]?file",
-    "auth|jwt|password|credential|user[-_]?name",
-    "backup|audit",
-    "^(ca|key|user|token)$",
-  ].join("|"),
-  "i",
-);
+const PROTECTING = [
+  "m?tls|ssl|ciphers?|encrypt(?:ion|ed)?|secur(?:e|ity)|cert(?:ificate)?s?|crl|trusted|ca",
+  "auth(?:entication)?|jwt|password|credentials?|user|token|key|secret",
+  "backupurl|audit",
+].join("|");
+const QUALIFYING = [
+  "client|peer|server|root|transport|backup|private|public|chain|file|name|log|suites",
+  "enabled?|required?|use|verify|allowed|cn|hostname|min|version|config|options",
+].join("|");
+const NAME = new RegExp(`^(?:${QUALIFYING})*(?:${PROTECTING})(?:${PROTECTING}|${QUALIFYING})*$`);
 
 /**
- * Whether the name of a setting, known or not, speaks of encryption, authentication, the backup or
- * the audit log. Such a setting is refused where another would be ignored with a warning, since its
- * user believes in a protection that is not there.
+ * Whether an unknown setting asks for encryption, authentication, the backup or the audit log. Such
+ * a setting is refused where another would be ignored, since its user believes in a protection that
+ * is not there. All its words must fit: "require-client-cert" does, "cert-renewal-days" doesn't.
  */
 export function namesProtection(name: string): boolean {
-  return WORDS.test(name);
+  return NAME.test(lettersOf(name));
+}
+
+/** A setting's name without case and separators, so that flags, keys and variables compare. */
+export function lettersOf(name: string): string {
+  return name.toLowerCase().replace(/[^a-z0-9]/g, "");
 }
 
 /** Finds an option that is set and names a protection, but is not among the `known` ones. */

@@ -1,4 +1,4 @@
-import { unknownProtection } from "@kvorum/base";
+import { isLoopbackHost, unknownProtection } from "@kvorum/base";
 import { ClientError } from "../client-error.js";
 import type { ClientOptions, TlsOptions } from "../client-options.js";
 import { parseEndpoint } from "./endpoint.js";
@@ -35,7 +35,11 @@ function tlsProblem({ tls, endpoints }: ClientOptions): string | undefined {
   const [unknown] = Object.entries(tls).find(isUnknown) ?? [];
   if (unknown !== undefined) return `tls has no option ${JSON.stringify(unknown)}: ${takes}`;
   // The target leaves out a password that the URL may have.
-  const plain = endpoints.map(parseEndpoint).find((endpoint) => endpoint.tls === "never");
+  const plain = endpoints
+    .map(parseEndpoint)
+    .find(
+      ({ tls, address }) => tls === "never" && !("host" in address && isLoopbackHost(address.host)),
+    );
   const remedy = "write https://, or leave them out";
   return plain && `the TLS settings would have no effect on http://${plain.target}: ${remedy}`;
 }

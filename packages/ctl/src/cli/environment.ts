@@ -1,5 +1,5 @@
-import { goQuote, messageOf, namesProtection } from "@kvorum/base";
-import { badArguments, CtlError } from "./ctl-error.js";
+import { goQuote, messageOf } from "@kvorum/base";
+import { CtlError } from "./ctl-error.js";
 import { type Flags, type FlagValue, parseFlag } from "./flags.js";
 
 interface Names {
@@ -65,32 +65,16 @@ export function refuseContradictions(
   }
 }
 
-/**
- * A sentence for each variable that has no effect. Values are left out: they may be passwords.
- * @param values those of the global flags
- * @throws CtlError "badArguments" if one is about TLS or authentication, and no flag has its value
- */
+/** A sentence for each variable that has no effect. Values are left out: they may be passwords. */
 export function ignoredVariables(
   env: Readonly<Record<string, string | undefined>>,
   names: Names,
-  values: ReadonlyMap<string, FlagValue>,
 ): string[] {
-  const texts: string[] = [];
   const known = new Set(variablesOf(names).flat());
-  for (const [variable, text] of Object.entries(env)) {
-    const prefix = names.prefixes.find((each) => variable.startsWith(`${each}_`));
-    if (prefix === undefined || !text || known.has(variable)) continue;
-    // Old scripts set ETCDCTL_CA_FILE, of the v2 API, beside ETCDCTL_CACERT.
-    const isInForce = text === "false" || [...values.values()].includes(text);
-    if (namesProtection(variable.slice(prefix.length + 1)) && !isInForce) {
-      const remedy = "correct its name, or unset it";
-      throw badArguments(
-        `${variable} would have no effect, since it matches no global flag: ${remedy}`,
-      );
-    }
-    texts.push(`${variable} is ignored: it matches no global flag`);
-  }
-  return texts;
+  return Object.keys(env)
+    .filter((variable) => names.prefixes.some((prefix) => variable.startsWith(`${prefix}_`)))
+    .filter((variable) => env[variable] && !known.has(variable))
+    .map((variable) => `${variable} is ignored: it matches no global flag`);
 }
 
 function conflict(variable: string): CtlError {

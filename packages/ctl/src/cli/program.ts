@@ -30,6 +30,7 @@ export interface GlobalValues {
   readonly values: ReadonlyMap<string, FlagValue>;
   /** Whether the flag stands on the command line or in the environment. */
   isSet(name: string): boolean;
+  isOnCommandLine(name: string): boolean;
 }
 
 /** Runs the command that `words` (without the program's name) asks for; resolves to the exit code. */
@@ -217,6 +218,10 @@ function globalValues<Context>(tool: Tool<Context>, command: Command, io: Io): G
   refuseContradictions(io.env, variables);
   const fromEnvironment = readEnvironment(io.env, variables);
   const values = new Map([...readFlags(command, tool.globals), ...fromEnvironment]);
-  for (const text of ignoredVariables(io.env, variables, values)) warn(io, text);
-  return { values, isSet: (name) => given.has(name) || fromEnvironment.has(name) };
+  for (const text of ignoredVariables(io.env, variables)) warn(io, text);
+  return {
+    values,
+    isSet: (name) => given.has(name) || fromEnvironment.has(name),
+    isOnCommandLine: (name) => given.has(name),
+  };
 }

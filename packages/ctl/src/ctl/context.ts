@@ -8,7 +8,7 @@ import { warn } from "../cli/warn.js";
 import { Display } from "../output/display.js";
 import { discoverEndpoints } from "./discover-endpoints.js";
 import type { globals } from "./globals.js";
-import { readAuth, readTls } from "./security.js";
+import { readAuth, readTls, refuseMisspeltVariables } from "./security.js";
 
 export type CtlVerb = Verb<CtlContext>;
 
@@ -146,6 +146,7 @@ export class CtlContext {
   async #security(): Promise<Security> {
     // An unknown format is reported before anything is sent.
     void this.display;
+    refuseMisspeltVariables(this.io.env, this.flags, this.endpoints);
     return { tls: await this.#tls(), auth: await this.#auth() };
   }
 
@@ -156,12 +157,17 @@ export class CtlContext {
         throw badArguments(`empty string is passed to --${name} option`);
       }
     }
+    // Whoever types --insecure-skip-tls-verify gives up the CA of a shell's profile on purpose.
+    const { isOnCommandLine } = this.#globals;
+    const skipsVerify = flags["insecure-skip-tls-verify"];
+    const dropsCa =
+      skipsVerify && isOnCommandLine("insecure-skip-tls-verify") && !isOnCommandLine("cacert");
     const tls = await readTls({
       cert: flags.cert,
       key: flags.key,
-      cacert: flags.cacert,
+      cacert: dropsCa ? "" : flags.cacert,
       insecureTransport: flags["insecure-transport"],
-      insecureSkipVerify: flags["insecure-skip-tls-verify"],
+      insecureSkipVerify: skipsVerify,
       endpoints: this.endpoints,
       prefix: "--",
     });
@@ -171,7 +177,10 @@ export class CtlContext {
   }
 
   async #auth(): Promise<AuthOptions | undefined> {
-    const { user, password, "auth-jwt-token": token } = this.flags;
+    const { user, "auth-jwt-token": token } = this.flags;
+    // A script may export the password once, and name the user only where it needs one.
+    const isSpare = user === "" && !this.#globals.isOnCommandLine("password");
+    const password = isSpare ? "" : this.flags.password;
     if (token !== "" && (user !== "" || password !== "")) {
       const idle = user === "" ? "--password" : "--user";
       throw badArguments(`${idle} would have no effect with --auth-jwt-token: remove one of them`);

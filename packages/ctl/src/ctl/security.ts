@@ -1,3 +1,4 @@
+import { editsBetween, isLoopbackHost, lettersOf } from "@kvorum/base";
 import { nodeFileSystem } from "@kvorum/base/node";
 import type { AuthOptions, TlsCertificates, TlsOptions } from "@kvorum/client";
 import { badArguments, CtlError } from "../cli/ctl-error.js";
@@ -30,7 +31,7 @@ export async function readTls(flags: TlsFlags): Promise<TlsOptions | undefined> 
   const isNeeded =
     asked !== undefined || (flags.insecureSkipVerify && !flags.endpoints.every(isPlain));
   if (!isNeeded) return undefined;
-  if (asked !== undefined && flags.endpoints.some(isPlain)) {
+  if (asked !== undefined && flags.endpoints.some(isExposed)) {
     const remedy = "write https://, or remove the flag or its variable";
     throw badArguments(
       `${flags.prefix}${asked} would have no effect on an http:// endpoint: ${remedy}`,
@@ -62,6 +63,54 @@ function tlsFlagOf(flags: TlsFlags): string | undefined {
 
 export function isPlain(endpoint: string): boolean {
   return /^http:\/\//i.test(endpoint);
+}
+
+/** Whether traffic to the endpoint would leave the machine in clear. */
+function isExposed(endpoint: string): boolean {
+  const host = URL.canParse(endpoint) ? new URL(endpoint).hostname.replace(/^\[|\]$/g, "") : "";
+  return isPlain(endpoint) && !isLoopbackHost(host);
+}
+
+/** The names that people give to each protection, without case and separators. */
+const SPELLINGS = {
+  cacert: /^(tls|ssl|trusted)?ca(cert|crt)?(file)?$/,
+  cert: /^(tls|ssl|client)?(cert|crt|certificate)(file)?$/,
+  key: /^(tls|ssl|client)?key(file)?$/,
+  user: /^user(name)?$/,
+  password: /^pass(wd|word)?$/,
+  "auth-jwt-token": /^(auth)?(jwt|token|jwttoken)$/,
+};
+
+/**
+ * Refuses a variable that is a misspelt flag of TLS or authentication, if the command would have
+ * used that flag and lacks it. Other unknown variables are a script's own.
+ * @throws CtlError "badArguments"
+ */
+export function refuseMisspeltVariables(
+  env: Io["env"],
+  flags: Readonly<Record<keyof typeof SPELLINGS, string>>,
+  endpoints: readonly string[],
+): void {
+  const needsTls = endpoints.some((endpoint) => !isPlain(endpoint) || isExposed(endpoint));
+  const hasLogin = flags.user !== "" || flags["auth-jwt-token"] !== "";
+  const lacking = [
+    ...(needsTls ? (["cacert", "cert", "key"] as const) : []),
+    ...(hasLogin ? [] : (["user", "password", "auth-jwt-token"] as const)),
+  ].filter((flag) => flags[flag] === "");
+  for (const [variable, text] of Object.entries(env)) {
+    const [, prefix, name] = /^(ETCDCTL|KVORUMCTL)_(.+)$/.exec(variable) ?? [];
+    if (name === undefined || !text) continue;
+    const meant = lacking.find((flag) => isSpellingOf(flag, lettersOf(name)));
+    if (meant === undefined) continue;
+    const remedy = `set ${prefix}_${meant.toUpperCase().replaceAll("-", "_")} instead, or unset it`;
+    throw badArguments(`${variable} would have no effect: ${remedy}`);
+  }
+}
+
+function isSpellingOf(flag: keyof typeof SPELLINGS, letters: string): boolean {
+  // A plural, as in ETCDCTL_CERTS, is no typo.
+  const isTypo = letters !== `${flag}s` && editsBetween(letters, lettersOf(flag)) === 1;
+  return isTypo || SPELLINGS[flag].test(letters);
 }
 
 function certificatesOf([certFile, keyFile, caFile]: readonly (

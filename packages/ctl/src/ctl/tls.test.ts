@@ -71,15 +71,21 @@ describe("a server with a certificate of its own making", () => {
 });
 
 test.each<[string, Record<string, string>, string]>([
-  ["--endpoints=http://127.0.0.1:1 --cacert=ca get k", {}, "--cacert would have no effect"],
-  ["--endpoints=127.0.0.1:1,http://127.0.0.1:1 get k", { ETCDCTL_KEY: "k" }, "--key would have"],
-  ["--endpoints=http://127.0.0.1:1 --insecure-transport=false get k", {}, "--insecure-transport"],
-  ["--endpoints=127.0.0.1:1 make-mirror --dest-cacert=ca http://127.0.0.1:1", {}, "--dest-cacert"],
+  ["--endpoints=http://a.invalid:1 --cacert=ca get k", {}, "--cacert would have no effect"],
+  ["--endpoints=127.0.0.1:1,http://a.invalid:1 get k", { ETCDCTL_KEY: "k" }, "--key would have"],
+  ["--endpoints=http://a.invalid:1 --insecure-transport=false get k", {}, "--insecure-transport"],
+  ["--endpoints=127.0.0.1:1 make-mirror --dest-cacert=ca http://a.invalid:1", {}, "--dest-cacert"],
   ["--endpoints=127.0.0.1:1 --cacert=ca --insecure-skip-tls-verify get k", {}, "remove one"],
   ["--endpoints=127.0.0.1:1 --password=p get k", {}, "a password is given without a user"],
   ["--endpoints=127.0.0.1:1 --user=a:p --auth-jwt-token=t get k", {}, "--user would have no"],
   ["--endpoints=127.0.0.1:1 get k", { ETCDCTL_CA_FILE: "ca" }, "ETCDCTL_CA_FILE would have no"],
   ["--endpoints=127.0.0.1:1 get k", { ETCDCTL_USERNAME: "a" }, "ETCDCTL_USERNAME would have no"],
+  ["--endpoints=127.0.0.1:1 get k", { KVORUMCTL_CACRET: "ca" }, "set KVORUMCTL_CACERT instead"],
+  [
+    "--endpoints=127.0.0.1:1 --cacert=ca get k",
+    { ETCDCTL_INSECURE_SKIP_TLS_VERIFY: "1" },
+    "remove one",
+  ],
 ])("%s with %j is refused, since a protection would be lost", async (line, env, text) => {
   const ran = await run(kvorumctl, [...QUICK, ...line.split(" ")], { env });
   expect(ran).toMatchObject({ code: 128, err: expect.stringContaining(text) });
@@ -93,6 +99,15 @@ test("settings that lose no protection do no harm", async () => {
   onTestFinished(() => plain.stop());
   const words = [`--endpoints=http://${plain.endpoint}`, "--insecure-skip-tls-verify", "get", "a"];
   expect(await run(kvorumctl, words)).toMatchObject({ code: 0 });
+  const own = { ETCDCTL_BACKUP_DIR: "b", ETCDCTL_CERTS: "c", ETCDCTL_ROOT_PASSWORD: "p" };
+  for (const [line, env] of [
+    [`--endpoints=${plain.endpoint} get a`, { ...own, ETCDCTL_PASSWORD: "p" }],
+    [`--endpoints=http://${plain.endpoint} get a`, { ETCDCTL_CACERT: ca, ETCDCTL_KEY_FILE: "k" }],
+    [`--endpoints=${node.endpoint} --insecure-skip-tls-verify get a`, { ETCDCTL_CACERT: ca }],
+    ["version", { ETCDCTL_CA_FILE: ca }],
+  ] as const) {
+    expect(await run(kvorumctl, line.split(" "), { env }), line).toMatchObject({ code: 0 });
+  }
 });
 
 describe("files that can't be used", () => {

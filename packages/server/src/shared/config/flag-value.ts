@@ -204,3 +204,8 @@ function defaultValue(flag: Flag): FlagValue {
   assert(parsed.kind === "ok", `the default of flag ${flag.name} is not valid`);
   return parsed.value;
 }
+
+/** The data directory, which by default is named after the member. */
+export function dataDirOf(values: FlagValues): string {
+  return values.text("data-dir") || `${values.text("name")}.etcd`;
+}

@@ -266,7 +266,7 @@ const table = [
   u("force-new-cluster", "bool", "false", "Start a new one-member cluster from this member's data."),
   u("unsafe-no-fsync", "bool", "false", "Do not sync the WAL to disk. A power loss then loses acknowledged writes."),
 
-  g("config-file", "string", "", "YAML configuration file. Other flags and environment variables are then ignored; one of TLS, authentication or backup fails the start.", NO_KEY),
+  g("config-file", "string", "", "YAML configuration file. Other flags and environment variables are then ignored; the start fails if that would lose a protection or the data directory.", NO_KEY),
   g("version", "bool", "false", "Print the version and exit.", NO_KEY),
 
   old("cluster-active-size"), old("cluster-remove-delay"), old("cluster-sync-interval"),

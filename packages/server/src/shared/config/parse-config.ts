@@ -25,6 +25,8 @@ export interface ParseInput {
   readonly env: Environment;
   /** Reads the configuration file. @throws an error with Node's `code`, such as "ENOENT" */
   readonly readFile: (path: string) => Uint8Array;
+  /** Whether a member has data in this directory. Asked only if a data directory would be ignored. */
+  readonly hasMember?: (dataDir: string) => boolean;
   /** For `--version`. */
   readonly runtime?: Runtime;
   /** From `detectDefaultHost`: replaces the default advertise URLs of a 0.0.0.0 listener. */
@@ -205,7 +207,7 @@ interface Found {
 }
 
 function finish(input: ParseInput, { notices, source, ...found }: Found): ParseResult {
-  const { defaultHost, isCalledEtcd = false } = input;
+  const { defaultHost, isCalledEtcd = false, hasMember = () => false } = input;
   const { advertiseMissing, engineSource } = found;
   const origin = { advertiseMissing, engineSource, defaultHost, isCalledEtcd, source };
   const translation = translateLegacy(found.values, found.legacy, (values) => {
@@ -219,7 +221,7 @@ function finish(input: ParseInput, { notices, source, ...found }: Found): ParseR
   notices.push(...translation.notices);
   if (engineSource.kind === "file") notices.push(...tinyDurations(values));
   // First, since a lost setting may be the cause of another refusal.
-  const lost = findLostProtections(values, found.written);
+  const lost = findLostProtections({ values, hasMember }, found.written);
   if (lost !== undefined) return failed(input, notices, lost);
   const settled = settleConfig(values, { ...origin, running: running(input) }, notices);
   switch (settled.kind) {

@@ -119,13 +119,13 @@ describe("texts that were changed on their way", () => {
   });
 
   it("variables whose names mean nothing are told, as far as a flag is near", () => {
-    const env = { etcd_name: "a", KVORUM_DATA_DIR: "b", Kvorum_Backend: "c", KVORUM_SEED: "1" };
+    const env = { etcd_name: "a", KVORUM_WAL_DIR: "b", Kvorum_Backend: "c", KVORUM_SEED: "1" };
     const result = parse(["--pre-vote"], { env });
     const notices = result.kind === "run" ? result.notices : [];
     const told = notices.filter(({ message }) => message === "environment variable has no effect");
     expect(told.map(({ fields }) => fields)).toEqual([
       { "environment-variable": "etcd_name", "write-instead": "ETCD_NAME" },
-      { "environment-variable": "KVORUM_DATA_DIR", "write-instead": "ETCD_DATA_DIR" },
+      { "environment-variable": "KVORUM_WAL_DIR", "write-instead": "ETCD_WAL_DIR" },
       { "environment-variable": "Kvorum_Backend", "write-instead": "KVORUM_BACKEND" },
     ]);
     expect(result.kind === "run" && result.config.member.name).toBe("default");

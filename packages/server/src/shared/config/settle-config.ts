@@ -1,7 +1,7 @@
 import { goQuote } from "@kvorum/base";
 import { buildConfig } from "./build-config.js";
 import type { Config, LoggingConfig } from "./config.js";
-import type { FlagValues } from "./flag-value.js";
+import { dataDirOf, type FlagValues } from "./flag-value.js";
 import { flags } from "./flags.js";
 import { configLimits } from "./limits.js";
 import { defaultLogging, readLogConfig } from "./log-config.js";
@@ -73,7 +73,7 @@ export function settleConfig(
     const message = `unexpected TLS cipher suite ${goQuote(suite)}`;
     return { kind: "not-started", message, logging };
   }
-  const dataDir = values.text("data-dir") || `${values.text("name")}.etcd`;
+  const dataDir = dataDirOf(values);
   if (values.text("data-dir") === "") {
     const message = "'data-dir' was empty; using default";
     notices.push({ level: "warn", message, fields: { "data-dir": dataDir } });

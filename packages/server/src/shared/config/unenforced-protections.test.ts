@@ -5,12 +5,15 @@ interface Given {
   readonly flags?: string;
   readonly env?: Record<string, string>;
   readonly file?: string;
+  /** The directories that hold a member's data. */
+  readonly members?: readonly string[];
 }
 
-function parse({ flags = "", env = {}, file }: Given) {
+function parse({ flags = "", env = {}, file, members = [] }: Given) {
   const argv = flags.split(/\s+/).filter(Boolean);
   if (file !== undefined) argv.push("--config-file=f");
-  return parseConfig({ argv, env, readFile: () => Buffer.from(file!) });
+  const hasMember = (dataDir: string) => members.includes(dataDir);
+  return parseConfig({ argv, env, hasMember, readFile: () => Buffer.from(file!) });
 }
 
 /** Why the start is refused, or "starts". */
@@ -32,11 +35,14 @@ const DISCOVERY = "--discovery-token=t --discovery-endpoints";
 
 describe("a setting that is read, but would not be enforced", () => {
   test.each([
-    [PAIR, "--cert-file would have no effect, since no URL in --listen-client-urls uses TLS"],
-    ["--auto-tls", "--auto-tls would have no effect, since no URL"],
+    [
+      `${clients("http://10.0.0.1:1")} ${PAIR}`,
+      "--cert-file would have no effect, since no URL in --listen-client-urls uses TLS",
+    ],
+    [`${clients("http://0.0.0.0:1")} --auto-tls`, "--auto-tls would have no effect, since no URL"],
     [`${clients("unix:///s")} --client-cert-auth`, "--client-cert-auth would have no effect"],
     [`${SECURE} --peer-trusted-ca-file=ca`, "no URL in --listen-peer-urls uses TLS"],
-    [`${PEER_PAIR} --initial-advertise-peer-urls=https://a:2`, "--peer-cert-file would have no"],
+    [`${PEER_PAIR} --listen-peer-urls=http://10.0.0.1:2`, "--peer-cert-file would have no"],
     [`${MIXED} ${PEER_PAIR} --peer-client-cert-auth`, "--peer-client-cert-auth would have no"],
     [
       `${clients("https://10.0.0.1:1,http://0.0.0.0:3")} ${PAIR} --trusted-ca-file=ca`,
@@ -78,6 +84,11 @@ describe("a setting that is read, but would not be enforced", () => {
       (plain) => `${clients(`https://10.0.0.1:1,${plain}`)} ${PAIR} --trusted-ca-file=ca`,
     ),
     `${SECURE} --trusted-ca-file=ca --listen-metrics-urls=http://0.0.0.0:3`,
+    `${SECURE} --trusted-ca-file=ca ${PEER_PAIR}`,
+    `${PAIR} --peer-auto-tls`,
+    `${DISCOVERY}=http://d:1 --discovery-insecure-skip-tls-verify`,
+    "--auth-token=jwt,priv-key=k,ttl=1m --auth-token-ttl=60",
+    "--auth-token=jwt,priv-key=k --auth-token-ttl=600",
     `${PAIR} --listen-metrics-urls=https://0.0.0.0:3`,
     `${clients("https://10.0.0.1:1,http://10.0.0.1:1")} ${PAIR}`,
     `${SECURE} --auto-tls --trusted-ca-file=ca --client-crl-file=r`,
@@ -104,14 +115,26 @@ describe("a protection that is written where it is not read", () => {
     ],
     [{ file: BACKUP, env: { KVORUM_BACKUP_KEY_FILE: "k" } }, "KVORUM_BACKUP_KEY_FILE would have"],
     [{ file: "", flags: "--backup-url=s3://b --audit-log=a" }, "; --backup-url would have no"],
-    [{ file: "", flags: "--auth-token=jwt" }, "--auth-token would have no effect"],
+    [{ file: "", flags: "--auth-token-ttl=60" }, "--auth-token-ttl would have no effect"],
+    [{ file: "", flags: "--bcrypt-cost=12" }, "--bcrypt-cost would have no effect"],
+    [{ file: "", flags: "--data-dir=d" }, "--data-dir would have no effect beside a"],
+    [{ file: "data-dir: e", env: { ETCD_DATA_DIR: "d" }, members: ["d"] }, 'as "data-dir"'],
+    [{ file: "", flags: "--name=a", members: ["a.etcd"] }, "--name would have no effect"],
+    [{ file: "data_dir: d" }, 'write it once, as "data-dir"'],
+    [{ env: { KVORUM_DATA_DIR: "d" } }, "set only ETCD_DATA_DIR"],
+    [{ env: { ETCD_AUTO_TSL: "true" } }, "set only ETCD_AUTO_TLS"],
+    [{ file: "backup: {url: s3://b}" }, 'as "backup-url"'],
+    [{ file: `${FILE}require-client-cert: true` }, "correct or remove it"],
     [{ file: "", flags: "--listen-peer-urls=https://10.0.0.1:2" }, "--listen-peer-urls would"],
     [{ file: MUTUAL, flags: "--trusted-ca-file=other" }, 'under "client-transport-security"'],
     [{ file: FILE, env: { ETCD_CLIENT_CERT_AUTH: "yes" } }, "ETCD_CLIENT_CERT_AUTH would have"],
     [{ env: { KVORUM_TRUSTED_CA_FILE: "ca" } }, "set only ETCD_TRUSTED_CA_FILE"],
     [{ env: { etcd_peer_ca_file: "ca" } }, "set only ETCD_PEER_TRUSTED_CA_FILE"],
     [{ env: { ETCD_CLIENT_CRET_AUTH: "true" } }, "set only ETCD_CLIENT_CERT_AUTH"],
-    [{ env: { KVORUM_BACKUP_KEY: "k" } }, "set only KVORUM_BACKUP_KEY_FILE"],
+    [
+      { flags: "--backup-url=s3://b", env: { KVORUM_BACKUP_KEY: "k" } },
+      "set only KVORUM_BACKUP_KEY_FILE",
+    ],
     [{ env: { ETCD_CLIENT_CERT_ALLOWED_CN: "n" } }, "only a configuration file can set it"],
     [{ env: { KVORUM_BACKUP_URL: "s3://a", ETCD_BACKUP_URL: "s3://b" } }, "ETCD_BACKUP_URL would"],
     [
@@ -136,7 +159,8 @@ describe("a protection that is written where it is not read", () => {
   });
 
   test("is refused without its value, which may be a secret", () => {
-    const given = { file: "password: made-up", env: { ETCD_DISCOVERY_PASSWORD: "made-up" } };
+    const file = "password: made-up\ndiscovery-config: {client: {endpoints: [d]}}";
+    const given = { file, env: { ETCD_DISCOVERY_PASSWORD: "made-up" } };
     expect(outcomeOf(given)).toMatch(/ETCD_DISCOVERY_PASSWORD.*"password"/);
     expect(JSON.stringify(parse(given))).not.toContain("made-up");
   });
@@ -149,6 +173,14 @@ describe("a protection that is written where it is not read", () => {
     { file: "client-transport-security: {ca-file: , cert: '', old-auth: false}\nloop: &a {b: *a}" },
     { file: `x-tls: &tls {cert-file: other, key-file: k}\n${FILE}  <<: *tls` },
     { env: { ETCD_BACKUP_PORT: "tcp://10.0.0.1:80", ETCD_ROOT_PASSWORD: "p", ETCD_CERT: "c" } },
+    { flags: `${DISCOVERY}=d:1`, env: { ETCD_DISCOVERY_PORT: "tcp://10.0.0.1:2379" } },
+    { file: "", env: { ETCD_AUTH_TOKEN: "jwt,priv-key=k,ttl=10m", ETCD_BACKUP_RETENTION: "7" } },
+    { file: "", flags: "--auth-token-ttl=600 --bcrypt-cost=4 --tls-max-version=TLS1.2" },
+    { file: `${FILE}  trusted-ca-file: ca\nclient-cert-auth: true` },
+    { file: "author: a\nbackup-dir: /b\ncert-renewal-days: 30\nbackup: {schedule: daily}" },
+    { file: "data-dir: ./d/", flags: "--data-dir=d", members: ["d"] },
+    { file: "data-dir: e", env: { ETCD_DATA_DIR: "d" } },
+    { file: "", flags: "--data-dir=d", members: ["default.etcd"] },
   ])("%j loses nothing, and starts", (given) => {
     expect(outcomeOf(given)).toBe("starts");
   });

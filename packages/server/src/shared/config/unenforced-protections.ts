@@ -1,6 +1,7 @@
 // Settings of encryption and authentication that are read, but that others put out of force.
+import { isLoopbackHost } from "@kvorum/base";
 import type { FlagValues } from "./flag-value.js";
-import type { FlagName } from "./flags.js";
+import { type FlagName, flagNamed } from "./flags.js";
 import { configLimits } from "./limits.js";
 import { type ListenUrl, usesTls } from "./listen-url.js";
 
@@ -48,7 +49,9 @@ function checkListeners(values: FlagValues, side: Side): string | undefined {
 
   if (![...urls, ...metricsUrls].some(usesTls)) {
     const isForDialing = side === PEERS && onlyOthersUseTls(values);
-    const files = isForDialing ? [] : [...ownFiles, autoTls, caFile, ...dialFiles];
+    // What stays on the machine needs no encryption, but its callers were still to be checked.
+    const encrypting = urls.every(isLocal) ? [] : [...ownFiles, autoTls, ...dialFiles];
+    const files = isForDialing ? [] : [...encrypting, caFile];
     const idle = [...restrictions, ...files].find(isSet);
     if (idle !== undefined) {
       const remedy = "write https:// there, or remove the TLS settings";
@@ -78,7 +81,7 @@ function onlyOthersUseTls(values: FlagValues): boolean {
 
 /** Whether only this machine can connect. A listener's host is an IP address or "localhost". */
 function isLocal({ scheme, host }: ListenUrl): boolean {
-  return scheme === "unix" || /^(localhost$|(::ffff:)?127\.|[0:]+:0*1$)/i.test(host);
+  return scheme === "unix" || isLoopbackHost(host);
 }
 
 function checkDiscovery(values: FlagValues): string | undefined {
@@ -86,9 +89,7 @@ function checkDiscovery(values: FlagValues): string | undefined {
   if (endpoints.length === 0) return undefined;
   const isSet = (name: FlagName) => values.differs(name);
   const plain = endpoints.find((endpoint) => /^http:/i.test(endpoint));
-  const idle = (
-    ["cacert", "cert", "key", "insecure-transport", "insecure-skip-tls-verify"] as const
-  )
+  const idle = (["cacert", "cert", "key", "insecure-transport"] as const)
     .map((name) => `discovery-${name}` as const)
     .find(isSet);
   if (plain !== undefined && idle !== undefined) {
@@ -109,10 +110,11 @@ function checkAuth(values: FlagValues): string | undefined {
   if (cost !== 0 && (cost < min || cost > max)) {
     return `--bcrypt-cost must be from ${min} to ${max} (set to ${cost})`;
   }
-  if (!values.differs("auth-token-ttl") || !values.text("auth-token").startsWith("jwt")) {
-    return undefined;
-  }
-  const option = `,ttl=${values.number("auth-token-ttl")}s`;
+  // A JWT without a lifetime of its own lasts as long as the flag's default.
+  const ttlSeconds = values.number("auth-token-ttl");
+  const isShorter = ttlSeconds < Number(flagNamed("auth-token-ttl").default);
+  if (!isShorter || !/^jwt(?!.*,ttl=)/.test(values.text("auth-token"))) return undefined;
+  const option = `,ttl=${ttlSeconds}s`;
   const remedy = `remove it, and give --auth-token an option such as "${option}"`;
   return `--auth-token-ttl would have no effect on JWT tokens: ${remedy}`;
 }

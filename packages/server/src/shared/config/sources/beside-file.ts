@@ -5,8 +5,8 @@ import { type Environment, environmentNames } from "./environment.js";
 import { ignoredInput } from "./ignored-input.js";
 
 /**
- * Warnings for Kvorum's own flags and variables beside a configuration file. Like etcd's, they are
- * ignored; but whoever adds `--backend` to a working command expects that engine.
+ * Warnings for flags and variables beside a configuration file: Kvorum's own, those of auth, and the
+ * directories. All are ignored, as in etcd; but whoever adds `--backend` expects that engine.
  * @param commandLine the values of the arguments alone
  */
 export function ignoredBesideFile(
@@ -14,7 +14,9 @@ export function ignoredBesideFile(
   { env, path }: { readonly env: Environment; readonly path: string },
 ): Notice[] {
   return flags
-    .filter(({ section }) => section === "Kvorum")
+    .filter(
+      ({ section, name }) => section === "Kvorum" || section === "Auth" || name.endsWith("-dir"),
+    )
     .flatMap((flag) => {
       const variables = environmentNames(flag).filter((name) => env[name]);
       const written = commandLine.isGiven(flag.name) ? [`--${flag.name}`, ...variables] : variables;

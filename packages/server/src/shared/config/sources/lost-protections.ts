@@ -1,7 +1,9 @@
-// Settings of encryption, authentication and backup that are written where they are not read.
+// Settings of encryption, authentication, backup and the data directory that are written where they
+// are not read.
+import { resolve } from "node:path";
 import { isDeepStrictEqual } from "node:util";
-import { editsBetween, namesProtection } from "@kvorum/base";
-import { FlagValues, parseFlagValue } from "../flag-value.js";
+import { editsBetween, lettersOf, namesProtection } from "@kvorum/base";
+import { dataDirOf, FlagValues, parseFlagValue } from "../flag-value.js";
 import { type Flag, type FlagName, flagNamed, flags } from "../flags.js";
 import { type ListenUrl, usesTls } from "../listen-url.js";
 import { type Environment, environmentNames } from "./environment.js";
@@ -18,34 +20,44 @@ export interface Written {
   };
 }
 
+/** What the member would start with. */
+interface InForce {
+  readonly values: FlagValues;
+  readonly hasMember: (dataDir: string) => boolean;
+}
+
 type Known = Flag<FlagName>;
 
 /**
- * Finds the protections that were asked for, but that `values` lack. A setting that is not read
- * does no harm if it asks for nothing, or if its flag has the same value anyway.
+ * Finds the protections that were asked for, but that the member would lack. A setting that is not
+ * read does no harm if the member is as well protected without it.
  * @returns a message that names each of them, with its remedy
  */
-export function findLostProtections(values: FlagValues, written: Written): string | undefined {
+export function findLostProtections(inForce: InForce, written: Written): string | undefined {
   const problems = [
-    ...lostFlags(values, written),
-    ...lostVariables(values, written),
-    ...lostKeys(values, written),
+    ...lostFlags(inForce, written),
+    ...lostVariables(inForce, written),
+    ...lostKeys(inForce, written),
   ];
   return problems.length === 0 ? undefined : problems.join("; ");
 }
 
-function lostFlags(values: FlagValues, { file }: Written): string[] {
+function lostFlags(inForce: InForce, { file }: Written): string[] {
   if (file === undefined) return [];
   return flags
-    .filter((flag) => isLost(flag, file.commandLine.value(flag.name), values))
+    .filter((flag) => isLost(flag, file.commandLine.value(flag.name), inForce))
     .map((flag) => besideFile(`--${flag.name}`, flag, file.path));
 }
 
-function lostVariables(values: FlagValues, { env, file }: Written): string[] {
+/** Kubernetes sets these in every pod for each service, such as one named "etcd-discovery". */
+const SERVICE_VARIABLE = /_(SERVICE_HOST|PORT(_.+)?)$/;
+
+function lostVariables(inForce: InForce, { env, file }: Written): string[] {
   return Object.entries(env).flatMap(([variable, text]) => {
     const name = /^(?:etcd|kvorum)_(.+)$/i.exec(variable)?.[1];
-    const flag = name === undefined ? undefined : meantFlag(name);
-    if (flag === undefined || !text || !isTextLost(flag, text, values)) return [];
+    if (name === undefined || !text || SERVICE_VARIABLE.test(variable)) return [];
+    const flag = meantFlag(name);
+    if (flag === undefined || !isTextLost(flag, text, inForce)) return [];
     if (file !== undefined) return besideFile(variable, flag, file.path);
     const [meant] = environmentNames(flag);
     const remedy = flag.fileOnly
@@ -55,13 +67,13 @@ function lostVariables(values: FlagValues, { env, file }: Written): string[] {
   });
 }
 
-function lostKeys(values: FlagValues, { file }: Written): string[] {
+function lostKeys(inForce: InForce, { file }: Written): string[] {
   return (file?.unread ?? []).flatMap(({ keys, text, reason }) => {
     const flag = flagOfKey(keys);
     const isProblem =
       flag === undefined
         ? text !== "false" && keys.some(namesProtection)
-        : isTextLost(flag, text, values);
+        : isTextLost(flag, text, inForce);
     if (text === "" || !isProblem) return [];
     const remedy = flag === undefined ? "correct or remove it" : `write it once, as ${keyOf(flag)}`;
     const what = `the key "${keys.join(".")}" in ${file!.path}`;
@@ -83,31 +95,73 @@ function keyOf(flag: Known): string {
 /** A member that ignores one of these is no less protected. */
 const HARMLESS: ReadonlySet<FlagName> = new Set([
   "audit-log-rotation-config-json",
+  // Simple tokens, the default, expire and are revoked no later than JWTs.
+  "auth-token",
   "client-skip-client-san-verification",
   "cors",
   "discovery-insecure-skip-tls-verify",
   "peer-skip-client-san-verification",
   "self-signed-cert-validity",
+  "tls-max-version",
 ]);
 
 function isProtection({ name, section, yaml }: Known): boolean {
-  return !HARMLESS.has(name) && (section === "Security" || namesProtection(yaml ?? ""));
+  if (HARMLESS.has(name)) return false;
+  const isOfSection = section === "Security" || section === "Auth";
+  return isOfSection || /^(backup|audit)-|\.(secure|auth)\./.test(yaml ?? "");
 }
 
-function isTextLost(flag: Known, text: string, values: FlagValues): boolean {
+function isTextLost(flag: Known, text: string, inForce: InForce): boolean {
   const parsed = parseFlagValue(flag, text);
-  return parsed.kind === "ok" ? isLost(flag, parsed.value, values) : isProtection(flag);
+  if (parsed.kind === "ok") return isLost(flag, parsed.value, inForce);
+  return isProtection(flag) && !isIdle(flag, inForce.values);
 }
 
-function isLost(flag: Known, asked: unknown, values: FlagValues): boolean {
+function isLost(flag: Known, asked: unknown, inForce: InForce): boolean {
   const { name } = flag;
+  const { values } = inForce;
   if (flag.type === "urls" && name.startsWith("listen-")) {
     return (asked as readonly ListenUrl[]).some(usesTls) && !values.urls(name).some(usesTls);
   }
-  // For peers this flag adds nothing to a CA file.
-  if (name === "peer-client-cert-auth" && values.differs("peer-trusted-ca-file")) return false;
   const isValueOf = (some: FlagValues) => isDeepStrictEqual(asked, some.value(name));
-  return isProtection(flag) && !isValueOf(new FlagValues()) && !isValueOf(values);
+  if (isValueOf(new FlagValues()) || isValueOf(values)) return false;
+  switch (name) {
+    case "data-dir":
+      return isDataLost(String(asked), inForce, { isFirstStartLost: !values.differs(name) });
+    case "name":
+      return isDataLost(`${asked}.etcd`, inForce, { isFirstStartLost: false });
+    case "auth-token-ttl":
+      return Number(asked) < values.number(name);
+    case "bcrypt-cost":
+      return Number(asked) > values.number(name);
+    default:
+      return isProtection(flag) && !isIdle(flag, values);
+  }
+}
+
+/** Whether the flag would change nothing, even if it were read. */
+function isIdle({ name }: Known, values: FlagValues): boolean {
+  // A CA file already demands a certificate from each caller.
+  if (name === "client-cert-auth") return values.differs("trusted-ca-file");
+  if (name === "peer-client-cert-auth") return values.differs("peer-trusted-ca-file");
+  if (name.startsWith("discovery-")) return !values.differs("discovery-endpoints");
+  return name.startsWith("backup-") && name !== "backup-url" && !values.differs("backup-url");
+}
+
+/**
+ * Whether the member would begin an empty store, though its data is in `askedDir`. A member that
+ * has always run in another directory goes on there.
+ * @param options.isFirstStartLost also if `askedDir` has no data yet: the default directory is
+ *   rarely on the volume that the user meant
+ */
+function isDataLost(
+  askedDir: string,
+  { values, hasMember }: InForce,
+  options: { readonly isFirstStartLost: boolean },
+): boolean {
+  const usedDir = dataDirOf(values);
+  if (resolve(askedDir) === resolve(usedDir) || hasMember(usedDir)) return false;
+  return options.isFirstStartLost || hasMember(askedDir);
 }
 
 /** The flag that a key stands for, also if it is misspelt or at the wrong level. */
@@ -116,7 +170,7 @@ function flagOfKey(keys: readonly string[]): Known | undefined {
   const exact = flags.find(({ yaml }) => yaml === dotted);
   if (exact !== undefined) return exact;
   const last = dotted.split(".").at(-1)!;
-  if (!/peer.*\./.test(dotted)) return meantFlag(last);
+  if (!/peer.*\./.test(dotted)) return meantFlag(dotted, last);
   const flag = meantFlag(`peer-${last}`, last.replace(/^client/, "peer"), last);
   return flag?.yaml?.startsWith("client-") ? undefined : flag;
 }
@@ -136,11 +190,10 @@ const LONG_NAME_LETTERS = 12;
 
 /**
  * The flag with the first of these names, in any case and with any separators, or else the
- * protection whose name is a typo away. Words alone can't decide for a variable: Kubernetes sets
- * ETCD_BACKUP_PORT in every pod if there is a service "etcd-backup".
+ * protection whose name is a typo away. A shared word is not enough: scripts have their own
+ * variables, such as ETCD_BACKUP_DIR.
  */
 function meantFlag(...names: string[]): Known | undefined {
-  const lettersOf = (text: string) => text.toLowerCase().replace(/[^a-z0-9]/g, "");
   for (const edits of [0, 1, 2]) {
     for (const letters of names.map(lettersOf)) {
       if (edits === 2 && letters.length < LONG_NAME_LETTERS) continue;
