@@ -43,7 +43,8 @@ export {
 export { scrubStore } from "./recovery/scrub-store.js";
 export { Store } from "./store.js";
 export type { StoreOptions } from "./store-options.js";
-export type { RecordSum, StoreCounters, StoreTimings } from "./store-state.js";
+export type { StoreCounters, StoreTimings } from "./store-state.js";
+export { RecordSum } from "./txn/record-sum.js";
 export type { SlicedWrite } from "./txn/sliced-write.js";
 export type { History, Revision, WatchSink } from "./types.js";
 export { type Interval, IntervalTree } from "./watch/interval-tree.js";

@@ -93,6 +93,8 @@ export const limits = {
    * The part of `recentShare` used while nobody watches: enough for a watch that follows a list.
    */
   unwatchedShare: 1 / 8,
+  /** Bytes of records that `RecordSum` gathers. Source: 200 small puts share about eight calls. */
+  sumGatherBytes: 64 * 1024,
   /** Flushed generations that the value cache keeps at most; a bound for idle stores. */
   recentGenerationsMax: 1_024,
   /** The most work units in one time slice of a range; see `rangeFetchUnits`. */

@@ -3,7 +3,8 @@ import type { RecordStore } from "./buffer/record-store.js";
 import type { LeaseAttachments } from "./lease/lease-attachments.js";
 import type { CheckpointOptions } from "./recovery/checkpoint/checkpointer.js";
 import type { RestoreOptions } from "./recovery/restore.js";
-import type { RecordSum, StoreCounters, StoreTimings } from "./store-state.js";
+import type { StoreCounters, StoreTimings } from "./store-state.js";
+import type { RecordSum } from "./txn/record-sum.js";
 import type { WatchSink } from "./types.js";
 
 /** What `Store.open` takes. */

@@ -9,6 +9,7 @@ import type { Pins } from "./pins.js";
 import type { LargeReads } from "./read/large-reads.js";
 import type { RemainingKeyCounts } from "./read/remaining-key-counts.js";
 import type { Slab } from "./record/slab.js";
+import type { RecordSum } from "./txn/record-sum.js";
 import type { StrayRecord, WatchSink } from "./types.js";
 
 /**
@@ -44,15 +45,6 @@ export function noCounts(): StoreCounters {
     compactedRecords: 0,
     lastCompactionMs: 0,
   };
-}
-
-/**
- * A running CRC-32C of the records that writes add, in their order. It is equal on members that
- * have applied the same entries alike. Its owner may set it at any time; a write extends it
- * when it ends.
- */
-export interface RecordSum {
-  value: number;
 }
 
 /** Told how long the store's longer work took, in milliseconds; for the metrics. */

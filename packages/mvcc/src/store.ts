@@ -39,6 +39,7 @@ import { type RestoredStore, restoreStore } from "./recovery/restore.js";
 import type { StoreOptions } from "./store-options.js";
 import { noCounts, readableRevision, type StoreCounters, type StoreState } from "./store-state.js";
 import { KeysDeletion, RangeDeletion } from "./txn/deletions.js";
+import { RecordSum } from "./txn/record-sum.js";
 import { SlicedWrite } from "./txn/sliced-write.js";
 import { TxnApply } from "./txn/txn-apply.js";
 import { TxnRead } from "./txn/txn-read.js";
@@ -100,7 +101,7 @@ export class Store implements WatchSource {
       txnListsBytesMax,
       slab: new Slab(),
       counters,
-      sum: options.sum ?? { value: 0 },
+      sum: options.sum ?? new RecordSum(),
       timings: options.timings,
       pausedWrite: undefined,
       currentRevision: restored.currentRevision,

@@ -5,8 +5,7 @@ import {
   type RawPutResponse,
   type WriteConsumer,
 } from "@kvorum/api";
-import { assert, bytesToLatin1 } from "@kvorum/base";
-import { extendCrc32c } from "@kvorum/base/checksum";
+import { asBuffer, assert, bytesToLatin1 } from "@kvorum/base";
 import { emptyRevision } from "../key-index/found-revision.js";
 import type { KeyRange } from "../key-index/packed/key-tree.js";
 import { type ReplyBudget, replyBudget } from "../read/reply-budget.js";
@@ -34,9 +33,7 @@ export class WriteTransaction {
   readonly #state: StoreState;
   readonly #main: number;
   readonly #keysBefore: number;
-  readonly #sumBefore: number;
-  /** The store's sum with the records so far. */
-  #sum: number;
+  readonly #sumRestarts: number;
   readonly #isWatched: boolean;
   /** Undefined while nobody watches, until the first pause. */
   #events: RevisionEventList | undefined;
@@ -48,8 +45,8 @@ export class WriteTransaction {
     this.#state = state;
     this.#main = state.currentRevision + 1;
     this.#keysBefore = state.index.liveKeys;
-    this.#sumBefore = state.sum.value;
-    this.#sum = this.#sumBefore;
+    this.#sumRestarts = state.sum.restarts;
+    state.sum.beginRevision();
     this.#isWatched = state.watchSink?.isWatched ?? false;
     if (this.#isWatched) this.#events = new RevisionEventList(state, { isWatched: true });
   }
@@ -148,7 +145,8 @@ export class WriteTransaction {
     const state = this.#state;
     const { watchSink, counters, sum, pausedWrite } = state;
     state.currentRevision = this.#main;
-    sum.value = sum.value === this.#sumBefore ? this.#sum : this.#sumFrom(sum.value);
+    if (sum.restarts !== this.#sumRestarts) this.#sumAgain();
+    sum.endRevision();
     if (pausedWrite !== undefined) {
       state.pausedWrite = undefined;
       state.records.releaseCommits();
@@ -162,22 +160,23 @@ export class WriteTransaction {
   }
 
   /** Sums the records again, for an owner that has restarted the sum just before `end`. */
-  #sumFrom(start: number): number {
-    let sum = start;
+  #sumAgain(): void {
+    const { records, sum } = this.#state;
+    sum.beginRevision();
     for (let sub = 0; sub < this.#sub; sub++) {
-      sum = extendCrc32c(this.#state.records.bufferedRecord(this.#main, sub)!, sum);
+      const record = asBuffer(records.bufferedRecord(this.#main, sub)!);
+      sum.add(record, 0, record.length);
     }
-    return sum;
   }
 
   /** Completes a deletion, once the index holds the tombstone at the next sub. */
   #deleted(key: string, lease: bigint): void {
-    const { records, reader, leases } = this.#state;
+    const { records, reader, leases, sum } = this.#state;
     const main = this.#main;
     const sub = this.#sub++;
     const { bytes, start, end } = records.addRecord(main, sub, sizeOfKeyAlone(key), true);
     const keyStart = writeKeyAlone(key, bytes, start);
-    this.#sum = extendCrc32c(bytes, this.#sum, start, end);
+    sum.add(bytes, start, end);
     // This also drops the key's `LiveEntry`, whose row may be reused for another key.
     reader.latest.remove(bytes, keyStart, end);
     if (lease !== 0n) leases.detach({ key, lease });
@@ -185,7 +184,7 @@ export class WriteTransaction {
   }
 
   #put(key: Uint8Array, value: Uint8Array, lease: bigint): void {
-    const { index, records, reader, leases, counters, slab } = this.#state;
+    const { index, records, reader, leases, counters, slab, sum } = this.#state;
     const main = this.#main;
     const sub = this.#sub++;
     // ignore_lease may carry over a lease that is gone: the record names it, nothing is attached.
@@ -199,7 +198,7 @@ export class WriteTransaction {
     const fields = { key, createRevision: created, modRevision: main, version, value, lease };
     const location = records.addRecord(main, sub, sizeOfKeyValue(fields), false);
     writeKeyValue(fields, location.bytes, location.start);
-    this.#sum = extendCrc32c(location.bytes, this.#sum, location.start, location.end);
+    sum.add(location.bytes, location.start, location.end);
     reader.latest.putSought(key, location, outcome.entry);
     counters.puts++;
     counters.putBytes += key.length + value.length;

@@ -1,6 +1,6 @@
 import type { historypb } from "@kvorum/api";
 import type { Clock, LogIndex, MainRevision } from "@kvorum/base";
-import type { RecordSum } from "@kvorum/mvcc";
+import { RecordSum } from "@kvorum/mvcc";
 import type { Entry } from "@kvorum/raft";
 import type { Position } from "../position.js";
 import { type History, HistoryBuilder, type Origin } from "./history.js";
@@ -18,17 +18,20 @@ const SAMPLES = 24;
  */
 export class AppliedHistory {
   /** The store adds each record that it writes to this sum. It restarts at 0 with each term. */
-  readonly sum: RecordSum = { value: 0 };
+  readonly sum = new RecordSum();
   readonly #clock: Clock;
   #builder: HistoryBuilder;
   /** Index 0 marks an unused sample. */
-  readonly #samples = Array.from({ length: SAMPLES }, () => ({ index: 0, sum: 0 }));
+  readonly #samples = Array.from({ length: SAMPLES }, () => ({
+    index: 0,
+    mark: this.sum.createMark(),
+  }));
   #hasNews = false;
 
   constructor(clock: Clock, known: History) {
     this.#clock = clock;
     this.#builder = new HistoryBuilder(known);
-    this.sum.value = this.#builder.open?.sum ?? 0;
+    this.sum.restart(this.#builder.open?.sum ?? 0);
   }
 
   get index(): LogIndex {
@@ -45,7 +48,8 @@ export class AppliedHistory {
    * @param committed as for `HistoryBuilder.build`
    */
   build(committed?: LogIndex): History {
-    this.#closeEntry();
+    this.#takeSample();
+    this.#updateEpoch();
     return this.#builder.build(committed);
   }
 
@@ -54,10 +58,8 @@ export class AppliedHistory {
     const ends = this.build().epochs.flatMap(({ last: index, sum }) =>
       sum === undefined ? [] : [{ index, sum }],
     );
-    return [
-      ...ends,
-      ...this.#samples.filter(({ index }) => index > 0).map((each) => ({ ...each })),
-    ];
+    const used = this.#samples.filter(({ index }) => index > 0);
+    return [...ends, ...used.map(({ index, mark }) => ({ index, sum: this.sum.valueAt(mark) }))];
   }
 
   /**
@@ -65,12 +67,13 @@ export class AppliedHistory {
    * @param revision the store's revision before the entry
    */
   applying(entry: Entry, revision: MainRevision): void {
-    this.#closeEntry();
+    this.#takeSample();
+    if (entry.term !== this.term) this.#updateEpoch();
     if (!this.#builder.append(entry)) return;
     this.#hasNews = true;
     const open = this.#builder.open!;
     if (open.first !== entry.index || !open.isWhole) return;
-    this.sum.value = 0;
+    this.sum.restart(0);
     Object.assign(open, { sum: 0, revision, beganMs: Math.floor(this.#clock.wallMs()) });
   }
 
@@ -84,7 +87,7 @@ export class AppliedHistory {
     else this.#builder.forgetSums();
     this.#builder.moveTo(position);
     this.#builder.origin ??= origin;
-    this.sum.value = this.#builder.open?.sum ?? 0;
+    this.sum.restart(this.#builder.open?.sum ?? 0);
     for (const sample of this.#samples) sample.index = 0;
     this.#hasNews = true;
   }
@@ -105,13 +108,19 @@ export class AppliedHistory {
     return hasNews;
   }
 
-  /** Records the sum after the last applied entry, in its epoch and in its sample. */
-  #closeEntry(): void {
+  /** Marks the sum after the last applied entry. */
+  #takeSample(): void {
     const { open } = this.#builder;
     if (open?.sum === undefined) return;
     const bits = open.last | (1 << (SAMPLES - 1));
     const sample = this.#samples[31 - Math.clz32(bits & -bits)]!;
     sample.index = open.last;
-    sample.sum = open.sum = this.sum.value;
+    this.sum.setMark(sample.mark);
+  }
+
+  /** The open epoch's sum is computed only when it is read, or when the epoch ends. */
+  #updateEpoch(): void {
+    const { open } = this.#builder;
+    if (open?.sum !== undefined) open.sum = this.sum.value;
   }
 }

@@ -12,7 +12,7 @@ function samplesOf(entries: number, wrongAt = 0) {
   const history = new AppliedHistory(new SimulatedClock(), empty);
   for (let index = 1; index <= entries; index++) {
     history.applying(entryOf({ index, term: 2 + Math.floor(index / TERM_ENTRIES) }), index);
-    history.sum.value += index === wrongAt ? 0 : index;
+    history.sum.restart(history.sum.value + (index === wrongAt ? 0 : index));
   }
   return history.samples();
 }
