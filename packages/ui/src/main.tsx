@@ -1,6 +1,7 @@
 import { render } from "preact";
 import { Session, type TabStorage } from "./api/session.js";
 import { clockUntil } from "./browser/browser-clock.js";
+import { ignoreRepeatedInput } from "./browser/repeated-input.js";
 import { tabStorage } from "./browser/tab-storage.js";
 import { Page } from "./page.js";
 import { followPlace } from "./place.js";
@@ -47,6 +48,7 @@ function start(storage: TabStorage): void {
   shell.meetHost().catch(() => undefined);
 }
 
+ignoreRepeatedInput(window);
 start(tabStorage());
 window.addEventListener("pageshow", ({ persisted }) => {
   if (persisted) start(tabStorage());

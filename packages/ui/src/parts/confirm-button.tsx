@@ -34,9 +34,8 @@ export function ConfirmButton(props: ConfirmButtonProps) {
       onKeyDown={({ key }) => {
         if (key === "Escape") isAsking.value = false;
       }}
-      onClick={(event) => {
-        // The second half of a double click has not seen the question.
-        if (event.detail > 1 || isWorking.peek()) return;
+      onClick={() => {
+        if (isWorking.peek()) return;
         if (isAsking.peek()) void confirm();
         isAsking.value = !isAsking.peek();
       }}
