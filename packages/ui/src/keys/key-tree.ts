@@ -1,9 +1,9 @@
 import { computed, type ReadonlySignal, type Signal, signal } from "@preact/signals";
-import { type Bytes, NO_END } from "../api/bytes.js";
+import type { Bytes } from "../api/bytes.js";
 import { type CallError, Code, callErrorOf } from "../api/call-error.js";
 import { keyText } from "../api/key-text.js";
-import type { Store } from "../api/store.js";
-import { type Entry, folderOf, type Level, LevelScan, within } from "./level-scan.js";
+import type { KeyRange, Store } from "../api/store.js";
+import { type Entry, folderOf, LevelScan, rangesWithin } from "./level-scan.js";
 
 /** A line of the tree. `id` is unique among the lines. */
 export type Row = {
@@ -22,18 +22,21 @@ export type Row = {
 
 /** What is known of one level. */
 interface Branch {
-  readonly level: Level;
+  readonly prefix: Bytes;
   readonly entries: Signal<readonly Entry[]>;
   readonly state: Signal<"idle" | "loading" | "over" | CallError>;
-  scan: LevelScan;
+  /** One for each range that has not been read whole, in the order of their keys. */
+  readonly scans: LevelScan[];
 }
 
 export interface TreeOptions {
   readonly separator: Bytes;
   /** 0: the newest. */
   readonly revision: number;
-  /** Where the tree begins; more than one for a user who may read only parts. */
-  readonly roots: readonly Omit<Level, "separator">[];
+  /** The folder at which the tree begins. */
+  readonly prefix: Bytes;
+  /** The keys to show, sorted and disjoint; more than one for a user who may read only parts. */
+  readonly ranges: readonly KeyRange[];
 }
 
 /** Entries that are read at once; a button brings the next. */
@@ -47,36 +50,45 @@ export class KeyTree {
   readonly options: TreeOptions;
   readonly rows: ReadonlySignal<readonly Row[]>;
   readonly #store: Store;
-  readonly #roots: readonly Branch[];
+  readonly #root: Branch;
   readonly #opened = signal<ReadonlyMap<Bytes, Branch>>(new Map());
   readonly #aborter = new AbortController();
 
   constructor(store: Store, options: TreeOptions) {
     this.#store = store;
     this.options = options;
-    this.#roots = options.roots.map((root) => this.#branch(root));
+    this.#root = this.#branch(options.prefix);
     this.rows = computed(() => {
       const rows: Row[] = [];
-      for (const root of this.#roots) this.#addRows(root, 1, rows);
+      this.#addRows(this.#root, 1, rows);
       return rows;
     });
   }
 
-  /** Reads the first entries. */
-  async start(): Promise<void> {
-    await Promise.all(this.#roots.map((root) => this.more(root)));
+  /**
+   * Reads the first entries, and opens the folders that are open in `shown`. If both trees show the
+   * same keys, each level is read as far as it was there, so that the user's place remains.
+   */
+  async start(shown: KeyTree): Promise<void> {
+    const isSame = JSON.stringify(shown.options) === JSON.stringify(this.options);
+    const extentOf = ({ entries }: Branch) =>
+      Math.max(PAGE_ENTRIES, isSame ? entries.peek().length : 0);
+    const hasSameFolders = shown.options.separator === this.options.separator;
+    const opened = hasSameFolders ? [...shown.#opened.peek().values()] : [];
+    await Promise.all([
+      this.more(this.#root, extentOf(shown.#root)),
+      ...opened.map((branch) => this.open(branch.prefix, extentOf(branch))),
+    ]);
   }
 
   /** Whether the cluster lets the user read nothing of this. */
   get isDenied(): boolean {
-    return this.#roots.some(({ state }) => {
-      const { value } = state;
-      return typeof value !== "string" && value.code === Code.permissionDenied;
-    });
+    const state = this.#root.state.value;
+    return typeof state !== "string" && state.code === Code.permissionDenied;
   }
 
   get isEmpty(): boolean {
-    return this.#roots.every(({ entries }) => entries.value.length === 0);
+    return this.#root.entries.value.length === 0;
   }
 
   /** Ends what is still being read. */
@@ -88,28 +100,18 @@ export class KeyTree {
     return this.#opened.value.has(prefix);
   }
 
-  /** Outer ones first, so that they can be opened again in this order. */
-  openPrefixes(): Bytes[] {
-    return [...this.#opened.peek().keys()].sort();
-  }
-
-  async open(prefix: Bytes): Promise<void> {
-    if (this.isOpen(prefix)) return;
-    const range = this.#roots
-      .filter(({ level }) => prefix.startsWith(level.prefix))
-      .map(({ level }) => within(level, prefix))
-      .find(({ start, end }) => end === NO_END || start < end);
-    if (range === undefined) return;
-    const branch = this.#branch({ prefix, ...range });
+  async open(prefix: Bytes, entriesMin = PAGE_ENTRIES): Promise<void> {
+    if (this.isOpen(prefix) || !prefix.startsWith(this.options.prefix)) return;
+    const branch = this.#branch(prefix);
+    if (branch.scans.length === 0) return;
     this.#opened.value = new Map(this.#opened.value).set(prefix, branch);
-    await this.more(branch);
+    await this.more(branch, entriesMin);
   }
 
   /** Opens the folders that lead to a key. */
   reveal(key: Bytes): void {
     const { separator } = this.options;
-    const root = this.#roots.find(({ level }) => key.startsWith(level.prefix));
-    let prefix = root === undefined ? undefined : folderOf(key, root.level);
+    let prefix = key.startsWith(this.options.prefix) ? folderOf(key, this.options) : undefined;
     while (prefix !== undefined) {
       void this.open(prefix);
       prefix = folderOf(key, { prefix, separator });
@@ -126,11 +128,11 @@ export class KeyTree {
   async more(branch: Branch, entriesMin = PAGE_ENTRIES): Promise<void> {
     if (branch.state.value === "loading") return;
     branch.state.value = "loading";
-    const { scan } = branch;
+    const { scans, entries } = branch;
     const { revision } = this.options;
-    const wanted = branch.entries.value.length + entriesMin;
+    const wanted = entries.value.length + entriesMin;
     try {
-      while (!scan.isOver && branch.entries.value.length < wanted) {
+      for (let scan = scans[0]; scan && entries.value.length < wanted; scan = scans[0]) {
         const { keys, countOf } = scan.step();
         const answer = await this.#store.keys(keys, {
           revision,
@@ -138,22 +140,31 @@ export class KeyTree {
           ...(countOf === undefined ? {} : { countOf }),
         });
         const found = scan.take(answer, answer.count);
-        if (found.length > 0) branch.entries.value = [...branch.entries.value, ...found];
+        if (found.length > 0) entries.value = joined(entries.value, found);
+        if (scan.isOver) scans.shift();
       }
-      branch.state.value = scan.isOver ? "over" : "idle";
+      branch.state.value = scans.length === 0 ? "over" : "idle";
     } catch (error) {
       branch.state.value = callErrorOf(error);
     }
   }
 
-  #branch(root: Omit<Level, "separator">): Branch {
-    const level = { ...root, separator: this.options.separator };
-    return { level, entries: signal([]), state: signal("idle"), scan: new LevelScan(level) };
+  #branch(prefix: Bytes): Branch {
+    const { separator, ranges } = this.options;
+    const scans = rangesWithin(ranges, prefix).map(
+      (range) => new LevelScan({ ...range, prefix, separator }),
+    );
+    return {
+      prefix,
+      scans,
+      entries: signal([]),
+      state: signal(scans.length > 0 ? "idle" : "over"),
+    };
   }
 
   #addRows(branch: Branch, depth: number, rows: Row[]): void {
     // Only what is below another folder is named without it.
-    const folder = branch.level.prefix;
+    const folder = branch.prefix;
     const cut = depth === 1 ? 0 : folder.length;
     for (const [i, entry] of branch.entries.value.entries()) {
       const place = { depth, folder, position: i + 1 };
@@ -171,9 +182,18 @@ export class KeyTree {
     }
     const state = branch.state.value;
     const last = { branch, depth, folder, position: branch.entries.value.length + 1 };
-    const id = `-${depth}${branch.level.start}`;
+    const id = `-${depth}${folder}`;
     if (state === "idle") rows.push({ kind: "more", id, ...last });
     else if (state === "loading") rows.push({ kind: "loading", id, ...last });
     else if (state !== "over") rows.push({ kind: "failed", id, error: state, ...last });
   }
+}
+
+/** A folder that spans two ranges is the last entry of one and the first of the next. */
+function joined(entries: readonly Entry[], found: readonly Entry[]): Entry[] {
+  const [last, first] = [entries.at(-1), found[0]];
+  if (last?.kind !== "folder" || first?.kind !== "folder" || last.prefix !== first.prefix) {
+    return [...entries, ...found];
+  }
+  return [...entries.slice(0, -1), { ...last, count: last.count + first.count }, ...found.slice(1)];
 }

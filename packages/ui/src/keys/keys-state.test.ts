@@ -4,20 +4,32 @@ import { prefixEnd } from "../api/bytes.js";
 import { CallError, Code } from "../api/call-error.js";
 import type { Diagnostics } from "../api/diagnostics.js";
 import type { GuardedWrites } from "../api/guarded-writes.js";
-import type { KeysRequest, KeyValue, Store } from "../api/store.js";
+import type { KeyRange, KeysRequest, KeyValue, Store } from "../api/store.js";
 import { KeysState } from "./keys-state.js";
 
-const KEYS = ["a1", "b1", "c1"].map((key) => ({ key }) as KeyValue);
+type Allowed = string | KeyRange;
 
 /** The page of a user who may read `user.prefixes`; undefined: all keys. */
-function pageOf(user: { prefixes: readonly string[] | undefined }) {
-  const allowed = () => user.prefixes?.map((start) => ({ start, end: prefixEnd(start) }));
-  const keys = async ({ start, end }: KeysRequest) => {
-    if (allowed()?.some((range) => range.start === start && range.end === end) === false) {
+function pageOf(user: { prefixes: readonly Allowed[] | undefined }, names = ["a1", "b1", "c1"]) {
+  const allowed = () =>
+    user.prefixes?.map((one) =>
+      typeof one === "string" ? { start: one, end: prefixEnd(one) } : one,
+    );
+  const read = ({ start, end }: KeyRange) => {
+    const isInside = (range: KeyRange) => range.start <= start && end !== "\0" && end <= range.end;
+    if (allowed()?.some(isInside) === false) {
       throw new CallError(Code.permissionDenied, "permission denied");
     }
-    const found = KEYS.filter(({ key }) => key >= start && (end === "\0" || key < end));
-    return { keys: found, hasMore: false, revision: 1, count: 0 };
+    return names.filter((key) => key >= start && (end === "\0" || key < end));
+  };
+  const keys = async (request: KeysRequest, { countOf }: { countOf?: KeyRange } = {}) => {
+    const found = read(request);
+    return {
+      keys: found.slice(0, request.limit).map((key) => ({ key }) as KeyValue),
+      hasMore: found.length > request.limit,
+      revision: 1,
+      count: countOf === undefined ? 0 : read(countOf).length,
+    };
   };
   const state = new KeysState({
     clock: new SimulatedClock(),
@@ -61,4 +73,43 @@ test.each(["5x", "-1", "99999999999999999999"])("nothing is read at revision %s"
   await state.searchAnywhere();
   expect(tree.value).toBe(before);
   expect(state.partSearch.value).toBeUndefined();
+});
+
+const numbered = (prefix: string, count: number) =>
+  Array.from({ length: count }, (_, i) => `${prefix}${String(i).padStart(4, "0")}`);
+
+test("several permission ranges show each folder once, and lead to every key", async () => {
+  const readable = [...numbered("/app/a/", 40), "/app/k", ...numbered("/app/m/", 40), "/web/x/1"];
+  const prefixes = [
+    { start: "/app/a", end: "/app/c" },
+    { start: "/app/k", end: "/app/k\0" },
+    { start: "/app/m/0000", end: "/app/m/0020" },
+    { start: "/app/m/0020", end: "/app/n" },
+    "/web/x/",
+  ];
+  const { state, rows } = pageOf({ prefixes }, [...readable, "/app/d", "/web/y"].sort());
+  await state.refresh();
+  await expect.poll(rows).toEqual(["folder", "folder"]);
+  const tree = state.tree.value;
+  expect(tree.rows.value).toMatchObject([
+    { label: "/app/", count: 81 },
+    { label: "/web/", count: 1 },
+  ]);
+  for (const key of readable) tree.reveal(key);
+  await expect.poll(() => rows().filter((row) => row !== "folder")).toEqual(readable);
+});
+
+test.each(["", "big/"])("a save keeps all the rows that were read of %o", async (folder) => {
+  const names = numbered(folder, 2_000);
+  const { state, rows } = pageOf({ prefixes: undefined }, names);
+  await state.refresh();
+  state.tree.value.reveal(names[0]!);
+  await expect.poll(() => rows().at(-1)).toBe("more");
+  const shown = state.tree.value;
+  const last = shown.rows.value.at(-1)!;
+  if (last.kind === "more") await shown.more(last.branch);
+  const before = rows();
+  state.noteChange(names[500]!);
+  await expect.poll(() => state.tree.value !== shown).toBe(true);
+  expect(rows().length).toBe(before.length);
 });

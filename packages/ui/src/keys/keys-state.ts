@@ -1,7 +1,7 @@
 import type { Clock, Timer } from "@kvorum/base";
 import { computed, type Signal, signal } from "@preact/signals";
 import { prefixOfRange } from "../access/permission-range.js";
-import { type Bytes, bytesOfText, NO_END, prefixEnd } from "../api/bytes.js";
+import { type Bytes, bytesOfText, NO_END } from "../api/bytes.js";
 import { CallError, Code } from "../api/call-error.js";
 import type { Diagnostics } from "../api/diagnostics.js";
 import type { GuardedWrites } from "../api/guarded-writes.js";
@@ -13,6 +13,7 @@ import { TreeSizes } from "../usage/tree-sizes.js";
 import type { Draft } from "./draft.js";
 import { Drafts } from "./drafts.js";
 import { KeyTree, type TreeOptions } from "./key-tree.js";
+import { commonLength, rangesWithin } from "./level-scan.js";
 
 const TYPING_PAUSE_MS = 150;
 const ALL_KEYS: KeyRange = { start: "\0", end: NO_END };
@@ -172,9 +173,7 @@ export class KeysState {
     this.#coming?.stop();
     const tree = new KeyTree(this.#store, this.#options(revision));
     this.#coming = tree;
-    const isSameTree = shown.options.separator === tree.options.separator;
-    const opened = isSameTree ? shown.openPrefixes() : [];
-    const ready = Promise.all([tree.start(), ...opened.map((prefix) => tree.open(prefix))]);
+    const ready = tree.start(shown);
     if (shown.isEmpty) this.#show(tree);
     this.isReading.value = true;
     void ready.then(async () => {
@@ -214,24 +213,11 @@ export class KeysState {
   #options(revision: number): TreeOptions {
     const separator = bytesOfText(this.separator.peek());
     const typed = bytesOfKeyText(this.search.peek());
-    const ranges = this.#allowed ?? [ALL_KEYS];
-    return {
-      separator,
-      revision,
-      roots: ranges.flatMap((range) => rootOf(range, typed, separator)),
-    };
+    const ranges = rangesWithin(this.#allowed ?? [ALL_KEYS], typed);
+    // The tree begins at the last folder that all its keys share.
+    const [first = "", ...others] = ranges.map(prefixOfRange);
+    const common = others.reduce((a, b) => a.slice(0, commonLength(a, b)), first);
+    const prefix = this.folderOf(common.length > typed.length ? common : typed);
+    return { separator, revision, prefix, ranges };
   }
-}
-
-/** The part of a range that begins with what was typed, split where its last folder ends. */
-function rootOf(range: KeyRange, typed: Bytes, separator: Bytes): TreeOptions["roots"] {
-  const start = typed > range.start ? typed : range.start;
-  const typedEnd = typed === "" ? NO_END : prefixEnd(typed);
-  const end =
-    range.end === NO_END || (typedEnd !== NO_END && typedEnd < range.end) ? typedEnd : range.end;
-  if (end !== NO_END && start >= end) return [];
-  const common = prefixOfRange(range);
-  const known = common.length > typed.length ? common : typed;
-  const at = separator === "" ? -1 : known.lastIndexOf(separator);
-  return [{ prefix: at < 0 ? "" : known.slice(0, at + separator.length), start, end }];
 }

@@ -71,7 +71,10 @@ export class LevelScan {
     const { end } = this.#reach();
     return {
       // Once the last folder has been passed, only its count is missing.
-      keys: { start: this.#at, end: this.#isOver ? `${this.#at}\0` : end, limit: this.#limit },
+      // The request stays within the level all the same, since the user may read nothing beyond it.
+      keys: this.#isOver
+        ? { start: this.#level.start, end: `${this.#level.start}\0`, limit: 1 }
+        : { start: this.#at, end, limit: this.#limit },
       countOf: this.#open === undefined ? undefined : within(this.#level, this.#open),
     };
   }
@@ -168,8 +171,15 @@ export function folderOf(
   return end < 0 ? undefined : key.slice(0, end + separator.length);
 }
 
+/** The parts of the ranges that begin with `prefix`. */
+export function rangesWithin(ranges: readonly KeyRange[], prefix: Bytes): KeyRange[] {
+  return ranges
+    .map((range) => within(range, prefix))
+    .filter(({ start, end }) => end === NO_END || start < end);
+}
+
 /** The part of the level that begins with `prefix`. */
-export function within({ start, end }: KeyRange, prefix: Bytes): KeyRange {
+function within({ start, end }: KeyRange, prefix: Bytes): KeyRange {
   const first = prefix > start ? prefix : start;
   return { start: first, end: earlierEnd(prefixEnd(prefix), end) };
 }
@@ -185,7 +195,7 @@ function nextOf(text: Bytes): Bytes {
   return last < 0xff ? text.slice(0, -1) + String.fromCharCode(last + 1) : text;
 }
 
-function commonLength(a: Bytes, b: Bytes): number {
+export function commonLength(a: Bytes, b: Bytes): number {
   let length = 0;
   while (length < a.length && a[length] === b[length]) length++;
   return length;
