@@ -1,7 +1,7 @@
 import type { Browser, Locator, Page, Route } from "playwright-core";
 import { afterAll, afterEach, beforeAll, expect } from "vitest";
 import { testUnless } from "../support/skip.js";
-import { type PageCluster, put, startEngines, textAt } from "./page-clusters.js";
+import { base64, type PageCluster, put, startEngines, textAt } from "./page-clusters.js";
 import { launchBrowser, noBrowser } from "./support.js";
 
 /** What is typed, and the focus, while answers are slow or lost and the user goes on. */
@@ -138,8 +138,12 @@ inBrowser("a slow read after a save does not offer the old value", async () => {
   await openAt("stale");
   await button("Edit").click();
   await type("second");
-  const release = await hold("kv/range");
+  const releaseWrite = await hold("kv/txn");
+  const written = page.waitForRequest("**/v3/kv/txn");
   await button("Save").click();
+  await written;
+  const release = await hold("kv/range");
+  releaseWrite();
   await page.getByText("Saved.").waitFor();
   expect(await paneText()).not.toContain("first");
   release();
@@ -320,4 +324,81 @@ inBrowser("Escape closes the question before the delete of a role", async () => 
   await button("Delete …").last().press("Enter");
   await button("Really delete kept").press("Escape");
   await expect.poll(() => button("Really delete kept").count()).toBe(0);
+});
+
+/** Gives `next` the place of `first`, which is where a repeated click lands. */
+async function clickAgain(first: Locator, next: Locator): Promise<void> {
+  const { x, y, width, height } = (await first.boundingBox())!;
+  await page.mouse.click(x + width / 2, y + height / 2);
+  await next.evaluate(
+    (element, box) => Object.assign(element.style, { position: "fixed", zIndex: "9", ...box }),
+    { left: `${x}px`, top: `${y}px`, width: `${width}px`, height: `${height}px` },
+  );
+  await page.mouse.down({ clickCount: 2 });
+  await page.mouse.up({ clickCount: 2 });
+  await nextFrame();
+}
+
+/** Stops the page's clock, so that however busy the machine is, every repetition is a quick one. */
+const stopTime = () =>
+  page.evaluate(`performance.now = () => 1;
+    Object.defineProperty(Event.prototype, "timeStamp", { get: () => 1, configurable: true });`);
+
+inBrowser("a double click answers no question that its first click has raised", async () => {
+  await openAt("clicked");
+  await button("Edit").click();
+  await type("mine");
+  await put(cluster, "clicked", "theirs");
+  await stopTime();
+  await clickAgain(button("Save"), button("Overwrite with mine"));
+  expect(await paneText()).toContain("Somebody changed this key");
+  await button("Overwrite with mine").evaluate((element) => element.removeAttribute("style"));
+  await clickAgain(button("Keep editing"), button("Discard"));
+  expect(await editor().allInnerTexts()).toEqual(["mine"]);
+  expect(await textAt(cluster, "clicked")).toBe("theirs");
+});
+
+inBrowser("Enter answers a new question only after a pause, and never while held", async () => {
+  await openAt("entered");
+  await button("Delete …").click();
+  await put(cluster, "entered", "theirs");
+  await stopTime();
+  await button("Delete").press("Enter");
+  await button("Delete anyway").waitFor();
+  const passTime = (ms: number) =>
+    page.evaluate(`Object.defineProperty(Event.prototype, "timeStamp", { get: () => ${ms} })`);
+  await page.keyboard.down("Enter");
+  await passTime(1_000);
+  await page.keyboard.down("Enter");
+  await page.keyboard.up("Enter");
+  await nextFrame();
+  expect(await button("Delete anyway").count()).toBe(1);
+  expect(await textAt(cluster, "entered")).toBe("theirs");
+  await passTime(2_000);
+  await page.keyboard.press("Enter");
+  await page.getByText("Deleted.").waitFor();
+});
+
+inBrowser("Enter twice does not confirm the delete of a role", async () => {
+  await cluster.call("auth/role/add", { name: "twice" });
+  await newTab();
+  await cluster.open(page, "/users");
+  await page.getByText("twice").last().waitFor();
+  await stopTime();
+  await button("Delete …").last().press("Enter");
+  await page.keyboard.press("Enter");
+  await nextFrame();
+  expect(await button("Really delete twice").count()).toBe(1);
+});
+
+inBrowser("a conflict and the form both show a lease that the key has got meanwhile", async () => {
+  await openAt("leased");
+  await button("Edit").click();
+  await type("mine");
+  await cluster.call("lease/grant", { ID: 0xabc, TTL: 600 });
+  await cluster.call("kv/put", { key: base64("leased"), lease: 0xabc });
+  await button("Save").click();
+  await expect.poll(paneText).toMatch(/has the lease 0*abc. If you overwrite it, it keeps/);
+  await button("Keep editing").press("Enter");
+  await expect.poll(paneText).toMatch(/keeps its lease 0*abc/);
 });

@@ -1,11 +1,12 @@
 import { type Bytes, bytesToBase64 } from "./bytes.js";
+import { Code, callErrorOf } from "./call-error.js";
 import type { Gateway } from "./gateway.js";
-import type { Compare, RequestOp, TxnResponse } from "./messages.js";
+import type { Compare, RangeResponse, RequestOp, TxnResponse } from "./messages.js";
 import { type KeyValue, keyValueOf } from "./store.js";
 
 /** The result of a write: done, or rejected because the key has changed since it was read. */
 export type WriteResult =
-  | { readonly isDone: true; readonly revision: number }
+  | { readonly isDone: true; readonly revision: number; readonly lease: string }
   | { readonly isDone: false; readonly current: KeyValue | undefined };
 
 export interface PutRequest {
@@ -13,13 +14,25 @@ export interface PutRequest {
   readonly value: Bytes;
   /** What the writer saw; undefined: no such key. */
   readonly seen: KeyValue | undefined;
-  /** The key's TTL in seconds. With 0, a new key never expires and an old one keeps its lease. */
+  /** The TTL in seconds of a new lease for the key; 0: none is granted. */
   readonly ttlSeconds?: number;
   /** The id of an existing lease for the key, unless `ttlSeconds` asks for a new one; "0": none. */
   readonly lease?: string;
 }
 
-/** Writes that never overwrite an unseen change: each compares the key with what its writer saw. */
+/** After these errors a write is no longer in flight. After a timeout it may still be applied. */
+const REFUSALS: readonly number[] = [
+  Code.invalidArgument,
+  Code.permissionDenied,
+  Code.resourceExhausted,
+  Code.failedPrecondition,
+];
+
+/**
+ * Writes that never overwrite an unseen change. Each first reads the key and compares it with what
+ * its writer saw, because a revision may name another version after a restore. The transaction then
+ * compares only the revision: with the old value in it, a large key would exceed the request limit.
+ */
 export class GuardedWrites {
   readonly #gateway: Pick<Gateway, "call">;
 
@@ -27,26 +40,38 @@ export class GuardedWrites {
     this.#gateway = gateway;
   }
 
-  async put({
-    key,
-    value,
-    seen,
-    ttlSeconds = 0,
-    lease: given = "0",
-  }: PutRequest): Promise<WriteResult> {
-    const granted = ttlSeconds > 0 ? await this.#grant(ttlSeconds) : undefined;
-    const lease = granted ?? given;
-    const put = { key: bytesToBase64(key), value: bytesToBase64(value) };
-    const withLease =
-      lease !== "0" ? { ...put, lease } : { ...put, ...(seen && { ignore_lease: true }) };
-    const result = await this.#write(key, seen, { request_put: withLease });
-    if (!result.isDone && granted !== undefined)
-      await this.#gateway.call("lease/revoke", { ID: granted });
-    return result;
+  async put({ key, value, seen, ttlSeconds = 0, lease = "0" }: PutRequest): Promise<WriteResult> {
+    const current = await this.#read(key);
+    if (!isSameVersion(current, seen)) return { isDone: false, current };
+    const putWith = async (id: string): Promise<WriteResult> => {
+      const put = { key: bytesToBase64(key), value: bytesToBase64(value) };
+      // Naming a lease needs the permission to write all its keys, and keeping one doesn't.
+      const leased = id === "0" ? {} : id === seen?.lease ? { ignore_lease: true } : { lease: id };
+      const result = await this.#write(key, seen, { request_put: { ...put, ...leased } });
+      return result.isDone ? { ...result, lease: id } : result;
+    };
+    if (ttlSeconds === 0) return putWith(lease);
+    const granted = await this.#grant(ttlSeconds);
+    try {
+      const result = await putWith(granted);
+      if (!result.isDone) await this.#revokeUnused(granted, key);
+      return result;
+    } catch (error) {
+      if (REFUSALS.includes(callErrorOf(error).code)) await this.#revokeUnused(granted, key);
+      throw error;
+    }
   }
 
-  delete(seen: KeyValue): Promise<WriteResult> {
+  async delete(seen: KeyValue): Promise<WriteResult> {
+    const current = await this.#read(seen.key);
+    if (!isSameVersion(current, seen)) return { isDone: false, current };
     return this.#write(seen.key, seen, { request_delete_range: { key: bytesToBase64(seen.key) } });
+  }
+
+  async #read(key: Bytes): Promise<KeyValue | undefined> {
+    const request = { key: bytesToBase64(key) };
+    const { kvs } = await this.#gateway.call<RangeResponse>("kv/range", request);
+    return kvs?.[0] && keyValueOf(kvs[0]);
   }
 
   async #write(key: Bytes, seen: KeyValue | undefined, write: RequestOp): Promise<WriteResult> {
@@ -61,7 +86,7 @@ export class GuardedWrites {
       failure: [{ request_range: { key: base64 } }],
     });
     if (answer.succeeded === true) {
-      return { isDone: true, revision: Number(answer.header?.revision ?? 0) };
+      return { isDone: true, revision: Number(answer.header?.revision ?? 0), lease: "0" };
     }
     const found = answer.responses?.[0]?.response_range?.kvs?.[0];
     return { isDone: false, current: found === undefined ? undefined : keyValueOf(found) };
@@ -73,4 +98,18 @@ export class GuardedWrites {
     });
     return ID;
   }
+
+  async #revokeUnused(lease: string, key: Bytes): Promise<void> {
+    try {
+      // etcd stores the put that exceeds its quota, although it reports an error.
+      if ((await this.#read(key))?.lease === lease) return;
+      await this.#gateway.call("lease/revoke", { ID: lease });
+    } catch {
+      // The user needs the outcome of the write, and the lease expires by itself.
+    }
+  }
+}
+
+function isSameVersion(a: KeyValue | undefined, b: KeyValue | undefined): boolean {
+  return a?.modRevision === b?.modRevision && a?.value === b?.value && a?.lease === b?.lease;
 }

@@ -1,4 +1,5 @@
 import type { KeyValue } from "../api/store.js";
+import { idText } from "../parts/number-text.js";
 import { Difference } from "../values/difference.js";
 import type { Draft } from "./draft.js";
 import { keepFocusInPane } from "./keep-focus-in-pane.js";
@@ -14,21 +15,31 @@ export interface ConflictProps {
 
 /** Shows a write conflict: both values, and a choice between them. */
 export function Conflict({ draft, current, onDiscard, onKeep }: ConflictProps) {
-  const isNew = draft.seen.value === undefined;
+  const seen = draft.seen.value;
   const what =
     current === "deleted"
       ? "Somebody deleted this key meanwhile."
-      : isNew
+      : seen === undefined
         ? "There is such a key already."
-        : `Somebody changed this key meanwhile, at revision ${current.modRevision}.`;
+        : current.modRevision > seen.modRevision
+          ? `Somebody changed this key meanwhile, at revision ${current.modRevision}.`
+          : "The cluster was restored or replaced meanwhile, and this key has changed.";
   return (
     <div class="conflict" ref={keepFocusInPane} role="alert">
       <p>
         <strong>{what}</strong> Nothing was saved, and your text is still here.
       </p>
-      {current === "deleted" && draft.seen.value?.lease !== "0" && draft.ttlSeconds.value === "" ? (
+      {current === "deleted" && draft.keptLeaseOf(seen) !== undefined ? (
         <p class="warning">It had a lease. Saved again, it gets that lease back if it can.</p>
       ) : null}
+      {current === "deleted" || current.lease === "0" ? null : (
+        <p class="warning">
+          The key has the lease {idText(current.lease)}.{" "}
+          {draft.keptLeaseOf(current) === undefined
+            ? "If you overwrite it, it loses that lease, and expires as your form said."
+            : "If you overwrite it, it keeps that lease, and your text ends with it."}
+        </p>
+      )}
       <h2>From what the key is now to your text</h2>
       <Difference before={current === "deleted" ? "" : current.value} after={draft.value ?? ""} />
       <p class="actions">

@@ -1,7 +1,7 @@
 import { useComputed, useSignal } from "@preact/signals";
 import { useLayoutEffect, useRef } from "preact/hooks";
 import { Failure } from "../parts/failure.js";
-import { idText } from "../parts/number-text.js";
+import { idText, parseInteger } from "../parts/number-text.js";
 import { IntegerField, TextField } from "../parts/text-field.js";
 import { Editor } from "../values/editor.js";
 import { jsonPieces } from "../values/json-pieces.js";
@@ -88,6 +88,14 @@ export function DraftForm({ draft, isUnnamed = false, onSaved, onDiscard }: Draf
 }
 
 function LeaseNote({ draft }: { readonly draft: Draft }) {
+  const seen = draft.seen.value;
+  const kept = draft.keptLeaseOf(seen);
+  if (kept !== undefined)
+    return <p class="note">The key keeps its lease {idText(kept)}, and ends with it.</p>;
+  const ttlSeconds = parseInteger(draft.ttlSeconds.value);
+  // After a conflict, the field for the time is gone.
+  if (seen !== undefined && ttlSeconds)
+    return <p class="note">The key gets a new lease, and expires after {ttlSeconds} s.</p>;
   const lease = draft.leaseToRestore;
   if (lease === undefined) return null;
   const id = idText(lease.id);

@@ -34,6 +34,8 @@ export class Draft {
   readonly #seen = signal<KeyValue | undefined>(undefined);
   readonly #writes: GuardedWrites;
   readonly #firstName: string;
+  /** False once the form has offered a new key's fields, which then say when the key expires. */
+  #keepsLease: boolean;
   /** Writes whose call failed since the last answer. The cluster may have done one all the same. */
   #unanswered: readonly Required<PutRequest>[] = [];
 
@@ -52,6 +54,7 @@ export class Draft {
     const seen = typeof from === "string" ? undefined : from;
     this.isHex = plainTextOf(value) === undefined;
     this.#seen.value = seen;
+    this.#keepsLease = seen !== undefined;
     this.name.value = keyText(seen?.key ?? (from as Bytes));
     this.#firstName = this.name.peek();
     this.text.value = textOfValue(value);
@@ -72,9 +75,14 @@ export class Draft {
     return this.isHex ? bytesOfHex(this.text.value) : bytesOfText(this.text.value);
   }
 
-  /** The former lease, unless the key has a lease now or is to get a new one. */
+  /** The id of the lease that the key keeps if the draft replaces `kv`; undefined: none. */
+  keptLeaseOf(kv: KeyValue | undefined): string | undefined {
+    return this.#keepsLease && kv?.lease !== "0" ? kv?.lease : undefined;
+  }
+
+  /** The former lease, unless the key keeps a lease or is to get a new one. */
   get leaseToRestore(): FormerLease | undefined {
-    const hasLease = (this.#seen.value?.lease ?? "0") !== "0";
+    const hasLease = this.keptLeaseOf(this.#seen.value) !== undefined;
     return hasLease || parseInteger(this.ttlSeconds.value) ? undefined : this.formerLease.value;
   }
 
@@ -85,9 +93,9 @@ export class Draft {
     this.isSaving.value = true;
     this.error.value = undefined;
     const former = this.leaseToRestore;
-    const lease = former?.hasEnded === false ? former.id : "0";
+    const seen = this.#seen.peek();
+    const lease = this.keptLeaseOf(seen) ?? (former?.hasEnded === false ? former.id : "0");
     try {
-      const seen = this.#seen.peek();
       const typed = this.ttlSeconds.peek();
       const ttlSeconds = parseInteger(typed);
       if (ttlSeconds === undefined) {
@@ -101,11 +109,17 @@ export class Draft {
       if (seen === undefined || this.value === value) return true;
       // More was typed meanwhile. It is now a change of what has just been saved.
       const version = seen.version + 1;
-      this.#seen.value = { ...seen, value, modRevision: result.revision, version };
+      this.#seen.value = {
+        ...seen,
+        value,
+        modRevision: result.revision,
+        version,
+        lease: result.lease,
+      };
       return false;
     } catch (error) {
       this.error.value = callErrorOf(error);
-      if (lease !== "0" && isLeaseNotFound(error)) {
+      if (lease === former?.id && isLeaseNotFound(error)) {
         this.formerLease.value = { id: lease, hasEnded: true };
       }
       return false;
@@ -125,8 +139,11 @@ export class Draft {
     const current = this.conflict.peek();
     if (current === undefined) return;
     this.name.value = keyText(this.key);
-    const id = this.#seen.peek()?.lease ?? "0";
-    if (current === "deleted" && id !== "0") this.formerLease.value = { id, hasEnded: false };
+    if (current === "deleted") {
+      const id = this.keptLeaseOf(this.#seen.peek());
+      if (id !== undefined) this.formerLease.value = { id, hasEnded: false };
+      this.#keepsLease = false;
+    }
     this.#seen.value = current === "deleted" ? undefined : current;
     this.conflict.value = undefined;
   }
@@ -142,7 +159,7 @@ export class Draft {
     if (current !== undefined && earlier.some(isOwn)) {
       result =
         current.value === request.value
-          ? { isDone: true, revision: current.modRevision }
+          ? { isDone: true, revision: current.modRevision, lease: current.lease }
           : await this.#writes.put({ ...request, seen: current });
     }
     this.#unanswered = [];
@@ -152,6 +169,5 @@ export class Draft {
 
 function isResultOf(kv: KeyValue | undefined, sent: Required<PutRequest>): boolean {
   if (kv?.key !== sent.key || kv.value !== sent.value) return false;
-  if (sent.lease !== "0") return kv.lease === sent.lease;
-  return sent.ttlSeconds === 0 || kv.lease !== "0";
+  return sent.ttlSeconds === 0 ? kv.lease === sent.lease : kv.lease !== "0";
 }
