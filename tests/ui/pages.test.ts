@@ -190,6 +190,8 @@ describe.each([
       .locator("details", { hasText: "1 key to delete" })
       .getByText("/undo/new\\x20")
       .waitFor();
+    await page.getByText("now no key → then old a").click();
+    await page.locator(".difference .added").getByText("old a").waitFor();
     await put(cluster, "/undo/b", "theirs");
     await button("Revert 3 keys …").click();
     await page.getByRole("button", { name: "Really" }).click();

@@ -6,6 +6,7 @@ export { type KeySpan, type PageReader, readKeys, type StoredKey } from "./read-
 export {
   Revert,
   type RevertAction,
+  type RevertChange,
   type RevertPlan,
   type RevertProblem,
   type RevertProgress,

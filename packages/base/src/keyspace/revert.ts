@@ -21,6 +21,12 @@ export interface RevertWrite {
   readonly old: StoredKey | undefined;
 }
 
+/** A key that differs. Its values are views of a page, so a caller copies what it keeps. */
+export interface RevertChange extends RevertWrite {
+  /** The key as of the plan; undefined if it didn't exist. */
+  readonly planned: StoredKey | undefined;
+}
+
 export type WriteOutcome =
   | { readonly kind: "written"; readonly revision: number }
   /** The present state of each key, in the order of the writes. */
@@ -99,14 +105,16 @@ export class Revert {
   }
 
   /** Reports each key that differs, in order. Writes nothing. */
-  async plan(onKey: (key: string, action: RevertAction) => void): Promise<RevertPlan> {
+  async plan(
+    onKey: (key: string, action: RevertAction, change: RevertChange) => void,
+  ): Promise<RevertPlan> {
     const counts = { create: 0, update: 0, delete: 0, skip: 0 };
     let bytes = 0;
     for await (const write of this.#differences()) {
       const action = (await this.#lacksLease(write)) ? "skip" : actionOf(write);
       counts[action]++;
       if (action !== "skip") bytes += Math.min(sizeOf(write), this.#bytesMax);
-      onKey(write.key, action);
+      onKey(write.key, action, write);
     }
     const writes = counts.create + counts.update + counts.delete;
     let ops = Math.max(1, Math.min(writes, LIMITS.txnOpsMax));
@@ -146,7 +154,7 @@ export class Revert {
           await flush();
         // A view of the value would keep its whole page in memory.
         const old = write.old && { ...write.old, value: new Uint8Array(write.old.value) };
-        batch.push({ ...write, old });
+        batch.push({ key: write.key, modRevision: write.modRevision, old });
         size.bytes += sizeOf(write);
       }
       size.keys++;
@@ -195,7 +203,7 @@ export class Revert {
   }
 
   /** Merges the keys of both revisions, from `position` on. */
-  async *#differences(): AsyncGenerator<RevertWrite, void, void> {
+  async *#differences(): AsyncGenerator<RevertChange, void, void> {
     const { toRevision, plannedAt } = this.#options;
     const olds = readKeys(this.#store.read, this.#options, toRevision);
     const news = readKeys(this.#store.read, this.#options, plannedAt);
@@ -205,7 +213,7 @@ export class Revert {
       const old = nextNew && nextOld && nextNew.key < nextOld.key ? undefined : nextOld;
       const planned = old === undefined || old.key === nextNew?.key ? nextNew : undefined;
       if (!isSame(old, planned) && skipped-- <= 0) {
-        yield { key: (old ?? planned)!.key, modRevision: planned?.modRevision ?? 0, old };
+        yield { key: (old ?? planned)!.key, modRevision: planned?.modRevision ?? 0, old, planned };
       }
       if (old !== undefined) nextOld = (await olds.next()).value;
       if (planned !== undefined) nextNew = (await news.next()).value;

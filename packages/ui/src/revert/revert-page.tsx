@@ -1,5 +1,5 @@
 import { useSignal } from "@preact/signals";
-import { useEffect, useRef } from "preact/hooks";
+import { useCallback, useEffect, useRef } from "preact/hooks";
 import type { Bytes } from "../api/bytes.js";
 import { keyText } from "../api/key-text.js";
 import { ConfirmButton } from "../parts/confirm-button.js";
@@ -8,8 +8,10 @@ import { KeyLink } from "../parts/key-link.js";
 import { countText, integerText, secondsText } from "../parts/number-text.js";
 import { TextField } from "../parts/text-field.js";
 import { zonedTimeText, zoneName } from "../parts/time.js";
+import { useAnswer } from "../parts/use-answer.js";
 import { useShell } from "../shell.js";
-import type { PlannedStep, WritingStep } from "./revert-state.js";
+import { Difference } from "../values/difference.js";
+import type { ListedKey, PlannedStep, WritingStep } from "./revert-state.js";
 
 /** Writes a folder's old state as new revisions: the view of `kvorumctl revert --prefix`. */
 export function RevertPage() {
@@ -99,12 +101,13 @@ function PlanSummary(step: PlannedStep) {
       {plan.transactions === 1
         ? ", in one transaction."
         : `, in at least ${integerText(plan.transactions)} transactions: clients can see a partly reverted folder.`}{" "}
-      A key that somebody has changed since then is left as it is.
+      That undoes everybody's changes since that revision. Only a key that changes after this plan
+      is left as it is.
       {clockStepMs === 0 ? null : (
         <strong>
           {" "}
           The member's clock has been stepped by {secondsText(Math.abs(clockStepMs) / 1_000)} since
-          then, so check the revision.
+          that time, so check the revision.
         </strong>
       )}
     </p>
@@ -176,7 +179,7 @@ function Problems({ progress, keys }: WritingStep) {
 function Keys(props: {
   readonly what: string;
   readonly count: number;
-  readonly keys: readonly Bytes[] | undefined;
+  readonly keys: readonly ListedKey[] | undefined;
   readonly isWarning?: boolean;
 }) {
   const { what, count, keys = [] } = props;
@@ -190,13 +193,47 @@ function Keys(props: {
         {countText(count, "key")} {what}
       </summary>
       <ul class="key-list">
-        {keys.map((key) => (
+        {keys.map(({ key, values }) => (
           <li key={key}>
             <KeyLink name={key} />
+            {values === undefined ? null : <Values name={key} {...values} />}
           </li>
         ))}
         {count > keys.length ? <li>and {integerText(count - keys.length)} more</li> : null}
       </ul>
     </details>
   );
+}
+
+/** A key's two values in one line, which opens to their whole difference. */
+function Values({
+  name,
+  now,
+  reverted,
+}: { readonly name: Bytes } & NonNullable<ListedKey["values"]>) {
+  const isOpen = useSignal(false);
+  const step = useShell().revert.step.value;
+  const line = (text: string | undefined) =>
+    text ? <code>{text}</code> : <em>{text === undefined ? "no key" : "empty"}</em>;
+  return (
+    <details class="values" onToggle={(event) => (isOpen.value = event.currentTarget.open)}>
+      <summary>
+        now {line(now)} → then {line(reverted)}
+      </summary>
+      {isOpen.value && "plan" in step ? <WholeValues name={name} step={step} /> : null}
+    </details>
+  );
+}
+
+function WholeValues({ name, step }: { readonly name: Bytes; readonly step: PlannedStep }) {
+  const { store } = useShell();
+  const ask = useCallback(
+    (signal: AbortSignal) =>
+      Promise.all([step.plannedAt, step.toRevision].map((at) => store.get(name, at, { signal }))),
+    [store, name, step],
+  );
+  const { value, error } = useAnswer(ask)[0].value;
+  if (error !== undefined) return <Failure error={error} />;
+  if (value === undefined) return <p class="quiet">Reading …</p>;
+  return <Difference before={value[0]?.value ?? ""} after={value[1]?.value ?? ""} />;
 }

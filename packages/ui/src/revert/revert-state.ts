@@ -1,25 +1,42 @@
 import {
   Revert,
   type RevertAction,
+  type RevertChange,
   type RevertPlan,
   type RevertProblem,
   type RevertProgress,
+  type StoredKey,
 } from "@kvorum/base/keyspace";
 import { signal } from "@preact/signals";
-import { type Bytes, bytesToBase64, firstKeyFrom, prefixEnd } from "../api/bytes.js";
+import {
+  arrayOfBytes,
+  type Bytes,
+  binaryOf,
+  bytesToBase64,
+  firstKeyFrom,
+  prefixEnd,
+} from "../api/bytes.js";
 import { CallError, Code, callErrorOf } from "../api/call-error.js";
 import type { Diagnostics } from "../api/diagnostics.js";
 import type { Gateway } from "../api/gateway.js";
 import { bytesOfKeyText, keyText } from "../api/key-text.js";
 import type { RangeResponse } from "../api/messages.js";
 import { integerText } from "../parts/number-text.js";
+import { previewOf } from "../values/preview.js";
 import { revertStore } from "./revert-store.js";
 import { parseTarget, type RevertTarget } from "./revert-target.js";
 
 /** Keys that are kept of each list; the counts cover all. */
 const LISTED_KEYS_MAX = 1_000;
+const FNV_PRIME = 16_777_619;
 
-type KeyLists<Kind extends string> = Partial<Record<Kind, Bytes[]>>;
+type KeyLists<Kind extends string> = Partial<Record<Kind, ListedKey[]>>;
+
+export interface ListedKey {
+  readonly key: Bytes;
+  /** In a plan: the value in one line, as of the plan and after the revert. Undefined: no key. */
+  readonly values?: { readonly now: string | undefined; readonly reverted: string | undefined };
+}
 
 export interface PlannedStep {
   readonly kind: "planned";
@@ -32,6 +49,8 @@ export interface PlannedStep {
   /** The revision that the plan was made at. */
   readonly plannedAt: number;
   readonly plan: RevertPlan;
+  /** Of all the plan's changes. */
+  readonly checksum: number;
   readonly keys: KeyLists<RevertAction>;
 }
 
@@ -111,7 +130,12 @@ export class RevertState {
     this.target.value = integerText(toRevision);
     let isDone = false;
     try {
-      isDone = await revert.apply((key, problem) => list(keys, problem, key), signal);
+      // A revert reads its two revisions again, and after a restore they may hold other data.
+      if ((await planOf(revert)).checksum !== planned.checksum) {
+        const text = "the cluster was restored or replaced after this plan, so nothing was written";
+        throw new CallError(Code.failedPrecondition, text);
+      }
+      isDone = await revert.apply((key, problem) => list(keys, problem, () => ({ key })), signal);
     } catch (error) {
       const failure = callErrorOf(error);
       if (failure.code !== Code.cancelled || !signal.aborted) this.error.value = failure;
@@ -138,9 +162,8 @@ export class RevertState {
     const plannedAt = Number(header?.revision);
     const options = { ...span, toRevision, plannedAt };
     const revert = new Revert(revertStore(gateway, { signal }), options);
-    const keys: KeyLists<RevertAction> = {};
-    const plan = await revert.plan((key, action) => list(keys, action, key));
-    return { kind: "planned", revert, toRevision, timeMs, clockStepMs, plannedAt, plan, keys };
+    const found = await planOf(revert);
+    return { kind: "planned", revert, toRevision, timeMs, clockStepMs, plannedAt, ...found };
   }
 
   async #resolveTarget(target: RevertTarget, signal: AbortSignal) {
@@ -156,7 +179,27 @@ export class RevertState {
 
 const IDLE = { kind: "idle" } as const;
 
-function list<Kind extends string>(lists: KeyLists<Kind>, kind: Kind, key: Bytes): void {
+async function planOf(revert: Revert): Promise<Pick<PlannedStep, "plan" | "keys" | "checksum">> {
+  const keys: KeyLists<RevertAction> = {};
+  let checksum = 0;
+  const plan = await revert.plan((key, action, change) => {
+    list(keys, action, () => listed(change));
+    for (const bytes of [arrayOfBytes(key), change.planned?.value, change.old?.value]) {
+      // FNV-1a, with the length between the parts.
+      checksum = Math.imul(checksum ^ (bytes?.length ?? -1), FNV_PRIME);
+      for (const byte of bytes ?? []) checksum = Math.imul(checksum ^ byte, FNV_PRIME);
+    }
+  });
+  return { plan, keys, checksum };
+}
+
+function list<Kind extends string>(lists: KeyLists<Kind>, kind: Kind, row: () => ListedKey): void {
   lists[kind] ??= [];
-  if (lists[kind].length < LISTED_KEYS_MAX) lists[kind].push(key);
+  if (lists[kind].length < LISTED_KEYS_MAX) lists[kind].push(row());
+}
+
+function listed({ key, planned, old }: RevertChange): ListedKey {
+  // Without the copy, a slice of a string keeps the whole value in memory.
+  const line = (kv: StoredKey | undefined) => kv && structuredClone(previewOf(binaryOf(kv.value)));
+  return { key, values: { now: line(planned), reverted: line(old) } };
 }
