@@ -1,7 +1,7 @@
 import type { Clock } from "@kvorum/base";
-import { CallError, Code } from "./call-error.js";
+import { CallError, Code, callErrorOf } from "./call-error.js";
 import { readJsonLines } from "./json-lines.js";
-import type { RangeResponse, WatchCreateRequest, WatchResponse } from "./messages.js";
+import type { RangeResponse, TxnResponse, WatchCreateRequest, WatchResponse } from "./messages.js";
 import { HISTORY_CHANGED, HISTORY_HEADER, type SeenHistory } from "./seen-history.js";
 import type { Session } from "./session.js";
 import type { UserActivity } from "./user-activity.js";
@@ -24,6 +24,8 @@ export interface CallOptions {
 export const TIMEOUT_MS = 20_000;
 /** For a call whose work grows with the size of the store. */
 export const LONG_TIMEOUT_MS = 3_600_000;
+/** Changes gather for this long, so that one check of a watch's permission covers many. */
+const PERMISSION_CHECK_DELAY_MS = 100;
 
 /**
  * Calls etcd's JSON API and the host's own endpoints, at the web console's origin. A call that
@@ -73,7 +75,8 @@ export class Gateway {
 
   /**
    * Watches a range. The cluster checks the token only once, after the response has begun. So the
-   * watch is ended here when the session is locked.
+   * watch is ended here when the session is locked. etcd also checks the permission only once, so
+   * its changes are passed on only after a read has shown that the user still has it.
    */
   async *watch(
     request: WatchCreateRequest,
@@ -83,6 +86,7 @@ export class Gateway {
       const token = await this.#token(options);
       const signal = anyOf(this.#session.locked, options.signal);
       let refusal: CallError | undefined;
+      let readableRevision = 0;
       const body = { create_request: request };
       for await (const response of this.stream<WatchResponse>("watch", body, {
         ...options,
@@ -91,6 +95,10 @@ export class Gateway {
         refusal = refusalOfWatch(response);
         if (refusal !== undefined) break;
         await this.#noteHistory(request, response, options);
+        const revision = Number(response.events?.at(-1)?.kv?.mod_revision ?? 0);
+        if (revision > readableRevision && options.history?.isFromKvorum !== true) {
+          readableRevision = await this.#checkPermission(request, options);
+        }
         yield response;
       }
       if (refusal === undefined) return;
@@ -123,6 +131,23 @@ export class Gateway {
       }
     }
     history.noteHeader(header);
+  }
+
+  /** @returns a revision at which the user could read the range. @throws CallError otherwise */
+  async #checkPermission(
+    { key, range_end }: WatchCreateRequest,
+    { history: _, ...options }: CallOptions,
+  ): Promise<number> {
+    await new Promise<void>((resolve) => this.#clock.after(PERMISSION_CHECK_DELAY_MS, resolve));
+    // The cluster checks both branches of a transaction, and reads no keys for the one not taken.
+    const request = { failure: [{ request_range: { key, range_end } }] };
+    try {
+      return Number((await this.call<TxnResponse>("kv/txn", request, options)).header?.revision);
+    } catch (cause) {
+      const { code, message } = callErrorOf(cause);
+      if (code !== Code.permissionDenied) throw cause;
+      throw new CallError(code, `watch canceled: ${message}`, { cause });
+    }
   }
 
   async #fetch<T>(path: string, options: FetchOptions, read: Reader<T>): Promise<T> {

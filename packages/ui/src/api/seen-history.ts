@@ -17,6 +17,11 @@ export class SeenHistory {
   /** The token of the current stream; "" if its server sent none. */
   #token = "";
 
+  /** Whether the current stream comes from Kvorum, which alone sends a token. */
+  get isFromKvorum(): boolean {
+    return this.#token !== "";
+  }
+
   get revision(): number {
     return this.#seen.revision;
   }

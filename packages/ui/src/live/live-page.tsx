@@ -46,6 +46,13 @@ export function LivePage() {
       {times.error.value === undefined ? null : (
         <p class="quiet">The recorded times can't be read: {times.error.value.message}</p>
       )}
+      {live.dropped.value === 0 ? null : (
+        <p class="warning">
+          Live keeps only the newest lines, and has dropped{" "}
+          {countText(live.dropped.value, "older change")}, also for the filter. To see them, watch a
+          longer prefix from an earlier revision.
+        </p>
+      )}
       {live.waiting.value === 0 ? null : (
         <button type="button" class="waiting" onClick={() => live.pause(false)}>
           Paused. Show {countText(live.waiting.value, "new line")}

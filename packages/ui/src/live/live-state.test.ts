@@ -19,6 +19,7 @@ test("of large changes fewer lines are kept, the newest", async () => {
   expect(state.lines.value[0]).toMatchObject({ revision: 160 });
   expect(state.lines.value.length).toBeGreaterThan(100);
   expect(state.lines.value.length).toBeLessThan(160);
+  expect(state.dropped.value).toBe(160 - state.lines.value.length);
 });
 
 /** A page whose watches stay open, and a function that sends the newest one a change. */

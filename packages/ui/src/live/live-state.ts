@@ -39,6 +39,8 @@ export class LiveState {
   readonly lines = signal<readonly NumberedLine[]>([]);
   /** How many lines the end of the pause would add to those that are shown. */
   readonly waiting = computed(() => filtered(this.#held.value, this.filter.value).length);
+  /** How many changes were dropped, oldest first, to stay within the limits. */
+  readonly dropped = signal(0);
   readonly shown = computed(() => filtered(this.lines.value, this.filter.value));
   readonly #clock: Clock;
   readonly #watch: WatchFeedOptions["watch"];
@@ -127,6 +129,7 @@ export class LiveState {
   clear(): void {
     this.#all = [];
     this.#bytes = 0;
+    this.dropped.value = 0;
     this.lines.value = [];
     this.#held.value = [];
   }
@@ -156,6 +159,7 @@ export class LiveState {
       this.#bytes -= bytesOf(all[first++]!);
     }
     this.#all = all.slice(first);
+    this.dropped.value += all.slice(0, first).filter((line) => "key" in line).length;
   }
 
   #show(): void {
