@@ -157,7 +157,7 @@ const UNKNOWN_HEALTH = { level: "limited", text: "Health unknown" };
 function healthOf(member: MemberAnswer, alarms: readonly AlarmAnswer[]) {
   const { id, isHealthy, status, integrity } = member;
   if (integrity?.repairing) return { level: "limited", text: "Repairing its store:" };
-  if (isUntrusted(member)) return UNKNOWN_HEALTH;
+  if (isClosed(member)) return UNKNOWN_HEALTH;
   if (status === null) return { level: "bad", text: "Does not answer: see whether it runs." };
   if (!isHealthy) return { level: "bad", text: "Not healthy" };
   if (integrity?.corruption) return { level: "bad", text: "Corrupt, but still serving:" };
@@ -169,14 +169,15 @@ function healthOf(member: MemberAnswer, alarms: readonly AlarmAnswer[]) {
   return { level: "good", text: "Healthy" };
 }
 
-/** The member answers, but the console's host won't talk to it. */
-function isUntrusted({ status, problem }: MemberAnswer): boolean {
-  return status === null && UNTRUSTED_CERTIFICATE.test(problem ?? "");
+/** The member runs, but the console's host won't talk to it, or it has forgotten the sign-in. */
+function isClosed({ status, problem }: MemberAnswer): boolean {
+  const text = problem ?? "";
+  return status === null && (UNTRUSTED_CERTIFICATE.test(text) || /invalid auth token/.test(text));
 }
 
 function roleOf(member: MemberAnswer): string {
   const { isLeader, isLearner, status } = member;
   // The others go on naming a stopped leader until they have elected another.
-  if (status === null && !isUntrusted(member) && !isLearner) return "Away";
+  if (status === null && !isClosed(member) && !isLearner) return "Away";
   return isLeader ? "Leader" : isLearner ? "Learner" : "Follower";
 }

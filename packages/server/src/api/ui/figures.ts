@@ -18,6 +18,8 @@ export interface Figures {
   readonly quotaBytes: number | null;
   readonly memoryBytes: number | null;
   readonly sizeBytes: number | null;
+  /** The part of its status that the metrics have; null if they don't say which member it is. */
+  readonly status: MetricsStatus | null;
   /** Counters since the member's start. */
   readonly puts: number;
   readonly deletes: number;
@@ -26,6 +28,16 @@ export interface Figures {
   readonly requests: Distribution | null;
   readonly logSyncs: Distribution | null;
   readonly commits: Distribution | null;
+}
+
+export interface MetricsStatus {
+  readonly memberId: bigint;
+  readonly version: string;
+  readonly isLeader: boolean;
+  readonly sizeInUseBytes: number;
+  readonly revision: number;
+  readonly committedIndex: number;
+  readonly appliedIndex: number;
 }
 
 const REQUESTS = "etcd_server_request_duration_seconds";
@@ -77,6 +89,7 @@ export function readFigures(page: string): Figures {
     quotaBytes: gauge("etcd_server_quota_backend_bytes"),
     memoryBytes: gauge("process_resident_memory_bytes"),
     sizeBytes: gauge("etcd_mvcc_db_total_size_in_bytes"),
+    status: statusIn(labelsByName, values),
     puts: gauge("etcd_mvcc_put_total") ?? 0,
     deletes: gauge("etcd_mvcc_delete_total") ?? 0,
     ranges: gauge("etcd_mvcc_range_total") ?? 0,
@@ -84,6 +97,24 @@ export function readFigures(page: string): Figures {
     requests: histograms.get(REQUESTS)!.sum(),
     logSyncs: histograms.get(LOG_SYNCS)!.sum(),
     commits: histograms.get(COMMITS)!.sum(),
+  };
+}
+
+function statusIn(
+  labelsByName: ReadonlyMap<string, string>,
+  values: ReadonlyMap<string, number>,
+): MetricsStatus | null {
+  const label = (name: string) => labelOf(labelsByName.get(`etcd_${name}`) ?? "", name) ?? "";
+  const id = label("server_id");
+  if (!/^[0-9a-f]+$/.test(id)) return null;
+  return {
+    memberId: BigInt(`0x${id}`),
+    version: label("server_version"),
+    isLeader: values.get("etcd_server_is_leader") === 1,
+    sizeInUseBytes: values.get("etcd_mvcc_db_total_size_in_use_in_bytes") ?? 0,
+    revision: values.get("etcd_debugging_mvcc_current_revision") ?? 0,
+    committedIndex: values.get("etcd_server_proposals_committed_total") ?? 0,
+    appliedIndex: values.get("etcd_server_proposals_applied_total") ?? 0,
   };
 }
 

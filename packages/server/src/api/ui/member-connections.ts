@@ -6,7 +6,7 @@ import { Status } from "@kvorum/grpc";
 import type { Asker } from "./cluster-access.js";
 import { uiLimits } from "./limits.js";
 import { RemoteApi } from "./remote-api.js";
-import { memberIdOf } from "./status-of.js";
+import { statusOfOther } from "./status-of.js";
 
 export interface MemberConnectionsOptions {
   /** For every connection; the endpoints are tried before the URLs that a member has published. */
@@ -78,7 +78,7 @@ export class MemberConnections {
     }
     const known = this.#ids.get(address);
     if (known !== undefined) return known;
-    const id = await memberIdOf(this.#at(address), asker);
+    const id = (await statusOfOther(this.#at(address), asker)).header?.memberId ?? 0n;
     this.#ids.set(address, id);
     return id;
   }

@@ -5,7 +5,7 @@ import { alarmsOf, isAlarm } from "./alarms.js";
 import type { Asker, ClusterAccess, MemberAccess } from "./cluster-access.js";
 import { type Figures, readFigures } from "./figures.js";
 import { listMembers } from "./member-list.js";
-import { statusOf } from "./status-of.js";
+import { statusOfOther } from "./status-of.js";
 
 /** What is known of one member; a text says why something could not be read. */
 interface Found {
@@ -45,7 +45,7 @@ async function readMember(
     return { member, status: access, figures, readProblem: access };
   }
   const [status, figures, readProblem] = await Promise.all([
-    orReason(statusOf(access, asker)),
+    orReason(statusOfOther(access, asker)),
     orReason(access.metrics().then(readFigures)),
     // A learner serves nobody but the leader.
     member.isLearner ? undefined : orReason(readThrough(access, asker)),
@@ -73,8 +73,9 @@ async function readThrough(access: MemberAccess, asker: Asker): Promise<undefine
   try {
     await access.ask(asker, "/etcdserverpb.Cluster/MemberList", request, MemberListResponse);
   } catch (error) {
-    // "Permission denied" still shows that the member works.
-    if (messageOf(error) !== apiErrorText("permissionDenied")) throw error;
+    // A member checks the caller only after the read, so these refusals show that it works.
+    const refusals = [apiErrorText("permissionDenied"), apiErrorText("invalidAuthToken")];
+    if (!refusals.includes(messageOf(error))) throw error;
   }
 }
 

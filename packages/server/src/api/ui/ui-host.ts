@@ -13,12 +13,13 @@ import { readAuthState } from "./auth-state.js";
 import type { Asker, ClusterAccess } from "./cluster-access.js";
 import { findDiagnostics } from "./diagnostics-answer.js";
 import { uiLimits } from "./limits.js";
-import { listMembers } from "./member-list.js";
+import { listMembers, type MemberList } from "./member-list.js";
 import { readMembers } from "./members-answer.js";
 import type { PageFiles } from "./page-files.js";
 import { markAsPolling } from "./polling.js";
 import { Sampler } from "./sampler.js";
 import { SAFE_HEADERS, sendFile } from "./send-file.js";
+import { statusOf } from "./status-of.js";
 import { readSummary } from "./summary-answer.js";
 
 export interface UiHostOptions {
@@ -51,6 +52,8 @@ const PER_MEMBER = /^api\/members\/([0-9]{1,20})(\/v3\/(?:maintenance|diagnostic
 export class UiHost {
   readonly #options: UiHostOptions;
   readonly #sampler: Sampler;
+  /** The tokens that `#extendToken` is showing to the members. */
+  readonly #extending = new Set<string>();
   #questions = 0;
 
   constructor(options: UiHostOptions) {
@@ -117,8 +120,11 @@ export class UiHost {
     switch (path) {
       case "api/host":
         return this.#hostAnswer(asker);
-      case "api/summary":
-        return readSummary(this.#options.cluster, asker);
+      case "api/summary": {
+        const summary = await readSummary(this.#options.cluster, asker);
+        this.#extendToken(asker).catch(this.#options.onError);
+        return summary;
+      }
       case "api/diagnostics":
         return findDiagnostics(this.#options.cluster, asker);
       case "api/members":
@@ -127,6 +133,31 @@ export class UiHost {
         return this.#sampler.answer(asker, Number(query.get("after") ?? 0) || 0);
       default:
         throw new ApiError(Status.NOT_FOUND, "Not Found");
+    }
+  }
+
+  /**
+   * Each member lets a simple token expire unless it is used there. Every view polls the summary,
+   * so that poll uses the token at all members, and the sign-in lasts equally long at each.
+   */
+  async #extendToken(asker: Asker): Promise<void> {
+    const { cluster } = this.#options;
+    const token = asker.metadata.get("authorization") ?? "";
+    // A JWT has three parts, and can't be extended.
+    if (token.split(".").length !== 2 || this.#extending.has(token)) return;
+    if (this.#extending.size >= uiLimits.questionsMax) return;
+    this.#extending.add(token);
+    // The Cluster view reports members that don't respond.
+    const ignoreRefusal = (error: unknown) => {
+      if (!(error instanceof ApiError)) throw error;
+    };
+    const use = async (member: MemberList["members"][number]) =>
+      statusOf(await cluster.member(member, asker), asker);
+    try {
+      const list = await listMembers(cluster, asker).catch(ignoreRefusal);
+      await Promise.all((list?.members ?? []).map((member) => use(member).catch(ignoreRefusal)));
+    } finally {
+      this.#extending.delete(token);
     }
   }
 
