@@ -3,7 +3,7 @@ import { BackendError } from "@kvorum/backends";
 import { createPrng, type FileSystem } from "@kvorum/base";
 import { encodeRevisionKey } from "@kvorum/mvcc";
 import { expect, test, vi } from "vitest";
-import type { MemberOptions } from "../../packages/server/src/replication/member-options.js";
+import type { MemberOptions } from "../../packages/server/src/boot/member-options.js";
 import { recordingLogger } from "../../packages/server/src/shared/observe/testing/recording-logger.js";
 import { SimulatedMember } from "../support/simulated-member.js";
 

@@ -12,9 +12,9 @@ import { op, plain, putOf, rangeOf, txnOf } from "../../packages/mvcc/src/testin
 import { mortal, settled } from "../../packages/mvcc/src/testing/simulated-process.js";
 import { FakeOutput } from "../../packages/mvcc/src/watch/testing/fake-output.js";
 import { createRequest } from "../../packages/mvcc/src/watch/testing/requests.js";
+import { historyOf } from "../../packages/server/src/boot/open-history.js";
 import { encodeHistory } from "../../packages/server/src/data-dir/history/history.js";
 import { readPosition, writePosition } from "../../packages/server/src/data-dir/position.js";
-import { historyOf } from "../../packages/server/src/operations/boot/open-history.js";
 import { Cluster } from "../../packages/server/src/shared/cluster/cluster.js";
 import { Applier } from "../../packages/server/src/state-machine/apply/applier.js";
 import { ApplyLoop } from "../../packages/server/src/state-machine/apply/apply-loop.js";

@@ -7,11 +7,11 @@ import {
   syncNames,
   type Timer,
 } from "@kvorum/base";
+import type { MemberOptions } from "../../packages/server/src/boot/member-options.js";
 import { dataDirPaths } from "../../packages/server/src/data-dir/data-dir-paths.js";
 import { restoreSnapshot } from "../../packages/server/src/data-dir/snapshot/restore-snapshot.js";
-import type { RepairHost } from "../../packages/server/src/operations/repair/open-or-repair.js";
+import type { RepairHost } from "../../packages/server/src/operations/repair/repair-and-reopen.js";
 import { Member } from "../../packages/server/src/process/member/member.js";
-import type { MemberOptions } from "../../packages/server/src/replication/member-options.js";
 import { PeerClient } from "../../packages/server/src/replication/peer/peer-client.js";
 import { gates } from "../../packages/server/src/shared/config/feature-gates.js";
 import { createMetrics } from "../../packages/server/src/shared/observe/metrics.js";

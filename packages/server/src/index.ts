@@ -1,3 +1,4 @@
+export type { MemberOptions } from "./boot/member-options.js";
 export {
   type EmbeddedServer,
   type EmbedEngineOptions,
@@ -6,5 +7,4 @@ export {
 } from "./embed.js";
 export { Member } from "./process/member/member.js";
 export type { RunningNode } from "./process/serve/start-node.js";
-export type { MemberOptions } from "./replication/member-options.js";
 export { StartError } from "./shared/start-error.js";

@@ -8,14 +8,14 @@ import {
   messageOf,
 } from "@kvorum/base";
 import type { Entry, Message } from "@kvorum/raft";
-import type { MemberParts } from "../../../packages/server/src/operations/boot/open-member.js";
+import type { MemberOptions } from "../../../packages/server/src/boot/member-options.js";
+import type { MemberParts } from "../../../packages/server/src/boot/open-member.js";
 import type {
   RepairHost,
   RunningRepair,
-} from "../../../packages/server/src/operations/repair/open-or-repair.js";
+} from "../../../packages/server/src/operations/repair/repair-and-reopen.js";
 import { RepairError } from "../../../packages/server/src/operations/repair/repair-error.js";
 import type { Member } from "../../../packages/server/src/process/member/member.js";
-import type { MemberOptions } from "../../../packages/server/src/replication/member-options.js";
 import type { PeerTransportOptions } from "../../../packages/server/src/replication/peer/peer-transport.js";
 import { isCorruption } from "../../../packages/server/src/state-machine/store/is-corruption.js";
 import type { SimulatedStore } from "../../support/simulated-engine.js";

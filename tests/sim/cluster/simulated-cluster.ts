@@ -1,8 +1,8 @@
 import { EventEmitter } from "node:events";
 import { ApiError, type DecodableType } from "@kvorum/api";
 import type { Caller } from "../../../packages/server/src/api/rpc/concurrency/local-client.js";
+import type { MemberOptions } from "../../../packages/server/src/boot/member-options.js";
 import type { Member } from "../../../packages/server/src/process/member/member.js";
-import type { MemberOptions } from "../../../packages/server/src/replication/member-options.js";
 import { Machine, type MachineEvents } from "./machine.js";
 import { Network } from "./network.js";
 import type { SimulatedTransport } from "./transport.js";

@@ -1,6 +1,5 @@
 import { type Clock, type MemberId, rethrowInvariant, type Timer } from "@kvorum/base";
 import { type Message, MessageType, messageName } from "@kvorum/raft";
-import type { MemberTransport } from "../../../packages/server/src/replication/member-options.js";
 import {
   decodeMessage,
   messageToBytes,
@@ -14,6 +13,7 @@ import {
   NumberedProposals,
   ProposalReceipts,
 } from "../../../packages/server/src/replication/peer/stream/numbered-proposals.js";
+import type { MemberTransport } from "../../../packages/server/src/replication/replication-options.js";
 import type { Network } from "./network.js";
 import { Stream } from "./stream.js";
 import type { World } from "./world.js";

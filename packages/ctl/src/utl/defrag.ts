@@ -2,11 +2,11 @@ import type { BackendStat } from "@kvorum/backends";
 import { goDuration, humanBytes } from "@kvorum/base";
 import { nodeClock } from "@kvorum/base/node";
 import { ProgressBar } from "@kvorum/base/progress";
-import {
+import type {
   defragmentDataDir,
-  type OpenedToDefragment,
-  type StoppedStoreLocation,
-} from "@kvorum/server/storage";
+  OpenedToDefragment,
+  StoppedStoreLocation,
+} from "@kvorum/server/offline";
 import { failure } from "../cli/ctl-error.js";
 import { flag } from "../cli/flags.js";
 import type { Io } from "../cli/io.js";
@@ -28,20 +28,26 @@ export const defrag = utlVerb({
     const location = stoppedMember(context, flags);
     try {
       const member = { dataDir: location.dataDir, backends: [flags.backend] };
-      await asOwner(member, () => defragment(context.io, location));
+      // It brings much of the server along, which the other verbs don't need.
+      const offline = await import("@kvorum/server/offline");
+      await asOwner(member, () => defragment(context.io, location, offline.defragmentDataDir));
     } catch (cause) {
       throw failure("error", cause, `Failed to defragment etcd data[${location.dataDir}]`);
     }
   },
 });
 
-async function defragment(io: Io, location: StoppedStoreLocation): Promise<void> {
+async function defragment(
+  io: Io,
+  location: StoppedStoreLocation,
+  run: typeof defragmentDataDir,
+): Promise<void> {
   const startMs = nodeClock.nowMs();
   let before: OpenedToDefragment | undefined;
   const bar = new ProgressBar(io.stderr, "defrag");
   let after: BackendStat;
   try {
-    after = await defragmentDataDir({
+    after = await run({
       ...location,
       onOpened: (opened) => {
         before = opened;

@@ -3,7 +3,7 @@ import { dirname, join, resolve, sep } from "node:path";
 import type { BoltStream } from "@kvorum/backends/boltfile";
 import { nodeClock } from "@kvorum/base/node";
 import { ProgressBar } from "@kvorum/base/progress";
-import type { ExportOptions, ExportReport } from "@kvorum/server/backup";
+import type { ExportOptions, ExportReport } from "@kvorum/server/offline";
 import { badArguments, CtlError, failure } from "../cli/ctl-error.js";
 import { flag } from "../cli/flags.js";
 import type { Io } from "../cli/io.js";
@@ -52,7 +52,7 @@ export const snapshotSave = utlVerb({
       };
       const replay = { lock, walDir, workDir, onLoss, clock: nodeClock, signal: io.interrupted };
       // It brings much of the server along, which the other verbs don't need.
-      const { exportStore } = await import("@kvorum/server/backup");
+      const { exportStore } = await import("@kvorum/server/offline");
       const report = await saveStore(io, path, (take) =>
         asOwner(member, () => exportStore({ ...place, ...replay, take })),
       );

@@ -8,7 +8,7 @@ import {
   lockDirectory,
 } from "@kvorum/backends";
 import { nodeClock, nodeFileSystem } from "@kvorum/base/node";
-import type { StoppedStoreLocation } from "@kvorum/server/storage";
+import type { StoppedStoreLocation } from "@kvorum/server/offline";
 import { CtlError } from "../cli/ctl-error.js";
 import { flag } from "../cli/flags.js";
 import { consoleWarning } from "./console-line.js";

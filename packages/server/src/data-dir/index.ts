@@ -1,5 +1,4 @@
 export { engineOf } from "./data-dir.js";
-export { defragmentDataDir, type OpenedToDefragment } from "./defragment-data-dir.js";
 export { refuseAsSnapshot } from "./foreign-data.js";
 export {
   checkRestoreOptions,
@@ -7,6 +6,5 @@ export {
   type RestoreOptions,
 } from "./snapshot/restore-options.js";
 export { type RestoreReport, restoreSnapshot } from "./snapshot/restore-snapshot.js";
-export type { StoppedStoreLocation } from "./stopped-store.js";
 export { StorageError } from "./storage-error.js";
 export { loadStoredEngine, readStoredEngine } from "./stored-engine.js";

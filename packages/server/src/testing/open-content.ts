@@ -1,7 +1,7 @@
 import { HeaderEncoder } from "@kvorum/api";
 import { createMemoryEngine, MemoryDisk } from "@kvorum/backends";
 import type { Clock } from "@kvorum/base";
-import type { MemberOptions } from "../replication/member-options.js";
+import type { MemberOptions } from "../boot/member-options.js";
 import { createServerHistograms } from "../shared/observe/server-histograms.js";
 import {
   type OpenedStore,

@@ -4,7 +4,6 @@ import { GrpcServer, type Method, transportLimits } from "@kvorum/grpc";
 import type { Consensus } from "../../replication/consensus/consensus.js";
 import type { ProposalIds } from "../../replication/consensus/proposals/proposal-ids.js";
 import type { LeaseAuthority } from "../../replication/lease/lease-authority.js";
-import type { MemberOptions, MemoryLimits } from "../../replication/member-options.js";
 import type { Downgrades } from "../../replication/membership/downgrades.js";
 import type { Membership } from "../../replication/membership/membership.js";
 import { WorkQueue } from "../../shared/admission/work-queue.js";
@@ -14,6 +13,7 @@ import type { Quota } from "../../state-machine/quota.js";
 import type { OpenedStore } from "../../state-machine/store/open-store.js";
 import { JsonGateway } from "../gateway/json-gateway.js";
 import { gatewayLimitsOf } from "../gateway/limits.js";
+import type { ApiOptions, MemoryLimits } from "./api-options.js";
 import { AuthService } from "./auth.js";
 import type { CallHook } from "./call/call-hook.js";
 import { CallLimits } from "./call/call-limits.js";
@@ -37,7 +37,7 @@ import { WatchService } from "./watch/watch.js";
 import type { WatchHistory } from "./watch/watch-history.js";
 
 export interface ServicesOptions {
-  readonly member: MemberOptions;
+  readonly member: ApiOptions;
   readonly memberId: MemberId;
   readonly opened: OpenedStore;
   readonly membership: Membership;

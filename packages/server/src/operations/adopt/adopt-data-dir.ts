@@ -8,6 +8,7 @@ import { join } from "node:path";
 import { type DirectoryLock, type FileLocks, fileLocks, lockDirectory } from "@kvorum/backends";
 import { readBoltFile } from "@kvorum/backends/boltfile";
 import { type LogIndex, messageOf, shellWord } from "@kvorum/base";
+import type { MemberOptions } from "../../boot/member-options.js";
 import { type DataDirPaths, dataDirPaths } from "../../data-dir/data-dir-paths.js";
 import { storedEngineOf } from "../../data-dir/engine-file.js";
 import {
@@ -18,7 +19,6 @@ import {
 import { receivedName } from "../../data-dir/received-marks.js";
 import { StorageError } from "../../data-dir/storage-error.js";
 import { hasWal, listSegments } from "../../data-dir/wal/read-wal.js";
-import type { MemberOptions } from "../../replication/member-options.js";
 import type { Conversion } from "../convert/conversion.js";
 import { refuseVolatile } from "../convert/convert-data-dir.js";
 import { type ConversionTarget, copyToEngine } from "../convert/copy-to-engine.js";

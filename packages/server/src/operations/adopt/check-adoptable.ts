@@ -1,9 +1,9 @@
 // The reasons to refuse an etcd directory. Nothing here writes.
 import { hexId, REPLACE_MEMBER } from "@kvorum/base";
+import type { MemberOptions } from "../../boot/member-options.js";
 import type { DataDirPaths } from "../../data-dir/data-dir-paths.js";
 import { bySnapshot } from "../../data-dir/foreign-data.js";
 import { StorageError } from "../../data-dir/storage-error.js";
-import type { MemberOptions } from "../../replication/member-options.js";
 import { changeMembers } from "../../replication/membership/change-members.js";
 import { firstAnswer } from "../../replication/peer/first-answer.js";
 import { etcdVersion, majorMinor } from "../../shared/config/version.js";

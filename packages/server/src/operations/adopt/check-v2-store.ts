@@ -2,6 +2,7 @@
 // replays the WAL from there. Kvorum reads neither, so it would lose the v2 keys.
 import { join } from "node:path";
 import { messageOf } from "@kvorum/base";
+import type { MemberOptions } from "../../boot/member-options.js";
 import type { DataDirPaths } from "../../data-dir/data-dir-paths.js";
 import { bySnapshot, etcdDatabasePath } from "../../data-dir/foreign-data.js";
 import type { Position } from "../../data-dir/position.js";
@@ -9,7 +10,6 @@ import { decodeStore, type SnapMembership } from "../../data-dir/snap-files/memb
 import { type LoadedSnap, SnapStore, snapName } from "../../data-dir/snap-files/snap-store.js";
 import { StorageError } from "../../data-dir/storage-error.js";
 import { readValidSnapshots } from "../../data-dir/wal/read-wal.js";
-import type { MemberOptions } from "../../replication/member-options.js";
 import { eventsOf, type LogSummary, summarizeLog } from "./log-summary.js";
 
 export type V2CheckOptions = Pick<MemberOptions, "fs" | "engine" | "logger">;

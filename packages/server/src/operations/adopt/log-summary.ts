@@ -1,10 +1,10 @@
 import { decodeProposal } from "@kvorum/api";
 import { type FileSystem, type LogIndex, messageOf, type Term } from "@kvorum/base";
 import { type ConfChange, decodeConfChange, type Entry, EntryType } from "@kvorum/raft";
+import { startFor } from "../../boot/take-up-received.js";
 import type { Position } from "../../data-dir/position.js";
 import { collectWal, readValidSnapshots } from "../../data-dir/wal/read-wal.js";
 import type { WalMetadata, WalSnapshot } from "../../data-dir/wal/records.js";
-import { startFor } from "../boot/take-up-received.js";
 
 /** What the WAL says from the snapshot on that a start would begin with. */
 export interface LogSummary {

@@ -2,6 +2,7 @@ import { join } from "node:path";
 import { WireReader } from "@kvorum/api";
 import type { FileSystem, LogIndex, Term } from "@kvorum/base";
 import { type Entry, EntryType } from "@kvorum/raft";
+import { isForcedChange } from "../../boot/force-new-cluster.js";
 import { decodeEntry } from "../../data-dir/decode-entry.js";
 import type { Position } from "../../data-dir/position.js";
 import { StorageError } from "../../data-dir/storage-error.js";
@@ -9,7 +10,6 @@ import { EntryReader } from "../../data-dir/wal/entry-reader.js";
 import { FrameReader } from "../../data-dir/wal/frame-reader.js";
 import { listSegments } from "../../data-dir/wal/read-wal.js";
 import { decodeRecord, decodeWalSnapshot, RecordType } from "../../data-dir/wal/records.js";
-import { isForcedChange } from "../boot/force-new-cluster.js";
 import { memberBackupLimits } from "./limits.js";
 
 /**

@@ -1,4 +1,2 @@
-export { OfflineStore } from "../repair/offline-store.js";
+export { OfflineStore } from "../offline/offline-store.js";
 export { planFromArchive } from "./archive-source.js";
-export { type ExportOptions, type ExportReport, exportStore } from "./export-store.js";
-export type { ReplayOptions } from "./replayed-store.js";

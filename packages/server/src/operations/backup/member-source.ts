@@ -5,6 +5,7 @@ import { equalBytes, type LogIndex, type MainRevision, type Term } from "@kvorum
 import { buildName, thisBuild } from "@kvorum/base/node";
 import { checkedView, type Store } from "@kvorum/mvcc";
 import { type Entry, EntryType } from "@kvorum/raft";
+import type { MemberParts } from "../../boot/open-member.js";
 import { SEGMENT_BYTES } from "../../data-dir/limits.js";
 import { readPosition } from "../../data-dir/position.js";
 import { endWith } from "../../data-dir/snapshot/end-with.js";
@@ -13,7 +14,6 @@ import { sendStore } from "../../data-dir/snapshot/send-store.js";
 import { listSegments } from "../../data-dir/wal/read-wal.js";
 import type { Consensus } from "../../replication/consensus/consensus.js";
 import { minLeaseTtlSecondsOf } from "../../shared/timing.js";
-import type { MemberParts } from "../boot/open-member.js";
 import type { RevisionTimes } from "../diagnostics/history/revision-times.js";
 import { AppliedEntries } from "./applied-entries.js";
 import { memberBackupLimits } from "./limits.js";

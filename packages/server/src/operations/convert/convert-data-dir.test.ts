@@ -4,13 +4,13 @@ import { type CrashMode, type FileSystem, MemoryFileSystem, utf8 } from "@kvorum
 import { nodeClock } from "@kvorum/base/node";
 import { ArrivingIndex, encodeRevisionKey, verifiedView } from "@kvorum/mvcc";
 import { describe, expect, test } from "vitest";
+import { closeDisk, type OpenedDisk, openDisk } from "../../boot/open-disk.js";
+import { bootOptions } from "../../boot/testing/boot-options.js";
 import { type Position, writePosition } from "../../data-dir/position.js";
 import { markReceived, receivedName } from "../../data-dir/received-marks.js";
 import { readStoredEngine } from "../../data-dir/stored-engine.js";
 import { recordingLogger } from "../../shared/observe/testing/recording-logger.js";
 import { writeDigest } from "../../state-machine/store/testing/write-digest.js";
-import { closeDisk, type OpenedDisk, openDisk } from "../boot/open-disk.js";
-import { bootOptions } from "../boot/testing/boot-options.js";
 import { type ConvertOptions, convertDataDir } from "./convert-data-dir.js";
 import { fileEngine } from "./testing/file-engine.js";
 import { watched } from "./testing/watched.js";

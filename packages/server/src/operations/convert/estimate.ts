@@ -1,10 +1,10 @@
 // How large the converted store will be, and whether it will fit the quota.
 import { join } from "node:path";
 import { humanBytes } from "@kvorum/base";
+import { removeStore } from "../../data-dir/remove-store.js";
 import { type Fill, fillStore } from "../../data-dir/snapshot/fill-store.js";
 import { StorageError } from "../../data-dir/storage-error.js";
 import type { BuildContext } from "../../state-machine/store/install-snapshot.js";
-import { removeStore } from "../../state-machine/store/remove-store.js";
 import type { RecordSample } from "./sample.js";
 
 const MEBIBYTE = 1024 * 1024;

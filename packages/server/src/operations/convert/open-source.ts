@@ -1,6 +1,8 @@
 import { join } from "node:path";
 import type { Backend } from "@kvorum/backends";
 import { checkedView, checkpointedSizes, verifiedView } from "@kvorum/mvcc";
+import { refuseLostLog } from "../../boot/lost-parts.js";
+import { closeDisk, type DiskOptions, reopenDisk } from "../../boot/open-disk.js";
 import { type DataDir, openDataDir } from "../../data-dir/data-dir.js";
 import { checkpointPath, dataDirPaths } from "../../data-dir/data-dir-paths.js";
 import { readEngineFile } from "../../data-dir/engine-file.js";
@@ -9,8 +11,6 @@ import { StorageError } from "../../data-dir/storage-error.js";
 import { hasWal } from "../../data-dir/wal/read-wal.js";
 import type { OpenedRaftLog } from "../../replication/consensus/log/open-raft-log.js";
 import { createServerHistograms } from "../../shared/observe/server-histograms.js";
-import { refuseLostLog } from "../boot/lost-parts.js";
-import { closeDisk, type DiskOptions, reopenDisk } from "../boot/open-disk.js";
 import { refuseShortStart, spaceByDisk } from "./disk-space.js";
 import type { PlanOptions } from "./plan.js";
 import { recoveryDemand } from "./start-demands.js";

@@ -5,6 +5,7 @@
 // or exceed its quota and raise NOSPACE for the whole cluster.
 import { type Backend, BackendError } from "@kvorum/backends";
 import type { LogIndex } from "@kvorum/base";
+import { historyOf } from "../../boot/open-history.js";
 import type { Position } from "../../data-dir/position.js";
 import { DiskReserve } from "../../data-dir/snapshot/disk-reserve.js";
 import { EntryReader } from "../../data-dir/wal/entry-reader.js";
@@ -12,9 +13,8 @@ import { FOUNDING_TERM } from "../../data-dir/wal/records.js";
 import { minLeaseTtlSecondsOf } from "../../shared/timing.js";
 import { Quota } from "../../state-machine/quota.js";
 import type { BuiltStore } from "../../state-machine/store/install-snapshot.js";
-import { historyOf } from "../boot/open-history.js";
-import { replayLimits } from "./limits.js";
-import { OfflineStore } from "./offline-store.js";
+import { replayLimits } from "../offline/limits.js";
+import { OfflineStore } from "../offline/offline-store.js";
 import type { NewStore, RepairContext } from "./sources/source.js";
 
 /** The entry up to which `catchUp` can bring a store. The member applies the rest at startup. */

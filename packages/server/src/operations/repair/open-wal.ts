@@ -1,12 +1,12 @@
 import { BackendError } from "@kvorum/backends";
 import { REPLACE_MEMBER, SALVAGE_MEMBER } from "@kvorum/base";
+import { refuseOtherHistory } from "../../boot/check-history.js";
 import { readPosition } from "../../data-dir/position.js";
 import { StorageError } from "../../data-dir/storage-error.js";
 import { filesOfStore } from "../../data-dir/unnamed-stores.js";
 import { secureLog } from "../../data-dir/wal/secure-log.js";
 import type { InstallContext } from "../../state-machine/store/install-snapshot.js";
 import { isCorruption } from "../../state-machine/store/is-corruption.js";
-import { refuseOtherHistory } from "../boot/check-history.js";
 import { MemberWal } from "./member-wal.js";
 import { RepairError } from "./repair-error.js";
 

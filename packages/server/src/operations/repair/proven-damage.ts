@@ -1,8 +1,8 @@
 import { BackendError } from "@kvorum/backends";
 import { type FileSystem, pause, withoutRemedy } from "@kvorum/base";
+import type { MemberOptions } from "../../boot/member-options.js";
 import { StorageError } from "../../data-dir/storage-error.js";
 import { filesOfStore } from "../../data-dir/unnamed-stores.js";
-import type { MemberOptions } from "../../replication/member-options.js";
 import { isCorruption } from "../../state-machine/store/is-corruption.js";
 import { repairLimits } from "./limits.js";
 

@@ -1,10 +1,10 @@
 import type { Engine } from "@kvorum/backends";
 import type { LogIndex } from "@kvorum/base";
+import type { MemberOptions } from "../../boot/member-options.js";
+import { openMemberDataDir } from "../../boot/open-disk.js";
 import { readCorruptionNote } from "../../data-dir/corruption-note.js";
 import { dataDirPaths } from "../../data-dir/data-dir-paths.js";
 import { hasWal } from "../../data-dir/wal/read-wal.js";
-import type { MemberOptions } from "../../replication/member-options.js";
-import { openMemberDataDir } from "../boot/open-disk.js";
 import type { MemberWal } from "./member-wal.js";
 import { openWalForRepair } from "./open-wal.js";
 import { RepairError } from "./repair-error.js";

@@ -26,6 +26,7 @@ import {
 import { readStoredHistory } from "../../data-dir/history/history.js";
 import { keepOldStore, listOldStores, oldStorePath } from "../../data-dir/old-stores.js";
 import { markReceived, receivedName, removeMark } from "../../data-dir/received-marks.js";
+import { removeStore } from "../../data-dir/remove-store.js";
 import { SnapStore } from "../../data-dir/snap-files/snap-store.js";
 import { findLeftovers } from "../../data-dir/unnamed-stores.js";
 import { Wal } from "../../data-dir/wal/wal.js";
@@ -35,7 +36,6 @@ import {
   type InstallContext,
   removeReceived,
 } from "../../state-machine/store/install-snapshot.js";
-import { removeStore } from "../../state-machine/store/remove-store.js";
 import { catchUp, catchUpTarget } from "./catch-up.js";
 import { provesHistory } from "./placement.js";
 import { readRepairs, writeRepairs } from "./repair-history.js";

@@ -25,14 +25,14 @@ import {
   revisionKeyMain,
   storedNumber,
 } from "@kvorum/mvcc";
+import { REPLAY_PREFIX, removeTemporary } from "../../boot/remove-leftovers.js";
 import { writePosition } from "../../data-dir/position.js";
 import type { NewCluster } from "../../data-dir/snapshot/restore-options.js";
 import { foundingPuts } from "../../data-dir/snapshot/restore-snapshot.js";
 import { ROOT } from "../../state-machine/auth/auth-info.js";
 import type { InstallContext } from "../../state-machine/store/install-snapshot.js";
-import { REPLAY_PREFIX, removeTemporary } from "../boot/remove-leftovers.js";
-import { replayLimits } from "../repair/limits.js";
-import { OfflineStore } from "../repair/offline-store.js";
+import { replayLimits } from "../offline/limits.js";
+import { OfflineStore } from "../offline/offline-store.js";
 import type { CompletedStore } from "./complete-store.js";
 import { type Content, viewOf } from "./content.js";
 import { keepAuthentication } from "./keep-authentication.js";

@@ -1,11 +1,11 @@
 // A salvage without a loss works like a repair: the member keeps its WAL, and stays in its cluster.
 import { checkStore, INDEX_ENDING } from "@kvorum/mvcc";
+import { refuseOtherHistory } from "../../boot/check-history.js";
 import { readCorruptionNote, removeCorruptionNote } from "../../data-dir/corruption-note.js";
 import { checkpointPath } from "../../data-dir/data-dir-paths.js";
 import { secureLog } from "../../data-dir/wal/secure-log.js";
 import { readStoreHead } from "../../replication/consensus/log/complete-snapshot.js";
 import { isCorruption } from "../../state-machine/store/is-corruption.js";
-import { refuseOtherHistory } from "../boot/check-history.js";
 import type { MemberWal } from "../repair/member-wal.js";
 import { type Placement, placeStore } from "../repair/placement.js";
 import { RepairError } from "../repair/repair-error.js";

@@ -1,11 +1,11 @@
 import { type ClusterId, type LogIndex, type MemberId, withoutRemedy } from "@kvorum/base";
 import { type Entry, EntryType } from "@kvorum/raft";
+import { startFor } from "../../boot/take-up-received.js";
 import type { Position } from "../../data-dir/position.js";
 import { StorageError } from "../../data-dir/storage-error.js";
 import { collectWal, readOutline } from "../../data-dir/wal/read-wal.js";
 import type { InstallContext } from "../../state-machine/store/install-snapshot.js";
-import { entriesToApply } from "../backup/stopped-log.js";
-import { startFor } from "../boot/take-up-received.js";
+import { entriesToApply } from "../offline/stopped-log.js";
 import type { MemberWal } from "../repair/member-wal.js";
 
 /** The entries that a WAL has after a store's position. The WAL may have a gap before them. */

@@ -1,6 +1,6 @@
 import type { Clock } from "@kvorum/base";
-import type { StoppedStoreLocation } from "../../data-dir/stopped-store.js";
 import type { InstallContext } from "../../state-machine/store/install-snapshot.js";
+import type { StoppedStoreLocation } from "../offline/stopped-store.js";
 import type { MemberWal } from "../repair/member-wal.js";
 import type { Losses } from "./begin-history.js";
 import type { Survey } from "./survey.js";

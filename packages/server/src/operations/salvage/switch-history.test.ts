@@ -3,10 +3,10 @@ import { type CrashMode, type FileSystem, MemoryFileSystem, utf8 } from "@kvorum
 import { nodeClock } from "@kvorum/base/node";
 import { encodeKeyValue, encodeRevisionKey, revisionKeyMain } from "@kvorum/mvcc";
 import { expect, test } from "vitest";
+import { closeDisk, type OpenedDisk, openDisk } from "../../boot/open-disk.js";
+import { bootOptions } from "../../boot/testing/boot-options.js";
 import { writePosition } from "../../data-dir/position.js";
 import { writeDigest } from "../../state-machine/store/testing/write-digest.js";
-import { closeDisk, type OpenedDisk, openDisk } from "../boot/open-disk.js";
-import { bootOptions } from "../boot/testing/boot-options.js";
 import { fileEngine } from "../convert/testing/file-engine.js";
 import { watched } from "../convert/testing/watched.js";
 import { salvageDataDir } from "./salvage-data-dir.js";

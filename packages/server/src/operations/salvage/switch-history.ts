@@ -10,13 +10,13 @@ import { basename, join } from "node:path";
 import { type FileSystem, syncNames } from "@kvorum/base";
 import { removeCorruptionNote } from "../../data-dir/corruption-note.js";
 import { dataDirPaths, isWalApart, salvagingPath } from "../../data-dir/data-dir-paths.js";
+import { removeStore } from "../../data-dir/remove-store.js";
 import type { NewCluster } from "../../data-dir/snapshot/restore-options.js";
 import { writeLog } from "../../data-dir/snapshot/restore-snapshot.js";
 import { StorageError } from "../../data-dir/storage-error.js";
 import { copySegment } from "../../data-dir/wal/copy-segment.js";
 import { memberFromJson, memberToJson } from "../../shared/cluster/cluster-member.js";
 import type { InstallContext } from "../../state-machine/store/install-snapshot.js";
-import { removeStore } from "../../state-machine/store/remove-store.js";
 
 /** The content of member/salvaging. The directories are names within the member's. */
 interface Switch {

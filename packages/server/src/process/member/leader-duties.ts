@@ -1,5 +1,6 @@
 import { etcdserverpb, ProposalField } from "@kvorum/api";
 import type { MainRevision, MemberId } from "@kvorum/base";
+import type { MemberOptions } from "../../boot/member-options.js";
 import { AutoCompactor } from "../../operations/compaction/auto-compactor.js";
 import type { Consensus } from "../../replication/consensus/consensus.js";
 import type { LeaderTransfer } from "../../replication/consensus/leadership/leader-transfer.js";
@@ -9,7 +10,6 @@ import { CorruptionMonitor } from "../../replication/consistency/corruption-moni
 import { askPeerHashes } from "../../replication/consistency/peer-hashes.js";
 import { LeaseCheckpointer } from "../../replication/lease/lease-checkpointer.js";
 import { LeaseExpirer, type LeaseExpiry } from "../../replication/lease/lease-expirer.js";
-import type { MemberOptions } from "../../replication/member-options.js";
 import type { Cluster } from "../../shared/cluster/cluster.js";
 import type { OpenedStore } from "../../state-machine/store/open-store.js";
 

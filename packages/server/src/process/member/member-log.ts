@@ -1,8 +1,8 @@
 import type { DecodedProposal } from "@kvorum/api";
 import { type ClusterId, goDuration, hexId, type LogIndex, type MemberId } from "@kvorum/base";
-import type { MemberParts } from "../../operations/boot/open-member.js";
+import type { MemberOptions } from "../../boot/member-options.js";
+import type { MemberParts } from "../../boot/open-member.js";
 import { proposalText } from "../../operations/diagnostics/request-stats.js";
-import type { MemberOptions } from "../../replication/member-options.js";
 import { etcdVersion, majorMinor } from "../../shared/config/version.js";
 import type { AppliedResponse } from "../../state-machine/apply/applied-response.js";
 

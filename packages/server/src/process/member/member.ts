@@ -7,14 +7,15 @@ import { OpenStreams } from "../../api/rpc/call/open-streams.js";
 import type { LocalClient } from "../../api/rpc/concurrency/local-client.js";
 import type { StatusFacts } from "../../api/rpc/maintenance.js";
 import { type WiredServices, wireServices } from "../../api/rpc/services.js";
+import type { MemberOptions } from "../../boot/member-options.js";
+import { closeMember, type MemberParts } from "../../boot/open-member.js";
 import { RemovalWatch } from "../../data-dir/removal-watch.js";
 import type { EntryObserver } from "../../operations/backup/member-source.js";
-import { closeMember, type MemberParts } from "../../operations/boot/open-member.js";
 import { DiagnosticsService } from "../../operations/diagnostics/diagnostics-service.js";
 import { RevisionTimes } from "../../operations/diagnostics/history/revision-times.js";
 import { RequestObserver } from "../../operations/diagnostics/request-observer.js";
 import { type ScrubParts, wireScrubber } from "../../operations/repair/detect/wire-scrubber.js";
-import { openOrRepair, type RepairHost } from "../../operations/repair/open-or-repair.js";
+import { openOrRepair, type RepairHost } from "../../operations/repair/repair-and-reopen.js";
 import { type PastRepair, readRepairs } from "../../operations/repair/repair-history.js";
 import { StoreDonor } from "../../operations/repair/sources/store-donor.js";
 import { Consensus } from "../../replication/consensus/consensus.js";
@@ -22,7 +23,6 @@ import { LeaderTransfer } from "../../replication/consensus/leadership/leader-tr
 import { ProposalIds } from "../../replication/consensus/proposals/proposal-ids.js";
 import { LeaseAuthority } from "../../replication/lease/lease-authority.js";
 import { PeerLink } from "../../replication/link/peer-link.js";
-import type { MemberOptions } from "../../replication/member-options.js";
 import { applyConfChange } from "../../replication/membership/apply-conf-change.js";
 import {
   type MembershipParts,

@@ -2,7 +2,7 @@ import { apiErrorText, etcdserverpb } from "@kvorum/api";
 import type { Backend } from "@kvorum/backends";
 import { SimulatedClock } from "@kvorum/base";
 import { expect, test, vi } from "vitest";
-import type { MemberOptions } from "../../replication/member-options.js";
+import type { MemberOptions } from "../../boot/member-options.js";
 import { recordingLogger } from "../../shared/observe/testing/recording-logger.js";
 import { openContent } from "../../testing/open-content.js";
 import { StoreMaintenance } from "./store-maintenance.js";

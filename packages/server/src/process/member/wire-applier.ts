@@ -1,4 +1,4 @@
-import type { MemberParts } from "../../operations/boot/open-member.js";
+import type { MemberParts } from "../../boot/open-member.js";
 import { isStorageVersion } from "../../replication/membership/version-monitor.js";
 import { Applier } from "../../state-machine/apply/applier.js";
 import type { Quota } from "../../state-machine/quota.js";

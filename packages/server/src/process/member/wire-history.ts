@@ -1,6 +1,6 @@
+import type { MemberParts } from "../../boot/open-member.js";
 import { encodeHistory } from "../../data-dir/history/history.js";
 import { FOUNDING_TERM } from "../../data-dir/wal/records.js";
-import type { MemberParts } from "../../operations/boot/open-member.js";
 import type { Consensus } from "../../replication/consensus/consensus.js";
 import { DivergenceWatch } from "../../replication/consistency/divergence-watch.js";
 import { HistoryGuard } from "../../replication/link/history-guard.js";

@@ -1,6 +1,6 @@
 import type { RawNode } from "@kvorum/raft";
+import type { MemberParts } from "../../boot/open-member.js";
 import { EntryReader } from "../../data-dir/wal/entry-reader.js";
-import type { MemberParts } from "../../operations/boot/open-member.js";
 import { ApplyBacklog } from "../../replication/consensus/log/apply-backlog.js";
 import { UnloadedEntries } from "../../replication/consensus/log/unloaded-entries.js";
 import {

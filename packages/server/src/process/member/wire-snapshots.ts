@@ -1,7 +1,7 @@
+import { recordHistory } from "../../boot/open-history.js";
+import type { MemberParts } from "../../boot/open-member.js";
 import { SEGMENT_BYTES } from "../../data-dir/limits.js";
 import { timedSnapStore } from "../../data-dir/snap-files/timed-snap-store.js";
-import { recordHistory } from "../../operations/boot/open-history.js";
-import type { MemberParts } from "../../operations/boot/open-member.js";
 import type { Consensus } from "../../replication/consensus/consensus.js";
 import { LaggingFollowers } from "../../replication/consensus/log/lagging-followers.js";
 import { LogCompactor } from "../../replication/consensus/log/log-compactor.js";

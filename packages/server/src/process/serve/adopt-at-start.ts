@@ -1,7 +1,7 @@
 // A start on the data directory of etcd adopts it first, if the configuration allows that.
 import { goDuration, humanBytes, messageOf, shellWord } from "@kvorum/base";
+import type { MemberOptions } from "../../boot/member-options.js";
 import { adoptDataDir } from "../../operations/adopt/adopt-data-dir.js";
-import type { MemberOptions } from "../../replication/member-options.js";
 import type { Config } from "../../shared/config/config.js";
 import { StartError } from "../../shared/start-error.js";
 import { type ConversionDisplay, reportingOf } from "./convert-at-start.js";

@@ -2,6 +2,7 @@
 import { loadEngine, shownBackend } from "@kvorum/backends";
 import { goDuration, humanBytes, messageOf } from "@kvorum/base";
 import { type Terminal, timeLeftText } from "@kvorum/base/progress";
+import type { MemberOptions } from "../../boot/member-options.js";
 import type { StoredEngine } from "../../data-dir/engine-file.js";
 import { loadStoredEngine } from "../../data-dir/stored-engine.js";
 import { convertDataDir } from "../../operations/convert/convert-data-dir.js";
@@ -11,8 +12,7 @@ import {
   describeStatus,
   type ProgressOptions,
 } from "../../operations/convert/progress.js";
-import { type RepairHost, withRepair } from "../../operations/repair/open-or-repair.js";
-import type { MemberOptions } from "../../replication/member-options.js";
+import { type RepairHost, withRepair } from "../../operations/repair/repair-and-reopen.js";
 import type { Config } from "../../shared/config/config.js";
 import { spellSetting } from "../../shared/config/sources/setting-source.js";
 import { type EngineObjects, holdsDataOf, settingThatKeeps } from "./choose-engine.js";

@@ -2,7 +2,7 @@ import { randomInt } from "node:crypto";
 import type { Engine } from "@kvorum/backends";
 import { createPrng, messageOf } from "@kvorum/base";
 import { nodeClock } from "@kvorum/base/node";
-import type { MemberOptions } from "../../replication/member-options.js";
+import type { MemberOptions } from "../../boot/member-options.js";
 import { PeerClient } from "../../replication/peer/peer-client.js";
 import type { Config } from "../../shared/config/config.js";
 import { hrefsOf } from "../../shared/config/listen-url.js";

@@ -1,6 +1,6 @@
 // What a node adds to the repair of its member's store: sources, and showing that it goes on.
 
-import type { RepairHost, RunningRepair } from "../../operations/repair/open-or-repair.js";
+import type { RepairHost, RunningRepair } from "../../operations/repair/repair-and-reopen.js";
 import type { Config } from "../../shared/config/config.js";
 import { parseInitialCluster } from "../../shared/config/initial-cluster.js";
 import { hrefsOf } from "../../shared/config/listen-url.js";

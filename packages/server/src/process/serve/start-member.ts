@@ -1,6 +1,6 @@
 import type { RequestListener } from "node:http";
-import type { RepairHost } from "../../operations/repair/open-or-repair.js";
-import type { MemberOptions } from "../../replication/member-options.js";
+import type { MemberOptions } from "../../boot/member-options.js";
+import type { RepairHost } from "../../operations/repair/repair-and-reopen.js";
 import { Member } from "../member/member.js";
 
 export const REMOVED = "this member was removed from its cluster";

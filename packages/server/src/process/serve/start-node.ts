@@ -3,9 +3,9 @@ import { etcdserverpb, healthpb, kvorumpb, v3electionpb, v3lockpb } from "@kvoru
 import { lockDirectory, reserveSpace } from "@kvorum/backends";
 import { hexId, messageOf } from "@kvorum/base";
 import { nodeClock, nodeFileSystem } from "@kvorum/base/node";
+import type { MemberOptions } from "../../boot/member-options.js";
 import { openRequestOutputs } from "../../operations/diagnostics/open-outputs.js";
 import type { RequestOutputs } from "../../operations/diagnostics/request-observer.js";
-import type { MemberOptions } from "../../replication/member-options.js";
 import type { Config, TlsConfig } from "../../shared/config/config.js";
 import type { ListenUrl } from "../../shared/config/listen-url.js";
 import type { Logger } from "../../shared/observe/logger.js";

@@ -3,7 +3,7 @@ import { runInNewContext } from "node:vm";
 import { createPrng } from "@kvorum/base";
 import { type Entry, EntryType } from "@kvorum/raft";
 import { expect, test } from "vitest";
-import type { MemberOptions } from "../member-options.js";
+import type { ReplicationOptions } from "../replication-options.js";
 import type { OpenedRaftLog } from "./log/open-raft-log.js";
 import { confStateOf, openRaftNode } from "./open-raft-node.js";
 
@@ -25,7 +25,7 @@ function readLog(): { readonly log: OpenedRaftLog; readonly data: readonly WeakR
 test("nothing holds the entries of the log that the core has left to the disk", async () => {
   const { log, data } = readLog();
   const logger = { debug() {}, info() {}, warn() {}, error() {}, fatal() {} };
-  const member: Partial<MemberOptions> = {
+  const member: Partial<ReplicationOptions> = {
     heartbeatIntervalMs: 100,
     electionTimeoutMs: 1_000,
     preVote: true,
@@ -33,7 +33,7 @@ test("nothing holds the entries of the log that the core has left to the disk", 
     logger,
   };
   const node = openRaftNode({
-    member: member as MemberOptions,
+    member: member as ReplicationOptions,
     log,
     consistentIndex: COUNT,
     confState: confStateOf([{ id: 1n, isLearner: false }]),

@@ -9,12 +9,12 @@ import {
 } from "@kvorum/raft";
 import { serverLimits } from "../../shared/limits.js";
 import { electionTicksOf } from "../../shared/timing.js";
-import type { MemberOptions } from "../member-options.js";
+import type { ReplicationOptions } from "../replication-options.js";
 import type { OpenedRaftLog } from "./log/open-raft-log.js";
 
 /** Creates the Raft core from the opened log, with etcd's parameters. */
 export function openRaftNode(options: {
-  readonly member: MemberOptions;
+  readonly member: ReplicationOptions;
   readonly log: OpenedRaftLog;
   readonly consistentIndex: LogIndex;
   /** From the bucket "members": what has been applied up to `consistentIndex`. */

@@ -2,7 +2,7 @@ import { type ClusterId, type MemberId, waiterOf } from "@kvorum/base";
 import type { Cluster } from "../../shared/cluster/cluster.js";
 import { requestTimeoutMsOf } from "../../shared/timing.js";
 import type { OpenedStore } from "../../state-machine/store/open-store.js";
-import type { MemberOptions } from "../member-options.js";
+import type { ReplicationOptions } from "../replication-options.js";
 import { checkInitially } from "./initial-check.js";
 import { askPeerHashes } from "./peer-hashes.js";
 
@@ -11,7 +11,7 @@ import { askPeerHashes } from "./peer-hashes.js";
  * @throws Error if another member has different data
  */
 export async function checkBeforeServing(
-  options: MemberOptions,
+  options: ReplicationOptions,
   { disk, opened, cluster }: Opened,
 ): Promise<void> {
   if (options.corruptionChecks?.initial !== true || !disk.dataDir.hasWal) return;

@@ -11,14 +11,14 @@ import {
 import type { OpenedStore } from "../../state-machine/store/open-store.js";
 import type { Consensus } from "../consensus/consensus.js";
 import { proposeOnce } from "../consensus/proposals/propose-once.js";
-import type { MemberOptions } from "../member-options.js";
+import type { ReplicationOptions } from "../replication-options.js";
 import { CompactHashChecker } from "./compact-hash-checker.js";
 import type { AskPeerHashes } from "./peer-hashes.js";
 import { checkPeriodically } from "./periodic-check.js";
 
 export interface CorruptionMonitorOptions {
   readonly id: MemberId;
-  readonly member: MemberOptions;
+  readonly member: ReplicationOptions;
   readonly opened: OpenedStore;
   readonly consensus: Consensus;
   readonly askPeers: AskPeerHashes;

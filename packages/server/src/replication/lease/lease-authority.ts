@@ -4,8 +4,8 @@ import type { Waiter } from "../../shared/admission/work-queue.js";
 import type { Cluster } from "../../shared/cluster/cluster.js";
 import type { OpenedStore } from "../../state-machine/store/open-store.js";
 import type { Consensus } from "../consensus/consensus.js";
-import type { MemberOptions } from "../member-options.js";
 import type { LeaseTimeToLiveAnswer } from "../peer/peer-host.js";
+import type { ReplicationOptions } from "../replication-options.js";
 import { LeaseForwarder } from "./lease-forwarder.js";
 import { PrimaryLeases } from "./primary-leases.js";
 
@@ -21,7 +21,10 @@ interface Asker {
 }
 
 export interface LeaseAuthorityParts {
-  readonly options: Pick<MemberOptions, "clock" | "logger" | "peerClient" | "hasSpareDescriptors">;
+  readonly options: Pick<
+    ReplicationOptions,
+    "clock" | "logger" | "peerClient" | "hasSpareDescriptors"
+  >;
   readonly opened: OpenedStore;
   readonly cluster: Cluster;
 }

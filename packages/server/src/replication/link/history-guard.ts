@@ -7,11 +7,11 @@ import { FOUNDING_TERM } from "../../data-dir/wal/records.js";
 import type { Cluster } from "../../shared/cluster/cluster.js";
 import type { Consensus } from "../consensus/consensus.js";
 import type { DivergenceWatch } from "../consistency/divergence-watch.js";
-import type { MemberOptions } from "../member-options.js";
 import type { HistoryGate } from "../peer/history-gate.js";
+import type { ReplicationOptions } from "../replication-options.js";
 
 export interface HistoryGuardOptions {
-  readonly member: Pick<MemberOptions, "clock" | "logger" | "onFault">;
+  readonly member: Pick<ReplicationOptions, "clock" | "logger" | "onFault">;
   readonly id: MemberId;
   readonly cluster: Cluster;
   readonly applied: AppliedHistory;

@@ -12,12 +12,12 @@ import type { OpenedStore } from "../../state-machine/store/open-store.js";
 import type { ReceivedStores } from "../../state-machine/store/received-stores.js";
 import type { Consensus } from "../consensus/consensus.js";
 import type { Peers } from "../consensus/peers.js";
-import type { MemberOptions, MemberTransport } from "../member-options.js";
 import type { DonorResponse, RepairRequest } from "../peer/codec/repair-codec.js";
 import { KeptConnections } from "../peer/http/dialer.js";
 import type { Target } from "../peer/peer-client.js";
 import { PeerTransport } from "../peer/peer-transport.js";
 import type { TakenForms } from "../peer/snapshot/snapshot-form.js";
+import type { MemberTransport, ReplicationOptions } from "../replication-options.js";
 import type { HistoryGuard } from "./history-guard.js";
 import { PeerAnswers, type PeerAnswersOptions } from "./peer-answers.js";
 import { SnapshotExchange, type SnapshotExchangeOptions } from "./snapshot-exchange.js";
@@ -31,7 +31,7 @@ export interface Donor {
 }
 
 export interface PeerLinkOptions extends Omit<PeerAnswersOptions, "consensus" | "clock"> {
-  readonly member: MemberOptions;
+  readonly member: ReplicationOptions;
   readonly id: MemberId;
   readonly cluster: Cluster;
   readonly opened: OpenedStore;

@@ -13,9 +13,9 @@ import type { InstallContext } from "../../state-machine/store/install-snapshot.
 import type { OpenedStore } from "../../state-machine/store/open-store.js";
 import type { ReceivedStores } from "../../state-machine/store/received-stores.js";
 import type { Consensus } from "../consensus/consensus.js";
-import type { MemberOptions } from "../member-options.js";
 import type { SnapshotContent } from "../peer/snapshot/send-snapshot.js";
 import { messageOf } from "../peer/testing/messages.js";
+import type { ReplicationOptions } from "../replication-options.js";
 import { SnapshotExchange } from "./snapshot-exchange.js";
 
 const INDEX = 50;
@@ -65,7 +65,7 @@ async function leader({ hasFiles = false, mebibytes = 0 } = {}) {
       metrics: {
         histograms: { backendSnapshot: unseen, snapshotDbSave: unseen, snapshotDbSync: unseen },
       },
-    } as unknown as MemberOptions,
+    } as unknown as ReplicationOptions,
     opened: { backend, buffered } as unknown as OpenedStore,
     context: {
       fs,

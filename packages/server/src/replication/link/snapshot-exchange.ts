@@ -24,13 +24,13 @@ import type { OpenedStore } from "../../state-machine/store/open-store.js";
 import type { ReceivedStores } from "../../state-machine/store/received-stores.js";
 import type { Consensus } from "../consensus/consensus.js";
 import { completeSnapshot } from "../consensus/log/complete-snapshot.js";
-import type { MemberOptions } from "../member-options.js";
 import type { PeerTransport } from "../peer/peer-transport.js";
 import type { SnapshotForm } from "../peer/snapshot/snapshot-form.js";
+import type { ReplicationOptions } from "../replication-options.js";
 import { SnapshotRetries } from "./snapshot-retries.js";
 
 export interface SnapshotExchangeOptions {
-  readonly member: MemberOptions;
+  readonly member: ReplicationOptions;
   readonly opened: OpenedStore;
   readonly context: InstallContext;
   readonly received: ReceivedStores;

@@ -6,7 +6,7 @@ import type { Consensus } from "../consensus/consensus.js";
 import type { Peers } from "../consensus/peers.js";
 import type { ProposalIds } from "../consensus/proposals/proposal-ids.js";
 import { proposeInternal } from "../consensus/proposals/propose-once.js";
-import type { MemberOptions } from "../member-options.js";
+import type { ReplicationOptions } from "../replication-options.js";
 import { ConfChanges } from "./conf-changes.js";
 import { Downgrades } from "./downgrades.js";
 import { Membership } from "./membership.js";
@@ -17,7 +17,7 @@ import { VersionMonitor } from "./version-monitor.js";
 const HEALTH_INTERVAL_MS = 5_000;
 
 export interface MembershipWiring {
-  readonly member: MemberOptions;
+  readonly member: ReplicationOptions;
   readonly id: MemberId;
   readonly cluster: Cluster;
   readonly consensus: Consensus;

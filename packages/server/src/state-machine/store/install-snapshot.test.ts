@@ -10,19 +10,20 @@ import {
 } from "@kvorum/base";
 import { type ConfState, type Entry, EntryType, type RawNode } from "@kvorum/raft";
 import { expect, test } from "vitest";
+import type { MemberOptions } from "../../boot/member-options.js";
+import { type OpenedDisk, openDisk } from "../../boot/open-disk.js";
 import { readPosition, writePosition } from "../../data-dir/position.js";
 import { markReceived } from "../../data-dir/received-marks.js";
+import { removeStore } from "../../data-dir/remove-store.js";
 import { encodeMembership } from "../../data-dir/snap-files/membership-json.js";
 import { SnapStore } from "../../data-dir/snap-files/snap-store.js";
 import { saveDatabase } from "../../data-dir/snapshot/save-snapshot.js";
-import { type OpenedDisk, openDisk } from "../../operations/boot/open-disk.js";
 import { LogCompactor } from "../../replication/consensus/log/log-compactor.js";
 import { openRaftNode } from "../../replication/consensus/open-raft-node.js";
 import type { Proposer } from "../../replication/consensus/proposals/proposer.js";
 import type { ReadIndexQueue } from "../../replication/consensus/read-index.js";
 import { ReadyLoop } from "../../replication/consensus/ready-loop.js";
 import { FakeNode, readyWith } from "../../replication/consensus/testing/fake-node.js";
-import type { MemberOptions } from "../../replication/member-options.js";
 import { createMetrics } from "../../shared/observe/metrics.js";
 import { recordingLogger } from "../../shared/observe/testing/recording-logger.js";
 import {
@@ -34,7 +35,6 @@ import {
   saveReceivedDatabase,
 } from "./install-snapshot.js";
 import { ReceivedStores } from "./received-stores.js";
-import { removeStore } from "./remove-store.js";
 import { keyValueOf, recordsOf } from "./testing/records-of.js";
 
 /**

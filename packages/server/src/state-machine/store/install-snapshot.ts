@@ -7,12 +7,12 @@ import type { DataDirPaths } from "../../data-dir/data-dir-paths.js";
 import { readPosition } from "../../data-dir/position.js";
 import { readReceivedMarks, removeMark } from "../../data-dir/received-marks.js";
 import { removeLargeFile } from "../../data-dir/remove-large-file.js";
+import { removeStore } from "../../data-dir/remove-store.js";
 import { fillStore, withCheckpoint } from "../../data-dir/snapshot/fill-store.js";
 import { GrowingFile } from "../../data-dir/snapshot/growing-file.js";
 import { type ImportBoltOptions, importBolt } from "../../data-dir/snapshot/import-bolt.js";
 import { StorageError } from "../../data-dir/storage-error.js";
 import type { Logger } from "../../shared/observe/logger.js";
-import { removeStore } from "./remove-store.js";
 
 /**
  * What it takes to install a leader's snapshot as the engine's content. It arrives as records or

@@ -4,6 +4,7 @@ import type { ByteSource, RecordBlock } from "@kvorum/backends/recordstream";
 import { type LogIndex, messageOf } from "@kvorum/base";
 import { markReceived, receivedName, removeMark } from "../../data-dir/received-marks.js";
 import { removeLargeFile } from "../../data-dir/remove-large-file.js";
+import { removeStore } from "../../data-dir/remove-store.js";
 import { fillStore, importRecords, withCheckpoint } from "../../data-dir/snapshot/fill-store.js";
 import { saveFiles } from "../../data-dir/snapshot/save-files.js";
 import type { ArrivingStore } from "../../data-dir/snapshot/send-store.js";
@@ -15,7 +16,6 @@ import {
   receivedDatabasePath,
   type StoreContent,
 } from "./install-snapshot.js";
-import { removeStore } from "./remove-store.js";
 
 /**
  * Receives leaders' snapshots that arrive as records or files. Each is written straight into its

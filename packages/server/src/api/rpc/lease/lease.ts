@@ -12,7 +12,6 @@ import { type Method, Status, type StreamCall, type UnaryCall } from "@kvorum/gr
 import type { ProposalIds } from "../../../replication/consensus/proposals/proposal-ids.js";
 import type { Proposer } from "../../../replication/consensus/proposals/proposer.js";
 import type { LeaseAuthority } from "../../../replication/lease/lease-authority.js";
-import type { MemoryLimits } from "../../../replication/member-options.js";
 import type { WorkQueue } from "../../../shared/admission/work-queue.js";
 import { refuse } from "../../../state-machine/auth/auth-applier.js";
 import { type AuthInfo, NOBODY } from "../../../state-machine/auth/auth-info.js";
@@ -20,6 +19,7 @@ import type { Access } from "../../../state-machine/auth/range-permissions.js";
 import type { RequestRefusals } from "../../../state-machine/auth/request-refusals.js";
 import type { Quota } from "../../../state-machine/quota.js";
 import type { OpenedStore } from "../../../state-machine/store/open-store.js";
+import type { MemoryLimits } from "../api-options.js";
 import { failWith } from "../call/guard.js";
 import type { Identities } from "../call/identities.js";
 import { type Answer, ownerOfCall } from "../call/owner-of-call.js";

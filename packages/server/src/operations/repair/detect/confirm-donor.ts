@@ -1,5 +1,5 @@
 import type { MemberId } from "@kvorum/base";
-import type { MemberParts } from "../../boot/open-member.js";
+import type { MemberParts } from "../../../boot/open-member.js";
 import { MemberWal } from "../member-wal.js";
 import { readRepairs } from "../repair-history.js";
 import { findRepairLoop } from "../repair-limit.js";

@@ -1,6 +1,6 @@
 import { BackendError } from "@kvorum/backends";
 import { type MemberId, messageOf, pause, rethrowInvariant } from "@kvorum/base";
-import type { MemberOptions } from "../../../replication/member-options.js";
+import type { MemberOptions } from "../../../boot/member-options.js";
 import type { SeenCorruption } from "../../../state-machine/store/seen-corruption.js";
 
 /**

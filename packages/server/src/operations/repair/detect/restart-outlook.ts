@@ -1,7 +1,7 @@
 // Tells the operator of a member that is serving with a corrupt store what a restart would do.
 import { messageOf, rethrowInvariant } from "@kvorum/base";
+import type { MemberParts } from "../../../boot/open-member.js";
 import { acceptCommand } from "../../../data-dir/accept-command.js";
-import type { MemberParts } from "../../boot/open-member.js";
 import { MemberWal } from "../member-wal.js";
 import { RepairError } from "../repair-error.js";
 import { ownWal } from "../sources/local-sources.js";

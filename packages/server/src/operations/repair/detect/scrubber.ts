@@ -1,7 +1,7 @@
 import { join } from "node:path";
 import { type MemberId, messageOf, rethrowInvariant, type Timer } from "@kvorum/base";
 import { scrubStore } from "@kvorum/mvcc";
-import type { MemberOptions } from "../../../replication/member-options.js";
+import type { MemberOptions } from "../../../boot/member-options.js";
 import { isCorruption } from "../../../state-machine/store/is-corruption.js";
 import type { OpenedStore } from "../../../state-machine/store/open-store.js";
 import type { SeenCorruption } from "../../../state-machine/store/seen-corruption.js";

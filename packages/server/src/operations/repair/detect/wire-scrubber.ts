@@ -1,5 +1,5 @@
 import type { MemberId } from "@kvorum/base";
-import type { MemberParts } from "../../boot/open-member.js";
+import type { MemberParts } from "../../../boot/open-member.js";
 import type { RepairSource } from "../sources/source.js";
 import { confirmDonor } from "./confirm-donor.js";
 import { RepairExit } from "./repair-exit.js";

@@ -1,7 +1,7 @@
 // Finds the members that can donate a store.
 import type { FastEngine } from "@kvorum/backends";
 import { type MemberId, messageOf, pause, rethrowInvariant } from "@kvorum/base";
-import type { MemberOptions } from "../../../replication/member-options.js";
+import type { MemberOptions } from "../../../boot/member-options.js";
 import type { DonorResponse } from "../../../replication/peer/codec/repair-codec.js";
 import { peerLimits } from "../../../replication/peer/limits.js";
 import { PeerError } from "../../../replication/peer/peer-error.js";

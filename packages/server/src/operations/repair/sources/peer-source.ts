@@ -1,9 +1,9 @@
 import { batchBytes } from "@kvorum/backends";
 import { hex16, hexId, pause, rethrowInvariant } from "@kvorum/base";
+import type { MemberOptions } from "../../../boot/member-options.js";
 import { decodeMembership } from "../../../data-dir/snap-files/membership-json.js";
 import { DiskReserve } from "../../../data-dir/snapshot/disk-reserve.js";
 import { StorageError } from "../../../data-dir/storage-error.js";
-import type { MemberOptions } from "../../../replication/member-options.js";
 import { BEING_REPAIRED, type DonorOffer } from "../../../replication/peer/codec/repair-codec.js";
 import type { Donation, DonationInbox } from "../../../replication/peer/http/pages/repair-pages.js";
 import { openerOfRecords, StoppableSource } from "../../../state-machine/store/received-stores.js";

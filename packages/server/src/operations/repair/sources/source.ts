@@ -1,5 +1,5 @@
 import type { Clock, LogIndex } from "@kvorum/base";
-import type { MemberOptions } from "../../../replication/member-options.js";
+import type { MemberOptions } from "../../../boot/member-options.js";
 import type { InstallContext } from "../../../state-machine/store/install-snapshot.js";
 import type { MemberWal } from "../member-wal.js";
 import type { Placement, StoreHead } from "../placement.js";

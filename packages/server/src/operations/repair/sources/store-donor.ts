@@ -3,6 +3,7 @@ import type { Coding } from "@kvorum/backends/recordstream";
 import { hexId, type MemberId, messageOf, rethrowInvariant } from "@kvorum/base";
 import { checkedView } from "@kvorum/mvcc";
 import { type Message, MessageType } from "@kvorum/raft";
+import type { MemberOptions } from "../../../boot/member-options.js";
 import type { History } from "../../../data-dir/history/history.js";
 import type { Position } from "../../../data-dir/position.js";
 import { endWith } from "../../../data-dir/snapshot/end-with.js";
@@ -13,7 +14,6 @@ import type { Consensus } from "../../../replication/consensus/consensus.js";
 import { completeSnapshot } from "../../../replication/consensus/log/complete-snapshot.js";
 import type { Donor } from "../../../replication/link/peer-link.js";
 import { LOG_HOLD_MS } from "../../../replication/link/snapshot-exchange.js";
-import type { MemberOptions } from "../../../replication/member-options.js";
 import type {
   DonorRefusal,
   DonorResponse,

@@ -1,11 +1,11 @@
 import { hexId, type LogIndex, type MemberId } from "@kvorum/base";
 import type { Progress, RaftStatus } from "@kvorum/raft";
 import { serverLimits } from "../../../shared/limits.js";
-import type { MemberOptions } from "../../member-options.js";
+import type { ReplicationOptions } from "../../replication-options.js";
 
 export interface LaggingFollowersOptions {
   readonly member: Pick<
-    MemberOptions,
+    ReplicationOptions,
     "clock" | "logger" | "snapshotCountEntries" | "snapshotCatchUpEntries"
   >;
   readonly status: () => Pick<RaftStatus, "progress" | "firstIndex" | "lastIndex">;

@@ -5,7 +5,7 @@ import { encodeMembership } from "../../../data-dir/snap-files/membership-json.j
 import type { SnapStore } from "../../../data-dir/snap-files/snap-store.js";
 import type { Wal } from "../../../data-dir/wal/wal.js";
 import { serverLimits } from "../../../shared/limits.js";
-import type { MemberOptions } from "../../member-options.js";
+import type { ReplicationOptions } from "../../replication-options.js";
 import { LogCompactor } from "./log-compactor.js";
 
 const COUNT = 100;
@@ -49,7 +49,7 @@ function open(
     events.push(name);
   };
   const quiet = () => {};
-  const member: Partial<MemberOptions> = {
+  const member: Partial<ReplicationOptions> = {
     clock,
     snapshotCountEntries: count,
     snapshotCatchUpEntries: catchUp,
@@ -69,7 +69,7 @@ function open(
   };
   return new LogCompactor(
     {
-      member: member as MemberOptions,
+      member: member as ReplicationOptions,
       node: {
         get matchedByAll() {
           return matchedByAll;

@@ -7,10 +7,10 @@ import {
 import type { SnapStore } from "../../../data-dir/snap-files/snap-store.js";
 import type { Wal } from "../../../data-dir/wal/wal.js";
 import { serverLimits } from "../../../shared/limits.js";
-import type { MemberOptions } from "../../member-options.js";
+import type { ReplicationOptions } from "../../replication-options.js";
 
 export interface LogCompactorOptions {
-  readonly member: MemberOptions;
+  readonly member: ReplicationOptions;
   readonly node: RawNode;
   readonly wal: Wal;
   readonly snaps: SnapStore;

@@ -2,7 +2,7 @@ import { MemoryFileSystem, SimulatedClock } from "@kvorum/base";
 import { expect, test } from "vitest";
 import type { ClusterMember } from "../../../shared/cluster/cluster-member.js";
 import { recordingLogger } from "../../../shared/observe/testing/recording-logger.js";
-import type { MemberOptions } from "../../member-options.js";
+import type { ReplicationOptions } from "../../replication-options.js";
 import { createJoiningRaftLog } from "./open-raft-log.js";
 
 test("a write of the log that takes more than a second is told of in etcd's words", async () => {
@@ -14,7 +14,7 @@ test("a write of the log that takes more than a second is told of in etcd's word
     unsafeNoSync: false,
     metrics: { histograms: { walSync: timed, walWrite: timed } },
     logger: recordingLogger((...line) => lines.push(line)),
-  } as unknown as MemberOptions;
+  } as unknown as ReplicationOptions;
   const self = { id: 1n } as ClusterMember;
   const { wal } = await createJoiningRaftLog(options, "/wal", { clusterId: 1n, self });
   for (const tookMs of [1_000, 1_500]) {

@@ -21,7 +21,7 @@ import { type ClusterMember, memberToJson } from "../../../shared/cluster/cluste
 import { clusterId, memberId } from "../../../shared/cluster/ids.js";
 import type { InitialCluster } from "../../../shared/config/initial-cluster.js";
 import { serverLimits } from "../../../shared/limits.js";
-import type { MemberOptions } from "../../member-options.js";
+import type { ReplicationOptions } from "../../replication-options.js";
 import { LogWrites, type LogWritesOptions } from "./log-writes.js";
 
 /** The Raft log, opened or newly created. */
@@ -48,8 +48,11 @@ export interface OpenedRaftLog {
 }
 
 /** The options for opening an existing WAL. */
-export type LogOptions = Pick<MemberOptions, "fs" | "clock" | "unsafeNoSync" | "walSegmentBytes"> &
-  Partial<Pick<MemberOptions, "engine">> &
+export type LogOptions = Pick<
+  ReplicationOptions,
+  "fs" | "clock" | "unsafeNoSync" | "walSegmentBytes"
+> &
+  Partial<Pick<ReplicationOptions, "engine">> &
   LogWritesOptions;
 
 /**
@@ -108,7 +111,7 @@ export async function openRaftLog(
 
 /** Creates an empty WAL for a member that joins a running cluster. The leader fills it. */
 export async function createJoiningRaftLog(
-  options: MemberOptions,
+  options: ReplicationOptions,
   walDir: string,
   { clusterId: cluster, self }: { readonly clusterId: ClusterId; readonly self: ClusterMember },
 ): Promise<OpenedRaftLog> {
@@ -133,7 +136,7 @@ export async function createJoiningRaftLog(
  * committed from the start. Every member builds the identical log.
  */
 export async function createRaftLog(
-  options: MemberOptions,
+  options: ReplicationOptions,
   { walDir, members: named }: { readonly walDir: string; readonly members: InitialCluster },
 ): Promise<OpenedRaftLog> {
   const { initialClusterToken } = options;

@@ -3,10 +3,11 @@ import { bigintToBytes, MemoryFileSystem, utf8 } from "@kvorum/base";
 import { nodeClock } from "@kvorum/base/node";
 import type { Snapshot } from "@kvorum/raft";
 import { expect, onTestFinished, test } from "vitest";
+import type { MemberOptions } from "../../../boot/member-options.js";
+import { closeMember, type MemberParts, openMember } from "../../../boot/open-member.js";
 import { openDataDir } from "../../../data-dir/data-dir.js";
 import { encodeMembership } from "../../../data-dir/snap-files/membership-json.js";
 import { saveDatabase } from "../../../data-dir/snapshot/save-snapshot.js";
-import { closeMember, type MemberParts, openMember } from "../../../operations/boot/open-member.js";
 import { wireSnapshots } from "../../../process/member/wire-snapshots.js";
 import type { ApplyLoop, Install } from "../../../state-machine/apply/apply-loop.js";
 import {
@@ -17,7 +18,6 @@ import {
 import { ReceivedStores } from "../../../state-machine/store/received-stores.js";
 import { keyValueOf, recordsOf } from "../../../state-machine/store/testing/records-of.js";
 import { openingOf } from "../../../testing/open-content.js";
-import type { MemberOptions } from "../../member-options.js";
 import type { Consensus } from "../consensus.js";
 import type { Peers } from "../peers.js";
 

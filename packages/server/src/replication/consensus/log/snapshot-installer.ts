@@ -2,6 +2,7 @@ import { type Clock, rethrowInvariant } from "@kvorum/base";
 import type { Snapshot } from "@kvorum/raft";
 import { type History, readStoredHistory } from "../../../data-dir/history/history.js";
 import { type Position, readPosition } from "../../../data-dir/position.js";
+import { removeStore } from "../../../data-dir/remove-store.js";
 import { decodeMembership, type SnapMember } from "../../../data-dir/snap-files/membership-json.js";
 import type { Cluster } from "../../../shared/cluster/cluster.js";
 import type { Logger } from "../../../shared/observe/logger.js";
@@ -17,7 +18,6 @@ import {
   replaceContent,
 } from "../../../state-machine/store/open-store.js";
 import type { ReceivedStores } from "../../../state-machine/store/received-stores.js";
-import { removeStore } from "../../../state-machine/store/remove-store.js";
 import type { SnapshotSink } from "../ready-loop.js";
 import type { LogCompactor } from "./log-compactor.js";
 

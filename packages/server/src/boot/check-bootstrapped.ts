@@ -1,0 +1,37 @@
+import { hexId, type MemberId } from "@kvorum/base";
+import { memberId } from "../shared/cluster/ids.js";
+import type { MemberOptions } from "./member-options.js";
+
+/** How long another member may take to answer. Source: etcd BootstrapTimeoutEffective. */
+const ANSWER_TIMEOUT_MS = 1_000;
+
+/**
+ * Asks the other members, in parallel, before this member founds a cluster. If they know it with
+ * client URLs, it has run before and lost its data, and must not vote a second time. Members that
+ * don't answer are skipped. Source: etcd's isMemberBootstrapped.
+ * @throws Error that begins with etcd's text when it has been bootstrapped
+ */
+export async function checkNotBootstrapped(
+  { name, initialClusterToken, peerClient }: MemberOptions,
+  members: ReadonlyMap<string, readonly string[]>,
+): Promise<void> {
+  const id = memberId(members.get(name) ?? [], initialClusterToken);
+  const urls = [...members].filter(([other]) => other !== name).flatMap(([, peerUrls]) => peerUrls);
+  const answers = await Promise.allSettled(
+    urls.map((url) => peerClient.getMembers([url], ANSWER_TIMEOUT_MS)),
+  );
+  const isKnown = answers.some(
+    (answer) =>
+      answer.status === "fulfilled" &&
+      answer.value.members.some((member) => member.id === id && member.clientUrls.length > 0),
+  );
+  if (isKnown) throw alreadyBootstrapped(id);
+}
+
+export function alreadyBootstrapped(id: MemberId): Error {
+  return new Error(
+    `member ${hexId(id)} has already been bootstrapped, but its data directory is empty. Check ` +
+      "--data-dir; if the data are lost, remove the member and add it again, with " +
+      `"kvorumctl member remove ${hexId(id)}" and "kvorumctl member add"`,
+  );
+}

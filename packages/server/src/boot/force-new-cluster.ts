@@ -1,0 +1,152 @@
+import { assert, hexId, type LogIndex, type MemberId, utf8 } from "@kvorum/base";
+import {
+  type ConfChange,
+  ConfChangeType,
+  decodeConfChange,
+  type Entry,
+  EntryType,
+  encodeConfChange,
+  type HardState,
+} from "@kvorum/raft";
+import { HistoryBuilder } from "../data-dir/history/history.js";
+import type { Position } from "../data-dir/position.js";
+import { StorageError } from "../data-dir/storage-error.js";
+import { FOUNDING_TERM } from "../data-dir/wal/records.js";
+import type { OpenedRaftLog } from "../replication/consensus/log/open-raft-log.js";
+import { promotionOf } from "../replication/membership/promotion.js";
+import { memberToJson } from "../shared/cluster/cluster-member.js";
+import type { Logger } from "../shared/observe/logger.js";
+import { keepTail } from "./keep-tail.js";
+
+/** Peer URL of a member that adds itself to its own log. Source: etcd CreateConfigChangeEnts. */
+const OWN_PEER_URL = "http://localhost:2380";
+
+interface ForceOptions {
+  /** What the engine has is committed, whatever the log says. */
+  readonly consistentIndex: LogIndex;
+  /** The engine has this member among the removed ones. */
+  readonly isRemoved?: boolean;
+  readonly logger: Logger;
+}
+
+/**
+ * --force-new-cluster: makes this member the only one in its cluster, by writing conf changes into
+ * its log as committed, without asking the others. The uncommitted tail is committed too, as
+ * `keepTail` has it. With the other members gone, nobody else can decide this; if they are still
+ * running, the cluster is split in two. Unlike etcd's, the changes begin a new term, so that no
+ * index and term name an entry of both halves.
+ *
+ * ```
+ *  before  | committed ... commit | put | add 4 | put |
+ *  after   | committed ... commit | put | empty | put | remove 2 | remove 3 |
+ *                                       ^ the new term           commit moves to the end
+ * ```
+ * @throws StorageError "INVALID" for a member that was removed, and when the WAL can't be written
+ */
+export async function forceNewCluster(
+  log: OpenedRaftLog,
+  options: ForceOptions,
+): Promise<OpenedRaftLog> {
+  const { isRemoved = false, logger } = options;
+  const commit = Math.max(log.hardState.commit, options.consistentIndex);
+  const committed = log.entries.filter(({ index }) => index <= commit);
+  const { members, removed } = membersOf(log, committed);
+  if (isRemoved || removed.has(log.memberId)) throw removedMember(log.memberId);
+  const { entries: tail, newTerm } = keepTail(log, commit);
+  if (tail.length > 0) {
+    logger.warn("keeping uncommitted WAL entries, which may never have been acknowledged", {
+      "entry-index": commit + 1,
+      "commit-index-from-wal": log.hardState.commit,
+      "number-of-kept-entries": tail.length,
+      "number-of-emptied-membership-changes": log.entries
+        .slice(committed.length)
+        .filter(({ type }) => type !== EntryType.Normal).length,
+    });
+  }
+  const dropped = [...members.keys()].filter((id) => id !== log.memberId).map(hexId);
+  if (dropped.length > 0) {
+    const text = "--force-new-cluster removes all other members; take it out before you add any";
+    logger.warn(text, { "removed-member-ids": dropped });
+  }
+  const after = { index: commit + tail.length, term: newTerm };
+  const added = [...tail, ...changesToSelf(log, members, after)];
+  const term = Math.max(log.hardState.term, added.at(-1)?.term ?? 0);
+  const vote = term > log.hardState.term ? log.memberId : log.hardState.vote;
+  const hardState: HardState = { term, vote, commit: commit + added.length };
+  // The first entry replaces the whole tail, so a torn write would lose the rest of it.
+  if (tail.length > 0) log.wal.beginSegment();
+  await log.wal.append(hardState, added, { sync: true });
+  logger.info("forcing restart member", {
+    "cluster-id": hexId(log.clusterId),
+    "local-member-id": hexId(log.memberId),
+    "wal-commit-index": log.hardState.commit,
+    "commit-index": hardState.commit,
+  });
+  const history = new HistoryBuilder(log.history);
+  history.cutTo(commit);
+  for (const entry of added) history.append(entry);
+  return { ...log, hardState, entries: [...committed, ...added], history: history.build() };
+}
+
+/** Whether --force-new-cluster wrote this entry. Only its changes and the founders' have no id. */
+export function isForcedChange({ type, term, data }: Entry): boolean {
+  const change = decodeConfChange(type, data);
+  return term > FOUNDING_TERM && change !== undefined && "id" in change && change.id === 0n;
+}
+
+/** Its id can't be added again, so the changes would leave a cluster without a voter. */
+function removedMember(id: MemberId): StorageError {
+  return new StorageError(
+    "INVALID",
+    `--force-new-cluster can't bring back member ${hexId(id)}, which was removed from its cluster. ` +
+      "To found a cluster on its data, run kvorumutl snapshot save FILE --data-dir DIR, and restore " +
+      "that into a new directory. Nothing was changed.",
+  );
+}
+
+/** Whether each member is a voter after the committed entries, and whom these have removed. */
+function membersOf(
+  log: OpenedRaftLog,
+  committed: readonly Entry[],
+): { members: Map<MemberId, boolean>; removed: Set<MemberId> } {
+  const removed = new Set<MemberId>();
+  const { voters = [], learners = [] } = log.confState ?? {};
+  const members = new Map([...voters, ...learners].map((id) => [id, voters.includes(id)]));
+  for (const { type, data } of committed) {
+    if (type !== EntryType.ConfChange) continue;
+    const change = decodeConfChange(type, data);
+    // Joint changes have entries of another type, and no member proposes any.
+    assert(change !== undefined && "type" in change, "a conf change entry holds a conf change");
+    if (change.type === ConfChangeType.RemoveNode) {
+      if (members.delete(change.nodeId)) removed.add(change.nodeId);
+    } else if (change.type !== ConfChangeType.UpdateNode) {
+      members.set(change.nodeId, change.type === ConfChangeType.AddNode);
+    }
+  }
+  return { members, removed };
+}
+
+/** This member first, so that there is always a voter; then the others go. */
+function changesToSelf(
+  log: OpenedRaftLog,
+  members: ReadonlyMap<MemberId, boolean>,
+  { index, term }: Position,
+): Entry[] {
+  const self = log.memberId;
+  const context = new Uint8Array(0);
+  const changes: Omit<ConfChange, "id">[] = [...members.keys()]
+    .filter((id) => id !== self)
+    .sort((left, right) => (left < right ? -1 : 1))
+    .map((nodeId) => ({ type: ConfChangeType.RemoveNode, nodeId, context }));
+  if (members.get(self) === false) changes.unshift(promotionOf(self));
+  if (!members.has(self)) {
+    const member = { id: self, peerUrls: [OWN_PEER_URL], isLearner: false };
+    const json = memberToJson({ ...member, name: "", clientUrls: [] });
+    changes.unshift({ type: ConfChangeType.AddNode, nodeId: self, context: utf8(json) });
+  }
+  return changes.map((change, i) => ({
+    term,
+    index: index + 1 + i,
+    ...encodeConfChange({ id: 0n, ...change }),
+  }));
+}

@@ -1,0 +1,53 @@
+import type { DirectoryLock } from "@kvorum/backends";
+import type { ApiOptions } from "../api/rpc/api-options.js";
+import type { AutoCompaction } from "../shared/config/config.js";
+import type { InitialCluster } from "../shared/config/initial-cluster.js";
+import type { NameLookup } from "../shared/discovery/url-mismatch.js";
+
+/**
+ * A member's start options. Each lower layer declares those that it reads: `StoreSettings`,
+ * `ReplicationOptions` and `ApiOptions`. Times are in milliseconds, sizes in bytes.
+ */
+export interface MemberOptions extends ApiOptions {
+  readonly dataDir: string;
+  /** Undefined: inside the data directory. */
+  readonly walDir: string | undefined;
+  /** Keeps other processes out of the data directory; absent: a lock of the real file system. */
+  readonly lockDirectory?: (directory: string) => Promise<DirectoryLock>;
+
+  /**
+   * Member name -> peer URLs, for all initial members. Called only if the data directory is new.
+   * @throws Error saying what is wrong with the configuration
+   */
+  readonly initialCluster: () => InitialCluster | Promise<InitialCluster>;
+  /** "existing": this member was added to a running cluster and joins it. */
+  readonly initialClusterState: "new" | "existing";
+  /** --force-new-cluster: drop all other members from what the data directory holds. */
+  readonly forceNewCluster?: boolean;
+  readonly advertiseClientUrls: readonly string[];
+  /** Looks up host names in the peer URLs of a cluster that is joined; undefined: never. */
+  readonly nameLookup?: NameLookup;
+
+  /** Whether the first election time-out after a start is cut short. */
+  readonly initialElectionTickAdvance?: boolean;
+
+  /** 0: the default of 2 GiB; below 0: off. */
+  readonly quotaBytes: number;
+  /** Defragment at the start if the engine has this much unused space; 0 or absent: never. */
+  readonly defragmentAtStartBytes?: number;
+  /** --auto-compaction-mode and -retention; absent: off. */
+  readonly autoCompaction?: AutoCompaction;
+  /** --auto-repair: a start repairs a corrupt store; absent: it fails. */
+  readonly autoRepair?: boolean;
+  /**
+   * The host is restarted after `onFault`, so the member may end itself to be repaired; absent: it
+   * keeps serving as long as no request needs a corrupt record.
+   */
+  readonly exitsForRepair?: boolean;
+  /** --scrub-interval; 0 or absent: never. */
+  readonly scrubIntervalMs?: number;
+  readonly slowApplyMs: number;
+  readonly slowRequestMs: number;
+  /** This member was permanently removed from its cluster: the host stops it and exits. */
+  readonly onRemoved: () => void;
+}

@@ -1,0 +1,227 @@
+// Repairs a store during the member's start. If opening shows that the store is corrupt or lost, it
+// is replaced and opened again. Meanwhile the member runs no Raft and serves no clients, so its
+// cluster sees it as down.
+import { goDuration, humanBytes, messageOf, shellWord, withoutRemedy } from "@kvorum/base";
+import type { MemberOptions } from "../../boot/member-options.js";
+import { openMemberDataDir } from "../../boot/open-disk.js";
+import { type MemberParts, openMember } from "../../boot/open-member.js";
+import type { DataDir } from "../../data-dir/data-dir.js";
+import { dataDirPaths } from "../../data-dir/data-dir-paths.js";
+import { listOldStores } from "../../data-dir/old-stores.js";
+import { StorageError } from "../../data-dir/storage-error.js";
+import type { DonationInbox } from "../../replication/peer/http/pages/repair-pages.js";
+import { installContext } from "../../state-machine/store/install-snapshot.js";
+import { repairLimits } from "./limits.js";
+import { openWalForRepair } from "./open-wal.js";
+import { blamesStore, confirmingDamage, mayBeUnmounted, needsPeer } from "./proven-damage.js";
+import { RepairError } from "./repair-error.js";
+import { readRepairs } from "./repair-history.js";
+import { findRepairLoop } from "./repair-limit.js";
+import { beginRepair, isSameRepair, switchStore } from "./replace-store.js";
+import { fetchStore } from "./sources/fetch-store.js";
+import { findMarkedStore, ownWal } from "./sources/local-sources.js";
+import { PeerSource } from "./sources/peer-source.js";
+import type { RepairContext, RepairSource } from "./sources/source.js";
+
+/** What the program that hosts a member supplies for a repair. */
+export interface RepairHost {
+  /** Peer URLs from the configuration, for peers whose URLs the WAL doesn't have. */
+  readonly peerUrls?: readonly string[];
+  /** The member's backup archive. */
+  readonly archive?: RepairSource | undefined;
+  /** Called when a repair begins, then periodically, and with undefined when it ends. */
+  readonly onRepair?: (repair: RunningRepair | undefined) => void;
+}
+
+export interface RunningRepair {
+  /** What is wrong with the store. */
+  readonly reason: string;
+  /** What the repair is doing, or waits for. */
+  readonly status: string;
+  /** The host must pass the stores that arrive at the peer port to this function. */
+  readonly inbox: DonationInbox;
+}
+
+/**
+ * As `openMember`, but with `autoRepair` a store that is proven corrupt or lost is replaced first.
+ * It waits for as long as a source may still appear, just as a member waits for a quorum.
+ * @throws as `openMember`; RepairError "REFUSED", whose cause is the store's error
+ */
+export function openOrRepair(options: MemberOptions, host: RepairHost): Promise<MemberParts> {
+  return withRepair(options, host, () => openMember(options));
+}
+
+/**
+ * As `openOrRepair`, for any startup step that reads the store.
+ * @param step locks the data directory itself, and is called again after a failure
+ */
+export async function withRepair<Result>(
+  options: MemberOptions,
+  host: RepairHost,
+  step: () => Promise<Result>,
+): Promise<Result> {
+  try {
+    return await repairUntilDone(options, host, step);
+  } catch (error) {
+    throw codeOf(error) === "NO_SPACE" ? await namingOldStores(options, error) : error;
+  }
+}
+
+/**
+ * Adds the paths of the stores that earlier repairs have kept to a "NO_SPACE" error. The operator
+ * may not know that they take space.
+ */
+async function namingOldStores({ fs, dataDir }: MemberOptions, cause: unknown): Promise<unknown> {
+  const paths = await listOldStores({ fs, dataDir: dataDirPaths(dataDir) });
+  if (paths.length === 0) return cause;
+  const remedy = `the old store of a repair takes space, and may be deleted: ${paths.join(", ")}`;
+  return new StorageError("NO_SPACE", messageOf(cause), { cause, remedy });
+}
+
+async function repairUntilDone<Result>(
+  options: MemberOptions,
+  host: RepairHost,
+  step: () => Promise<Result>,
+): Promise<Result> {
+  // The limit on repairs ends this loop if each new store is corrupt again.
+  for (;;) {
+    try {
+      return await confirmingDamage(options, step);
+    } catch (error) {
+      const isRepairable = options.autoRepair && options.engine.capabilities.persistent;
+      if (!isRepairable || !blamesStore(error)) throw error;
+      const dataDir = await openMemberDataDir(options);
+      try {
+        if (!dataDir.hasWal || (await mayBeUnmounted(options.fs, dataDir.engineDirectory)))
+          throw error;
+        await new StartRepair({ options, host, dataDir, damage: error }).run();
+      } finally {
+        await dataDir.release();
+      }
+    }
+  }
+}
+
+interface StartRepairOptions {
+  readonly options: MemberOptions;
+  readonly host: RepairHost;
+  readonly dataDir: DataDir;
+  readonly damage: Error;
+}
+
+/** Runs one repair at startup, and reports its progress to the server log and the host. */
+class StartRepair {
+  readonly #parts: StartRepairOptions;
+  readonly #reason: string;
+  readonly #peers: PeerSource;
+  #status = "reading the WAL";
+  #isTransferring = false;
+
+  constructor(parts: StartRepairOptions) {
+    this.#parts = parts;
+    this.#reason = withoutRemedy(parts.damage);
+    this.#peers = new PeerSource(parts.options, {
+      configuredUrls: parts.host.peerUrls ?? [],
+      needsProof: codeOf(parts.damage) === "OTHER_HISTORY",
+    });
+  }
+
+  async run(): Promise<void> {
+    const { options, host, dataDir, damage } = this.#parts;
+    const { clock, logger } = options;
+    const startMs = clock.nowMs();
+    const fields = { path: dataDir.engineDirectory, error: this.#reason };
+    logger.error("the store is corrupt; repairing it", fields);
+    this.#show();
+    const timer = clock.every(repairLimits.progressMs, () => {
+      if (this.#isTransferring) logger.info("repair in progress", { status: this.#status });
+      this.#show();
+    });
+    try {
+      const outcome = await this.#repair();
+      const took = goDuration(Math.round(clock.nowMs() - startMs));
+      logger.warn("repaired the store", { ...outcome, took });
+    } catch (error) {
+      options.signal?.throwIfAborted();
+      if (codeOf(error) === undefined) throw error;
+      const text = `${this.#reason}. The member was not repaired: ${messageOf(error)}`;
+      throw new RepairError("REFUSED", text, { cause: damage });
+    } finally {
+      timer.clear();
+      host.onRepair?.(undefined);
+    }
+  }
+
+  async #repair(): Promise<Record<string, string | number>> {
+    const { options, host, damage } = this.#parts;
+    const context = await this.#prepare();
+    const all = [ownWal, this.#peers, ...(host.archive ? [host.archive] : [])];
+    const sources = needsPeer(damage) ? [this.#peers] : all;
+    const store =
+      (await findMarkedStore(context)) ??
+      (await fetchStore(context, sources, {
+        remedy: this.#remedy(),
+        onWait: (why, { isNews }) => {
+          this.#status = `waiting for a source: ${why}`;
+          this.#isTransferring = false;
+          if (isNews) options.logger.error("waiting for a source to repair the store", { why });
+        },
+      }));
+    const reason = this.#reason;
+    const kept = await switchStore(context, store, { ...options, reason });
+    return {
+      source: store.source,
+      ...(store.isUnproven && { history: "unproven; taken since that member has a leader" }),
+      "store-index": store.head.index,
+      "wal-last-index": context.wal.lastIndex,
+      ...(kept !== undefined && { "old-store": kept, note: OLD_STORE_NOTE }),
+    };
+  }
+
+  /** @throws RepairError "REFUSED" if repairs keep recurring; StorageError if the WAL is corrupt */
+  async #prepare(): Promise<RepairContext> {
+    const { options, dataDir } = this.#parts;
+    const { fs, clock, signal } = options;
+    const member = installContext(options, dataDir);
+    const wal = await openWalForRepair(member, { isDurable: !options.unsafeNoSync });
+    const nowMs = clock.wallMs();
+    const evidence = await beginRepair({ fs, dataDir }, { error: this.#reason, timeMs: nowMs });
+    const repairs = await readRepairs({ fs, dataDir });
+    const earlier = repairs.filter((each) => !isSameRepair(each, { evidence }));
+    const loop = findRepairLoop(earlier, { nowMs, ...dataDir });
+    // The limit on repairs doesn't apply to a deleted store that a complete WAL can rebuild.
+    const isRebuild = wal.isComplete && (await fs.stat(dataDir.engineDirectory)) === undefined;
+    if (loop !== undefined && !isRebuild) throw new RepairError("REFUSED", loop);
+    const onProgress = (doneBytes: number, totalBytes: number): void => {
+      const total = humanBytes(Math.max(doneBytes, totalBytes));
+      this.#status = `building a new store, ${humanBytes(doneBytes)} of about ${total}`;
+      this.#isTransferring = true;
+    };
+    return { ...member, settings: options, wal, clock, evidence, signal, onProgress };
+  }
+
+  #remedy(): string {
+    const { dataDir, walDir } = this.#parts.options;
+    const flags = `--data-dir ${shellWord(dataDir)}${walDir ? ` --wal-dir ${shellWord(walDir)}` : ""}`;
+    return (
+      "If no source will turn up, stop the member and salvage its store, with --from for each " +
+      "snapshot or other member's stopped directory that you have (docs/operations/salvage.md): " +
+      `kvorumutl accept ${flags}. With a recent ` +
+      `snapshot of this cluster, run this while the member is stopped: kvorumutl repair ${flags} --snapshot FILE`
+    );
+  }
+
+  #show(): void {
+    const { inbox } = this.#peers;
+    this.#parts.host.onRepair?.({ reason: this.#reason, status: this.#status, inbox });
+  }
+}
+
+const OLD_STORE_NOTE =
+  "the old store is kept as evidence until the next repair, and may be deleted";
+
+/** Errors of the disk, the engine and the repair have a code. Others are bugs, and keep their stack. */
+function codeOf(error: unknown): string | undefined {
+  const code = (error as { readonly code?: unknown } | undefined)?.code;
+  return typeof code === "string" ? code : undefined;
+}

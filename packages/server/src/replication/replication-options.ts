@@ -1,0 +1,55 @@
+import type { Engine } from "@kvorum/backends";
+import type { Prng } from "@kvorum/base";
+import type { Metrics } from "../shared/observe/metrics.js";
+import type { DialTls } from "../shared/tls/dial-tls.js";
+import type { StoreSettings } from "../state-machine/store/store-settings.js";
+import type { PeerClient } from "./peer/peer-client.js";
+import type { PeerTransport, PeerTransportOptions } from "./peer/peer-transport.js";
+import type { StreamTimeouts } from "./peer/stream/stream-timeouts.js";
+
+/** What a member uses of its transport. Unlike the class, a simulation can implement it. */
+export type MemberTransport = Omit<PeerTransport, "addRemote">;
+
+/** The options of a member that concern Raft, its log and its peers. */
+export interface ReplicationOptions extends StoreSettings {
+  readonly name: string;
+  readonly engine: Engine;
+  readonly initialClusterToken: string;
+  readonly advertisePeerUrls: readonly string[];
+  /** For other members with https URLs. */
+  readonly dialTls: DialTls | undefined;
+  /** Time-outs of the streams to and from other members; undefined: etcd's defaults. */
+  readonly peerTimeouts?: StreamTimeouts;
+  /** Carries Raft messages and snapshots; absent: etcd's protocol over HTTP. */
+  readonly createTransport?: (options: PeerTransportOptions) => MemberTransport;
+  /** Sends requests to other members. */
+  readonly peerClient: PeerClient;
+  /** Whether it may open more peer connections than descriptors are reserved for; absent: no. */
+  readonly hasSpareDescriptors?: () => boolean;
+  readonly preVote: boolean;
+  readonly learnersMax: number;
+  readonly strictReconfigCheck: boolean;
+
+  /** Applied entries between two Raft snapshots. */
+  readonly snapshotCountEntries: number;
+  readonly snapshotCatchUpEntries: number;
+  /** Size at which the WAL begins a new file; absent: etcd's 64 MB. */
+  readonly walSegmentBytes?: number;
+  /** Files kept, 0 for all. */
+  readonly walsMax: number;
+  readonly snapshotsMax: number;
+  readonly unsafeNoSync: boolean;
+  readonly requestBytesMax: number;
+  /** Bytes of queued requests above which more are refused; absent: 256 MiB. */
+  readonly proposalsQueuedBytesMax?: number;
+  /**
+   * --downgrade-check-time: how often the leader checks whether a downgrade is done; 0 or absent:
+   * never.
+   */
+  readonly downgradeCheckIntervalMs?: number;
+
+  /** True if `fs` is in memory and ends with the member, so nothing is kept for a next start. */
+  readonly isEphemeral?: boolean;
+  readonly prng: Prng;
+  readonly metrics: Metrics;
+}
