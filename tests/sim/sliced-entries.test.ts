@@ -205,6 +205,8 @@ class Run {
       writeStepUnits: this.#random.pick([1, 2, 5]) * mvccLimits.rangeFetchUnits,
       writeSliceSteps: 1,
       wholeRevisionEventsMax: this.#random.pick([1, 100]),
+      unpackedEventsMin: 1,
+      packedDeletionsMax: 4,
     });
     while (!(await this.#live()));
     expect(this.#sliced.responses).toEqual(this.#whole.responses);

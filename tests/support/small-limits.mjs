@@ -40,6 +40,8 @@ const SMALLEST = new Map([
       historyAheadReads: 1,
       historyScansMax: 1,
       wholeRevisionEventsMax: 1,
+      unpackedEventsMin: 1,
+      packedDeletionsMax: 4,
       indexedEventsMax: 1,
       indexedBytesMax: 100,
       indexSearchKeys: 2,

@@ -216,6 +216,13 @@ export const limits = {
    * 128 bytes.
    */
   wholeRevisionKeyBytesMax: 2 ** 23,
+  /**
+   * Beyond this many events of one revision, deletions are packed, see `PackedDeletions`. The first
+   * ones stay objects, so that watchers share their encoded form.
+   */
+  unpackedEventsMin: 1_024,
+  /** Consecutive changes whose deletions are packed together: some 20 KiB of keys. */
+  packedDeletionsMax: 256,
   /** Events of one read of a range's history by the index. Source: etcd's watchBatchMaxRevs. */
   indexedEventsMax: 1_000,
   /** Such a read takes no further revision after this many bytes. Source: one watch response. */

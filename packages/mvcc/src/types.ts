@@ -32,7 +32,7 @@ export interface StoreEvent {
   readonly isCreate: boolean;
 }
 
-/** All events of one main revision, in sub order; never empty. */
+/** All events of one main revision, in sub order; never empty. Some may be `PackedDeletions`. */
 export interface RevisionEvents {
   readonly main: MainRevision;
   readonly events: readonly StoreEvent[];

@@ -1,6 +1,6 @@
 import type { RawKeyValue } from "@kvorum/api";
 import type { MainRevision } from "@kvorum/base";
-import { encodeDeleted, sizeOfDeleted } from "../record/key-value.js";
+import { encodeDeleted } from "../record/key-value.js";
 import type { Revision, StoreEvent } from "../types.js";
 
 /** A revision may have millions of these events, so derived values are computed on demand. */
@@ -30,11 +30,4 @@ export class DeleteEvent implements StoreEvent {
   get kv(): RawKeyValue {
     return encodeDeleted(this.key, this.#main);
   }
-}
-
-/** The length of the event's `kv`, without encoding it. */
-export function kvBytesOf(event: StoreEvent): number {
-  return event instanceof DeleteEvent
-    ? sizeOfDeleted(event.key, event.revision.main)
-    : event.kv.length;
 }

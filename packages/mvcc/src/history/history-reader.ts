@@ -3,8 +3,8 @@ import type { WriteGeneration } from "../buffer/write-generation.js";
 import { limits } from "../limits.js";
 import type { StoreState } from "../store-state.js";
 import type { History, RevisionEvents, StoreEvent } from "../types.js";
-import { kvBytesOf } from "./delete-event.js";
 import { HistoryScan } from "./history-scan.js";
+import { appendEvent, kvBytesOf } from "./packed-deletions.js";
 import { storedEvent } from "./stored-event.js";
 
 /**
@@ -95,7 +95,7 @@ function eventsOf(generation: WriteGeneration, main: number): StoreEvent[] {
   const count = generation.subCount(main);
   for (let sub = 0; sub < count; sub++) {
     const record = generation.record(main, sub)!;
-    events.push(storedEvent({ main, sub }, record, generation.isTombstone(main, sub)));
+    appendEvent(events, storedEvent({ main, sub }, record, generation.isTombstone(main, sub)));
   }
   return events;
 }

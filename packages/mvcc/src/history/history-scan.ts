@@ -6,6 +6,7 @@ import type { BatchCursor } from "../record/batch-cursor.js";
 import { nextBatches } from "../record/next-batches.js";
 import { encodeRevisionKey } from "../record/revision-key.js";
 import type { History, Revision } from "../types.js";
+import { appendEvent } from "./packed-deletions.js";
 import { StoredRevision, storedEvent } from "./stored-event.js";
 
 /**
@@ -142,7 +143,7 @@ class EventCollector {
     // A copy, because a slow watcher keeps its events for long, and the batch's memory is freed.
     const record = cursor.copyRecord();
     this.#bytes += record.length + limits.historyEventBytes;
-    revisions.at(-1)!.events.push(storedEvent({ main, sub }, record, isTombstone));
+    appendEvent(revisions.at(-1)!.events, storedEvent({ main, sub }, record, isTombstone));
     return true;
   }
 }

@@ -1,6 +1,7 @@
 import type { RawRangeResponse } from "@kvorum/api";
 import { createPrng } from "@kvorum/base";
 import { afterEach, beforeEach, expect, test } from "vitest";
+import { unpacked } from "../history/packed-deletions.js";
 import { type FakeLeases, type OpenedStore, openStore } from "../testing/open-store.js";
 import { deleteOf, op, plain, plainEvent, putOf, rangeOf, txnOf } from "../testing/requests.js";
 
@@ -53,7 +54,7 @@ test("deletes every key of an index of many nodes, as one revision", async () =>
   expect(attached(leases)).toBe(0);
   expect(sink.told).toHaveLength(1);
   const zero = { create: 0, mod: before + 1, version: 0, value: "", lease: 0n };
-  expect(sink.told[0]!.events.map(plainEvent)).toEqual(
+  expect([...unpacked(sink.told[0]!.events)].map(plainEvent)).toEqual(
     [...values.keys()].map((key, sub) => ({
       type: "delete",
       key,
@@ -97,7 +98,7 @@ test("deletions of one transaction share its subs, and see each other", async ()
   // The second one deletes what was put first, too.
   expect(deleted).toEqual([-1, first, values.size - first + 1, 0]);
   const { revisions } = await store.history(before + 1, 10);
-  const subs = revisions[0]!.events.map(({ revision }) => revision.sub);
+  const subs = [...unpacked(revisions[0]!.events)].map(({ revision }) => revision.sub);
   expect(subs).toEqual(Array.from({ length: values.size + 2 }, (_, sub) => sub));
   await store.compact(store.currentRevision).done;
   store.put(putOf("k00001", "back"));

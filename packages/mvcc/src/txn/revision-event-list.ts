@@ -1,5 +1,6 @@
 import type { MainRevision } from "@kvorum/base";
 import { DeleteEvent } from "../history/delete-event.js";
+import { appendEvent } from "../history/packed-deletions.js";
 import { storedEvent } from "../history/stored-event.js";
 import { limits } from "../limits.js";
 import type { StoreState } from "../store-state.js";
@@ -36,7 +37,7 @@ export class RevisionEventList {
   /** Most revisions have one event, and an array created with it wastes no spare capacity. */
   add(event: StoreEvent): void {
     if (this.#events === undefined) this.#events = [event];
-    else this.#events.push(event);
+    else appendEvent(this.#events, event);
   }
 
   addDeletion(key: string, sub: number): void {

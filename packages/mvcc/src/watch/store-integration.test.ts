@@ -1,6 +1,7 @@
 import type { etcdserverpb } from "@kvorum/api";
 import { nodeClock } from "@kvorum/base/node";
 import { afterEach, beforeEach, describe, expect, it, onTestFinished, vi } from "vitest";
+import { unpacked } from "../history/packed-deletions.js";
 import { Lessor } from "../lease/lessor.js";
 import { FakeBufferedStore } from "../lease/testing/fake-buffered-store.js";
 import { limits } from "../limits.js";
@@ -145,11 +146,59 @@ describe("a deletion of very many keys", () => {
     stream.create(createRequest("x1", { prevKv: true }));
     const notify = vi.spyOn(hub!, "notify");
     deleteAll();
-    expect(notify.mock.calls[0]![0].events.length).toBe(limits.wholeRevisionEventsMax + 1);
+    const told = [...unpacked(notify.mock.calls[0]![0].events)];
+    expect(told.length).toBe(limits.wholeRevisionEventsMax + 1);
     expect((await responses(2)).at(-1)).toBe(`0@${main}: -x1<v`);
     stream.create(createRequest("x2", { rangeEnd: "y", startRevision: main }));
     expect((await responses(2)).at(-1)).toBe(`1@${main}: -x2, -x3`);
   });
+
+  it.each([false, true])(
+    "is packed, and reaches each watcher whole; later: %s",
+    async (isLater) => {
+      const keys = Array.from({ length: 13_000 }, (_, i) => `k${10_000 + i}`);
+      for (const key of keys) opened.store.put(putOf(key, key));
+      const main = opened.store.currentRevision + 1;
+      const ranges = [
+        { key: "k", rangeEnd: "l", prevKv: true },
+        { key: "k", rangeEnd: "l", prevKv: false },
+        { key: "k12345", rangeEnd: "k14321", prevKv: true },
+        ...["k10000", "k15000", "k22999"].map((key) => ({
+          key,
+          rangeEnd: `${key}0`,
+          prevKv: true,
+        })),
+      ];
+      const watch = () => {
+        for (const { key, ...options } of ranges) {
+          stream.create(createRequest(key, { ...options, startRevision: main }));
+        }
+      };
+      if (!isLater) watch();
+      const halves = [
+        deleteOf({ key: "k", rangeEnd: "k21" }),
+        deleteOf({ key: "k21", rangeEnd: "l" }),
+      ];
+      const ops = [op.delete(halves[0]!), op.put(putOf("k-new", "")), op.delete(halves[1]!)];
+      const write = opened.store.beginTxn(txnOf(ops), {});
+      while (!write.runSlice());
+      write.end();
+      if (isLater) watch();
+      const { revisions } = await opened.store.history(main, 1);
+      expect(revisions[0]!.events.length).toBeLessThan(keys.length / 8);
+      const changes = keys.map((key) => [key, key]).toSpliced(11_000, 0, ["k-new", ""]);
+      const text = (bytes: Uint8Array = Buffer.of()) => Buffer.from(bytes).toString();
+      const sent = () => output.responses.filter(({ events }) => events.length > 0);
+      await vi.waitUntil(() => sent().length === ranges.length);
+      for (const { watchId, events } of sent()) {
+        const { key: start, rangeEnd, prevKv } = ranges[Number(watchId)]!;
+        const expected = changes.filter(([key]) => key! >= start && key! < rangeEnd);
+        expect(
+          events.map((event) => `${text(event.kv!.key)}<${text(event.prevKv?.value)}`),
+        ).toEqual(expected.map(([key, old]) => `${key}<${prevKv ? old : ""}`));
+      }
+    },
+  );
 
   it("reaches a watcher that waits for its revision", async () => {
     const main = fill();

@@ -1,4 +1,5 @@
 import type { Clock, MainRevision } from "@kvorum/base";
+import { eventCountOf, isPacked, type PackedDeletions } from "../history/packed-deletions.js";
 import type { KeyAt, RevisionEvents, StoreEvent, WatchSink, WatchSource } from "../types.js";
 import { CatchUp } from "./catch-up/catch-up.js";
 import { EventLog, LoggedEvent } from "./catch-up/event-log.js";
@@ -8,6 +9,7 @@ import { encodeHead } from "./delivery/wire.js";
 import { FutureWatchers } from "./future-watchers.js";
 import { watchLimits } from "./limits.js";
 import type { WatchCounters } from "./output.js";
+import { selects } from "./selector.js";
 import { SelectorIndex } from "./selector-index.js";
 import type { WatchCore } from "./watch-core.js";
 import { WatchStream, type WatchStreamOptions } from "./watch-stream.js";
@@ -132,8 +134,8 @@ export class WatchHub implements WatchSink {
     this.#forgetDispatch();
     const responses: Prepared["responses"] = new Map();
     this.#prepared = { events, createdWatchers: this.#createdWatchers, responses };
-    for (let i = 0; i < events.length; i += stepEvents) {
-      this.#match(events.slice(i, i + stepEvents));
+    for (const { slice } of slicesOf(events, stepEvents, eventCountOf)) {
+      this.#match(slice);
       yield;
     }
     let bytesWithPrevious = 0;
@@ -142,10 +144,11 @@ export class WatchHub implements WatchSink {
         const isPostponed = kind.prevKv && bytesWithPrevious >= watchLimits.turnEventBytesMax;
         if (kind.cohorts.length === 0 || isPostponed) continue;
         const encoded = new EncodedEvents();
-        for (let i = 0; i < matched.length; i += stepEvents) {
-          encodeEvents(kind, matched.slice(i, i + stepEvents), this.#source, encoded);
-          if (matched.length > watchLimits.fetchedEventsMax || responses.size % stepEvents === 0)
-            yield;
+        const countOf = ({ event }: LoggedEvent) => eventCountOf(event);
+        for (const { slice, count } of slicesOf(matched, stepEvents, countOf)) {
+          encodeEvents(kind, slice, this.#source, encoded);
+          const isLong = Math.max(count, matched.length) > watchLimits.fetchedEventsMax;
+          if (isLong || responses.size % stepEvents === 0) yield;
         }
         if (kind.prevKv) bytesWithPrevious += encoded.bytes;
         responses.set(kind, { matches: matched.length, encoded });
@@ -213,6 +216,10 @@ export class WatchHub implements WatchSink {
   /** Collects, at each selector concerned, the events of the revision that it selects. */
   #match(events: readonly StoreEvent[]): void {
     for (const event of events) {
+      if (isPacked(event)) {
+        this.#matchPacked(event);
+        continue;
+      }
       this.#found.length = 0;
       this.#index.match(event.key, this.#found);
       if (this.#found.length === 0) continue;
@@ -221,6 +228,18 @@ export class WatchHub implements WatchSink {
         if (selector.matched.length === 0) this.#touched.push(selector);
         selector.matched.push(logged);
       }
+    }
+  }
+
+  /** A selector that selects all of the deletions keeps them packed. */
+  #matchPacked(packed: PackedDeletions): void {
+    const found: Selector[] = [];
+    this.#index.match(packed.key, found);
+    this.#match(packed.unpack());
+    const logged = new LoggedEvent(packed);
+    for (const selector of found) {
+      if (!selects(selector, packed.greatestKey)) continue;
+      selector.matched.splice(-packed.count, packed.count, logged);
     }
   }
 
@@ -289,6 +308,19 @@ export class WatchHub implements WatchSink {
     this.#willFlush = !this.#dirty.isEmpty;
     if (this.#willFlush) this.#clock.soon(this.#flushDirty);
   };
+}
+
+/** Splits a list into slices that stand for about `countMax` events each. */
+function* slicesOf<Item>(
+  items: readonly Item[],
+  countMax: number,
+  countOf: (item: Item) => number,
+) {
+  for (let from = 0, to = 0; from < items.length; from = to) {
+    let count = 0;
+    while (to < items.length && count < countMax) count += countOf(items[to++]!);
+    yield { slice: items.slice(from, to), count };
+  }
 }
 
 function hasBacklog({ pendingEvents, pendingBytes }: WatchCounters): boolean {

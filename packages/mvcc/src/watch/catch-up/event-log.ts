@@ -1,5 +1,5 @@
 import type { MainRevision } from "@kvorum/base";
-import { kvBytesOf } from "../../history/delete-event.js";
+import { isPacked, kvBytesOf } from "../../history/packed-deletions.js";
 import type { RevisionEvents, StoreEvent, WatchSource } from "../../types.js";
 import { encodeEventField } from "../delivery/wire.js";
 import { watchLimits } from "../limits.js";
@@ -66,10 +66,20 @@ export class LoggedEvent {
   }
 }
 
+/** The same events, one object for each. Those that were packed don't keep their wire bytes. */
+export function* unpackLogged(events: Iterable<LoggedEvent>): Generator<LoggedEvent, void, void> {
+  for (const logged of events) {
+    if (!isPacked(logged.event)) yield logged;
+    else for (const event of logged.event.unpack()) yield new LoggedEvent(event);
+  }
+}
+
 /** A class for the same reason as `StoredRevision`. */
 export class LoggedRevision {
   readonly main: MainRevision;
   readonly events: readonly LoggedEvent[];
+  /** Some of the events are `PackedDeletions`. */
+  readonly isPacked: boolean;
   /** How many watchers have read all of a long one. */
   scans = 0;
   /** The index by key, built after a few full scans. */
@@ -78,6 +88,7 @@ export class LoggedRevision {
   constructor({ main, events }: RevisionEvents, kept?: KeptBytes) {
     this.main = main;
     this.events = events.map((event) => new LoggedEvent(event, kept));
+    this.isPacked = events.some(isPacked);
   }
 }
 

@@ -1,4 +1,5 @@
 import type { MainRevision } from "@kvorum/base";
+import { isPacked } from "../../history/packed-deletions.js";
 import type { WatchSource } from "../../types.js";
 import { Batch } from "../delivery/batch.js";
 import { EncodedEvents, passes } from "../delivery/encoded-events.js";
@@ -7,7 +8,13 @@ import { watchLimits } from "../limits.js";
 import { mapKeyOf } from "../map-key.js";
 import { rangeOf, selects } from "../selector.js";
 import type { ResponseKind, Selector } from "../watcher.js";
-import { type LoggedEvent, type LoggedRevision, type LogSlice, lowerBound } from "./event-log.js";
+import {
+  type LoggedEvent,
+  type LoggedRevision,
+  type LogSlice,
+  lowerBound,
+  unpackLogged,
+} from "./event-log.js";
 import { EventsByKey } from "./events-by-key.js";
 
 /** What a watcher gets out of a slice. */
@@ -35,6 +42,8 @@ export class SliceReader {
   #byKey: Map<string, LoggedEvent[]> | undefined;
   #byRange: EventsByKey<LoggedEvent> | undefined;
   #long: readonly LoggedRevision[] | undefined;
+  /** A lookup would list all events of packed deletions at once. */
+  #isPacked: boolean | undefined;
   #scans = 0;
   /** Events that were looked at: those of the watcher's keys, and the others. */
   #selected = 0;
@@ -148,6 +157,8 @@ export class SliceReader {
   /** The selector's events in the short revisions; undefined where a scan costs less. */
   #lookUp(selector: Selector): readonly LoggedEvent[] | undefined {
     if (this.#scans < SCANS_BEFORE_INDEX) return undefined;
+    this.#isPacked ??= this.slice.revisions.some((revision) => revision.isPacked);
+    if (this.#isPacked) return undefined;
     if (selector.end !== undefined && this.#skipped <= this.#selected) return undefined;
     this.#short ??= this.slice.revisions.flatMap((one) => (isLong(one) ? [] : one.events));
     if (selector.end === undefined) {
@@ -164,7 +175,7 @@ export class SliceReader {
   #withLong(inShort: readonly LoggedEvent[], selector: Selector): readonly LoggedEvent[] {
     this.#long ??= this.slice.revisions.filter(isLong);
     if (this.#long.length === 0) return inShort;
-    const inLong = this.#long.flatMap((revision) => candidates(revision, selector));
+    const inLong = this.#long.flatMap((revision) => [...candidates(revision, selector)]);
     return [...inShort, ...inLong.filter(({ event }) => selects(selector, event.key))].sort(
       (a, b) => a.event.revision.main - b.event.revision.main,
     );
@@ -183,7 +194,14 @@ function groupByKey(events: readonly LoggedEvent[]): Map<string, LoggedEvent[]> 
 }
 
 /** A long revision has an index of its own, which outlives the turn: a reader serves only some. */
-function candidates(revision: LoggedRevision, selector: Selector): readonly LoggedEvent[] {
+function candidates(revision: LoggedRevision, selector: Selector): Iterable<LoggedEvent> {
+  if (revision.isPacked) {
+    const { start, end } = rangeOf(selector);
+    const isOutside = ({ event }: LoggedEvent) =>
+      (isPacked(event) ? event.greatestKey : event.key) < start ||
+      (end !== undefined && event.key >= end);
+    return unpackLogged(revision.events.filter((logged) => !isOutside(logged)));
+  }
   if (!isLong(revision)) return revision.events;
   if (++revision.scans <= SCANS_BEFORE_INDEX) return revision.events;
   revision.byKey ??= new EventsByKey(revision.events);

@@ -1,6 +1,7 @@
+import { isPacked } from "../../history/packed-deletions.js";
 import { limits } from "../../limits.js";
 import type { WatchSource } from "../../types.js";
-import type { LoggedEvent } from "../catch-up/event-log.js";
+import { type LoggedEvent, unpackLogged } from "../catch-up/event-log.js";
 import { watchLimits } from "../limits.js";
 import type { ResponseKind } from "../watcher.js";
 import { withPreviousPrefetched } from "./prefetch-previous.js";
@@ -67,14 +68,19 @@ export function encodeEvents(
   encoded = new EncodedEvents(),
 ): EncodedEvents {
   // The old values of a short revision were mostly fetched before, see `WatchHub.readAhead`.
-  const isLong = kind.prevKv && events.length > watchLimits.fetchedEventsMax;
-  const wanted = isLong ? encoded.ahead(passing(kind, events), source) : events;
+  const isLong = events.length > watchLimits.fetchedEventsMax || events.some(isPackedLogged);
+  let wanted: Iterable<LoggedEvent> = isLong ? unpackLogged(passing(kind, events)) : events;
+  if (isLong && kind.prevKv) wanted = encoded.ahead(wanted, source);
   for (const logged of wanted) if (passes(kind, logged)) encoded.add(kind, logged, source);
   return encoded;
 }
 
 export function passes(kind: ResponseKind, logged: LoggedEvent): boolean {
   return !(logged.event.type === "put" ? kind.noPut : kind.noDelete);
+}
+
+function isPackedLogged({ event }: LoggedEvent): boolean {
+  return isPacked(event);
 }
 
 function passing(kind: ResponseKind, events: readonly LoggedEvent[]): LoggedEvent[] {

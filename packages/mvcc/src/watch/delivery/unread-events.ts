@@ -1,3 +1,5 @@
+import type { RawKeyValue } from "@kvorum/api";
+import { appendEvent, unpacked } from "../../history/packed-deletions.js";
 import type { StoreEvent, UnreadKeyValues } from "../../types.js";
 import { watchLimits } from "../limits.js";
 import { encodeEventField, eventFieldBytes } from "./wire.js";
@@ -9,23 +11,22 @@ import { encodeEventField, eventFieldBytes } from "./wire.js";
 export class UnreadEvents {
   /** The length that the events will have once encoded. */
   bodyLength = 0;
+  count = 0;
   readonly previous: UnreadKeyValues | undefined;
   readonly #events: StoreEvent[] = [];
-  readonly #hasPrevious: boolean[] = [];
+  /** With `previous`: the indexes of the events that have no old value, in ascending order. */
+  readonly #withoutPrevious: number[] = [];
 
   /** @param previous an empty list as of the revision before the events, if prev_kv is wanted */
   constructor(previous: UnreadKeyValues | undefined) {
     this.previous = previous;
   }
 
-  get count(): number {
-    return this.#events.length;
-  }
-
   add(event: StoreEvent): void {
     const previousBytes = event.isCreate ? undefined : this.previous?.addKey(event.key);
-    this.#hasPrevious.push(previousBytes !== undefined);
-    this.#events.push(event);
+    if (this.previous && previousBytes === undefined) this.#withoutPrevious.push(this.count);
+    appendEvent(this.#events, event);
+    this.count++;
     this.bodyLength += eventFieldBytes(event, previousBytes);
   }
 
@@ -34,19 +35,23 @@ export class UnreadEvents {
    * @throws as `UnreadList.batches`
    */
   *groups(): Generator<readonly Uint8Array[], void, void> {
-    const events = this.#events;
-    const plain = (event: StoreEvent) => encodeEventField(event, undefined);
-    let next = 0;
+    const events = unpacked(this.#events);
+    let [index, skipped] = [0, 0];
+    const encodeNext = (previous?: RawKeyValue) => {
+      index++;
+      return encodeEventField(events.next().value!, previous);
+    };
     for (const batch of this.previous?.batches() ?? []) {
       const group: Uint8Array[] = [];
       for (const previous of batch) {
-        while (!this.#hasPrevious[next]) group.push(plain(events[next++]!));
-        group.push(encodeEventField(events[next++]!, previous));
+        for (; this.#withoutPrevious[skipped] === index; skipped++) group.push(encodeNext());
+        group.push(encodeNext(previous));
       }
       yield group;
     }
-    for (; next < events.length; next += watchLimits.pieceEventsMax) {
-      yield events.slice(next, next + watchLimits.pieceEventsMax).map(plain);
+    while (index < this.count) {
+      const length = Math.min(this.count - index, watchLimits.pieceEventsMax);
+      yield Array.from({ length }, () => encodeNext());
     }
   }
 }
