@@ -5,6 +5,7 @@ import * as fs from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
+import { gzipSync } from "node:zlib";
 import { etcdserverpb, leasepb } from "@kvorum/api";
 import { afterEach, beforeEach, expect, it, vi } from "vitest";
 import { compressedShare, compresses, generatedData, snapshotData } from "../advise/advice-data.js";
@@ -82,6 +83,12 @@ it.each([
   ["changed", (bytes: Buffer) => bytes.fill(7, 9000, 9001), /SHA-256 does not match/],
   ["empty", () => Buffer.alloc(0), /is no usable snapshot/],
   ["text", () => Buffer.from("key: value\n".repeat(9000)), /is no usable snapshot/],
+  ["packed by gzip", (bytes: Buffer) => gzipSync(bytes), /is a gzip file: unpack .* with gunzip/],
+  [
+    "a zip archive",
+    (bytes: Buffer) => Buffer.concat([Buffer.from("PK\x03\x04"), bytes]),
+    /with unzip/,
+  ],
 ])("refuses a file that is %s before anything runs", async (_, spoil, message) => {
   await save(times(100, (i) => ({ key: `k${i}`, value: "v".repeat(500) })));
   fs.writeFileSync(file, spoil(fs.readFileSync(file)));

@@ -110,15 +110,37 @@ export async function refuseCopiedBack(fs: FileSystem, paths: DataDirPaths): Pro
 
 /**
  * Users of etcd restore from the `member/snap/db` of a data directory.
- * @throws StorageError "INVALID" when `file` is that of Kvorum, or a directory
+ * @throws StorageError "INVALID" when `file` is that of Kvorum, a directory, or packed
  */
 export async function refuseAsSnapshot(fs: FileSystem, file: string): Promise<void> {
-  const isDirectory = (await fs.stat(file))?.isDirectory === true;
+  const found = await fs.stat(file);
+  const isDirectory = found?.isDirectory === true;
+  if (found && !isDirectory && !found.isSpecial) await refusePacked(fs, file);
   if (!isDirectory && !(await isKeepOut(fs, file))) return;
   const message =
     `${file} is ${isDirectory ? "a directory" : "a note of Kvorum's"}, not a snapshot. To make ` +
     "one of a stopped member of Kvorum, run kvorumutl snapshot save FILE --data-dir DIR";
   throw new StorageError("INVALID", message, { path: file });
+}
+
+/** How packed files begin, and what unpacks them. A bbolt file begins with zeros. */
+const PACKED = [
+  { format: "gzip", offset: 0, magic: "1f8b", command: "gunzip" },
+  { format: "zip", offset: 0, magic: "504b0304", command: "unzip" },
+  { format: "zstd", offset: 0, magic: "28b52ffd", command: "unzstd" },
+  { format: "xz", offset: 0, magic: "fd377a585a00", command: "unxz" },
+  { format: "bzip2", offset: 0, magic: "425a68", command: "bunzip2" },
+  { format: "tar", offset: 257, magic: "7573746172", command: "tar -xf" },
+] as const;
+
+async function refusePacked(fs: FileSystem, path: string): Promise<void> {
+  const head = Buffer.alloc(512);
+  const file = await fs.open(path, "read");
+  await file.read(head, 0).finally(() => file.close());
+  const packed = PACKED.find(({ offset, magic }) => head.toString("hex", offset).startsWith(magic));
+  if (packed === undefined) return;
+  const message = `${path} is a ${packed.format} file: unpack the snapshot first, with ${packed.command}`;
+  throw new StorageError("INVALID", message, { path });
 }
 
 async function isKeepOut(fs: FileSystem, path: string): Promise<boolean> {
