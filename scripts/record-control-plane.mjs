@@ -312,7 +312,7 @@ async function save(firstPage, lastPage) {
 /** The lines that a replay reads, without what the counters had before the history began. */
 function countedBetween(firstPage, lastPage) {
   const wanted =
-    /^(grpc_server_started_total.*etcdserverpb\.KV|etcd_(debugging_)?mvcc_(put|delete|events|watcher)_total)/;
+    /^(grpc_server_(started|msg_received)_total.*etcdserverpb\.(KV|Lease)|etcd_(debugging_)?mvcc_(put|delete|events|watcher)_total)/;
   const samplesOf = (page) =>
     page
       .split("\n")
