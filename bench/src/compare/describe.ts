@@ -30,7 +30,9 @@ export function describeOptions(options: Asked): Comparison["options"] {
 function describeLoad(options: Asked): Comparison["options"] {
   const { load, rounds, isSecure, settings } = options;
   const swept = settings.flatMap(({ rows }) => rows.filter(({ point }) => point !== undefined));
-  const each = (name: Exclude<keyof typeof load, "tls" | "user" | "token" | "isSequential">) => {
+  const each = (
+    name: Exclude<keyof typeof load, "tls" | "user" | "token" | "followsGoaway" | "isSequential">,
+  ) => {
     const values = new Set(swept.map((row) => row.load?.[name]));
     return values.size > 1 ? [...values].join(", ") : load[name]!;
   };

@@ -27,7 +27,7 @@ export async function findEndpoint(
 
 /** The options with which a load reaches a cluster. Each call logs in anew, since tokens expire. */
 export async function accessTo({ addresses, tls, user }: Omit<Endpoint, "target">) {
-  const access = { endpoints: addresses, tls, user };
+  const access = { endpoints: addresses, tls, user, followsGoaway: true };
   if (user === undefined) return access;
   const token = await withClient({ ...access, connections: 1 }, (client) =>
     client.authenticate(user),

@@ -10,10 +10,10 @@ const CONNECTING_MAX = 100;
 
 /** Connects `count` times, to the endpoints in turn. @throws BenchError; nothing is open then */
 export async function connectAll(
-  options: Pick<LoadOptions, "endpoints" | "tls" | "token" | "connections">,
+  options: Pick<LoadOptions, "endpoints" | "tls" | "token" | "followsGoaway" | "connections">,
   count = options.connections,
 ): Promise<ClientConnection[]> {
-  const { endpoints, tls, token } = options;
+  const { endpoints, tls, token, followsGoaway } = options;
   const connections: ClientConnection[] = [];
   const { nowMs } = nodeClock;
   let next = 0;
@@ -22,7 +22,13 @@ export async function connectAll(
     while (next < count && !hasFailed) {
       const i = next++;
       const endpoint = endpoints[i % endpoints.length]!;
-      connections[i] = await ClientConnection.connect({ endpoint, tls, token, nowMs });
+      connections[i] = await ClientConnection.connect({
+        endpoint,
+        tls,
+        token,
+        followsGoaway,
+        nowMs,
+      });
     }
   };
   const lanes = Array.from({ length: Math.min(count, CONNECTING_MAX) }, () =>

@@ -10,6 +10,8 @@ export interface LoadOptions {
   /** Who logs in at servers that somebody else runs, and the token that they gave. */
   readonly user?: User | undefined;
   readonly token?: string | undefined;
+  /** Set for such servers, since a proxy before them may retire connections. */
+  readonly followsGoaway?: boolean;
   readonly connections: number;
   /** Calls at a time on each connection. */
   readonly streams: number;

@@ -24,7 +24,7 @@ export interface Call {
   onEnd(status: number, message: string, connection: CallConnection): void;
 }
 
-/** The connection of a call, as far as the call may use it; `ClientConnection` is the only one. */
+/** The connection of a call, as far as the call may use it. */
 export interface CallConnection {
   /** When the bytes at hand arrived. */
   readonly arrivedMs: number;

@@ -1,7 +1,11 @@
-import { createServer, type Http2Server } from "node:http2";
+import { createServer, type Http2Server, type ServerHttp2Stream } from "node:http2";
 import { nodeClock } from "@kvorum/base/node";
 import { afterEach, describe, expect, it } from "vitest";
 import { callOnce } from "../load/call-once.js";
+import { runClosedLoop } from "../load/closed-loop.js";
+import type { CallState } from "../load/operation.js";
+import { Tally } from "../load/tally.js";
+import type { Call } from "./call.js";
 import { ClientConnection } from "./connection.js";
 
 /** A server of another make: node:http2, which uses Huffman coding and its own dynamic table. */
@@ -20,7 +24,7 @@ function framed(message: Buffer): Buffer {
 }
 
 /** Echoes; "/test/Fail" answers with a status and no message. */
-async function connect(): Promise<ClientConnection> {
+async function connect({ followsGoaway = false } = {}): Promise<ClientConnection> {
   const echo = createServer();
   server = echo;
   echo.on("stream", (stream, headers) => {
@@ -46,6 +50,7 @@ async function connect(): Promise<ClientConnection> {
   connection = await ClientConnection.connect({
     endpoint: `127.0.0.1:${port}`,
     nowMs: nodeClock.nowMs,
+    followsGoaway,
   });
   return connection;
 }
@@ -94,6 +99,88 @@ describe("ClientConnection against node:http2", () => {
     await isGone;
     expect(client.closedBecause).toBeDefined();
     await expect(callOnce(client, "/test/Echo", Buffer.from("x"))).rejects.toThrow(/status 14/);
+  });
+});
+
+describe("after a graceful GOAWAY", () => {
+  /** Each session takes `calls` calls. Resolves to the client and the requests that were served. */
+  async function retiringAfter(calls: number) {
+    const client = await connect({ followsGoaway: true });
+    const [echo] = server!.listeners("stream") as ((...args: unknown[]) => void)[];
+    const served: Buffer[] = [];
+    server!.removeAllListeners("stream").on("stream", (stream: ServerHttp2Stream, headers) => {
+      stream.on("error", () => undefined);
+      const number = (stream.id! + 1) / 2;
+      if (number === calls) stream.session!.goaway(0, stream.id);
+      if (number > calls) return;
+      stream.once("data", (chunk: Buffer) => served.push(chunk));
+      echo!(stream, headers);
+    });
+    return { client, served };
+  }
+
+  it.each([10, 100_000])(
+    "makes each call of %d bytes once, as it was first written",
+    async (size) => {
+      const { client, served } = await retiringAfter(3);
+      let [written, correct] = [0, 0];
+      const operation = {
+        path: "/test/Echo",
+        requestBytesMax: size,
+        makesRevision: false,
+        write(into: Buffer, at: number, state: CallState) {
+          state.key = written++;
+          into.fill(state.key, at, at + size);
+          return at + size;
+        },
+        check(bytes: Buffer, start: number, _: number, state: CallState) {
+          correct += Number(bytes[start] === state.key);
+          return undefined;
+        },
+      };
+      const tally = new Tally(100);
+      const load = { connections: [client], streams: 5, tally, choose: () => operation };
+      await runClosedLoop({ ...load, goesOn: () => written < 20 });
+      expect([tally.errors, written, correct, served.length]).toEqual([new Map(), 20, 20, 20]);
+      expect(client.closedBecause).toBeUndefined();
+    },
+  );
+
+  it("keeps a stream on the old connection, and moves one that came too late", async () => {
+    const client = await connect({ followsGoaway: true });
+    server!.removeAllListeners("stream").on("stream", (stream: ServerHttp2Stream) => {
+      if (stream.on("error", () => undefined).id !== 1) return;
+      stream.session!.goaway(0, 1);
+      stream.respond({ ":status": 200 });
+      stream.pipe(stream);
+    });
+    const echoes = ["a", "b"].map(
+      (first) =>
+        new Promise((resolve, reject) => {
+          let got = "";
+          const call: Call = {
+            ...{ path: "/test/Stream", keepsOpen: true, streamId: 0, requestBytesMax: 1 },
+            write: (into, at) => at + into.write(first, at),
+            onMessage(bytes, start, end) {
+              got += bytes.toString("latin1", start, end);
+              if (got.length === 2) client.send(call, Buffer.from("2"));
+              if (got.length === 3) resolve(got);
+            },
+            onEnd: (_, message) => reject(new Error(message)),
+          };
+          client.start(call);
+          client.send(call, Buffer.from("1"));
+        }),
+    );
+    expect(await Promise.all(echoes)).toEqual(["a12", "b12"]);
+  });
+
+  it("ends the waiting calls if no new connection can be made", async () => {
+    const { client } = await retiringAfter(1);
+    await callOnce(client, "/test/Echo", Buffer.from("x"));
+    server!.close();
+    await expect(callOnce(client, "/test/Echo", Buffer.from("x"))).rejects.toThrow(/be reached/);
+    expect(client.closedBecause).toContain("can't be reached");
   });
 });
 

@@ -1,426 +1,131 @@
-import type { Socket } from "node:net";
-import type { FieldList } from "@kvorum/grpc/http2";
-import {
-  ChunkPool,
-  CLIENT_PREFACE,
-  ErrorCode,
-  Flag,
-  FRAME_BYTES_MIN,
-  FRAME_HEADER_BYTES,
-  FrameParser,
-  FrameType,
-  HpackDecoder,
-  Http2Error,
-  INITIAL_WINDOW_BYTES,
-  Output,
-  Setting,
-  writeFrameHeader,
-  writePing,
-  writeResetStream,
-  writeSettings,
-  writeSettingsAck,
-  writeWindowUpdate,
-} from "@kvorum/grpc/http2";
 import { BenchError } from "../bench-error.js";
-import { type Call, GrpcStatus } from "./call.js";
-import { DataReceiver } from "./data-receiver.js";
-import { MESSAGE_PREFIX_BYTES } from "./message-assembler.js";
-import { RequestHeads } from "./request-heads.js";
-import { SendQueue } from "./send-queue.js";
-import { StreamRing } from "./stream-ring.js";
-import { openTransport, type TlsOptions } from "./transport.js";
+import { type Call, type CallConnection, GrpcStatus } from "./call.js";
+import { type ConnectOptions, encodeRequest, Http2Session, withPrefix } from "./session.js";
 
-export interface ConnectOptions {
-  /** "host:port". */
-  readonly endpoint: string;
-  readonly tls?: TlsOptions | undefined;
-  /** Every call carries this token of a user who has logged in. */
-  readonly token?: string | undefined;
-  /** Milliseconds, never going back; stamps the arrival of bytes. */
-  readonly nowMs: () => number;
-  /** What the server may send ahead on one stream, and on all of them. */
-  readonly windowBytes?: number;
-}
-
-/** So large that a window update is rare; a workload with slow readers takes its own. */
-const WINDOW_BYTES = 2 ** 30;
-
-/** All connections share this pool, so that ten thousand need no buffers of their own. */
-const CHUNKS = new ChunkPool(64 * 1024);
-/** The table size that this client announces by saying nothing, RFC 9113 section 6.5.2. */
-const HEADER_TABLE_BYTES = 4096;
-const HEADER_LIST_BYTES_MAX = 1024 * 1024;
-const PREFACE = Buffer.from(CLIENT_PREFACE, "latin1");
-const NO_BYTES = Buffer.alloc(0);
+/** A server that retires this many connections in a row without taking a call is given up. */
+const FRUITLESS_SESSIONS_MAX = 10;
 
 /**
- * A gRPC client over one HTTP/2 connection, made to cost a small part of what a server costs: one
- * read serves many replies, which start their next requests, which leave in one write. It is strict
- * where a measurement depends on it (statuses, message lengths, flow control) and knows no more of
- * HTTP/2 than gRPC servers use.
+ * A client's connection to one endpoint. It is one HTTP/2 session, unless the server retires that
+ * with a graceful GOAWAY, as proxies do after some requests. The calls that the server has taken
+ * then end on the old session, and all others go to a new one (RFC 9113 section 6.8).
  */
-export class ClientConnection {
-  /** When the bytes at hand arrived. */
-  arrivedMs: number;
-  readonly #nowMs: () => number;
-  readonly #windowBytes: number;
-  readonly #streams = new StreamRing();
-  readonly #data = new DataReceiver(this);
-  readonly #output = new Output(CHUNKS);
-  readonly #queue = new SendQueue();
-  readonly #headers = new HpackDecoder({
-    tableBytesMax: HEADER_TABLE_BYTES,
-    listBytesMax: HEADER_LIST_BYTES_MAX,
-  });
-  readonly #parser: FrameParser;
-  #heads: RequestHeads | undefined;
-  #socket: Socket | undefined;
-  #nextStreamId = 1;
-  #receivedBytes = 0;
-  #isInTurn = false;
+export class ClientConnection implements CallConnection {
+  readonly #options: ConnectOptions;
+  /** The newest is last. The others are retired, and still have calls. */
+  #sessions: Http2Session[] = [];
+  /** The calls that wait for a new session, with the messages that they have sent so far. */
+  readonly #waiting = new Map<Call, Buffer[]>();
+  #isConnecting = false;
+  #fruitlessSessions = 0;
   #closedBecause: string | undefined;
-  #onSettings: (() => void) | undefined;
-  #headersStreamId = 0;
-  #headersFlags = 0;
-  #headerParts: Buffer[] = [];
-  readonly #isSecure: boolean;
-  readonly #authority: string;
-  readonly #token: string | undefined;
 
   private constructor(options: ConnectOptions) {
-    this.#nowMs = options.nowMs;
-    this.#windowBytes = options.windowBytes ?? WINDOW_BYTES;
-    this.#isSecure = options.tls !== undefined;
-    this.#authority = options.endpoint;
-    this.#token = options.token;
-    this.arrivedMs = options.nowMs();
-    const sink = { onFrame: this.#onFrame.bind(this) };
-    this.#parser = new FrameParser(sink, FRAME_BYTES_MIN, NO_BYTES);
+    this.#options = options;
   }
 
   /** Resolves once the server's SETTINGS are known. @throws BenchError "CONNECTION" | "PROTOCOL" */
   static async connect(options: ConnectOptions): Promise<ClientConnection> {
     const connection = new ClientConnection(options);
-    const split = options.endpoint.lastIndexOf(":");
-    const settings = new Promise<void>((resolve) => {
-      connection.#onSettings = resolve;
-    });
-    connection.#socket = await openTransport({
-      host: options.endpoint.slice(0, split).replace(/^\[(.*)\]$/, "$1"),
-      port: Number(options.endpoint.slice(split + 1)),
-      tls: options.tls,
-      onBytes: (bytes, length) => connection.#onBytes(bytes, length),
-      onClosed: (reason) => connection.#onClosed(reason),
-    });
-    connection.#greet();
-    await settings;
-    if (connection.#closedBecause !== undefined) {
-      throw new BenchError("CONNECTION", connection.#closedBecause);
-    }
+    connection.#sessions.push(await connection.#openSession());
     return connection;
   }
 
+  get arrivedMs(): number {
+    return this.#newest.arrivedMs;
+  }
+
   get openStreams(): number {
-    return this.#streams.open;
+    return this.#sessions.reduce((sum, { openStreams }) => sum + openStreams, this.#waiting.size);
   }
 
-  /** Whether `call` is still the one on the stream that it had. */
-  isOpen(call: Call, streamId: number): boolean {
-    return this.#streams.get(streamId) === call;
-  }
-
-  /** Why the connection is gone; undefined while it lives. */
   get closedBecause(): string | undefined {
-    return this.#closedBecause;
+    return this.#closedBecause ?? (this.#newest.isRetired ? undefined : this.#newest.closedBecause);
+  }
+
+  isOpen(call: Call, streamId: number): boolean {
+    return this.#waiting.has(call) || this.#sessions.some((one) => one.isOpen(call, streamId));
   }
 
   /** Starts a call; its bytes leave at the end of the turn, or with `flush`. */
   start(call: Call): void {
-    if (this.#closedBecause !== undefined) {
-      call.onEnd(GrpcStatus.UNAVAILABLE, this.#closedBecause, this);
-      return;
-    }
-    call.streamId = this.#nextStreamId;
-    this.#nextStreamId += 2;
-    this.#streams.add(call);
-    this.#writeHead(call.streamId, call.path);
-    if (this.#queue.fitsAtOnce(call.requestBytesMax + MESSAGE_PREFIX_BYTES)) this.#writeNow(call);
-    else this.#writeLater(call);
+    if (this.#newest.isRetired) this.#move(call, [encodeRequest(call)]);
+    else this.#newest.start(call);
   }
 
   /** Sends a further message on a call that keeps open. */
   send(call: Call, message: Buffer): void {
-    this.#queue.push(call.streamId, withPrefix(message), false);
-    this.#drain();
-    if (!this.#isInTurn) this.flush();
+    this.#waiting.get(call)?.push(withPrefix(message));
+    this.#sessionOf(call)?.send(call, message);
   }
 
   /** Ends a call from this side; `onEnd` is not called. */
   cancel(call: Call): void {
-    if (this.#streams.get(call.streamId) !== call) return;
-    this.#forget(call.streamId);
-    writeResetStream(this.#output, call.streamId, ErrorCode.CANCEL);
-    if (!this.#isInTurn) this.flush();
+    this.#waiting.delete(call);
+    this.#sessionOf(call)?.cancel(call);
   }
 
-  /** Sends what has been written since the last time. Replies that start calls need not flush. */
+  /** Sends what has been written since the last time. Responses that start calls need not flush. */
   flush(): void {
-    if (this.#socket !== undefined) this.#output.flushTo(this.#socket);
+    this.#newest.flush();
   }
 
   /** Stops reading, so that the server meets a client that stands still; or goes on. */
   setReading(isReading: boolean): void {
-    if (isReading) this.#socket?.resume();
-    else this.#socket?.pause();
+    for (const session of this.#sessions) session.setReading(isReading);
   }
 
-  /**
-   * Ends the connection. Open calls are forgotten: whoever closes knows, so `onEnd` isn't called.
-   */
+  /** Open calls are forgotten: whoever closes knows, so `onEnd` isn't called. */
   close(): void {
-    this.#closedBecause ??= "closed by the client";
-    this.#streams.takeAll();
-    this.#socket?.destroy();
+    this.#closedBecause = this.closedBecause ?? "closed by the client";
+    this.#waiting.clear();
+    for (const session of this.#sessions) session.close();
   }
 
-  #greet(): void {
-    this.#output.appendCopy(PREFACE, 0, PREFACE.length);
-    writeSettings(this.#output, [
-      [Setting.ENABLE_PUSH, 0],
-      [Setting.INITIAL_WINDOW_SIZE, this.#windowBytes],
-    ]);
-    const more = this.#windowBytes - INITIAL_WINDOW_BYTES;
-    if (more > 0) writeWindowUpdate(this.#output, 0, more);
-    this.flush();
+  get #newest(): Http2Session {
+    return this.#sessions[this.#sessions.length - 1]!;
   }
 
-  #writeHead(streamId: number, path: string): void {
-    const block = this.#heads!.block(path);
-    writeFrameHeader(this.#output, block.length, FrameType.HEADERS, Flag.END_HEADERS, streamId);
-    this.#output.appendCopy(block, 0, block.length);
+  #sessionOf(call: Call): Http2Session | undefined {
+    return this.#sessions.find((session) => session.isOpen(call, call.streamId));
   }
 
-  #writeNow(call: Call): void {
-    const output = this.#output;
-    output.reserve(FRAME_HEADER_BYTES + MESSAGE_PREFIX_BYTES + call.requestBytesMax);
-    const { bytes } = output;
-    const prefix = output.offset + FRAME_HEADER_BYTES;
-    const start = prefix + MESSAGE_PREFIX_BYTES;
-    const end = call.write(bytes, start);
-    const flags = call.keepsOpen ? Flag.NONE : Flag.END_STREAM;
-    writeFrameHeader(output, end - prefix, FrameType.DATA, flags, call.streamId);
-    putMessagePrefix(bytes, prefix, end - start);
-    output.offset = end;
-    this.#queue.spend(end - prefix);
-    if (call.keepsOpen) this.#queue.keepOpen(call.streamId, end - prefix);
+  #openSession(): Promise<Http2Session> {
+    const move = this.#options.followsGoaway ? this.#move.bind(this) : undefined;
+    return Http2Session.connect(this.#options, move);
   }
 
-  #writeLater(call: Call): void {
-    const bytes = Buffer.allocUnsafe(MESSAGE_PREFIX_BYTES + call.requestBytesMax);
-    const end = call.write(bytes, MESSAGE_PREFIX_BYTES);
-    putMessagePrefix(bytes, 0, end - MESSAGE_PREFIX_BYTES);
-    this.#queue.push(call.streamId, bytes.subarray(0, end), !call.keepsOpen);
-    this.#drain();
+  /** Sends a call that a retired session has not served on the next one. */
+  #move(call: Call, messages: Buffer[]): void {
+    if (this.#closedBecause !== undefined) {
+      call.onEnd(GrpcStatus.UNAVAILABLE, this.#closedBecause, this);
+    } else if (this.#newest.isRetired) {
+      this.#waiting.set(call, messages);
+      if (!this.#isConnecting) void this.#reconnect();
+    } else {
+      this.#newest.resend(call, messages);
+      this.flush();
+    }
   }
 
-  #drain(): void {
-    this.#queue.drain((streamId, bytes, start, end, endsStream) => {
-      const flags = endsStream ? Flag.END_STREAM : Flag.NONE;
-      writeFrameHeader(this.#output, end - start, FrameType.DATA, flags, streamId);
-      this.#output.appendCopy(bytes, start, end);
-    });
-  }
-
-  #onBytes(bytes: Buffer, length: number): void {
-    this.arrivedMs = this.#nowMs();
-    this.#isInTurn = true;
+  async #reconnect(): Promise<void> {
+    this.#isConnecting = true;
+    this.#fruitlessSessions = this.#newest.hasServed ? 0 : this.#fruitlessSessions + 1;
     try {
-      this.#parser.push(bytes.subarray(0, length));
+      if (this.#fruitlessSessions === FRUITLESS_SESSIONS_MAX) {
+        throw new BenchError("CONNECTION", "the server says GOAWAY to every new connection");
+      }
+      const session = await this.#openSession();
+      const draining = this.#sessions.filter(({ closedBecause }) => closedBecause === undefined);
+      this.#sessions = [...draining, session];
+      if (this.#closedBecause !== undefined) session.close();
     } catch (error) {
-      const isProtocol = error instanceof BenchError && error.code === "PROTOCOL";
-      if (!isProtocol && !(error instanceof Http2Error)) throw error;
-      this.#socket?.destroy();
-      this.#onClosed(error.message);
+      if (!(error instanceof BenchError)) throw error;
+      this.#closedBecause ??= error.message;
     }
-    this.#isInTurn = false;
-    this.flush();
+    this.#isConnecting = false;
+    const waiting = [...this.#waiting];
+    this.#waiting.clear();
+    for (const [call, messages] of waiting) this.#move(call, messages);
   }
-
-  #onFrame(
-    type: number,
-    flags: number,
-    streamId: number,
-    bytes: Buffer,
-    start: number,
-    end: number,
-  ): void {
-    if (type === FrameType.DATA) this.#onData(bytes, start, end, flags, streamId);
-    else if (type === FrameType.HEADERS) this.#onHeaders(bytes, start, end, flags, streamId);
-    else if (type === FrameType.CONTINUATION) {
-      this.#onContinuation(bytes, start, end, flags, streamId);
-    } else this.#onRare(bytes.subarray(start, end), type, flags, streamId);
-  }
-
-  #onData(bytes: Buffer, from: number, to: number, flags: number, streamId: number): void {
-    this.#account(to - from);
-    const call = this.#streams.get(streamId);
-    if (call === undefined) return;
-    this.#accountStream(streamId, to - from);
-    const start = flags & Flag.PADDED ? from + 1 : from;
-    const end = flags & Flag.PADDED ? to - bytes[from]! : to;
-    if (end > start) this.#data.push(call, bytes, start, end);
-    if (flags & Flag.END_STREAM) this.#end(streamId, GrpcStatus.INTERNAL, "no trailers came");
-  }
-
-  /** Gives the server the connection's window back when half is used up. */
-  #account(bytes: number): void {
-    this.#receivedBytes += bytes;
-    if (this.#receivedBytes <= this.#windowBytes / 2) return;
-    writeWindowUpdate(this.#output, 0, this.#receivedBytes);
-    this.#receivedBytes = 0;
-  }
-
-  /** The same for the window of an open stream. */
-  #accountStream(streamId: number, bytes: number): void {
-    const owed = this.#streams.receive(streamId, bytes);
-    if (owed <= this.#windowBytes / 2) return;
-    writeWindowUpdate(this.#output, streamId, owed);
-    this.#streams.settle(streamId);
-  }
-
-  #onHeaders(bytes: Buffer, from: number, to: number, flags: number, streamId: number): void {
-    let start = from;
-    let end = to;
-    if (flags & Flag.PADDED) end -= bytes[start++]!;
-    if (flags & Flag.PRIORITY) start += 5;
-    if (flags & Flag.END_HEADERS) {
-      this.#onBlock(bytes, start, end, flags, streamId);
-      return;
-    }
-    this.#headersStreamId = streamId;
-    this.#headersFlags = flags;
-    this.#headerParts = [Buffer.from(bytes.subarray(start, end))];
-  }
-
-  #onContinuation(bytes: Buffer, from: number, to: number, flags: number, streamId: number): void {
-    if (streamId !== this.#headersStreamId) {
-      throw new BenchError("PROTOCOL", "CONTINUATION without its HEADERS");
-    }
-    this.#headerParts.push(Buffer.from(bytes.subarray(from, to)));
-    if ((flags & Flag.END_HEADERS) === 0) return;
-    const block = Buffer.concat(this.#headerParts);
-    this.#headersStreamId = 0;
-    this.#onBlock(block, 0, block.length, this.#headersFlags, streamId);
-  }
-
-  #onBlock(bytes: Buffer, start: number, end: number, flags: number, streamId: number): void {
-    const fields = this.#headers.decode(bytes, start, end);
-    if ((flags & Flag.END_STREAM) === 0) return;
-    const { status, message } = readReplyStatus(fields ?? []);
-    this.#end(streamId, status, message);
-  }
-
-  #onRare(payload: Buffer, type: number, flags: number, streamId: number): void {
-    if (type === FrameType.SETTINGS) {
-      if ((flags & Flag.ACK) === 0) this.#onServerSettings(payload);
-    } else if (type === FrameType.PING) {
-      if ((flags & Flag.ACK) === 0) writePing(this.#output, payload, Flag.ACK);
-    } else if (type === FrameType.WINDOW_UPDATE) {
-      this.#queue.grow(streamId, payload.readUInt32BE(0) & 0x7fffffff);
-      this.#drain();
-    } else if (type === FrameType.RST_STREAM) {
-      const code = payload.readUInt32BE(0);
-      this.#end(streamId, GrpcStatus.INTERNAL, `the stream was reset (HTTP/2 error ${code})`);
-    } else if (type === FrameType.GOAWAY) {
-      const reason = payload.toString("utf8", 8);
-      this.#onClosed(`the server said GOAWAY ${payload.readUInt32BE(4)} ${reason}`);
-    }
-  }
-
-  #onServerSettings(payload: Buffer): void {
-    let tableBytes = 4096;
-    for (let at = 0; at + 6 <= payload.length; at += 6) {
-      const id = payload.readUInt16BE(at);
-      const value = payload.readUInt32BE(at + 2);
-      if (id === Setting.INITIAL_WINDOW_SIZE) this.#queue.setInitialWindow(value);
-      else if (id === Setting.MAX_FRAME_SIZE) this.#queue.frameBytesMax = value;
-      else if (id === Setting.HEADER_TABLE_SIZE) tableBytes = value;
-    }
-    const [authority, token] = [this.#authority, this.#token];
-    this.#heads ??= new RequestHeads({ authority, token, isSecure: this.#isSecure, tableBytes });
-    writeSettingsAck(this.#output);
-    this.#drain();
-    this.#onSettings?.();
-  }
-
-  #end(streamId: number, status: number, message: string): void {
-    const call = this.#streams.get(streamId);
-    if (call === undefined) return;
-    this.#forget(streamId);
-    call.onEnd(status, message, this);
-  }
-
-  #forget(streamId: number): void {
-    this.#streams.remove(streamId);
-    this.#data.forget(streamId);
-    this.#queue.forget(streamId);
-  }
-
-  #onClosed(reason: string): void {
-    if (this.#closedBecause !== undefined) return;
-    this.#closedBecause = reason;
-    this.#onSettings?.();
-    for (const call of this.#streams.takeAll()) {
-      call.onEnd(GrpcStatus.UNAVAILABLE, reason, this);
-    }
-  }
-}
-
-function putMessagePrefix(bytes: Buffer, at: number, length: number): void {
-  bytes[at] = 0;
-  bytes[at + 1] = length >>> 24;
-  bytes[at + 2] = length >>> 16;
-  bytes[at + 3] = length >>> 8;
-  bytes[at + 4] = length;
-}
-
-function withPrefix(message: Buffer): Buffer {
-  const bytes = Buffer.allocUnsafe(MESSAGE_PREFIX_BYTES + message.length);
-  putMessagePrefix(bytes, 0, message.length);
-  message.copy(bytes, MESSAGE_PREFIX_BYTES);
-  return bytes;
-}
-
-interface ReplyStatus {
-  readonly status: number;
-  readonly message: string;
-}
-
-const OK: ReplyStatus = { status: GrpcStatus.OK, message: "" };
-
-/** How a call has ended, from the last header block of its reply. */
-function readReplyStatus(fields: FieldList): ReplyStatus {
-  const status = fieldValue(fields, "grpc-status");
-  if (status === "0") return OK;
-  if (status !== undefined && /^\d+$/.test(status)) {
-    return {
-      status: Number(status),
-      message: percentDecode(fieldValue(fields, "grpc-message") ?? ""),
-    };
-  }
-  const httpStatus = fieldValue(fields, ":status") ?? "unknown";
-  return { status: GrpcStatus.UNKNOWN, message: `no grpc-status came (HTTP ${httpStatus})` };
-}
-
-function fieldValue(fields: FieldList, name: string): string | undefined {
-  for (let i = 0; i < fields.length; i += 2) if (fields[i] === name) return fields[i + 1];
-  return undefined;
-}
-
-/** The text of a grpc-message: UTF-8 whose other bytes are written as %XX. */
-function percentDecode(text: string): string {
-  const bytes = text.replace(/%([0-9a-fA-F]{2})/g, (_, hex: string) =>
-    String.fromCharCode(Number.parseInt(hex, 16)),
-  );
-  return Buffer.from(bytes, "latin1").toString("utf8");
 }

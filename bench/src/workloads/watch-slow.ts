@@ -37,6 +37,7 @@ async function runSlow(load: LoadOptions): Promise<LoadResult> {
         endpoint: endpoint!,
         tls: load.tls,
         token: load.token,
+        followsGoaway: load.followsGoaway,
         nowMs: nodeClock.nowMs,
         windowBytes: SLOW_WINDOW_BYTES,
       }),
