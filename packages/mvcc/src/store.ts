@@ -330,6 +330,20 @@ export class Store implements WatchSource {
     return this.#compactor.schedule(revision);
   }
 
+  /**
+   * Raises the current revision by `bump`, and compacts up to it. No record has the new revision: a
+   * start takes it from the scheduled compaction, as etcd does.
+   */
+  bumpRevision(bump: number): Compaction {
+    const state = this.#state;
+    state.currentRevision += bump;
+    state.watchSink?.passed(state.currentRevision);
+    const compaction = this.#compactor.schedule(state.currentRevision);
+    // A generation of the write buffer has a slot for each revision from its first to its last.
+    state.records.sealNow();
+    return compaction;
+  }
+
   get isCompacting(): boolean {
     return this.#compactor.isRunning;
   }

@@ -391,7 +391,11 @@ export class BufferedBackend implements RecordStore {
   #seal(): void {
     this.#timer?.clear();
     this.#timer = undefined;
-    if (!this.#isSealable) return;
+    if (this.#isSealable) this.sealNow();
+  }
+
+  sealNow(): void {
+    if (this.#fault !== undefined) return;
     // The timer may have fired before a scheduled seal, and the engine may be closed by now.
     if (this.#active.ops === 0 && this.#waiters.length === 0) return;
     try {

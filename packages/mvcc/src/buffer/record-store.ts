@@ -36,6 +36,8 @@ export interface RecordStore extends BufferedStore {
   holdCommits(): void;
   /** The next commit is sealed in a later turn, so it has all that is written in this one. */
   releaseCommits(): void;
+  /** Ends the active generation at once. Call it only as the last write of an entry. */
+  sealNow(): void;
   /** Deletes a record that the engine has. */
   deleteRecord(main: number, sub: number, isTombstone: boolean): void;
   /** A copy of a record, put or tombstone, that no commit has settled yet. */

@@ -1,4 +1,4 @@
-import { raftinternalpb } from "@kvorum/api";
+import { decodeProposal, raftinternalpb } from "@kvorum/api";
 import type { MemoryFileSystem } from "@kvorum/base";
 import {
   ConfChangeType,
@@ -14,6 +14,7 @@ import { Wal } from "../data-dir/wal/wal.js";
 import type { LogWrites } from "../replication/consensus/log/log-writes.js";
 import type { OpenedRaftLog } from "../replication/consensus/log/open-raft-log.js";
 import { recordingLogger } from "../shared/observe/testing/recording-logger.js";
+import { revisionBumpOf } from "../state-machine/apply/revision-bump.js";
 import { forceNewCluster } from "./force-new-cluster.js";
 
 const { InternalRaftRequest } = raftinternalpb;
@@ -59,6 +60,8 @@ async function force(log: OpenedRaftLog, consistentIndex: number): Promise<Opene
 
 function shown(entries: readonly Entry[]): string[] {
   return entries.map((entry) => {
+    if (entry.type === EntryType.Normal && revisionBumpOf(decodeProposal(entry.data)) > 0)
+      return `${entry.index}@${entry.term} bump`;
     if (entry.type === EntryType.Normal)
       return `${entry.index} ${InternalRaftRequest.decode(Buffer.from(entry.data)).put?.key ?? ""}`;
     const change = decodeConfChange(entry.type, entry.data);
@@ -78,15 +81,15 @@ const FOUNDED = [
 ];
 
 describe("the log of a cluster of two", () => {
-  test("ends with the removal of the other, committed, after the tail", async () => {
+  test("ends with the bump and the removal of the other, committed, after the tail", async () => {
     const log = await logWith({ term: 3, vote: 1n, commit: 4 }, FOUNDED);
     const forced = await force(log, 0);
-    const expected = [...shown(FOUNDED), "6@4 RemoveNode 1"];
+    const expected = [...shown(FOUNDED), "6@4 bump", "7@4 RemoveNode 1"];
     expect(shown(forced.entries)).toEqual(expected);
-    expect(forced.hardState).toEqual({ term: 4, vote: SELF, commit: 6 });
+    expect(forced.hardState).toEqual({ term: 4, vote: SELF, commit: 7 });
     const found = await openWal(fs);
     expect(shown(found.entries), "and so it is on the disk").toEqual(expected);
-    expect(found.hardState).toEqual({ term: 4, vote: SELF, commit: 6 });
+    expect(found.hardState).toEqual({ term: 4, vote: SELF, commit: 7 });
     await found.wal.close();
   });
 
@@ -104,6 +107,16 @@ describe("the log of a cluster of two", () => {
     expect(warned).toMatchObject([
       { "entry-index": 5, "number-of-kept-entries": 1 },
       { "removed-member-ids": ["1"] },
+    ]);
+  });
+
+  test("gets no second bump if a torn write has left the first", async () => {
+    const first = await force(await logWith({ term: 3, vote: 1n, commit: 4 }, FOUNDED), 0);
+    fs = await newFileSystem();
+    const torn = await logWith({ term: 3, vote: 1n, commit: 4 }, first.entries.slice(0, -1));
+    expect(shown((await force(torn, 0)).entries).slice(5)).toEqual([
+      "6@4 bump",
+      "7@5 RemoveNode 1",
     ]);
   });
 
@@ -139,10 +152,11 @@ test("one that has not got as far as its own addition adds itself before the oth
   ];
   const forced = await force(await logWith({ term: 1, vote: 0n, commit: 5 }, entries), 0);
   expect(shown(forced.entries).slice(5)).toEqual([
-    '6@2 AddNode 2 {"id":2,"peerURLs":["http://localhost:2380"]}',
-    "7@2 RemoveNode 1",
-    "8@2 RemoveNode 3",
-    "9@2 RemoveNode 5",
+    "6@2 bump",
+    '7@2 AddNode 2 {"id":2,"peerURLs":["http://localhost:2380"]}',
+    "8@2 RemoveNode 1",
+    "9@2 RemoveNode 3",
+    "10@2 RemoveNode 5",
   ]);
 });
 
@@ -153,18 +167,18 @@ describe("a tail with a membership change", () => {
     ...[7, 8, 9].map((index) => normal(index, "later".repeat(200))),
   ];
   const state = { term: 2, vote: SELF, commit: 4 };
-  const expected = ["5 tail", "6 ", ...shown(entries.slice(6)), "10@3 RemoveNode 1"];
+  const expected = ["5 tail", "6 ", ...shown(entries.slice(6)), "10@3 bump", "11@3 RemoveNode 1"];
 
   test("keeps its data, in a new term from the emptied change on", async () => {
     const forced = await force(await logWith(state, entries), 0);
     expect(shown(forced.entries).slice(4)).toEqual(expected);
-    expect(forced.entries.slice(4).map(({ term }) => term)).toEqual([2, 3, 3, 3, 3, 3]);
+    expect(forced.entries.slice(4).map(({ term }) => term)).toEqual([2, 3, 3, 3, 3, 3, 3]);
     expect(forced.history).toMatchObject({
-      index: 10,
-      epochs: [{ term: 2 }, { term: 3, first: 6, last: 10 }],
+      index: 11,
+      epochs: [{ term: 2 }, { term: 3, first: 6, last: 11 }],
     });
     const found = await openWal(fs);
-    expect([shown(found.entries).slice(4), found.hardState.commit]).toEqual([expected, 10]);
+    expect([shown(found.entries).slice(4), found.hardState.commit]).toEqual([expected, 11]);
     await found.wal.close();
   });
 
@@ -197,5 +211,5 @@ test("after a snapshot its configuration counts, with the changes since", async 
   await log.wal.append(hardState, entries, { sync: true });
   const compacted = { index: 10, term: 3 };
   const forced = await force({ ...log, confState, compacted, entries, hardState }, 10);
-  expect(shown(forced.entries)).toEqual(["11@4 RemoveNode 1", "12@5 RemoveNode 7"]);
+  expect(shown(forced.entries)).toEqual(["11@4 RemoveNode 1", "12@5 bump", "13@5 RemoveNode 7"]);
 });

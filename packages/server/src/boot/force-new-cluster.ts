@@ -1,4 +1,13 @@
-import { assert, hexId, type LogIndex, type MemberId, utf8 } from "@kvorum/base";
+import { join } from "node:path";
+import {
+  assert,
+  equalBytes,
+  type FileSystem,
+  hexId,
+  type LogIndex,
+  type MemberId,
+  utf8,
+} from "@kvorum/base";
 import {
   type ConfChange,
   ConfChangeType,
@@ -8,14 +17,17 @@ import {
   encodeConfChange,
   type HardState,
 } from "@kvorum/raft";
+import type { DataDirPaths } from "../data-dir/data-dir-paths.js";
 import { HistoryBuilder } from "../data-dir/history/history.js";
 import type { Position } from "../data-dir/position.js";
+import { REVISION_BUMP } from "../data-dir/snapshot/restore-options.js";
 import { StorageError } from "../data-dir/storage-error.js";
 import { FOUNDING_TERM } from "../data-dir/wal/records.js";
 import type { OpenedRaftLog } from "../replication/consensus/log/open-raft-log.js";
 import { promotionOf } from "../replication/membership/promotion.js";
 import { memberToJson } from "../shared/cluster/cluster-member.js";
 import type { Logger } from "../shared/observe/logger.js";
+import { encodeRevisionBump } from "../state-machine/apply/revision-bump.js";
 import { keepTail } from "./keep-tail.js";
 
 /** Peer URL of a member that adds itself to its own log. Source: etcd CreateConfigChangeEnts. */
@@ -26,6 +38,8 @@ interface ForceOptions {
   readonly consistentIndex: LogIndex;
   /** The engine has this member among the removed ones. */
   readonly isRemoved?: boolean;
+  /** What `findForceNote` has found. */
+  readonly flagNote?: string | undefined;
   readonly logger: Logger;
 }
 
@@ -34,14 +48,16 @@ interface ForceOptions {
  * its log as committed, without asking the others. The uncommitted tail is committed too, as
  * `keepTail` has it. With the other members gone, nobody else can decide this; if they are still
  * running, the cluster is split in two. Unlike etcd's, the changes begin a new term, so that no
- * index and term name an entry of both halves.
+ * index and term name an entry of both halves. The removed members may have served later revisions,
+ * so the revision is raised and compacted, as in a restore.
  *
  * ```
  *  before  | committed ... commit | put | add 4 | put |
- *  after   | committed ... commit | put | empty | put | remove 2 | remove 3 |
- *                                       ^ the new term           commit moves to the end
+ *  after   | committed ... commit | put | empty | put | bump | remove 2 | remove 3 |
+ *                                       ^ the new term                  commit moves to the end
  * ```
- * @throws StorageError "INVALID" for a member that was removed, and when the WAL can't be written
+ * @throws StorageError "INVALID" for a member that was removed, for a forgotten flag, and when
+ *   the WAL can't be written
  */
 export async function forceNewCluster(
   log: OpenedRaftLog,
@@ -52,6 +68,8 @@ export async function forceNewCluster(
   const committed = log.entries.filter(({ index }) => index <= commit);
   const { members, removed } = membersOf(log, committed);
   if (isRemoved || removed.has(log.memberId)) throw removedMember(log.memberId);
+  const dropped = [...members.keys()].filter((id) => id !== log.memberId).map(hexId);
+  if (dropped.length > 0 && options.flagNote) throw forgottenFlag(dropped, options.flagNote);
   const { entries: tail, newTerm } = keepTail(log, commit);
   if (tail.length > 0) {
     logger.warn("keeping uncommitted WAL entries, which may never have been acknowledged", {
@@ -63,13 +81,16 @@ export async function forceNewCluster(
         .filter(({ type }) => type !== EntryType.Normal).length,
     });
   }
-  const dropped = [...members.keys()].filter((id) => id !== log.memberId).map(hexId);
+  const added = [...tail];
   if (dropped.length > 0) {
-    const text = "--force-new-cluster removes all other members; take it out before you add any";
-    logger.warn(text, { "removed-member-ids": dropped });
+    const text = "--force-new-cluster removes all other members, bumps the revision and compacts";
+    logger.warn(text, { "removed-member-ids": dropped, "revision-bump": REVISION_BUMP });
+    const data = encodeRevisionBump(REVISION_BUMP);
+    // The tail has the bump already if a crash has torn this write before.
+    if (!tail.some((entry) => equalBytes(entry.data, data)))
+      added.push({ type: EntryType.Normal, term: newTerm, index: commit + tail.length + 1, data });
   }
-  const after = { index: commit + tail.length, term: newTerm };
-  const added = [...tail, ...changesToSelf(log, members, after)];
+  added.push(...changesToSelf(log, members, { index: commit + added.length, term: newTerm }));
   const term = Math.max(log.hardState.term, added.at(-1)?.term ?? 0);
   const vote = term > log.hardState.term ? log.memberId : log.hardState.vote;
   const hardState: HardState = { term, vote, commit: commit + added.length };
@@ -92,6 +113,43 @@ export async function forceNewCluster(
 export function isForcedChange({ type, term, data }: Entry): boolean {
   const change = decodeConfChange(type, data);
   return term > FOUNDING_TERM && change !== undefined && "id" in change && change.id === 0n;
+}
+
+/**
+ * Records whether this start has the flag, so that the next one can tell a flag that was forgotten
+ * from one that was given again. Call it after `forceNewCluster`, and before the member serves.
+ */
+export async function noteForceFlag(
+  { fs, forceNewCluster = false }: { readonly fs: FileSystem; readonly forceNewCluster?: boolean },
+  dataDir: DataDirPaths,
+): Promise<void> {
+  if (forceNewCluster === ((await findForceNote(fs, dataDir)) !== undefined)) return;
+  const path = notePath(dataDir);
+  await (forceNewCluster ? fs.writeFile(path, new Uint8Array(0)) : fs.remove(path));
+  await fs.syncDirectory(dataDir.memberDirectory);
+}
+
+/** The path of the note that the last start had the flag; undefined if it had not. */
+export async function findForceNote(
+  fs: FileSystem,
+  dataDir: DataDirPaths,
+): Promise<string | undefined> {
+  const path = notePath(dataDir);
+  return (await fs.stat(path)) && path;
+}
+
+function notePath({ memberDirectory }: DataDirPaths): string {
+  return join(memberDirectory, "forced");
+}
+
+function forgottenFlag(others: readonly string[], note: string): StorageError {
+  return new StorageError(
+    "INVALID",
+    "--force-new-cluster was also set at the last start, and the cluster now has the other " +
+      `members ${others.join(", ")}. Removing them would split the cluster, and could lose ` +
+      `acknowledged writes. Start without the flag. If they are gone for good, delete ${note} ` +
+      "and start with the flag again. Nothing was changed.",
+  );
 }
 
 /** Its id can't be added again, so the changes would leave a cluster without a voter. */

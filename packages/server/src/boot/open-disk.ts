@@ -25,7 +25,7 @@ import { checkBuckets } from "./check-buckets.js";
 import { refuseOtherHistory } from "./check-history.js";
 import { defragmentAtStart } from "./defragment-at-start.js";
 import { findExistingCluster } from "./existing-cluster.js";
-import { forceNewCluster } from "./force-new-cluster.js";
+import { findForceNote, forceNewCluster } from "./force-new-cluster.js";
 import { LeftoverSpace } from "./leftover-space.js";
 import {
   doubtingLog,
@@ -219,7 +219,9 @@ async function openParts(options: OpeningOptions, dataDir: DataDir): Promise<Ope
     // The log doesn't know of the others: their leader sends them again, if they are still needed.
     await removeReceived(context, engineDirectory);
     await removeDatabases(context, { upTo: Number.MAX_SAFE_INTEGER, inUse: position.index });
-    const log = options.forceNewCluster ? await forceOn(backend, found, logger) : found;
+    const log = options.forceNewCluster
+      ? await forceOn(options, { dataDir, backend, log: found })
+      : found;
     await removeLeftovers(options, dataDir, [path, engineDirectory]);
     const opened = { dataDir: { ...dataDir, engineDirectory }, backend, isNew: false };
     return { ...opened, position, log, remotes: [] };
@@ -231,12 +233,12 @@ async function openParts(options: OpeningOptions, dataDir: DataDir): Promise<Ope
   }
 }
 
-function forceOn(
-  backend: Backend,
-  log: OpenedRaftLog,
-  logger: MemberOptions["logger"],
+async function forceOn(
+  { fs, logger }: DiskOptions,
+  { dataDir, backend, log }: Pick<OpenedDisk, "dataDir" | "backend" | "log">,
 ): Promise<OpenedRaftLog> {
   return forceNewCluster(log, {
+    flagNote: await findForceNote(fs, dataDir),
     consistentIndex: positionOf(backend).index,
     isRemoved: isRemovedIn(backend, log.memberId),
     logger,

@@ -1,5 +1,5 @@
 import { HeaderEncoder } from "@kvorum/api";
-import type { MemberId } from "@kvorum/base";
+import type { LogIndex, MemberId } from "@kvorum/base";
 import type { AppliedHistory } from "../data-dir/history/applied-history.js";
 import { encodeHistory } from "../data-dir/history/history.js";
 import { type Position, writePosition } from "../data-dir/position.js";
@@ -12,6 +12,7 @@ import {
 } from "../state-machine/store/open-store.js";
 import { SeenCorruption } from "../state-machine/store/seen-corruption.js";
 import { checkSuspectStore, removeUncheckedMark } from "./check-suspect-store.js";
+import { isForcedChange, noteForceFlag } from "./force-new-cluster.js";
 import type { MemberOptions } from "./member-options.js";
 import { closeDisk, type OpenedDisk, openDisk } from "./open-disk.js";
 import { beginHistory, historyOf, publishedIn } from "./open-history.js";
@@ -34,6 +35,8 @@ export interface MemberParts {
   readonly history: AppliedHistory;
   /** See `publishedIn`. */
   readonly publishedInLog: ReadonlySet<MemberId>;
+  /** The last entry that --force-new-cluster has written into the Raft log; 0 if it has none. */
+  readonly forcedIndex: LogIndex;
 }
 
 /**
@@ -83,11 +86,13 @@ export async function openMember(given: MemberOptions): Promise<MemberParts> {
     await cluster.load();
     const fault = tooManyLearners(cluster.members(), options.learnersMax);
     if (fault !== undefined) options.logger.warn(fault);
+    await noteForceFlag(options, disk.dataDir);
     await beginHistory({ options, disk, opened, history });
     const publishedInLog = publishedIn(log.entries, { cluster, applied: disk.position.index });
     await checkBeforeServing(options, { disk, opened, cluster });
     void opened.store.startCheckEnded().then(() => removeUncheckedMark(options, disk.dataDir));
-    const state = { position, history, publishedInLog };
+    const forcedIndex = log.entries.findLast(isForcedChange)?.index ?? 0;
+    const state = { position, history, publishedInLog, forcedIndex };
     return { options, disk, opened, opening, corruption, cluster, header, ...state };
   } catch (error) {
     await closeMember({ options, disk, opened, corruption });

@@ -52,6 +52,7 @@ export function pathWithin({
  *                       last-scrub     when the store last passed a scrub; optional
  *                       revision-times  when each revision was written; optional
  *                       backup-state   what the member has seen of its backup; optional
+ *                       forced         the last start had --force-new-cluster; optional
  *                       repairs.json   the last repairs of the store; optional
  *                       corrupt-TIME/  the store before the last repair; optional
  *                       salvaged-TIME/ the data directory before a salvage with a loss; optional

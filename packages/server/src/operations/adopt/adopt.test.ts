@@ -12,6 +12,7 @@ import { readValidSnapshots } from "../../data-dir/wal/read-wal.js";
 import { makeEntries, SYNC } from "../../data-dir/wal/test-support.js";
 import { Wal } from "../../data-dir/wal/wal.js";
 import { confStateOf } from "../../replication/consensus/open-raft-node.js";
+import { encodeRevisionBump } from "../../state-machine/apply/revision-bump.js";
 import { receivedDatabasePath } from "../../state-machine/store/install-snapshot.js";
 import { fileEngine } from "../convert/testing/file-engine.js";
 import type { AdoptOptions } from "./adopt-data-dir.js";
@@ -328,6 +329,12 @@ describe("the way back", () => {
     expect((await readValidSnapshots(fs, PATHS.walDirectory)).at(-1)?.index).toBe(15);
     expect(await etcdFinds(fs)).toEqual({ ...expected, commit: 18 });
     expect(await fs.list(PATHS.snapDirectory)).toEqual([snapName({ index: 15, term: TERM }), "db"]);
+  });
+
+  test("is refused until the store has the bump of --force-new-cluster", async () => {
+    const bump = { type: EntryType.Normal, data: encodeRevisionBump(1_000) };
+    await expect(goBack(await adopted({ entries: { 16: bump } }))).rejects.toThrow("revision bump");
+    await goBack(await adopted({ entries: { 15: bump } }));
   });
 
   test("changes nothing in a dry run, above the quota, or with too little disk", async () => {

@@ -106,6 +106,10 @@ async function convert(
   const view = await backend.view();
   const state = await readStoreState(view).finally(() => view.close());
   const summary = await summarizePending(fs, source);
+  if (eventsOf(summary, "revisionBump").some(({ index }) => index > source.position.index)) {
+    const why = "the store lacks the revision bump of --force-new-cluster, which etcd can't apply";
+    throw new StorageError("INVALID", `${why}. Start the member until it serves, and stop it`);
+  }
   const facts = {
     fitsEtcd36: fitsEtcd36(summary, state),
     keptPath: await findKeptDatabase(fs, dataDir),

@@ -5,6 +5,7 @@ import { startFor } from "../../boot/take-up-received.js";
 import type { Position } from "../../data-dir/position.js";
 import { collectWal, readValidSnapshots } from "../../data-dir/wal/read-wal.js";
 import type { WalMetadata, WalSnapshot } from "../../data-dir/wal/records.js";
+import { revisionBumpOf } from "../../state-machine/apply/revision-bump.js";
 
 /** What the WAL says from the snapshot on that a start would begin with. */
 export interface LogSummary {
@@ -27,6 +28,7 @@ type EventContent =
   | { readonly kind: "clusterVersion"; readonly version: string }
   /** The target is empty when a downgrade ends. */
   | { readonly kind: "downgrade"; readonly target: string }
+  | { readonly kind: "revisionBump" }
   | { readonly kind: "unreadable"; readonly reason: string };
 
 /**
@@ -71,7 +73,9 @@ function eventOf({ type, data }: Entry): EventContent | undefined {
     return { kind: "unreadable", reason: "it is a conf change of a kind that etcd never makes" };
   }
   try {
-    const { clusterVersionSet, downgradeInfoSet } = decodeProposal(data).other ?? {};
+    const proposal = decodeProposal(data);
+    if (revisionBumpOf(proposal) > 0) return { kind: "revisionBump" };
+    const { clusterVersionSet, downgradeInfoSet } = proposal.other ?? {};
     if (clusterVersionSet) return { kind: "clusterVersion", version: clusterVersionSet.ver };
     if (downgradeInfoSet === undefined) return undefined;
     return { kind: "downgrade", target: downgradeInfoSet.enabled ? downgradeInfoSet.ver : "" };

@@ -283,6 +283,8 @@ export class Member {
       name: options.name,
       clientUrls: options.advertiseClientUrls,
     });
+    // The way back to etcd needs the revision bump in the store, also after a kill.
+    if (this.#parts.forcedIndex > disk.position.index) await this.#parts.opened.buffered.flush();
     this.#reminder.clear();
     this.revisionTimes.start();
     this.#log.published(requestTimeoutMs);

@@ -46,6 +46,7 @@ export function wireSnapshots(wiring: SnapshotsWiring): SnapshotParts {
       wal: log.wal,
       snaps: timedSnapStore(options, dataDir.snapDirectory),
       isPersistent: backend.capabilities.persistent,
+      forcedIndex: parts.forcedIndex,
       isLogNeeded: () => peers.needsLog(),
       spareFollowers: (wanted) => lagging.spare(wanted),
       storeSegments: () => Math.ceil(opened.buffered.sizes.heldBytes / walSegmentBytes),

@@ -18,6 +18,7 @@ import { RequestRefusals } from "../auth/request-refusals.js";
 import { putCost, type Quota, txnCost } from "../quota.js";
 import type { OpenedStore } from "../store/open-store.js";
 import type { AppliedResponse } from "./applied-response.js";
+import { revisionBumpOf } from "./revision-bump.js";
 
 const { AlarmRequest_AlarmAction: AlarmAction, AlarmType } = etcdserverpb;
 const NONE: AppliedResponse = { kind: "none" };
@@ -98,6 +99,11 @@ export class Applier {
       return proposal.txn === undefined ? response : this.#checkQuota(this.#txnCost, response);
     }
     if (proposal.other === undefined) return NONE;
+    const bump = revisionBumpOf(proposal);
+    if (bump > 0) {
+      const { done } = store.bumpRevision(bump);
+      return { kind: "compaction", revision: store.currentRevision, done };
+    }
     if (isCorruptCapped(proposal.other)) this.#refuseWhenCorrupt();
     return this.#applyOther(proposal.other, userOf(proposal), index);
   }

@@ -193,6 +193,7 @@ async function install(
       wal: log.wal,
       isPersistent: true,
       isLogNeeded: () => false,
+      forcedIndex: 0,
       storeSegments: () => 1,
       proposedBytes: () => 0,
       spareFollowers: (wanted: number) => wanted,

@@ -98,6 +98,7 @@ function open(
       } as Pick<SnapStore, "save" | "purge"> as SnapStore,
       isPersistent,
       isLogNeeded: () => isLogNeeded,
+      forcedIndex: 0,
       spareFollowers: (wanted) => Math.min(wanted, laggingAt),
       storeSegments: () => storeSegments,
       proposedBytes: () => PROPOSED_BYTES,

@@ -16,6 +16,8 @@ export interface LogCompactorOptions {
   readonly snaps: SnapStore;
   /** False if the engine loses its data on exit: the next start then needs the whole WAL. */
   readonly isPersistent: boolean;
+  /** The last entry of --force-new-cluster, or 0. A member that lacks it gets a snapshot. */
+  readonly forcedIndex: LogIndex;
   /** True while a member that is getting, or just got, a snapshot needs the entries after it. */
   readonly isLogNeeded: () => boolean;
   /** How far to compact, at most to `wanted`, without stranding a follower that is catching up. */
@@ -66,6 +68,7 @@ export class LogCompactor {
     this.#countedIndex = snapshotIndex;
     this.#trimmedTo = snapshotIndex;
     this.#purgeTimer = options.member.clock.every(serverLimits.purgeMs, () => this.#purge());
+    this.#dropForced(options.node.appliedIndex);
   }
 
   /** Called after each batch of applied entries. */
@@ -77,6 +80,7 @@ export class LogCompactor {
     const sharedBytes = node.isLeader ? this.#options.proposedBytes() : 0;
     node.unload(serverLimits.logMemoryBytesMax + sharedBytes);
     node.unload(0, index - serverLimits.logMemoryEntriesMax);
+    this.#dropForced(index);
     if (!isPersistent && !member.isEphemeral) return;
     this.#trim(index);
     if (this.#dueTo > 0 && !this.#options.isLogNeeded()) this.#compact();
@@ -118,6 +122,12 @@ export class LogCompactor {
   /** Releases the WAL up to `index`, which the engine must already hold. */
   release(index: LogIndex): void {
     this.#options.wal.releaseTo(index);
+  }
+
+  /** No peer may get the revision bump as an entry; see `revision-bump.ts`. */
+  #dropForced(applied: LogIndex): void {
+    const { node, forcedIndex } = this.#options;
+    if (forcedIndex > 0 && applied >= forcedIndex) node.compact(forcedIndex);
   }
 
   /** Drops entries that every member has, but keeps the newest for a member that may join. */
