@@ -81,8 +81,8 @@ export const limits = {
    */
   recordBlocks: { bytes: 4 * 1024 ** 2, spareMax: 2 },
   /**
-   * The default budget of all record caches, in bytes. Each part holds 100,000 records of 300
-   * bytes, except the recent part, which any store with writes fills.
+   * The default limit of all record caches, in bytes. Each part holds 100,000 records of 300 bytes,
+   * except the recent part.
    */
   valueCacheBytes: 88 * 1024 ** 2,
   /** The fraction of that budget for the newest records of single keys, `LatestRecords`. */
@@ -90,7 +90,8 @@ export const limits = {
   /** The fraction for the latest commits. The remainder caches records read by revision. */
   recentShare: 1 / 8,
   /**
-   * The part of `recentShare` used while nobody watches: enough for a watch that follows a list.
+   * The part of `recentShare` used while no watcher needs more: enough for a watch that follows a
+   * list.
    */
   unwatchedShare: 1 / 8,
   /** Bytes of records that `RecordSum` gathers. Source: 200 small puts share about eight calls. */
@@ -327,4 +328,23 @@ export const repeatedReads = {
   averagedShare: 1 / 2,
   /** Source: a profile, in which keeping a record cost about a third of reading it from rocksdb. */
   payingShare: 0.3,
+} as const;
+
+/** How a cache grows towards its limit; see `CacheGrowth`. */
+export const cacheGrowth = {
+  /** The size at the start, or this fraction of the limit if larger, which is 16 samples. */
+  startBytes: 2 * 1024 ** 2,
+  startShare: 1 / 64,
+  /**
+   * Misses are remembered for this many times the limit. Source: a cache still keeps a useful part
+   * of a repeated list of that size.
+   */
+  rememberedFactor: 4,
+  /**
+   * A repeated miss adds this multiple of its bytes, and a first miss takes its bytes away. So a
+   * cache grows while a quarter of its misses are repeated, and holds a list after its second read.
+   */
+  repeatFactor: 3,
+  /** Of each commit's bytes, the fraction by which the cache of the latest commits shrinks. */
+  recentDecayShare: 1 / 8,
 } as const;

@@ -1,5 +1,6 @@
 import { createPrng } from "@kvorum/base";
-import { expect, test } from "vitest";
+import { expect, onTestFinished, test, vi } from "vitest";
+import { cacheGrowth } from "../limits.js";
 import { encodeKeyValue } from "../record/key-value.js";
 import { RecordArena, type RecordLocation, SlabPool } from "../record/record-arena.js";
 import { LatestRecords } from "./latest-records.js";
@@ -37,6 +38,9 @@ function get(cache: LatestRecords, key: Uint8Array): Buffer | undefined {
 
 /** What it finds is always the newest, whatever it has dropped; and it keeps what there is room for. */
 test("agrees with a map", () => {
+  // The rings grow after they have wrapped, too.
+  const startBytes = vi.spyOn(cacheGrowth, "startBytes", "get").mockReturnValue(500 as never);
+  onTestFinished(() => startBytes.mockRestore());
   const given = process.env.KVORUM_SEED;
   const first = given === undefined ? Date.now() % 1_000_000 : Number(given);
   console.log(`KVORUM_SEED=${first}`);
@@ -50,6 +54,7 @@ test("agrees with a map", () => {
     let hits = 0;
     let knownEntries = 0;
     for (let step = 0; step < STEPS; step++) {
+      if (step % 1_000 === 0 && seed % 8 < 4) cache.clear();
       const number = below(keys);
       const key = Buffer.from(`key ${number}`.padEnd(number % 7 === 0 ? 200 : 4, "."));
       const held = get(cache, key);

@@ -3,10 +3,12 @@ import { varintSize } from "@kvorum/base";
 import type { LiveEntry } from "../key-index/tree-index.js";
 import type { RecordLocation } from "../record/record-arena.js";
 import { MAPPED_BYTES } from "../record/slab.js";
+import { CacheGrowth } from "./cache-growth.js";
 
 /**
  * A cache of the newest records of recently changed or read keys, looked up by the key's bytes. A
- * hit creates no string or object and doesn't search the index. Bounded in bytes.
+ * hit creates no string or object and doesn't search the index. It starts small, and grows up to a
+ * limit in bytes; see `CacheGrowth`.
  *
  * The records lie back to back in an off-heap ring buffer, and the oldest is evicted first:
  *
@@ -29,7 +31,10 @@ export class LatestRecords {
   readonly #ringBytesMax: number;
   /** Adding a key without its record never raises the count above this. */
   readonly #aloneMax: number;
+  readonly #growth: CacheGrowth;
   #ring: Buffer = EMPTY;
+  /** Where the ring wraps. Its buffer may be longer. */
+  #ringBytes = 0;
   /** The ring as 32-bit words, for the entry headers. */
   #words = new Int32Array(0);
   /** Byte offsets of the next entry (head) and of the oldest one (tail). */
@@ -57,6 +62,7 @@ export class LatestRecords {
 
   constructor(bytesMax: number) {
     this.#ringBytesMax = Math.floor(bytesMax / ENTRY_ALIGN) * ENTRY_ALIGN;
+    this.#growth = new CacheGrowth(this.#ringBytesMax);
     this.#aloneMax = Math.max(2, Math.floor(bytesMax / KEY_ALONE_BYTES));
   }
 
@@ -88,6 +94,7 @@ export class LatestRecords {
     if (!beginsWithKey(record, 0, key.length)) return;
     const entry = this.seek(key);
     if (this.#soughtSlot !== -1) this.#drop(this.#soughtSlot);
+    this.#growth.noteMiss(this.#soughtHash, entryBytes(record.length));
     const at = this.#insert(this.#soughtHash, record.length, entry);
     if (at !== -1) this.#ring.set(record, at);
   }
@@ -131,7 +138,9 @@ export class LatestRecords {
 
   /** Empties the cache and releases its memory. */
   clear(): void {
+    this.#growth.reset();
     this.#ring = EMPTY;
+    this.#ringBytes = 0;
     this.bytes = EMPTY;
     this.#words = new Int32Array(0);
     this.#head = 0;
@@ -157,6 +166,7 @@ export class LatestRecords {
     const count = this.#count;
     if (isLarge && count >= this.#aloneMax) while (this.#count === count) this.#evictOldest();
     const length = isLarge ? 1 + varintSize(key.length) + key.length : record.end - record.start;
+    this.#growth.noteMiss(this.#soughtHash, entryBytes(length));
     const at = this.#insert(this.#soughtHash, length, entry);
     if (at === -1) return;
     if (isLarge) this.#words[at / 4 - HEAD_WORDS + 1] = KEY_ALONE;
@@ -219,14 +229,14 @@ export class LatestRecords {
     this.#count--;
   }
 
-  /** Grows the ring up to its bound; after that, evicts the oldest entries. */
+  /** Frees `bytes` at the head. At its end, the ring grows if it may, and wraps otherwise. */
   #reserve(bytes: number): void {
-    while (this.#head + bytes > this.#ring.length && this.#ring.length < this.#ringBytesMax) {
-      this.#growRing();
+    if (this.#head + bytes > this.#ringBytes) {
+      this.#evict(this.#ringBytes - this.#head);
+      this.#growRing(Math.max(this.#growth.bytes, bytes * LARGE_FACTOR), this.#head + bytes);
     }
-    const left = this.#ring.length - this.#head;
+    const left = this.#ringBytes - this.#head;
     if (bytes > left) {
-      this.#evict(left);
       if (left >= HEAD_BYTES) this.#writeHead(0, DEAD, left);
       this.#usedBytes += left;
       this.#head = 0;
@@ -236,12 +246,12 @@ export class LatestRecords {
 
   /** Drops the oldest entries until `bytes` from the head on are free. */
   #evict(bytes: number): void {
-    while (this.#usedBytes + bytes > this.#ring.length) this.#evictOldest();
+    while (this.#usedBytes + bytes > this.#ringBytes) this.#evictOldest();
   }
 
   /** The oldest item may also be a dead entry, or the padding at the end of the ring. */
   #evictOldest(): void {
-    const end = this.#ring.length;
+    const end = this.#ringBytes;
     const left = end - this.#tail;
     const word = this.#tail / 4;
     const capacity = left < HEAD_BYTES ? left : this.#words[word + 2]!;
@@ -261,16 +271,19 @@ export class LatestRecords {
   }
 
   /**
-   * The ring never wraps before it reaches its bound, so positions stay valid. A large ring grows
+   * Call it when no entry lies beyond the head, so that positions stay valid. A large buffer grows
    * in leaps: the system allocates pages only as they are written, and copying 32 MiB would hold up
    * every request.
    */
-  #growRing(): void {
-    const doubled = Math.max(RING_BYTES_MIN, this.#ring.length * 2);
-    const bytes = Math.min(
-      this.#ringBytesMax,
-      doubled < MAPPED_BYTES ? doubled : doubled * LEAP_FACTOR,
-    );
+  #growRing(allowedBytes: number, neededBytes: number): void {
+    const wantedBytes = Math.min(allowedBytes, Math.max(RING_BYTES_MIN, 2 * neededBytes));
+    if (wantedBytes <= this.#ringBytes) return;
+    // The tail of an empty ring may have wrapped before the head.
+    if (this.#usedBytes === 0) this.#tail = this.#head;
+    this.#ringBytes = Math.floor(wantedBytes / ENTRY_ALIGN) * ENTRY_ALIGN;
+    if (this.#ringBytes <= this.#ring.length) return;
+    const leapFactor = this.#ringBytes < MAPPED_BYTES ? 1 : LEAP_FACTOR;
+    const bytes = Math.min(this.#ringBytesMax, this.#ringBytes * leapFactor);
     const grown = Buffer.allocUnsafeSlow(bytes);
     this.#ring.copy(grown, 0, 0, this.#head);
     this.#ring = grown;

@@ -5,29 +5,26 @@ import { repeatedReads } from "../limits.js";
  * recently, or if many records are being read again before the cache would have evicted them.
  *
  * That hit ratio comes from simulating, on a sample, a cache that admits everything. So it does not
- * depend on what the real cache admits. Larger records are more likely to be sampled.
+ * depend on what the real cache admits.
  */
 export class RepeatedReads {
   readonly #cacheBytes: number;
-  readonly #sample: RecentIds;
+  readonly #sample: SampledCache;
   readonly #misses: RecentIds;
-  /** Bytes inserted into the simulated cache. This is the clock by which ids age. */
-  #clockBytes = 0;
   /** The simulated cache's recent hit ratio, by bytes. */
   #hitRatio = 0;
 
   constructor(cacheBytes: number) {
     this.#cacheBytes = cacheBytes;
-    this.#sample = new RecentIds(repeatedReads.sampleSlots, cacheBytes);
+    this.#sample = new SampledCache(cacheBytes, cacheBytes);
     this.#misses = new RecentIds(repeatedReads.missSlots, cacheBytes);
   }
 
   /** @param bytes half of the cache's at most */
   noteRead(id: number, bytes: number): void {
-    const weightBytes = Math.max(bytes, this.#cacheBytes / repeatedReads.samples);
-    if ((mix(id) / 2 ** 32) * weightBytes >= bytes) return;
-    const isRepeated = this.#sample.visit(id, this.#clockBytes);
-    if (!isRepeated) this.#clockBytes += weightBytes;
+    const weightBytes = this.#sample.weightOf(id, bytes);
+    if (weightBytes === 0) return;
+    const isRepeated = this.#sample.visit(id, weightBytes);
     const weight = weightBytes / (this.#cacheBytes * repeatedReads.averagedShare);
     this.#hitRatio += (Number(isRepeated) - this.#hitRatio) * weight;
   }
@@ -37,7 +34,35 @@ export class RepeatedReads {
    */
   noteMiss(id: number, bytes: number): boolean {
     this.noteRead(id, bytes);
-    return this.#hitRatio >= repeatedReads.payingShare || this.#misses.visit(id, this.#clockBytes);
+    if (this.#hitRatio >= repeatedReads.payingShare) return true;
+    return this.#misses.visit(id, this.#sample.clockBytes);
+  }
+}
+
+/** Simulates a cache on a sample of the ids. Larger records are more likely to be sampled. */
+export class SampledCache {
+  /** Bytes inserted into the simulated cache. This is the clock by which ids age. */
+  clockBytes = 0;
+  readonly #weightBytesMin: number;
+  readonly #ids: RecentIds;
+
+  /** @param lifeBytes the size of the simulated cache, which may exceed the real one's */
+  constructor(cacheBytes: number, lifeBytes: number) {
+    this.#weightBytesMin = cacheBytes / repeatedReads.samples;
+    this.#ids = new RecentIds(repeatedReads.sampleSlots, lifeBytes);
+  }
+
+  /** The bytes that a record stands for; 0 if it is not in the sample. */
+  weightOf(id: number, bytes: number): number {
+    const weightBytes = Math.max(bytes, this.#weightBytesMin);
+    return (mix(id) / 2 ** 32) * weightBytes < bytes ? weightBytes : 0;
+  }
+
+  /** Reads a record of the sample. @returns whether the simulated cache had it */
+  visit(id: number, weightBytes: number): boolean {
+    const isHit = this.#ids.visit(id, this.clockBytes);
+    if (!isHit) this.clockBytes += weightBytes;
+    return isHit;
   }
 }
 

@@ -24,7 +24,7 @@ function generation(firstMain: number, count: number): WriteGeneration {
 }
 
 test("keeps the newest generations within their bound", () => {
-  const cache = cacheOf(10 * COST);
+  const cache = cacheOf((10 * COST) / limits.unwatchedShare, () => false);
   cache.takeOver(generation(2, 4));
   cache.takeOver(new WriteGeneration(slabs));
   cache.takeOver(generation(6, 4));
@@ -43,16 +43,24 @@ test("keeps the newest generations within their bound", () => {
   ]);
 });
 
-test("keeps few generations while nobody watches", () => {
+test("keeps many generations only while somebody watches and misses them", () => {
   let isWatched = false;
   const cache = cacheOf(32 * COST, () => isWatched);
-  const heldAfter = (firstMain: number): number => {
-    for (let i = 0; i < 20; i++) cache.takeOver(generation(firstMain + 2 * i, 2));
-    return cache.recent.length;
+  let next = 2;
+  const heldAfter = (generations: number, lookBack?: (main: number) => unknown): number => {
+    for (let i = 0; i < generations; i++, next += 2) {
+      lookBack?.(next);
+      cache.takeOver(generation(next, 2));
+    }
+    return cache.recentFor(next).length;
   };
-  expect(heldAfter(2)).toBe(2);
+  expect(heldAfter(20, (main) => cache.peek(main - 31, 0))).toBe(2);
   isWatched = true;
-  expect(heldAfter(42)).toBe(16);
+  expect(heldAfter(200)).toBe(2);
+  expect(heldAfter(20, (main) => cache.peek(main - 100, 0))).toBe(2);
+  expect(heldAfter(20, (main) => cache.peek(main - 31, 0))).toBeGreaterThan(14);
+  expect(heldAfter(200)).toBe(2);
+  expect(heldAfter(20, (main) => cache.recentFor(main - 31))).toBeGreaterThan(14);
 });
 
 test("records that were read share memory, and keep none of what they came in", () => {
@@ -117,7 +125,7 @@ test("scans over more than fits keep what they found room for, but not for ever"
 });
 
 test("a look at what was committed last keeps no copy", () => {
-  const cache = cacheOf(10 * COST);
+  const cache = cacheOf(100 * COST);
   cache.takeOver(generation(2, 1));
   expect([cache.has(2, 0), cache.has(2, 1), cache.has(3, 0)]).toEqual([true, false, false]);
   expect(cache.peek(2, 0)).toEqual(Buffer.alloc(80, 2));
@@ -127,7 +135,7 @@ test("a look at what was committed last keeps no copy", () => {
 test("hands out copies of what was committed last, which outlive it", () => {
   // Enough for most of a slab, which is used again then.
   const count = 600;
-  const cache = cacheOf(count * COST);
+  const cache = cacheOf((count * COST) / limits.unwatchedShare);
   cache.takeOver(generation(2, count));
   const read = cache.get(3, 0)!;
   expect(cache.get(3, 0)).toBe(read);

@@ -1,6 +1,7 @@
 import type { WriteGeneration } from "../buffer/write-generation.js";
-import { limits } from "../limits.js";
+import { cacheGrowth, limits } from "../limits.js";
 import { Slab } from "../record/slab.js";
+import { CacheGrowth } from "./cache-growth.js";
 import { RepeatedReads } from "./repeated-reads.js";
 
 export interface ValueCacheOptions {
@@ -14,11 +15,12 @@ export interface ValueCacheOptions {
  *
  * - *recent*: the generations committed last, taken over whole so that caching a write costs
  *   nothing; the oldest is evicted first. A record read from them is copied, which doubles its
- *   memory. They serve watchers that fall behind, so few are kept while nobody watches.
+ *   memory. They serve watchers that fall behind or want old values. So few are kept, unless a
+ *   watcher has lately missed a revision that this part could have held.
  * - *read*: records that came from the engine, in two maps. A hit in the old map moves the record
  *   to the young map; when that is full, it replaces the old map. Like an LRU this keeps what is
  *   used, but has no list to relink on every read. Records share slabs, which spares the collector
- *   an ArrayBuffer for each.
+ *   an ArrayBuffer for each. This part starts small; see `CacheGrowth`.
  *
  * Whatever *read* evicts is left to a full garbage collection. So scans and large records evict
  * others only while they are being read repeatedly, as when several clients list at once
@@ -33,6 +35,11 @@ export class ValueCache {
   readonly #slab = new Slab();
   readonly #recent: WriteGeneration[] = [];
   #recentBytes = 0;
+  /** How much *recent* may hold while somebody watches. */
+  #recentWantedBytes = 0;
+  /** An estimate of the first revision that *recent* would hold at its limit. */
+  #reachableMain = Number.POSITIVE_INFINITY;
+  readonly #growth: CacheGrowth;
   #young = new Map<number, Uint8Array>();
   #old = new Map<number, Uint8Array>();
   #youngBytes = 0;
@@ -48,6 +55,7 @@ export class ValueCache {
     this.#readBytesMax = readBytes;
     this.#isWatched = isWatched;
     this.#repeats = new RepeatedReads(readBytes);
+    this.#growth = new CacheGrowth(readBytes);
   }
 
   get usedBytes(): number {
@@ -62,7 +70,14 @@ export class ValueCache {
     }
     this.#recent.push(generation);
     this.#recentBytes += generation.bytes;
-    const bytesMax = this.#recentBytesMax * (this.#isWatched() ? 1 : limits.unwatchedShare);
+    const { endMain } = generation;
+    const revisionsPerByte = (endMain - this.#recent[0]!.firstMain!) / this.#recentBytes;
+    this.#reachableMain = endMain - revisionsPerByte * this.#recentBytesMax;
+    const bytesMax = Math.max(
+      this.#recentBytesMax * limits.unwatchedShare,
+      this.#isWatched() ? this.#recentWantedBytes : 0,
+    );
+    this.#recentWantedBytes -= generation.bytes * cacheGrowth.recentDecayShare;
     while (this.#recentBytes > bytesMax || this.#recent.length > limits.recentGenerationsMax) {
       const dropped = this.#recent.shift()!;
       this.#recentBytes -= dropped.bytes;
@@ -75,6 +90,8 @@ export class ValueCache {
     for (const generation of this.#recent) generation.release();
     this.#recent.length = 0;
     this.#recentBytes = 0;
+    this.#recentWantedBytes = 0;
+    this.#growth.reset();
     this.#young = new Map();
     this.#old = new Map();
     this.#youngBytes = 0;
@@ -83,8 +100,9 @@ export class ValueCache {
     this.#deniedBytes = 0;
   }
 
-  /** The committed generations still held, in revision order. */
-  get recent(): readonly WriteGeneration[] {
+  /** The committed generations still held, in revision order, for a watcher that is at `main`. */
+  recentFor(main: number): readonly WriteGeneration[] {
+    this.#generationOf(main);
     return this.#recent;
   }
 
@@ -123,6 +141,7 @@ export class ValueCache {
     const bytes = costOf(record);
     if (sub >= SUBS_CACHED || main >= MAINS_CACHED || bytes * 2 > this.#readBytesMax) return record;
     const id = cacheId(main, sub);
+    this.#growth.noteMiss(id, bytes);
     const mayEvict = !needsRepeatedReads(record, isScan) || this.#repeats.noteMiss(id, bytes);
     if (!mayEvict && !this.#admitsAnyway(bytes)) return record;
     if (!this.#fits(bytes)) {
@@ -135,10 +154,12 @@ export class ValueCache {
     return this.#insert(id, record);
   }
 
+  /** A miss of a revision that *recent* could have held lets that part grow. */
   #generationOf(main: number): WriteGeneration | undefined {
     const recent = this.#recent;
-    if (recent.length === 0 || main < recent[0]!.firstMain!) return undefined;
-    return recent[lastFrom(recent, main)];
+    if (recent.length > 0 && main >= recent[0]!.firstMain!) return recent[lastFrom(recent, main)];
+    if (main >= this.#reachableMain) this.#recentWantedBytes = this.#recentBytesMax;
+    return undefined;
   }
 
   /** Whether to admit a record that is unlikely to be read again. Counts its bytes if refused. */
@@ -153,7 +174,7 @@ export class ValueCache {
 
   /** Whether the bytes fit into the young map. Each map may hold half of the read cache. */
   #fits(bytes: number): boolean {
-    return (this.#youngBytes + bytes) * 2 <= this.#readBytesMax;
+    return (this.#youngBytes + bytes) * 2 <= this.#growth.bytes;
   }
 
   #insert(id: number, record: Uint8Array): Uint8Array {
