@@ -1,8 +1,10 @@
 import { spawnSync } from "node:child_process";
 import {
   cpSync,
+  mkdirSync,
   readdirSync,
   readFileSync,
+  renameSync,
   rmSync,
   statSync,
   utimesSync,
@@ -14,7 +16,7 @@ import { etcdserverpb } from "@kvorum/api";
 import { Archive, openTarget } from "@kvorum/backup";
 import { nodeClock } from "@kvorum/base/node";
 import { Client } from "@kvorum/client";
-import { afterAll, beforeAll, describe, expect, test, vi } from "vitest";
+import { afterAll, beforeAll, describe, expect, onTestFinished, test, vi } from "vitest";
 import { entriesOf } from "../../packages/backup/src/format/entries.js";
 import { backupJson, backupMetrics, backupVerb, enableAuth, ROOT } from "../support/backup.js";
 import { launchKvorum, startKvorum } from "../support/processes.js";
@@ -39,6 +41,31 @@ test.each([
   expect(await node.exited).toBe(1);
   await expect.poll(node.log).toContain(message);
   expect(node.log()).not.toContain("hunter2");
+});
+
+test("after a restart, a missing volume fails the backup, and another URL doesn't", async () => {
+  const scratch = scratchDirectory("unmounted");
+  const [dataDir, mount, other] = ["data", "mount", "other"].map((name) => join(scratch, name));
+  const start = async (directory = mount!) => {
+    const args = ["--backup-url", `file://${directory}`];
+    const node = await startKvorum("lmdb", { args, dataDir: dataDir! });
+    onTestFinished(async () => void (await node.stop()));
+    return { node, metrics: () => backupMetrics(node.endpoint) };
+  };
+  const first = await start();
+  await expect.poll(first.metrics).toMatchObject({ revision: 1 });
+  await first.node.stop();
+  renameSync(mount!, `${mount}.volume`);
+  const { node, metrics } = await start();
+  const metricsPage = async () => (await fetch(`http://${node.endpoint}/metrics`)).text();
+  await expect.poll(metricsPage).toMatch(/last_error_info.*is gone.*mount its volume/);
+  mkdirSync(mount!);
+  await expect.poll(metricsPage).toMatch(/last_error_info.*without an archive.*mount its volume/);
+  expect(readdirSync(mount!)).toEqual([]);
+  renameSync(`${mount}.volume`, mount!);
+  await expect.poll(metrics).toMatchObject({ revision: 1, gaps_total: 0 });
+  await node.stop();
+  await expect.poll((await start(other)).metrics).toMatchObject({ revision: 1 });
 });
 
 describe("a member's archive", () => {

@@ -64,6 +64,11 @@ export class Archive {
     return new Archive({ ...this.#options, signal });
   }
 
+  /** As `Target.expectArchive`. */
+  expectArchive(): void {
+    this.#options.target.expectArchive?.();
+  }
+
   /** The time by this machine's clock. */
   wallMs(): number {
     return this.#options.clock.wallMs();

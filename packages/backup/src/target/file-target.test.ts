@@ -50,6 +50,17 @@ test("a directory that disappears is a failure, not an empty archive", async () 
   expect(await target.create("a/2", BYTES)).toBe("created");
 });
 
+test("an empty directory in the archive's place is a failure, until it is given a folder", async () => {
+  const { root, target } = await opened();
+  await target.create("a/1", BYTES);
+  fs.renameSync(root, `${root}.away`);
+  fs.mkdirSync(root);
+  fs.writeFileSync(join(root, "NOT_MOUNTED"), "");
+  await expect(target.create("a/2", BYTES)).rejects.toThrow(`mkdir -p ${root}/.partial`);
+  fs.mkdirSync(join(root, ".partial"));
+  expect(await target.create("a/2", BYTES)).toBe("created");
+});
+
 test("removing objects removes empty folders, and nobody else's files", async () => {
   const { root, target } = await opened();
   await target.create("a/b/1", BYTES);

@@ -11,7 +11,7 @@ import {
   writeFile,
 } from "node:fs/promises";
 import { dirname, join } from "node:path";
-import { assert, messageOf, Semaphore, syncNames, systemCode } from "@kvorum/base";
+import { assert, messageOf, Semaphore, shellWord, syncNames, systemCode } from "@kvorum/base";
 import { nodeClock, nodeFileSystem } from "@kvorum/base/node";
 import type { ListedObject, ListOptions, Target } from "./target.js";
 import { TargetError } from "./target-error.js";
@@ -47,6 +47,8 @@ export class FileTarget implements Target {
   #hasSeenRoot = false;
   /** Once the root has been a mount point, it must stay one. Otherwise its volume was unmounted. */
   #hasSeenMount = false;
+  /** A writer leaves folders in the root. One without any is the mount point of their volume. */
+  #wasWritten = false;
   #device: number | undefined;
   #hasSwept = false;
   /** The directory of the last object. Its path is known to be durable. */
@@ -133,13 +135,17 @@ export class FileTarget implements Target {
     });
   }
 
+  expectArchive(): void {
+    this.#wasWritten = true;
+  }
+
   close(): void {}
 
   /** @returns an unused path for a temporary file */
   async #newPartial(): Promise<string> {
     await this.#findRoot();
     await nodeFileSystem.makeDirectory(join(this.#root, PARTIAL));
-    this.#hasSeenRoot = true;
+    this.#wasWritten = true;
     if (!this.#hasSwept) await this.#sweep();
     return join(this.#root, PARTIAL, randomUUID());
   }
@@ -187,10 +193,12 @@ export class FileTarget implements Target {
   async #findRoot(): Promise<void> {
     const root = await unlessMissing(stat(this.#root));
     if (root === undefined) {
+      if (this.#wasWritten) throw this.#noArchive("gone");
       if (this.#hasSeenRoot) throw new Error("the directory is gone; mount or create it again");
       return;
     }
     this.#hasSeenRoot = true;
+    if (this.#wasWritten && !(await this.#hasFolder())) throw this.#noArchive("without an archive");
     if (root.dev === this.#device) return;
     // The kernel must resolve "..", so that a root that is a symbolic link is compared with the
     // parent of the link's target. `join` would only remove the last component of the path.
@@ -198,6 +206,19 @@ export class FileTarget implements Target {
     if (this.#hasSeenMount && !isMount) throw new Error("its volume is unmounted; mount it again");
     this.#hasSeenMount = isMount;
     this.#device = root.dev;
+  }
+
+  async #hasFolder(): Promise<boolean> {
+    if ((await unlessMissing(stat(join(this.#root, PARTIAL)))) !== undefined) return true;
+    return (await readdir(this.#root, { withFileTypes: true })).some((entry) => !entry.isFile());
+  }
+
+  #noArchive(state: string): Error {
+    const remedy = `run mkdir -p ${shellWord(join(this.#root, PARTIAL))} as the member's user`;
+    return new Error(
+      `the directory is ${state}, but held this member's backup; mount its volume. To begin a new ` +
+        `archive there instead, ${remedy}`,
+    );
   }
 
   async #sweep(): Promise<void> {

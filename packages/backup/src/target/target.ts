@@ -30,6 +30,11 @@ export interface Target {
    * @returns undefined if the target doesn't tell it
    */
   readClock(signal?: AbortSignal): Promise<number | undefined>;
+  /**
+   * Says that this URL has held an archive. A target whose storage can be absent without an error,
+   * like an unmounted volume, fails from now on unless it finds a trace of one.
+   */
+  expectArchive?(): void;
   close(): void;
 }
 

@@ -292,6 +292,8 @@ export class Archiver {
 
   async #locate(session: Session): Promise<Located> {
     await this.#state.loaded;
+    const { archive } = this.#options;
+    if (this.#state.url === archive.url) archive.expectArchive();
     const known = this.#head && timelineOf(this.#head.window);
     const trustsKnown = session.term === undefined;
     const knowledge = { known, trustsKnown, proven: this.#state.end, foreign: this.#foreign };
@@ -308,7 +310,7 @@ export class Archiver {
     // the kept bases, from which `BackupStatus` chooses the remedy to suggest for a full target.
     if (head.base.mark.index !== this.#head?.base.mark.index) this.#session.retentionDueMs = 0;
     this.#head = head;
-    this.#state.reached(head);
+    this.#state.reached(head, this.#options.archive.url);
     this.#marks.dropUpTo(head.index);
     this.status.baseTimeMs = head.base.mark.timeMs;
   }

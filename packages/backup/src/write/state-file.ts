@@ -32,6 +32,8 @@ export interface StateFileOptions {
 }
 
 interface State {
+  /** The target that `end` was seen at. */
+  url?: string;
   end: ProvenEnd | undefined;
   /** How long the member has run, over all its starts, by the monotonic clock. */
   uptimeMs: number;
@@ -43,8 +45,9 @@ interface State {
 }
 
 /**
- * Keeps what a member knows of the archive across restarts: the proof of which timeline is its own,
- * and the ages of the bases. Ages are measured in uptime, which nobody can set wrongly.
+ * Keeps what a member knows of the archive across restarts: where it is, the proof of which
+ * timeline is its own, and the ages of the bases. Ages are measured in uptime, which nobody can set
+ * wrongly.
  *
  * The file has a line with a checksum, and a line of JSON. It changes with each segment, so it is
  * overwritten in place and never synced. An old or lost state only makes retention keep more.
@@ -71,6 +74,10 @@ export class StateFile {
     return this.#state.end;
   }
 
+  get url(): string | undefined {
+    return this.#state.url;
+  }
+
   /**
    * The bases' ages for a segment's header. It is an evenly spread sample that includes the oldest.
    */
@@ -89,12 +96,13 @@ export class StateFile {
   }
 
   /** Records the archive's end, and the ages of the bases that it reports. */
-  reached({ window, index, fingerprint, base, ages = [] }: Head): void {
+  reached({ window, index, fingerprint, base, ages = [] }: Head, url: string): void {
     const state = this.#state;
     const timeline = timelineOf(window);
     if (timeline !== state.end?.timeline) state.bases = [];
     const isNewBase = base.mark.index > (state.bases.at(-1)?.[0] ?? 0);
-    if (!isNewBase && fingerprint === state.end?.fingerprint) return;
+    if (!isNewBase && fingerprint === state.end?.fingerprint && url === state.url) return;
+    state.url = url;
     this.#learn([...ages, [base.mark.index, 0]]);
     state.end = { timeline, index, fingerprint };
     this.#saveDueMs = 0;
