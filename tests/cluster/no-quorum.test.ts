@@ -1,4 +1,4 @@
-import { statSync } from "node:fs";
+import { existsSync, statSync } from "node:fs";
 import { join } from "node:path";
 import { expect, onTestFinished, test } from "vitest";
 import { kvorumctl } from "../../packages/ctl/src/ctl/kvorumctl-tool.js";
@@ -35,12 +35,18 @@ test("kvorumctl looks at a member without a leader, and saves its store", async 
   const { endpoint } = await survivorOf(await create(2));
   const file = join(scratchDirectory("no-quorum"), "saved.db");
   const ctl = (words: string) => run(kvorumctl, ["--endpoints", endpoint, ...words.split(" ")]);
+  const refused = await ctl(`snapshot save ${file}`);
+  expect([refused.code, refused.err]).toEqual([
+    5,
+    expect.stringMatching(/no leader.*--accept-stale/),
+  ]);
+  expect(existsSync(file)).toBe(false);
   for (const words of [
     "endpoint status",
     "endpoint hashkv",
     "member list --consistency=s",
     "defrag",
-    `snapshot save ${file}`,
+    `snapshot save ${file} --accept-stale`,
   ]) {
     expect(await ctl(words), words).toMatchObject({ code: 0 });
   }

@@ -48,7 +48,7 @@ export {
 export { DELETE, type Updated, type Updater } from "./kv/update.js";
 export { Lease } from "./lease/lease.js";
 export { LeaseKeepAlive } from "./lease/lease-keep-alive.js";
-export { Maintenance, type SnapshotChunk } from "./maintenance.js";
+export { Maintenance, type SnapshotChunk, type SnapshotOptions } from "./maintenance.js";
 export type {
   AlarmMember,
   AlarmResponse,

@@ -33,6 +33,11 @@ const DOWNGRADE_ACTIONS = {
 /** One chunk of a snapshot. */
 export type SnapshotChunk = Received<Omit<etcdserverpb.SnapshotResponse, "header">>;
 
+export interface SnapshotOptions extends EndpointCallOptions {
+  /** Also takes the store of a member that has no leader, which may lack acknowledged writes. */
+  readonly acceptStale?: boolean | undefined;
+}
+
 /**
  * Maintenance operations. For a call that concerns one member, pass that member's endpoint. Calls
  * fail with ClientError. The counterpart of clientv3's Maintenance.
@@ -80,11 +85,10 @@ export class Maintenance {
 
   /**
    * Streams the member's whole store as an etcd db file, followed by its SHA-256. The server waits
-   * for a slow reader, so a snapshot of any size streams in constant memory.
+   * for a slow reader, so a snapshot of any size streams in constant memory. A member that is cut
+   * off from its leader refuses with "UNAVAILABLE", unless `acceptStale` is set.
    */
-  async *snapshot(
-    options: EndpointCallOptions = {},
-  ): AsyncGenerator<SnapshotChunk, void, undefined> {
+  async *snapshot(options: SnapshotOptions = {}): AsyncGenerator<SnapshotChunk, void, undefined> {
     for await (const chunk of this.#transport.responses(SNAPSHOT, {}, options)) {
       yield chunk as unknown as SnapshotChunk;
     }

@@ -143,9 +143,12 @@ export class Transport {
   async *responses<Request, Response>(
     method: Method<Request, Response>,
     request: Request,
-    options: EndpointCallOptions = {},
+    options: EndpointCallOptions & { readonly acceptStale?: boolean | undefined } = {},
   ): AsyncGenerator<Response, void, undefined> {
-    const call = this.#begin(options, () => needsLeader(method.path, request));
+    const call = this.#begin(
+      options,
+      () => !options.acceptStale && needsLeader(method.path, request),
+    );
     let tokenRenewals = 0;
     for (let attempt = 1, hasBegun = false; ; attempt++) {
       try {
@@ -434,7 +437,7 @@ async function chooseChannel(
 }
 
 const OF_ONE_MEMBER =
-  /^\/etcdserverpb\.Maintenance\/(Status|Hash|HashKV|Snapshot|Defragment)$|^\/kvorumpb\.Diagnostics\//;
+  /^\/etcdserverpb\.Maintenance\/(Status|Hash|HashKV|Defragment)$|^\/kvorumpb\.Diagnostics\//;
 
 /**
  * Whether a member without a leader should refuse the request at once, so that it fails over. False

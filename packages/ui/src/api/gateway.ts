@@ -14,6 +14,8 @@ export interface CallOptions {
   readonly isPolling?: boolean;
   /** Fail instead of asking for a sign-in, unless the host has refused the session's token. */
   readonly neverPrompts?: boolean;
+  /** A member that is cut off from its leader refuses the call. */
+  readonly needsLeader?: boolean;
   /** Is shared by the streams of a watch that resumes, which then fails in another history. */
   readonly history?: SeenHistory;
   /** How long the answer, or the beginning of a stream, may take; by default `TIMEOUT_MS`. */
@@ -231,6 +233,7 @@ async function fetchOnce(
   const headers: Record<string, string> = { "Grpc-Metadata-Kvorum-Console": "1" };
   if (token !== undefined) headers.Authorization = token;
   if (isIdle === true) headers["Grpc-Metadata-Kvorum-Idle"] = "1";
+  if (options.needsLeader === true) headers["Grpc-Metadata-Hasleader"] = "true";
   if (history !== undefined) headers[HISTORY_HEADER] = history.text;
   if (request !== undefined) headers["Content-Type"] = "application/json";
   try {

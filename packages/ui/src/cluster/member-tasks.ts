@@ -61,7 +61,7 @@ export class MemberTasks {
 
   snapshot(member: string, name: string): Promise<void> {
     return this.#run(member, "Snapshot", async (say) => {
-      const options = { member, timeoutMs: LONG_TIMEOUT_MS };
+      const options = { member, needsLeader: true, timeoutMs: LONG_TIMEOUT_MS };
       const chunks = this.#gateway.stream<SnapshotChunk>("maintenance/snapshot", {}, options);
       const pieces = await readSnapshot(chunks, (part) => say(`${Math.floor(100 * part)} %`));
       const bytes = pieces.reduce((sum, { length }) => sum + length, 0);

@@ -1,8 +1,10 @@
-import { goDuration, humanBytes } from "@kvorum/base";
+import { apiErrorText } from "@kvorum/api";
+import { goDuration, humanBytes, messageOf } from "@kvorum/base";
 import { nodeClock } from "@kvorum/base/node";
 import { ProgressBar } from "@kvorum/base/progress";
 import type { SnapshotChunk } from "@kvorum/client";
 import { badArguments, CtlError, failure } from "../../cli/ctl-error.js";
+import { flag } from "../../cli/flags.js";
 import type { Io } from "../../cli/io.js";
 import { logLine } from "../../cli/log-line.js";
 import { refuseSpecialFile, writeSnapshotFile } from "../../output/snapshot-file.js";
@@ -11,25 +13,35 @@ import { type CtlContext, ctlVerb } from "../context.js";
 /** A db file has whole sectors, so its SHA-256 at the end shows in the length. */
 const SECTOR_BYTES = 512;
 const HASH_BYTES = 32;
+/** The refusals of a member that can't catch up with its cluster. */
+const CUT_OFF = ["noLeader", "timeout"] as const;
 
 export const snapshotSave = ctlVerb({
   name: "save",
   usage: "save <filename>",
   summary: "Stores an etcd node backend snapshot to a given file",
-  flags: {},
-  async run(context, { args }) {
+  flags: {
+    "accept-stale": flag.bool(
+      "Save even a member without a leader, which may lack the latest writes",
+    ),
+  },
+  async run(context, { args, flags }) {
     const [path] = args;
     if (path === undefined || args.length !== 1) {
       throw badArguments("snapshot save expects one argument <filename>");
     }
-    const version = await save(context, path);
+    const version = await save(context, path, { acceptStale: flags["accept-stale"] });
     context.io.stdout.write(`Snapshot saved at ${path}\n`);
     if (version !== "") context.io.stdout.write(`Server version ${version}\n`);
   },
 });
 
 /** @returns the version that the server names */
-async function save(context: CtlContext, path: string): Promise<string> {
+async function save(
+  context: CtlContext,
+  path: string,
+  { acceptStale }: { readonly acceptStale: boolean },
+): Promise<string> {
   const [endpoint, ...others] = context.endpoints;
   if (endpoint === undefined || others.length > 0) {
     const list = context.endpoints.join(" ");
@@ -43,13 +55,22 @@ async function save(context: CtlContext, path: string): Promise<string> {
   try {
     // A transfer has no time limit unless one was asked for.
     const timeoutMs = context.isSet("command-timeout") ? context.timeoutMs : undefined;
-    const chunks = client.maintenance.snapshot({ timeoutMs, signal: context.io.interrupted });
+    const chunks = client.maintenance.snapshot({
+      timeoutMs,
+      acceptStale,
+      signal: context.io.interrupted,
+    });
     await writeSnapshotFile(path, (partial) => {
       logLine(context.io, "info", "created temporary db file", { path: partial });
       return fetched(context.io, chunks, transfer);
     });
   } catch (cause) {
-    throw failure("interrupted", cause);
+    const isCutOff = CUT_OFF.some((name) => messageOf(cause).includes(apiErrorText(name)));
+    if (!isCutOff || acceptStale) throw failure("interrupted", cause);
+    const text =
+      `${messageOf(cause)}: the member at ${endpoint} may lack the latest writes. Save another ` +
+      "member; or, if the cluster has lost its quorum, add --accept-stale";
+    throw new CtlError("interrupted", text, { cause });
   }
   const { version, sizeBytes } = transfer;
   const [size, took] = [humanBytes(sizeBytes), goDuration(nodeClock.nowMs() - startMs)];

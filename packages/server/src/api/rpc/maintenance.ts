@@ -4,6 +4,7 @@ import { assert, type MemberId, messageOf, rethrowInvariant, type Semaphore } fr
 import { type Method, Status, type StreamCall, type UnaryCall } from "@kvorum/grpc";
 import { isLoss } from "@kvorum/mvcc";
 import type { Proposer } from "../../replication/consensus/proposals/proposer.js";
+import type { ReadIndexQueue } from "../../replication/consensus/read-index.js";
 import type { Downgrades } from "../../replication/membership/downgrades.js";
 import type { Logger } from "../../shared/observe/logger.js";
 import type { OpenedStore } from "../../state-machine/store/open-store.js";
@@ -35,6 +36,7 @@ export interface MaintenanceServiceOptions {
   readonly memberId: MemberId;
   readonly opened: OpenedStore;
   readonly proposer: Proposer;
+  readonly reads: Pick<ReadIndexQueue, "wait">;
   readonly replier: Replier;
   readonly status: () => StatusFacts;
   readonly defragment: () => Promise<void>;
@@ -174,10 +176,36 @@ export class MaintenanceService {
   #snapshot(call: StreamCall): void {
     onRequest(call, () => {
       const { snapshots, snapshotSlots } = this.#options;
+      const source: SnapshotSource = {
+        openSnapshot: () => this.#catchUp(call).then(() => snapshots.openSnapshot()),
+        storageVersion: () => snapshots.storageVersion(),
+      };
       snapshotSlots
-        .run(call, (onWait) => sendSnapshot(call, snapshots, onWait))
+        .run(call, (onWait) => sendSnapshot(call, source, onWait))
         .catch((error: unknown) => this.#failLate(call, error));
     });
+  }
+
+  /**
+   * Waits until the store has every acknowledged write, for as long as the member makes progress.
+   * If it can't catch up, only a call that demands a leader fails: recovery tools use etcdctl to
+   * save the last member of a lost cluster.
+   */
+  async #catchUp(call: StreamCall): Promise<void> {
+    const { reads, status, logger } = this.#options;
+    let failure = apiError("noLeader");
+    for (let triedAt = -1; !call.cancelled; ) {
+      const { leader, raftAppliedIndex } = status();
+      if (leader === 0n || raftAppliedIndex === triedAt) break;
+      triedAt = raftAppliedIndex;
+      const error = await new Promise<ApiError | undefined>((settle) =>
+        reads.wait({ ready: () => settle(undefined), failed: settle }),
+      );
+      if (error === undefined) return;
+      failure = error;
+    }
+    if (call.cancelled || call.metadata.get("hasleader") === "true") throw failure;
+    logger.warn("sending a snapshot that may lack the latest writes", { error: failure.message });
   }
 
   /** Fails a call with an error from background work. Engine errors are passed on to the client. */

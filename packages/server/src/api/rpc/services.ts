@@ -145,12 +145,13 @@ export function wireServices(options: ServicesOptions): WiredServices {
 
 function maintenanceService(options: ServicesOptions, replier: Replier): MaintenanceService {
   const { member, opened, consensus } = options;
-  const { proposer } = consensus;
+  const { proposer, reads } = consensus;
   const { largeJobsMax } = member.memoryLimits ?? NO_LIMITS;
   return new MaintenanceService({
     memberId: options.memberId,
     opened,
     proposer,
+    reads,
     replier,
     status: options.status,
     defragment: options.defragment,

@@ -74,6 +74,7 @@ export class RemoteApi implements MemberAccess {
       ...(token === undefined ? {} : { token }),
       ...(seen === undefined ? {} : { [HISTORY]: seen }),
       ...(given.get(POLLING) === "1" ? { [POLLING]: "1" } : {}),
+      ...(given.get("hasleader") === "true" ? { hasleader: "true" } : {}),
       ...(given.get(IDLE) === "1" ? { [IDLE]: "1" } : {}),
       ...(this.#options.isGateway ? { "grpcgateway-accept": "application/json" } : {}),
     };

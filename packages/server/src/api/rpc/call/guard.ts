@@ -16,6 +16,7 @@ export interface Standing {
 }
 
 const RANGE = "/etcdserverpb.KV/Range";
+const SNAPSHOT = "/etcdserverpb.Maintenance/Snapshot";
 const NO_MESSAGE = Buffer.alloc(0);
 
 /**
@@ -24,7 +25,7 @@ const NO_MESSAGE = Buffer.alloc(0);
  */
 const LEARNER_METHODS: ReadonlySet<string> = new Set([
   "/etcdserverpb.Maintenance/Status",
-  "/etcdserverpb.Maintenance/Snapshot",
+  SNAPSHOT,
   "/etcdserverpb.Maintenance/Defragment",
   "/kvorumpb.Diagnostics/Engine",
   "/kvorumpb.Diagnostics/Traffic",
@@ -70,7 +71,8 @@ function guard(path: string, method: Method, options: GuardOptions): Method {
     if (!allowedOnLearner && standing.isLearner()) throw apiError("notSupportedForLearner");
     const needsLeader = metadata.get("hasleader") === "true";
     if (needsLeader && !standing.hasLeader()) throw apiError("noLeader");
-    return needsLeader;
+    // A snapshot that has begun is as good without a leader.
+    return needsLeader && path !== SNAPSHOT;
   };
   if (method.kind === "unary") {
     const { handle } = method;
