@@ -1,4 +1,5 @@
 import type { Worker } from "node:worker_threads";
+import { freeMemory } from "@kvorum/base";
 import { onThreadMessage, startThread } from "@kvorum/base/node";
 import { BackendError, type OpenOptions } from "../../port/port.js";
 import { receivedError } from "../errors/sent-error.js";
@@ -128,8 +129,12 @@ export class EngineThread {
     if (waiter === undefined) return;
     this.#waiters.delete(response.id);
     this.release();
-    if ("error" in response) waiter.reject(receivedError(response.error));
-    else waiter.resolve(response.result);
+    if ("error" in response) {
+      waiter.reject(receivedError(response.error));
+      return;
+    }
+    if (response.packed !== undefined) freeMemory(Buffer.from(response.packed));
+    waiter.resolve(response.result);
   }
 
   #markGone(cause: unknown): BackendError {
