@@ -28,6 +28,7 @@ const SMALLEST = new Map([
       writeStepUnits: 20,
       writeSliceSteps: 1,
       rangeStallRecords: 1,
+      engineBatchRecords: 2,
       readAheadRecords: 2,
       rangeScanKeys: 1,
       replyReadBytes: 100,

@@ -123,6 +123,8 @@ export const limits = {
    * `lookBytes`. Source: with half that `bytesMin`, streams from leveldb were an eighth slower.
    */
   sharedBatch: { bytesMin: 256 * 1024, lookBytes: 32 * 1024 },
+  /** The most records in one `getMany`. Source: `rangeStallRecords`. */
+  engineBatchRecords: 50,
   /** Records prefetched from the disk at once: about 10 ms for a cluster's objects. */
   readAheadRecords: 256,
   /** Gets may wait this long for the engine in one turn. Source: a tenth of a heartbeat interval. */

@@ -77,6 +77,7 @@ function bufferOf(random: RandomRequests) {
   const commitOpsMax = random.pick([1, 7, 10_000]);
   return {
     buffer: { commitOpsMax, commitIntervalMs: 1 },
+    hasGetMany: random.below(2) === 0,
     // A small cache, so that reads come from every layer.
     store: { valueCacheBytes: random.pick([0, 4_000, 1_000_000]), compactionSleepMs: 0 },
   };

@@ -59,10 +59,16 @@ export interface FillingStore {
 }
 
 /**
- * A store that can prefetch many records at once, where `get` waits for the disk each time. It can
- * also release a commit's operations early.
+ * A store that can read or prefetch many records at once, where `get` takes one. It can also release
+ * a commit's operations early.
  */
 export interface FastBackend extends Backend {
+  /**
+   * Like `get` for each of these keys of bucket "key". The values may share one buffer.
+   * @param keys at least one, all of the same length; borrowed for the call
+   * @throws BackendError as `get`
+   */
+  getMany?(keys: readonly Buffer[]): (Uint8Array | undefined)[];
   /**
    * @param onCopied may be called, once, when `ops` are no longer borrowed. Holding thousands of
    *   objects until the disk sync would promote them to the GC's old generation.

@@ -44,6 +44,12 @@ export const HINT_LATE_GROUPS_MAX = 32;
 export const COLD_READS_SAMPLE_PERIOD = 64;
 
 /**
+ * The least time between two such samples. Source: the calls take up to 20 us, a tenth of what that
+ * many reads take from memory. Reads from a disk take longer than this interval.
+ */
+export const COLD_READS_SAMPLE_INTERVAL_MS = 2;
+
+/**
  * Prefetching pays while each key reads this many 512-byte blocks from disk: a page per eight keys.
  * Source: prefetching costs an estimated 10 us per key; a page from disk measured up to 100.
  */

@@ -1,5 +1,12 @@
 import assert from "node:assert/strict";
-import { type Backend, BUCKETS, type Op, type ScanRange, type View } from "@kvorum/backends";
+import {
+  type Backend,
+  BUCKETS,
+  type FastBackend,
+  type Op,
+  type ScanRange,
+  type View,
+} from "@kvorum/backends";
 import { bytesToLatin1, createPrng, latin1ToBytes, type Prng } from "@kvorum/base";
 import { type ConformanceContext, collect, collectNow } from "../context.js";
 import { assertBytes, assertRecords } from "./assertions.js";
@@ -37,6 +44,7 @@ export function testRandomOperations(context: ConformanceContext): void {
       await committed;
       context.noteProgress();
       checkGets(store, model, prng);
+      checkGetMany(store, model, prng);
       if (views.length < VIEWS_MAX && prng.below(4) === 0) {
         views.push({ view: await store.view(), model: model.copy() });
       }
@@ -84,6 +92,22 @@ function checkGets(store: Backend, model: Model, prng: Prng): void {
     if (expected === undefined) assert.equal(value, undefined, `${what} was deleted`);
     else assertBytes(value, latin1ToBytes(expected), what);
   }
+}
+
+/** An optional fast path. Every other call asks only for keys that exist. */
+function checkGetMany(store: FastBackend, model: Model, prng: Prng): void {
+  if (store.getMany === undefined) return;
+  const isMixed = prng.below(2) === 0;
+  const keys = Array.from({ length: 1 + prng.below(200) }, () => randomKey(prng)).filter(
+    (key) => key.length === 3 && (isMixed || model.get("key", key) !== undefined),
+  );
+  if (keys.length === 0) return;
+  const values = store.getMany(keys);
+  assert.deepEqual(
+    values.map((value) => value && bytesToLatin1(value)),
+    keys.map((key) => model.get("key", key)),
+    "the values from getMany",
+  );
 }
 
 async function checkViews(

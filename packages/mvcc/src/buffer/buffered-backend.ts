@@ -208,6 +208,21 @@ export class BufferedBackend implements RecordStore {
     return this.#engineGet("key", encodeRevisionKey(main, sub));
   }
 
+  get readsMany(): boolean {
+    return this.#backend.getMany !== undefined;
+  }
+
+  engineRecords(revisions: readonly Revision[]): (Uint8Array | undefined)[] {
+    const keys = revisions.map(({ main, sub }) => encodeRevisionKey(main, sub));
+    const startMs = this.#clock.nowMs();
+    const records = this.#backend.getMany!(keys);
+    this.#getsUntilTimed -= keys.length;
+    for (; this.#getsUntilTimed <= 0; this.#getsUntilTimed += limits.timedGetsOneIn) {
+      this.#options.meter?.got?.((this.#clock.nowMs() - startMs) / keys.length);
+    }
+    return records;
+  }
+
   get isCold(): boolean {
     return this.#backend.isCold === true;
   }

@@ -44,6 +44,10 @@ export interface RecordStore extends BufferedStore {
   bufferedRecord(main: number, sub: number): Uint8Array | undefined;
   /** A put's record from the engine; the bytes are the caller's. Sees settled commits only. */
   engineRecord(main: number, sub: number): Uint8Array | undefined;
+  /** Whether the engine has `getMany`. */
+  readonly readsMany: boolean;
+  /** Like `engineRecord` for each, if `readsMany`. */
+  engineRecords(revisions: readonly Revision[]): (Uint8Array | undefined)[];
   /** Recent reads went to the disk, and the engine can prefetch. Cheap to call. */
   readonly isCold: boolean;
   /** Prefetches the records of these puts; see `FastBackend.readAhead`. */

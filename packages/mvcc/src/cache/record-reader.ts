@@ -29,8 +29,6 @@ export interface RecordReaderOptions {
 export class RecordReader {
   readonly cache: ValueCache;
   readonly latest: LatestRecords;
-  /** Bytes of all records that it has taken from the engine so far; only this class changes it. */
-  engineBytes = 0;
   readonly #records: RecordStore;
   readonly #counters: CacheCounters;
 
@@ -54,10 +52,31 @@ export class RecordReader {
    * @throws MvccError "UNREADABLE" when it is missing or the engine fails, which fails the store
    */
   read(main: number, sub: number, isScan = false): RawKeyValue {
+    return this.find(main, sub, isScan) ?? this.readMissing(main, sub, isScan);
+  }
+
+  /** The first half of `read`: the record if it is in memory. */
+  find(main: number, sub: number, isScan: boolean): RawKeyValue | undefined {
     const held = this.#records.bufferedRecord(main, sub) ?? this.cache.get(main, sub, isScan);
-    if (held === undefined) return this.cache.add(main, sub, this.#stored(main, sub), isScan);
-    this.#counters.cacheHits++;
+    if (held !== undefined) this.#counters.cacheHits++;
     return held;
+  }
+
+  /** The second half of `read`, for a record that `find` lacks. */
+  readMissing(main: number, sub: number, isScan: boolean): RawKeyValue {
+    return this.cache.add(main, sub, this.#stored(main, sub), isScan);
+  }
+
+  /** Like `readMissing` for each, with one call of the engine; see `RecordList`. */
+  readAllMissing(missing: readonly (Revision & { readonly isScan: boolean })[]): RawKeyValue[] {
+    try {
+      const stored = this.#records.engineRecords(missing);
+      return missing.map(({ main, sub, isScan }, i) =>
+        this.cache.add(main, sub, this.#required(main, sub, stored[i]), isScan),
+      );
+    } catch (cause) {
+      throw failedRead(this.#records, cause);
+    }
   }
 
   /** Like `read`, without caching: for a replaced record, or one that goes into `latest`. */
@@ -81,15 +100,17 @@ export class RecordReader {
 
   #stored(main: number, sub: number): RawKeyValue {
     try {
-      const stored = this.#records.engineRecord(main, sub);
-      if (stored === undefined) {
-        throw new MvccError("CORRUPT", `revision ${main}.${sub} is indexed but not stored`);
-      }
-      this.engineBytes += stored.length;
-      this.#counters.cacheMisses++;
-      return stored;
+      return this.#required(main, sub, this.#records.engineRecord(main, sub));
     } catch (cause) {
       throw failedRead(this.#records, cause);
     }
+  }
+
+  #required(main: number, sub: number, stored: RawKeyValue | undefined): RawKeyValue {
+    if (stored === undefined) {
+      throw new MvccError("CORRUPT", `revision ${main}.${sub} is indexed but not stored`);
+    }
+    this.#counters.cacheMisses++;
+    return stored;
   }
 }

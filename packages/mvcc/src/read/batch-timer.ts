@@ -14,7 +14,7 @@ export class BatchTimer {
   }
 
   /** Call it after each record, with the batch and its size so far. */
-  isOver({ length }: readonly unknown[], bytes: number): boolean {
+  isOver({ length }: { readonly length: number }, bytes: number): boolean {
     const { clock, records, timeBudget } = this.#state;
     // Short batches would fetch few records from the disk together.
     const mayYield = bytes >= this.#nextCheckBytes && !records.isCold;

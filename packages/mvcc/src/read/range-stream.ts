@@ -16,6 +16,7 @@ import { BatchTimer } from "./batch-timer.js";
 import { prefetchRange } from "./prefetch.js";
 import { type RangeAt, RangeRead } from "./range.js";
 import { hasRevisionFilters, isInKeyOrder } from "./range-options.js";
+import { RecordList } from "./record-list.js";
 import { endsBatch, portionOf, type ReplyBudget, replyBudget } from "./reply-budget.js";
 import { runTimeSlice } from "./time-slices.js";
 
@@ -184,7 +185,7 @@ function readChunk(
   let { keysMax } = options;
   const timer = new BatchTimer(state);
   if (!request.keysOnly) prefetchRange(state, range, { at, keysMax });
-  const kvs: RawKeyValue[] = [];
+  const kvs = new RecordList(state);
   let bytes = 0;
   let lastKey = "";
   let next: string | undefined;
@@ -198,17 +199,16 @@ function readChunk(
       next = key();
       return false;
     }
-    const kv = request.keysOnly
-      ? encodeIndexedKey(leaf, place, found)
-      : state.reader.read(found.main, found.sub, isScan);
-    kvs.push(kv);
-    bytes += kv.length + KEY_VALUE_OVERHEAD_BYTES;
+    const bare = request.keysOnly ? encodeIndexedKey(leaf, place, found) : undefined;
+    if (bare !== undefined) kvs.push(bare);
+    bytes += (bare?.length ?? kvs.add(found.main, found.sub, isScan)) + KEY_VALUE_OVERHEAD_BYTES;
     if (bytes >= bytesMax || timer.isOver(kvs, bytes)) keysMax = kvs.length;
     if (kvs.length === keysMax) lastKey = key();
     return true;
   });
+  const chunk = { kvs: kvs.complete(), bytes, next };
   timer.end();
-  return { kvs, bytes, next };
+  return chunk;
 }
 
 /** Tag and length of one KeyValue in a RangeResponse, about. */

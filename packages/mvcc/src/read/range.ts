@@ -18,6 +18,7 @@ import {
   passesFilters,
   withoutValue,
 } from "./range-options.js";
+import { RecordList } from "./record-list.js";
 import type { RemainingKeyCounts } from "./remaining-key-counts.js";
 import { chargeBudget, fitsReplyBudget, type ReplyBudget, replyBudget } from "./reply-budget.js";
 import { type RangeReader, readAtOnce, readInTimeSlices, type SteppedRead } from "./time-slices.js";
@@ -121,7 +122,7 @@ export class RangeRead implements SteppedRead<RawRangeResponse> {
   readonly #found = emptyRevision();
   /** Keys that have passed the filters. */
   #noted = 0;
-  readonly #kvs: RawKeyValue[] = [];
+  readonly #kvs: RecordList;
   readonly #budget: ReplyBudget;
   readonly #sparesCached: boolean;
   /** Each record's charge to the budget beyond its bytes: many tiny ones also fill the heap. */
@@ -139,6 +140,7 @@ export class RangeRead implements SteppedRead<RawRangeResponse> {
   constructor(state: StoreState, request: RangeRequest, when: RangeAt, options: RangeReadOptions) {
     this.#state = state;
     this.#request = request;
+    this.#kvs = new RecordList(state);
     this.#when = when;
     this.#range = toKeyOrRange(request.key, request.rangeEnd);
     this.#remainingKeys = options.remainingKeys;
@@ -160,6 +162,12 @@ export class RangeRead implements SteppedRead<RawRangeResponse> {
   }
 
   step(units: number): boolean {
+    const isReady = this.#advance(units);
+    this.#kvs.complete();
+    return isReady;
+  }
+
+  #advance(units: number): boolean {
     const items = this.#items;
     if (!this.#isArranged) {
       this.#isArranged = this.#arrange(units);
@@ -172,7 +180,7 @@ export class RangeRead implements SteppedRead<RawRangeResponse> {
     const response = {
       kind: "range",
       revision: this.#when.headerRevision,
-      kvs: this.#kvs,
+      kvs: this.#kvs.complete(),
       more: this.#more,
       count: this.#count,
     } as const;
@@ -196,12 +204,11 @@ export class RangeRead implements SteppedRead<RawRangeResponse> {
       this.#unread.add(main, sub);
       return;
     }
-    const { reader } = this.#state;
-    const before = reader.engineBytes;
-    const record = reader.read(main, sub, this.#kvs.length >= limits.rangeScanKeys);
-    this.#kvs.push(record);
+    const kvs = this.#kvs;
+    const before = kvs.engineBytes;
+    const length = kvs.add(main, sub, kvs.length >= limits.rangeScanKeys);
     this.#budget.bytesLeft -= this.#objectBytes;
-    chargeBudget(this.#budget, this.#sparesCached ? reader.engineBytes - before : record.length);
+    chargeBudget(this.#budget, this.#sparesCached ? kvs.engineBytes - before : length);
   }
 
   /** Deferring a cached record would save no memory, and let a compaction break a long list. */

@@ -43,7 +43,7 @@ export function fitsReplyBudget(
  */
 export function endsBatch(
   consumer: ReplyConsumer,
-  batch: readonly unknown[],
+  batch: { readonly length: number },
   bytes: number,
 ): boolean {
   if (bytes <= limits.largeRecordBytes) return false;

@@ -9,6 +9,7 @@ import type { StoreState } from "../store-state.js";
 import type { Revision, UnreadKeyValues } from "../types.js";
 import { BatchTimer } from "./batch-timer.js";
 import { prefetchRevisions } from "./prefetch.js";
+import { RecordList } from "./record-list.js";
 import { endsBatch, portionOf, type ReplyBudget } from "./reply-budget.js";
 
 /**
@@ -98,11 +99,11 @@ export class UnreadRecords implements UnreadKeyValues {
   #readFrom(from: number, consumer: ReplyConsumer | undefined): RawKeyValue[] {
     const bytesMax = portionOf(consumer, limits.unreadBatchBytes);
     const defersLarge = consumer?.defersLarge;
-    const { reader, records, compactRevision } = this.#state;
+    const { records, compactRevision } = this.#state;
     const timer = new BatchTimer(this.#state);
     const mayBeGone = this.#at < compactRevision;
     let fetchedEnd = from;
-    const batch: RawKeyValue[] = [];
+    const batch = new RecordList(this.#state);
     for (let i = from, bytes = 0; i < this.count && bytes < bytesMax; i++) {
       const [main, sub] = [this.#mains.at(i), this.#subs.at(i)];
       const saved = this.#saved?.get(i);
@@ -110,13 +111,13 @@ export class UnreadRecords implements UnreadKeyValues {
       if (defersLarge && endsBatch(consumer, batch, saved?.length ?? this.#lengthOf(main, sub)))
         break;
       if (i >= fetchedEnd && records.isCold) fetchedEnd = this.#prefetchFrom(i, bytesMax - bytes);
-      const record = saved ?? reader.read(main, sub, this.#isScan);
-      batch.push(record);
-      bytes += record.length;
+      if (saved !== undefined) batch.push(saved);
+      bytes += saved?.length ?? batch.add(main, sub, this.#isScan);
       if (timer.isOver(batch, bytes)) break;
     }
+    const complete = batch.complete();
     timer.end();
-    return batch;
+    return complete;
   }
 
   /** Saves dead records, so that a small allowance doesn't break a reply that fits the budget. */

@@ -22,11 +22,11 @@ export function storedBytes(length: number, isTombstone: boolean): number {
 
 /** Overwrites the first 17 bytes of `into`. */
 export function writeRevisionKey(into: Buffer, main: number, sub: number): void {
-  into.writeUInt32BE(Math.floor(main / WORD), 0);
-  into.writeUInt32BE(main % WORD, 4);
+  writeWord(into, 0, main / WORD);
+  writeWord(into, 4, main);
   into[8] = SEPARATOR;
-  into.writeUInt32BE(Math.floor(sub / WORD), 9);
-  into.writeUInt32BE(sub % WORD, 13);
+  writeWord(into, 9, sub / WORD);
+  writeWord(into, 13, sub);
 }
 
 /** The main revision of the key that begins at `at`. */
@@ -62,6 +62,14 @@ export const TOMBSTONE_KEY_BYTES = 18;
 const SEPARATOR = 0x5f;
 const TOMBSTONE_MARK = 0x74;
 const WORD = 2 ** 32;
+
+/** Writes the low 32 bits of the integer part. `writeUInt32BE` takes several times as long. */
+function writeWord(bytes: Uint8Array, at: number, value: number): void {
+  bytes[at] = value >>> 24;
+  bytes[at + 1] = value >>> 16;
+  bytes[at + 2] = value >>> 8;
+  bytes[at + 3] = value >>> 0;
+}
 
 function readWord(bytes: Uint8Array, at: number): number {
   return bytes[at]! * 0x1000000 + ((bytes[at + 1]! << 16) | (bytes[at + 2]! << 8) | bytes[at + 3]!);

@@ -42,4 +42,4 @@ export const MAPPED_BYTES = 1024 * 1024;
 
 const SLAB_BYTES = 64 * 1024;
 /** Above this size, a separate allocation wastes less than the unused end of a slab would. */
-const LARGE_BYTES = 8 * 1024;
+export const LARGE_BYTES = 8 * 1024;

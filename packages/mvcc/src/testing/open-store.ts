@@ -1,4 +1,4 @@
-import { type Backend, createMemoryEngine, MemoryDisk } from "@kvorum/backends";
+import { type Backend, createMemoryEngine, type FastBackend, MemoryDisk } from "@kvorum/backends";
 import { CONSISTENT_INDEX_BYTES, CONSISTENT_INDEX_KEY } from "@kvorum/backends/digest";
 import type { LeaseId, MainRevision } from "@kvorum/base";
 import { nodeClock } from "@kvorum/base/node";
@@ -78,6 +78,7 @@ export interface OpenedStore {
 export interface OpenStoreOptions {
   readonly disk?: MemoryDisk;
   readonly leases?: FakeLeases;
+  readonly hasGetMany?: boolean;
   readonly buffer?: Partial<BufferedBackendOptions>;
   readonly store?: Partial<StoreOptions>;
 }
@@ -93,7 +94,8 @@ export const UNTIMED: OpenStoreOptions = { store: { clock: { ...nodeClock, nowMs
 /** A store over the memory engine, with the real clock. */
 export async function openStore(options: OpenStoreOptions = {}): Promise<OpenedStore> {
   const disk = options.disk ?? new MemoryDisk();
-  const backend = await createMemoryEngine({ disk }).open({ directory: "/store" });
+  const backend: FastBackend = await createMemoryEngine({ disk }).open({ directory: "/store" });
+  if (options.hasGetMany) backend.getMany = (keys) => keys.map((key) => backend.get("key", key));
   const onFault = (error: unknown): void => {
     throw error;
   };

@@ -24,10 +24,12 @@ import { ColdReads } from "../../shared/prefetch/cold-reads.js";
 import { ReadAhead } from "../../shared/prefetch/read-ahead.js";
 import type { LazyScanThread } from "../../shared/scan/lazy-scan-thread.js";
 import { ThreadView } from "../../shared/scan/thread-view.js";
+import { BatchLookup } from "./batch-lookup.js";
 import type { Connection, Statement } from "./connection.js";
 import { type DefragmentHost, defragment } from "./defragment.js";
 import { PagedTables } from "./format/paged-tables.js";
 import {
+  SQLITE_BATCH_KEYS_MIN,
   SQLITE_CACHED_SHARE,
   SQLITE_DELETED_BYTES_MAX,
   SQLITE_MMAP_BYTES,
@@ -75,6 +77,7 @@ export class SqliteBackend implements FastBackend {
   readonly #scans: LazyScanThread;
   readonly #connection: Connection;
   readonly #lookups: Readonly<Record<Bucket, Statement>>;
+  readonly #batchLookup: BatchLookup;
   readonly #begin: Statement;
   readonly #end: Statement;
   readonly #lifecycle: Lifecycle;
@@ -106,6 +109,7 @@ export class SqliteBackend implements FastBackend {
       connection.prepare(`SELECT value FROM "${bucket}" WHERE key = ?`).pluck(),
     ]);
     this.#lookups = Object.fromEntries(lookups) as Record<Bucket, Statement>;
+    this.#batchLookup = new BatchLookup(connection);
   }
 
   get(bucket: Bucket, key: Uint8Array): Uint8Array | undefined {
@@ -126,6 +130,21 @@ export class SqliteBackend implements FastBackend {
     // A corrupt row header can turn a blob into a number, a text or null.
     if (!Buffer.isBuffer(stored)) throw corruptRecord(this.#file, bucket, key);
     return unseal({ bucket, key, stored, file: this.#file });
+  }
+
+  getMany(keys: readonly Buffer[]): (Uint8Array | undefined)[] {
+    const getEach = () => keys.map((key) => this.get("key", key));
+    if (keys.length < SQLITE_BATCH_KEYS_MIN) return getEach();
+    // This read begins the transaction, and is the one that may be sampled for disk IO.
+    const first = this.get("key", keys[0]!);
+    this.#coldReads.skip(keys.length - 1);
+    let others: Uint8Array[] | undefined;
+    try {
+      others = this.#batchLookup.values(keys.slice(1));
+    } catch (error) {
+      throw toBackendError(error, this.#file);
+    }
+    return others === undefined ? getEach() : [first, ...others];
   }
 
   #lookUp(bucket: Bucket, key: Buffer): unknown {

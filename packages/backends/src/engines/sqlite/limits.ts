@@ -90,3 +90,6 @@ export const SQLITE_CACHED_SHARE = 1 / 4;
  * fewer pages.
  */
 export const SQLITE_VALUE_WITH_KEY_BYTES_MAX = 700;
+
+/** Fewer keys are looked up one by one. Source: an estimate of what its statement costs. */
+export const SQLITE_BATCH_KEYS_MIN = 8;

@@ -1,6 +1,9 @@
+import type { Clock } from "@kvorum/base";
+import { nodeClock } from "@kvorum/base/node";
 import {
   COLD_READS_BLOCKS_MIN,
   COLD_READS_JUDGED_KEYS,
+  COLD_READS_SAMPLE_INTERVAL_MS,
   COLD_READS_SAMPLE_PERIOD,
 } from "../limits.js";
 import type { ReadAhead } from "./read-ahead.js";
@@ -17,13 +20,16 @@ export type DiskReads = Pick<ReadAhead, "diskReads" | "isPossible">;
  */
 export class ColdReads<Means extends DiskReads = ReadAhead> {
   readonly #readAhead: Means;
+  readonly #clock: Pick<Clock, "nowMs">;
   #reads = 0;
+  #nextSampleMs = Number.NEGATIVE_INFINITY;
   #isCold = false;
   /** Keys prefetched since the last decision, and the disk blocks read for them. */
   #keys = 0;
   #blocks = 0;
 
-  constructor(readAhead: Means) {
+  constructor(readAhead: Means, clock: Pick<Clock, "nowMs"> = nodeClock) {
+    this.#clock = clock;
     this.#readAhead = readAhead;
   }
 
@@ -31,10 +37,18 @@ export class ColdReads<Means extends DiskReads = ReadAhead> {
     return this.#isCold;
   }
 
+  /** Counts reads that can't be sampled one by one, so that a later read is sampled sooner. */
+  skip(reads: number): void {
+    this.#reads += reads;
+  }
+
   /** Call before a read, and pass the result to `after`. Undefined unless the read is sampled. */
   before(): number | undefined {
     if (this.#isCold || ++this.#reads < COLD_READS_SAMPLE_PERIOD) return undefined;
     this.#reads = 0;
+    const nowMs = this.#clock.nowMs();
+    if (nowMs < this.#nextSampleMs) return undefined;
+    this.#nextSampleMs = nowMs + COLD_READS_SAMPLE_INTERVAL_MS;
     return this.#readAhead.diskReads();
   }
 

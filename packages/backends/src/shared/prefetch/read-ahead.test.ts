@@ -12,7 +12,11 @@ import { openConnection } from "../../engines/sqlite/connection.js";
 import { PagedTables } from "../../engines/sqlite/format/paged-tables.js";
 import type { FastBackend } from "../../port/fast-paths.js";
 import type { Op } from "../../port/port.js";
-import { COLD_READS_JUDGED_KEYS, COLD_READS_SAMPLE_PERIOD } from "../limits.js";
+import {
+  COLD_READS_JUDGED_KEYS,
+  COLD_READS_SAMPLE_INTERVAL_MS,
+  COLD_READS_SAMPLE_PERIOD,
+} from "../limits.js";
 import { ColdReads } from "./cold-reads.js";
 import { type PagedTree, type Purpose, pagesFrom, ReadAhead } from "./read-ahead.js";
 
@@ -160,10 +164,13 @@ test("it pays for many keys, as long as the process reads from a disk", () => {
 
 test("reads are cold from when a watched one goes to the disk until hardly any does", () => {
   let blocks = 0;
+  let nowMs = 0;
   const reads = new ColdReads(
     new ReadAhead({ warn: expect.fail, advise() {}, diskReads: () => blocks }),
+    { nowMs: () => nowMs },
   );
-  const read = (blocksOfEach: number): boolean => {
+  const read = (blocksOfEach: number, laterMs = COLD_READS_SAMPLE_INTERVAL_MS): boolean => {
+    nowMs += laterMs;
     for (let i = 0; i < COLD_READS_SAMPLE_PERIOD; i++) {
       const before = reads.before();
       blocks += blocksOfEach;
@@ -179,7 +186,7 @@ test("reads are cold from when a watched one goes to the disk until hardly any d
     });
     return reads.isCold;
   };
-  expect([read(0), readAhead(100), read(8)]).toEqual([false, false, true]);
+  expect([read(0), readAhead(100), read(8, 0), read(8)]).toEqual([false, false, false, true]);
   expect([readAhead(0, 1), readAhead(100), readAhead(50)]).toEqual([true, true, true]);
   expect(readAhead(3)).toBe(false);
 });

@@ -1,7 +1,14 @@
 // Defines the records of the store that corruption.ts corrupts. Also reads the corrupt store, and
 // reports what a member would do with it.
 import { AssertionError } from "node:assert";
-import { type Backend, BackendError, type Bucket, type Engine, type Op } from "@kvorum/backends";
+import {
+  type Backend,
+  BackendError,
+  type Bucket,
+  type Engine,
+  type FastBackend,
+  type Op,
+} from "@kvorum/backends";
 import { CONSISTENT_INDEX_BYTES, CONSISTENT_INDEX_KEY, StoreDigest } from "@kvorum/backends/digest";
 import { bytesToLatin1, latin1ToBytes, messageOf } from "@kvorum/base";
 import { collectNow } from "../../context.js";
@@ -95,12 +102,13 @@ async function inspectStore(store: Backend, count: number): Promise<Finding> {
 }
 
 /**
- * Reads each of the model's records with `get`, and asserts its value. If `get` throws, the other
- * records are still checked, and the first error is thrown at the end.
+ * Reads each of the model's records with `get`, and with `getMany` if the store has it, and asserts
+ * its value. If a call throws, the other records are still checked, and the first error is thrown
+ * at the end.
  * @param mayLack the buckets in which a missing record is no failure
  * @returns whether all records were found
  */
-function checkGets(store: Backend, model: Model, { mayLack }: { mayLack: readonly Bucket[] }) {
+function checkGets(store: FastBackend, model: Model, { mayLack }: { mayLack: readonly Bucket[] }) {
   let isComplete = true;
   let failure: unknown;
   for (const bucket of FILLED) {
@@ -114,6 +122,22 @@ function checkGets(store: Backend, model: Model, { mayLack }: { mayLack: readonl
       }
       if (found === undefined && mayLack.includes(bucket)) isComplete = false;
       else assertBytes(found, latin1ToBytes(value), `a value of bucket "${bucket}" from get`);
+    }
+  }
+  const revisions = model.scan("key");
+  for (let from = 0; store.getMany !== undefined && from < revisions.length; from += 50) {
+    const batch = revisions.slice(from, from + 50);
+    const keys = batch.map(([key]) => Buffer.from(key, "latin1"));
+    let found: (Uint8Array | undefined)[];
+    try {
+      found = store.getMany(keys);
+    } catch (error) {
+      failure ??= error;
+      continue;
+    }
+    for (const [i, [, value]] of batch.entries()) {
+      if (found[i] === undefined) isComplete = false;
+      else assertBytes(found[i], latin1ToBytes(value), "a value from getMany");
     }
   }
   if (failure !== undefined) throw failure;

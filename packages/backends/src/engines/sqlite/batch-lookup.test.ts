@@ -1,0 +1,58 @@
+import { mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { afterAll, describe, expect, onTestFinished, test, vi } from "vitest";
+import type { FastBackend } from "../../port/fast-paths.js";
+import { loadEngine } from "../load-engine.js";
+
+const parent = mkdtempSync(join(tmpdir(), "kvorum-get-many-"));
+afterAll(() => rmSync(parent, { recursive: true }));
+
+/** Empty, compressible and large values, with zero bytes, invalid UTF-8 and a frame's first byte. */
+const RECORDS = [0, 1, 3, 300, 699, 701, 5_000, 20_000, 300_000, 40, 41, 42].map((length, i) => ({
+  bucket: "key" as const,
+  key: Buffer.of(0, 0xff, (i * 5) % 12),
+  value: Buffer.alloc(length, Buffer.of(i % 2 === 0 ? 0x28 : 0, 0xff, 0, i)),
+}));
+const KEYS = RECORDS.map(({ key }) => key);
+
+function texts(values: readonly (Uint8Array | undefined)[]): (string | undefined)[] {
+  return values.map((value) => value && Buffer.from(value).toString("latin1"));
+}
+
+describe.each(["sqlite", "sqlite?values=zstd"])("%s", (name) => {
+  async function open(directory: string) {
+    const store = await (await loadEngine(name)).open({ directory });
+    onTestFinished(() => store.close());
+    return store as Required<FastBackend>;
+  }
+
+  test("getMany returns what was committed with one statement", async () => {
+    const store = await open(mkdtempSync(join(parent, "intact")));
+    await store.commit(RECORDS);
+    const expected = texts(RECORDS.map(({ value }) => value));
+    const get = vi.spyOn(store, "get");
+    expect(texts(store.getMany(KEYS))).toEqual(expected);
+    expect(get).toHaveBeenCalledOnce();
+    await store.commit([{ ...RECORDS[5]!, value: undefined }]);
+    expect(texts(store.getMany(KEYS))).toEqual(expected.with(5, undefined));
+  });
+
+  test("getMany names the record with a wrong checksum", async () => {
+    const directory = mkdtempSync(join(parent, "corrupt"));
+    const marked = { ...RECORDS[7]!, value: Buffer.from("a value to be corrupted") };
+    const written = await open(directory);
+    await written.commit(RECORDS.with(7, marked));
+    await written.close();
+    for (const file of readdirSync(directory).map((file) => join(directory, file))) {
+      const text = readFileSync(file, "latin1");
+      writeFileSync(file, text.replaceAll("be corrupted", "be corrupteD"), "latin1");
+    }
+    const store = await open(directory);
+    const message = expect.stringContaining(`record ${marked.key.toString("hex")}`);
+    expect(() => store.getMany(KEYS)).toThrow(
+      expect.objectContaining({ code: "CORRUPT", message }),
+    );
+    expect(store.getMany(KEYS.slice(0, 7))).toHaveLength(7);
+  });
+});

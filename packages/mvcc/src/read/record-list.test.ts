@@ -1,0 +1,39 @@
+import type { FastBackend } from "@kvorum/backends";
+import { expect, onTestFinished, test, vi } from "vitest";
+import { LARGE_BYTES } from "../record/slab.js";
+import { openStore, UNTIMED } from "../testing/open-store.js";
+import { plain, putOf, rangeOf } from "../testing/requests.js";
+
+const ALL = rangeOf({ key: "k", rangeEnd: "l" });
+const KEYS = Array.from({ length: 120 }, (_, i) => `k${1_000 + i}`);
+
+/** All keys are in the engine alone, in another order than their revisions. */
+async function filled(onFault: (error: unknown) => void = expect.unreachable as () => void) {
+  const store = { ...UNTIMED.store, valueCacheBytes: 0 };
+  const opened = await openStore({ hasGetMany: true, store, buffer: { onFault } });
+  for (let i = 0; i < KEYS.length; i++) opened.store.put(putOf(KEYS[(i * 7) % KEYS.length]!, "v"));
+  await opened.buffered.flush();
+  const backend = opened.backend as Required<FastBackend>;
+  return { ...opened, getMany: vi.spyOn(backend, "getMany") };
+}
+
+test("a range reads its small uncached records in batches, and keeps their order", async () => {
+  const { store, buffered, getMany, close } = await filled();
+  onTestFinished(close);
+  store.put(putOf(KEYS[3]!, "large".padEnd(LARGE_BYTES)));
+  await buffered.flush();
+  store.put(putOf(KEYS[60]!, "buffered"));
+  const { kvs } = await store.range(ALL);
+  expect(kvs.map((kv) => plain(kv).key)).toEqual(KEYS);
+  expect([3, 60].map((i) => plain(kvs[i]!).value.trim())).toEqual(["large", "buffered"]);
+  expect(getMany.mock.calls.map(([keys]) => keys.length)).toEqual([49, 49, 20]);
+});
+
+test("a record that a batch lacks fails the range and the store", async () => {
+  const onFault = vi.fn();
+  const { store, getMany, close } = await filled(onFault);
+  onTestFinished(() => close().catch(() => {}));
+  getMany.mockImplementation((keys) => keys.map(() => undefined));
+  expect(() => store.range(ALL)).toThrow(expect.objectContaining({ code: "UNREADABLE" }));
+  await expect.poll(() => String(onFault.mock.calls)).toContain("2.0 is indexed but not stored");
+});
