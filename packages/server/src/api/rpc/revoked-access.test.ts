@@ -273,6 +273,7 @@ describe("a call that waits", () => {
     root = await logIn("root");
     const wait = vi.spyOn(ReadIndexQueue.prototype, "wait");
     expect(await ask(path, request)).not.toHaveProperty("message");
-    expect(wait).not.toHaveBeenCalled();
+    // The member's own periodic read may fall into the same moment.
+    expect(wait.mock.calls.filter(([{ isProbe }]) => isProbe !== true)).toEqual([]);
   });
 });
