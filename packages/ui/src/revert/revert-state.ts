@@ -49,7 +49,7 @@ export interface PlannedStep {
   /** The revision that the plan was made at. */
   readonly plannedAt: number;
   readonly plan: RevertPlan;
-  /** Of all the plan's changes. */
+  /** Covers every key and value that the plan changes. */
   readonly checksum: number;
   readonly keys: KeyLists<RevertAction>;
 }
