@@ -12,6 +12,7 @@ import {
   receivedDatabasePath,
 } from "../../state-machine/store/install-snapshot.js";
 import { isLogForeign, membershipDifference } from "./check-membership.js";
+import { checkPermissions } from "./check-permissions.js";
 import { checkV2Store } from "./check-v2-store.js";
 import type { EtcdDatabase } from "./etcd-database.js";
 import { PEER_VERSION_TIMEOUT_MS } from "./limits.js";
@@ -27,6 +28,8 @@ export interface CheckOptions
 
 /** The oldest etcd that can share a cluster with Kvorum, and take a member back. */
 const MIXED_MINOR_MIN = 6;
+/** The oldest 3.6 that is known to check a transaction's permissions as Kvorum does. */
+const AUTH_PATCH_MIN = 14;
 
 /**
  * @returns the cluster version, "X.Y.0", or empty if the cluster has not agreed on one
@@ -59,8 +62,24 @@ export async function checkAdoptable(
       const remedy = `To get new records, ${bySnapshot(options.engine.name)}`;
       throw refusal(`its membership records disagree: ${difference}. ${remedy}`);
     }
+    const { isAuthEnabled, disputed } = await checkPermissions({
+      ...options,
+      ...paths,
+      database,
+      log,
+    });
+    if (disputed !== undefined) {
+      throw refusal(
+        `entry ${disputed.index}, which only the WAL has, is a transaction for which the user ` +
+          `${JSON.stringify(disputed.username)} lacks a permission. An etcd before ` +
+          `3.6.${AUTH_PATCH_MIN} may have acknowledged it, and Kvorum would not apply it. Start ` +
+          "etcd with its cluster, stop the writers, and then stop etcd with SIGTERM",
+      );
+    }
+    if (isAuthEnabled || minorOf(version) < MIXED_MINOR_MIN) {
+      refuseOldPeers(await askPeerVersions(options, database, log), { isAuthEnabled });
+    }
   }
-  if (minorOf(version) < MIXED_MINOR_MIN) await refuseOldPeers(options, database, log);
   return version;
 }
 
@@ -111,12 +130,17 @@ function checkLogFits(paths: DataDirPaths, store: StoreState, log: LogSummary): 
   );
 }
 
-/** etcd 3.5 applies some requests differently, so its data and Kvorum's would diverge. */
-async function refuseOldPeers(
+interface PeerVersion {
+  readonly url: string;
+  readonly version: string;
+}
+
+/** Those of the other members that respond. */
+async function askPeerVersions(
   { peerClient, clock, signal, learnersMax }: CheckOptions,
   { cluster, position }: StoreState,
   log: LogSummary,
-): Promise<void> {
+): Promise<PeerVersion[]> {
   for (const { index, change } of eventsOf(log, "confChange")) {
     if (index > position.index) changeMembers(cluster, change, learnersMax);
   }
@@ -129,11 +153,24 @@ async function refuseOldPeers(
     others.map(({ peerUrls }) => firstAnswer(peerUrls, ask, { clock, signal })),
   );
   signal?.throwIfAborted();
-  const old = answers.find((answer) => answer && minorOf(answer.version) < MIXED_MINOR_MIN);
+  return answers.filter((answer) => answer !== undefined);
+}
+
+/** These versions of etcd apply some requests differently, so their data and Kvorum's would diverge. */
+function refuseOldPeers(
+  peers: readonly PeerVersion[],
+  { isAuthEnabled }: { readonly isAuthEnabled: boolean },
+): void {
+  const safe = isAuthEnabled ? `3.6.${AUTH_PATCH_MIN}` : "3.6";
+  const old = peers.find(({ version }) => {
+    const patch = Number(/^3\.6\.(\d+)/.exec(version)?.[1]);
+    return minorOf(version) < MIXED_MINOR_MIN || (isAuthEnabled && patch < AUTH_PATCH_MIN);
+  });
   if (old === undefined) return;
   throw refusal(
     `the member at ${old.url} still runs etcd ${JSON.stringify(old.version)}, which can't share a ` +
-      "cluster with Kvorum. Stop all members first; or upgrade to etcd 3.6, which can",
+      `cluster with Kvorum${isAuthEnabled ? " while authentication is on" : ""}. Stop all members ` +
+      `first; or upgrade to etcd ${safe}, which can`,
   );
 }
 

@@ -15,16 +15,25 @@ export interface StoreState {
 const STATE_BUCKETS: readonly Bucket[] = ["cluster", "members", "members_removed", "meta"];
 
 export async function readStoreState(view: Pick<View, "scan">): Promise<StoreState> {
-  const store = storeInMemory();
-  for (const bucket of STATE_BUCKETS) {
-    for await (const { keys, values } of view.scan(bucket)) {
-      for (const [i, key] of keys.entries()) store.put(bucket, key, values[i]!);
-    }
-  }
+  const store = await copyBuckets(view, STATE_BUCKETS);
   const cluster = new Cluster({ id: 0n, store });
   await cluster.load();
   const { get } = store;
   return { position: readPosition(get), storageVersion: readStorageVersion(get), cluster };
+}
+
+/** A copy in memory of some small buckets. */
+export async function copyBuckets(
+  view: Pick<View, "scan">,
+  buckets: readonly Bucket[],
+): Promise<ClusterStore> {
+  const store = storeInMemory();
+  for (const bucket of buckets) {
+    for await (const { keys, values } of view.scan(bucket)) {
+      for (const [i, key] of keys.entries()) store.put(bucket, key, values[i]!);
+    }
+  }
+  return store;
 }
 
 /** A cluster without members, to replay conf changes on. */

@@ -6,6 +6,9 @@ import { authLimits } from "./limits.js";
 const ENABLED_KEY = utf8("authEnabled");
 const REVISION_KEY = utf8("authRevision");
 
+/** What the records need of a store. */
+export type RecordStore = Pick<BufferedStore, "get" | "put" | "delete" | "entries">;
+
 /**
  * Users, roles and settings of one store's content, kept whole in memory. Each change goes to the
  * store's buckets at once, in etcd's format:
@@ -18,14 +21,14 @@ const REVISION_KEY = utf8("authRevision");
  * ```
  */
 export class AuthRecords {
-  readonly #store: BufferedStore;
+  readonly #store: RecordStore;
   readonly #users = new Map<string, authpb.User>();
   readonly #roles = new Map<string, authpb.Role>();
   #isEnabled = false;
   #revision = 0;
   #heapBytes = 0;
 
-  private constructor(store: BufferedStore) {
+  private constructor(store: RecordStore) {
     this.#store = store;
   }
 
@@ -33,7 +36,7 @@ export class AuthRecords {
    * Reads what `store` holds. A store that never had an auth revision gets the first one, 1.
    * @throws Error for names that can't be told apart; MvccError "LOST" for a corrupt value
    */
-  static async read(store: BufferedStore): Promise<AuthRecords> {
+  static async read(store: RecordStore): Promise<AuthRecords> {
     const records = new AuthRecords(store);
     for (const [name, value] of await store.entries("authUsers")) {
       const user = decodeStored("user", () => authpb.User.decode(lenientReader(value)));

@@ -1,9 +1,8 @@
 import type { ApiErrorName, authpb } from "@kvorum/api";
 import { utf8Text } from "@kvorum/base";
-import type { BufferedStore } from "@kvorum/mvcc";
 import type { Logger } from "../../shared/observe/logger.js";
 import { type AuthInfo, NOBODY, ROOT } from "./auth-info.js";
-import { AuthRecords } from "./auth-records.js";
+import { AuthRecords, type RecordStore } from "./auth-records.js";
 import { PermissionCache } from "./permission-cache.js";
 import type { KeyInterval } from "./permission-tree.js";
 import type { Access } from "./range-permissions.js";
@@ -42,12 +41,12 @@ export class AuthStore {
   }
 
   /** Reads what `store` holds, and writes changes to it from now on. */
-  static async open(store: BufferedStore, options: AuthStoreOptions): Promise<AuthStore> {
+  static async open(store: RecordStore, options: AuthStoreOptions): Promise<AuthStore> {
     return new AuthStore(await AuthRecords.read(store), options);
   }
 
   /** Reads another store, and returns a function that switches to it. */
-  async prepare(store: BufferedStore): Promise<() => void> {
+  async prepare(store: RecordStore): Promise<() => void> {
     const records = await AuthRecords.read(store);
     return () => {
       this.#forgetOutdated(records);

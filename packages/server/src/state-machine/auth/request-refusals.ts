@@ -17,9 +17,9 @@ const NO_BYTES = new Uint8Array(0);
  */
 export class RequestRefusals {
   readonly #auth: AuthStore;
-  readonly #lessor: () => Lessor;
+  readonly #lessor: () => Pick<Lessor, "spanOf">;
 
-  constructor(auth: AuthStore, lessor: () => Lessor) {
+  constructor(auth: AuthStore, lessor: () => Pick<Lessor, "spanOf">) {
     this.#auth = auth;
     this.#lessor = lessor;
   }

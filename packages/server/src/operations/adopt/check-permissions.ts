@@ -1,0 +1,134 @@
+// etcd before 3.6.14 checks too little of a transaction: not its nested transactions, and not the
+// `prev_kv` or the lease of its puts. So it applies some entries that Kvorum refuses.
+import {
+  ApiError,
+  type DecodedProposal,
+  decodeProposal,
+  type etcdserverpb,
+  mvccpb,
+} from "@kvorum/api";
+import {
+  bytesToLatin1,
+  type FileSystem,
+  type LeaseId,
+  type LogIndex,
+  latin1ToBytes,
+} from "@kvorum/base";
+import { type Entry, EntryType } from "@kvorum/raft";
+import { collectWal } from "../../data-dir/wal/read-wal.js";
+import type { Logger } from "../../shared/observe/logger.js";
+import { AuthApplier } from "../../state-machine/auth/auth-applier.js";
+import { ROOT } from "../../state-machine/auth/auth-info.js";
+import { AuthStore } from "../../state-machine/auth/auth-store.js";
+import { RequestRefusals } from "../../state-machine/auth/request-refusals.js";
+import { noTokens } from "../../state-machine/auth/tokens/no-tokens.js";
+import type { EtcdDatabase } from "./etcd-database.js";
+import { eventsOf, type LogSummary } from "./log-summary.js";
+import { copyBuckets } from "./store-state.js";
+
+export interface PermissionSources {
+  readonly fs: FileSystem;
+  readonly walDirectory: string;
+  readonly database: EtcdDatabase;
+  readonly log: LogSummary;
+}
+
+export interface PermissionFindings {
+  /** Whether authentication is on after the WAL's last entry. */
+  readonly isAuthEnabled: boolean;
+  /** The first unapplied transaction that an older etcd applies and Kvorum refuses. */
+  readonly disputed: { readonly index: LogIndex; readonly username: string } | undefined;
+}
+
+/**
+ * Checks the permissions of the transactions that only the WAL has, as a start would. It includes
+ * uncommitted entries, since another member may have committed them. It changes no file.
+ */
+export async function checkPermissions(sources: PermissionSources): Promise<PermissionFindings> {
+  const records = await copyBuckets(sources.database.bolt, ["auth", "authUsers", "authRoles"]);
+  const auth = await AuthStore.open(records, { tokens: noTokens, logger: SILENT });
+  const applier = new AuthApplier(auth, SILENT);
+  // There is no lessor yet, so `leased` stands in for it below.
+  const refusals = new RequestRefusals(auth, () => ({ spanOf: () => undefined }));
+  const proposals = await readUnapplied(sources);
+  const leased = await readLeasedKeys(sources.database, [...proposals.values()]);
+  let disputed: PermissionFindings["disputed"];
+  for (const [index, proposal] of proposals) {
+    const { username, authRevision, txn, other } = proposal;
+    const who = { username, revision: authRevision };
+    const puts = putsOf(proposal);
+    if (txn !== undefined && refusals.txn(who, partCheckedByOldEtcd(txn)) === undefined) {
+      const keys = puts.flatMap(({ lease }) => [...(leased.get(lease) ?? [])]).map(latin1ToBytes);
+      const refusal =
+        refusals.txn(who, txn) ?? (keys.length > 0 && refusals.keys(who, "write", keys));
+      if (refusal) disputed ??= { index, username };
+    }
+    // Whichever branch is taken, these keys may have their lease from now on.
+    for (const { key, lease } of puts) leased.get(lease)?.add(bytesToLatin1(key));
+    try {
+      if (other !== undefined) applier.apply(other, who, index);
+    } catch (error) {
+      // A refused change of users or roles has no effect, in etcd too.
+      if (!(error instanceof ApiError)) throw error;
+    }
+  }
+  return { isAuthEnabled: auth.isEnabled, disputed };
+}
+
+/** The requests after the database's last entry, in log order, by their index. */
+async function readUnapplied({ fs, walDirectory, database, log }: PermissionSources) {
+  const proposals = new Map<LogIndex, DecodedProposal>();
+  const applied = database.position.index;
+  if (log.termAt(applied + 1) === undefined) return proposals;
+  const unreadable = new Set(eventsOf(log, "unreadable").map(({ index }) => index));
+  const onEntry = ({ index, term, type, data }: Entry): void => {
+    const isRequest = type === EntryType.Normal && !unreadable.has(index);
+    if (index <= applied || log.termAt(index) !== term || !isRequest) return;
+    proposals.set(index, decodeProposal(Buffer.from(data)));
+  };
+  const loading = { applied: Number.MAX_SAFE_INTEGER, bytesMax: 0 };
+  await collectWal({ fs, directory: walDirectory, snapshot: log.start, loading, onEntry });
+  return proposals;
+}
+
+/** The database's keys of each lease that a transaction of a user other than root names. */
+async function readLeasedKeys({ bolt }: EtcdDatabase, proposals: readonly DecodedProposal[]) {
+  const named = proposals
+    .filter(({ txn, username }) => txn !== undefined && username !== "" && username !== ROOT)
+    .flatMap(putsOf);
+  const leased = new Map<LeaseId, Set<string>>(named.map(({ lease }) => [lease, new Set()]));
+  leased.delete(0n);
+  if (leased.size === 0) return leased;
+  // The records are in the order of their revisions, and a tombstone has no lease.
+  const leaseByKey = new Map<string, LeaseId>();
+  for await (const { values } of bolt.scan("key")) {
+    for (const { key, lease } of values.map((value) => mvccpb.KeyValue.decode(value))) {
+      if (leased.has(lease)) leaseByKey.set(bytesToLatin1(key), lease);
+      else leaseByKey.delete(bytesToLatin1(key));
+    }
+  }
+  for (const [key, lease] of leaseByKey) leased.get(lease)!.add(key);
+  return leased;
+}
+
+/** Those of both branches, and of nested transactions. */
+function putsOf({ put, txn }: Partial<DecodedProposal>): etcdserverpb.PutRequest[] {
+  if (txn === undefined) return put === undefined ? [] : [put];
+  return [...txn.success, ...txn.failure].flatMap(({ request }) => {
+    if (request?.$case === "requestPut") return [request.value];
+    return request?.$case === "requestTxn" ? putsOf({ txn: request.value }) : [];
+  });
+}
+
+/** Source: checkTxnReqsPermission of etcd 3.6.5. */
+function partCheckedByOldEtcd(txn: etcdserverpb.TxnRequest): etcdserverpb.TxnRequest {
+  const checked = ({ request }: etcdserverpb.RequestOp): etcdserverpb.RequestOp[] => {
+    if (request?.$case === "requestTxn") return [];
+    if (request?.$case !== "requestPut") return [{ request }];
+    return [{ request: { ...request, value: { ...request.value, prevKv: false, lease: 0n } } }];
+  };
+  return { ...txn, success: txn.success.flatMap(checked), failure: txn.failure.flatMap(checked) };
+}
+
+/** The changes of users are only tried out here. The start logs them when it applies them. */
+const SILENT: Logger = { debug() {}, info() {}, warn() {}, error() {}, fatal() {} };
