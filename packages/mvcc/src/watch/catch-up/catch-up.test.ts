@@ -3,7 +3,7 @@ import { beforeEach, describe, expect, it, vi } from "vitest";
 import { watchLimits } from "../limits.js";
 import { FakeOutput } from "../testing/fake-output.js";
 import { createRequest } from "../testing/requests.js";
-import { StreamHarness } from "../testing/stream-harness.js";
+import { StreamHarness, useLongEventLog } from "../testing/stream-harness.js";
 
 let harness: StreamHarness;
 let { store, clock, hub, output, stream }: StreamHarness = new StreamHarness();
@@ -13,6 +13,7 @@ const settle = () => harness.settle();
 const sent = () => harness.sent();
 
 beforeEach(() => {
+  useLongEventLog();
   harness = new StreamHarness();
   ({ store, clock, hub, output, stream } = harness);
 });

@@ -20,7 +20,7 @@ test.each([
     while (log.reaches(main - held)) held++;
     return held;
   };
-  expect(heldAfter(unasked.revisions + 1)).toBe(longCount * unasked.share);
+  expect(heldAfter(longCount)).toBe(longCount * unasked.share);
   expect(log.since(2, { currentRevision: main, compactRevision: 0 })).toBeUndefined();
   expect(heldAfter(unasked.revisions)).toBe(longCount);
   expect(heldAfter(1)).toBe(longCount * unasked.share);

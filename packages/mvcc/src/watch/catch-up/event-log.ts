@@ -125,7 +125,7 @@ export class EventLog {
   #end = 0;
   #bytes = 0;
   /** The `#end` from which on the log is kept short. */
-  #shortFrom: number = watchLimits.unasked.revisions;
+  #shortFrom = 0;
 
   append(revision: RevisionEvents): void {
     const share = this.#end < this.#shortFrom ? 1 : watchLimits.unasked.share;

@@ -2,7 +2,7 @@ import { expect, test, vi } from "vitest";
 import { watchLimits } from "../limits.js";
 import { FakeOutput } from "../testing/fake-output.js";
 import { createRequest } from "../testing/requests.js";
-import { StreamHarness } from "../testing/stream-harness.js";
+import { StreamHarness, useLongEventLog } from "../testing/stream-harness.js";
 
 /** Many watchers come back at once, and find what they missed in the recent revisions. */
 
@@ -47,6 +47,7 @@ test("once a connection is crowded, its other streams get short responses", asyn
 });
 
 test("on a crowded connection a stream that takes its responses gets many in a turn", () => {
+  useLongEventLog();
   const harness = harnessWith(200, ({ store }) => store.put("k", "v".repeat(4_000)));
   const output = Object.assign(new FakeOutput(), { isCongested: true });
   harness.open(output).create(createRequest("k", { startRevision: 2 }));

@@ -59,6 +59,7 @@ test("one read keeps a bounded part of its old values", () => {
 
 test("so do the recent revisions, and those that go make room", () => {
   const log = new EventLog();
+  log.keepLong();
   for (const from of [1, 4]) {
     for (let main = from; main < from + 3; main++) log.append({ main, events: UPDATES });
     const kept = encodeAll(log.since(from, { currentRevision: from + 2, compactRevision: 0 })!);

@@ -1,4 +1,6 @@
 import type { etcdserverpb } from "@kvorum/api";
+import { onTestFinished, vi } from "vitest";
+import { watchLimits } from "../limits.js";
 import { WatchHub } from "../watch-hub.js";
 import type { WatchStream } from "../watch-stream.js";
 import { FakeOutput } from "./fake-output.js";
@@ -7,6 +9,12 @@ import { ManualClock } from "./manual-clock.js";
 import { createRequest, testHeader } from "./requests.js";
 
 export const PROGRESS_MS = 600_000;
+
+/** For this test, a hub keeps its recent revisions as it does after a watcher has fallen behind. */
+export function useLongEventLog(): void {
+  const share = vi.spyOn(watchLimits.unasked, "share", "get").mockReturnValue(1);
+  onTestFinished(() => share.mockRestore());
+}
 
 /** One stream of a hub over a fake store, on a clock that the test moves. */
 export class StreamHarness {
