@@ -87,6 +87,9 @@ export const STEP_FREE_SPACE_FACTOR = 4;
  */
 export const IDLE_CHECK_MS = 12_000;
 
+/** The first such period for a scan thread, which most members need only while they start. */
+export const FIRST_SCAN_IDLE_CHECK_MS = 500;
+
 /**
  * The young generation of an engine's thread, where almost nothing outlives a commit or a batch.
  * Source: V8's minimum, three spaces of 1 MB; by default they grow to 16 MB each.

@@ -17,6 +17,7 @@ import { toBackendError } from "../../shared/errors/backend-errors.js";
 import { warnOfUnusedSpace } from "../../shared/errors/unused-space.js";
 import { IdleCheck } from "../../shared/lifecycle/idle-check.js";
 import { Lifecycle } from "../../shared/lifecycle/lifecycle.js";
+import { FIRST_SCAN_IDLE_CHECK_MS } from "../../shared/limits.js";
 import { explainWrite } from "../../shared/os/write-error.js";
 import { ColdReads } from "../../shared/prefetch/cold-reads.js";
 import { ReadAhead } from "../../shared/prefetch/read-ahead.js";
@@ -64,7 +65,9 @@ export class LmdbBackend implements FastBackend {
   #stat: BackendStat | undefined;
   /** While set, commits wait for it: a defragmentation is switching files. */
   #pause: Promise<void> | undefined;
-  readonly #idleCheck = new IdleCheck(() => this.#endThreads());
+  /** Each thread takes as much memory as the whole of a small store, so an idle one ends. */
+  readonly #idleCommits = new IdleCheck(() => this.#endCommits());
+  readonly #idleScans = new IdleCheck(() => this.#endScans(), FIRST_SCAN_IDLE_CHECK_MS);
   /** Settles when the files replaced by defragmentations have been removed. */
   #retired: Promise<unknown> = Promise.resolve();
 
@@ -130,7 +133,7 @@ export class LmdbBackend implements FastBackend {
    */
   view(): Promise<View> {
     return this.#lifecycle.openView(async (onClose) => {
-      this.#idleCheck.used();
+      this.#idleScans.used();
       const { file } = this.#environment;
       const verification = this.#verification;
       const scans = this.#scans.get();
@@ -165,7 +168,8 @@ export class LmdbBackend implements FastBackend {
   }
 
   close(): Promise<void> {
-    this.#idleCheck.end();
+    this.#idleCommits.end();
+    this.#idleScans.end();
     return this.#lifecycle.close(async () => {
       await this.#retired;
       await this.#startedCommits?.close();
@@ -228,17 +232,17 @@ export class LmdbBackend implements FastBackend {
     });
   }
 
-  /** Ends idle threads: each takes as much memory as the whole of a small store. */
-  #endThreads(): void {
-    const { defragmentation, queue, viewCount } = this.#lifecycle;
-    if (defragmentation.isRunning || !this.#verification.done) return;
+  #endCommits(): void {
+    const { defragmentation, queue } = this.#lifecycle;
     const commits = this.#startedCommits;
-    if (commits?.thread.isIdle) {
-      this.#startedCommits = undefined;
-      // The next commit waits for the close, so that there are never two writers.
-      void queue.run(() => commits.close());
-    }
-    if (viewCount === 0) this.#scans.endIfIdle();
+    if (defragmentation.isRunning || !commits?.thread.isIdle) return;
+    this.#startedCommits = undefined;
+    // The next commit waits for the close, so that there are never two writers.
+    void queue.run(() => commits.close());
+  }
+
+  #endScans(): void {
+    if (this.#verification.done && this.#lifecycle.viewCount === 0) this.#scans.endIfIdle();
   }
 
   /**
@@ -254,7 +258,7 @@ export class LmdbBackend implements FastBackend {
       }
       const data = { file: this.#environment.file, isKnownForm: true, values: this.#values };
       this.#startedCommits ??= await awaitCommits(data, this.#warn);
-      this.#idleCheck.used();
+      this.#idleCommits.used();
       return use(this.#startedCommits);
     });
   }

@@ -20,6 +20,7 @@ import type { AnyOps } from "../../shared/commit/packed-ops.js";
 import { isSqliteCorrupt, toBackendError } from "../../shared/errors/backend-errors.js";
 import { IdleCheck } from "../../shared/lifecycle/idle-check.js";
 import { Lifecycle } from "../../shared/lifecycle/lifecycle.js";
+import { FIRST_SCAN_IDLE_CHECK_MS } from "../../shared/limits.js";
 import { ColdReads } from "../../shared/prefetch/cold-reads.js";
 import { ReadAhead } from "../../shared/prefetch/read-ahead.js";
 import type { LazyScanThread } from "../../shared/scan/lazy-scan-thread.js";
@@ -90,7 +91,7 @@ export class SqliteBackend implements FastBackend {
   #hasCommitted = false;
   /** A defragmentation ended while a view was open, so its checkpoint must be repeated. */
   #owesCheckpoint = false;
-  readonly #idleCheck = new IdleCheck(() => this.#endScans());
+  readonly #idleCheck = new IdleCheck(() => this.#endScans(), FIRST_SCAN_IDLE_CHECK_MS);
 
   constructor(options: SqliteBackendOptions) {
     this.#file = options.file;

@@ -7,7 +7,6 @@ import { afterAll, afterEach, expect, test, vi } from "vitest";
 import { engine as lmdb } from "../../engines/lmdb/engine.js";
 import { engine as sqlite } from "../../engines/sqlite/engine.js";
 import type { Backend, Op } from "../../port/port.js";
-import { IDLE_CHECK_MS } from "../limits.js";
 
 const parent = mkdtempSync(join(tmpdir(), "kvorum-idle-"));
 const started: Worker[] = [];
@@ -37,6 +36,18 @@ async function scanned(store: Backend): Promise<string> {
   throw new Error("nothing is stored");
 }
 
+/** @returns a function that fires all periodic timers, which no longer fire by themselves */
+function takeOverChecks(): () => void {
+  const callbacks = new Set<() => void>();
+  vi.spyOn(nodeClock, "every").mockImplementation((_, callback) => {
+    callbacks.add(callback);
+    return { clear: () => void callbacks.delete(callback) };
+  });
+  return () => {
+    for (const callback of [...callbacks]) callback();
+  };
+}
+
 /** SQLite's thread for commits stays. */
 const ENGINES = [
   { engine: lmdb, ending: 2 },
@@ -46,11 +57,7 @@ const ENGINES = [
 test.each(ENGINES)(
   "threads of $engine.name without work end, and start with the next",
   async ({ engine, ending }) => {
-    let check = () => {};
-    vi.spyOn(nodeClock, "every").mockImplementation((periodMs, callback) => {
-      if (periodMs === IDLE_CHECK_MS) check = callback;
-      return { clear() {} };
-    });
+    const check = takeOverChecks();
     const store = await engine.open({ directory: join(parent, engine.name) });
     await store.commit([put("1")]);
     expect(await scanned(store)).toBe("1");
@@ -75,6 +82,25 @@ test.each(ENGINES)(
     expect(Buffer.from(store.get("key", key)!).toString()).toBe("4");
     await vi.waitFor(() => expect(ended).toBe(ending));
     expect(started).toHaveLength(2 + ending);
+    await store.close();
+  },
+);
+
+test.each(ENGINES)(
+  "the scan thread of $engine.name ends while commits go on",
+  async ({ engine }) => {
+    const check = takeOverChecks();
+    const store = await engine.open({ directory: join(parent, `busy-${engine.name}`) });
+    await store.commit([put("1")]);
+    expect(await scanned(store)).toBe("1");
+    let ended = 0;
+    for (const worker of started) worker.once("exit", () => ended++);
+    for (const value of ["2", "3", "4"]) {
+      check();
+      await store.commit([put(value)]);
+    }
+    await vi.waitFor(() => expect(ended).toBe(1));
+    expect(started).toHaveLength(2);
     await store.close();
   },
 );

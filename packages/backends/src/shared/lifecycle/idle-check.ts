@@ -4,14 +4,14 @@ import { IDLE_CHECK_MS } from "../limits.js";
 
 /** Calls `onIdle` periodically for as long as a store receives no requests. */
 export class IdleCheck {
-  readonly #timer: Timer;
+  readonly #onIdle: () => void;
+  #timer: Timer;
   #isUsed = true;
 
-  constructor(onIdle: () => void) {
-    this.#timer = nodeClock.every(IDLE_CHECK_MS, () => {
-      if (!this.#isUsed) onIdle();
-      this.#isUsed = false;
-    });
+  /** @param firstPeriodMs doubles with each check, up to `IDLE_CHECK_MS` */
+  constructor(onIdle: () => void, firstPeriodMs = IDLE_CHECK_MS) {
+    this.#onIdle = onIdle;
+    this.#timer = this.#checkEvery(firstPeriodMs);
   }
 
   /** Records a request. */
@@ -21,5 +21,16 @@ export class IdleCheck {
 
   end(): void {
     this.#timer.clear();
+  }
+
+  #checkEvery(periodMs: number): Timer {
+    return nodeClock.every(periodMs, () => {
+      if (periodMs < IDLE_CHECK_MS) {
+        this.#timer.clear();
+        this.#timer = this.#checkEvery(Math.min(2 * periodMs, IDLE_CHECK_MS));
+      }
+      if (!this.#isUsed) this.#onIdle();
+      this.#isUsed = false;
+    });
   }
 }
