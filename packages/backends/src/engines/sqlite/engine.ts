@@ -13,9 +13,9 @@ import { EngineThread } from "../../shared/thread/engine-thread.js";
 import { CAPABILITIES, SqliteBackend } from "./backend.js";
 import { type Connection, openReadingConnection } from "./connection.js";
 import { checkVersion } from "./format/check-version.js";
+import { remainsOfFile } from "./format/remains.js";
 import type { Committer, WriterData } from "./messages.js";
 import { recoverFile } from "./recovery/recover-file.js";
-import { remainsOfFile } from "./remains.js";
 import { type SqliteSettings, settingsOf } from "./settings.js";
 
 /**

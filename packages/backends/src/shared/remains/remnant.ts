@@ -16,6 +16,19 @@ export function remnantOf(record: StoredRecord): Remnant {
   }
 }
 
+/**
+ * Runs a parser on bytes that may be damaged.
+ * @returns undefined if they are. A wrong length or offset shows as a RangeError of a buffer.
+ */
+export function unlessDamaged<Result>(parse: () => Result): Result | undefined {
+  try {
+    return parse();
+  } catch (error) {
+    if (!(error instanceof RangeError)) requireDamage(error);
+    return undefined;
+  }
+}
+
 /** Throws the error on, unless it means corruption or a bad sector. */
 export function requireDamage(error: unknown): void {
   if (error instanceof BackendError && error.code === "CORRUPT") return;

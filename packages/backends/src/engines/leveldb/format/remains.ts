@@ -1,25 +1,28 @@
 // Reads a damaged store without LevelDB. Logs are read up to their first broken commit, which leaves
 // an older but whole state. Tables are read block by block, and a block with a wrong checksum as far
 // as it can be parsed, since its records have checksums of their own.
+import { existsSync } from "node:fs";
 import { readFile } from "node:fs/promises";
 import { join } from "node:path";
-import { systemCode } from "@kvorum/base";
 import type { Remains, Remnant } from "../../../port/fast-paths.js";
-import type { Bucket } from "../../../port/port.js";
+import { BackendError, type Bucket } from "../../../port/port.js";
+import { BUCKET_IDS } from "../../../shared/checksum/bucket-id.js";
+import { isConsistentIndex } from "../../../shared/digest/store-digest.js";
 import { missingFile } from "../../../shared/errors/missing-file.js";
 import { filesOf } from "../../../shared/os/directory.js";
-import { GAP, remnantOf, requireDamage } from "../../../shared/remains/remnant.js";
-import { storedRange } from "../key-codec.js";
+import { decideByDigest, type Trusts } from "../../../shared/remains/decide-by-digest.js";
+import { GAP, remnantOf, unlessDamaged } from "../../../shared/remains/remnant.js";
+import { FIRST_KEY, LAST_KEY, storedRange } from "../key-codec.js";
 import { Levels } from "./levels.js";
 import { LogCursor, type LoggedVersion, readLogs } from "./log-cursor.js";
 import { fileNumber } from "./manifest.js";
 import { readLiveFiles } from "./read-live-files.js";
-import { type RecordCursor, RecordMerge, type StoredRange } from "./record-cursor.js";
+import { type RecordCursor, RecordMerge } from "./record-cursor.js";
 import { blocksIn, TableCursor } from "./table-cursor.js";
 import { TableFiles } from "./table-files.js";
 import { type IndexEntry, type OpenTable, SUFFIX_BYTES } from "./table-format.js";
 import { readLog } from "./verify-logs.js";
-import type { LiveFiles } from "./version-edit.js";
+import type { LiveFiles, LiveTable } from "./version-edit.js";
 
 /**
  * Opens a corrupt store for salvage.
@@ -31,22 +34,35 @@ export async function openRemains(directory: string): Promise<Remains> {
   const logged = await readIntactCommits(directory, live);
   const levels = new Levels(live.tables.values());
   const files = new TableFiles(directory);
-  function* read(bucket: Bucket): Iterable<Remnant> {
+  function* read(bucket: Bucket, trusts: Trusts): Iterable<Remnant> {
     const range = storedRange(bucket, {});
-    const gaps: Remnant[] = [];
-    const runs = levels.runs(range).map((run) => {
-      const tables = run.map(({ number }) => files.table(number));
-      return new VersionCursor(versionsIn(tables, range, () => gaps.push(GAP)));
+    const holes: Hole[] = [];
+    const runs = levels.runs(range).map((tables, i) => {
+      const onHole = (hole: Omit<Hole, "run">) => holes.push({ ...hole, run: i + 1 });
+      return new VersionCursor(versionsIn(tables, { files, bucket, trusts, onHole }));
     });
-    const merge = new RecordMerge(directory, [new LogCursor(logged), ...runs], range);
+    const cursors: RecordCursor[] = [new LogCursor(logged), ...runs];
+    const merge = new RecordMerge(directory, cursors, range);
     for (let found = merge.next(); found !== undefined; found = merge.next()) {
-      yield* gaps.splice(0);
       const { key, values: stored } = versionAt(found);
-      yield remnantOf({ file: directory, bucket, key: key.subarray(1), stored });
+      const begun = holes.filter(({ start }) => start.compare(key) <= 0);
+      for (const hole of begun) {
+        yield* [GAP, ...hole.damaged.splice(0)];
+        if (hole.end.compare(key) < 0) holes.splice(holes.indexOf(hole), 1);
+      }
+      const record = { file: directory, bucket, key: key.subarray(1), stored };
+      // An outdated applied index would make the salvage apply entries twice.
+      const run = cursors.indexOf(found);
+      const mayBeOutdated = begun.some((hole) => hole.run < run && key.compare(hole.end) <= 0);
+      if (!(mayBeOutdated && isPosition(bucket, record.key)) || trusts()) yield remnantOf(record);
     }
-    yield* gaps;
+    for (const hole of holes) yield* [GAP, ...hole.damaged];
   }
-  return { read, close: () => files.close() };
+  return { read: decideByDigest(read), close: () => files.close() };
+}
+
+function isPosition(bucket: Bucket, key: Buffer): boolean {
+  return isConsistentIndex(bucket, key) || (bucket === "meta" && key.toString() === "term");
 }
 
 /** The changes of the commits that continue the tables without a gap. */
@@ -67,50 +83,99 @@ async function readIntactCommits(directory: string, live: LiveFiles): Promise<Lo
 
 type Version = Pick<RecordCursor, "key" | "sequence" | "isPut" | "values">;
 
-function* versionsIn(
-  tables: readonly OpenTable[],
-  range: StoredRange,
-  onGap: () => void,
-): Generator<Version, void> {
-  let last: Buffer = Buffer.alloc(0);
-  for (const table of tables) {
-    let blocks: readonly IndexEntry[] = [];
-    try {
-      blocks = blocksIn(table.parts!.data, range);
-    } catch (error) {
-      if (systemCode(error) !== "ENOENT") requireDamage(error);
-      onGap();
-    }
-    for (const block of blocks) {
-      const { versions, isWhole } = readBlock(table, block, range);
-      for (const version of versions) {
-        const { key } = version;
-        const isInOrder =
-          key.compare(last) >= 0 && key.compare(block.key.subarray(0, -SUFFIX_BYTES)) <= 0;
-        if (!isInOrder) onGap();
-        else {
-          last = key;
-          yield version;
-        }
+/**
+ * A corrupt block or table, with the stored keys that it may have held, both inclusive. It may have
+ * replaced or deleted any record of an older run in that range.
+ */
+interface Hole {
+  readonly start: Buffer;
+  readonly end: Buffer;
+  /** The position of its run among all runs, of which the newest is first. */
+  readonly run: number;
+  /** Its records with a wrong checksum that have not been reported yet. */
+  readonly damaged: Remnant[];
+}
+
+interface RunOptions {
+  readonly files: TableFiles;
+  readonly bucket: Bucket;
+  readonly trusts: Trusts;
+  readonly onHole: (hole: Omit<Hole, "run">) => void;
+}
+
+function* versionsIn(run: readonly LiveTable[], options: RunOptions): Generator<Version, void> {
+  const { files, bucket, trusts, onHole } = options;
+  const range = storedRange(bucket, {});
+  for (const { number, smallest, largest } of run) {
+    const table = files.table(number);
+    const blocks = existsSync(table.file) ? indexOf(table) : undefined;
+    if (blocks === undefined) onHole({ start: smallest, end: largest, damaged: [] });
+    let start = smallest;
+    for (const block of blocksIn(blocks ?? [], range)) {
+      const end = block.key.subarray(0, -SUFFIX_BYTES);
+      const intact: Version[] = [];
+      if (readBlock(table, block, { into: intact, skipsChecksums: false })) yield* intact;
+      else {
+        const versions: Version[] = [];
+        readBlock(table, block, { into: versions, skipsChecksums: true });
+        const { kept, damaged } = sift(versions, { file: table.file, bucket, start, end, trusts });
+        onHole({ start, end, damaged });
+        yield* kept;
       }
-      if (!isWhole) onGap();
+      start = end;
     }
   }
 }
 
-function readBlock({ file, descriptor }: OpenTable, block: IndexEntry, range: StoredRange) {
-  const table = { file, descriptor, parts: { meta: [], data: [block] } };
-  const cursor = new TableCursor([table], range);
-  cursor.skipsChecksums = true;
-  const versions: Version[] = [];
+/** A footer of another format counts as corrupt: the store's own LevelDB has listed this table. */
+function indexOf(table: OpenTable): readonly IndexEntry[] | undefined {
   try {
-    while (cursor.advance()) versions.push(versionAt(cursor));
-    return { versions, isWhole: true };
+    return unlessDamaged(() => table.parts!.data);
   } catch (error) {
-    // Corrupt lengths and offsets lead outside the block.
-    if (!(error instanceof RangeError)) requireDamage(error);
-    return { versions, isWhole: false };
+    if (error instanceof BackendError && error.code === "ENGINE") return undefined;
+    throw error;
   }
+}
+
+/** Appends a block's versions as far as they can be parsed. @returns whether that was all of them */
+function readBlock(
+  { file, descriptor }: OpenTable,
+  block: IndexEntry,
+  { into, skipsChecksums }: { readonly into: Version[]; readonly skipsChecksums: boolean },
+): boolean {
+  const table = { file, descriptor, parts: { meta: [], data: [block] } };
+  const cursor = new TableCursor([table], { gte: FIRST_KEY, lt: LAST_KEY });
+  cursor.skipsChecksums = skipsChecksums;
+  const readAll = (): boolean => {
+    while (cursor.advance()) {
+      cursor.check();
+      into.push(versionAt(cursor));
+    }
+    return true;
+  };
+  return unlessDamaged(readAll) ?? false;
+}
+
+/**
+ * Sorts out the versions of a corrupt block. The key of a damaged put may be wrong, so that put
+ * must not replace an intact record. Nor must a deletion, which has no checksum of its own.
+ */
+function sift(
+  versions: readonly Version[],
+  place: Pick<RunOptions, "bucket" | "trusts"> & Pick<Hole, "start" | "end"> & { file: string },
+) {
+  const { file, bucket, start, end, trusts } = place;
+  const kept: Version[] = [];
+  const damaged: Remnant[] = [];
+  for (const version of versions) {
+    const { key, isPut, values: stored } = version;
+    if (key[0] !== BUCKET_IDS[bucket]) continue;
+    const remnant = isPut ? remnantOf({ file, bucket, key: key.subarray(1), stored }) : GAP;
+    const isInPlace = key.compare(kept.at(-1)?.key ?? start) >= 0 && key.compare(end) <= 0;
+    if (isInPlace && (remnant.kind === "record" || trusts())) kept.push(version);
+    else if (remnant.kind === "damaged") damaged.push(remnant);
+  }
+  return { kept, damaged };
 }
 
 /** Copies the version at the cursor. */

@@ -111,7 +111,8 @@ export function readMetaBytes(descriptor: number, position: number): Buffer {
   return bytes;
 }
 
-function readMeta(path: string, bytes: Buffer, position: number): Meta {
+/** @throws BackendError "CORRUPT" */
+export function readMeta(path: string, bytes: Buffer, position: number): Meta {
   const pageBytes = bytes.readUInt32LE(PAGE_BYTES_AT);
   const isMeta =
     versionOf(bytes) === DATA_VERSION &&

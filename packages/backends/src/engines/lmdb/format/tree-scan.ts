@@ -30,8 +30,6 @@ export interface TreeScanOptions extends LeafFile {
    * record.
    */
   readonly mayMiss?: boolean;
-  /** For a salvage: receives the error of each corrupt child page, and the scan skips that page. */
-  readonly onError?: (error: unknown) => void;
 }
 
 /**
@@ -99,33 +97,19 @@ export class TreeScan {
     // A corrupt reference may lead to an older copy of a page, which looks intact. So a full scan
     // also compares the number of records.
     const isAll = this.#range.start === undefined && this.#range.end === undefined;
-    const isCounted = isAll && this.#options.onError === undefined;
-    if (isCounted && this.#entriesLeft !== 0)
-      throw this.#corrupt(root ?? 0, "the number of records");
+    if (isAll && this.#entriesLeft !== 0) throw this.#corrupt(root ?? 0, "the number of records");
   }
 
   *#branch(number: number, level: number, bounds: Bounds): Generator<void, void> {
     const page = Buffer.allocUnsafe(this.#options.pageBytes);
     this.#read(page, number, 1);
     const children = this.#children(page, number, bounds);
-    if (this.#options.onError !== undefined)
-      return yield* this.#visitSkippingCorrupt(children, level + 1);
     if (level + 1 < this.#depth) {
       for (const child of children) yield* this.#branch(child.number, level + 1, child);
       return;
     }
     const wanted = this.#hasLargeValues ? "values" : "leaves";
     for (const run of leafRuns(this.#options, children, wanted)) yield* this.#leafRun(run);
-  }
-
-  *#visitSkippingCorrupt(pages: readonly Child[], level: number): Generator<void, void> {
-    for (const page of pages) {
-      try {
-        yield* level < this.#depth ? this.#branch(page.number, level, page) : this.#leafRun([page]);
-      } catch (error) {
-        this.#options.onError!(error);
-      }
-    }
   }
 
   /**

@@ -13,9 +13,12 @@ export interface PageFileOptions {
   readonly pageBytes: number;
   /** The store's page count when the view was made. */
   readonly pageCount: number;
-  readonly frames: WalFrames;
+  /** Undefined for a closed store, which has no WAL. */
+  readonly frames: WalFrames | undefined;
   /** Prefetches pages. Without it, each uncached page is a separate wait for the disk. */
   readonly readAhead?: ReadAhead | undefined;
+  /** For a salvage: pages beyond the end of a truncated file read as zeros, and are no error. */
+  readonly mayBeTruncated?: boolean;
 }
 
 /** Reads a view's pages: from SQLite's WAL if they are there, otherwise from the file. */
@@ -24,8 +27,9 @@ export class PageFile {
   readonly pageCount: number;
   readonly #path: string;
   readonly #descriptor: number;
-  readonly #frames: WalFrames;
+  readonly #frames: WalFrames | undefined;
   readonly #readAhead: ReadAhead | undefined;
+  readonly #mayBeTruncated: boolean;
   #usableBytes: number | undefined;
 
   constructor(options: PageFileOptions) {
@@ -35,6 +39,7 @@ export class PageFile {
     this.#descriptor = options.descriptor;
     this.#frames = options.frames;
     this.#readAhead = options.readAhead;
+    this.#mayBeTruncated = options.mayBeTruncated ?? false;
   }
 
   /**
@@ -62,17 +67,17 @@ export class PageFile {
     const { pageBytes, pageCount } = this;
     const frames = this.#frames;
     if (page < 1 || page + count - 1 > pageCount) throw this.corrupt(page, OUTSIDE);
-    if (count === 1 && frames.read(target, 0, page)) return;
+    if (count === 1 && frames?.read(target, 0, page)) return;
     const start = (page - 1) * pageBytes;
     const length = readSync(this.#descriptor, target, 0, count * pageBytes, start);
     // A checkpoint may be writing pages that are in the WAL, so ignore what the file had for them.
     for (let i = 0; i < count; i++) {
       const isRead = (i + 1) * pageBytes <= length;
-      if (isRead && frames.empty) continue;
-      if (frames.read(target, i * pageBytes, page + i) || isRead) continue;
+      if (isRead && frames?.empty) continue;
+      if (frames?.read(target, i * pageBytes, page + i) || isRead) continue;
       // A run of pages may include the lock page, which is never written and never referenced.
       const isPassed = count > 1 && page + i === lockPageOf(pageBytes);
-      if (!isPassed) throw this.corrupt(page + i, OUTSIDE);
+      if (!isPassed && !this.#mayBeTruncated) throw this.corrupt(page + i, OUTSIDE);
       target.fill(0, i * pageBytes, (i + 1) * pageBytes);
     }
   }

@@ -2,12 +2,16 @@ import { closeSync, openSync, readSync } from "node:fs";
 import { REPAIR_MEMBER } from "@kvorum/base";
 import { BackendError } from "../../../port/port.js";
 import { FrameIndex } from "./frame-index.js";
+import { RunningSum } from "./running-sum.js";
 import {
+  FRAME_COMMIT_AT,
   FRAME_HEADER_BYTES,
   FRAME_SALTS_AT,
+  FRAME_SUM_AT,
   WAL_HEADER_BYTES,
   WAL_SALTS_AT,
   WAL_SALTS_BYTES,
+  WAL_SUM_AT,
 } from "./wal-format.js";
 
 /** A view's pages in SQLite's WAL: for each page, the newest frame that the view sees. */
@@ -56,6 +60,33 @@ export class WalFrames {
       if (length < FRAME_HEADER_BYTES || !frameSalts.equals(salts)) throw this.#corrupt(at);
       index.add(frame.readUInt32BE(0));
     }
+  }
+
+  /**
+   * For a store that is not open: indexes the commits before the first corrupt or outdated frame.
+   * @returns the store's size after the last of them; undefined if there is none
+   */
+  findCommitted(): { readonly pageBytes: number; readonly pageCount: number } | undefined {
+    const header = this.header();
+    const pageBytes = header.readUInt32BE(8);
+    const sum = RunningSum.of(header);
+    sum.add(header, 0, WAL_SUM_AT);
+    if (pageBytes === 0 || !sum.equals(header, WAL_SUM_AT)) return undefined;
+    this.#pageBytes = pageBytes;
+    const frame = Buffer.alloc(FRAME_HEADER_BYTES + pageBytes);
+    const salts = header.subarray(WAL_SALTS_AT, WAL_SALTS_AT + WAL_SALTS_BYTES);
+    const frameSalts = frame.subarray(FRAME_SALTS_AT, FRAME_SALTS_AT + WAL_SALTS_BYTES);
+    let [frameCount, pageCount] = [0, 0];
+    for (let i = 0; ; i++) {
+      const length = readSync(this.#descriptor, frame, 0, frame.length, this.#startOf(i));
+      sum.addFrame(frame, 0, pageBytes);
+      if (length < frame.length || !frameSalts.equals(salts) || !sum.equals(frame, FRAME_SUM_AT))
+        break;
+      const pagesAfter = frame.readUInt32BE(FRAME_COMMIT_AT);
+      if (pagesAfter > 0) [frameCount, pageCount] = [i + 1, pagesAfter];
+    }
+    this.find(header, frameCount, pageBytes);
+    return frameCount === 0 ? undefined : { pageBytes, pageCount };
   }
 
   /** Reads a page to `offset` of `target`; false when the WAL does not have it. */
