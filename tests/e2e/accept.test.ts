@@ -1,5 +1,5 @@
 import { createHash } from "node:crypto";
-import { existsSync, readdirSync, renameSync } from "node:fs";
+import { existsSync, readdirSync, renameSync, rmSync, statSync, truncateSync } from "node:fs";
 import { join, resolve } from "node:path";
 import { type Bucket, loadEngine } from "@kvorum/backends";
 import { utf8 } from "@kvorum/base";
@@ -69,19 +69,40 @@ describe.each(ENGINES)("with %s", (engine) => {
     });
   });
 
-  test("a key whose newest revision is lost is dropped and named, and can be had later", async () => {
+  test("a key whose newest revision is lost keeps its intact one, and can be had later", async () => {
     const member = await seeded(engine);
     const intact = member.copyTo("intact");
     flipValue(member.dataDir, mark("new"));
-    const { code, out } = await member.accept();
-    expect(code).toBe(0);
-    expect(out).toContain('"config" (revision 4)');
-    expect(await member.values()).toEqual({ a: ALL.a, z: ALL.z });
+    expect((await member.accept()).err).toContain("give --force");
+    const { out } = await member.accept("--force");
+    expect(out).toMatch(/were in:\n {2}revision 4\n.*may be wrong too:\n {2}"config"\n/);
+    expect(await member.values()).toEqual({ ...ALL, config: text("old") });
     expect((await member.accept("--from", intact, "--force")).err).toContain("another history");
     renameSync(/kept in (.*)\.\n/.exec(out)![1]!, member.path("damaged"));
     member.resetTo("damaged");
     expect((await member.accept("--from", intact)).out).toContain("Nothing is given up");
     expect(await member.values()).toEqual(ALL);
+  });
+
+  test("a snapshot and the WAL replace the cut or missing files of a killed member", async () => {
+    const member = await seeded(engine);
+    await member.with(async (client) => {
+      await member.saveSnapshot(client, "own.db");
+      await client.kv.put("late", "");
+      // A hash waits for the engine's commit, which is then in the engine's own log.
+      await client.maintenance.hashKv(0);
+      member.copyTo("killed");
+    });
+    const store = storeOf(member.dataDir);
+    const halve = (file: string) => truncateSync(file, statSync(file).size >> 1);
+    for (const damage of [halve, rmSync]) {
+      member.resetTo("killed");
+      const files = readdirSync(store).filter((name) => /\.(mdb|ldb|sqlite)$/.test(name));
+      for (const name of files) damage(join(store, name));
+      const { out, err } = await member.accept("--from", member.path("own.db"));
+      expect(out + err).toContain("Nothing is given up");
+      expect(await member.values()).toEqual({ ...ALL, late: "" });
+    }
   });
 
   test("stores that are each damaged elsewhere make a whole one, in the same history", async () => {
@@ -102,7 +123,7 @@ describe.each(ENGINES)("with %s", (engine) => {
 test("an engine module is read around its damage", async () => {
   const member = await seeded(resolve("examples/sqlite-engine.mjs"));
   flipValue(member.dataDir, mark("old"));
-  expect(await member.accept()).toMatchObject({ code: 0, err: "" });
+  expect(await member.accept("--force")).toMatchObject({ code: 0, err: "" });
   expect(await member.values()).toEqual(ALL);
 });
 
@@ -118,15 +139,6 @@ test("a lost revision of an unknown key is listed, and needs --force", async () 
   expect(await member.values()).toEqual({ ...ALL, config: text("old") });
 });
 
-test("a damaged record is not believed if the bad byte is in its key", async () => {
-  const member = await seeded();
-  await member.with(({ kv }) => kv.put("the key", "1").then(() => kv.put("the key", "2")));
-  // The key, and then its create revision, 6, and its mod revision, 7.
-  flipValue(member.dataDir, utf8("the key\x10\x06\x18\x07"));
-  const { code, out } = await member.accept();
-  expect({ code, listed: out.includes("  revision 7\n") }).toEqual({ code: 1, listed: true });
-});
-
 test("a complete WAL loses nothing", async () => {
   const member = new SoleMember("lmdb");
   await member.with(({ kv }) => kv.put("a", mark("a")));
@@ -135,18 +147,18 @@ test("a complete WAL loses nothing", async () => {
   expect(await member.values({ flags: { "auto-repair": false } })).toEqual({ a: ALL.a });
 });
 
-test("writes that are only in the WAL survive, also one that compares a lost record", async () => {
+test("writes that are only in the WAL keep their revisions, also after a lost one", async () => {
   const member = await seeded();
   await onlyInWal(member, async ({ kv }) => {
-    const update = (key: string, revision: number) =>
-      kv.txn({ compare: [compare.modRevision(key, "=", revision)], success: [op.put(key, "!")] });
-    await update("z", 5);
     await kv.put("late", "");
-    await update("late", 7);
+    await kv.txn({
+      compare: [compare.modRevision("late", "=", 6)],
+      success: [op.put("late", "!")],
+    });
   });
-  for (const name of ["new", "z"]) flipValue(member.dataDir, mark(name));
-  expect((await member.accept()).out).toMatch(/is lost:\n {2}"config" \(revision 4\)\nEntries/);
-  expect(await member.values()).toEqual({ a: ALL.a, z: "!", late: "!" });
+  flipValue(member.dataDir, mark("z"));
+  expect((await member.accept("--force")).out).toContain("may now have another outcome");
+  expect(await member.values()).toEqual({ a: ALL.a, config: ALL.config, late: "!" });
 });
 
 test("a WAL that is kept elsewhere must be named, and is replaced there", async () => {
@@ -234,6 +246,45 @@ describe("authentication", () => {
     const password = /the password (\w+)/.exec((await member.accept("--force")).out)![1]!;
     await expect(member.values()).rejects.toThrow("user name is empty");
     expect(await member.values({ auth: { ...ROOT, password } })).toEqual(ALL);
+  });
+
+  /** Loses the WAL, and with it whatever followed the store's last commit. */
+  function acceptWithoutWal(member: SoleMember) {
+    const walDir = join(member.dataDir, "member", "wal");
+    rmSync(walDir, { recursive: true });
+    return member.accept("--force", "--wal-dir", walDir);
+  }
+
+  test("keeps only root if a revocation may be lost, and says how to add the others", async () => {
+    const member = await withAuthentication();
+    const signedIn = { auth: ROOT };
+    await member.with(async ({ auth }) => {
+      await auth.roleAdd("app");
+      await auth.roleGrantPermission("app", { access: "read", key: "a b/", prefix: true });
+      await auth.userAdd("leaver", "secret");
+      await auth.userGrantRole("leaver", "app");
+    }, signedIn);
+    const before = member.copyTo("before");
+    await member.with(({ auth }) => auth.userDelete("leaver"), signedIn);
+    rollBackStore(member.dataDir, storeOf(before));
+    const { out } = await acceptWithoutWal(member);
+    expect(out).toContain(`access that was revoked:
+  kvorumctl role add app
+  kvorumctl role grant-permission --prefix app read 'a b/'
+  kvorumctl user add leaver
+  kvorumctl user grant-role leaver app
+`);
+    await expect(member.values(signedIn)).rejects.toThrow("authentication failed");
+    const auth = { ...ROOT, password: /the password (\w+)/.exec(out)![1]! };
+    const lists = ({ auth }: Client) => Promise.all([auth.userList(), auth.roleList()]);
+    expect(await member.with(lists, { auth })).toMatchObject([{ users: ["root"] }, { roles: [] }]);
+  });
+
+  test("stays off in a cluster that never had it, whatever is lost", async () => {
+    const member = await seeded();
+    flipValue(member.dataDir, utf8("authRevision"));
+    expect((await acceptWithoutWal(member)).out).toContain("Authentication is off");
+    expect(await member.values()).toEqual(ALL);
   });
 });
 

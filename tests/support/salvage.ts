@@ -29,9 +29,9 @@ export class SoleMember {
     return join(this.#root, name);
   }
 
-  /** Starts the member for the time of `work`. */
+  /** Starts the member for the time of `work`, which may sign in as further users. */
   async with<Result>(
-    work: (client: Client) => Promise<Result>,
+    work: (client: Client, signIn: (auth: StartOptions["auth"]) => Client) => Promise<Result>,
     { flags, auth }: StartOptions = {},
   ): Promise<Result> {
     this.log = "";
@@ -43,11 +43,15 @@ export class SoleMember {
       },
       flags: { "bcrypt-cost": 4, ...flags },
     });
-    const client = new Client({ endpoints: [...server.endpoints], ...(auth && { auth }) });
+    const clients: Client[] = [];
+    const signIn = (auth: StartOptions["auth"]) => {
+      clients.push(new Client({ endpoints: [...server.endpoints], ...(auth && { auth }) }));
+      return clients.at(-1)!;
+    };
     try {
-      return await work(client);
+      return await work(signIn(auth), signIn);
     } finally {
-      await client.close();
+      for (const client of clients) await client.close();
       await server.stop();
     }
   }

@@ -55,6 +55,7 @@ export const GUARD = [
   "packages/server/src/data-dir/snapshot/etcdutl.test.ts",
   "tests/cluster/kube-apiserver.test.ts",
   "tests/cluster/uncommitted-tail.test.ts",
+  "tests/e2e/accept-property.test.ts",
   "tests/e2e/accept.test.ts",
   "tests/e2e/from-etcd.test.ts",
   "tests/e2e/s3-target.test.ts",

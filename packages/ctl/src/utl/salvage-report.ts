@@ -2,6 +2,7 @@
 import type { Bucket } from "@kvorum/backends";
 import { goQuote, hexId } from "@kvorum/base";
 import type { Losses, Origins, RevisionRange, SalvageReport } from "@kvorum/server/salvage";
+import { authCommands } from "./auth-commands.js";
 
 /** What a salvage has found, and what it is about to do. */
 export function describeSalvage(
@@ -19,15 +20,18 @@ export function describeSalvage(
     ];
   }
   const { losses, otherMembers } = report;
-  const { log, revision } = losses;
+  const { unknown, buckets, log, authentication, revision } = losses;
   return [
     ...describeOrigins(report),
     ...describeRevisions(losses),
     ...describeBuckets(losses),
     ...describeLog(losses),
-    ...describeAuthentication(losses, { showsPassword }),
+    ...describeAuthentication(authentication, { showsPassword }),
     ...(log.count > 0
       ? [`Entries of the WAL that are applied to what is left: ${log.count}.`]
+      : []),
+    ...(log.count > 0 && (unknown.length > 0 || buckets.length > 0)
+      ? ["One that depends on a lost record, as by a comparison, may now have another outcome."]
       : []),
     `A new history begins at revision ${revision}, and all earlier revisions are compacted.`,
     ...(otherMembers > 0
@@ -39,11 +43,12 @@ export function describeSalvage(
 /** Why the operator must decide; empty if the loss is known in full. */
 export function reasonsForForce(report: SalvageReport): string[] {
   if (report.kind !== "loss") return [];
-  const { unknown, buckets, log } = report.losses;
+  const { unknown, buckets, log, authentication } = report.losses;
   return [
     unknown.length > 0 && "the keys of some lost revisions are unknown",
     buckets.length > 0 && "records other than revisions are lost",
     (log.gap ?? log.damage) !== undefined && "entries of the WAL are or may be lost",
+    authentication.removed !== undefined && "all users and roles but root would be removed",
     report.otherMembers > 0 && "the cluster has other members, which may still have the data",
   ].filter((reason) => reason !== false);
 }
@@ -65,18 +70,15 @@ function describeOrigins({ replacement, taken }: Origins): string[] {
   ];
 }
 
-function describeRevisions({ superseded, dropped, unknown }: Losses): string[] {
-  const lines =
-    superseded > 0 ? [`Lost revisions that a newer one has superseded: ${superseded}.`] : [];
-  if (dropped.length > 0)
-    lines.push("These keys are dropped, since their newest revision is lost:");
-  for (const { key, revision } of dropped) lines.push(`  ${goQuote(key)} (revision ${revision})`);
-  if (unknown.length === 0) return lines;
+function describeRevisions({ superseded, unknown, hints }: Losses): string[] {
+  if (superseded > 0) return [`Lost revisions that a newer one has superseded: ${superseded}.`];
+  if (unknown.length === 0) return [];
   return [
-    ...lines,
     "Records of unknown keys are lost. Such a key is missing, has an older value, or is back after",
     "its deletion. They were in:",
     ...unknown.map((range) => `  ${describeRange(range)}`),
+    ...(hints.length > 0 ? ["Damaged records have these names, which may be wrong too:"] : []),
+    ...hints.map((key) => `  ${goQuote(key)}`),
   ];
 }
 
@@ -96,7 +98,8 @@ function describeBuckets({ buckets, leases }: Losses): string[] {
   const lines = buckets.map(({ bucket, keys }) => {
     const content = CONTENTS[bucket] ?? "the member's own state";
     const names = keys.map((key) => goQuote(key)).join(", ");
-    return `Records of bucket "${bucket}" (${content}) are lost or outdated${names && `: ${names}`}.`;
+    const hint = names && `, perhaps ${names}`;
+    return `Records of bucket "${bucket}" (${content}) are lost or outdated${hint}.`;
   });
   if (leases.ids.length === 0) return lines;
   const ids = leases.ids.map((id) => hexId(BigInt.asUintN(64, id))).join(", ");
@@ -110,12 +113,29 @@ function describeLog({ log: { gap, damage } }: Losses): string[] {
   ].filter((line) => line !== undefined);
 }
 
+const SETTINGS = {
+  known: [],
+  assumed: ["Authentication may have been on, so it is on."],
+  unproven: ["Authentication is off, since nothing that is left shows that it was on."],
+};
+
 function describeAuthentication(
-  { isAuthenticationAssumed, rootPassword }: Losses,
+  { setting, removed }: Losses["authentication"],
   { showsPassword }: { readonly showsPassword: boolean },
 ): string[] {
-  const lines = isAuthenticationAssumed ? ["Authentication may have been on, so it is on."] : [];
-  if (rootPassword === undefined) return lines;
-  const password = showsPassword ? `the password ${rootPassword}` : "a new password";
-  return [...lines, `The user root is lost, and is created again with ${password}`];
+  if (removed === undefined) return SETTINGS[setting];
+  const password = showsPassword ? `the password ${removed.rootPassword}` : "a new password";
+  const commands = authCommands(removed);
+  return [
+    ...SETTINGS[setting],
+    "Nothing proves that the users and roles are whole and current, so all but root are removed.",
+    `Old tokens are invalid, and the user root gets ${password}`,
+    ...(commands.length > 0 ? RECREATE : []),
+    ...commands.map((command) => `  ${command}`),
+  ];
 }
+
+const RECREATE = [
+  "As root, these commands create what could be read of them again, and ask for new passwords.",
+  "Check each one first. They may be incomplete, and may include access that was revoked:",
+];

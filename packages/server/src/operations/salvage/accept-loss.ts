@@ -26,7 +26,7 @@ export async function acceptLoss(
   member: Salvage,
   store: CompletedStore,
 ): Promise<string | undefined> {
-  const { wal, own, dataDir, clock, approve } = member;
+  const { wal, own, stores, dataDir, clock, approve } = member;
   const { base, taken } = store;
   const log = await readSalvageLog(member, { wal, position: base.position });
   if (log.gap !== undefined && (await hasReceived(member, log.gap.last))) {
@@ -44,7 +44,9 @@ export async function acceptLoss(
   // interrupted. The two numbers only keep it apart from the store in use.
   const newStore = receivedName(1, inUse === receivedName(1, 0xe2) ? 0xe3 : 0xe2);
   const replacement = base === own ? undefined : base.name;
-  const evidence = await withNewHistory(member, { store, log, cluster }, async (losses, view) => {
+  const wholeLog = await readSalvageLog(member, { wal, position: { index: 0, term: 0 } });
+  const parts = { store, stores, log, wholeLog, otherMembers, clock, cluster };
+  const evidence = await withNewHistory(member, parts, async (losses, view) => {
     if (!approve({ kind: "loss", replacement, taken, losses, otherMembers })) return undefined;
     const begun = await beginRepair(member, { error: SALVAGE_REASON, timeMs: clock.wallMs() });
     const open = (directory: string) => storeFrom(view, { ...member, directory });

@@ -12,6 +12,8 @@ export interface CompletedRevisions {
   readonly isWhole: boolean;
   /** How many records are still missing according to the digest; undefined without a digest. */
   readonly missingRevisions: number | undefined;
+  /** Whether the digest proves that exactly the revisions of the damaged records are missing. */
+  readonly isDamageKnown: boolean;
   /** For each record that was taken, the store that it came from. */
   readonly givers: readonly Survey[];
   /**
@@ -41,9 +43,10 @@ export async function completeRevisions(
 ): Promise<CompletedRevisions> {
   const tallies = new Map([base, ...others].map((store) => [store, new Tally(store)]));
   const own = tallies.get(base)!;
-  const { later, compacted } = await collectOffers(tallies);
+  const { offers, superseded } = await collectOffers(tallies);
+  const isDamageKnown = own.isDamageKnown();
   const isSure = (offer: Offer): boolean => {
-    if (own.damaged.has(offer.id)) return true;
+    if (isDamageKnown) return own.damaged.has(offer.id);
     const giver = tallies.get(offer.giver)!;
     // The base may have compacted this record away, and a compaction leaves no trace of a deleted
     // key. So the record is safe only from a complete store that has all deletions up to there.
@@ -53,8 +56,9 @@ export async function completeRevisions(
     const isEarlier = (offer.giver.position?.index ?? Infinity) <= (base.position?.index ?? 0);
     return isEarlier || offer.main <= own.lastMain;
   };
-  const sure = [...later, ...compacted].filter(isSure);
-  const likely = [...sure, ...compacted.filter((offer) => offer.isInGap && !isSure(offer))];
+  const sure = (isDamageKnown ? [...offers, ...superseded] : offers).filter(isSure);
+  const isLikely = (offer: Offer) => offer.isInGap && offer.main <= base.compactRevision;
+  const likely = [...new Set([...sure, ...offers.filter(isLikely), ...superseded])];
   const isGuessProven = base.digest !== undefined && own.isWhole(likely);
   const taken = own.isWhole() ? [] : isGuessProven ? likely : sure;
   const expected = own.digestWith(taken);
@@ -73,14 +77,14 @@ export async function completeRevisions(
     throw new StorageError("IO", `${what}. Copy it to a sound disk, and salvage the copy`);
   }
   const missingRevisions = base.digest && base.digest.count("key") - expected.count("key");
-  return { isWhole: own.isWhole(taken), missingRevisions, givers, revisions };
+  return { isWhole: own.isWhole(taken), missingRevisions, isDamageKnown, givers, revisions };
 }
 
 /**
  * Reads all stores once, and collects the records that the base lacks.
  * @param tallies one for each store, with the base's first
- * @returns `later`, the offers after the base's compaction or for a corrupt record, and
- *   `compacted`, the earlier ones that the compaction would have kept
+ * @returns `offers`, those after the base's compaction and the earlier ones that it would have
+ *   kept; and `superseded`, the others that have the key of a damaged record
  */
 async function collectOffers(tallies: ReadonlyMap<Survey, Tally>) {
   const stores = [...tallies.keys()];
@@ -88,6 +92,7 @@ async function collectOffers(tallies: ReadonlyMap<Survey, Tally>) {
   const own = tallies.get(base)!;
   const reader = new KeyValueReader();
   const later: Offer[] = [];
+  const named: Offer[] = [];
   const newest = new Map<string, Offer>();
   let isInGap = false;
   const onRead = (store: Survey, remnant: Remnant) => tallies.get(store)!.add(remnant);
@@ -101,10 +106,12 @@ async function collectOffers(tallies: ReadonlyMap<Survey, Tally>) {
     if (giver === base) continue;
     const [id, sub, bytes] = [bytesToLatin1(key), revisionKeySub(key), key.length + value.length];
     const offer = { id, main, sub, bytes, giver, isInGap };
-    if (name === undefined || own.damaged.has(id)) later.push(offer);
+    if (own.damaged.has(id)) named.push(offer);
+    if (name === undefined) later.push(offer);
     else if (!isTombstoneKey(key) || main === base.compactRevision) newest.set(name, offer);
   }
-  return { later, compacted: [...newest.values()] };
+  const offers = new Set([...later, ...newest.values()]);
+  return { offers: [...offers], superseded: named.filter((offer) => !offers.has(offer)) };
 }
 
 /** Sums up the revisions that were read from one store. */
@@ -114,6 +121,7 @@ class Tally {
   lastMain = 1;
   readonly #store: Survey;
   readonly #found = new StoreDigest();
+  readonly #withDamaged = new StoreDigest();
   #hasGap = false;
   /** The last main revision that was read. Unlike `lastMain`, it also counts corrupt records. */
   #seenMain = 1;
@@ -130,11 +138,18 @@ class Tally {
     const main = revisionKeyMain(remnant.key);
     this.#hasGap ||= main > Math.max(this.#seenMain, this.#store.compactRevision) + 1;
     this.#seenMain = main;
+    this.#withDamaged.add("key", remnant.key, remnant.value);
     if (remnant.kind === "damaged") this.damaged.add(bytesToLatin1(remnant.key));
     else {
       this.#found.add("key", remnant.key, remnant.value);
       this.lastMain = main;
     }
+  }
+
+  /** The digest covers each revision's key and size, so it can confirm those of damaged records. */
+  isDamageKnown(): boolean {
+    const { digest } = this.#store;
+    return digest !== undefined && digest.differenceOf(this.#withDamaged, "key") === undefined;
   }
 
   digestWith(offers: readonly Offer[]): StoreDigest {

@@ -7,7 +7,9 @@ import { type CompletedRevisions, completeRevisions } from "./complete-revisions
 import type { Content } from "./content.js";
 import type { Records, Survey } from "./survey.js";
 
-export interface CompletedStore extends Content, Pick<CompletedRevisions, "missingRevisions"> {
+export interface CompletedStore
+  extends Content,
+    Pick<CompletedRevisions, "missingRevisions" | "isDamageKnown"> {
   readonly base: Survey;
   /** The buckets that may still differ from what the store had. */
   readonly incomplete: readonly Bucket[];

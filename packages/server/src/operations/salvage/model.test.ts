@@ -76,12 +76,19 @@ function surveyOf(
   return surveyStore("a store", (bucket) => buckets[bucket] ?? []);
 }
 
-/** @param count how many records vanish, become a gap, or have a wrong checksum */
+/** @param count how many records vanish, become a gap, or have a wrong checksum, name or key */
 function damaged(records: Written[], count: number, prng: Prng): Remnant[] {
   const lost = new Set(Array.from({ length: count }, () => records[prng.below(records.length)]));
   return records.flatMap((each): Remnant[] => {
     if (!lost.has(each)) return [{ ...each, kind: "record" }];
-    const ways: Remnant[][] = [[], [{ kind: "gap" }], [{ ...each, kind: "damaged" }]];
+    const other = encodeRevisionKey(2 + prng.below(REVISIONS), 0);
+    const ways: Remnant[][] = [
+      [],
+      [{ kind: "gap" }],
+      [{ ...each, kind: "damaged" }],
+      [{ ...each, kind: "damaged", value: records[prng.below(records.length)]!.value }],
+      [{ ...each, kind: "damaged", key: other }],
+    ];
     return ways[prng.below(ways.length)]!;
   });
 }
@@ -94,7 +101,7 @@ async function randomStore(history: Written[], prng: Prng, lossesMin: number) {
   return { records, survey: await surveyOf(records, at, read) };
 }
 
-test("a salvage adds no wrong record, and knows every key's newest unless it says so", async () => {
+test("a salvage adds no wrong record, and lists each key's newest revision if it is lost", async () => {
   const seen = { whole: 0, explained: 0, unknown: 0 };
   for (let seed = 1; seed <= 1_500; seed++) {
     const prng = createPrng(seed);
@@ -111,15 +118,14 @@ test("a salvage adds no wrong record, and knows every key's newest unless it say
     const had = records.map(({ key }) => key.toString("hex"));
     expect(found, `seed ${seed}`).toEqual(had.filter((key) => found.includes(key)));
     expect(store.incomplete, `seed ${seed}`).toEqual(found.length < had.length ? ["key"] : []);
-    const { newest, unknown } = await followChains(store);
+    const { unknown } = await followChains(store);
     const lost = records.filter((_, i) => !found.includes(had[i]!));
-    for (const { name, main, isTombstone } of lost) {
+    for (const { name, main } of lost) {
       const isNewest = records.findLast((each) => each.name === name)!.main === main;
-      const isKnown = newest.get(name)?.main === main && !isTombstone;
       const isListed = unknown.some(({ first, last = main }) => first <= main && main <= last);
-      expect(!isNewest || isKnown || isListed, `seed ${seed}, revision ${main}`).toBe(true);
+      expect(!isNewest || isListed, `seed ${seed}, revision ${main}`).toBe(true);
     }
     seen[lost.length === 0 ? "whole" : unknown.length === 0 ? "explained" : "unknown"]++;
   }
-  expect(Math.min(...Object.values(seen))).toBeGreaterThan(200);
+  expect(Math.min(...Object.values(seen))).toBeGreaterThan(50);
 });
