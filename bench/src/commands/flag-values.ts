@@ -2,6 +2,7 @@ import { readFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { BackendError, ENGINE_NAMES, isEngineName, shownBackend } from "@kvorum/backends";
 import { BenchError } from "../bench-error.js";
+import type { SettingPosition } from "../compare/run-record.js";
 import { findEtcds, kvorumTarget, type Target } from "../compare/target.js";
 import { checkLoadOptions, DEFAULT_LOAD, type LoadOptions } from "../load/load-options.js";
 import type { Flags } from "./flags.js";
@@ -15,7 +16,7 @@ export async function targetsOf(flags: Flags, keeps?: "persistent"): Promise<Tar
   const engines = flags["no-kvorum"] ? [] : (flags.engines?.split(",") ?? ENGINE_NAMES);
   const etcds = flags["no-etcd"] ? [] : await findEtcds(flags.etcd);
   const isNamed = flags.engines !== undefined;
-  const loaded = await Promise.all(engines.map(isNamed ? namedTarget : optionalTarget));
+  const loaded = await (isNamed ? namedTargets(engines) : Promise.all(engines.map(optionalTarget)));
   const all = loaded.filter((target) => target !== undefined);
   // An engine that was named is measured, whatever it keeps.
   const isWanted = (target: Target): boolean =>
@@ -44,21 +45,54 @@ export async function optionalTarget(engine: string): Promise<Target | undefined
   }
 }
 
-async function namedTarget(engine: string, i: number, all: readonly string[]): Promise<Target> {
-  try {
-    return await kvorumTarget(engine);
-  } catch (cause) {
-    if (!(cause instanceof BackendError)) throw cause;
-    const followsSettings = all
-      .slice(0, i)
-      .some((earlier) => shownBackend(earlier) !== earlier || /\s--/.test(earlier));
-    if (followsSettings && !isEngineName(engine.split(/[?\s]/)[0]!) && !/^\.{0,2}\//.test(engine)) {
-      // It may be the rest of a password, so it is not quoted.
-      const remedy = "If it belongs to the setting before it, write that comma as %2C";
-      throw new BenchError("USAGE", `--engines: entry ${i + 1} is no storage engine. ${remedy}`);
+/**
+ * The entries of `--engines`. One that is no engine is another value of the setting before it, as in
+ * "leveldb?block=4KiB,64KiB", and each value gets a target.
+ */
+async function namedTargets(entries: readonly string[]): Promise<Target[]> {
+  const targets: Target[] = [];
+  let contender = "";
+  for (const [i, entry] of entries.entries()) {
+    try {
+      targets.push(await kvorumTarget(entry));
+      contender = entry;
+    } catch (cause) {
+      if (!(cause instanceof BackendError)) throw cause;
+      const isEngine = isEngineName(entry.split(/[?\s]/)[0]!) || /^\.{0,2}\//.test(entry);
+      const point = isEngine ? undefined : sweptSetting(targets.at(-1), entry);
+      if (point === undefined) {
+        const followsSettings = entries
+          .slice(0, i)
+          .some((earlier) => shownBackend(earlier) !== earlier || /\s--/.test(earlier));
+        if (isEngine || !followsSettings) throw unusable(cause);
+        // It may be the rest of a password, so it is not quoted.
+        const remedy = "If it belongs to the setting before it, write that comma as %2C";
+        throw new BenchError("USAGE", `--engines: entry ${i + 1} is no storage engine. ${remedy}`);
+      }
+      targets.push({ ...targets.pop()!, point });
+      const next = await kvorumTarget(contender.replace(/[^=\s]*$/, entry)).catch((error) => {
+        throw error instanceof BackendError ? unusable(error) : error;
+      });
+      targets.push({ ...next, point: { ...point, value: entry } });
     }
-    throw new BenchError("USAGE", cause.message.replace(/^--backend/, "--engines"), { cause });
   }
+  return targets;
+}
+
+/**
+ * The last setting of a target, if `value` can be another value of it. A secret is hidden in the
+ * name, and so is none. A server flag may itself take a list, so only numbers sweep it.
+ */
+function sweptSetting(target: Target | undefined, value: string): SettingPosition | undefined {
+  const match = /^(.*[?& ]([\w-]+))=([\w.]+)$/.exec(target?.name ?? "");
+  if (match === null || !/^[\w.]+$/.test(value)) return undefined;
+  const [, curve = "", axis = "", own = ""] = match;
+  const isNumeric = /^\d/.test(own) && /^\d/.test(value);
+  return axis.startsWith("--") && !isNumeric ? undefined : { axis, value: own, curve };
+}
+
+function unusable(cause: BackendError): BenchError {
+  return new BenchError("USAGE", cause.message.replace(/^--backend/, "--engines"), { cause });
 }
 
 /** A load that knows no endpoints yet. */

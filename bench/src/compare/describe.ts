@@ -63,6 +63,7 @@ export function describeTargets({ options, commandLines }: Session): Promise<Rep
       name: target.name,
       isReference: target.isReference,
       backend: target.backend && (target.redact?.(target.backend) ?? target.backend),
+      point: target.point,
       version: await versionOf(target),
       commandLines: [...(commandLines.get(target.name)?.values() ?? [])].map((line) =>
         redacted(options, line),

@@ -59,6 +59,17 @@ export interface ReportedTarget {
   readonly backend?: string | undefined;
   /** How it was started, one line for each number of members. */
   readonly commandLines?: readonly string[];
+  readonly point?: SettingPosition | undefined;
+}
+
+/** A server as one point of a sweep over an engine's setting. */
+export interface SettingPosition {
+  /** The setting: "block", or "--cache-bytes". */
+  readonly axis: string;
+  /** As it was typed: "4KiB". */
+  readonly value: string;
+  /** Points of one curve share it: the server's name without the value. */
+  readonly curve: string;
 }
 
 export function isEtcd({ name }: Pick<ReportedTarget, "name">): boolean {

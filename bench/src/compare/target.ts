@@ -5,6 +5,7 @@ import { fileURLToPath } from "node:url";
 import { promisify } from "node:util";
 import { isEngineName, loadEngine, redactorOf, shownBackend } from "@kvorum/backends";
 import { BenchError } from "../bench-error.js";
+import type { SettingPosition } from "./run-record.js";
 import { shownSetting, splitContender } from "./server-settings.js";
 
 /** A server that a comparison starts: what to run, and what it is called in the report. */
@@ -35,6 +36,7 @@ export interface Target {
   readonly utility: { readonly command: string; readonly args: readonly string[] };
   /** Behind them. */
   readonly restoreArgs: readonly string[];
+  readonly point?: SettingPosition;
 }
 
 const KVORUM = fileURLToPath(new URL("../../../packages/server/bin/kvorum.js", import.meta.url));
