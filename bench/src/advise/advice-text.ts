@@ -66,14 +66,14 @@ function why(advice: Advice): string {
   const base = shortName(baseline!.name);
   if (choice !== baseline) {
     const gains = rowsWhere(advice, baseline!.name, "worse");
-    const where = gains === "" ? "" : ` It is clearly ahead in ${gains}.`;
+    const where = gains === "" ? "" : ` It clearly beats ${base} in ${gains}.`;
     return `Its ${score} against ${base} is ${formatFinding(scores.get(choice!.name)!)}.${where}`;
   }
   if ([...scores.values()].every(({ interval }) => interval === undefined)) {
     return `One round can't tell a difference from noise, and a tie goes to ${base}.`;
   }
   const level = [...scores].filter(([, { interval }]) => (interval?.high ?? 1) >= 1);
-  if (level.length === 0) return `Its ${score} is clearly the best.`;
+  if (level.length === 0) return `Its ${score} is clearly the best of the engines.`;
   const names = formatList(level.map(([name]) => shortName(name)));
   const rest = level.length < scores.size ? " The others are clearly behind." : "";
   return `The ${score} shows ${NO_CLEAR_DIFFERENCE} to ${names}, and a tie goes to ${base}.${rest}`;
@@ -99,7 +99,9 @@ function costs({ againstChoice, comparison }: Advice): string {
     if (best === undefined) return [];
     return [`${line.label} ${ownText(line)}, where ${shortName(best.target)} has ${best.text}`];
   });
-  return lost.length === 0 ? "No engine is clearly better in any row." : `${lost.join("; ")}.`;
+  return lost.length === 0
+    ? "No other engine is clearly better in any row."
+    : `${lost.join("; ")}.`;
 }
 
 function ownText({ cells }: FigureLine): string {

@@ -21,7 +21,7 @@ function runsOf(engine: string, profile: Profile, round: number, noise: number):
   return WORKLOADS.map((workload) => {
     const tally = new Tally(100);
     tally.measure(0, Number.POSITIVE_INFINITY);
-    tally.success(0, (5 * p99) / good);
+    for (let i = 0; i < 100; i++) tally.success(0, (5 * p99) / good);
     const count = 1000 * good * (rates[workload as keyof typeof rates] ?? 1);
     const figures = { tookMs: 500 / good, readyMs: 300 / good, readBytesPerGet: 4096 / good };
     return {
@@ -199,7 +199,7 @@ describe("the screen", () => {
   it("says which engine, why, at what cost, and with which flag", () => {
     const text = renderText(report, 100).replace(/\s+/g, " ");
     expect(text).toContain("Take: lmdb?values=zstd (indicative");
-    expect(text).toContain("clearly ahead in disk (24 MiB against 95 MiB)");
+    expect(text).toContain("clearly beats lmdb in disk (24 MiB against 95 MiB)");
     expect(text).toMatch(/Costs: engine reads 606\/s, where \w+ has /);
     expect(text).toContain("Flag: --backend 'lmdb?values=zstd'");
   });
@@ -243,6 +243,35 @@ describe("beside etcd", () => {
     expect(advice!.gain).toMatch(
       /gain nothing at your load \(.*\), and lose in memory \([^(]*\)\.$/,
     );
+  });
+
+  it("marks no engine in a row that etcd wins, and names every such row", () => {
+    const engines = { etcd: { all: 3 }, lmdb: { all: 2 }, leveldb: {} };
+    const report = withEtcd(engines);
+    const winners = adviceOf(report)[0]!.lines.flatMap(({ ranking }) => ranking.winners);
+    expect(new Set(winners)).toEqual(new Set(["etcd"]));
+    expect(adviceOf(report)[0]!.gain).toMatch(
+      /lose in .*lists.*compaction.*restart.*bytes written/,
+    );
+    const once = adviceOf(withEtcd(engines, 1))[0]!.lines;
+    expect(new Set(once.map(({ ranking }) => ranking.top))).toEqual(new Set(["etcd"]));
+  });
+
+  it("marks no engine whose median is behind etcd's, even if not clearly", () => {
+    const [advice] = adviceOf(withEtcd({ etcd: { all: 2.06 }, lmdb: { all: 2 }, leveldb: {} }));
+    const { level, winners } = advice!.lines[0]!.ranking;
+    expect([level, winners]).toEqual([["etcd", "kvorum lmdb"], ["etcd"]]);
+  });
+
+  it("neither shows nor scores a p99 of too few calls", () => {
+    const report = withEtcd({ etcd: {}, lmdb: {}, leveldb: { p99: 0.01 } });
+    const runs = report.runs.map(({ result, ...run }) => ({
+      ...run,
+      result: { ...result, latency: { ...result.latency, count: 99 } },
+    }));
+    expect(adviceOf(report)[0]!.choice!.name).toBe("kvorum leveldb");
+    expect(adviceOf({ ...report, runs })[0]!.choice!.name).toBe("kvorum lmdb");
+    expect(renderText({ ...report, runs }, 100)).toMatch(/p99 of writes( +too few calls){3}/);
   });
 
   it("tells a gain at the user's load from one at full speed", () => {

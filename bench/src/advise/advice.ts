@@ -54,9 +54,10 @@ function advise(report: Comparison, asked: Pick<Advice, "members" | "prefer">): 
   const scored = planned.filter(
     ({ needsDisk, weight }) => weight > 0 && (exceedsMemory || !needsDisk),
   );
-  const measures = scored.filter(
-    ({ workload, of }) => samplesOf(allRunsOf(report, workload), of).size > 0,
-  );
+  const measures = scored.filter(({ workload, of, isTooShort }) => {
+    const runs = allRunsOf(report, workload);
+    return samplesOf(runs, of).size > 0 && !runs.some((run) => isTooShort?.(run));
+  });
   const clean = report.targets.filter((one) => !isEtcd(one) && !hasFaults(report, one.name));
   const lacking = (some: readonly Measure[]) =>
     clean.filter((target) =>
@@ -114,11 +115,12 @@ function plannedOf({ options }: Comparison, members: number): Measure[] {
 
 function gainOf(report: Comparison, engine: string, rows: readonly Measure[]): string | undefined {
   const etcd = report.targets.find((one) => isEtcd(one) && !hasFaults(report, one.name))?.name;
-  // The sentence names only what counts most.
+  // Of the gains, the sentence names only what counts most.
   const others = rows.filter(
     (row) => !isSteady(row) && !row.needsDisk && (row.weight > 1 || row.serves === "memory"),
   );
-  return etcd && gainText(report, { engine, etcd }, { atLoad: rows.filter(isSteady), others });
+  const stakes = { atLoad: rows.filter(isSteady), others, all: rows };
+  return etcd && gainText(report, { engine, etcd }, stakes);
 }
 
 function isSteady({ workload }: Pick<Measure, "workload">): boolean {

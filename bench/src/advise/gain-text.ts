@@ -11,13 +11,15 @@ export interface Stakes {
   /** Measured at the report's steady rate. */
   readonly atLoad: readonly Figure[];
   readonly others: readonly Figure[];
+  /** Every row of the report, so that the sentence leaves out no loss. */
+  readonly all: readonly Figure[];
 }
 
 /** One sentence on what clearly changes with `engine` in place of `etcd`. */
 export function gainText(
   report: Comparison,
   { engine, etcd }: { readonly engine: string; readonly etcd: string },
-  { atLoad, others }: Stakes,
+  { atLoad, others, all }: Stakes,
 ): string {
   const change = `${shortName(engine)} in place of ${etcd}`;
   const rounds = roundsRun(report);
@@ -41,6 +43,6 @@ export function gainText(
     `As far as ${rounds} rounds can tell, with ${change} you would gain ` +
     `${inAny(where("better", atLoad))} at your load (${load}; --rate sets it), ` +
     `${further && `gain in ${further}, `}and lose ` +
-    `${inAny(where("worse", [...atLoad, ...others]))}.`
+    `${inAny(where("worse", all))}.`
   );
 }

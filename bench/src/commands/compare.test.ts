@@ -6,6 +6,8 @@ import { expect, it, onTestFinished, vi } from "vitest";
 import { settingsOf } from "../compare/settings.js";
 import { DEFAULT_LOAD } from "../load/load-options.js";
 import { readReport } from "../report/read-report.js";
+import { renderHtml } from "../report/render.js";
+import { REPORTS } from "../report/test-reports.js";
 import { targetsOf } from "./flag-values.js";
 import { interleaved } from "./interleaving.js";
 import { runCommand } from "./run-command.js";
@@ -111,6 +113,37 @@ it("writes a CPU profile for each contender", async () => {
     const profiles = readdirSync(folder).map((name) => readFileSync(join(folder, name), "utf8"));
     expect(profiles.join()).toContain('"callFrame"');
   }
+});
+
+it("sweeps an engine's last setting, or a server flag with numbers", async () => {
+  const engines =
+    "leveldb?cache=1MB&block=4KiB,64KiB,lmdb?values=plain,zstd,memory --cache-bytes 1,2";
+  const targets = await targetsOf({ engines, "no-etcd": true });
+  expect(targets.map(({ name, point }) => `${name}: ${point?.axis} ${point?.value}`)).toEqual([
+    "kvorum leveldb?cache=1MB&block=4KiB: block 4KiB",
+    "kvorum leveldb?cache=1MB&block=64KiB: block 64KiB",
+    "kvorum lmdb?values=plain: values plain",
+    "kvorum lmdb?values=zstd: values zstd",
+    "kvorum memory --cache-bytes=1: --cache-bytes 1",
+    "kvorum memory --cache-bytes=2: --cache-bytes 2",
+  ]);
+  const refused = (engines: string) => expect(targetsOf({ engines, "no-etcd": true })).rejects;
+  await refused("leveldb?block=4KiB,1").toThrow(/^--engines .*block/);
+  await refused("lmdb --cipher-suites=a,b").toThrow("%2C");
+  await refused(`${SLOW}?url=12345,67890`).toThrow(/^--engines: entry 2 [^\d]*%2C$/);
+});
+
+it("plots each figure over a swept setting", () => {
+  const { engines } = REPORTS;
+  const targets = engines.targets.map((target, i) => ({
+    ...target,
+    point: i === 0 ? undefined : { axis: "block", value: `${i}KiB`, curve: "leveldb?block" },
+  }));
+  const [, plots = ""] = /Sweep over block<\/h2>(.*?)<\/figure>/s.exec(
+    renderHtml({ ...engines, targets }),
+  )!;
+  expect(plots).toMatch(/lmdb.*leveldb\?block.*commits of one.*1KiB.*2KiB/s);
+  expect(plots.match(/<circle/g)).toHaveLength(4);
 });
 
 it("does not quote the rest of a setting that has a comma", async () => {

@@ -22,7 +22,7 @@ export async function readme({ flags }: CommandLine): Promise<number> {
     throw new BenchError("USAGE", `${file} has no marks ${BEGIN} and ${END}`);
   }
   if (flags.chart !== undefined) {
-    writeFileSync(flags.chart, renderChart(joinReports(reports)[0]!));
+    writeFileSync(flags.chart, renderChart(joinReports(reports)));
     console.log(`Written: ${flags.chart}`);
   }
   const table = renderMarkdown(reports);

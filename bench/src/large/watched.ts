@@ -1,4 +1,5 @@
 import { nodeClock } from "@kvorum/base/node";
+import { p99Of } from "../load/latency-histogram.js";
 import { type LoadResult, sumOfErrors } from "../load/load-result.js";
 import { type RpcClient, withClient } from "../workloads/rpc-client.js";
 import { changesOf, forCalls, runObjectLoad } from "./object-load.js";
@@ -32,6 +33,6 @@ async function runWatched(
     ...changes,
     ratePerSecond: changes.count / ((nodeClock.nowMs() - startMs) / 1000),
     errors: sumOfErrors(changes.errors, faults),
-    figures: { eventP99Us: watch.tally.latencies.summary().p99Us },
+    figures: { eventP99Us: p99Of(watch.tally.latencies.summary()) },
   };
 }

@@ -19,6 +19,14 @@ export interface LatencySummary {
   readonly maxUs: number;
 }
 
+/** With fewer samples, a percentile would only be the slowest of them under another name. */
+export const SAMPLES_MIN = { p99Us: 100, p999Us: 1000 } as const;
+
+/** NaN if there are too few samples for it. */
+export function p99Of({ count, p99Us }: LatencySummary): number {
+  return count < SAMPLES_MIN.p99Us ? Number.NaN : p99Us;
+}
+
 /** A point of a percentile curve: `fraction` of all took at most `latencyUs`. */
 export interface CurvePoint {
   readonly fraction: number;

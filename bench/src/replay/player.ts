@@ -2,6 +2,7 @@ import { etcdserverpb, mvccpb } from "@kvorum/api";
 import { nodeClock } from "@kvorum/base/node";
 import { BenchError } from "../bench-error.js";
 import { connectAll } from "../load/connect-all.js";
+import { p99Of } from "../load/latency-histogram.js";
 import { type LoadResult, resultOf } from "../load/load-result.js";
 import { readMetrics } from "../load/server-metrics.js";
 import { SLICE_MS, Tally } from "../load/tally.js";
@@ -105,7 +106,7 @@ export class Player {
         tally.skip(pausedMs);
       }
       const time = { seconds: (run.lastMs - startMs) / 1000, untilMs: run.lastMs };
-      const figures = { ...(reads.total > 0 && { readP99Us: reads.latencies.summary().p99Us }) };
+      const figures = { ...(reads.total > 0 && { readP99Us: p99Of(reads.latencies.summary()) }) };
       return { ...resultOf(tally, { ...time, unit: "writes", figures }), putBytes: run.putBytes };
     });
   }

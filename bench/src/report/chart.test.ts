@@ -15,7 +15,7 @@ it("draws a bar up to each ratio, with whiskers at its interval", () => {
       const ratePerSecond = run.target === report.targets[0]!.name ? 100 : 400;
       return { ...run, result: { ...run.result, ratePerSecond } };
     });
-  const svg = renderChart({ ...report, runs });
+  const svg = renderChart([{ ...report, runs }]);
   const numbers = (pattern: RegExp): number[] => pattern.exec(svg)!.slice(1).map(Number);
   const [zero = 0, width = 0] = numbers(/<rect class="s0" x="(\d+)" y="\d+" width="(\d+)"/);
   const [one = 0] = numbers(/class="one" d="M(\d+)/);
@@ -29,7 +29,7 @@ it("draws a bar up to each ratio, with whiskers at its interval", () => {
 it("refuses a report whose rates have no intervals, or were set by --rate", () => {
   const oneRound = { ...report, runs: report.runs.filter(({ round }) => round === 0) };
   for (const other of [oneRound, openLoop]) {
-    expect(() => renderChart(other)).toThrow("--chart needs a report of compare");
+    expect(() => renderChart([other])).toThrow("--chart needs a report of two servers");
   }
 });
 

@@ -4,6 +4,7 @@ import { isOpenLoop, referenceName, roundsRun } from "./conditions.js";
 import { type FigureCell, type FigureLine, figureLine } from "./figure-cells.js";
 import { escapeHtml, formatFinding, shortName } from "./format.js";
 import { COMPARE } from "./kinds/compare.js";
+import { REPLAY } from "./kinds/replay.js";
 import { kindOf } from "./kinds.js";
 import { type Axis, linearAxis } from "./page/axis.js";
 
@@ -27,33 +28,58 @@ text { font: 13px system-ui, sans-serif; fill: var(--ink); }
 `;
 const COLORS = 4;
 
+/** The panels, from the top: a real cluster's load says more than a synthetic one. */
+const KINDS = [REPLAY, COMPARE];
+
 /**
- * An SVG of each server's rates as multiples of the reference's, with their intervals.
- * @throws BenchError "USAGE" if the report has no such ratios
+ * An SVG of each server's figures as multiples of the reference's, with their intervals. The first
+ * report of each kind that has such ratios gets a panel.
+ * @throws BenchError "USAGE" if there is none
  */
-export function renderChart(report: Comparison): string {
-  const { charted = [] } = kindOf(report);
-  const lines = (isOpenLoop(report) ? [] : charted)
-    .map((figure) => figureLine(report, figure))
-    .filter(({ cells }) => cells.some(({ ratio }) => ratio?.interval !== undefined));
-  if (lines.length === 0) {
-    const workloads = COMPARE.charted!.map(({ workload }) => workload).join(", ");
-    const needs = `two servers, two rounds, no --rate, and one of the workloads ${workloads}`;
-    throw new BenchError("USAGE", `--chart needs a report of compare with ${needs}`);
+export function renderChart(reports: readonly Comparison[]): string {
+  const { width } = LAYOUT;
+  const [titles, shapes]: [string[], string[]] = [[], []];
+  let height = 0;
+  for (const kind of KINDS) {
+    const report = reports.find((one) => kindOf(one) === kind && linesOf(one).length > 0);
+    if (report === undefined) continue;
+    const drawn = panel(report);
+    titles.push(drawn.title);
+    shapes.push(`<g transform="translate(0 ${height})">`, ...drawn.shapes, "</g>");
+    height += drawn.height;
   }
-  const { width, top, row, gap, bottom } = LAYOUT;
-  const highs = lines.flatMap(({ cells }) => cells.map(({ ratio }) => ratio?.interval?.high ?? 1));
-  const axis = linearAxis(Math.max(...highs), "", (value) => `${Number(value.toFixed(2))}x`);
-  const groupHeight = Math.max(2, report.targets.length - 1) * row + gap;
-  const end = top + lines.length * groupHeight - gap;
-  const reference = shortName(referenceName(report) ?? "");
-  const title = `Requests a second, as multiples of ${reference}`;
-  const legend = `Whiskers are 95 % intervals from ${roundsRun(report)} rounds. The dashed line is ${reference}.`;
-  const size = `width="${width}" height="${end + bottom}" viewBox="0 0 ${width} ${end + bottom}"`;
+  if (height === 0) {
+    const workloads = COMPARE.chart!.figures.map(({ workload }) => workload).join(", ");
+    const needs = `of replay, or of compare without --rate and with one of the workloads ${workloads}`;
+    throw new BenchError("USAGE", `--chart needs a report of two servers and two rounds: ${needs}`);
+  }
+  const size = `width="${width}" height="${height}" viewBox="0 0 ${width} ${height}"`;
   return [
     `<svg xmlns="http://www.w3.org/2000/svg" ${size} role="img">`,
-    `<title>${escapeHtml(title)}</title><style>${STYLE}</style>`,
-    `<rect class="paper" x="0.5" y="0.5" width="${width - 1}" height="${end + bottom - 1}" rx="6"/>`,
+    `<title>${escapeHtml(titles.join(". "))}</title><style>${STYLE}</style>`,
+    `<rect class="paper" x="0.5" y="0.5" width="${width - 1}" height="${height - 1}" rx="6"/>`,
+    ...shapes,
+    "</svg>\n",
+  ].join("\n");
+}
+
+function linesOf(report: Comparison): FigureLine[] {
+  return (isOpenLoop(report) ? [] : kindOf(report).chart!.figures)
+    .map((figure) => figureLine(report, figure))
+    .filter(({ cells }) => cells.some(({ ratio }) => ratio?.interval !== undefined));
+}
+
+function panel(report: Comparison) {
+  const { top, row, gap, bottom } = LAYOUT;
+  const lines = linesOf(report);
+  const highs = lines.flatMap(({ cells }) => cells.map(({ ratio }) => ratio?.interval?.high ?? 1));
+  const axis = linearAxis(Math.max(...highs), "", (value) => `${Number(value.toFixed(2))}x`);
+  const groupHeight = Math.max(3, report.targets.length - 1) * row + gap;
+  const end = top + lines.length * groupHeight - gap;
+  const reference = shortName(referenceName(report) ?? "");
+  const title = `${kindOf(report).chart!.title}, as multiples of ${reference}`;
+  const legend = `Whiskers are 95 % intervals from ${roundsRun(report)} rounds. The dashed line is ${reference}.`;
+  const shapes = [
     text(title, { x: 16, y: 27, look: "head title" }),
     text(legend, { x: 16, y: 47, look: "dim" }),
     ...axis.ticks.flatMap(({ value, label }) => [
@@ -62,17 +88,22 @@ export function renderChart(report: Comparison): string {
     ]),
     ...lines.flatMap((line, i) => group(line, axis, top + i * groupHeight)),
     `<path class="one" d="M${xOf(axis, 1)} ${top - 4}V${end + 4}"/>`,
-    "</svg>\n",
-  ].join("\n");
+  ];
+  return { title, shapes, height: end + bottom };
 }
 
-/** A workload's name, the reference's rate under it, and a bar for each other server. */
-function group({ label, cells }: FigureLine, axis: Axis, top: number): string[] {
+/** A figure's name, with the reference's value under it, and a bar for each other server. */
+function group({ label, cells, isLessBetter }: FigureLine, axis: Axis, top: number): string[] {
   const reference = cells.find(({ isReference }) => isReference)!;
-  const rate = `${shortName(reference.target)}: ${reference.text}/s`;
+  const notes = [
+    `${shortName(reference.target)}: ${reference.text}`,
+    `${isLessBetter ? "less" : "more"} is better`,
+  ];
   return [
     text(label, { x: 16, y: top + 14, look: "head" }),
-    text(rate, { x: 16, y: top + 14 + LAYOUT.row, look: "dim" }),
+    ...notes.map((note, i) =>
+      text(note, { x: 16, y: top + 14 + (i + 1) * LAYOUT.row, look: "dim" }),
+    ),
     ...cells
       .filter((cell) => cell !== reference)
       .flatMap((cell, i) => bar(cell, axis, { y: top + i * LAYOUT.row, look: `s${i % COLORS}` })),

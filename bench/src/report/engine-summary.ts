@@ -59,7 +59,7 @@ function wins(lines: readonly FigureLine[], target: string): string {
   const won = lines.filter(
     ({ ranking }) => ranking.level.join() === target && ranking.winners.length > 0,
   );
-  return won.length === 0 ? "" : `Best engine in ${named(won.map(({ label }) => label))}.`;
+  return won.length === 0 ? "" : `Best in ${named(won.map(({ label }) => label))}.`;
 }
 
 function named(workloads: readonly string[]): string {

@@ -24,14 +24,14 @@ export interface FigureLine {
   readonly label: string;
   readonly isLessBetter: boolean;
   readonly cells: readonly FigureCell[];
-  /** Among the engines. */
+  /** Of all servers. It has no winner whose median is worse than that of an etcd. */
   readonly ranking: Ranking;
 }
 
 export interface FigureCell {
   readonly target: string;
   readonly isReference: boolean;
-  /** "-" or "not measured" where there is no value. */
+  /** "-", "not measured" or "too few calls" where there is no value. */
   readonly text: string;
   /** To the reference; undefined for the reference, and for figures that are ratios themselves. */
   readonly ratio: Ratio | undefined;
@@ -39,6 +39,7 @@ export interface FigureCell {
 }
 
 const NOT_MEASURED = "not measured";
+const TOO_FEW = "too few calls";
 
 /** Explains that text, if a cell has it; else "". */
 export function notMeasuredNote(lines: readonly FigureLine[]): string {
@@ -54,14 +55,16 @@ export function figureLine(comparison: Comparison, figure: Figure): FigureLine {
   const { targets } = comparison;
   const reference = targets.find(({ isReference }) => isReference)?.name;
   const samples = (target: string) => samplesOf(runsOf(comparison, workload, target), of);
+  const medianOf = (target: string) => median([...samples(target).values()]);
   // The report of an earlier release does not list the workload, and a failed target has no runs.
   const isListed = figure.needsDisk && comparison.workloads.some(({ name }) => name === workload);
-  const absent = (name: string) =>
-    isListed && !isEtcd({ name }) && comparison.runs.some(({ target }) => target === name)
-      ? NOT_MEASURED
-      : "-";
+  const absent = (name: string): string => {
+    if (runsOf(comparison, workload, name).some((run) => figure.isTooShort?.(run))) return TOO_FEW;
+    const hasRuns = comparison.runs.some(({ target }) => target === name);
+    return isListed && !isEtcd({ name }) && hasRuns ? NOT_MEASURED : "-";
+  };
   const cells = targets.map(({ name, isReference }) => {
-    const value = median([...samples(name).values()]);
+    const value = medianOf(name);
     const isHeld = !isReference && reference !== undefined && isShare !== true;
     const ratio = isHeld ? pairedRatio(samples(name), samples(reference)) : undefined;
     return {
@@ -72,10 +75,15 @@ export function figureLine(comparison: Comparison, figure: Figure): FigureLine {
       verdict: verdictOf(ratio, { isLessBetter }),
     };
   });
-  // The race is between engines: etcd is only their yardstick.
-  const engines = targets.filter((target) => !isEtcd(target) && isShare !== true);
-  const contenders = new Map(engines.map(({ name }) => [name, samples(name)]));
-  return { workload, label, isLessBetter, cells, ranking: rank(contenders, { isLessBetter }) };
+  const contenders = new Map((isShare ? [] : targets).map(({ name }) => [name, samples(name)]));
+  const ranking = rank(contenders, { isLessBetter });
+  const beatsEtcd = (name: string): boolean =>
+    !targets.filter(isEtcd).some((etcd) => {
+      const lead = medianOf(etcd.name) - medianOf(name);
+      return isLessBetter ? lead < 0 : lead > 0;
+    });
+  const winners = ranking.winners.filter(beatsEtcd);
+  return { workload, label, isLessBetter, cells, ranking: { ...ranking, winners } };
 }
 
 export function hasValues({ cells }: FigureLine): boolean {

@@ -39,6 +39,8 @@ describe.each(Object.entries(ALL))("a report of %s", (name, report) => {
   });
 });
 
-it("draws the chart of a comparison", async () => {
-  await expect(renderChart(REPORTS.compare)).toMatchFileSnapshot(`${TESTDATA}/golden/chart.txt`);
+it("draws the chart of a replay and a comparison", async () => {
+  await expect(renderChart([REPORTS.compare, REPORTS.replay])).toMatchFileSnapshot(
+    `${TESTDATA}/golden/chart.txt`,
+  );
 });

@@ -20,8 +20,8 @@ export interface Kind {
   readonly method?: Partial<Method>;
   /** Its servers and workloads may be measured in separate runs, which then make one report. */
   readonly isMeasuredInParts?: true;
-  /** The rows that `--chart` draws. */
-  readonly charted?: readonly Figure[];
+  /** Its panel in what `--chart` draws. */
+  readonly chart?: { readonly title: string; readonly figures: readonly Figure[] };
 }
 
 export interface Method {

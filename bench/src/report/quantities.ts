@@ -1,5 +1,5 @@
 import { isEmpty, type RunRecord } from "../compare/run-record.js";
-import type { LatencySummary } from "../load/latency-histogram.js";
+import { type LatencySummary, SAMPLES_MIN } from "../load/latency-histogram.js";
 import { formatBytes, formatLatency, formatNumber, formatRatio } from "./format.js";
 
 /** Something that a run measured: how to read it from the run, and how to show it. */
@@ -13,6 +13,8 @@ export interface Quantity {
   readonly isShare?: true;
   /** Some machines can't measure it. Its row then says so, where others are left out. */
   readonly needsDisk?: true;
+  /** Whether the run has samples, but too few for this percentile. */
+  readonly isTooShort?: (run: RunRecord) => boolean;
 }
 
 /** A function of the run, or the name of one of its further figures. */
@@ -34,10 +36,21 @@ export const perSecond = unit((rate) => `${formatNumber(rate)}/s`, { isLessBette
 export const percent = unit((share) => `${formatNumber(share * 100)} %`);
 export const times = unit(formatRatio, { isShare: true });
 
-function latency(name: keyof LatencySummary): Quantity {
-  return microseconds(({ result }) =>
-    result.latency.count === 0 ? undefined : result.latency[name],
-  );
+function latency(name: keyof LatencySummary, samplesMin = 1): Quantity {
+  return {
+    ...microseconds(({ result: { latency } }) =>
+      latency.count < samplesMin ? undefined : latency[name],
+    ),
+    isTooShort: ({ result: { latency } }) => latency.count > 0 && latency.count < samplesMin,
+  };
+}
+
+/** A further figure that `p99Of` has made. Its NaN is null in a saved report. */
+export function furtherP99(name: string): Quantity {
+  return {
+    ...microseconds(name),
+    isTooShort: ({ result: { figures } }) => name in figures && !Number.isFinite(figures[name]),
+  };
 }
 
 /** CPU time for each thing counted. It covers the warm-up, and so does the total. */
@@ -50,8 +63,8 @@ export const RATE = perSecond((run) => (isEmpty(run) ? undefined : run.result.ra
 export const BARE_RATE: Quantity = { ...RATE, format: formatNumber };
 export const TIME = microseconds((run) => run.result.seconds * 1e6);
 export const P50 = latency("p50Us");
-export const P99 = latency("p99Us");
-export const P999 = latency("p999Us");
+export const P99 = latency("p99Us", SAMPLES_MIN.p99Us);
+export const P999 = latency("p999Us", SAMPLES_MIN.p999Us);
 export const LONGEST = latency("maxUs");
 export const CPU = cpuEach((run) => run.cpuSeconds);
 export const GENERATOR_CPU = number((run) => run.generatorCpuSeconds);

@@ -379,7 +379,7 @@ describe("the report", () => {
     const text = renderText(roundsOf(rates), 100).replace(/\s+/g, " ");
     expect(text).toContain("Ratios are to etcd 3.4.23");
     expect(text).toMatch(
-      /kvorum a writes: 5.10x, [\d.-]+ In all: faster in put. Best engine in put. kvorum b/,
+      /kvorum a writes: 5.10x, [\d.-]+ In all: faster in put. Best in put. kvorum b/,
     );
     expect(renderHtml(roundsOf(rates)).match(/<td class="best">\d+/g)).toEqual([
       '<td class="best">51',

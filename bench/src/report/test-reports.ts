@@ -197,6 +197,16 @@ export const REPORTS = {
     ].flatMap((names) => names.split(" ")),
     figures: { "range-uncached": "cacheHitRatio", restart: "readyMs", compaction: "tookMs" },
   }),
+  replay: reportOf({
+    kind: "replay",
+    options: {
+      ...{ data: "A snapshot", rounds: 3, members: 3, transport: "TLS", steadyRate: 200 },
+      ...{ history: "its revisions", compactions: "two", traffic: "Some", coverage: "most" },
+    },
+    targets: SERVERS,
+    workloads: ["replay", "replay-steady"],
+    figures: { "replay-steady": "readP99Us" },
+  }),
   engines: reportOf({
     kind: "engines",
     options: { rounds: 3, keys: 50_000, valueBytes: 256, incompressibleShare: 1 },

@@ -18,6 +18,6 @@ it.each(readdirSync(RECORDED))("finds no winner between an engine and itself: %s
     ];
     expect(intervals).not.toEqual([]);
     expect(intervals.filter(([, unclear]) => unclear === undefined)).toEqual([]);
-    expect(text).not.toMatch(/Best engine|faster in|slower in|is ahead|class="(best|bad)|\* \d/);
+    expect(text).not.toMatch(/Best in|faster in|slower in|is ahead|class="(best|bad)|\* \d/);
   }
 });

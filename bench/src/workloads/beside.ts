@@ -1,5 +1,6 @@
 import { nodeClock } from "@kvorum/base/node";
 import { BenchError } from "../bench-error.js";
+import { p99Of } from "../load/latency-histogram.js";
 import type { LoadOptions } from "../load/load-options.js";
 import { type Band, type LoadResult, sumOfErrors } from "../load/load-result.js";
 import { type RpcClient, withClient } from "./rpc-client.js";
@@ -45,7 +46,6 @@ export function beside(
 export function comparedWith(normal: LoadResult, disturbed: LoadResult): LoadResult {
   const offsetMs = normal.seconds * 1000;
   const moved = disturbed.timeline.map((point) => ({ ...point, atMs: point.atMs + offsetMs }));
-  const { count, p99Us } = disturbed.latency;
   return {
     ...disturbed,
     timeline: [...normal.timeline, ...moved],
@@ -55,9 +55,9 @@ export function comparedWith(normal: LoadResult, disturbed: LoadResult): LoadRes
     errors: sumOfErrors(normal.errors, disturbed.errors),
     figures: {
       undisturbedPerSecond: normal.ratePerSecond,
-      undisturbedP99Us: normal.latency.p99Us,
+      undisturbedP99Us: p99Of(normal.latency),
       rateShare: disturbed.ratePerSecond / normal.ratePerSecond,
-      p99Ratio: count === 0 ? Number.NaN : p99Us / normal.latency.p99Us,
+      p99Ratio: p99Of(disturbed.latency) / p99Of(normal.latency),
       ...disturbed.figures,
     },
   };

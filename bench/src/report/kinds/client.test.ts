@@ -67,7 +67,7 @@ it("has a line for each figure that was measured, with those of the parts", () =
   expect(Object.fromEntries(lines)).toMatchObject({
     "update-watched: time": "2 s",
     "update-watched: rate": "1.5/s",
-    "update-watched: p99": "5 ms",
+    "update-watched: p99": "too few calls",
     // 0.6 s for three updates and three gets.
     "update-watched: CPU time per call": "100 ms",
     "update-watched: client: CPU time": "200 ms",

@@ -2,7 +2,7 @@ import { type Comparison, STEADY } from "../../compare/run-record.js";
 import { provenance, ratioNote } from "../conditions.js";
 import { formatWhole } from "../format.js";
 import { roundsText } from "../markdown.js";
-import { CPU, cpuEach, P50, P99, RATE, RSS, TIME } from "../quantities.js";
+import { CPU, cpuEach, P50, P99, type Quantity, RATE, RSS, TIME } from "../quantities.js";
 import { tableKind } from "./table-kind.js";
 
 /** The report of `kubernetes`, whose load etcd's Go client makes. */
@@ -46,7 +46,9 @@ function figures({ workloads, runs }: Comparison) {
   return workloads.flatMap(({ name, family }) => {
     const own = runs.filter((run) => run.workload === name);
     // A part of a run, such as its events, knows neither CPU time nor memory.
-    return ROWS.filter(({ of }) => own.length === 0 || own.some((run) => Number.isFinite(of(run))))
+    const isKnown = ({ of, isTooShort }: Quantity): boolean =>
+      own.length === 0 || own.some((run) => Number.isFinite(of(run)) || isTooShort?.(run));
+    return ROWS.filter(isKnown)
       .filter(({ id }) => family !== STEADY || (id !== "time" && id !== "rate"))
       .map((row) => ({ ...row, workload: name, label: `${name}: ${row.label}` }));
   });

@@ -6,9 +6,10 @@ import { formatPercent, formatWhole } from "../format.js";
 import type { Kind } from "../kind.js";
 import { behindText, markdownTable, roundsText } from "../markdown.js";
 import { glance } from "../page/glance.js";
+import { settingPlots } from "../page/setting-plots.js";
 import { sweepPlots } from "../page/sweep-plots.js";
 import { workloadSections } from "../page/workload-section.js";
-import { CPU, P50, P99, BARE_RATE as RATE, RSS } from "../quantities.js";
+import { CPU, P50, P99, RATE as PER_SECOND, BARE_RATE as RATE, RSS } from "../quantities.js";
 import { hitRatios } from "../summary.js";
 import { fullTable, renderTable } from "../table.js";
 import { wrap } from "../terminal.js";
@@ -39,13 +40,26 @@ export const COMPARE: Kind = {
         section(report, { opening, figures, above: at === 0 ? above : report }),
       );
   },
-  page: (report) => [...sweepPlots(report), glance(report), ...workloadSections(report)],
-  charted: figuresOf([
-    ["put", "put", RATE],
-    ["range", "cached read", RATE],
-    ["range-uncached", "engine read", RATE],
-    ["put-alone", "put, one client", RATE],
-  ]),
+  page(report) {
+    const figures = report.workloads.flatMap(({ name }) =>
+      figuresOf([
+        [name, `${name}: rate`, PER_SECOND],
+        [name, `${name}: p99`, P99],
+        [name, `${name}: server CPU each`, CPU],
+      ]),
+    );
+    const sweeps = [...sweepPlots(report), ...settingPlots(report, figures)];
+    return [...sweeps, glance(report), ...workloadSections(report)];
+  },
+  chart: {
+    title: "Synthetic loads",
+    figures: figuresOf([
+      ["put", "put", PER_SECOND],
+      ["range", "cached read", PER_SECOND],
+      ["range-uncached", "engine read", PER_SECOND],
+      ["put-alone", "put, one client", PER_SECOND],
+    ]),
+  },
 };
 
 const ONE_MEMBER = figuresOf([

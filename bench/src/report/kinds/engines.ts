@@ -8,6 +8,7 @@ import { markdownTable } from "../markdown.js";
 import { figureTable } from "../page/figure-table.js";
 import type { Part } from "../page/parts.js";
 import { legend } from "../page/series.js";
+import { settingPlots } from "../page/setting-plots.js";
 import { drawPlot, rateOverTime } from "../page/workload-plots.js";
 import * as q from "../quantities.js";
 import { summariesOf } from "../summary.js";
@@ -32,7 +33,16 @@ export const ENGINES: Kind = {
   page(report) {
     const table = figureTable(report, withDetails(linesOf(report)));
     const content = `<p>${escapeHtml(heading(report))}</p>${table}`;
-    return [{ heading: "Results", content }, ...steadyState(report)];
+    const figures = ROWS.map(([workload, label, detail, quantity]) => ({
+      workload,
+      label: `${label}, ${detail}`,
+      ...quantity,
+    }));
+    return [
+      { heading: "Results", content },
+      ...settingPlots(report, figures),
+      ...steadyState(report),
+    ];
   },
 };
 

@@ -37,7 +37,7 @@ const FIGURES = figuresOf([
   ["put-compacting", "put rate", q.perSecond("undisturbedPerSecond")],
   ["put-compacting", "put rate during compaction", q.RATE],
   ["put-compacting", "fraction of the undisturbed rate", q.RATE_SHARE],
-  ["put-defragmenting", "put p99 at a steady rate", q.microseconds("undisturbedP99Us")],
+  ["put-defragmenting", "put p99 at a steady rate", q.furtherP99("undisturbedP99Us")],
   ["put-defragmenting", "put p99 during defragmentation", q.P99],
   ["put-defragmenting", "times the p99 without", q.times("p99Ratio")],
   ["put-defragmenting", "longest put during defragmentation", q.LONGEST],

@@ -7,7 +7,7 @@ import { figureLine, figuresOf, hasValues } from "../figure-cells.js";
 import { figureScreen, withDetails } from "../figure-screen.js";
 import { formatNumber } from "../format.js";
 import type { Kind } from "../kind.js";
-import { markdownTable } from "../markdown.js";
+import { behindText, markdownTable, roundsText } from "../markdown.js";
 import { figureTable } from "../page/figure-table.js";
 import { workloadSections } from "../page/workload-section.js";
 import {
@@ -23,21 +23,41 @@ import { wrap } from "../terminal.js";
 export const REPLAY: Kind = {
   title: "Kvorum: a history replayed",
   screen: (report, width) => [
-    `${wrap(`${report.options.data}.`, { width })}\n`,
+    `${wrap(`${heading(report)}.`, { width })}\n`,
     `${figureScreen(report, linesOf(report), { width })}\n`,
     ...paragraphsOnScreen(textOf(report), width),
   ],
   markdown: (report) => [
-    `**${report.options.data}.** ${ratioNote(report)} ${provenance(report)}`,
+    `**${heading(report)}.** ${roundsText(report)}. ${ratioNote(report)} ${provenance(report)}`,
     markdownTable(report, withDetails(linesOf(report), " ")),
-    paragraphsAsMarkdown(textOf(report)),
+    ...behindText(withDetails(linesOf(report), " ")),
   ],
+  fullTable: (report) =>
+    [
+      `**${heading(report)}.** ${ratioNote(report)}`,
+      markdownTable(report, withDetails(linesOf(report), " ")),
+      paragraphsAsMarkdown(textOf(report)),
+    ].join("\n\n"),
   page(report) {
     const content =
       figureTable(report, withDetails(linesOf(report), " ")) + paragraphsAsHtml(textOf(report));
-    return [{ heading: `${report.options.data}`, content }, ...workloadSections(report)];
+    return [{ heading: heading(report), content }, ...workloadSections(report)];
+  },
+  chart: {
+    title: "A cluster's history, replayed at full speed",
+    figures: figuresOf([
+      ["replay", "write rate", q.RATE],
+      ["replay", "CPU per write", q.CPU],
+      ["replay", "peak memory", q.PEAK_MEMORY],
+    ]),
   },
 };
+
+function heading({ options: { data, members, transport } }: Comparison): string {
+  const tls = transport === "TLS" ? " with TLS" : "";
+  if (members === 1) return `${data}; one member${tls}`;
+  return `${data}; ${members} members${tls}. CPU time and disk are sums, memory is the largest member's`;
+}
 
 const FULL_SPEED = figuresOf([
   ["replay", "write rate", q.RATE],
@@ -49,7 +69,7 @@ const FULL_SPEED = figuresOf([
 const FIXED_RATE = figuresOf([
   ["replay-steady", "CPU per write", q.CPU],
   ["replay-steady", "p99 of writes", q.P99],
-  ["replay-steady", "p99 of reads", q.microseconds("readP99Us")],
+  ["replay-steady", "p99 of reads", q.furtherP99("readP99Us")],
   ["replay-steady", "memory", q.PEAK_MEMORY],
 ]);
 
@@ -68,10 +88,14 @@ function textOf(report: Comparison): Paragraph[] {
   const etcd = clean.find(isEtcd)?.name;
   const engines = etcd === undefined ? [] : clean.filter((target) => !isEtcd(target));
   const others = [{ ...FULL_SPEED[0]!, label: "the highest write rate" }, FULL_SPEED.at(-1)!];
+  const all = [
+    ...FIXED_RATE,
+    ...FULL_SPEED.map((figure) => ({ ...figure, label: `${figure.label} at full speed` })),
+  ];
   const gains = engines.map(
     ({ name }): Paragraph => [
       "Gain:",
-      gainText(report, { engine: name, etcd: etcd! }, { atLoad: FIXED_RATE, others }),
+      gainText(report, { engine: name, etcd: etcd! }, { atLoad: FIXED_RATE, others, all }),
     ],
   );
   return [...gains, ...replayNotes(report)];

@@ -29,7 +29,7 @@ const CPU_PER_GB = q.milliseconds(
   (run) => (run.cpuSeconds! * 1e12) / run.result.figures.dataBytes!,
 );
 const READY = q.milliseconds("readyMs");
-const P99_BEFORE = q.microseconds("undisturbedP99Us");
+const P99_BEFORE = q.furtherP99("undisturbedP99Us");
 
 const FIGURES = figuresOf([
   ["fill", "fill", { ...q.RATE, format: (rate) => formatRate(rate, "bytes") }],
@@ -61,7 +61,7 @@ const FIGURES = figuresOf([
   ["compaction-steady", "changes beside it, p99", q.P99],
   ["watched", "changes, watched with old values", q.RATE],
   ["watched", "watched changes, p99", q.P99],
-  ["watched", "their events, p99", q.microseconds("eventP99Us")],
+  ["watched", "their events, p99", q.furtherP99("eventP99Us")],
   ["watched", "memory, peak of the watched changes", q.PEAK_MEMORY],
   ["late-watch", "a late watch catches up", q.milliseconds("catchUpMs")],
   ["late-watch", "its events meanwhile", q.perSecond("eventsPerSecond")],

@@ -41,9 +41,9 @@ export function tableRow(name: string, cells: readonly string[]): string {
 }
 
 export const MARKS_NOTE =
-  "Green marks the best engine of a row, or several that tie and clearly beat the rest; a row " +
+  "Green marks the best server of a row, or several that tie and clearly beat the rest; a row " +
   "without green has no winner. Red is clearly worse than the reference. After one round a frame " +
-  "marks the engine that was ahead, which may be chance.";
+  "marks the server that was ahead, which may be chance.";
 
 /** A cell of a table of figures, with its ratio and its marks. @param more HTML below them */
 export function markedCell({ ranking }: FigureLine, cell: FigureCell, more = ""): string {
@@ -53,7 +53,7 @@ export function markedCell({ ranking }: FigureLine, cell: FigureCell, more = "")
   const look = [isWinner && "best", isAhead && "ahead", verdict === "worse" && "bad"];
   const notes = [
     ratio && formatFinding(ratio),
-    isWinner && (ranking.level.length === 1 ? "best engine" : "among the best engines"),
+    isWinner && (ranking.level.length === 1 ? "best" : "among the best"),
     isAhead && "ahead in one round",
   ];
   const small = notes.flatMap((note) => (note ? [`<small>${note}</small>`] : [])).join("");

@@ -8,7 +8,7 @@ import { columnHead, MARKS_NOTE, markedCell, table, tableRow } from "./figure-ta
 import { familiesOf, type Part } from "./parts.js";
 import { anchorOf } from "./words.js";
 
-/** Every workload against every target: the rate, its ratio, and the best engine. */
+/** Every workload against every target: the rate, its ratio, and the best server. */
 export function glance(comparison: Comparison): Part {
   const { targets } = comparison;
   const rows = familiesOf(comparison).map(({ heading, workloads }) => {

@@ -83,12 +83,17 @@ function latencyCurve(): RunPlot {
     samples: (run) => run.result.latency.count,
     samplesMin: CURVE_SAMPLES_MIN,
     points: ({ result }) =>
-      result.curve.map((at) => [beyond(at.fraction), Math.max(1, at.latencyUs)]),
+      result.curve
+        // The margin is for rounding: 100 samples do have a p99.
+        .filter(({ fraction }) => beyond(fraction) <= result.latency.count + 0.5)
+        .map((at) => [beyond(at.fraction), Math.max(1, at.latencyUs)]),
     x: logAxis({ least: 1, most: 1e4 }, "fraction of the calls that took at most", percent),
     y: (all) => latencyAxis(all, "latency"),
   };
 }
 
+/** A point of the timeline often has too few calls for a p99, and then has its slowest call. */
+const TAIL = "p99, or the slowest of under 100";
 const TIMELINE = { samples: (run: RunRecord) => run.result.timeline.length, samplesMin: 2 };
 
 export function rateOverTime(unit: string): RunPlot {
@@ -104,7 +109,7 @@ const LATENCY_OVER_TIME: RunPlot = {
   ...TIMELINE,
   caption: "Latency over time",
   points: ({ result }) => over(result.timeline.filter(rateAt), p99At),
-  y: latencyAxis,
+  y: (all) => latencyAxis(all, TAIL),
 };
 
 function usage(caption: string, unit: string, of: (point: UsagePoint) => number): RunPlot {
@@ -136,13 +141,13 @@ function disturbedPlots(report: Comparison, summaries: readonly Summary[]): stri
   if (shown.length === 0) return "";
   const rates = shown.map(({ rate }) => rate);
   const rateAxis = linearAxis(Math.max(...heightsOf(rates)), "puts a second", compact);
-  const p99Axis = latencyAxis(heightsOf(shown.map(({ p99 }) => p99)));
+  const p99Axis = latencyAxis(heightsOf(shown.map(({ p99 }) => p99)), TAIL);
   const plots = shown.flatMap(({ result, rate, p99 }) => {
     const bands = (result.bands ?? []).map((at) => ({ from: at.fromMs / 1e3, to: at.toMs / 1e3 }));
     const common = { x: secondsAxis(rates), bands, mark: result.seconds, height: SMALL_HEIGHT };
     return [
       figure(`${rate.label}: rate`, svgPlot({ ...common, lines: [rate], y: rateAxis })),
-      figure(`${p99.label}: p99`, svgPlot({ ...common, lines: [p99], y: p99Axis })),
+      figure(`${p99.label}: latency`, svgPlot({ ...common, lines: [p99], y: p99Axis })),
     ];
   });
   return plots.join("");
