@@ -12,12 +12,13 @@ import { ownServer, type Workload } from "../workloads/workload.js";
 export interface Script {
   /** False where the store is restored from a snapshot. */
   readonly fills: boolean;
-  /** The store for cold reads. */
-  readonly cold: { readonly keyCount: number; readonly entropy: number };
+  /** The store for cold reads; undefined leaves them out. */
+  readonly cold: { readonly keyCount: number; readonly entropy: number } | undefined;
   /** Puts that make the history to compact. */
   readonly overwrites: number;
   /** Puts a second while the latency is measured. */
   readonly steadyRate: number;
+  readonly steadySeconds: number;
   /** Set where a snapshot has history. It takes the place of the puts at a steady rate. */
   readonly replay: ReplayPlan | undefined;
 }
@@ -35,13 +36,14 @@ export function adviceSetting(members: number, script: Script): Setting {
     family: members === 1 ? "The runs behind it" : `The runs of ${members} members`,
   });
   const steady = rowOf({ ...put!, name: "put-steady", title: "put at a steady rate" });
+  const steadyLoad = { ratePerSecond: script.steadyRate, seconds: script.steadySeconds };
   const before = [...(script.fills ? [FILL] : []), read!, list!, restart!];
   const rows = [
-    { ...rowOf(COLD_READS), load: script.cold },
+    ...(script.cold ? [{ ...rowOf(COLD_READS), load: script.cold }] : []),
     ...before.map(rowOf),
     ...(script.replay?.rows(rowOf) ?? []),
     rowOf(overwrite(script.overwrites)),
-    ...(script.replay ? [] : [{ ...steady, load: { ratePerSecond: script.steadyRate } }]),
+    ...(script.replay ? [] : [{ ...steady, load: steadyLoad }]),
     ...[COMPACTION, put!, PUT_DURING_COMPACTION].map(rowOf),
   ];
   return { members, startsUncached: true, rows };

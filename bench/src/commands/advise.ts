@@ -36,13 +36,18 @@ const OVERWRITE_BYTES = 1_000;
 const STEADY = { rate: 1_000, bytesPerSecond: 10e6 };
 /** A shorter history says too little about which keys are hot, and how large their values are. */
 const STEPS_MIN = 100;
+/** A low steady rate gets more time, so that its p99 has samples enough. */
+const STEADY_RUN = { writesMin: 150, secondsMax: 10 };
+/** A round with a replay takes twice as long, so a quick run on a snapshot makes fewer. */
+const QUICK_SNAPSHOT_ROUNDS = 3;
 
 /** Measures engines and says which to take; returns the exit code. @throws BenchError */
 export async function advise(line: CommandLine): Promise<number> {
   const { flags } = line;
   const prefer = preferenceOf(flags);
   const members = parseMembers(flags.members!);
-  const rounds = roundsOf(flags);
+  const isBrief = flags.quick === true && flags.snapshot !== undefined;
+  const rounds = isBrief && !line.given.rounds ? QUICK_SNAPSHOT_ROUNDS : roundsOf(flags);
   const asked = loadOptions(flags);
   const named = await contendersOf(flags);
   const planReplay = replayPlanner(line);
@@ -56,27 +61,34 @@ export async function advise(line: CommandLine): Promise<number> {
   }
   const putBytes = data.shape.keyBytes + data.shape.valueBytes;
   const share = compressedShare(data, warn);
+  const steadyRate =
+    replay?.described.steadyRate ??
+    asked.ratePerSecond ??
+    Math.ceil(Math.min(STEADY.rate, STEADY.bytesPerSecond / putBytes));
+  const cold = coldLoad(data, flags, snapshot === undefined ? asked.entropy : share);
   const script: Script = {
     fills: snapshot === undefined,
-    cold: coldLoad(data, flags, snapshot === undefined ? asked.entropy : share),
+    cold: isBrief && !flags["exceeds-memory"] ? undefined : cold,
     overwrites: Math.ceil(
       OVERWRITES[flags.quick ? "quick" : "full"] * Math.min(1, OVERWRITE_BYTES / putBytes),
     ),
     replay,
-    steadyRate:
-      replay?.described.steadyRate ??
-      asked.ratePerSecond ??
-      Math.ceil(Math.min(STEADY.rate, STEADY.bytesPerSecond / putBytes)),
+    steadyRate,
+    steadySeconds: Math.max(
+      asked.seconds,
+      Math.min(STEADY_RUN.secondsMax, STEADY_RUN.writesMin / steadyRate),
+    ),
   };
   const load = { ...asked, ...data.shape, ratePerSecond: undefined };
   const directory = scratchOf(flags);
   const { storeBytes } = data;
   // The snapshot's private copy takes as much as a store.
   await checkDisk(directory, storeBytes + Math.max(...members) * memberBytesOf(load, storeBytes));
-  const targets = compresses(share) ? await withCompressed(named) : named;
+  const targets = compresses(share) ? await withCompressed(named, { isBrief }) : named;
   const settings = members.map((count) => adviceSetting(count, script));
   return measureAndReport(line, {
     kind: "advise",
+    rounds,
     load,
     targets,
     settings: await interleaved(settings, { directory, servers: targets.length, load, storeBytes }),
@@ -94,7 +106,7 @@ export async function advise(line: CommandLine): Promise<number> {
       prefer: prefer ?? "nothing",
       ...(flags["exceeds-memory"] && { exceedsMemory: "yes" }),
       accuracy: flags.quick ? "indicative" : "full",
-      steadyRate: script.steadyRate,
+      steadyRate,
       overwrites: script.overwrites,
       seed: load.seed,
       secondsPerRun: load.seconds,
@@ -133,6 +145,12 @@ async function contendersOf(flags: Flags): Promise<Target[]> {
     throw new BenchError("USAGE", `--engines ${name} keeps nothing on the disk: ${remedy}`);
   }
   const engines = targets.filter(({ backend }) => backend !== undefined);
+  if (engines.length < 2) {
+    const remedy =
+      "name two or more in --engines, such as 'lmdb,lmdb?values=zstd'. The commands replay and " +
+      "compare measure a single engine against etcd";
+    throw new BenchError("USAGE", `advise has only one engine to choose from: ${remedy}`);
+  }
   const reference = engines.find(({ backend }) => backend === DEFAULT_ENGINE) ?? engines[0];
   return (flags.snapshot === undefined ? targets : restorable(targets, flags)).map((target) => ({
     ...target,
@@ -140,13 +158,19 @@ async function contendersOf(flags: Flags): Promise<Target[]> {
   }));
 }
 
-/** Puts each engine's form with `values=zstd` behind it, unless it was named or there is none. */
-async function withCompressed(targets: readonly Target[]): Promise<Target[]> {
+/**
+ * Puts each engine's form with `values=zstd` behind it, unless it was named or there is none.
+ * @param options.isBrief only the reference's
+ */
+async function withCompressed(
+  targets: readonly Target[],
+  { isBrief }: { isBrief: boolean },
+): Promise<Target[]> {
   const all: Target[] = [];
   for (const target of targets) {
     all.push(target);
     const plain = target.backend;
-    if (plain === undefined) continue;
+    if (plain === undefined || (isBrief && !target.isReference)) continue;
     const backend = `${plain}${plain.includes("?") ? "&" : "?"}values=zstd`;
     const isKnown = [...targets, ...all].some((other) => other.backend === backend);
     if (isKnown || /[?&]values=/.test(plain)) continue;

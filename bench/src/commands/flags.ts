@@ -79,7 +79,7 @@ const SELECTION = {
   metrics: {
     value: "FILE",
     verbs: ["advise", "replay"],
-    help: "a saved /metrics page, for the replay's shares of reads and watchers",
+    help: "a saved /metrics page, for the replay's shares of reads, lease calls and watchers",
     ignored: [{ verb: "advise", missing: "snapshot", where: "without --snapshot" }],
   },
   prefer: {
@@ -106,14 +106,23 @@ const SELECTION = {
     verbs: REPORTING,
     help: "repetitions; medians are shown, and more rounds separate smaller differences from noise",
     // Rounds count for more than their length: five halve the interval of three.
-    defaults: { all: 1, compare: 5, "compare --quick": 1, advise: 5, replay: 4, engines: 5 },
+    defaults: {
+      all: 1,
+      compare: 5,
+      "compare --quick": 1,
+      advise: 5,
+      replay: 4,
+      "replay --quick": 3,
+      engines: 5,
+    },
     ignored: [DATA],
   },
   quick: {
-    verbs: ["compare", "advise"],
+    verbs: ["compare", "advise", "replay"],
     help: {
       all: "few workloads and short runs: a few minutes",
-      advise: "short runs on fewer keys: indicative, in a few minutes",
+      advise: "short runs on fewer keys, and 3 rounds on a snapshot: indicative, in a few minutes",
+      replay: "fewer rounds and shorter runs",
     },
   },
 } as const satisfies Record<string, Flag>;
@@ -124,8 +133,12 @@ const SERVERS = {
     verbs: REPORTING,
     help: {
       all: "engine names or module paths (default: those that store on disk)",
+      engines:
+        "engine names or module paths; a list of values sweeps the last setting: " +
+        "'leveldb?block=4KiB,64KiB' (default: those that store on disk)",
       compare:
-        "engine names or module paths, each with any server flags: 'lmdb,lmdb --cache-bytes=1' " +
+        "engine names or module paths, each with any server flags: 'lmdb,lmdb --cache-bytes=1'. " +
+        "A list of values sweeps the last setting: 'leveldb?block=4KiB,64KiB' " +
         `(default ${ENGINE_NAMES})`,
     },
     ignored: [ENDPOINT, withFlag("no-kvorum")],
@@ -146,13 +159,14 @@ const SERVERS = {
   "no-kvorum": { ...STARTED, verbs: [...STARTING, "replay"], help: "measure only etcd" },
   members: {
     value: "LIST",
-    verbs: ["compare", "kubernetes", "advise"],
+    verbs: ["compare", "kubernetes", "advise", "replay"],
     help: {
       compare:
         "cluster sizes: 1, 3 or 1,3. With 3, each workload runs at the leader and again at a " +
         "follower, those that restart or restore a server are left out, and fewer run by default",
       advise: "cluster sizes: 1, 3 or 1,3",
       kubernetes: "cluster size, 1 or 3; the client uses the members round-robin",
+      replay: "cluster size, 1 or 3; the load is spread over the members",
     },
     defaults: { all: 1 },
     ignored: [{ ...ENDPOINT, verb: "compare" }],
@@ -308,6 +322,7 @@ const LOAD = {
       advise: 2,
       replay: 2,
       "advise --quick": 0.6,
+      "replay --quick": 1,
     },
   },
   warmup: {
@@ -323,6 +338,7 @@ const LOAD = {
       advise: 0.5,
       replay: 2,
       "advise --quick": 0.15,
+      "replay --quick": 1,
     },
   },
   connections: {
@@ -438,7 +454,7 @@ const REPORT = {
   chart: {
     value: "FILE",
     verbs: ["readme"],
-    help: "also write an SVG of the first report's rates, as ratios with intervals",
+    help: "also write an SVG of the first replay and the first comparison, as ratios",
   },
 } as const satisfies Record<string, Flag>;
 

@@ -38,9 +38,13 @@ it.each([
   ["large-data", `large ${ONE} --data kubernetes --updates 2`],
   ["kubernetes", `kubernetes ${ONE}`],
   ["advise", "advise --no-etcd --engines leveldb,lmdb"],
-  ["advise-quick", "advise --no-etcd --engines lmdb --quick --prefer disk --value-size 20000"],
-  ["advise-exceeds-memory", "advise --no-etcd --engines lmdb --quick --exceeds-memory"],
+  [
+    "advise-quick",
+    "advise --no-etcd --engines lmdb,leveldb --quick --prefer disk --value-size 20000",
+  ],
+  ["advise-exceeds-memory", "advise --no-etcd --engines lmdb,leveldb --quick --exceeds-memory"],
   ["replay", `replay ${ONE}`],
+  ["replay-cluster", `replay ${ONE} --quick --members 3 --tls`],
   ["engines", "engines --engines leveldb,lmdb"],
   ["engines-large-values", "engines --engines lmdb --value-size 100000 --rounds 2"],
 ])("%s", async (name, line) => {

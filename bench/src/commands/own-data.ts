@@ -50,6 +50,7 @@ export function replayPlanner({ flags, given }: CommandLine): (history: History)
   const lengths = {
     seconds: lengthOf("seconds"),
     areSecondsGiven: given.seconds !== undefined,
+    isQuick: flags.quick === true,
     warmupSeconds: lengthOf("warmup"),
   };
   const ratePerSecond = numberOf(flags, "rate");

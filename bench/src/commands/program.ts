@@ -40,7 +40,7 @@ const TEXTS: Readonly<Record<Verb, Text>> = {
   advise: {
     summary: "measures the engines, on your own snapshot if you like, and recommends one",
     details:
-      "Each engine runs with and without values=zstd if the data compress. etcd is shown beside " +
+      "Each engine runs with and without values=zstd if the data compress; with --quick on a snapshot only the default engine does. etcd is shown beside " +
       "them if there is one, and a snapshot's history is replayed. " +
       "docs/choosing-an-engine.md states the rule.",
   },

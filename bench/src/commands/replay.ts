@@ -1,5 +1,5 @@
 import { BenchError } from "../bench-error.js";
-import { rowAlone } from "../compare/settings.js";
+import { parseMembers, rowAlone } from "../compare/settings.js";
 import { readHistory } from "../replay/history.js";
 import { withRecording } from "../replay/recording.js";
 import { formatBytes } from "../report/format.js";
@@ -20,6 +20,10 @@ export function replay(line: CommandLine): Promise<number> {
 async function replayFile(line: CommandLine, path: string): Promise<number> {
   const { flags } = line;
   const [asked, rounds, plan] = [loadOptions(flags), roundsOf(flags), replayPlanner(line)];
+  const [members, another] = parseMembers(flags.members!) as [number, number?];
+  if (another !== undefined) {
+    throw new BenchError("USAGE", `--members ${flags.members}: a replay takes one size, 1 or 3`);
+  }
   const targets = restorable(await targetsOf(flags, "persistent"), flags);
   const history = await readHistory(path);
   if (history.steps.length === 0) {
@@ -36,14 +40,16 @@ async function replayFile(line: CommandLine, path: string): Promise<number> {
   const load = { ...asked, ...shape, ratePerSecond: undefined };
   const directory = scratchOf(flags);
   // The snapshot's private copy takes as much as a store.
-  await checkDisk(directory, storeBytes + memberBytesOf(load, storeBytes));
+  await checkDisk(directory, storeBytes + members * memberBytesOf(load, storeBytes));
   const footprint = { directory, servers: targets.length, load, storeBytes };
+  // As in a cluster whose API servers each use their own member.
+  const spread = rows((workload) => ({ ...rowAlone(workload), side: "all" }));
   const source = flags.snapshot ? "A snapshot" : "The recording of a Kubernetes control plane";
   return measureAndReport(line, {
     kind: "replay",
     load,
     targets,
-    settings: await interleaved([{ members: 1, rows: rows(rowAlone) }], footprint),
+    settings: await interleaved([{ members, rows: spread }], footprint),
     snapshotPath: path,
     watchesMemory: true,
     // After a wrong reply the bench no longer knows what the server should hold.
@@ -53,7 +59,7 @@ async function replayFile(line: CommandLine, path: string): Promise<number> {
       data: `${source}, ${formatBytes(storeBytes)} with its history`,
       ...described,
       rounds,
-      members: 1,
+      members,
       transport: flags.tls ? "TLS" : "plain text",
     },
   });

@@ -2,6 +2,7 @@ import { BenchError } from "../bench-error.js";
 import { STEADY } from "../compare/run-record.js";
 import type { Row } from "../compare/settings.js";
 import { awaitCommits } from "../load/await-commits.js";
+import { SAMPLES_MIN } from "../load/latency-histogram.js";
 import { formatList, formatNumber, formatWhole } from "../report/format.js";
 import { ownServer, type Workload, type WorkloadContext } from "../workloads/workload.js";
 import { compactionInterval } from "./compactor.js";
@@ -21,6 +22,8 @@ export interface ReplayOptions {
   readonly seconds: number;
   /** Unless the user has set them, a low fixed rate gets more. */
   readonly areSecondsGiven: boolean;
+  /** Unless it is set, that run also lasts until the reads have a p99. */
+  readonly isQuick: boolean;
   readonly warmupSeconds: number;
   readonly ratePerSecond: number | undefined;
 }
@@ -60,9 +63,15 @@ export function planReplay(options: ReplayOptions): ReplayPlan {
   const steadyRate =
     options.ratePerSecond ??
     Math.ceil(Math.min(STEADY_MAX.writes, STEADY_MAX.bytes / meanStepBytes, perSecond / 3));
+  const forWrites = Math.min(STEADY_RUN.secondsMax, STEADY_RUN.writesMin / steadyRate);
+  const forReads = (SAMPLES_MIN.p99Us + 1) / (steadyRate * traffic.readsPerWrite);
   const steadySeconds = options.areSecondsGiven
     ? seconds
-    : Math.max(seconds, Math.min(STEADY_RUN.secondsMax, STEADY_RUN.writesMin / steadyRate));
+    : Math.max(
+        seconds,
+        forWrites,
+        options.isQuick || forReads > STEADY_RUN.secondsMax ? 0 : forReads,
+      );
   const players = new Map<string, Player>();
   const playerOf = (context: WorkloadContext) => players.get(ownServer(context).dataDir)!;
   const full: Workload = {

@@ -155,7 +155,7 @@ it("says so if it can't cause the counted events", async () => {
   const { described } = planReplay({
     ...{ history: await readHistory(file), traffic: { ...TRAFFIC, eventsPerChange: 0.4 } },
     ...{ trafficSource: "", isOwnTraffic: true, ratePerSecond: undefined },
-    ...{ seconds: 1, areSecondsGiven: true, warmupSeconds: 1 },
+    ...{ seconds: 1, areSecondsGiven: true, isQuick: false, warmupSeconds: 1 },
   });
   expect(described.traffic).toMatch(/0\.00 events for each change.* 0\.40 .* can't match/);
 });
@@ -274,10 +274,13 @@ it.each(["replay", "advise"])(
     ]);
     fs.writeFileSync(join(directory, "page"), PAGE);
     const own = ["--snapshot", file, "--metrics", join(directory, "page")];
-    const short = verb === "advise" ? ["--quick", "--connections=2", "--streams=5"] : [];
+    const short =
+      verb === "advise"
+        ? ["--quick", "--connections=2", "--streams=250", "--engines=lmdb,leveldb"]
+        : [];
     const { runs, options, screen, shown } = await reportOf(argsOf(verb, ...own, ...short));
     const replays = runs.filter(({ workload }) => workload.startsWith("replay"));
-    expect(replays.map(({ result }) => result.count > 0)).toEqual([true, true, true]);
+    expect(replays.slice(-3).map(({ result }) => result.count > 0)).toEqual([true, true, true]);
     expect(replays[0]!.result.count).toBe(options.writesAtFullSpeed);
     expect(options.history).toMatch(
       /^its 405 revisions, without 149 deletions .* about 4 at a time/,
@@ -310,6 +313,20 @@ it("waits for compactions only outside the timed writes, and prints their rule",
     "wait for 2, wait for 2, ask for 2502, ask for 2702, wait for 2702",
   );
   expect(screen).toMatch(/one for every 5,000 writes at full\s+speed, 2 in all/);
+});
+
+it("spreads the load over three members with TLS", async () => {
+  await save(
+    [],
+    times(50, (i) => ({ key: `k${i % 10}`, value: "v", lease: 7n })),
+  );
+  fs.writeFileSync(join(directory, "page"), PAGE);
+  const own = ["--snapshot", file, "--metrics", join(directory, "page")];
+  // On a busy machine, the default timeout would let a member start an election.
+  const cluster = ["--members=3", "--tls", "--engines=lmdb --election-timeout=3000"];
+  const { runs, screen } = await reportOf(argsOf("replay", ...own, ...cluster));
+  expect(screen).toContain("3 members with TLS");
+  expect(runs.at(-1)!.result.figures.eventsPerChange).toBeCloseTo(2.2, 1);
 });
 
 it("makes the lease calls of the metrics, as the server counts them", async () => {
@@ -347,7 +364,7 @@ it("makes the lease calls of the metrics, as the server counts them", async () =
 });
 
 it("replays the recording of a control plane, which is small and holds no credential", async () => {
-  const { options } = await reportOf(argsOf("replay"));
+  const { options } = await reportOf(argsOf("replay", "--quick"));
   expect(options.data).toContain("Kubernetes control plane");
   expect(fs.statSync(RECORDED_METRICS.replace(/metrics$/, "db.br")).size).toBeLessThan(1e6);
   const content = await withRecording(async (path) => fs.readFileSync(path, "latin1"));

@@ -75,7 +75,7 @@ const argsOf = (...more: string[]) => [
   ...["advise", "--quick", "--no-etcd", "--snapshot", file, "--scratch-dir", scratch],
   ...["--json", join(directory, "report.json"), "--html", join(directory, "report.html"), ...more],
 ];
-const SHORT = ["--engines=lmdb", "--rounds=1", "--seconds=0.2", "--warmup=0", "--connections=2"];
+const SHORT = ["--rounds=1", "--seconds=0.2", "--warmup=0", "--connections=2"];
 
 it.each([
   ["cut in half", (bytes: Buffer) => bytes.subarray(0, 4096 * 4), /truncated/],
@@ -108,6 +108,7 @@ it("refuses what else would waste a run or harm the file", async () => {
   await expect(runCommand(argsOf("--keys=5"))).rejects.toThrow(/means nothing with --snapshot/);
   await expect(runCommand(argsOf("--prefer=speed"))).rejects.toThrow(/one of latency, throughput/);
   await expect(runCommand(argsOf("--engines=memory"))).rejects.toThrow(/keeps nothing/);
+  await expect(runCommand(argsOf("--engines=lmdb"))).rejects.toThrow(/only one engine/);
   const huge = ["advise", "--keys=1000000000", "--value-size=1000000", "--scratch-dir", scratch];
   await expect(runCommand(huge)).rejects.toThrow(/free, and this run needs about .* --scratch-dir/);
 });
@@ -136,9 +137,8 @@ it.each([1, 3])("advises on a snapshot with %d members, and shows none of it", a
   const before = fs.readFileSync(file);
   const log = vi.spyOn(console, "log").mockImplementation(() => undefined);
   vi.spyOn(process.stderr, "write").mockImplementation(() => true);
-  // A second cluster would show nothing new.
-  const engines = `--engines=lmdb?values=plain${members === 1 ? ",leveldb?values=plain" : ""}`;
-  await runCommand(argsOf(...SHORT.slice(1), engines, "--streams=5", `--members=${members}`));
+  const engines = "--engines=lmdb?values=plain,leveldb?values=plain";
+  await runCommand(argsOf(...SHORT, engines, "--streams=5", `--members=${members}`));
   const screen = log.mock.calls.join("\n");
   const [json, html] = ["json", "html"].map((end) =>
     fs.readFileSync(join(directory, `report.${end}`), "utf8"),
@@ -149,7 +149,7 @@ it.each([1, 3])("advises on a snapshot with %d members, and shows none of it", a
   // On a machine that is busy enough a cluster elects, which ends its round.
   expect(errors.filter((error) => !error.includes("elected"))).toEqual([]);
   if (errors.length === 0) {
-    expect(screen).toContain(members === 1 ? "Flag:   --backend 'lmdb?values=plain'" : "no advice");
+    expect(screen).toContain("Flag:   --backend 'lmdb?values=plain'");
     expect(screen).toMatch(/sustained writes.*engine reads.* 0 % cached.*in compaction.*disk/s);
   }
   for (const text of [screen, json, html]) expect(text).not.toMatch(/secret/);
@@ -160,7 +160,10 @@ it.each([1, 3])("advises on a snapshot with %d members, and shows none of it", a
 it("compares on a snapshot's keys and values, and shows none of them", async () => {
   await save(times(30, (i) => ({ key: `/secret/${i}`, value: "secret".repeat(i) })));
   const log = vi.spyOn(console, "log").mockImplementation(() => undefined);
-  const args = (workloads: string) => ["compare", ...argsOf(...SHORT, workloads).slice(1)];
+  const args = (workloads: string) => [
+    "compare",
+    ...argsOf(...SHORT, "--engines=lmdb", workloads).slice(1),
+  ];
   await expect(runCommand(args("--workloads=put,mixed"))).rejects.toThrow(
     /mixed makes keys of its/,
   );
