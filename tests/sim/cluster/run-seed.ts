@@ -39,7 +39,8 @@ export async function runSeed(seed: number, options: SeedOptions): Promise<Map<s
   const { cluster, former } = await found(world, seed, options);
   new Promises(world, cluster);
   const repairs = new Repairs(world, cluster);
-  const watches = new Watches(world);
+  const compacted = cluster.serving[0]?.member?.store.store.compactRevision ?? 0;
+  const watches = new Watches(world, Math.max(0, compacted));
   const clients = new Clients(world, cluster, watches);
   const faults = new Faults(world, cluster);
   const damage = hasDamage ? new Damage({ world, cluster, faults, repairs }) : undefined;

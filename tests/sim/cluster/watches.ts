@@ -17,8 +17,6 @@ interface Watcher {
   readonly stream: WatchStream;
 }
 
-/** The first revision that a write can have. */
-const FIRST_REVISION = 2;
 /** One member writes a wrong value to it. Until that is outvoted, its watchers get that value. */
 export const MISAPPLIED_KEY = "misapplied";
 const EVERYTHING = { key: Buffer.from([0]), rangeEnd: Buffer.from([0]) };
@@ -31,14 +29,20 @@ export class Watches {
   /** By revision, what the first watcher to reach it was told. */
   readonly history = new Map<number, readonly Change[]>();
   /** The history has no gap up to here. */
-  revision = FIRST_REVISION - 1;
+  revision: number;
   /** No compaction beyond this revision has been requested. */
-  compactedMax = 0;
+  compactedMax: number;
   readonly #world: World;
+  /** The first revision that a write can have. */
+  readonly #firstRevision: number;
   readonly #watchers = new WeakMap<Member, Watcher>();
 
-  constructor(world: World) {
+  /** @param bumpedTo the revision that --force-new-cluster has compacted, or 0 */
+  constructor(world: World, bumpedTo: number) {
     this.#world = world;
+    this.compactedMax = bumpedTo;
+    this.revision = Math.max(1, bumpedTo);
+    this.#firstRevision = this.revision + 1;
   }
 
   /** Gives the member a watcher if it has none, and sometimes replaces the one that it has. */
@@ -50,7 +54,7 @@ export class Watches {
     if (watcher?.isOpen && !this.#world.chance(replaceChance)) return;
     watcher?.stream.close();
     const back = this.#world.pick([0, 0, 5, 40])!;
-    this.#watch(machine, member, Math.max(FIRST_REVISION, this.revision + 1 - back));
+    this.#watch(machine, member, Math.max(this.#firstRevision, this.revision + 1 - back));
   }
 
   /** Whether the member's watcher has got all that the member has applied. */
