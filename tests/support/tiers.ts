@@ -53,6 +53,7 @@ export const GUARD = [
   "packages/server/src/state-machine/store/received-files.test.ts",
   "packages/server/src/state-machine/store/store-digest.test.ts",
   "packages/server/src/data-dir/snapshot/etcdutl.test.ts",
+  "tests/cluster/force-new-cluster.test.ts",
   "tests/cluster/kube-apiserver.test.ts",
   "tests/cluster/uncommitted-tail.test.ts",
   "tests/e2e/accept-property.test.ts",

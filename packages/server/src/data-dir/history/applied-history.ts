@@ -3,7 +3,7 @@ import type { Clock, LogIndex, MainRevision } from "@kvorum/base";
 import { RecordSum } from "@kvorum/mvcc";
 import type { Entry } from "@kvorum/raft";
 import type { Position } from "../position.js";
-import { type History, HistoryBuilder, type Origin } from "./history.js";
+import { type Epoch, type History, HistoryBuilder, type Origin } from "./history.js";
 
 /** With this many samples, two members can compare sums while up to about 2^22 entries apart. */
 const SAMPLES = 24;
@@ -15,6 +15,10 @@ const SAMPLES = 24;
  * It keeps samples of the sum at recent indexes. Sample k is taken at the latest index that ends in
  * exactly k zero bits. So two members that are n entries apart share a sample that is at most 4n
  * entries old, and neither has to ask for a particular index.
+ *
+ * A member that has not applied the term from its beginning, as after an upgrade or an adoption,
+ * borrows a peer's sum and continues it. A borrowed sum is neither stored nor announced: it would
+ * count as a second vote for the lender's data.
  */
 export class AppliedHistory {
   /** The store adds each record that it writes to this sum. It restarts at 0 with each term. */
@@ -25,7 +29,10 @@ export class AppliedHistory {
   readonly #samples = Array.from({ length: SAMPLES }, () => ({
     index: 0,
     mark: this.sum.createMark(),
+    isOwn: true,
   }));
+  /** A peer's sum after an entry. `sum` continues it once it `isReached`, until the term ends. */
+  #borrowed: (Position & { readonly sum: number; isReached: boolean }) | undefined;
   #hasNews = false;
 
   constructor(clock: Clock, known: History) {
@@ -54,12 +61,20 @@ export class AppliedHistory {
   }
 
   /** The sums at the ends of the epochs, and after some recent entries. */
-  samples(): historypb.Sample[] {
+  samples({ withBorrowed = false } = {}): historypb.Sample[] {
     const ends = this.build().epochs.flatMap(({ last: index, sum }) =>
       sum === undefined ? [] : [{ index, sum }],
     );
-    const used = this.#samples.filter(({ index }) => index > 0);
+    const used = this.#samples.filter(({ index, isOwn }) => index > 0 && (isOwn || withBorrowed));
     return [...ends, ...used.map(({ index, mark }) => ({ index, sum: this.sum.valueAt(mark) }))];
+  }
+
+  /** Borrows the sum at the end of a peer's history, if this member has none and has not passed it. */
+  borrowSum(theirs: History): void {
+    const { term = 0, last: index = 0, sum } = theirs.epochs.at(-1) ?? {};
+    if (sum === undefined || term !== this.term || index < this.index) return;
+    if (this.#builder.open?.sum !== undefined || this.#borrowed?.term === term) return;
+    this.#borrowed = { term, index, sum, isReached: false };
   }
 
   /**
@@ -89,6 +104,7 @@ export class AppliedHistory {
     this.#builder.origin ??= origin;
     this.sum.restart(this.#builder.open?.sum ?? 0);
     for (const sample of this.#samples) sample.index = 0;
+    this.#borrowed = undefined;
     this.#hasNews = true;
   }
 
@@ -111,11 +127,25 @@ export class AppliedHistory {
   /** Marks the sum after the last applied entry. */
   #takeSample(): void {
     const { open } = this.#builder;
-    if (open?.sum === undefined) return;
+    if (open === undefined) return;
+    const isOwn = open.sum !== undefined;
+    if (!isOwn && !this.#continueBorrowed(open)) return;
     const bits = open.last | (1 << (SAMPLES - 1));
     const sample = this.#samples[31 - Math.clz32(bits & -bits)]!;
     sample.index = open.last;
     this.sum.setMark(sample.mark);
+    sample.isOwn = isOwn;
+  }
+
+  /** @returns whether `sum` now continues a peer's */
+  #continueBorrowed({ term, last }: Epoch): boolean {
+    const borrowed = this.#borrowed;
+    if (borrowed?.term !== term) return false;
+    if (!borrowed.isReached && borrowed.index === last) {
+      borrowed.isReached = true;
+      this.sum.restart(borrowed.sum);
+    }
+    return borrowed.isReached;
   }
 
   /** The open epoch's sum is computed only when it is read, or when the epoch ends. */

@@ -26,6 +26,30 @@ test.each([0, 1, 7, 100, 999])("members that are %i entries apart find a differe
   }
 });
 
+test.each([0, 3])("a member without a sum borrows one that is %i entries ahead", (ahead) => {
+  const empty = { index: 0, origin: undefined, epochs: [] };
+  const apply = (history: AppliedHistory, last: number, wrongAt = 0) => {
+    for (let index = history.index + 1; index <= last; index++) {
+      history.applying(entryOf({ index, term: 2 }), index);
+      history.sum.restart(history.sum.value + (index === wrongAt ? 0 : index));
+    }
+  };
+  for (const wrongAt of [0, 15]) {
+    const lender = new AppliedHistory(new SimulatedClock(), empty);
+    const moved = new AppliedHistory(new SimulatedClock(), empty);
+    moved.replace({ index: 10, term: 2 }, undefined);
+    apply(lender, 9);
+    moved.borrowSum(lender.build());
+    apply(lender, 10 + ahead);
+    moved.borrowSum(lender.build());
+    apply(lender, 20);
+    apply(moved, 20, wrongAt);
+    const found = firstDifference(moved.samples({ withBorrowed: true }), lender.samples());
+    expect(found).toBe(wrongAt ? 16 : undefined);
+    expect([moved.samples(), moved.build().epochs[0]!.sum]).toEqual([[], undefined]);
+  }
+});
+
 test("only a quorum that agrees outvotes a member", () => {
   const [right, wrong, alsoWrong] = [samplesOf(8), samplesOf(8, 8), samplesOf(8, 7)];
   const among = (...others: (typeof right)[]) =>

@@ -9,7 +9,7 @@ import type { Logger } from "../../shared/observe/logger.js";
 export interface DivergenceWatchOptions {
   readonly logger: Logger;
   readonly cluster: Cluster;
-  readonly applied: Pick<AppliedHistory, "samples">;
+  readonly applied: Pick<AppliedHistory, "samples" | "borrowSum">;
   /**
    * Asks all members for their samples now. A sample is a checksum of the records that a member has
    * written up to one log index.
@@ -39,11 +39,13 @@ export class DivergenceWatch {
 
   /**
    * Compares a member's samples with this member's.
-   * @param theirs undefined if the member did not respond, or has no comparable samples
+   * @param announcement undefined if the member did not respond, or is refused
    */
-  heard(id: MemberId, theirs: readonly historypb.Sample[] = []): void {
+  heard(id: MemberId, announcement: historypb.Announcement | undefined): void {
     const { logger, applied, probe } = this.#options;
-    const ours = applied.samples();
+    const { history, samples: theirs = [] } = announcement ?? {};
+    if (history !== undefined) applied.borrowSum(history);
+    const ours = applied.samples({ withBorrowed: true });
     const index = firstDifference(ours, theirs);
     this.#samples.set(id, theirs);
     if (index === undefined) this.#differing.delete(id);

@@ -1,7 +1,7 @@
 import { historypb } from "@kvorum/api";
 import { SimulatedClock } from "@kvorum/base";
 import { FUZZ_TIMEOUT_MS, fuzz } from "@kvorum/base/testing";
-import { expect, test } from "vitest";
+import { describe, expect, test } from "vitest";
 import { AppliedHistory } from "../../data-dir/history/applied-history.js";
 import { HistoryBuilder, type Origin } from "../../data-dir/history/history.js";
 import { logOf } from "../../data-dir/history/test-support.js";
@@ -20,6 +20,8 @@ interface Setting {
   readonly knownFrom?: number;
   readonly origin?: Origin;
   readonly leader?: bigint;
+  /** The store has only so many of the WAL's entries yet. */
+  readonly appliedCount?: number;
 }
 
 /** One of three voters. */
@@ -36,7 +38,9 @@ function memberOf(id: bigint, terms: Record<number, number[]>, setting: Setting 
   const faults: string[] = [];
   const lines: string[] = [];
   const reads: { ready(): void; failed(): void }[] = [];
-  const applied = new AppliedHistory(clock, builder.build());
+  const stored = new HistoryBuilder(builder.build());
+  stored.cutTo(setting.appliedCount ?? builder.index);
+  const applied = new AppliedHistory(clock, stored.build());
   const guard = new HistoryGuard({
     id,
     applied,
@@ -55,7 +59,7 @@ function memberOf(id: bigint, terms: Record<number, number[]>, setting: Setting 
     consensus: () => ({ node: { leader }, reads: { wait: (read: never) => reads.push(read) } }),
     divergence: { heard() {} },
   } as unknown as HistoryGuardOptions);
-  return { id, guard, applied, faults, lines, reads };
+  return { id, guard, applied, clock, faults, lines, reads };
 }
 
 type Member = ReturnType<typeof memberOf>;
@@ -113,6 +117,53 @@ test("a member without entries is admitted, unless it has run before", () => {
     expect(probe(blank, memberOf(id, OURS, { published: [1n] }))).toBe(false);
   }
   expect(blank.faults).toEqual([expect.stringContaining("It has forgotten its votes")]);
+});
+
+test("a new member's request that its publication has overtaken is no error", () => {
+  const member = memberOf(2n, OURS, { published: [1n] });
+  const request = memberOf(1n, BLANK).guard.announce(2n);
+  expect(member.guard.answer(1n, request).isRefused).toBe(true);
+  expect(member.lines).toEqual(["checking the history of a member"]);
+  member.clock.advance(6_000);
+  member.guard.answer(1n, request);
+  expect(member.lines.at(-1)).toBe("refusing a member of another history");
+});
+
+test("no member ends while it replays its WAL, which may remove the voters", () => {
+  const member = memberOf(1n, OURS, { appliedCount: 3 });
+  for (const id of [2n, 3n, 2n]) expect(probe(member, memberOf(id, OTHER))).toBe(false);
+  expect(member.faults).toEqual([]);
+  member.applied.applying(logOf(OURS)[3]!, 1);
+  probe(member, memberOf(3n, OTHER));
+  expect(member.faults).toHaveLength(1);
+});
+
+/** It has forgotten term 3, in which the others went on after their rollback. */
+const ELECTED_OFTEN = {
+  ...OURS,
+  ...Object.fromEntries(Array.from({ length: 40 }, (_, i) => [3 + i, [0, 100 + i]])),
+};
+const ROLLED_BACK = { ...OURS, 3: [0, 9] };
+
+describe.each([
+  ["has seen many elections", {}, {}],
+  ["was upgraded later", { knownFrom: 80 }, { knownFrom: 4 }],
+])("a member that shares no term, since it %s,", (_, its, ours) => {
+  test("is refused if it is ahead of the commit index", () => {
+    const [old, member] = [memberOf(1n, ELECTED_OFTEN, its), memberOf(2n, ROLLED_BACK, ours)];
+    expect(probe(old, member)).toBe(false);
+    member.reads[0]!.ready();
+    expect(probe(old, member)).toBe(false);
+    expect(old.lines).toEqual(["refusing a member of another history"]);
+  });
+
+  test("is admitted at once if it has a leader, and trusted until it goes silent", () => {
+    const member = memberOf(2n, ROLLED_BACK, ours);
+    expect(probe(member, memberOf(1n, ELECTED_OFTEN, { ...its, leader: 3n }))).toBe(true);
+    expect(probe(member, memberOf(1n, ELECTED_OFTEN, its))).toBe(true);
+    member.guard.missed(1n);
+    expect(probe(member, memberOf(1n, ELECTED_OFTEN, its))).toBe(false);
+  });
 });
 
 const RESTORED = { origin: { revision: 5, hash: 1n }, published: [1n, 2n, 3n] };

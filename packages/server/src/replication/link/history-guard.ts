@@ -8,6 +8,7 @@ import type { Cluster } from "../../shared/cluster/cluster.js";
 import type { Consensus } from "../consensus/consensus.js";
 import type { DivergenceWatch } from "../consistency/divergence-watch.js";
 import type { HistoryGate } from "../peer/history-gate.js";
+import { peerLimits } from "../peer/limits.js";
 import type { ReplicationOptions } from "../replication-options.js";
 
 export interface HistoryGuardOptions {
@@ -66,6 +67,8 @@ export class HistoryGuard implements HistoryGate {
   readonly #doubts = new Map<MemberId, Doubt>();
   /** Those that remembered this member while it was blank. */
   readonly #remembering = new Set<MemberId>();
+  /** When each member that has published began to send requests as a blank one. */
+  readonly #blankSinceMs = new Map<MemberId, number>();
   readonly #logged = new Map<MemberId, { readonly kind: Refusal["kind"]; readonly atMs: number }>();
   #responseCount = 0;
   #hasEnded = false;
@@ -123,7 +126,10 @@ export class HistoryGuard implements HistoryGate {
   /** A refusal stays, since the member's streams may. */
   missed(id: MemberId): void {
     const before = this.#heard.get(id);
-    if (before !== undefined) this.#note(id, { ...before, announcement: undefined });
+    if (before === undefined) return;
+    // The member may come back with other data.
+    if (before.announcement && this.#doubts.get(id)?.state === "admitted") this.#doubts.delete(id);
+    this.#note(id, { ...before, announcement: undefined });
   }
 
   /** Call it when this member's history has grown: streams outlive their handshakes. */
@@ -138,7 +144,7 @@ export class HistoryGuard implements HistoryGate {
   #note(id: MemberId, heard: Heard): void {
     const { announcement, refusal } = heard;
     this.#heard.set(id, heard);
-    this.#options.divergence.heard(id, refusal ? undefined : announcement?.samples);
+    this.#options.divergence.heard(id, refusal ? undefined : announcement);
     if (announcement === undefined || refusal === undefined) return;
     this.#log(id, refusal);
     this.#endIfContradicted();
@@ -174,22 +180,32 @@ export class HistoryGuard implements HistoryGate {
       const reason = aheadText("this member", this.#ours().index);
       return { kind: "other", reason, isAgainstUs: true };
     }
-    if (isSame) this.#options.applied.learnOrigin(history.origin);
-    if (!isSame && history.origin === undefined) return this.#judgeUnknown(theirs);
+    if (!isSame) return this.#judgeUnknown(theirs);
+    this.#options.applied.learnOrigin(history.origin);
     this.#doubts.delete(from);
     return undefined;
   }
 
-  /** Only for requests: by the time that a response arrives, its sender may well have published. */
+  /**
+   * Only for requests: by the time that a response arrives, its sender may well have published. A
+   * new member's publication can overtake its request too, so only repeated requests prove a loss.
+   */
   #judgeBlank({ from, isBlank }: Announcement): Refusal | undefined {
-    if (!isBlank || !this.#remembers(from)) return undefined;
-    const reason = `member ${hexId(from)} has run before, but has no entry of any leader now`;
-    return { kind: "emptied", reason, isAgainstUs: false };
+    if (!isBlank || !this.#remembers(from)) {
+      this.#blankSinceMs.delete(from);
+      return undefined;
+    }
+    const nowMs = this.#options.member.clock.nowMs();
+    const sinceMs = this.#blankSinceMs.get(from) ?? nowMs;
+    this.#blankSinceMs.set(from, sinceMs);
+    const kind = nowMs - sinceMs > peerLimits.probeTimeoutMs ? "emptied" : "pending";
+    const reason = `member ${hexId(from)} has run before, but had no entry of any leader when it sent a request`;
+    return { kind, reason, isAgainstUs: false };
   }
 
   /**
-   * A cluster that began with etcd or 0.3.0 doesn't know its origin, so nothing in its history need
-   * contradict that of a restore. But no member is ahead of its own cluster's commit index.
+   * Two histories may share nothing: one that began with etcd or 0.3.0 lacks its origin and its
+   * early terms, and each forgets old terms. But no member is ahead of its cluster's commit index.
    */
   #judgeUnknown({ from, history, hasLeader }: Announcement): Refusal | undefined {
     const ours = this.#ours();
@@ -198,9 +214,17 @@ export class HistoryGuard implements HistoryGate {
       const reason = aheadText(`member ${hexId(from)}`, history.index);
       return { kind: "ahead", reason, isAgainstUs: false };
     }
-    if (ours.origin === undefined || history.index <= ours.index) return undefined;
+    const lacksOurOrigin = ours.origin !== undefined && history.origin === undefined;
+    // Only a member without a leader can win an election here. One that has a leader may be this
+    // member's only way to catch up, and is still trusted when that leader fails.
+    if (!lacksOurOrigin && hasLeader) {
+      this.#doubts.set(from, { index: history.index, state: "admitted" });
+      return undefined;
+    }
+    if (history.index <= ours.index || !(lacksOurOrigin || hasProposal(ours))) return undefined;
     // A founder that this member has never seen run must not outvote what it has acknowledged.
     const isSuspect =
+      lacksOurOrigin &&
       !hasLeader &&
       hasProposal(ours) &&
       this.#options.cluster.member(from) &&
@@ -245,7 +269,9 @@ export class HistoryGuard implements HistoryGate {
 
   /** The quorum must have been against it at one moment: a member may have been replaced since. */
   #endIfContradicted(): void {
-    const { id, cluster, member } = this.#options;
+    const { id, cluster, member, applied, logged } = this.#options;
+    // During the replay the store may still name voters that the WAL has removed.
+    if (applied.index < logged.index) return;
     const voters = cluster.voters();
     const against = voters.flatMap((voter) => {
       const { announcement, refusal, responses } = this.#heard.get(voter.id) ?? {};
