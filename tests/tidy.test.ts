@@ -49,7 +49,7 @@ const LAYERS: Record<string, readonly string[]> = {
     ...within("shared", "limits start-error timing admission config observe"),
     ...within("shared", "tls http cluster discovery"),
     "data-dir",
-    "data-dir/history",
+    ...within("data-dir", "history judge"),
     ...within("state-machine", "auth quota store apply"),
     ...within(
       "replication",

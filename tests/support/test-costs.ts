@@ -106,7 +106,6 @@ export const CPU_SECONDS: Readonly<Record<string, number>> = {
   "packages/server/src/operations/adopt/crash.test.ts": 24,
   "packages/server/src/operations/adopt/histories.test.ts": 8,
   "packages/server/src/state-machine/auth/passwords.test.ts": 4,
-  "packages/server/src/boot/leftover-space.test.ts": 4,
   "packages/server/src/boot/open-disk.test.ts": 8,
   "packages/server/src/operations/convert/convert-data-dir.test.ts": 7,
   "packages/server/src/embed.test.ts": 12,

@@ -20,7 +20,7 @@ export { TimeHeap } from "./collections/time-heap.js";
 export type { ClusterId, LeaseId, LogIndex, MainRevision, MemberId, Term } from "./flavor.js";
 export { freeMemory } from "./free-memory.js";
 export { cleanUpAfter } from "./fs/clean-up-after.js";
-export type { File, FileSystem, PinnedFiles } from "./fs/file-system.js";
+export type { File, FileSystem } from "./fs/file-system.js";
 export { FREE_STEP_BYTES, freeInSteps, removeInSteps } from "./fs/remove-in-steps.js";
 export { syncNames, syncPath } from "./fs/sync-names.js";
 export { writeGathered } from "./fs/write-gathered.js";

@@ -34,25 +34,6 @@ export interface FileStat {
   readonly freeableBytes?: number;
 }
 
-/** Asks for the newest large files below a directory. */
-export interface PinRequest {
-  readonly directory: string;
-  /** Whether to look at this file, or into this directory. */
-  includes(path: string): boolean;
-  readonly bytesMin: number;
-  readonly filesMax: number;
-}
-
-/** Pinned files keep their space when they are removed, so removing them is instant. */
-export interface PinnedFiles {
-  /**
-   * Releases all pins, even if it fails. Resolves to the files that are durably unlinked and that
-   * the process has no other descriptor of. They are open for writing, and closing one frees its
-   * space. Later calls return none.
-   */
-  takeRemoved(): Promise<File[]>;
-}
-
 /**
  * The file system as a port. Real: `@kvorum/base/node`. Simulated: `MemoryFileSystem`, which drops
  * what was not synced when its crash is simulated and injects errors.
@@ -89,12 +70,6 @@ export interface FileSystem {
   realPath?(path: string): Promise<string>;
   /** The free space available to this process under a directory. Absent or undefined: unknown. */
   freeBytes?(path: string): Promise<number | undefined>;
-  /**
-   * Each pin takes a descriptor until the caller calls `takeRemoved`. Absent or undefined: this
-   * file system does not pin files.
-   * @throws the system's errors; nothing stays pinned then
-   */
-  pinFiles?(request: PinRequest): PinnedFiles | undefined;
   /**
    * Preallocates a file's first `sizeBytes` without writing them, and extends it to that size.
    * Resolves to false if the system can't, or the disk is too full; a part may then be reserved.

@@ -69,7 +69,7 @@ export interface FreeInStepsOptions {
   /** Times the sleeps. Without it there are none. */
   readonly clock?: Clock | undefined;
   /** Asked before each step; once true, what is left stays for the caller's close. */
-  readonly skipsPauses?: () => boolean | Promise<boolean>;
+  readonly skipsPauses?: () => boolean;
   readonly stepBytes?: number;
 }
 
@@ -85,7 +85,7 @@ export async function freeInSteps(
 ): Promise<void> {
   if (((await file.nameCount?.()) ?? 0) > 0) return;
   const pacer = clock && new Pacer("file_reclaim", clock);
-  for (let left = sizeBytes; left > 0 && !(await skipsPauses?.()); ) {
+  for (let left = sizeBytes; left > 0 && !skipsPauses?.(); ) {
     const startMs = clock?.nowMs() ?? 0;
     left = Math.max(0, left - stepBytes);
     await file.truncate(left);

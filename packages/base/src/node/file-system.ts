@@ -16,7 +16,6 @@ import {
 import { dirname } from "node:path";
 import type { File, FileSystem, OpenMode } from "../fs/file-system.js";
 import { freeBytesAt } from "./free-bytes.js";
-import { pinFiles } from "./pin-files.js";
 
 const OWNER_ONLY_FILE = 0o600;
 const OWNER_ONLY_DIRECTORY = 0o700;
@@ -197,7 +196,6 @@ export const nodeFileSystem: FileSystem = {
   },
   realPath: (path) => realpath(path),
   freeBytes: (path) => freeBytesAt(path),
-  pinFiles: (request) => pinFiles(nodeFileSystem, request),
   async syncDirectory(path) {
     const handle = await open(path, constants.O_RDONLY);
     try {

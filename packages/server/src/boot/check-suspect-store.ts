@@ -1,5 +1,5 @@
 // The full check of a store that may be corrupt in records that a start would skip.
-import { join } from "node:path";
+
 import { messageOf, REPAIR_MEMBER } from "@kvorum/base";
 import { checkStore, INDEX_ENDING } from "@kvorum/mvcc";
 import {
@@ -7,7 +7,7 @@ import {
   readCorruptionNote,
   removeCorruptionNote,
 } from "../data-dir/corruption-note.js";
-import { checkpointPath, type DataDirPaths } from "../data-dir/data-dir-paths.js";
+import { checkpointPath, type DataDirPaths, memberPath } from "../data-dir/data-dir-paths.js";
 import { StorageError } from "../data-dir/storage-error.js";
 import type { MemberOptions } from "./member-options.js";
 import type { OpenedDisk } from "./open-disk.js";
@@ -31,7 +31,8 @@ export async function checkSuspectStore(
   const exists = async (path: string) => (await fs.stat(path)) !== undefined;
   const note = await readCorruptionNote({ fs, dataDir });
   if (backend.capabilities.persistent && !isNew) refuseDiverged(dataDir, note);
-  const reason = note?.error ?? ((await exists(markPath(dataDir))) ? DIED_UNCHECKED : undefined);
+  const reason =
+    note?.error ?? ((await exists(memberPath(dataDir, "unchecked"))) ? DIED_UNCHECKED : undefined);
   if (reason !== undefined && !isNew) {
     logger.warn("checking the whole store before serving", { reason });
     const view = await backend.view();
@@ -43,7 +44,7 @@ export async function checkSuspectStore(
     logger.info("the store has passed the check");
     await removeUncheckedMark(options, dataDir);
   } else if (await exists(checkpointPath(dataDir.engineDirectory) + INDEX_ENDING)) {
-    await fs.writeFile(markPath(dataDir), new Uint8Array(0)).catch(warnOf(options));
+    await fs.writeFile(memberPath(dataDir, "unchecked"), new Uint8Array(0)).catch(warnOf(options));
   }
   await removeCorruptionNote({ fs, dataDir });
 }
@@ -58,7 +59,7 @@ export function refuseDiverged(dataDir: DataDirPaths, note: CorruptionNote | und
 /** Call it when the background check has ended, and at an orderly stop. */
 export async function removeUncheckedMark(options: Options, dataDir: DataDirPaths): Promise<void> {
   const { fs } = options;
-  const path = markPath(dataDir);
+  const path = memberPath(dataDir, "unchecked");
   try {
     if ((await fs.stat(path)) !== undefined) await fs.remove(path);
   } catch (error) {
@@ -70,8 +71,4 @@ export async function removeUncheckedMark(options: Options, dataDir: DataDirPath
 /** A member can serve without the mark, as it must on a full disk. */
 function warnOf({ logger }: Options): (error: unknown) => void {
   return (error) => logger.warn("failed to update member/unchecked", { error: messageOf(error) });
-}
-
-function markPath({ memberDirectory }: DataDirPaths): string {
-  return join(memberDirectory, "unchecked");
 }

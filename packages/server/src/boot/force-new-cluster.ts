@@ -1,4 +1,3 @@
-import { join } from "node:path";
 import {
   assert,
   equalBytes,
@@ -18,6 +17,7 @@ import {
   type HardState,
 } from "@kvorum/raft";
 import type { DataDirPaths } from "../data-dir/data-dir-paths.js";
+import { memberPath } from "../data-dir/data-dir-paths.js";
 import { HistoryBuilder } from "../data-dir/history/history.js";
 import type { Position } from "../data-dir/position.js";
 import { REVISION_BUMP } from "../data-dir/snapshot/restore-options.js";
@@ -124,7 +124,7 @@ export async function noteForceFlag(
   dataDir: DataDirPaths,
 ): Promise<void> {
   if (forceNewCluster === ((await findForceNote(fs, dataDir)) !== undefined)) return;
-  const path = notePath(dataDir);
+  const path = memberPath(dataDir, "forced");
   await (forceNewCluster ? fs.writeFile(path, new Uint8Array(0)) : fs.remove(path));
   await fs.syncDirectory(dataDir.memberDirectory);
 }
@@ -134,12 +134,8 @@ export async function findForceNote(
   fs: FileSystem,
   dataDir: DataDirPaths,
 ): Promise<string | undefined> {
-  const path = notePath(dataDir);
+  const path = memberPath(dataDir, "forced");
   return (await fs.stat(path)) && path;
-}
-
-function notePath({ memberDirectory }: DataDirPaths): string {
-  return join(memberDirectory, "forced");
 }
 
 function forgottenFlag(others: readonly string[], note: string): StorageError {

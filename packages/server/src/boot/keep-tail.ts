@@ -1,6 +1,5 @@
 import type { LogIndex, Term } from "@kvorum/base";
-import { type Entry, EntryType } from "@kvorum/raft";
-import type { OpenedRaftLog } from "../replication/consensus/log/open-raft-log.js";
+import { type Entry, EntryType, type HardState } from "@kvorum/raft";
 
 /** The entries after the commit index, as a member keeps them that goes on without its cluster. */
 export interface KeptTail {
@@ -15,7 +14,7 @@ export interface KeptTail {
  * index and a term must name one log, so from the first emptied entry on all get the new term.
  */
 export function keepTail(
-  { entries, hardState }: Pick<OpenedRaftLog, "entries" | "hardState">,
+  { entries, hardState }: { readonly entries: readonly Entry[]; readonly hardState: HardState },
   commit: LogIndex,
 ): KeptTail {
   // A torn write may have kept entries without the hard state of their term.

@@ -5,8 +5,8 @@ import { BackendError, loadEngine, type Op } from "@kvorum/backends";
 import { hex16 } from "@kvorum/base";
 import { nodeFileSystem } from "@kvorum/base/node";
 import { afterEach, beforeEach, describe, expect, test } from "vitest";
+import { storeName } from "../data-dir/data-dir-paths.js";
 import { writePosition } from "../data-dir/position.js";
-import { receivedName } from "../data-dir/received-marks.js";
 import { segmentName } from "../data-dir/wal/segment-name.js";
 import { makeEntries } from "../data-dir/wal/test-support.js";
 import { recordingLogger } from "../shared/observe/testing/recording-logger.js";
@@ -111,7 +111,7 @@ describe("a store that engine.json does not name", () => {
 
   test.each(["store", "database"])("goes then as a whole %s that the log lacks", async (form) => {
     const receive = (index: number) => {
-      const store = receivedName(index, 0);
+      const store = storeName(index, "0");
       const file = form === "store" ? `${store}.received` : `${hex16(index)}.snap.db`;
       files.writeFileSync(at(`snap/${file}`), "");
       if (form === "store") fill(store);
@@ -145,7 +145,7 @@ describe("a store that engine.json does not name", () => {
   });
 
   test("is not the one that a start has taken up before it found the disk full", async () => {
-    const received = receivedName(POSITION.index, 0);
+    const received = storeName(POSITION.index, "0");
     files.renameSync(at("db"), at(received));
     files.writeFileSync(at(`snap/${received}.received`), "");
     await (await engine.open({ directory: at("db") })).close();
@@ -214,7 +214,7 @@ describe("a leader's snapshot whose store is gone", () => {
 });
 
 test("a corrupt store is kept if the start takes up the store of an interrupted repair", async () => {
-  const received = receivedName(POSITION.index, 0xe0);
+  const received = storeName(POSITION.index, "e0");
   files.renameSync(at("db"), at(received));
   files.writeFileSync(at(`snap/${received}.received`), "");
   await (await engine.open({ directory: at("db") })).close();

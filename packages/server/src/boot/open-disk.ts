@@ -1,44 +1,43 @@
+// Steps 1 to 5 of the start (ARCHITECTURE.md), in `open` and `recover`: lock, read the store, read
+// the WAL, judge, act.
 import { type Backend, COMPRESSED_FORMAT_VERSION, loadZstd } from "@kvorum/backends";
+import { hexId, type LogIndex, utf8, withoutRemedy } from "@kvorum/base";
+import { readCorruptionNote } from "../data-dir/corruption-note.js";
 import { type DataDir, openDataDir } from "../data-dir/data-dir.js";
 import { storedEngineOf } from "../data-dir/engine-file.js";
-import { decodeHistory } from "../data-dir/history/history.js";
+import { judge, refuseLostWal } from "../data-dir/judge/judge.js";
+import { summarizeWal, type WalSummary } from "../data-dir/judge/wal-summary.js";
+import { keepOldStore, oldStorePath } from "../data-dir/old-stores.js";
 import { type Position, readPosition } from "../data-dir/position.js";
+import { removeStore } from "../data-dir/remove-store.js";
 import { StorageError } from "../data-dir/storage-error.js";
-import { filesOfStore } from "../data-dir/unnamed-stores.js";
-import { readOutline } from "../data-dir/wal/read-wal.js";
+import { filesOfStore, refuseUnnamedStore } from "../data-dir/unnamed-stores.js";
 import { secureLog } from "../data-dir/wal/secure-log.js";
 import {
   createJoiningRaftLog,
   createRaftLog,
+  LOG_LOADING,
   type LogOptions,
   type OpenedRaftLog,
   openRaftLog,
 } from "../replication/consensus/log/open-raft-log.js";
 import type { ClusterMember } from "../shared/cluster/cluster-member.js";
 import {
+  type BuiltStore,
+  buildFromReceived,
+  type InstallContext,
   installContext,
   removeDatabases,
   removeReceived,
+  useReceived,
 } from "../state-machine/store/install-snapshot.js";
 import { checkNotBootstrapped } from "./check-bootstrapped.js";
-import { checkBuckets } from "./check-buckets.js";
-import { refuseOtherHistory } from "./check-history.js";
 import { defragmentAtStart } from "./defragment-at-start.js";
 import { findExistingCluster } from "./existing-cluster.js";
 import { findForceNote, forceNewCluster } from "./force-new-cluster.js";
-import { LeftoverSpace } from "./leftover-space.js";
-import {
-  doubtingLog,
-  isRemovedIn,
-  refuseForeignLog,
-  refuseLostLog,
-  refuseOldLog,
-  refuseOtherLog,
-} from "./lost-parts.js";
 import type { MemberOptions } from "./member-options.js";
-import { openEngine } from "./open-engine.js";
+import { createStore, type FoundStore, readStore, summarizeStore } from "./read-store.js";
 import { discardUnlogged, removeLeftovers, removeTemporary } from "./remove-leftovers.js";
-import { receivedToTakeUp, startFor, takeUpReceived } from "./take-up-received.js";
 
 /** What a member has on its disk, opened and locked. */
 export interface OpenedDisk {
@@ -55,8 +54,6 @@ export interface OpenedDisk {
    * once: without streams a leader's heartbeats crowd out the append that leads to the snapshot.
    */
   readonly remotes: readonly ClusterMember[];
-  /** Still being freed, perhaps. */
-  readonly leftovers?: LeftoverSpace;
 }
 
 /** What it takes to open the disk of a member that has run before. */
@@ -103,48 +100,180 @@ export function reopenDisk(options: Omit<OpeningOptions, "beginLog">): Promise<O
   return open({ ...options, beginLog: refuse });
 }
 
+const STORE_ELSEWHERE =
+  "the engine's directory is a link or a mount, but a snapshot of the leader would be stored " +
+  "beside it; put the whole data directory on that disk instead";
+
 async function open(options: OpeningOptions): Promise<OpenedDisk> {
-  let empty: string | undefined;
-  const isEmpty = async (path: string) => (await filesOfStore(options.fs, path)).length === 0;
-  const leftovers = new LeftoverSpace(options);
+  const { fs, logger } = options;
+  const dataDir = await openMemberDataDir(options);
+  const path = dataDir.engineDirectory;
+  let emptyStore: string | undefined;
   try {
-    return await withDataDir(options, async (dataDir) => {
-      if (await isEmpty(dataDir.engineDirectory)) empty = dataDir.engineDirectory;
-      if (dataDir.hasWal) await leftovers.pin(dataDir);
-      const disk = await openParts(options, dataDir);
-      await leftovers.beginFreeing();
-      return { ...disk, leftovers };
-    });
+    await removeTemporary(fs, dataDir.snapDirectory);
+    if ((await filesOfStore(fs, path)).length === 0) emptyStore = path;
+    if (await fs.isElsewhere?.(path)) logger.warn(STORE_ELSEWHERE, { path });
+    // Also without the setting: better a start that fails than a read that ends the member.
+    if (dataDir.storedEngine.version >= COMPRESSED_FORMAT_VERSION)
+      loadZstd((text) => logger.warn(text));
+    return await (dataDir.hasWal ? recover : begin)(options, installContext(options, dataDir));
   } catch (error) {
-    const isAnyFreed = await leftovers.close();
-    if ((error as { readonly code?: unknown }).code !== "NO_SPACE")
-      throw doubtingLog(options, error);
-    // Taken anew: the first try may have made a received store the member's.
-    return await withDataDir(options, async (dataDir) => {
-      const path = dataDir.engineDirectory;
-      // Beside a store that had no data, another may be all there is.
-      const hadData = path !== empty && !(await isEmpty(path));
-      const mayDiscard = dataDir.hasWal && (hadData || !options.engine.capabilities.persistent);
-      const isAnyDiscarded = mayDiscard && (await discardUnlogged(options, dataDir));
-      const isAnyRemoved = hadData && (await removeLeftovers(options, dataDir, [path]));
-      if (!isAnyFreed && !isAnyDiscarded && !isAnyRemoved) throw error;
-      return openParts(options, dataDir);
-    });
+    await dataDir.release();
+    const isFull = (error as { readonly code?: unknown }).code === "NO_SPACE";
+    if (isFull && (await freeSpace(options, emptyStore))) return open(options);
+    throw doubtingWal(options, error);
   }
 }
 
-/** The directory stays locked, unless `open` fails. */
-async function withDataDir(
-  options: DiskOptions,
-  openParts: (dataDir: DataDir) => Promise<OpenedDisk>,
-): Promise<OpenedDisk> {
-  const dataDir = await openMemberDataDir(options);
+/** Opens the disk of a member that has run before. */
+async function recover(options: OpeningOptions, context: InstallContext): Promise<OpenedDisk> {
+  const { fs, dataDir } = context;
+  const store = await readStore(context);
+  let close = store.close;
+  let log: OpenedRaftLog | undefined;
   try {
-    return await openParts(dataDir);
+    // Read. The WAL is made durable first, so that no record that is read can vanish later.
+    const stored = store.summary.position;
+    await dataDir.lockLog();
+    await options.beforeLogRecovery?.(dataDir, stored);
+    if (!options.unsafeNoSync) await secureLog(fs, dataDir.walDirectory);
+    const wal = await summarizeWal(context, { applied: stored.index, loading: LOG_LOADING });
+
+    // Judge.
+    const { objections, install } = judge({ paths: dataDir, store: store.summary, wal });
+    if (store.absence && objections[0]?.kind === "storeLost" && store.summary.isPersistent)
+      await refuseUnnamedStore(fs, dataDir);
+    if (objections[0]) throw objections[0].error;
+    if (install === undefined) refuseMissingStore(options, dataDir, store);
+
+    // Act.
+    let built: BuiltStore;
+    if (install === undefined) {
+      const backend = store.backend ?? (await createStore(context));
+      built = { backend, directory: dataDir.engineDirectory };
+    } else {
+      close = async () => {};
+      await store.close();
+      built = await installReceived(options, context, { index: install, wal });
+    }
+    const { backend, directory: engineDirectory } = built;
+    close = () => backend.close();
+    const position = positionOf(backend);
+    await defragmentAtStart(backend, options);
+    log = await openRaftLog(options, wal, {
+      walDir: dataDir.walDirectory,
+      applied: position.index,
+    });
+    // The WAL doesn't know of the others: their leader sends them again, if they are still needed.
+    await removeReceived(context, engineDirectory);
+    await removeDatabases(context, { upTo: Number.MAX_SAFE_INTEGER, inUse: position.index });
+    if (options.forceNewCluster) log = await forceOn(options, { dataDir, backend, log });
+    await removeLeftovers(options, dataDir, [dataDir.engineDirectory, engineDirectory]);
+    const opened = { dataDir: { ...dataDir, engineDirectory }, backend, isNew: false };
+    return { ...opened, position, log, remotes: [] };
   } catch (error) {
-    await dataDir.release();
+    // Cleanup errors are dropped: the first error says what is wrong.
+    await log?.wal.close().catch(() => {});
+    await close().catch(() => {});
     throw error;
   }
+}
+
+/** Creates the store and the WAL of a new member. */
+async function begin(options: OpeningOptions, context: InstallContext): Promise<OpenedDisk> {
+  const { engine, dataDir, warn } = context;
+  const backend = await engine.open({ directory: dataDir.engineDirectory, warn });
+  try {
+    const position = positionOf(backend);
+    refuseLostWal(dataDir, position);
+    await defragmentAtStart(backend, options);
+    await dataDir.lockLog();
+    const begun = await options.beginLog(dataDir.walDirectory);
+    return { dataDir, backend, isNew: true, position, ...begun };
+  } catch (error) {
+    // The first error says what is wrong.
+    await backend.close().catch(() => {});
+    throw error;
+  }
+}
+
+/** The WAL alone could fill a new store. But as a repair, the loss is logged and counted. */
+function refuseMissingStore(
+  { autoRepair }: DiskOptions,
+  { engineDirectory: path }: DataDir,
+  { absence, summary }: FoundStore,
+): void {
+  if (autoRepair && absence === "missing" && summary.isPersistent)
+    throw new StorageError("NOT_FOUND", `${path} is missing`, { path, isStoreLost: true });
+}
+
+/**
+ * Judges a leader's snapshot that the last process has not installed, and makes it the member's
+ * store. The old one must be closed. It is removed, or kept if it was noted as corrupt.
+ */
+async function installReceived(
+  { logger, signal }: DiskOptions,
+  context: InstallContext,
+  { index, wal }: { readonly index: LogIndex; readonly wal: WalSummary },
+): Promise<BuiltStore> {
+  const { fs, engine, dataDir } = context;
+  logger.info("Recovering from snapshot backend", { "snapshot-index": index });
+  const built = await buildFromReceived(context, index, signal);
+  try {
+    const paths = { ...dataDir, engineDirectory: built.directory };
+    const [objection] = judge({
+      paths,
+      store: await summarizeStore(built.backend),
+      wal,
+    }).objections;
+    if (objection) throw objection.error;
+    // The received store may be that of a repair which was cut off just before its commit.
+    const note = engine.capabilities.persistent ? await readCorruptionNote(context) : undefined;
+    const kept =
+      note &&
+      (await keepOldStore(context, { path: oldStorePath(dataDir, note), reason: note.error }));
+    if (kept !== undefined) logger.warn(`the old store is kept in ${kept}, and may be deleted`);
+    await useReceived(context, index, built.directory);
+    // No WAL write waits yet; steps would only hold up the start.
+    if (engine.capabilities.persistent)
+      await removeStore({ fs, directory: dataDir.engineDirectory, skipsPauses: () => true });
+    return built;
+  } catch (error) {
+    // The first error says what is wrong.
+    await built.backend.close().catch(() => {});
+    throw error;
+  }
+}
+
+/**
+ * For a start that has found the disk full, and so can't wait for a verdict to remove leftovers.
+ * @param emptyStore the directory of the store, if that had no files before the start
+ * @returns whether anything went
+ */
+async function freeSpace(options: DiskOptions, emptyStore: string | undefined): Promise<boolean> {
+  // Opened anew, since the failed start may have installed a received store.
+  const dataDir = await openMemberDataDir(options);
+  try {
+    const path = dataDir.engineDirectory;
+    // Beside a store that had no data, another may be all there is.
+    const hadData = path !== emptyStore && (await filesOfStore(options.fs, path)).length > 0;
+    const mayDiscard = dataDir.hasWal && (hadData || !options.engine.capabilities.persistent);
+    const isAnyDiscarded = mayDiscard && (await discardUnlogged(options, dataDir));
+    return (hadData && (await removeLeftovers(options, dataDir, [path]))) || isAnyDiscarded;
+  } finally {
+    await dataDir.release();
+  }
+}
+
+/**
+ * Another member's WAL looks like damage if it ends too early for the store, or begins too late. If
+ * --wal-dir is set, adds a hint about this to such an error; returns other errors unchanged.
+ */
+function doubtingWal({ walDir }: DiskOptions, error: unknown): unknown {
+  const isOfFiles = error instanceof StorageError && ["CORRUPT", "NOT_FOUND"].includes(error.code);
+  if (!walDir || !isOfFiles) return error;
+  const message = `${withoutRemedy(error)} (first make sure that ${walDir} is this member's log)`;
+  return new StorageError(error.code, message, error);
 }
 
 /** Locks the member's data directory, and opens nothing in it. @throws as `openDataDir` */
@@ -163,76 +292,6 @@ export function openMemberDataDir(
   });
 }
 
-const STORE_ELSEWHERE =
-  "the engine's directory is a link or a mount, but a snapshot of the leader would be stored " +
-  "beside it; put the whole data directory on that disk instead";
-
-async function openParts(options: OpeningOptions, dataDir: DataDir): Promise<OpenedDisk> {
-  const { fs, logger } = options;
-  await removeTemporary(fs, dataDir.snapDirectory);
-  const path = dataDir.engineDirectory;
-  if (await fs.isElsewhere?.(path)) logger.warn(STORE_ELSEWHERE, { path });
-  // Also without the setting: better a start that fails than a read that ends the member.
-  if (dataDir.formatVersion >= COMPRESSED_FORMAT_VERSION) loadZstd((text) => logger.warn(text));
-  let backend: Backend | undefined;
-  let found: OpenedRaftLog | undefined;
-  try {
-    const context = installContext(options, dataDir);
-    backend = await openEngine(context, options);
-    if (dataDir.hasWal) await checkBuckets(backend);
-    await defragmentAtStart(backend, options);
-    if (!dataDir.hasWal) {
-      refuseLostLog(dataDir, positionOf(backend));
-      await dataDir.lockLog();
-      const begun = await options.beginLog(dataDir.walDirectory);
-      found = begun.log;
-      return { dataDir, backend, isNew: true, position: positionOf(backend), ...begun };
-    }
-    await dataDir.lockLog();
-    const stored = positionOf(backend);
-    await refuseOldLog(fs, dataDir, stored);
-    await options.beforeLogRecovery?.(dataDir, stored);
-    if (!options.unsafeNoSync) await secureLog(fs, dataDir.walDirectory);
-    const { snapshots, history: saved } = await readOutline(fs, dataDir.walDirectory, stored.index);
-    await refuseOtherLog(dataDir, backend, { snapshots, position: stored });
-    // Once before the store may be replaced or the WAL be blamed, and once with all its entries.
-    await refuseOtherHistory(context, backend, saved && decodeHistory(saved));
-    let engineDirectory = path;
-    const received = await receivedToTakeUp(context, { snapshots, position: stored });
-    if (received !== undefined) {
-      logger.info("Recovering from snapshot backend", { "snapshot-index": received });
-      await backend.close();
-      backend = undefined;
-      const built = await takeUpReceived(context, received, options.signal);
-      backend = built.backend;
-      engineDirectory = built.directory;
-    }
-    const position = positionOf(backend);
-    found = await openRaftLog(options, {
-      walDir: dataDir.walDirectory,
-      start: startFor(snapshots, position),
-      applied: position.index,
-      saved,
-    });
-    await refuseForeignLog(dataDir, backend, found);
-    await refuseOtherHistory(context, backend, found.history);
-    // The log doesn't know of the others: their leader sends them again, if they are still needed.
-    await removeReceived(context, engineDirectory);
-    await removeDatabases(context, { upTo: Number.MAX_SAFE_INTEGER, inUse: position.index });
-    const log = options.forceNewCluster
-      ? await forceOn(options, { dataDir, backend, log: found })
-      : found;
-    await removeLeftovers(options, dataDir, [path, engineDirectory]);
-    const opened = { dataDir: { ...dataDir, engineDirectory }, backend, isNew: false };
-    return { ...opened, position, log, remotes: [] };
-  } catch (error) {
-    // Cleanup errors are dropped: the first error says what is wrong.
-    await found?.wal.close().catch(() => {});
-    await backend?.close().catch(() => {});
-    throw error;
-  }
-}
-
 async function forceOn(
   { fs, logger }: DiskOptions,
   { dataDir, backend, log }: Pick<OpenedDisk, "dataDir" | "backend" | "log">,
@@ -240,18 +299,16 @@ async function forceOn(
   return forceNewCluster(log, {
     flagNote: await findForceNote(fs, dataDir),
     consistentIndex: positionOf(backend).index,
-    isRemoved: isRemovedIn(backend, log.memberId),
+    isRemoved: backend.get("members_removed", utf8(hexId(log.memberId))) !== undefined,
     logger,
   });
 }
 
 /** Closes the log and unlocks the directory. The engine's owner must have closed the engine. */
-export async function closeDisk({ log, dataDir, leftovers }: OpenedDisk): Promise<void> {
-  const freed = leftovers?.close();
+export async function closeDisk({ log, dataDir }: OpenedDisk): Promise<void> {
   try {
     await log.wal.close();
   } finally {
-    await freed;
     await dataDir.release();
   }
 }

@@ -1,4 +1,5 @@
 // Gives a member's store its history at the start, and keeps the WAL's copy of it.
+
 import { createHash } from "node:crypto";
 import { decodeProposal } from "@kvorum/api";
 import { type LogIndex, type MemberId, messageOf, systemCode, waiterOf } from "@kvorum/base";
@@ -11,11 +12,11 @@ import {
   type Origin,
   readStoredHistory,
 } from "../data-dir/history/history.js";
+import { contradiction } from "../data-dir/judge/judge.js";
 import { writeHistoryMark } from "../data-dir/wal/history-mark.js";
 import { FOUNDING_TERM } from "../data-dir/wal/records.js";
 import type { Cluster } from "../shared/cluster/cluster.js";
 import type { OpenedStore } from "../state-machine/store/open-store.js";
-import { refuseContradiction } from "./check-history.js";
 import type { MemberOptions } from "./member-options.js";
 import type { OpenedDisk } from "./open-disk.js";
 
@@ -52,7 +53,11 @@ export async function beginHistory(parts: Parts): Promise<void> {
   if (history.term === FOUNDING_TERM && history.build().origin === undefined) {
     options.logger.info("hashing the restored data, to compare them with the other members'");
     history.learnOrigin(await originOf(opened, options.signal));
-    refuseContradiction(disk.dataDir, { stored: history.build(), logged: disk.log.history });
+    const other = contradiction(disk.dataDir, {
+      stored: history.build(),
+      logged: disk.log.history,
+    });
+    if (other !== undefined) throw other;
   }
   await recordHistory(parts);
 }

@@ -1,23 +1,27 @@
 // What a start removes from the data directory.
+
 import { join } from "node:path";
 import { type FileSystem, messageOf } from "@kvorum/base";
 import type { DataDirPaths } from "../data-dir/data-dir-paths.js";
-import { readReceivedMarks, removeMark } from "../data-dir/received-marks.js";
+import { SNAP_FILES } from "../data-dir/data-dir-paths.js";
+import {
+  indexOfDatabase,
+  readReceivedMarks,
+  receivedDatabasePath,
+  removeMark,
+} from "../data-dir/received-marks.js";
 import { findLeftovers } from "../data-dir/unnamed-stores.js";
 import { readValidSnapshots } from "../data-dir/wal/read-wal.js";
-import { indexOfDatabase, receivedDatabasePath } from "../state-machine/store/install-snapshot.js";
 import type { MemberOptions } from "./member-options.js";
-
-/** Begins the name of a copy of the store, to which a tool applies the WAL. */
-export const REPLAY_PREFIX = "tmp-kvorum-replay-";
 
 /** Files of snapshots that were being made when the process ended. */
 export async function removeTemporary(fs: FileSystem, snapDirectory: string): Promise<void> {
   for (const name of await fs.list(snapDirectory)) {
     const path = join(snapDirectory, name);
-    if (name.startsWith(REPLAY_PREFIX)) await fs.remove(path, { recursive: true });
+    if (name.startsWith(SNAP_FILES.replay)) await fs.remove(path, { recursive: true });
     // Any other directory is somebody else's.
-    else if (name.startsWith("tmp") && !(await fs.stat(path))?.isDirectory) await fs.remove(path);
+    else if (name.startsWith(SNAP_FILES.temporary) && !(await fs.stat(path))?.isDirectory)
+      await fs.remove(path);
   }
 }
 

@@ -1,6 +1,7 @@
-import { basename, join } from "node:path";
+import { basename } from "node:path";
 import type { FileSystem } from "@kvorum/base";
 import type { DataDirPaths } from "./data-dir-paths.js";
+import { memberPath } from "./data-dir-paths.js";
 
 /**
  * member/corruption: a running member has met corruption in its store. A start skips records, so
@@ -75,7 +76,7 @@ export async function removeCorruptionNote(location: NoteLocation): Promise<void
 }
 
 function pathOf({ dataDir }: NoteLocation): string {
-  return join(dataDir.memberDirectory, "corruption");
+  return memberPath(dataDir, "corruption");
 }
 
 function encode({ dataDir }: NoteLocation, seen: Omit<CorruptionNote, "directory">): Buffer {

@@ -1,4 +1,93 @@
+// The layout of a data directory. Other modules take the names of its files from here.
 import { basename, dirname, isAbsolute, join, relative, sep } from "node:path";
+import { hex16, type LogIndex } from "@kvorum/base";
+
+/** What `<data-dir>/member/` may hold. A name that ends with "-" begins the names of several. */
+export const MEMBER_FILES = {
+  /** Names the engine and the store in use: {"engine":"lmdb","version":1}. */
+  engineFile: "engine.json",
+  /** Held while a process uses the directory. */
+  lock: "lock",
+  /** The engine's files, until a staged store replaces them; see `storeName`. */
+  firstStore: "db",
+  /** Followed by a store's name: its index, if that is large. It is a cache. */
+  checkpoint: "checkpoint-",
+  /** The WAL and its lock, unless --wal-dir is given. See also wal/history-mark.ts. */
+  wal: "wal",
+  /** The .snap files, and what `SNAP_FILES` lists. */
+  snap: "snap",
+
+  // Markers of doubt or of unfinished work.
+  /** The store was found corrupt, so the next start checks all of it. */
+  corruption: "corruption",
+  /** A start has skipped records that are not checked yet. */
+  unchecked: "unchecked",
+  /** The last start had --force-new-cluster. */
+  forced: "forced",
+  /** The directory is changing hands between etcd and Kvorum. */
+  switching: "switching",
+  /** A salvage is replacing the WAL and the store with those of a new history. */
+  salvaging: "salvaging",
+
+  // Records that a member can do without.
+  /** When the store last passed a scrub. */
+  lastScrub: "last-scrub",
+  /** When each revision was written. */
+  revisionTimes: "revision-times",
+  /** What the member has seen of its backup. */
+  backupState: "backup-state",
+  /** The last repairs of the store. */
+  repairs: "repairs.json",
+
+  // Kept for the operator, who may delete them.
+  /** Followed by a time: the store before the last repair. */
+  oldStore: "corrupt-",
+  /** Followed by a time: the data directory before a salvage with a loss. */
+  salvaged: "salvaged-",
+  /** etcd's database from before the adoption. */
+  keptDatabase: "etcd-backup.db",
+} as const;
+
+/** These describe the member's history, and must not be applied to a new one. */
+export const FILES_OF_HISTORY: readonly string[] = [
+  MEMBER_FILES.revisionTimes,
+  MEMBER_FILES.backupState,
+  MEMBER_FILES.lastScrub,
+  MEMBER_FILES.unchecked,
+];
+
+/** What `member/snap/` may hold beside the .snap files. */
+export const SNAP_FILES = {
+  /** etcd's database. In Kvorum's directory it is a link to `note`, which keeps etcd out. */
+  etcdDatabase: "db",
+  note: "no-database",
+  /** Follows an index: a leader's snapshot in etcd's format. */
+  receivedDatabase: ".snap.db",
+  /** Follows a store's name: the marker that this staged store is complete. */
+  complete: ".received",
+  /** Begins the name of any file that is being written. A start removes those, as etcd's does. */
+  temporary: "tmp",
+  /** Begins the name of a copy of the store, to which a tool applies the WAL. */
+  replay: "tmp-kvorum-replay-",
+} as const;
+
+/**
+ * How the name of a staged store ends, by its purpose. The second suffix is taken if the store in
+ * use has the first. Stores that arrive from a leader count their arrivals from 1 instead. All
+ * names have one form, so every release removes a store that another has left unfinished.
+ */
+export const STORE_SUFFIXES = {
+  database: ["", "0"],
+  conversion: ["c0", "c1"],
+  adoption: ["c0", "c1"],
+  repair: ["e0", "e1"],
+  salvage: ["e2", "e3"],
+} as const;
+
+/** The name of a store that was built at `index`. @param suffix hexadecimal digits */
+export function storeName(index: LogIndex, suffix: string): string {
+  return `${MEMBER_FILES.firstStore}-${hex16(index)}${suffix}`;
+}
 
 /** Where the files of a member stand. */
 export interface DataDirPaths {
@@ -10,12 +99,29 @@ export interface DataDirPaths {
   readonly engineFile: string;
 }
 
-/** Where the engine's files stand until a snapshot of the leader replaces them. */
-export const FIRST_ENGINE_DIRECTORY = "db";
+/** `engineDirectory` is that of the first store; `openDataDir` finds the one in use. */
+export function dataDirPaths(path: string, walDir?: string | undefined): DataDirPaths {
+  const member = { memberDirectory: join(path, "member") };
+  return {
+    path,
+    ...member,
+    engineDirectory: memberPath(member, "firstStore"),
+    walDirectory: walDir || memberPath(member, "wal"),
+    snapDirectory: memberPath(member, "snap"),
+    engineFile: memberPath(member, "engineFile"),
+  };
+}
+
+export function memberPath(
+  { memberDirectory }: Pick<DataDirPaths, "memberDirectory">,
+  file: keyof typeof MEMBER_FILES,
+): string {
+  return join(memberDirectory, MEMBER_FILES[file]);
+}
 
 /** The path prefix of the index checkpoint files that belong to this engine directory. */
 export function checkpointPath(engineDirectory: string): string {
-  return join(dirname(engineDirectory), `checkpoint-${basename(engineDirectory)}`);
+  return join(dirname(engineDirectory), MEMBER_FILES.checkpoint + basename(engineDirectory));
 }
 
 /** The data directory within a data directory, in which a restore builds `member` until it is whole. */
@@ -24,13 +130,8 @@ export function restoringPath(dataDir: string): string {
 }
 
 /** Whether --wal-dir names another directory than the default. */
-export function isWalApart({ path, walDirectory }: DataDirPaths): boolean {
-  return walDirectory !== dataDirPaths(path).walDirectory;
-}
-
-/** Exists while a salvage replaces the WAL and the store with those of a new history. */
-export function salvagingPath({ memberDirectory }: DataDirPaths): string {
-  return join(memberDirectory, "salvaging");
+export function isWalApart(paths: DataDirPaths): boolean {
+  return paths.walDirectory !== memberPath(paths, "wal");
 }
 
 /** The way from `directory` to `path`, by their names; undefined where `path` is not within it. */
@@ -40,35 +141,4 @@ export function pathWithin({
 }: Readonly<Record<"directory" | "path", string>>): string | undefined {
   const way = relative(directory, path);
   return way.split(sep)[0] === ".." || isAbsolute(way) ? undefined : way;
-}
-
-/**
- *     <data-dir>/member/engine.json    {"engine":"lmdb","version":1}
- *                       lock           held while a process uses the directory
- *                       db/            the engine's files
- *                       checkpoint-db.*  the store's index, if that is large: a cache
- *                       corruption     a note that the store was found corrupt; optional
- *                       unchecked      a start skipped records that are not checked yet; optional
- *                       last-scrub     when the store last passed a scrub; optional
- *                       revision-times  when each revision was written; optional
- *                       backup-state   what the member has seen of its backup; optional
- *                       forced         the last start had --force-new-cluster; optional
- *                       repairs.json   the last repairs of the store; optional
- *                       corrupt-TIME/  the store before the last repair; optional
- *                       salvaged-TIME/ the data directory before a salvage with a loss; optional
- *                       salvaging      such a salvage has yet to finish its switch; optional
- *                       wal/           the WAL and its lock, unless --wal-dir is given
- *                       snap/          .snap files, databases on their way in, and db, a link
- *                                      that keeps etcd out
- */
-export function dataDirPaths(path: string, walDir?: string | undefined): DataDirPaths {
-  const memberDirectory = join(path, "member");
-  return {
-    path,
-    memberDirectory,
-    engineDirectory: join(memberDirectory, FIRST_ENGINE_DIRECTORY),
-    walDirectory: walDir === undefined || walDir === "" ? join(memberDirectory, "wal") : walDir,
-    snapDirectory: join(memberDirectory, "snap"),
-    engineFile: join(memberDirectory, "engine.json"),
-  };
 }

@@ -1,6 +1,7 @@
-import { MemoryFileSystem } from "@kvorum/base";
+import { type FileSystem, MemoryFileSystem } from "@kvorum/base";
 import { beforeEach, describe, expect, test } from "vitest";
-import { openDataDir } from "./data-dir.js";
+import { type DataDir, openDataDir } from "./data-dir.js";
+import { StagedStore } from "./staged-store.js";
 import { readStoredEngine } from "./stored-engine.js";
 import { createWal } from "./wal/test-support.js";
 
@@ -92,7 +93,7 @@ describe("openDataDir", () => {
     };
     const settings = async () => (await readStoredEngine(fs, DATA_DIR))?.settings;
     await openDataDir({ ...place, settings: "block=8KiB" });
-    await (await openDataDir(place)).useEngineDirectory("db-5");
+    await useStore(fs, await openDataDir(place), "db-5");
     expect(await settings()).toBe("block=8KiB");
     // As an older release has written it after values=zstd.
     await fs.writeFile(ENGINE_FILE, Buffer.from('{"engine":"leveldb","version":3}'));
@@ -172,10 +173,10 @@ describe("openDataDir", () => {
   test("the engine's directory that a start finds is durable, so that others may go", async () => {
     let disk = new MemoryFileSystem({ hasJournal: false });
     fs = disk;
-    const { useEngineDirectory } = await open("lmdb");
+    const dataDir = await open("lmdb");
     await fs.makeDirectory("/data/member/db-5");
     disk.inject({ operation: "syncDirectory", code: "EIO" });
-    await expect(useEngineDirectory("db-5")).rejects.toThrow("EIO");
+    await expect(useStore(fs, dataDir, "db-5")).rejects.toThrow("EIO");
     disk = disk.crash("keep");
     fs = disk;
     await open("lmdb");
@@ -187,7 +188,7 @@ describe("openDataDir", () => {
     "an engine file that names no store costs none, with the log in %s",
     async (walDir) => {
       const name = "db-00000000000000c81";
-      await (await open("lmdb")).useEngineDirectory(name);
+      await useStore(fs, await open("lmdb"), name);
       await (await createWal(fs)).close();
       await fs.rename("/data/member/db", `/data/member/${name}`);
       await fs.writeFile(`/data/member/${name}/data`, Buffer.from("all"));
@@ -223,3 +224,7 @@ describe("openDataDir", () => {
     expect(opened).toBeLessThan(55);
   });
 });
+
+function useStore(fs: FileSystem, dataDir: DataDir, name: string): Promise<void> {
+  return new StagedStore({ fs, dataDir }, name).commit(dataDir.storedEngine);
+}

@@ -1,3 +1,4 @@
+// Step 1 of the start (ARCHITECTURE.md): locks the data directory, and reads engine.json.
 import { dirname, join, normalize } from "node:path";
 import { BackendError, type DirectoryLock, type Engine, lockDirectory } from "@kvorum/backends";
 import { type FileSystem, syncNames } from "@kvorum/base";
@@ -5,9 +6,9 @@ import { acceptCommand } from "./accept-command.js";
 import {
   type DataDirPaths,
   dataDirPaths,
-  FIRST_ENGINE_DIRECTORY,
+  MEMBER_FILES,
+  memberPath,
   pathWithin,
-  salvagingPath,
 } from "./data-dir-paths.js";
 import {
   type EngineFile,
@@ -19,22 +20,14 @@ import { keepEtcdOut, refuseForeignData } from "./foreign-data.js";
 import { fromSystemError, StorageError } from "./storage-error.js";
 import { refuseUnfinishedRestore } from "./unfinished-restore.js";
 import { filesOfStore, refuseUnnamedStore } from "./unnamed-stores.js";
-import { removeHistoryMark } from "./wal/history-mark.js";
 import { hasWal } from "./wal/read-wal.js";
 
 /** A data directory in the hands of this process. */
 export interface DataDir extends DataDirPaths {
   /** True when a member ran here before. */
   readonly hasWal: boolean;
-  /** The highest that any engine setting has needed here; it never goes down. */
-  readonly formatVersion: number;
-  /**
-   * Switches the engine's directory to `name`, a sibling of the current one, from the next start
-   * on. The switch is atomic and durable; the current directory may be removed afterwards.
-   * @param converted the engine of that directory, if it is not the current one
-   * @throws StorageError "NO_SPACE" | "IO"
-   */
-  useEngineDirectory(name: string, converted?: StoredEngine): Promise<void>;
+  /** What engine.json says. Its version is the highest that any setting has needed here. */
+  readonly storedEngine: StoredEngine;
   /**
    * Locks the log too, before it is read or created: a member with another data directory may point
    * --wal-dir at it. Creates the log's directory if needed. @throws what `lock` throws
@@ -93,17 +86,7 @@ export async function openDataDir(options: OpenDataDirOptions): Promise<DataDir>
       ...paths,
       engineDirectory: join(paths.memberDirectory, directory),
       hasWal: isRestart,
-      formatVersion: stored.version,
-      async useEngineDirectory(name, converted = stored) {
-        try {
-          // The new store may come from etcd, which keeps no history.
-          await removeHistoryMark(fs, paths.walDirectory);
-          await writeEngineFile(fs, paths, { ...converted, directory: name });
-          await fs.syncDirectory(paths.memberDirectory);
-        } catch (cause) {
-          throw fromSystemError(cause, "write", paths.engineFile);
-        }
-      },
+      storedEngine: stored,
       async lockLog() {
         held.push(await lock(paths.walDirectory).catch(ofLog(paths.walDirectory)));
       },
@@ -118,7 +101,7 @@ export async function openDataDir(options: OpenDataDirOptions): Promise<DataDir>
 
 /** Its WAL may be gone or new, and its store still the old one. */
 async function refuseUnfinishedSalvage(fs: FileSystem, paths: DataDirPaths): Promise<void> {
-  const path = salvagingPath(paths);
+  const path = memberPath(paths, "salvaging");
   if ((await fs.stat(path)) === undefined) return;
   const message = `a salvage of ${paths.path} was interrupted. To finish it, run ${acceptCommand(paths)}`;
   throw new StorageError("EXISTS", message, { path });
@@ -157,7 +140,7 @@ async function prepare(
   await refuseForeignData(fs, paths, engine);
   const content = await readEngineFile(fs, paths);
   const owner = content?.engine;
-  const directory = content?.directory ?? FIRST_ENGINE_DIRECTORY;
+  const directory = content?.directory ?? MEMBER_FILES.firstStore;
   const isRestart = await hasWal(fs, paths.walDirectory);
   if (owner !== undefined && owner !== engine) throw wrongEngine(paths, owner, engine);
   if (owner === undefined && isRestart) throw unknownEngine(paths);

@@ -1,7 +1,8 @@
 // member/engine.json: the engine that wrote the store, its settings, and the store's directory.
+
 import { COMPRESSED_FORMAT_VERSION, type FastEngine } from "@kvorum/backends";
 import { decodeText, type FileSystem } from "@kvorum/base";
-import { type DataDirPaths, FIRST_ENGINE_DIRECTORY } from "./data-dir-paths.js";
+import { type DataDirPaths, MEMBER_FILES } from "./data-dir-paths.js";
 import { StorageError } from "./storage-error.js";
 
 /** What a data directory records about its engine. */
@@ -59,7 +60,7 @@ export async function readEngineFile(
   } catch (cause) {
     throw corruptFile(engineFile, `holds no JSON: ${JSON.stringify(text)}`, cause);
   }
-  const { engine, version, directory = FIRST_ENGINE_DIRECTORY } = content;
+  const { engine, version, directory = MEMBER_FILES.firstStore } = content;
   if (typeof version !== "number" || !FORMAT_VERSIONS.includes(version)) {
     const what = `has version ${JSON.stringify(version)}, 1 to ${FORMAT_VERSIONS.at(-1)} was expected`;
     throw corruptFile(engineFile, `${what}: was it written by a newer Kvorum?`);
@@ -84,7 +85,7 @@ export async function writeEngineFile(
   const content = {
     engine,
     version,
-    ...(directory !== FIRST_ENGINE_DIRECTORY && { directory }),
+    ...(directory !== MEMBER_FILES.firstStore && { directory }),
     ...(settings !== impliedSettings(version) && { settings }),
   };
   const temporary = `${engineFile}.tmp`;

@@ -5,9 +5,11 @@
 //   database   yes           yes         etcd's; an adoption or the way back was interrupted
 //   database   yes           no          refused: somebody copied etcd's files back
 //   note       yes           any         Kvorum's
+
 import { join } from "node:path";
 import { type FileSystem, systemCode } from "@kvorum/base";
 import type { DataDirPaths } from "./data-dir-paths.js";
+import { memberPath, SNAP_FILES } from "./data-dir-paths.js";
 import { fromSystemError, StorageError } from "./storage-error.js";
 
 /**
@@ -32,7 +34,6 @@ const FIRST_WORDS = "This is the data directory of a Kvorum member";
 /** A bbolt file has four pages at least, so a larger file need not be read. */
 const TEXT_BYTES_MAX = 4096;
 
-const NOTE_DIRECTORY = "no-database";
 const NOTE_NAME = "README";
 
 /** How file systems without links refuse one. Source: link(2), symlink(2). */
@@ -40,17 +41,12 @@ export const NO_LINK_CODES = ["EPERM", "ENOTSUP", "ENOSYS", "EXDEV", "EMLINK"];
 
 /** The target of Kvorum's link at snap/db. */
 export function noteDirectoryPath({ snapDirectory }: DataDirPaths): string {
-  return join(snapDirectory, NOTE_DIRECTORY);
+  return join(snapDirectory, SNAP_FILES.note);
 }
 
 /** Where etcd keeps its bbolt file. */
 export function etcdDatabasePath({ snapDirectory }: DataDirPaths): string {
-  return join(snapDirectory, "db");
-}
-
-/** An empty file that exists while the directory changes hands between etcd and Kvorum. */
-export function switchMarkPath({ memberDirectory }: DataDirPaths): string {
-  return join(memberDirectory, "switching");
+  return join(snapDirectory, SNAP_FILES.etcdDatabase);
 }
 
 /** @throws StorageError "IO" */
@@ -96,7 +92,7 @@ export function bySnapshot(engine: string): string {
  */
 export async function refuseCopiedBack(fs: FileSystem, paths: DataDirPaths): Promise<void> {
   if ((await fs.stat(paths.engineFile)) === undefined) return;
-  if ((await fs.stat(switchMarkPath(paths))) !== undefined) return;
+  if ((await fs.stat(memberPath(paths, "switching"))) !== undefined) return;
   const database = etcdDatabasePath(paths);
   const message =
     `${paths.path} has a store of Kvorum and a database of etcd (${database}): etcd's files were ` +
@@ -165,7 +161,7 @@ export async function keepEtcdOut(fs: FileSystem, paths: DataDirPaths): Promise<
   if ((await fs.stat(database)) === undefined) await writeKeepOut(fs, paths);
   else if (await isKeepOut(fs, database)) await linkToNote(fs, paths);
   await fs.syncDirectory(paths.snapDirectory);
-  const mark = switchMarkPath(paths);
+  const mark = memberPath(paths, "switching");
   if ((await fs.stat(mark)) !== undefined) await fs.remove(mark);
 }
 
@@ -189,7 +185,7 @@ async function linkToNote(fs: FileSystem, paths: DataDirPaths): Promise<boolean>
     await fs.writeFile(join(directory, NOTE_NAME), Buffer.from(KEEP_OUT));
     await fs.syncDirectory(directory);
     if (await fs.isElsewhere?.(temporary)) await fs.remove(temporary);
-    await fs.symlink(NOTE_DIRECTORY, temporary);
+    await fs.symlink(SNAP_FILES.note, temporary);
   } catch (error) {
     if ([...NO_LINK_CODES, "ENOSPC", "EDQUOT"].includes(systemCode(error) ?? "")) return false;
     throw error;

@@ -42,12 +42,3 @@ export const READ_CHUNK_BYTES = 1024 * 1024;
 
 /** The unit in which a torn write shows. Source: etcd's minSectorSize. */
 export const SECTOR_BYTES = 512;
-
-/**
- * Which files a start pins, to free them later if it removes them. Each takes one of the reserved
- * descriptors. Source: RocksDB compresses 20 GB of a cluster's objects into some 27 files.
- */
-export const LEFTOVER_PINS = { bytesMin: 32 * 1024 * 1024, filesMax: 32 } as const;
-
-/** With less free space, leftovers are freed at once. Source: some seconds of writes at full speed. */
-export const LEFTOVER_FREE_BYTES_MIN = 2 * 1024 ** 3;

@@ -1,26 +1,30 @@
 // member/corrupt-TIME: a store that a repair has replaced, kept as evidence.
+
 import { join } from "node:path";
 import type { FileSystem } from "@kvorum/base";
 import type { CorruptionNote } from "./corruption-note.js";
-import { type DataDirPaths, pathWithin } from "./data-dir-paths.js";
+import { type DataDirPaths, MEMBER_FILES, pathWithin } from "./data-dir-paths.js";
 
 type Place = { readonly fs: FileSystem; readonly dataDir: DataDirPaths };
-
-const PREFIX = "corrupt-";
 
 /** Where the store that a note is about will be kept. */
 export function oldStorePath(
   { memberDirectory }: Pick<DataDirPaths, "memberDirectory">,
   { timeMs }: Pick<CorruptionNote, "timeMs">,
 ): string {
-  return join(memberDirectory, PREFIX + new Date(timeMs).toISOString().replace(/[-:]/g, ""));
+  return join(
+    memberDirectory,
+    MEMBER_FILES.oldStore + new Date(timeMs).toISOString().replace(/[-:]/g, ""),
+  );
 }
 
 /** The paths of those that are kept. */
 export async function listOldStores({ fs, dataDir }: Place): Promise<string[]> {
   const { memberDirectory } = dataDir;
   if ((await fs.stat(memberDirectory)) === undefined) return [];
-  const names = (await fs.list(memberDirectory)).filter((name) => name.startsWith(PREFIX));
+  const names = (await fs.list(memberDirectory)).filter((name) =>
+    name.startsWith(MEMBER_FILES.oldStore),
+  );
   return names.map((name) => join(memberDirectory, name));
 }
 

@@ -1,9 +1,10 @@
 import { MemoryFileSystem } from "@kvorum/base";
 import { beforeEach, expect, test } from "vitest";
 import { type DataDir, openDataDir } from "./data-dir.js";
-import { markReceived, readReceivedMarks, receivedName, removeMark } from "./received-marks.js";
+import { storeName } from "./data-dir-paths.js";
+import { markReceived, readReceivedMarks, removeMark } from "./received-marks.js";
 
-const NAME = receivedName(50, 1);
+const NAME = storeName(50, "1");
 const DIRECTORY = `/data/member/${NAME}`;
 const lock = async () => ({ release: async () => {} });
 

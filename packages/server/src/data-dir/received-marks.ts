@@ -1,6 +1,10 @@
+// Leaders' snapshots and other staged stores that are complete, but not in use yet.
+
 import { join } from "node:path";
 import { type FileSystem, hex16, type LogIndex } from "@kvorum/base";
 import type { DataDirPaths } from "./data-dir-paths.js";
+import { SNAP_FILES } from "./data-dir-paths.js";
+import { StorageError } from "./storage-error.js";
 
 /**
  * A leader's snapshot that arrived as records or files is an engine directory beside the one in
@@ -16,11 +20,6 @@ export interface ReceivedMark {
 }
 
 type Place = { readonly fs: FileSystem; readonly dataDir: DataDirPaths };
-
-/** @param arrival distinguishes snapshots of one index */
-export function receivedName(index: LogIndex, arrival: number): string {
-  return `db-${hex16(index)}${arrival.toString(16)}`;
-}
 
 /** Oldest first. */
 export async function readReceivedMarks({ fs, dataDir }: Place): Promise<ReceivedMark[]> {
@@ -49,5 +48,38 @@ export async function removeMark({ fs, dataDir }: Place, name: string): Promise<
 }
 
 function markPath(dataDir: DataDirPaths, name: string): string {
-  return join(dataDir.snapDirectory, `${name}.received`);
+  return join(dataDir.snapDirectory, name + SNAP_FILES.complete);
+}
+
+/** Where a database received from the leader waits. The name is etcd's. */
+export function receivedDatabasePath(
+  dataDir: Pick<DataDirPaths, "snapDirectory">,
+  index: LogIndex,
+): string {
+  return join(dataDir.snapDirectory, `${hex16(index)}${SNAP_FILES.receivedDatabase}`);
+}
+
+/** The index in the name of such a file; undefined for any other name. */
+export function indexOfDatabase(name: string): LogIndex | undefined {
+  const digits = /^([0-9a-f]{16})\.snap\.db$/.exec(name)?.[1];
+  return digits === undefined ? undefined : Number.parseInt(digits, 16);
+}
+
+/** Whether a completely received snapshot exists for `index`, as a store or as a database. */
+export async function hasReceived(place: Place, index: LogIndex): Promise<boolean> {
+  if ((await place.fs.stat(receivedDatabasePath(place.dataDir, index))) !== undefined) return true;
+  return (await readReceivedMarks(place)).some((mark) => mark.index === index);
+}
+
+export function missingDatabase(path: string, cause?: unknown): StorageError {
+  return new StorageError(
+    "NOT_FOUND",
+    `failed to find database snapshot file (snap: snapshot file doesn't exist): ${path}`,
+    {
+      path,
+      cause,
+      isStoreLost: true,
+      remedy: "remove this member, delete its data directory, and add it again",
+    },
+  );
 }

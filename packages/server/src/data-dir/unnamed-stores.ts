@@ -23,13 +23,6 @@ export async function filesOfStore(fs: FileSystem, directory: string): Promise<s
   return (await fs.list(directory)).filter((name) => name !== LOST_AND_FOUND);
 }
 
-/** Whether a path below the member's directory belongs to a store or a snapshot, used or not. */
-export function holdsStoreData(paths: DataDirPaths, path: string): boolean {
-  const [top = ""] = pathWithin({ directory: paths.memberDirectory, path })?.split(sep) ?? [];
-  const isOwn = STORE.test(top) || top === basename(paths.snapDirectory);
-  return isOwn && basename(path) !== LOST_AND_FOUND;
-}
-
 /**
  * For a member whose `engineDirectory` has no data.
  * @throws StorageError "CORRUPT" when another directory has some

@@ -56,8 +56,8 @@ export interface OpenWalOptions extends WalOptions {
   readonly snapshot: WalStart;
   /** When absent, the data of all entries is loaded. */
   readonly loading?: LoadingBound;
-  /** As for `readWal`. If the tail is torn, it sees all entries a second time. */
-  readonly onEntry?: (entry: Entry) => void;
+  /** What `collectWal` has just read from `snapshot` on. When absent, the WAL is read now. */
+  readonly collected?: CollectedWal | undefined;
 }
 
 /** The end of the WAL, where appending continues. */
@@ -150,8 +150,9 @@ export interface OpenedLog {
 export async function openLog(options: OpenWalOptions): Promise<OpenedLog> {
   const { fs, directory } = options;
   let repair: Repair | undefined;
-  let collected = await collectWal(options);
-  requireApplied(collected, { directory, applied: options.loading?.applied ?? 0 });
+  let collected = options.collected ?? (await collectWal(options));
+  const loss = endsTooEarly(endOf(collected, directory), options.loading?.applied ?? 0);
+  if (loss !== undefined) throw loss;
   if (collected.end.torn !== undefined) {
     repair = await repairTornTail(fs, collected.end.torn);
     collected = await collectWal(options);
@@ -188,19 +189,26 @@ export async function openLog(options: OpenWalOptions): Promise<OpenedLog> {
   }
 }
 
+/** The last index of a WAL, and where its last good record ends. */
+export interface WalEnd {
+  readonly lastIndex: LogIndex;
+  readonly path: string;
+  readonly offsetBytes: number;
+}
+
+export function endOf({ lastIndex, segments, end }: CollectedWal, directory: string): WalEnd {
+  return { lastIndex, path: join(directory, segments.at(-1)!.name), offsetBytes: end.offsetBytes };
+}
+
 /**
- * Refuses a WAL that ends before the engine's applied index, since all applied entries were once
- * durable in the WAL. A zeroed sector looks like the WAL's end or a torn tail, and everything after
- * it would be wiped.
+ * The error for a WAL that ends before the engine's applied index, since all applied entries were
+ * once durable in the WAL. A zeroed sector looks like the WAL's end or a torn tail, and opening the
+ * WAL would wipe everything after it.
  */
-export function requireApplied(
-  { lastIndex, segments, end }: CollectedWal,
-  { directory, applied }: { readonly directory: string; readonly applied: LogIndex },
-): void {
-  if (lastIndex >= applied) return;
-  const what = `it ends with entry ${lastIndex}, though the engine has those up to ${applied}`;
-  const path = join(directory, segments.at(-1)!.name);
-  throw corruptLog(what, { path, offsetBytes: end.offsetBytes });
+export function endsTooEarly(end: WalEnd, applied: LogIndex): StorageError | undefined {
+  if (end.lastIndex >= applied) return undefined;
+  const what = `it ends with entry ${end.lastIndex}, though the engine has those up to ${applied}`;
+  return corruptLog(what, end);
 }
 
 /**

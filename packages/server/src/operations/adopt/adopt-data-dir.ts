@@ -4,19 +4,20 @@
 //
 // Only the database is converted. The WAL and the .snap files already have Kvorum's format, so the
 // member's start replays the entries that the database lacks, as etcd's would.
+
 import { join } from "node:path";
 import { type DirectoryLock, type FileLocks, fileLocks, lockDirectory } from "@kvorum/backends";
 import { readBoltFile } from "@kvorum/backends/boltfile";
 import { type LogIndex, messageOf, shellWord } from "@kvorum/base";
 import type { MemberOptions } from "../../boot/member-options.js";
-import { type DataDirPaths, dataDirPaths } from "../../data-dir/data-dir-paths.js";
+import { type DataDirPaths, dataDirPaths, memberPath } from "../../data-dir/data-dir-paths.js";
 import { storedEngineOf } from "../../data-dir/engine-file.js";
 import {
   etcdDatabasePath,
   hasEtcdDatabase,
   refuseCopiedBack,
 } from "../../data-dir/foreign-data.js";
-import { receivedName } from "../../data-dir/received-marks.js";
+import { StagedStore } from "../../data-dir/staged-store.js";
 import { StorageError } from "../../data-dir/storage-error.js";
 import { hasWal, listSegments } from "../../data-dir/wal/read-wal.js";
 import type { Conversion } from "../convert/conversion.js";
@@ -129,7 +130,7 @@ async function withMemberLock<Result>(
 ): Promise<Result> {
   const { options, paths } = adoption;
   const { fs, logger, lockDirectory: lock = lockDirectory } = options;
-  const lockFile = join(paths.memberDirectory, "lock");
+  const lockFile = memberPath(paths, "lock");
   const hadLockFile = (await fs.stat(lockFile)) !== undefined;
   const held = await lock(paths.memberDirectory);
   const undo = async (): Promise<void> => {
@@ -165,21 +166,21 @@ async function convert(adoption: Adoption): Promise<Omit<AdoptionReport, "cluste
   const source = { view: async () => viewOfBolt(bolt), stat: () => bolt };
   const { memberDirectory } = paths;
   const conversion: Conversion = { options, source, memberDirectory, progress };
-  const name = receivedName(position.index, 0xc0);
+  const staged = StagedStore.for(locked, "adoption", position.index);
   const warn = (message: string) => logger.warn(message);
-  const target: ConversionTarget = { ...locked, engine, warn, name, index: position.index };
+  const target: ConversionTarget = { ...locked, engine, warn, staged, index: position.index };
   const planned = await planCopy(conversion, {
     view: viewOfBolt(bolt),
     expectedBytes: bolt.sizeBytes,
     checkpointBytes: 0,
-    measure: (sample) => measureSample(target, { sample, name }),
+    measure: (sample) => measureSample(target, sample),
     directory: memberDirectory,
     demands: await kvorumStartDemands({ fs, paths, applied: position.index }),
   });
   const afterBytes = await copyToEngine(conversion, target, planned);
   await refuseIfUsed(adoption);
-  const store = { ...storedEngineOf(engine), directory: name };
-  const path = await switchToKvorum(locked, { store, database: database.file.path });
+  const store = { staged, engine: storedEngineOf(engine) };
+  const path = await switchToKvorum(locked, { ...store, database: database.file.path });
   return { ...planned.plan, afterBytes, kept: { path, index: position.index } };
 }
 

@@ -6,6 +6,7 @@ import { openDisk } from "../../boot/open-disk.js";
 import { bootOptions } from "../../boot/testing/boot-options.js";
 import { hasEtcdDatabase } from "../../data-dir/foreign-data.js";
 import { MessageWriter } from "../../data-dir/message-writer.js";
+import { receivedDatabasePath } from "../../data-dir/received-marks.js";
 import { encodeSnapFile } from "../../data-dir/snap-files/snap-file.js";
 import { snapName } from "../../data-dir/snap-files/snap-store.js";
 import { readValidSnapshots } from "../../data-dir/wal/read-wal.js";
@@ -13,7 +14,6 @@ import { makeEntries, SYNC } from "../../data-dir/wal/test-support.js";
 import { Wal } from "../../data-dir/wal/wal.js";
 import { confStateOf } from "../../replication/consensus/open-raft-node.js";
 import { encodeRevisionBump } from "../../state-machine/apply/revision-bump.js";
-import { receivedDatabasePath } from "../../state-machine/store/install-snapshot.js";
 import { fileEngine } from "../convert/testing/file-engine.js";
 import type { AdoptOptions } from "./adopt-data-dir.js";
 import { finishReturn } from "./convert-to-etcd.js";
@@ -132,7 +132,7 @@ describe("refused, with the directory unchanged:", () => {
       { entries: { 12: changeEntry(UpdateNode, { ...two!, peerUrls: ["http://x"] }) } },
       /but a voter at http:\/\/x by the log/,
     ],
-    ["another cluster's log", { version: "3.7.0", members: [four!] }, /knows none.*--wal-dir/],
+    ["another cluster's log", { version: "3.7.0", members: [four!] }, /know none.*--wal-dir/],
     ["a database ahead of its log", { position: { index: 21, term: TERM } }, /entry 21 .*SIGTERM/],
     ["another term than the log's", { position: { index: 15, term: 3 } }, /entry 15 of term 3/],
     ["a lost snapshot of the leader", { receivedIndex: 30 }, /failed to find database snapshot/],

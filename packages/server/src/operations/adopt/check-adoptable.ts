@@ -1,17 +1,17 @@
 // The reasons to refuse an etcd directory. Nothing here writes.
+
 import { hexId, REPLACE_MEMBER } from "@kvorum/base";
 import type { MemberOptions } from "../../boot/member-options.js";
 import type { DataDirPaths } from "../../data-dir/data-dir-paths.js";
 import { bySnapshot } from "../../data-dir/foreign-data.js";
+import { EMPTY_STORE, judge } from "../../data-dir/judge/judge.js";
+import { newestSnapshotIndex, startFor } from "../../data-dir/judge/wal-summary.js";
+import { missingDatabase, receivedDatabasePath } from "../../data-dir/received-marks.js";
 import { StorageError } from "../../data-dir/storage-error.js";
 import { changeMembers } from "../../replication/membership/change-members.js";
 import { firstAnswer } from "../../replication/peer/first-answer.js";
 import { etcdVersion, majorMinor } from "../../shared/config/version.js";
-import {
-  missingDatabase,
-  receivedDatabasePath,
-} from "../../state-machine/store/install-snapshot.js";
-import { isLogForeign, membershipDifference } from "./check-membership.js";
+import { membershipDifference } from "./check-membership.js";
 import { checkPermissions } from "./check-permissions.js";
 import { checkV2Store } from "./check-v2-store.js";
 import type { EtcdDatabase } from "./etcd-database.js";
@@ -44,7 +44,11 @@ export async function checkAdoptable(
   // 3.4 stores no term, and its index lags behind its data, so the log can't be replayed from it.
   if (position.index > 0 && position.term === 0) throw tooOld(options);
   refuseNewer(storageVersion);
-  const log = await summarizeLog(options.fs, paths.walDirectory, position);
+  const log = await summarizeLog(
+    { fs: options.fs, dataDir: paths },
+    // `openEtcdDatabase` has chosen among the received snapshots.
+    { applied: position.index, chooseStart: (snapshots) => startFor(snapshots, position.index) },
+  );
   // The leader proposes a version only when all members run it, so an uncommitted one counts.
   const version = eventsOf(log, "clusterVersion").at(-1)?.version ?? cluster.version;
   checkVersion(options, version);
@@ -64,7 +68,7 @@ export async function checkAdoptable(
     }
     const { isAuthEnabled, disputed } = await checkPermissions({
       ...options,
-      ...paths,
+      dataDir: paths,
       database,
       log,
     });
@@ -110,17 +114,21 @@ function refuseNewer(version: string): void {
   );
 }
 
-/** The member's start checks much the same, but by then the directory is no longer etcd's. */
-function checkLogFits(paths: DataDirPaths, store: StoreState, log: LogSummary): void {
-  const { index, term } = store.position;
-  if (isLogForeign(store, log)) {
-    const what = `the log in ${paths.walDirectory} is of cluster ${hexId(log.metadata.clusterId)}`;
-    throw refusal(`${what}, and the database knows none of its members. Check --wal-dir`);
-  }
-  // The entries that a leader's snapshot has replaced can't stand in for it.
-  if (log.newest.index > index && log.termAt(log.newest.index) !== log.newest.term) {
-    throw missingDatabase(receivedDatabasePath(paths, log.newest.index));
-  }
+/** The member's start judges them again, but by then the directory is no longer etcd's. */
+function checkLogFits(
+  paths: DataDirPaths,
+  { position, cluster }: StoreState,
+  log: LogSummary,
+): void {
+  const { index, term } = position;
+  const ids = [...cluster.members().map(({ id }) => id), ...cluster.removed()];
+  const store = { ...EMPTY_STORE, position, members: new Set(ids.map(hexId)) };
+  const { objections } = judge({ paths, store, wal: log });
+  const foreign = objections.find(({ kind }) => kind === "foreignWal");
+  if (foreign !== undefined) throw foreign.error;
+  // The judge's remedy is a repair, which etcd's directory can't have.
+  if (objections.some(({ kind }) => kind === "storeLost"))
+    throw missingDatabase(receivedDatabasePath(paths, newestSnapshotIndex(log)));
   if (log.termAt(index) === term) return;
   // A follower of etcd may apply committed entries before its own WAL has them.
   throw refusal(
@@ -148,7 +156,7 @@ async function askPeerVersions(
     const target = { url, timeoutMs: PEER_VERSION_TIMEOUT_MS, signal: ended };
     return { url, version: (await peerClient.getVersion(target)).server };
   };
-  const others = cluster.members().filter(({ id }) => id !== log.metadata.memberId);
+  const others = cluster.members().filter(({ id }) => id !== log.ids.memberId);
   const answers = await Promise.all(
     others.map(({ peerUrls }) => firstAnswer(peerUrls, ask, { clock, signal })),
   );

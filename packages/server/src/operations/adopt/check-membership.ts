@@ -1,7 +1,7 @@
 // Kvorum takes the members from the database, as etcd 3.7 does. Older releases take Raft's
 // configuration from the last snapshot and the log, and their databases are known to keep removed
 // members (fixed in 3.5.26) and promoted learners. A wrong voter changes the quorum.
-import { hexId, type MemberId } from "@kvorum/base";
+import { hexId } from "@kvorum/base";
 import type { SnapMembership } from "../../data-dir/snap-files/membership-json.js";
 import { changeMembers } from "../../replication/membership/change-members.js";
 import type { Cluster } from "../../shared/cluster/cluster.js";
@@ -53,15 +53,4 @@ function roleOf(member: ClusterMember | undefined, { withUrls }: { withUrls: boo
   if (member === undefined) return "absent";
   const role = member.isLearner ? "a learner" : "a voter";
   return withUrls ? `${role} at ${member.peerUrls.toSorted().join(",")}` : role;
-}
-
-/** True if the database has members, but has never known one of the log's. */
-export function isLogForeign({ cluster }: StoreState, log: LogSummary): boolean {
-  const named: MemberId[] = [
-    log.metadata.memberId,
-    ...(log.start.confState?.voters ?? []),
-    ...eventsOf(log, "confChange").map(({ change }) => change.nodeId),
-  ];
-  const knows = (id: MemberId) => cluster.member(id) !== undefined || cluster.isRemoved(id);
-  return cluster.members().length > 0 && !named.some(knows);
 }

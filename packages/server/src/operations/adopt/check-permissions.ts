@@ -7,15 +7,9 @@ import {
   type etcdserverpb,
   mvccpb,
 } from "@kvorum/api";
-import {
-  bytesToLatin1,
-  type FileSystem,
-  type LeaseId,
-  type LogIndex,
-  latin1ToBytes,
-} from "@kvorum/base";
+import { bytesToLatin1, type LeaseId, type LogIndex, latin1ToBytes } from "@kvorum/base";
 import { type Entry, EntryType } from "@kvorum/raft";
-import { collectWal } from "../../data-dir/wal/read-wal.js";
+import type { WalLocation } from "../../data-dir/judge/wal-summary.js";
 import type { Logger } from "../../shared/observe/logger.js";
 import { AuthApplier } from "../../state-machine/auth/auth-applier.js";
 import { ROOT } from "../../state-machine/auth/auth-info.js";
@@ -23,12 +17,10 @@ import { AuthStore } from "../../state-machine/auth/auth-store.js";
 import { RequestRefusals } from "../../state-machine/auth/request-refusals.js";
 import { noTokens } from "../../state-machine/auth/tokens/no-tokens.js";
 import type { EtcdDatabase } from "./etcd-database.js";
-import { eventsOf, type LogSummary } from "./log-summary.js";
+import { eventsOf, type LogSummary, summarizeLog } from "./log-summary.js";
 import { copyBuckets } from "./store-state.js";
 
-export interface PermissionSources {
-  readonly fs: FileSystem;
-  readonly walDirectory: string;
+export interface PermissionSources extends WalLocation {
   readonly database: EtcdDatabase;
   readonly log: LogSummary;
 }
@@ -76,7 +68,7 @@ export async function checkPermissions(sources: PermissionSources): Promise<Perm
 }
 
 /** The requests after the database's last entry, in log order, by their index. */
-async function readUnapplied({ fs, walDirectory, database, log }: PermissionSources) {
+async function readUnapplied({ fs, dataDir, database, log }: PermissionSources) {
   const proposals = new Map<LogIndex, DecodedProposal>();
   const applied = database.position.index;
   if (log.termAt(applied + 1) === undefined) return proposals;
@@ -86,8 +78,7 @@ async function readUnapplied({ fs, walDirectory, database, log }: PermissionSour
     if (index <= applied || log.termAt(index) !== term || !isRequest) return;
     proposals.set(index, decodeProposal(Buffer.from(data)));
   };
-  const loading = { applied: Number.MAX_SAFE_INTEGER, bytesMax: 0 };
-  await collectWal({ fs, directory: walDirectory, snapshot: log.start, loading, onEntry });
+  await summarizeLog({ fs, dataDir }, { applied, chooseStart: () => log.start, onEntry });
   return proposals;
 }
 

@@ -97,7 +97,10 @@ async function findOlderStart(
     const valid = await readValidSnapshots(fs, paths.walDirectory);
     const { found } = await snaps.loadNewest(valid.filter(({ index }) => index < log.start.index));
     const start = found?.snapshot.metadata ?? { index: 0, term: 0 };
-    const older = await summarizeLog(fs, paths.walDirectory, position, start);
+    const older = await summarizeLog(
+      { fs, dataDir: paths },
+      { applied: position.index, chooseStart: () => start },
+    );
     // If the newest snapshot is a leader's, the entries before it are not the cluster's history.
     return older.termAt(log.start.index) === log.start.term ? { file: found, log: older } : lacking;
   } catch (error) {

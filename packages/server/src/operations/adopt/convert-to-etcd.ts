@@ -12,13 +12,12 @@ import {
   snapshotStream,
   writeBoltFileTo,
 } from "@kvorum/backends/boltfile";
-import { cleanUpAfter, type FileSystem, messageOf } from "@kvorum/base";
-import { type DataDirPaths, dataDirPaths } from "../../data-dir/data-dir-paths.js";
-import { hasEtcdDatabase, refuseCopiedBack, switchMarkPath } from "../../data-dir/foreign-data.js";
+import { cleanUpAfter, messageOf } from "@kvorum/base";
+import { type DataDirPaths, dataDirPaths, memberPath } from "../../data-dir/data-dir-paths.js";
+import { hasEtcdDatabase, refuseCopiedBack } from "../../data-dir/foreign-data.js";
 import { SnapStore } from "../../data-dir/snap-files/snap-store.js";
 import { StorageError } from "../../data-dir/storage-error.js";
 import { findLeftovers } from "../../data-dir/unnamed-stores.js";
-import { readValidSnapshots } from "../../data-dir/wal/read-wal.js";
 import { rewriteWal } from "../../data-dir/wal/rewrite-wal.js";
 import type { OpenedRaftLog } from "../../replication/consensus/log/open-raft-log.js";
 import { confStateOf } from "../../replication/consensus/open-raft-node.js";
@@ -78,7 +77,7 @@ export async function finishReturn(
   const dataDir = dataDirPaths(options.dataDir, options.walDir);
   if (!(await hasEtcdDatabase(fs, dataDir))) return false;
   await refuseCopiedBack(fs, dataDir);
-  const isMarked = (await fs.stat(switchMarkPath(dataDir))) !== undefined;
+  const isMarked = (await fs.stat(memberPath(dataDir, "switching"))) !== undefined;
   const isClean = !isMarked && (await findLeftovers({ fs, dataDir }, [])).length === 0;
   if (isClean || options.isDryRun) return true;
   const held = await lock(dataDir.memberDirectory);
@@ -105,7 +104,7 @@ async function convert(
   }
   const view = await backend.view();
   const state = await readStoreState(view).finally(() => view.close());
-  const summary = await summarizePending(fs, source);
+  const summary = await summarizeLog({ fs, dataDir }, { applied: source.position.index });
   if (eventsOf(summary, "revisionBump").some(({ index }) => index > source.position.index)) {
     const why = "the store lacks the revision bump of --force-new-cluster, which etcd can't apply";
     throw new StorageError("INVALID", `${why}. Start the member until it serves, and stop it`);
@@ -156,15 +155,6 @@ async function planDatabase(
     directory: paths.snapDirectory,
     demands,
   });
-}
-
-/** A dry run installs no snapshot of a leader, so the log may continue only after that snapshot. */
-async function summarizePending(fs: FileSystem, source: SourceStore): Promise<LogSummary> {
-  const { dataDir, position, log } = source;
-  if (log !== undefined) return summarizeLog(fs, dataDir.walDirectory, position);
-  const last = (await readValidSnapshots(fs, dataDir.walDirectory, position.index)).at(-1);
-  const isAhead = last !== undefined && last.index > position.index;
-  return summarizeLog(fs, dataDir.walDirectory, isAhead ? last : position);
 }
 
 /** etcd 3.6 panics at a higher version, whether in the database or in an entry that it replays. */

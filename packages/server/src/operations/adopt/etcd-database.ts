@@ -4,9 +4,9 @@ import { scanWithoutDigest } from "@kvorum/backends/digest";
 import type { File, FileSystem } from "@kvorum/base";
 import type { DataDirPaths } from "../../data-dir/data-dir-paths.js";
 import { etcdDatabasePath } from "../../data-dir/foreign-data.js";
+import { receivedDatabasePath } from "../../data-dir/received-marks.js";
 import { countableRevisionOf } from "../../data-dir/snapshot/import-bolt.js";
 import { readValidSnapshots } from "../../data-dir/wal/read-wal.js";
-import { receivedDatabasePath } from "../../state-machine/store/install-snapshot.js";
 import { readStoreState, type StoreState } from "./store-state.js";
 
 /** A bbolt file of etcd, open for reading. Its owner closes `file`. */

@@ -5,24 +5,20 @@
 //   a file                    member/etcd-backup.db
 //   a file on another mount   member/snap/etcd-backup.db
 //   a symbolic link           that link's target
+
 import { basename, join, relative } from "node:path";
 import { type FileSystem, systemCode } from "@kvorum/base";
-import { type DataDirPaths, pathWithin } from "../../data-dir/data-dir-paths.js";
+import { type DataDirPaths, memberPath, pathWithin } from "../../data-dir/data-dir-paths.js";
 import { etcdDatabasePath, NO_LINK_CODES } from "../../data-dir/foreign-data.js";
 import { StorageError } from "../../data-dir/storage-error.js";
 import { findLeftovers } from "../../data-dir/unnamed-stores.js";
-
-/** Where adoption keeps etcd's database. */
-function keptDatabasePath({ memberDirectory }: DataDirPaths): string {
-  return join(memberDirectory, "etcd-backup.db");
-}
 
 /** @returns the path that holds the kept database's bytes; undefined if there is none */
 export async function findKeptDatabase(
   fs: FileSystem,
   dataDir: DataDirPaths,
 ): Promise<string | undefined> {
-  const kept = keptDatabasePath(dataDir);
+  const kept = memberPath(dataDir, "keptDatabase");
   if ((await fs.stat(kept)) === undefined) return undefined;
   return (await fs.isElsewhere?.(kept)) ? fs.realPath?.(kept) : kept;
 }
@@ -34,7 +30,10 @@ export async function refuseUnkeepable(fs: FileSystem, dataDir: DataDirPaths): P
   const member = await fs.realPath!(dataDir.memberDirectory);
   const snap = await fs.realPath!(dataDir.snapDirectory);
   const temporary = (await fs.list(snap)).filter((name) => name.startsWith("tmp"));
-  const stores = [keptDatabasePath(dataDir), ...(await findLeftovers({ fs, dataDir }, []))];
+  const stores = [
+    memberPath(dataDir, "keptDatabase"),
+    ...(await findLeftovers({ fs, dataDir }, [])),
+  ];
   const removed = [
     ...stores.map((path) => join(member, basename(path))),
     ...temporary.map((name) => join(snap, name)),
@@ -47,7 +46,7 @@ export async function refuseUnkeepable(fs: FileSystem, dataDir: DataDirPaths): P
 
 /** @returns the path that holds the database's bytes */
 export async function keepDatabase(fs: FileSystem, dataDir: DataDirPaths): Promise<string> {
-  const kept = keptDatabasePath(dataDir);
+  const kept = memberPath(dataDir, "keptDatabase");
   await removeName(fs, kept);
   const path = (await linkTargetOf(fs, dataDir)) ?? (await keepFile(fs, dataDir));
   if (path !== kept) await linkToKept(fs, dataDir, path);
@@ -62,7 +61,7 @@ async function linkTargetOf(fs: FileSystem, dataDir: DataDirPaths): Promise<stri
 
 /** Only trying tells: a bind mount has its parent's device, and still no link leaves it. */
 async function keepFile(fs: FileSystem, dataDir: DataDirPaths): Promise<string> {
-  const [database, kept] = [etcdDatabasePath(dataDir), keptDatabasePath(dataDir)];
+  const [database, kept] = [etcdDatabasePath(dataDir), memberPath(dataDir, "keptDatabase")];
   try {
     await linkOrRename(fs, { from: database, to: kept });
     return kept;
@@ -98,7 +97,7 @@ async function linkToKept(fs: FileSystem, dataDir: DataDirPaths, path: string): 
   const real = await fs.realPath(path);
   const isInside = pathWithin({ directory: await fs.realPath(dataDir.path), path: real });
   const target = isInside ? relative(await fs.realPath(dataDir.memberDirectory), real) : real;
-  await fs.symlink(target, keptDatabasePath(dataDir)).catch((error: unknown) => {
+  await fs.symlink(target, memberPath(dataDir, "keptDatabase")).catch((error: unknown) => {
     // The link is a convenience: the adoption logs the file's own path.
     if (!NO_LINK_CODES.includes(systemCode(error) ?? "")) throw error;
   });

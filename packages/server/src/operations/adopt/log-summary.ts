@@ -1,21 +1,19 @@
 import { decodeProposal } from "@kvorum/api";
-import { type FileSystem, type LogIndex, messageOf, type Term } from "@kvorum/base";
+import { messageOf } from "@kvorum/base";
 import { type ConfChange, decodeConfChange, type Entry, EntryType } from "@kvorum/raft";
-import { startFor } from "../../boot/take-up-received.js";
+import {
+  type SummaryOptions,
+  summarizeWal,
+  type WalLocation,
+  type WalSummary,
+} from "../../data-dir/judge/wal-summary.js";
 import type { Position } from "../../data-dir/position.js";
-import { collectWal, readValidSnapshots } from "../../data-dir/wal/read-wal.js";
-import type { WalMetadata, WalSnapshot } from "../../data-dir/wal/records.js";
+import type { WalMetadata } from "../../data-dir/wal/records.js";
 import { revisionBumpOf } from "../../state-machine/apply/revision-bump.js";
 
-/** What the WAL says from the snapshot on that a start would begin with. */
-export interface LogSummary {
-  readonly metadata: WalMetadata;
-  /** Index 0 if there is no snapshot. */
-  readonly start: WalSnapshot;
-  /** The newest committed snapshot, which may be ahead of the store. */
-  readonly newest: Position;
-  /** Undefined before the start, and after the last entry. */
-  termAt(index: LogIndex): Term | undefined;
+/** The summary of an undamaged WAL, with the entries that concern a change of its owner. */
+export interface LogSummary extends WalSummary {
+  readonly ids: WalMetadata;
   /** In log order. */
   readonly events: readonly LogEvent[];
 }
@@ -33,37 +31,26 @@ type EventContent =
 
 /**
  * Reads and checks the WAL without changing it, and without keeping the entries' data.
- * @param position the store's applied position
- * @param from another snapshot to begin with
- * @throws as `collectWal`
+ * @throws StorageError, the WAL's damage
  */
 export async function summarizeLog(
-  fs: FileSystem,
-  directory: string,
-  position: Position,
-  from?: WalSnapshot,
+  location: WalLocation,
+  options: Pick<SummaryOptions, "applied" | "chooseStart" | "onEntry">,
 ): Promise<LogSummary> {
-  const snapshots = await readValidSnapshots(fs, directory, position.index);
-  const start = from ?? startFor(snapshots, position) ?? { index: 0, term: 0 };
   const events: LogEvent[] = [];
   const onEntry = (entry: Entry): void => {
+    options.onEntry?.(entry);
     const { index, term } = entry;
     while ((events.at(-1)?.index ?? 0) >= index) events.pop();
     const content = eventOf(entry);
     if (content !== undefined) events.push({ index, term, ...content });
   };
-  const loading = { applied: Number.MAX_SAFE_INTEGER, bytesMax: 0 };
-  const { content } = await collectWal({ fs, directory, snapshot: start, loading, onEntry });
-  const termAt = (index: LogIndex): Term | undefined =>
-    index === start.index ? start.term : content.entries[index - start.index - 1]?.term;
-  return {
-    metadata: content.metadata,
-    start,
-    newest: snapshots.reduce((most, each) => (each.index > most.index ? each : most), start),
-    termAt,
-    // A leader's snapshot may have replaced entries, too.
-    events: events.filter(({ index, term }) => termAt(index) === term),
-  };
+  const reading = { ...options, onEntry, skipsHistory: true };
+  const { entries, collected, ...wal } = await summarizeWal(location, reading);
+  if (wal.damage !== undefined) throw wal.damage;
+  // A leader's snapshot may have replaced entries, too.
+  const kept = events.filter(({ index, term }) => wal.termAt(index) === term);
+  return { ...wal, ids: wal.ids!, events: kept };
 }
 
 function eventOf({ type, data }: Entry): EventContent | undefined {

@@ -8,34 +8,31 @@
 // (data-dir/foreign-data.ts).
 
 import type { FileSystem } from "@kvorum/base";
-import type { DataDirPaths } from "../../data-dir/data-dir-paths.js";
-import { type EngineFile, writeEngineFile } from "../../data-dir/engine-file.js";
+import { memberPath } from "../../data-dir/data-dir-paths.js";
+import type { StoredEngine } from "../../data-dir/engine-file.js";
 import {
   etcdDatabasePath,
   keepEtcdOut,
   noteDirectoryPath,
-  switchMarkPath,
   writeKeepOut,
 } from "../../data-dir/foreign-data.js";
 import { readReceivedMarks, removeMark } from "../../data-dir/received-marks.js";
+import type { LockedDirectory, StagedStore } from "../../data-dir/staged-store.js";
 import { findLeftovers } from "../../data-dir/unnamed-stores.js";
-import { removeHistoryMark } from "../../data-dir/wal/history-mark.js";
 import { keepDatabase } from "./keep-database.js";
 
-/** A data directory whose lock the caller holds. */
-export interface LockedDirectory {
-  readonly fs: FileSystem;
-  readonly dataDir: DataDirPaths;
-}
-
 /**
- * @param store must be durable
+ * @param staged must be durable
  * @param database the path of the file that it was made from
  * @returns where that file is kept
  */
 export async function switchToKvorum(
   locked: LockedDirectory,
-  { store, database }: { readonly store: EngineFile; readonly database: string },
+  {
+    staged,
+    engine,
+    database,
+  }: { readonly staged: StagedStore; readonly engine: StoredEngine; readonly database: string },
 ): Promise<string> {
   const { fs, dataDir } = locked;
   // A leader's snapshot. etcd's next start would rename it just so.
@@ -43,11 +40,8 @@ export async function switchToKvorum(
     await fs.rename(database, etcdDatabasePath(dataDir));
     await fs.syncDirectory(dataDir.snapDirectory);
   }
-  // etcd's files may have been copied back over those of a member, and its store has no history.
-  await removeHistoryMark(fs, dataDir.walDirectory);
   await mark(locked);
-  await writeEngineFile(fs, dataDir, store);
-  await fs.syncDirectory(dataDir.memberDirectory);
+  await staged.commit(engine);
   const kept = await keepDatabase(fs, dataDir);
   await writeKeepOut(fs, dataDir);
   await keepEtcdOut(fs, dataDir);
@@ -78,12 +72,12 @@ export async function removeKvorumFiles(locked: LockedDirectory): Promise<void> 
   }
   const note = noteDirectoryPath(dataDir);
   if ((await fs.stat(note)) !== undefined) await fs.remove(note, { recursive: true });
-  await removeIfPresent(fs, switchMarkPath(dataDir));
+  await removeIfPresent(fs, memberPath(dataDir, "switching"));
   await fs.syncDirectory(dataDir.memberDirectory);
 }
 
 async function mark({ fs, dataDir }: LockedDirectory): Promise<void> {
-  await fs.writeFile(switchMarkPath(dataDir), new Uint8Array(0));
+  await fs.writeFile(memberPath(dataDir, "switching"), new Uint8Array(0));
   await fs.syncDirectory(dataDir.memberDirectory);
 }
 

@@ -1,8 +1,8 @@
-import { join } from "node:path";
 import { Archive, Archiver, openTarget, readKeyFile } from "@kvorum/backup";
 import { goDuration, messageOf } from "@kvorum/base";
 import { nodeClock, nodeFileSystem } from "@kvorum/base/node";
 import type { MemberParts } from "../../boot/open-member.js";
+import { memberPath } from "../../data-dir/data-dir-paths.js";
 import type { BackupConfig } from "../../shared/config/backup-config.js";
 import type { Logger } from "../../shared/observe/logger.js";
 import type { MetricFamily, MetricType } from "../../shared/observe/metric-family.js";
@@ -59,7 +59,7 @@ export async function openBackup(config: BackupConfig, logger: Logger): Promise<
 }
 
 function stateFileOf({ options: { fs, isEphemeral }, disk: { dataDir } }: MemberParts) {
-  const path = join(dataDir.memberDirectory, "backup-state");
+  const path = memberPath(dataDir, "backupState");
   return isEphemeral ? undefined : { fs, path, isStale: !dataDir.hasWal };
 }
 

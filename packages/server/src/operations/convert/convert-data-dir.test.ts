@@ -6,8 +6,9 @@ import { ArrivingIndex, encodeRevisionKey, verifiedView } from "@kvorum/mvcc";
 import { describe, expect, test } from "vitest";
 import { closeDisk, type OpenedDisk, openDisk } from "../../boot/open-disk.js";
 import { bootOptions } from "../../boot/testing/boot-options.js";
+import { storeName } from "../../data-dir/data-dir-paths.js";
 import { type Position, writePosition } from "../../data-dir/position.js";
-import { markReceived, receivedName } from "../../data-dir/received-marks.js";
+import { markReceived } from "../../data-dir/received-marks.js";
 import { readStoredEngine } from "../../data-dir/stored-engine.js";
 import { recordingLogger } from "../../shared/observe/testing/recording-logger.js";
 import { writeDigest } from "../../state-machine/store/testing/write-digest.js";
@@ -161,7 +162,7 @@ describe.each(["old", "new"])("a start with the %s engine works", (name) => {
 test("a snapshot that was received is installed with the old engine first", async () => {
   const fs = await member();
   const received = { index: 300, term: 2 };
-  const name = receivedName(received.index, 1);
+  const name = storeName(received.index, "1");
   const records = await withDisk(fs, fileEngine("old", fs), async (disk) => {
     const store = await fileEngine("old", fs).open({ directory: `${MEMBER}/${name}` });
     await store.commit(contentAt(received, 30));

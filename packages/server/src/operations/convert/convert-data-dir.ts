@@ -1,11 +1,9 @@
 // Converts a stopped member's store to another engine, or rewrites it with the same one.
 //
-//   recover -> read: hashes, sample -> estimate -> copy -> verify -> switch -> remove the old store
+//   recover -> read: hashes, sample -> estimate -> copy -> verify -> commit -> remove the old store
 //
-// The switch is one atomic write of engine.json. Until then the old store is the member's, and after
-// it the new one; a start removes whichever is left over. The WAL is not touched, so ids, term, vote
-// and entries stay as they are.
-import { basename } from "node:path";
+// The WAL is not touched, so ids, term, vote and entries stay as they are.
+
 import type { Engine } from "@kvorum/backends";
 import { messageOf, withoutRemedy } from "@kvorum/base";
 import { INDEX_ENDING, verifiedView } from "@kvorum/mvcc";
@@ -13,8 +11,8 @@ import { refuseDiverged } from "../../boot/check-suspect-store.js";
 import { readCorruptionNote } from "../../data-dir/corruption-note.js";
 import { checkpointPath } from "../../data-dir/data-dir-paths.js";
 import { storedEngineOf } from "../../data-dir/engine-file.js";
-import { receivedName } from "../../data-dir/received-marks.js";
 import { removeStore } from "../../data-dir/remove-store.js";
+import { StagedStore } from "../../data-dir/staged-store.js";
 import { StorageError } from "../../data-dir/storage-error.js";
 import { installContext } from "../../state-machine/store/install-snapshot.js";
 import { blamesStore } from "../repair/proven-damage.js";
@@ -86,9 +84,9 @@ async function convert(
   conversion: Conversion,
 ): Promise<ConversionReport> {
   const { dataDir, position } = source;
-  const name = newStoreName(source);
   const context = installContext({ ...options, engine: options.to }, dataDir);
-  const target: ConversionTarget = { ...context, name, index: position.index };
+  const staged = StagedStore.for(context, "conversion", position.index);
+  const target: ConversionTarget = { ...context, staged, index: position.index };
   const checkpoint = await options.fs.stat(checkpointPath(dataDir.engineDirectory) + INDEX_ENDING);
   const member = { fs: options.fs, paths: dataDir, applied: position.index };
   const demands = dataDir.hasWal ? await kvorumStartDemands(member) : [];
@@ -96,13 +94,13 @@ async function convert(
   const planned = await planCopy(conversion, {
     ...(await viewToRead(source, options)),
     checkpointBytes: checkpoint?.sizeBytes ?? 0,
-    measure: (sample) => measureSample(target, { sample, name }).catch(blameNewStore),
+    measure: (sample) => measureSample(target, sample).catch(blameNewStore),
     directory: dataDir.memberDirectory,
     demands,
   });
   if (options.isDryRun) return { ...planned.plan, afterBytes: undefined };
   const afterBytes = await copyToEngine(conversion, target, planned).catch(blameNewStore);
-  await dataDir.useEngineDirectory(name, storedEngineOf(options.to));
+  await staged.commit(storedEngineOf(options.to));
   await removeOldStore(options, source);
   return { ...planned.plan, afterBytes };
 }
@@ -124,10 +122,4 @@ async function removeOldStore(options: ConvertOptions, source: SourceStore): Pro
     const message = "failed to remove the old store; the next start tries again";
     options.logger.warn(message, { path: directory, error: messageOf(error) });
   }
-}
-
-/** Named like a received snapshot, so that any release removes it if the conversion is cut off. */
-function newStoreName({ position, dataDir }: SourceStore): string {
-  const name = receivedName(position.index, 0xc0);
-  return name === basename(dataDir.engineDirectory) ? receivedName(position.index, 0xc1) : name;
 }

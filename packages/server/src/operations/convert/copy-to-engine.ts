@@ -2,9 +2,9 @@ import { type Backend, batchBytes, type FastEngine } from "@kvorum/backends";
 import { scanWithoutDigest } from "@kvorum/backends/digest";
 import { byteSourceOf, type RecordBlock, recordStream } from "@kvorum/backends/recordstream";
 import type { LogIndex } from "@kvorum/base";
-import { removeStore } from "../../data-dir/remove-store.js";
 import { DiskReserve } from "../../data-dir/snapshot/disk-reserve.js";
-import { type BuildContext, buildStore } from "../../state-machine/store/install-snapshot.js";
+import type { StagedStore } from "../../data-dir/staged-store.js";
+import type { BuildContext } from "../../state-machine/store/install-snapshot.js";
 import { openerOfRecords } from "../../state-machine/store/received-stores.js";
 import { totalOf } from "./content-hashes.js";
 import { type Conversion, verifyCopy } from "./conversion.js";
@@ -13,8 +13,7 @@ import { explainFullDisk, type PlannedCopy, recheckSpace } from "./plan.js";
 
 /** The store that a conversion builds. */
 export interface ConversionTarget extends BuildContext {
-  /** The name of its directory within the member's directory. */
-  readonly name: string;
+  readonly staged: StagedStore;
   /** The source's applied index. */
   readonly index: LogIndex;
 }
@@ -40,7 +39,7 @@ async function buildVerified(
 ): Promise<number> {
   const { plan, hashes } = planned;
   const { options, source, progress } = conversion;
-  const { fs, engine, warn, name, index } = target;
+  const { engine, warn, staged, index } = target;
   const totalBytes = totalOf(hashes, "bytes");
   const open = async (directory: string): Promise<Backend> => {
     progress.begin("copying", totalBytes);
@@ -52,7 +51,7 @@ async function buildVerified(
   const explain = (error: unknown): never => {
     throw explainFullDisk(error, plan);
   };
-  const { backend, directory } = await buildStore(target, name, { index, open }).catch(explain);
+  const backend = await staged.build({ index, open }).catch(explain);
   const verifiedSize = async (): Promise<number> => {
     const view = await backend.view();
     // The comparison with the source is stricter than the digest's, and blames the right store.
@@ -69,7 +68,7 @@ async function buildVerified(
     await recheckSpace(conversion, planned);
     return afterBytes;
   } catch (error) {
-    await removeStore({ fs, directory, skipsPauses: () => true });
+    await staged.abandon();
     throw error;
   }
 }

@@ -1,8 +1,8 @@
 // How large the converted store will be, and whether it will fit the quota.
-import { join } from "node:path";
+
 import { humanBytes } from "@kvorum/base";
-import { removeStore } from "../../data-dir/remove-store.js";
 import { type Fill, fillStore } from "../../data-dir/snapshot/fill-store.js";
+import type { StagedStore } from "../../data-dir/staged-store.js";
 import { StorageError } from "../../data-dir/storage-error.js";
 import type { BuildContext } from "../../state-machine/store/install-snapshot.js";
 import type { RecordSample } from "./sample.js";
@@ -12,18 +12,16 @@ const MEBIBYTE = 1024 * 1024;
 /**
  * The size of a store that holds just the sample. It is measured, not calculated, because only the
  * engine knows how it packs and compresses these records. The trial store is removed again.
- * @param name names an unused directory beside the member's store
  */
 export async function measureSample(
-  { fs, engine, dataDir, warn }: BuildContext,
-  { sample, name }: { readonly sample: RecordSample; readonly name: string },
+  { engine, warn, staged }: BuildContext & { readonly staged: StagedStore },
+  sample: RecordSample,
 ): Promise<number> {
-  const directory = join(dataDir.memberDirectory, name);
+  const { directory } = staged;
   const fill: Fill = async (importer) => {
     for (const run of sample.runs) await importer.add(run.bucket, run);
   };
-  const remove = () => removeStore({ fs, directory, skipsPauses: () => true });
-  await remove();
+  await staged.abandon();
   try {
     await (await fillStore(engine, { directory, warn, fill })).close();
     // An LSM tree compresses what is in its WAL only when it is opened again.
@@ -34,7 +32,7 @@ export async function measureSample(
       await store.close();
     }
   } finally {
-    await remove();
+    await staged.abandon();
   }
 }
 

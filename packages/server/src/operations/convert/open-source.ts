@@ -1,11 +1,11 @@
 import { join } from "node:path";
 import type { Backend } from "@kvorum/backends";
 import { checkedView, checkpointedSizes, verifiedView } from "@kvorum/mvcc";
-import { refuseLostLog } from "../../boot/lost-parts.js";
 import { closeDisk, type DiskOptions, reopenDisk } from "../../boot/open-disk.js";
 import { type DataDir, openDataDir } from "../../data-dir/data-dir.js";
 import { checkpointPath, dataDirPaths } from "../../data-dir/data-dir-paths.js";
 import { readEngineFile } from "../../data-dir/engine-file.js";
+import { refuseLostWal } from "../../data-dir/judge/judge.js";
 import { type Position, readPosition } from "../../data-dir/position.js";
 import { StorageError } from "../../data-dir/storage-error.js";
 import { hasWal } from "../../data-dir/wal/read-wal.js";
@@ -50,8 +50,6 @@ export async function openSource(options: OpenSourceOptions): Promise<SourceStor
   const beforeLogRecovery = async (paths: DataDir, { index }: Position): Promise<void> =>
     refuseShortStart(await spaceByDisk(fs, [await recoveryDemand({ fs, paths, applied: index })]));
   const disk = await reopenDisk({ ...options, metrics, unsafeNoSync: false, beforeLogRecovery });
-  // Their space is needed now.
-  await disk.leftovers?.close();
   return { ...disk, release: () => closeDisk(disk) };
 }
 
@@ -90,7 +88,7 @@ async function openWithoutLog(options: OpenSourceOptions): Promise<SourceStore> 
     const opened = await engine.open({ directory: dataDir.engineDirectory, warn });
     backend = opened;
     const position = readPosition((bucket, key) => opened.get(bucket, key));
-    if (!dataDir.hasWal) refuseLostLog(dataDir, position);
+    if (!dataDir.hasWal) refuseLostWal(dataDir, position);
     return { dataDir, backend, position, release: () => dataDir.release() };
   } catch (error) {
     try {

@@ -1,5 +1,5 @@
 import type { BackendStat, DefragmentProgress } from "@kvorum/backends";
-import { type StoppedStoreLocation, withStoppedStore } from "./stopped-store.js";
+import { type StoppedStoreLocation, withStoppedMember } from "./stopped-store.js";
 
 export interface DefragmentDataDirOptions extends StoppedStoreLocation {
   /** The store is open and about to be defragmented. */
@@ -15,14 +15,20 @@ export interface OpenedToDefragment extends BackendStat {
 /**
  * Reclaims the unused space of a stopped member's store. The counterpart of `etcdutl defrag`.
  * @returns the sizes afterwards
- * @throws as `withStoppedStore`
+ * @throws as `withStoppedMember`
  */
 export function defragmentDataDir(options: DefragmentDataDirOptions): Promise<BackendStat> {
   const { onOpened, onProgress } = options;
-  return withStoppedStore(options, async (backend, path) => {
-    onOpened?.({ path, ...backend.stat() });
-    const maySkipPauses = () => true;
-    await backend.defragment((progress) => onProgress?.(progress), maySkipPauses);
-    return backend.stat();
+  return withStoppedMember(options, async ({ engine, dataDir, warn }) => {
+    const path = dataDir.engineDirectory;
+    const backend = await engine.open({ directory: path, warn });
+    try {
+      onOpened?.({ path, ...backend.stat() });
+      const maySkipPauses = () => true;
+      await backend.defragment((progress) => onProgress?.(progress), maySkipPauses);
+      return backend.stat();
+    } finally {
+      await backend.close();
+    }
   });
 }

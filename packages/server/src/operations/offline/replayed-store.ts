@@ -1,29 +1,31 @@
 // Applies a stopped member's WAL to a copy of its store.
+
 import { randomUUID } from "node:crypto";
-import { join } from "node:path";
+import { basename, join } from "node:path";
 import type { Backend } from "@kvorum/backends";
+import { createMemoryEngine } from "@kvorum/backends";
 import { recordStream } from "@kvorum/backends/recordstream";
 import type { Clock, LogIndex } from "@kvorum/base";
 import { verifiedView } from "@kvorum/mvcc";
-import { refuseOtherHistory } from "../../boot/check-history.js";
-import { refuseOldLog, refuseOtherLog } from "../../boot/lost-parts.js";
 import { historyOf } from "../../boot/open-history.js";
-import { REPLAY_PREFIX, removeTemporary } from "../../boot/remove-leftovers.js";
-import { receivedToTakeUp } from "../../boot/take-up-received.js";
-import { decodeHistory } from "../../data-dir/history/history.js";
+import { readStore, summarizeStore } from "../../boot/read-store.js";
+import { removeTemporary } from "../../boot/remove-leftovers.js";
+import { SNAP_FILES } from "../../data-dir/data-dir-paths.js";
+import { type Case, judge } from "../../data-dir/judge/judge.js";
+import { type SummarizedWal, summarizeWal } from "../../data-dir/judge/wal-summary.js";
 import { readPosition } from "../../data-dir/position.js";
 import { readReceivedMarks } from "../../data-dir/received-marks.js";
-import { removeStore } from "../../data-dir/remove-store.js";
-import { StorageError } from "../../data-dir/storage-error.js";
-import { readOutline } from "../../data-dir/wal/read-wal.js";
+import { StagedStore } from "../../data-dir/staged-store.js";
+import type { StorageError } from "../../data-dir/storage-error.js";
 import {
+  type BuiltStore,
   buildFromReceived,
   type InstallContext,
 } from "../../state-machine/store/install-snapshot.js";
+import { entriesToApply } from "./entries-to-apply.js";
 import { replayLimits } from "./limits.js";
 import { OfflineStore } from "./offline-store.js";
-import { readStoppedLog, type StoppedLog } from "./stopped-log.js";
-import { type StoppedStoreLocation, withStoppedStore } from "./stopped-store.js";
+import { type StoppedStoreLocation, withStoppedMember } from "./stopped-store.js";
 
 export interface ReplayOptions extends StoppedStoreLocation {
   readonly clock: Clock;
@@ -50,84 +52,93 @@ export interface ReplayedStore {
  * Calls `work` with a store that has all entries of the member's WAL, and removes that copy
  * afterwards. The data directory is locked meanwhile. The WAL is only read.
  * @throws StorageError "OTHER_HISTORY" | "EXISTS" for another store's WAL; MvccError "LOST" if the
- *   store differs from its digest; as `withStoppedStore`, `onLoss` and `signal`
+ *   store differs from its digest; as `withStoppedMember`, `onLoss` and `signal`
  */
 export function withReplayedStore<Result>(
   options: ReplayOptions,
   work: (store: ReplayedStore) => Promise<Result>,
 ): Promise<Result> {
-  const { fs, warn = () => {}, onLoss } = options;
-  // Losses are collected, and `onLoss` is called after the reads. An error that it throws could
-  // otherwise be taken for another loss.
-  const losses: StorageError[] = [];
-  const note = (error: unknown): undefined => {
-    if (!(error instanceof StorageError) || !LOSSES.includes(error.code)) throw error;
-    losses.push(error);
-  };
-  return withStoppedStore(options, async (own, _, { engine, dataDir }) => {
-    const context = { fs, engine, dataDir, warn };
-    const position = readPosition(own.get.bind(own));
-    if (dataDir.hasWal) await dataDir.lockLog();
-    await refuseOldLog(fs, dataDir, position);
-    const outline = await readOutline(fs, dataDir.walDirectory, position.index, note).catch(note);
-    const replay = async (backend: Backend): Promise<Result> => {
-      const log =
-        outline && (await readStoppedLog(context, { backend, outline }, note).catch(note));
-      for (const loss of losses) onLoss(loss);
-      const { index } = readPosition(backend.get.bind(backend));
-      if (log === undefined || log.lastIndex === index)
-        return work({ backend, index, commit: index });
-      return withCopy({ ...options, ...context }, { backend, log }, work);
-    };
-    if (outline === undefined) return replay(own);
-    const found = { snapshots: outline.snapshots, position };
-    await refuseOtherLog(dataDir, own, found);
-    await refuseOtherHistory(context, own, outline.history && decodeHistory(outline.history));
-    const received = await receivedToTakeUp(context, found).catch((error: unknown) => {
-      // If the store is empty, the error is thrown instead of being reported as a loss. The member
-      // may have been restored from a snapshot, and its entries can't be applied without that
-      // snapshot's data.
-      if (position.index === 0) throw error;
-      return note(error);
-    });
-    return received === undefined ? replay(own) : withReceived(context, received, replay);
+  return withStoppedMember(options, async (context) => {
+    const { dataDir } = context;
+    const own = await readStore(context);
+    try {
+      if (dataDir.hasWal) await dataDir.lockLog();
+      const wal = await summarizeWal(context, { applied: own.summary.position.index });
+      const replay = (backend: Backend) =>
+        withCopy({ ...options, ...context }, { backend, wal }, work);
+      const install = judgeWithLosses({ paths: dataDir, store: own.summary, wal }, options);
+      if (install === undefined) return await replay(own.backend ?? (await emptyStore()));
+      return await withReceived(context, install, async ({ backend, directory }) => {
+        const paths = { ...dataDir, engineDirectory: directory };
+        judgeWithLosses({ paths, store: await summarizeStore(backend), wal }, options);
+        return replay(backend);
+      });
+    } finally {
+      await own.close();
+    }
   });
 }
 
-const LOSSES: readonly StorageError["code"][] = ["NOT_FOUND", "CORRUPT", "SNAPSHOT_MISMATCH", "IO"];
+/**
+ * Passes lost entries to `onLoss`, and throws any other objection.
+ * @returns the index of a leader's snapshot that replaces the store
+ */
+function judgeWithLosses(found: Case, { onLoss }: ReplayOptions): LogIndex | undefined {
+  const { objections, install } = judge(found);
+  // An empty store may have been a restored one, without whose data the entries mean nothing.
+  const isEmpty = found.store.position.index === 0;
+  for (const { kind, error } of objections) {
+    if (kind !== "walLost" && (kind !== "storeLost" || isEmpty)) throw error;
+  }
+  for (const { error } of objections) onLoss(error);
+  return install;
+}
+
+/** Stands in for a store that has no files, which is not created. */
+function emptyStore(): Promise<Backend> {
+  return createMemoryEngine().open({ directory: "" });
+}
 
 /** Opens a leader's snapshot that the member has recorded in its WAL, but has not installed yet. */
 async function withReceived<Result>(
   context: InstallContext,
   index: LogIndex,
-  work: (backend: Backend) => Promise<Result>,
+  work: (built: BuiltStore) => Promise<Result>,
 ): Promise<Result> {
   const isStore = (await readReceivedMarks(context)).some((mark) => mark.index === index);
   const { backend, directory } = await buildFromReceived(context, index);
   try {
-    return await work(backend);
+    return await work({ backend, directory });
   } finally {
     await backend.close();
-    if (!isStore) await removeStore({ fs: context.fs, directory, skipsPauses: () => true });
+    if (!isStore) await new StagedStore(context, basename(directory)).abandon();
   }
 }
 
+/** Calls `work` with a copy that has all entries, or with the store itself if it has them. */
 async function withCopy<Result>(
   options: InstallContext & Pick<ReplayOptions, "clock" | "workDir" | "signal">,
-  { backend, log }: { readonly backend: Backend; readonly log: StoppedLog },
+  { backend, wal }: { readonly backend: Backend; readonly wal: SummarizedWal },
   work: (store: ReplayedStore) => Promise<Result>,
 ): Promise<Result> {
   const { fs, engine, clock, dataDir, signal } = options;
-  await removeTemporary(fs, dataDir.snapDirectory);
-  const directory = join(options.workDir ?? dataDir.snapDirectory, REPLAY_PREFIX + randomUUID());
   const position = readPosition(backend.get.bind(backend));
-  const history = historyOf({ clock }, { backend, log, position });
-  const { commit, lastIndex: index } = log;
+  const { index: after } = position;
+  const { lastIndex: index } = wal;
+  if (index <= after) return work({ backend, index: after, commit: after });
+  const commit = Math.max(Math.min(wal.hardState.commit, index), after);
+  await removeTemporary(fs, dataDir.snapDirectory);
+  const directory = join(
+    options.workDir ?? dataDir.snapDirectory,
+    SNAP_FILES.replay + randomUUID(),
+  );
+  const history = historyOf({ clock }, { backend, log: wal, position });
   const base = { mark: position, rules: replayLimits.defaultRules };
   const place = { engine, fs, clock, directory, logged: { history, commit } };
   const copy = await OfflineStore.open(place, base, recordsOf(backend, signal));
   try {
-    for await (const entry of log.entries()) {
+    const walPlace = { fs, directory: dataDir.walDirectory };
+    for await (const entry of entriesToApply(walPlace, wal, { after, commit })) {
       signal?.throwIfAborted();
       await copy.applyLogged(entry);
     }

@@ -1,7 +1,8 @@
-import type { Backend, DirectoryLock, Engine } from "@kvorum/backends";
+import type { DirectoryLock, Engine } from "@kvorum/backends";
 import type { FileSystem } from "@kvorum/base";
-import { type DataDir, engineOf, openDataDir } from "../../data-dir/data-dir.js";
+import { engineOf, openDataDir } from "../../data-dir/data-dir.js";
 import { StorageError } from "../../data-dir/storage-error.js";
+import type { InstallContext } from "../../state-machine/store/install-snapshot.js";
 
 /** Where a tool finds the store of a member that does not run. */
 export interface StoppedStoreLocation {
@@ -18,19 +19,12 @@ export interface StoppedStoreLocation {
 }
 
 /**
- * Opens the store for the time of `work`, and keeps members out meanwhile. The engine may migrate
- * it, as at a start. The WAL is not opened.
- * @param work also gets the engine's directory, the engine and the locked data directory
- * @throws StorageError "NOT_FOUND" when no member's data are there, those of `openDataDir`;
- *   BackendError
+ * Locks the data directory and loads its engine, and keeps members out for the time of `work`.
+ * @throws StorageError "NOT_FOUND" when no member's data are there, those of `openDataDir`
  */
-export async function withStoppedStore<Result>(
-  { fs, dataDir, walDir, loadEngine, lock, warn }: StoppedStoreLocation,
-  work: (
-    backend: Backend,
-    directory: string,
-    held: { readonly engine: Engine; readonly dataDir: DataDir },
-  ) => Promise<Result>,
+export async function withStoppedMember<Result>(
+  { fs, dataDir, walDir, loadEngine, lock, warn = () => {} }: StoppedStoreLocation,
+  work: (context: InstallContext) => Promise<Result>,
 ): Promise<Result> {
   const owner = await engineOf(fs, dataDir);
   if (owner === undefined) {
@@ -41,12 +35,7 @@ export async function withStoppedStore<Result>(
   const place = { fs, dataDir, walDir, engine: name, formatVersion };
   const held = await openDataDir(lock === undefined ? place : { ...place, lock });
   try {
-    const backend = await engine.open({ directory: held.engineDirectory, warn });
-    try {
-      return await work(backend, held.engineDirectory, { engine, dataDir: held });
-    } finally {
-      await backend.close();
-    }
+    return await work({ fs, engine, dataDir: held, warn });
   } finally {
     await held.release();
   }

@@ -1,4 +1,5 @@
-import type { ClusterId, FileSystem, LogIndex, MemberId, Term } from "@kvorum/base";
+import type { Backend } from "@kvorum/backends";
+import type { ClusterId, LogIndex, MemberId, Term } from "@kvorum/base";
 import {
   ConfChangeType,
   decodeConfChange,
@@ -6,8 +7,16 @@ import {
   EntryType,
   type HardState,
 } from "@kvorum/raft";
-import { type DataDirPaths, dataDirPaths } from "../../data-dir/data-dir-paths.js";
-import { type History, historyFrom } from "../../data-dir/history/history.js";
+import { type DataDirPaths, isWalApart } from "../../data-dir/data-dir-paths.js";
+import { type History, readStoredHistory } from "../../data-dir/history/history.js";
+import { EMPTY_STORE, judge } from "../../data-dir/judge/judge.js";
+import {
+  type SummarizedWal,
+  summarizeWal,
+  type WalLocation,
+  type WalSummary,
+} from "../../data-dir/judge/wal-summary.js";
+import { readPosition } from "../../data-dir/position.js";
 import {
   decodeMembership,
   type SnapMembership,
@@ -15,7 +24,7 @@ import {
 import { SnapStore } from "../../data-dir/snap-files/snap-store.js";
 import { StorageError } from "../../data-dir/storage-error.js";
 import type { EntryReader, WantedEntries } from "../../data-dir/wal/entry-reader.js";
-import { readOutline, readWal, type WalContent } from "../../data-dir/wal/read-wal.js";
+import { readOutline, type WalOutline } from "../../data-dir/wal/read-wal.js";
 import { FOUNDING_TERM, type WalSnapshot } from "../../data-dir/wal/records.js";
 import { memberFromJson } from "../../shared/cluster/cluster-member.js";
 
@@ -25,20 +34,15 @@ export interface WalMember {
   readonly peerUrls: readonly string[];
 }
 
-export interface ReadMemberWalOptions {
-  readonly fs: FileSystem;
-  readonly dataDir: DataDirPaths;
+export interface ReadMemberWalOptions extends WalLocation {
   /** Reads only from the newest snapshot record on, which is cheap enough for a running member. */
   readonly isNewestOnly?: boolean;
 }
 
-interface Log {
-  readonly base: WalSnapshot;
-  readonly content: WalContent;
-  readonly history: History;
-}
-
-/** A summary of a member's WAL, from which a repair decides which stores the WAL can continue. */
+/**
+ * A member's WAL from its oldest usable snapshot record on, and the members that it names. A repair
+ * decides from it which stores the WAL can continue.
+ */
 export class MemberWal {
   readonly memberId: MemberId;
   readonly clusterId: ClusterId;
@@ -54,8 +58,8 @@ export class MemberWal {
   readonly history: History;
   /** The members that the newest .snap file names as removed. */
   readonly removed: readonly MemberId[];
-  /** Where each term begins, ascending from `base`. */
-  readonly #terms: WalSnapshot[];
+  readonly #paths: DataDirPaths;
+  readonly #summary: WalSummary;
   readonly #confChanges: readonly Entry[];
   readonly #snapMembers: SnapMembership["members"];
 
@@ -64,30 +68,27 @@ export class MemberWal {
    * @throws StorageError if the WAL is corrupt, or is not this data directory's
    */
   static async read(options: ReadMemberWalOptions): Promise<MemberWal> {
-    const { records, saved } = await readRecords(options);
-    const membership = await readSnapMembership(options, records);
-    const { content, ...log } = await readLongestLog(options, records, saved);
-    return new MemberWal(content, { records, ...log }, membership);
+    const outline = await readRecords(options);
+    const membership = await readSnapMembership(options, outline.snapshots);
+    return new MemberWal(options.dataDir, await readLongestLog(options, outline), membership);
   }
 
   private constructor(
-    { metadata, hardState, entries }: WalContent,
-    { records, base, history }: Omit<Log, "content"> & { readonly records: readonly WalSnapshot[] },
+    paths: DataDirPaths,
+    { entries, collected, ...summary }: SummarizedWal,
     membership: SnapMembership | undefined,
   ) {
-    this.memberId = metadata.memberId;
-    this.clusterId = metadata.clusterId;
-    this.hardState = hardState;
-    this.base = base;
-    this.snapshots = records.filter(({ index }) => index >= base.index);
-    this.lastIndex = this.base.index + entries.length;
-    this.history = history;
+    this.#paths = paths;
+    this.#summary = summary;
+    this.memberId = summary.ids!.memberId;
+    this.clusterId = summary.ids!.clusterId;
+    this.hardState = summary.hardState;
+    this.base = summary.start;
+    this.snapshots = summary.snapshots.filter(({ index }) => index >= this.base.index);
+    this.lastIndex = summary.lastIndex;
+    this.history = summary.history;
     this.removed = membership?.removed ?? [];
     this.#snapMembers = membership?.members ?? [];
-    this.#terms = [this.base];
-    for (const { index, term } of entries) {
-      if (term !== this.#terms.at(-1)!.term) this.#terms.push({ index, term });
-    }
     this.#confChanges = entries
       .filter(({ type }) => type === EntryType.ConfChange)
       .map((entry) => ({ ...entry, data: Uint8Array.from(entry.data) }));
@@ -102,8 +103,19 @@ export class MemberWal {
 
   /** The term of an entry; undefined before `base` and after `lastIndex`. */
   termAt(index: LogIndex): Term | undefined {
-    if (index > this.lastIndex) return undefined;
-    return this.#terms.findLast((begin) => begin.index <= index)?.term;
+    return this.#summary.termAt(index);
+  }
+
+  /**
+   * Reads only the store's position and history, since the rest of it may be corrupt.
+   * @throws StorageError "OTHER_HISTORY"
+   */
+  refuseOtherHistory(backend: Backend): void {
+    const get = backend.get.bind(backend);
+    const store = { ...EMPTY_STORE, position: readPosition(get), history: readStoredHistory(get) };
+    const { objections } = judge({ paths: this.#paths, store, wal: this.#summary });
+    const objection = objections.find(({ kind }) => kind === "otherHistory");
+    if (objection !== undefined) throw objection.error;
   }
 
   /**
@@ -172,14 +184,11 @@ export class MemberWal {
   }
 }
 
-/**
- * Reads the committed snapshot records from which the member could start, in ascending order. Also
- * returns the history that the WAL has saved.
- */
-async function readRecords(options: ReadMemberWalOptions) {
+/** Keeps the committed snapshot records from which the member could start, in ascending order. */
+async function readRecords(options: ReadMemberWalOptions): Promise<WalOutline> {
   const { fs, dataDir, isNewestOnly = false } = options;
   const readNewest = () => readOutline(fs, dataDir.walDirectory, Number.MAX_SAFE_INTEGER);
-  const { snapshots: found, history: saved } = isNewestOnly
+  const { snapshots: found, history } = isNewestOnly
     ? await readNewest()
     : await readOutline(fs, dataDir.walDirectory).catch((error: unknown) => {
         // The corruption may be in old segments that await their purge. A member doesn't read those
@@ -197,42 +206,28 @@ async function readRecords(options: ReadMemberWalOptions) {
   // Records before a restore are dropped. A restored log begins at index 1 like any other, but its
   // entries don't contain the restored data.
   const restored = records.findLastIndex(({ term }) => term === FOUNDING_TERM);
-  return { records: records.slice(isNewestOnly ? -1 : Math.max(0, restored)), saved };
+  return { snapshots: records.slice(isNewestOnly ? -1 : Math.max(0, restored)), history };
 }
 
 /**
  * Reads the log from the oldest record after which it has no gap. A binary search finds that
  * record, because a log without a gap after one record has none after the later ones.
  */
-async function readLongestLog(
-  { fs, dataDir }: ReadMemberWalOptions,
-  records: readonly WalSnapshot[],
-  saved: Uint8Array | undefined,
-): Promise<Log> {
-  const loading = { applied: Number.MAX_SAFE_INTEGER, bytesMax: 0 };
-  const read = async (base: WalSnapshot): Promise<Log> => {
-    const history = historyFrom(saved, base);
-    const onEntry = (entry: Entry) => history.append(entry);
-    const content = await readWal({
-      fs,
-      directory: dataDir.walDirectory,
-      snapshot: base,
-      loading,
-      onEntry,
-    });
-    history.cutTo(base.index + content.entries.length);
-    return { base, content, history: history.build(content.hardState.commit) };
-  };
-  let longest: Log | undefined;
+async function readLongestLog(location: WalLocation, outline: WalOutline): Promise<SummarizedWal> {
+  const { snapshots: records } = outline;
+  const read = (base: WalSnapshot) =>
+    summarizeWal(location, { applied: base.index, outline, chooseStart: () => base });
+  let longest: SummarizedWal | undefined;
   // Usually the oldest record will do, so it is tried first.
   for (let low = 0, high = records.length - 1, at = 0; low < high; at = (low + high) >>> 1) {
-    const log = await read(records[at]!).catch((error: unknown) => {
-      if (!(error instanceof StorageError) || error.code === "IO") throw error;
-    });
-    if (log === undefined || log.content.replacedBy !== undefined) low = at + 1;
+    const log = await read(records[at]!);
+    if (log.damage?.code === "IO") throw log.damage;
+    if (log.damage || log.collected?.content.replacedBy) low = at + 1;
     else [longest, high] = [log, at];
   }
-  return longest ?? (await read(records.at(-1)!));
+  longest ??= await read(records.at(-1)!);
+  if (longest.damage !== undefined) throw longest.damage;
+  return longest;
 }
 
 /**
@@ -243,13 +238,12 @@ async function readSnapMembership(
   { fs, dataDir }: ReadMemberWalOptions,
   records: readonly WalSnapshot[],
 ): Promise<SnapMembership | undefined> {
-  const { path, snapDirectory, walDirectory } = dataDir;
+  const { snapDirectory, walDirectory } = dataDir;
   const { found, broken } = await new SnapStore({ fs, directory: snapDirectory }).loadNewest(
     records,
   );
   if (found !== undefined) return decodeMembership(found.snapshot.data);
-  const isApart = walDirectory !== dataDirPaths(path).walDirectory;
-  if (!isApart || broken.length > 0 || records.at(-1)!.index === 0) return undefined;
+  if (!isWalApart(dataDir) || broken.length > 0 || records.at(-1)!.index === 0) return undefined;
   throw new StorageError(
     "EXISTS",
     `the WAL in ${walDirectory} records none of the .snap files in ${snapDirectory}, so it may be ` +

@@ -1,6 +1,5 @@
 import { BackendError } from "@kvorum/backends";
 import { REPLACE_MEMBER, SALVAGE_MEMBER } from "@kvorum/base";
-import { refuseOtherHistory } from "../../boot/check-history.js";
 import { readPosition } from "../../data-dir/position.js";
 import { StorageError } from "../../data-dir/storage-error.js";
 import { filesOfStore } from "../../data-dir/unnamed-stores.js";
@@ -44,7 +43,7 @@ async function readAppliedIndex(context: InstallContext, wal: MemberWal): Promis
   try {
     const backend = await engine.open({ directory, warn });
     try {
-      await refuseOtherHistory(context, backend, wal.history);
+      wal.refuseOtherHistory(backend);
       return readPosition((bucket, key) => backend.get(bucket, key)).index;
     } finally {
       await backend.close();

@@ -7,27 +7,28 @@ import { isCorruption } from "../../state-machine/store/is-corruption.js";
 import { repairLimits } from "./limits.js";
 
 /**
- * Calls `open`. If it fails with an error that blames the store, it is called again, and the error
+ * Throws the failure of `open`. But if that blames the store, `open` is called again, and the error
  * is thrown only if it recurs. The reason is that a library may report a transient EIO as
  * corruption. SQLite does so for a failed read. LevelDB ignores a failed directory listing, and
  * then reports its files as missing.
  * Source: unixRead in os_unix.c, DBImpl::Recover in db_impl.cc.
  */
-export async function confirmingDamage<Opened>(
+export async function reopenToConfirm<Opened>(
   { fs, clock, logger, signal, engine }: MemberOptions,
+  failure: unknown,
   open: () => Promise<Opened>,
 ): Promise<Opened> {
-  let endMs: number | undefined;
-  for (let reopens = 0; ; reopens++) {
+  const endMs = clock.nowMs() + repairLimits.reopeningMsMax;
+  for (let error = failure, reopens = 0; ; reopens++) {
+    if (!engine.capabilities.persistent || !blamesStore(error)) throw error;
+    if (reopens >= (await reopensToConfirm(fs, error)) || clock.nowMs() > endMs) throw error;
+    logger.warn("the store may be corrupt; opening it again", { error: withoutRemedy(error) });
+    await pause(clock, repairLimits.reopenPauseMs, signal);
+    signal?.throwIfAborted();
     try {
       return await open();
-    } catch (error) {
-      if (!engine.capabilities.persistent || !blamesStore(error)) throw error;
-      endMs ??= clock.nowMs() + repairLimits.reopeningMsMax;
-      if (reopens >= (await reopensToConfirm(fs, error)) || clock.nowMs() > endMs) throw error;
-      logger.warn("the store may be corrupt; opening it again", { error: withoutRemedy(error) });
-      await pause(clock, repairLimits.reopenPauseMs, signal);
-      signal?.throwIfAborted();
+    } catch (next) {
+      error = next;
     }
   }
 }

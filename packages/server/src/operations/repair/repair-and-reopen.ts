@@ -1,10 +1,10 @@
-// Repairs a store during the member's start. If opening shows that the store is corrupt or lost, it
-// is replaced and opened again. Meanwhile the member runs no Raft and serves no clients, so its
-// cluster sees it as down.
+// Called when a member's start has failed to open its store. If the store is corrupt or lost, it is
+// replaced and opened again. Meanwhile the member runs no Raft and serves no clients, so its cluster
+// sees it as down.
+
 import { goDuration, humanBytes, messageOf, shellWord, withoutRemedy } from "@kvorum/base";
 import type { MemberOptions } from "../../boot/member-options.js";
 import { openMemberDataDir } from "../../boot/open-disk.js";
-import { type MemberParts, openMember } from "../../boot/open-member.js";
 import type { DataDir } from "../../data-dir/data-dir.js";
 import { dataDirPaths } from "../../data-dir/data-dir-paths.js";
 import { listOldStores } from "../../data-dir/old-stores.js";
@@ -13,7 +13,7 @@ import type { DonationInbox } from "../../replication/peer/http/pages/repair-pag
 import { installContext } from "../../state-machine/store/install-snapshot.js";
 import { repairLimits } from "./limits.js";
 import { openWalForRepair } from "./open-wal.js";
-import { blamesStore, confirmingDamage, mayBeUnmounted, needsPeer } from "./proven-damage.js";
+import { blamesStore, mayBeUnmounted, needsPeer, reopenToConfirm } from "./proven-damage.js";
 import { RepairError } from "./repair-error.js";
 import { readRepairs } from "./repair-history.js";
 import { findRepairLoop } from "./repair-limit.js";
@@ -42,28 +42,50 @@ export interface RunningRepair {
   readonly inbox: DonationInbox;
 }
 
-/**
- * As `openMember`, but with `autoRepair` a store that is proven corrupt or lost is replaced first.
- * It waits for as long as a source may still appear, just as a member waits for a quorum.
- * @throws as `openMember`; RepairError "REFUSED", whose cause is the store's error
- */
-export function openOrRepair(options: MemberOptions, host: RepairHost): Promise<MemberParts> {
-  return withRepair(options, host, () => openMember(options));
+export interface Reopening<Opened> {
+  readonly options: MemberOptions;
+  readonly host: RepairHost;
+  /** The step that has failed. It locks the data directory itself. */
+  readonly open: () => Promise<Opened>;
 }
 
 /**
- * As `openOrRepair`, for any startup step that reads the store.
- * @param step locks the data directory itself, and is called again after a failure
+ * With `autoRepair`, replaces a store that is proven corrupt or lost, and opens the new one. It
+ * waits for as long as a source may still appear, just as a member waits for a quorum.
+ * @param failure what `open` has thrown
+ * @throws errors of `open` that no repair helps; RepairError "REFUSED", whose cause is the store's
  */
-export async function withRepair<Result>(
-  options: MemberOptions,
-  host: RepairHost,
-  step: () => Promise<Result>,
-): Promise<Result> {
+export async function repairAndReopen<Opened>(
+  failure: unknown,
+  { options, host, open }: Reopening<Opened>,
+): Promise<Opened> {
+  // The limit on repairs ends this loop if each new store is corrupt again.
+  for (let error = failure; ; ) {
+    try {
+      return await reopenToConfirm(options, error, open);
+    } catch (confirmed) {
+      if (codeOf(confirmed) === "NO_SPACE") throw await namingOldStores(options, confirmed);
+      await repair(options, host, confirmed);
+    }
+    try {
+      return await open();
+    } catch (next) {
+      error = next;
+    }
+  }
+}
+
+/** @throws `damage`, if it is not the store's or may not be repaired */
+async function repair(options: MemberOptions, host: RepairHost, damage: unknown): Promise<void> {
+  const isRepairable = options.autoRepair && options.engine.capabilities.persistent;
+  if (!isRepairable || !blamesStore(damage)) throw damage;
+  const dataDir = await openMemberDataDir(options);
   try {
-    return await repairUntilDone(options, host, step);
-  } catch (error) {
-    throw codeOf(error) === "NO_SPACE" ? await namingOldStores(options, error) : error;
+    if (!dataDir.hasWal || (await mayBeUnmounted(options.fs, dataDir.engineDirectory)))
+      throw damage;
+    await new StartRepair({ options, host, dataDir, damage }).run();
+  } finally {
+    await dataDir.release();
   }
 }
 
@@ -76,30 +98,6 @@ async function namingOldStores({ fs, dataDir }: MemberOptions, cause: unknown): 
   if (paths.length === 0) return cause;
   const remedy = `the old store of a repair takes space, and may be deleted: ${paths.join(", ")}`;
   return new StorageError("NO_SPACE", messageOf(cause), { cause, remedy });
-}
-
-async function repairUntilDone<Result>(
-  options: MemberOptions,
-  host: RepairHost,
-  step: () => Promise<Result>,
-): Promise<Result> {
-  // The limit on repairs ends this loop if each new store is corrupt again.
-  for (;;) {
-    try {
-      return await confirmingDamage(options, step);
-    } catch (error) {
-      const isRepairable = options.autoRepair && options.engine.capabilities.persistent;
-      if (!isRepairable || !blamesStore(error)) throw error;
-      const dataDir = await openMemberDataDir(options);
-      try {
-        if (!dataDir.hasWal || (await mayBeUnmounted(options.fs, dataDir.engineDirectory)))
-          throw error;
-        await new StartRepair({ options, host, dataDir, damage: error }).run();
-      } finally {
-        await dataDir.release();
-      }
-    }
-  }
 }
 
 interface StartRepairOptions {

@@ -1,7 +1,8 @@
 // member/repairs.json: the last repairs of this member's store, for operators and the repair limit.
-import { join } from "node:path";
+
 import { decodeText } from "@kvorum/base";
 import type { NoteLocation } from "../../data-dir/corruption-note.js";
+import { memberPath } from "../../data-dir/data-dir-paths.js";
 
 export interface PastRepair {
   /** When it was made, in milliseconds since the Unix epoch. */
@@ -49,7 +50,7 @@ export async function writeRepairs(
 }
 
 export function repairHistoryPath({ memberDirectory }: Location["dataDir"]): string {
-  return join(memberDirectory, "repairs.json");
+  return memberPath({ memberDirectory }, "repairs");
 }
 
 function isRepair(value: unknown): value is PastRepair {

@@ -12,9 +12,10 @@
 //
 // Step 4 runs only for a store that is beyond the WAL. It changes the WAL just as a leader's
 // snapshot would, and the next start treats the store as such a snapshot.
+
 import { basename } from "node:path";
 import type { Backend } from "@kvorum/backends";
-import { cleanUpAfter, type LogIndex } from "@kvorum/base";
+import { cleanUpAfter } from "@kvorum/base";
 import { MvccError } from "@kvorum/mvcc";
 import {
   type CorruptionNote,
@@ -25,17 +26,13 @@ import {
 } from "../../data-dir/corruption-note.js";
 import { readStoredHistory } from "../../data-dir/history/history.js";
 import { keepOldStore, listOldStores, oldStorePath } from "../../data-dir/old-stores.js";
-import { markReceived, receivedName, removeMark } from "../../data-dir/received-marks.js";
 import { removeStore } from "../../data-dir/remove-store.js";
 import { SnapStore } from "../../data-dir/snap-files/snap-store.js";
+import { StagedStore } from "../../data-dir/staged-store.js";
 import { findLeftovers } from "../../data-dir/unnamed-stores.js";
 import { Wal } from "../../data-dir/wal/wal.js";
 import { confStateOf } from "../../replication/consensus/open-raft-node.js";
-import {
-  buildStore,
-  type InstallContext,
-  removeReceived,
-} from "../../state-machine/store/install-snapshot.js";
+import { removeReceived } from "../../state-machine/store/install-snapshot.js";
 import { catchUp, catchUpTarget } from "./catch-up.js";
 import { provesHistory } from "./placement.js";
 import { readRepairs, writeRepairs } from "./repair-history.js";
@@ -68,24 +65,24 @@ export async function buildNewStore(
   await removeUnusedStores(context);
   const { head } = store;
   const { index, term } = catchUpTarget(context, store);
-  const name = newStoreName(context, index);
-  const built = await buildStore(context, name, {
+  const staged = StagedStore.for(context, "repair", index);
+  const backend = await staged.build({
     index: head.index,
     open: (directory) => open(directory).catch(throwFault),
     // The history is checked again, because the donor may have been replaced since its offer.
-    check: (backend) => provesHistory(context.wal, readStoredHistory(backend.get.bind(backend))),
+    check: (built) => provesHistory(context.wal, readStoredHistory(built.get.bind(built))),
   });
+  const built = { backend, directory: staged.directory };
   try {
-    if (index === head.index) await built.backend.close();
+    if (index === head.index) await backend.close();
     else await catchUp(context, built, { position: head, last: index }).catch(throwFault);
   } catch (error) {
     // A store that has failed reports the same error again when it is closed.
-    await built.backend.close().catch(() => {});
-    const removal = { fs: context.fs, directory: built.directory, skipsPauses: () => true };
-    throw await cleanUpAfter(error, () => removeStore(removal));
+    await backend.close().catch(() => {});
+    throw await cleanUpAfter(error, () => staged.abandon());
   }
-  await markReceived(context, name);
-  return { ...store, head: { ...head, index, term }, name };
+  await staged.markComplete();
+  return { ...store, head: { ...head, index, term }, name: staged.name };
 }
 
 /**
@@ -117,8 +114,7 @@ export async function switchStore(
   await writeRepairs(context, [...earlier, repair]);
   if (store.placement === "beyond") await recordSnapshot(context, store, options);
   const kept = await keepOldStore(context, { path: evidence, reason });
-  await dataDir.useEngineDirectory(store.name);
-  await removeMark(context, store.name);
+  await new StagedStore(context, store.name).commit(dataDir.storedEngine);
   await removeCorruptionNote(context);
   return kept;
 }
@@ -169,19 +165,4 @@ async function removeUnusedStores(context: RepairContext): Promise<void> {
       await removeStore({ fs, directory: path, skipsPauses: () => true });
     }
   }
-}
-
-/**
- * The suffix of a repaired store's directory name. `receivedName` uses the suffix to distinguish
- * snapshots that have the same index. This value is arbitrary.
- */
-const REPAIR_ARRIVAL = 0xe0;
-/** Taken instead if the store in use has that name, from an earlier repair at the same index. */
-const SPARE_REPAIR_ARRIVAL = 0xe1;
-
-/** Names the store like a received snapshot, which any release removes if it is left unfinished. */
-function newStoreName({ dataDir }: InstallContext, index: LogIndex): string {
-  const name = receivedName(index, REPAIR_ARRIVAL);
-  const isInUse = name === basename(dataDir.engineDirectory);
-  return isInUse ? receivedName(index, SPARE_REPAIR_ARRIVAL) : name;
 }

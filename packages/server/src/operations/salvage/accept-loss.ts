@@ -1,10 +1,9 @@
-import { basename } from "node:path";
 import { asBuffer } from "@kvorum/base";
-import { receivedName } from "../../data-dir/received-marks.js";
+import { hasReceived } from "../../data-dir/received-marks.js";
+import { StagedStore } from "../../data-dir/staged-store.js";
 import { StorageError } from "../../data-dir/storage-error.js";
 import { type ClusterMember, memberFromJson } from "../../shared/cluster/cluster-member.js";
 import { clusterId, memberId } from "../../shared/cluster/ids.js";
-import { buildStore, hasReceived } from "../../state-machine/store/install-snapshot.js";
 import { beginRepair } from "../repair/replace-store.js";
 import { withNewHistory } from "./begin-history.js";
 import type { CompletedStore } from "./complete-store.js";
@@ -26,7 +25,7 @@ export async function acceptLoss(
   member: Salvage,
   store: CompletedStore,
 ): Promise<string | undefined> {
-  const { wal, own, stores, dataDir, clock, approve } = member;
+  const { wal, own, stores, clock, approve } = member;
   const { base, taken } = store;
   const log = await readSalvageLog(member, { wal, position: base.position });
   if (log.gap !== undefined && (await hasReceived(member, log.gap.last))) {
@@ -39,10 +38,7 @@ export async function acceptLoss(
     self: self.id,
     id: log.ids?.clusterId ?? clusterId([self.id]),
   };
-  const inUse = basename(dataDir.engineDirectory);
-  // The name is like a received snapshot's, so that a start removes the store if the salvage is
-  // interrupted. The two numbers only keep it apart from the store in use.
-  const newStore = receivedName(1, inUse === receivedName(1, 0xe2) ? 0xe3 : 0xe2);
+  const staged = StagedStore.for(member, "salvage", 1);
   const replacement = base === own ? undefined : base.name;
   const wholeLog = await readSalvageLog(member, { wal, position: { index: 0, term: 0 } });
   const parts = { store, stores, log, wholeLog, otherMembers, clock, cluster };
@@ -50,10 +46,10 @@ export async function acceptLoss(
     if (!approve({ kind: "loss", replacement, taken, losses, otherMembers })) return undefined;
     const begun = await beginRepair(member, { error: SALVAGE_REASON, timeMs: clock.wallMs() });
     const open = (directory: string) => storeFrom(view, { ...member, directory });
-    await (await buildStore(member, newStore, { index: 1, open })).backend.close();
+    await (await staged.build({ index: 1, open })).close();
     return begun;
   });
-  return evidence && switchHistory(member, { newStore, cluster, evidence });
+  return evidence && switchHistory(member, { newStore: staged.name, cluster, evidence });
 }
 
 /**

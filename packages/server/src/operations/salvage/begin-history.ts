@@ -9,7 +9,8 @@ import type { Backend, Bucket, Remnant, View } from "@kvorum/backends";
 import { recordStream } from "@kvorum/backends/recordstream";
 import { bigintToBytes, bytesToLatin1, latin1ToBytes } from "@kvorum/base";
 import { encodeRevisionKey, revisionKeyMain } from "@kvorum/mvcc";
-import { REPLAY_PREFIX, removeTemporary } from "../../boot/remove-leftovers.js";
+import { removeTemporary } from "../../boot/remove-leftovers.js";
+import { SNAP_FILES } from "../../data-dir/data-dir-paths.js";
 import { writePosition } from "../../data-dir/position.js";
 import { type NewCluster, REVISION_BUMP } from "../../data-dir/snapshot/restore-options.js";
 import { foundingPuts } from "../../data-dir/snapshot/restore-snapshot.js";
@@ -64,7 +65,7 @@ export async function withNewHistory<Result>(
   writePosition((name, key, value) => buckets.get(name)!.set(bytesToLatin1(key), value), position);
   const revisions = () => revisionsUpTo(store, lastMain);
   await removeTemporary(fs, dataDir.snapDirectory);
-  const directory = join(dataDir.snapDirectory, REPLAY_PREFIX + randomUUID());
+  const directory = join(dataDir.snapDirectory, SNAP_FILES.replay + randomUUID());
   const copy = await OfflineStore.open(
     { engine, fs, clock, directory },
     { mark: position, rules: replayLimits.defaultRules },

@@ -1,6 +1,5 @@
 // A salvage without a loss works like a repair: the member keeps its WAL, and stays in its cluster.
 import { checkStore, INDEX_ENDING } from "@kvorum/mvcc";
-import { refuseOtherHistory } from "../../boot/check-history.js";
 import { readCorruptionNote, removeCorruptionNote } from "../../data-dir/corruption-note.js";
 import { checkpointPath } from "../../data-dir/data-dir-paths.js";
 import { secureLog } from "../../data-dir/wal/secure-log.js";
@@ -30,7 +29,7 @@ export async function isIntact(member: Member, { position }: Survey): Promise<bo
   try {
     const backend = await engine.open({ directory: dataDir.engineDirectory, warn });
     try {
-      await refuseOtherHistory(member, backend, wal.history);
+      wal.refuseOtherHistory(backend);
       const view = await backend.view();
       await checkStore(view).finally(() => view.close());
       return true;

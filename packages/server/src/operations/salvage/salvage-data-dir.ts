@@ -6,7 +6,7 @@
 //   otherwise                                            --> a loss: a new history begins
 
 import { openDataDir } from "../../data-dir/data-dir.js";
-import { salvagingPath } from "../../data-dir/data-dir-paths.js";
+import { memberPath } from "../../data-dir/data-dir-paths.js";
 import { StorageError } from "../../data-dir/storage-error.js";
 import { MemberWal } from "../repair/member-wal.js";
 import { acceptLoss } from "./accept-loss.js";
@@ -34,7 +34,7 @@ export async function salvageDataDir(options: SalvageOptions): Promise<string | 
   const releases = [() => dataDir.release()];
   try {
     const context = { fs, engine, dataDir, warn };
-    if ((await fs.stat(salvagingPath(dataDir))) !== undefined) {
+    if ((await fs.stat(memberPath(dataDir, "salvaging"))) !== undefined) {
       return approve({ kind: "interrupted" }) ? await finishSwitch(context) : undefined;
     }
     if (!dataDir.hasWal && options.walDir === undefined) throw noWal(dataDir.walDirectory);

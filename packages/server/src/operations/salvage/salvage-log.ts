@@ -1,11 +1,10 @@
 import { type ClusterId, type LogIndex, type MemberId, withoutRemedy } from "@kvorum/base";
 import { type Entry, EntryType } from "@kvorum/raft";
-import { startFor } from "../../boot/take-up-received.js";
+import { startFor, summarizeWal } from "../../data-dir/judge/wal-summary.js";
 import type { Position } from "../../data-dir/position.js";
 import { StorageError } from "../../data-dir/storage-error.js";
-import { collectWal, readOutline } from "../../data-dir/wal/read-wal.js";
 import type { InstallContext } from "../../state-machine/store/install-snapshot.js";
-import { entriesToApply } from "../offline/stopped-log.js";
+import { entriesToApply } from "../offline/entries-to-apply.js";
 import type { MemberWal } from "../repair/member-wal.js";
 
 /** The entries that a WAL has after a store's position. The WAL may have a gap before them. */
@@ -36,38 +35,33 @@ export async function readSalvageLog(
 ): Promise<SalvageLog> {
   const { wal, position = { index: 0, term: 0 } } = known;
   const place = { fs, directory: dataDir.walDirectory };
-  let damage: string | undefined;
-  const onCorruption = (error: unknown): undefined => {
-    if (!isWalDamage(error)) throw error;
-    damage ??= withoutRemedy(error);
-  };
-  const read = async () => {
-    const { snapshots } =
-      wal ?? (await readOutline(fs, place.directory, position.index, onCorruption));
-    const snapshot = startFor(snapshots, position) ?? snapshots[0] ?? position;
-    const loading = { applied: Number.MAX_SAFE_INTEGER, bytesMax: 0 };
-    return {
-      snapshot,
-      ...(await collectWal({ ...place, snapshot, loading, onCorruption })).content,
-    };
-  };
-  const log = await read().catch(onCorruption);
-  const none = { ids: log?.metadata, gap: undefined, count: 0, async *entries() {} };
-  if (log === undefined) return { ...none, damage };
+  const log = await summarizeWal(
+    { fs, dataDir },
+    {
+      applied: position.index,
+      // After a gap, the entries from the oldest record on are all that is left.
+      chooseStart: (snapshots) => startFor(snapshots, position.index) ?? snapshots[0] ?? position,
+      ...(wal && { outline: { snapshots: wal.snapshots, history: undefined } }),
+    },
+  );
+  if (log.damage !== undefined && !isWalDamage(log.damage)) throw log.damage;
+  let damage = log.damage && withoutRemedy(log.damage);
+  const none = { ids: log.ids, gap: undefined, count: 0, async *entries() {} };
+  if (log.ids === undefined) return { ...none, damage };
   // Without the store's position no entry is applied. Applying one twice could revive a deleted
   // key.
   if (known.position === undefined)
     return { ...none, damage: "the store no longer says which of its entries it has" };
-  const { snapshot, metadata, hardState } = log;
+  const { start: snapshot, hardState } = log;
   const atStore = log.entries.find(({ index }) => index === position.index) ?? position;
-  const isReplaced = log.replacedBy !== undefined || atStore.term !== position.term;
+  const isReplaced = atStore.term !== position.term;
   const entries = isReplaced ? [] : log.entries;
   const after = Math.max(position.index, snapshot.index);
   const lastIndex = snapshot.index + entries.length;
   const needed = Math.max(hardState.commit, after);
   if (lastIndex < needed) damage ??= `it ends with entry ${lastIndex}, before entry ${needed}`;
   return {
-    ids: metadata,
+    ids: log.ids,
     gap: after > position.index ? { first: position.index + 1, last: after } : undefined,
     damage,
     count: Math.max(0, lastIndex - after),

@@ -6,13 +6,21 @@
 // Until member/salvaging exists, the member is unchanged. While it exists, only a salvage may open
 // the directory, and every later step can be repeated. The old files that are moved aside form a
 // complete data directory.
+
 import { basename, join } from "node:path";
 import { type FileSystem, syncNames } from "@kvorum/base";
 import { removeCorruptionNote } from "../../data-dir/corruption-note.js";
-import { dataDirPaths, isWalApart, salvagingPath } from "../../data-dir/data-dir-paths.js";
+import {
+  dataDirPaths,
+  FILES_OF_HISTORY,
+  isWalApart,
+  MEMBER_FILES,
+  memberPath,
+} from "../../data-dir/data-dir-paths.js";
 import { removeStore } from "../../data-dir/remove-store.js";
 import type { NewCluster } from "../../data-dir/snapshot/restore-options.js";
 import { writeLog } from "../../data-dir/snapshot/restore-snapshot.js";
+import { StagedStore } from "../../data-dir/staged-store.js";
 import { StorageError } from "../../data-dir/storage-error.js";
 import { copySegment } from "../../data-dir/wal/copy-segment.js";
 import { memberFromJson, memberToJson } from "../../shared/cluster/cluster-member.js";
@@ -32,12 +40,6 @@ interface Switch {
 }
 
 /**
- * These files describe the old history. They are removed, or a start would apply some to the new
- * one.
- */
-const OLD_FILES = ["revision-times", "backup-state", "last-scrub", "unchecked"];
-
-/**
  * Switches the member to the new history.
  * @param newStore the name of a complete and closed store beside the one in use
  * @param evidence as `beginRepair` returns it
@@ -51,7 +53,7 @@ export async function switchHistory(
   const { newStore, cluster, evidence } = parts;
   // The directory gets another prefix than a repair's old store, or the next repair would remove
   // it.
-  const aside = basename(evidence).replace(/^[a-z]+/, "salvaged");
+  const aside = basename(evidence).replace(MEMBER_FILES.oldStore, MEMBER_FILES.salvaged);
   const old = dataDirPaths(join(dataDir.memberDirectory, aside));
   // An interrupted attempt may have left a partial copy.
   if ((await fs.stat(old.path)) !== undefined) await fs.remove(old.path, { recursive: true });
@@ -67,7 +69,7 @@ export async function switchHistory(
     clusterId: String(cluster.id),
     member: memberToJson(cluster.members[0]!),
   };
-  const path = salvagingPath(dataDir);
+  const path = memberPath(dataDir, "salvaging");
   await fs.writeFile(`${path}.tmp`, Buffer.from(`${JSON.stringify(planned)}\n`));
   await fs.rename(`${path}.tmp`, path);
   return takeLastSteps(context, planned);
@@ -76,7 +78,7 @@ export async function switchHistory(
 /** Finishes a switch that was interrupted. @returns the path of the old data directory */
 export async function finishSwitch(context: InstallContext): Promise<string> {
   const { fs, dataDir } = context;
-  const planned = JSON.parse(String(await fs.readFile(salvagingPath(dataDir)))) as Switch;
+  const planned = JSON.parse(String(await fs.readFile(memberPath(dataDir, "salvaging")))) as Switch;
   if (planned.isWalApart !== isWalApart(dataDir)) {
     throw new StorageError("INVALID", "give the same --wal-dir as when the salvage was begun");
   }
@@ -90,13 +92,13 @@ async function takeLastSteps({ fs, dataDir }: InstallContext, planned: Switch): 
   const member = memberFromJson(planned.member);
   await removeFiles(fs, walDirectory, (name) => name.endsWith(".wal"));
   await removeFiles(fs, snapDirectory, (name) => /\.(snap|snap\.db|received)$/.test(name));
-  await removeFiles(fs, memberDirectory, (name) => OLD_FILES.includes(name));
+  await removeFiles(fs, memberDirectory, (name) => FILES_OF_HISTORY.includes(name));
   await writeLog({ fs }, dataDir, {
     members: [member],
     self: member.id,
     id: BigInt(planned.clusterId),
   });
-  await dataDir.useEngineDirectory(planned.newStore);
+  await new StagedStore({ fs, dataDir }, planned.newStore).commit(dataDir.storedEngine);
   const old = dataDirPaths(join(memberDirectory, planned.aside));
   const directory = join(memberDirectory, planned.oldStore);
   // A store behind a link, or on its own mount, is not moved.
@@ -108,7 +110,7 @@ async function takeLastSteps({ fs, dataDir }: InstallContext, planned: Switch): 
   await removeStore({ fs, directory });
   await removeCorruptionNote({ fs, dataDir });
   await fs.syncDirectory(memberDirectory);
-  await fs.remove(salvagingPath(dataDir));
+  await fs.remove(memberPath(dataDir, "salvaging"));
   await fs.syncDirectory(memberDirectory);
   return old.path;
 }

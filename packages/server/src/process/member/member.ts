@@ -8,14 +8,14 @@ import type { LocalClient } from "../../api/rpc/concurrency/local-client.js";
 import type { StatusFacts } from "../../api/rpc/maintenance.js";
 import { type WiredServices, wireServices } from "../../api/rpc/services.js";
 import type { MemberOptions } from "../../boot/member-options.js";
-import { closeMember, type MemberParts } from "../../boot/open-member.js";
+import { closeMember, type MemberParts, openMember } from "../../boot/open-member.js";
 import { RemovalWatch } from "../../data-dir/removal-watch.js";
 import type { EntryObserver } from "../../operations/backup/member-source.js";
 import { DiagnosticsService } from "../../operations/diagnostics/diagnostics-service.js";
 import { RevisionTimes } from "../../operations/diagnostics/history/revision-times.js";
 import { RequestObserver } from "../../operations/diagnostics/request-observer.js";
 import { type ScrubParts, wireScrubber } from "../../operations/repair/detect/wire-scrubber.js";
-import { openOrRepair, type RepairHost } from "../../operations/repair/repair-and-reopen.js";
+import { type RepairHost, repairAndReopen } from "../../operations/repair/repair-and-reopen.js";
 import { type PastRepair, readRepairs } from "../../operations/repair/repair-history.js";
 import { StoreDonor } from "../../operations/repair/sources/store-donor.js";
 import { Consensus } from "../../replication/consensus/consensus.js";
@@ -116,7 +116,11 @@ export class Member {
     onOpened: (peerHandler: RequestListener, member: Member) => void,
     repairHost: RepairHost = {},
   ): Promise<Member> {
-    const member = new Member(await openOrRepair(options, repairHost), repairHost);
+    const open = () => openMember(options);
+    const parts = await open().catch((error: unknown) =>
+      repairAndReopen(error, { options, host: repairHost, open }),
+    );
+    const member = new Member(parts, repairHost);
     try {
       await member.revisionTimes.open();
       member.#repairs = await readRepairs({ fs: options.fs, dataDir: member.#parts.disk.dataDir });

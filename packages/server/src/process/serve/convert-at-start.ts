@@ -12,7 +12,7 @@ import {
   describeStatus,
   type ProgressOptions,
 } from "../../operations/convert/progress.js";
-import { type RepairHost, withRepair } from "../../operations/repair/repair-and-reopen.js";
+import { type RepairHost, repairAndReopen } from "../../operations/repair/repair-and-reopen.js";
 import type { Config } from "../../shared/config/config.js";
 import { spellSetting } from "../../shared/config/sources/setting-source.js";
 import { type EngineObjects, holdsDataOf, settingThatKeeps } from "./choose-engine.js";
@@ -87,7 +87,10 @@ async function convert(
     signal,
     autoRepair,
   };
-  return withRepair({ ...member, engine: from }, repair, () => convertDataDir(options));
+  const open = () => convertDataDir(options);
+  return open().catch((error: unknown) =>
+    repairAndReopen(error, { options: { ...member, engine: from }, host: repair, open }),
+  );
 }
 
 /** Sends a conversion's progress to the display, and to the log unless a terminal has a bar. */

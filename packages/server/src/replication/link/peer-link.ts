@@ -238,7 +238,7 @@ function takenForms(engine: FastEngine, context: InstallContext): TakenForms {
 /** Files that may hold compressed values go only to a directory whose version allows for them. */
 function fileFormOf({ name, fileForm }: FastEngine, context: InstallContext): string | undefined {
   if (fileForm === undefined) return undefined;
-  const mayBeCompressed = context.dataDir.formatVersion >= COMPRESSED_FORMAT_VERSION;
+  const mayBeCompressed = context.dataDir.storedEngine.version >= COMPRESSED_FORMAT_VERSION;
   return encodeURIComponent(`${name}-${fileForm}${mayBeCompressed ? "-zstd" : ""}`);
 }
 

@@ -13,7 +13,7 @@ import { expect, test } from "vitest";
 import type { MemberOptions } from "../../boot/member-options.js";
 import { type OpenedDisk, openDisk } from "../../boot/open-disk.js";
 import { readPosition, writePosition } from "../../data-dir/position.js";
-import { markReceived } from "../../data-dir/received-marks.js";
+import { markReceived, receivedDatabasePath } from "../../data-dir/received-marks.js";
 import { removeStore } from "../../data-dir/remove-store.js";
 import { encodeMembership } from "../../data-dir/snap-files/membership-json.js";
 import { SnapStore } from "../../data-dir/snap-files/snap-store.js";
@@ -27,12 +27,11 @@ import { FakeNode, readyWith } from "../../replication/consensus/testing/fake-no
 import { createMetrics } from "../../shared/observe/metrics.js";
 import { recordingLogger } from "../../shared/observe/testing/recording-logger.js";
 import {
-  adopt,
   buildFromReceived,
   type InstallContext,
   installContext,
-  receivedDatabasePath,
   saveReceivedDatabase,
+  useReceived,
 } from "./install-snapshot.js";
 import { ReceivedStores } from "./received-stores.js";
 import { keyValueOf, recordsOf } from "./testing/records-of.js";
@@ -223,7 +222,7 @@ async function install(
           expect(taken !== undefined).toBe(form === "records");
           const { directory } = taken ?? (await buildFromReceived(context, index));
           await received.used(index);
-          await adopt(context, index, directory);
+          await useReceived(context, index, directory);
           await removeStore({ fs, directory: dataDir.engineDirectory });
           compactor.release(index);
           resolve();
@@ -317,7 +316,7 @@ test("an engine that forgets keeps the one database that it is built from", asyn
   for (const index of [0x10, 0x20, 0x30]) {
     await world.waitFor(context.fs.writeFile(receivedDatabasePath(dataDir, index), utf8("db")));
   }
-  await world.waitFor(adopt(context, 0x20, "unused"));
+  await world.waitFor(useReceived(context, 0x20, "unused"));
   const names = await world.waitFor(context.fs.list(dataDir.snapDirectory));
   expect(names.filter((name) => name.endsWith(".snap.db"))).toEqual([
     "0000000000000020.snap.db",

@@ -5,13 +5,18 @@ import type { ArrivingIndex } from "@kvorum/mvcc";
 import type { DataDir } from "../../data-dir/data-dir.js";
 import type { DataDirPaths } from "../../data-dir/data-dir-paths.js";
 import { readPosition } from "../../data-dir/position.js";
-import { readReceivedMarks, removeMark } from "../../data-dir/received-marks.js";
+import {
+  indexOfDatabase,
+  missingDatabase,
+  readReceivedMarks,
+  receivedDatabasePath,
+  removeMark,
+} from "../../data-dir/received-marks.js";
 import { removeLargeFile } from "../../data-dir/remove-large-file.js";
-import { removeStore } from "../../data-dir/remove-store.js";
 import { fillStore, withCheckpoint } from "../../data-dir/snapshot/fill-store.js";
 import { GrowingFile } from "../../data-dir/snapshot/growing-file.js";
 import { type ImportBoltOptions, importBolt } from "../../data-dir/snapshot/import-bolt.js";
-import { StorageError } from "../../data-dir/storage-error.js";
+import { checkPosition, StagedStore } from "../../data-dir/staged-store.js";
 import type { Logger } from "../../shared/observe/logger.js";
 
 /**
@@ -45,20 +50,6 @@ export function installContext(
   dataDir: DataDir,
 ): InstallContext {
   return { fs, engine, dataDir, warn: (message) => logger.warn(message) };
-}
-
-/** Where a database received from the leader waits. The name is etcd's. */
-export function receivedDatabasePath(
-  dataDir: Pick<DataDir, "snapDirectory">,
-  index: LogIndex,
-): string {
-  return join(dataDir.snapDirectory, `${hex16(index)}.snap.db`);
-}
-
-/** The index in the name of such a file; undefined for any other name. */
-export function indexOfDatabase(name: string): LogIndex | undefined {
-  const digits = /^([0-9a-f]{16})\.snap\.db$/.exec(name)?.[1];
-  return digits === undefined ? undefined : Number.parseInt(digits, 16);
 }
 
 /**
@@ -108,13 +99,6 @@ export interface BuiltStore {
   readonly directory: string;
 }
 
-/** Whether a completely received snapshot exists for `index`. */
-export async function hasReceived(context: InstallContext, index: LogIndex): Promise<boolean> {
-  if ((await context.fs.stat(receivedDatabasePath(context.dataDir, index))) !== undefined)
-    return true;
-  return (await readReceivedMarks(context)).some((mark) => mark.index === index);
-}
-
 /**
  * Opens the received store, or builds one from the received database, beside the one in use.
  * @param stop aborts an import, which takes minutes for a large store; the database is kept
@@ -154,74 +138,23 @@ export async function buildFromReceived(
     const fill = persistent ? withCheckpoint({ fs, directory }, importFile) : importFile;
     return fillStore(engine, { directory, warn, fill });
   };
-  return buildStore(context, directoryFor(dataDir, index), { index, open });
-}
-
-/** How a store gets its content. */
-export interface StoreContent {
-  /** The index that the content must be at. */
-  readonly index: LogIndex;
-  /** Creates the store in a directory that doesn't exist yet. */
-  readonly open: (directory: string) => Promise<Backend>;
-  /** May refuse the complete store. */
-  readonly check?: (backend: Backend) => void;
-}
-
-/** Builds a store in a new directory called `name`. Leaves nothing behind if it fails. */
-export async function buildStore(
-  { fs, dataDir }: BuildContext,
-  name: string,
-  { index, open, check }: StoreContent,
-): Promise<BuiltStore> {
-  const directory = join(dataDir.memberDirectory, name);
-  await removeStore({ fs, directory });
-  let backend: Backend | undefined;
-  try {
-    backend = await open(directory);
-    checkPosition(backend, index);
-    check?.(backend);
-    return { backend, directory };
-  } catch (error) {
-    // A store that has failed reports the same error again when it is closed.
-    await backend?.close().catch(() => {});
-    throw await cleanUpAfter(error, () => removeStore({ fs, directory }));
-  }
-}
-
-/** @throws StorageError "CORRUPT" when the content is at another index */
-function checkPosition(backend: Backend, index: LogIndex): void {
-  const found = readPosition((bucket, key) => backend.get(bucket, key));
-  if (found.index === index) return;
-  const what = `the leader's store is at index ${found.index}`;
-  throw new StorageError("CORRUPT", `${what}, not for its snapshot's index ${index}`);
-}
-
-export function missingDatabase(path: string, cause?: unknown): StorageError {
-  return new StorageError(
-    "NOT_FOUND",
-    `failed to find database snapshot file (snap: snapshot file doesn't exist): ${path}`,
-    {
-      path,
-      cause,
-      isStoreLost: true,
-      remedy: "remove this member, delete its data directory, and add it again",
-    },
-  );
+  const staged = StagedStore.for(context, "database", index);
+  return { backend: await staged.build({ index, open }), directory: staged.directory };
 }
 
 /**
  * Makes the built engine the member's, and removes the databases received up to its index. Other
  * received stores are left to `ReceivedStores`, which may still have them open.
  */
-export async function adopt(
+export async function useReceived(
   context: InstallContext,
   index: LogIndex,
   directory: string,
 ): Promise<void> {
   const { engine, dataDir } = context;
-  if (engine.capabilities.persistent) await dataDir.useEngineDirectory(basename(directory));
+  if (engine.capabilities.persistent)
+    await new StagedStore(context, basename(directory)).commit(dataDir.storedEngine);
   await removeDatabases(context, { upTo: index, inUse: index });
-  await removeMark(context, basename(directory));
 }
 
 /**
@@ -249,15 +182,7 @@ export async function removeDatabases(
 /** At a start: removes the stores that were received but never used. */
 export async function removeReceived(context: InstallContext, inUse: string): Promise<void> {
   for (const { name } of await readReceivedMarks(context)) {
-    await removeMark(context, name);
-    const directory = join(context.dataDir.memberDirectory, name);
-    if (directory !== inUse)
-      await removeStore({ fs: context.fs, directory, skipsPauses: () => true });
+    const staged = new StagedStore(context, name);
+    await (staged.directory === inUse ? removeMark(context, name) : staged.abandon());
   }
-}
-
-/** Avoids the name of the directory in use, whose open files may outlive its removal. */
-function directoryFor(dataDir: DataDir, index: LogIndex): string {
-  const name = `db-${hex16(index)}`;
-  return name === basename(dataDir.engineDirectory) ? `${name}0` : name;
 }

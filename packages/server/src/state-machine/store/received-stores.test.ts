@@ -16,14 +16,14 @@ import { nodeFileSystem } from "@kvorum/base/node";
 import { afterEach, beforeEach, describe, expect, test } from "vitest";
 import { type DataDir, openDataDir } from "../../data-dir/data-dir.js";
 import { writePosition } from "../../data-dir/position.js";
+import { hasReceived } from "../../data-dir/received-marks.js";
 import { saveDatabase } from "../../data-dir/snapshot/save-snapshot.js";
 import { findLeftovers } from "../../data-dir/unnamed-stores.js";
 import {
-  adopt,
   buildFromReceived,
-  hasReceived,
   type InstallContext,
   saveReceivedDatabase,
+  useReceived,
 } from "./install-snapshot.js";
 import { ReceivedStores } from "./received-stores.js";
 import { arriving, keyValueOf, recordsOf } from "./testing/records-of.js";
@@ -155,7 +155,7 @@ describe("a leader's records", () => {
     await stores.receive(INDEX, recordsOf(await leaderAt(INDEX, "first")));
     const first = stores.take(INDEX)!;
     await stores.receive(INDEX, recordsOf(await leaderAt(INDEX, "twin")));
-    await adopt(context, INDEX, first.directory);
+    await useReceived(context, INDEX, first.directory);
     expect(await hasReceived(context, INDEX), "the twin").toBe(true);
     await stores.used(INDEX);
     expect(await hasReceived(context, INDEX)).toBe(false);

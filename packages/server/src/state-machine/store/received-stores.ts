@@ -1,28 +1,23 @@
-import { basename, join } from "node:path";
+import { basename } from "node:path";
 import type { FastEngine } from "@kvorum/backends";
 import type { ByteSource, RecordBlock } from "@kvorum/backends/recordstream";
 import { type LogIndex, messageOf } from "@kvorum/base";
-import { markReceived, receivedName, removeMark } from "../../data-dir/received-marks.js";
+import { storeName } from "../../data-dir/data-dir-paths.js";
+import { receivedDatabasePath } from "../../data-dir/received-marks.js";
 import { removeLargeFile } from "../../data-dir/remove-large-file.js";
-import { removeStore } from "../../data-dir/remove-store.js";
 import { fillStore, importRecords, withCheckpoint } from "../../data-dir/snapshot/fill-store.js";
 import { saveFiles } from "../../data-dir/snapshot/save-files.js";
 import type { ArrivingStore } from "../../data-dir/snapshot/send-store.js";
+import { StagedStore, type StoreContent } from "../../data-dir/staged-store.js";
 import { StorageError } from "../../data-dir/storage-error.js";
-import {
-  type BuiltStore,
-  buildStore,
-  type InstallContext,
-  receivedDatabasePath,
-  type StoreContent,
-} from "./install-snapshot.js";
+import type { BuiltStore, InstallContext } from "./install-snapshot.js";
 
 /**
  * Receives leaders' snapshots that arrive as records or files. Each is written straight into its
  * own engine directory, and stays open until it is installed.
  *
  * ```
- *  receive: content -> directory -> mark, durable --+--> take, adopt
+ *  receive: content -> directory -> mark, durable --+--> take, use
  *                  \-- broken off: removed          +--> discard
  * ```
  */
@@ -34,7 +29,7 @@ export class ReceivedStores {
   /**
    * Directories of failed transfers. The cause of the failure may have blocked their removal too.
    */
-  readonly #failed: string[] = [];
+  readonly #failed: StagedStore[] = [];
   /** Index of the last snapshot that the WAL recorded. Snapshots are installed one at a time. */
   #claimed: LogIndex | undefined;
   /** A store of this index or a later one is in use. */
@@ -126,16 +121,16 @@ export class ReceivedStores {
 
   async #receive(content: StoreContent): Promise<void> {
     const { index } = content;
-    const name = this.#nameFor(index);
+    const staged = new StagedStore(this.#context, this.#nameFor(index));
     await this.#removeFailed();
     let store: BuiltStore | undefined;
     try {
-      store = await buildStore(this.#context, name, content);
-      await markReceived(this.#context, name);
+      store = { backend: await staged.build(content), directory: staged.directory };
+      await staged.markComplete();
     } catch (error) {
       // Report the first error, not those of the cleanup.
       await store?.backend.close().catch(() => {});
-      this.#failed.push(name);
+      this.#failed.push(staged);
       await this.#removeFailed();
       throw error;
     }
@@ -145,15 +140,13 @@ export class ReceivedStores {
   }
 
   async #removeFailed(): Promise<void> {
-    const { fs, dataDir, warn } = this.#context;
-    for (const name of this.#failed.splice(0)) {
-      const directory = join(dataDir.memberDirectory, name);
+    const { warn } = this.#context;
+    for (const staged of this.#failed.splice(0)) {
       try {
-        await removeMark(this.#context, name);
-        await removeStore({ fs, directory });
+        await staged.abandon({ inSteps: true });
       } catch (error) {
-        this.#failed.push(name);
-        warn(`${directory} stays until the next snapshot or start: ${messageOf(error)}`);
+        this.#failed.push(staged);
+        warn(`${staged.directory} stays until the next snapshot or start: ${messageOf(error)}`);
       }
     }
   }
@@ -164,15 +157,14 @@ export class ReceivedStores {
     let name: string;
     do {
       this.#arrivals++;
-      name = receivedName(index, this.#arrivals);
+      name = storeName(index, this.#arrivals.toString(16));
     } while (name === inUse);
     return name;
   }
 
   async #discard({ backend, directory }: BuiltStore): Promise<void> {
-    await removeMark(this.#context, basename(directory));
     await backend.close();
-    await removeStore({ fs: this.#context.fs, directory });
+    await new StagedStore(this.#context, basename(directory)).abandon({ inSteps: true });
   }
 }
 

@@ -17,7 +17,7 @@ import { MemoryFileSystem, utf8 } from "@kvorum/base";
 import { nodeClock } from "@kvorum/base/node";
 import { checkedView, checkStore, encodeRevisionKey, isLoss, scrubStore } from "@kvorum/mvcc";
 import { describe, expect, onTestFinished, test } from "vitest";
-import { checkBuckets } from "../../boot/check-buckets.js";
+import { summarizeStore } from "../../boot/read-store.js";
 import { openDataDir } from "../../data-dir/data-dir.js";
 import { readPosition, writePosition } from "../../data-dir/position.js";
 import { fillStore, importRecords } from "../../data-dir/snapshot/fill-store.js";
@@ -205,7 +205,7 @@ describe("a stopped store", () => {
     "that has lost %j is not taken for a new one",
     async (keys) => {
       const backend = await (await stoppedWith(...keys.map(lose)))();
-      await expect(checkBuckets(backend)).rejects.toThrow("has lost consistent_index");
+      await expect(summarizeStore(backend)).rejects.toThrow("has lost consistent_index");
     },
   );
 

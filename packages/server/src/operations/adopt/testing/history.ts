@@ -1,4 +1,5 @@
 // A seeded life of one member, written to a WAL and kept in a plain array beside it.
+
 import { mvccpb } from "@kvorum/api";
 import type { Engine, Op } from "@kvorum/backends";
 import { createPrng, type FileSystem, type Prng, syncNames, utf8 } from "@kvorum/base";
@@ -8,11 +9,11 @@ import { openDataDir } from "../../../data-dir/data-dir.js";
 import type { DataDirPaths } from "../../../data-dir/data-dir-paths.js";
 import { etcdDatabasePath } from "../../../data-dir/foreign-data.js";
 import { type Position, writeConfState, writeStorageVersion } from "../../../data-dir/position.js";
+import { receivedDatabasePath } from "../../../data-dir/received-marks.js";
 import { SnapStore } from "../../../data-dir/snap-files/snap-store.js";
 import { Wal } from "../../../data-dir/wal/wal.js";
 import { confStateOf } from "../../../replication/consensus/open-raft-node.js";
 import type { ClusterMember } from "../../../shared/cluster/cluster-member.js";
-import { receivedDatabasePath } from "../../../state-machine/store/install-snapshot.js";
 import {
   changeEntry,
   type DatabaseContent,

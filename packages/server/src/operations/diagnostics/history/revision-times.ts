@@ -1,8 +1,8 @@
-import { join } from "node:path";
 import { type Clock, type MainRevision, type Timer, utf8 } from "@kvorum/base";
 import { extendCrc32c } from "@kvorum/base/checksum";
 import type { RawNode } from "@kvorum/raft";
 import type { MemberParts } from "../../../boot/open-member.js";
+import { memberPath } from "../../../data-dir/data-dir-paths.js";
 import type { Position } from "../../../data-dir/position.js";
 import type { Consensus } from "../../../replication/consensus/consensus.js";
 import type { ReadIndexQueue } from "../../../replication/consensus/read-index.js";
@@ -56,7 +56,7 @@ export class RevisionTimes {
   static of(parts: MemberParts, { node, reads }: Consensus): RevisionTimes {
     const { clock, fs, logger, isEphemeral } = parts.options;
     const { dataDir, log } = parts.disk;
-    const path = join(dataDir.memberDirectory, "revision-times");
+    const path = memberPath(dataDir, "revisionTimes");
     return new RevisionTimes({
       clock,
       node,

@@ -1,7 +1,7 @@
-import { join } from "node:path";
 import { type MemberId, messageOf, rethrowInvariant, type Timer } from "@kvorum/base";
 import { scrubStore } from "@kvorum/mvcc";
 import type { MemberOptions } from "../../../boot/member-options.js";
+import { memberPath } from "../../../data-dir/data-dir-paths.js";
 import { isCorruption } from "../../../state-machine/store/is-corruption.js";
 import type { OpenedStore } from "../../../state-machine/store/open-store.js";
 import type { SeenCorruption } from "../../../state-machine/store/seen-corruption.js";
@@ -42,7 +42,7 @@ export class Scrubber {
 
   constructor(options: ScrubberOptions) {
     this.#options = options;
-    this.#path = join(options.memberDirectory, "last-scrub");
+    this.#path = memberPath(options, "lastScrub");
   }
 
   /** The wall-clock time of the last successful scrub, even before a restart; undefined if none. */

@@ -13,9 +13,9 @@ import {
   encodeConfChange,
   type HardState,
 } from "@kvorum/raft";
-import { type History, HistoryBuilder, historyFrom } from "../../../data-dir/history/history.js";
+import { type History, HistoryBuilder } from "../../../data-dir/history/history.js";
+import type { SummarizedWal } from "../../../data-dir/judge/wal-summary.js";
 import { SEGMENT_BYTES } from "../../../data-dir/limits.js";
-import type { WalSnapshot } from "../../../data-dir/wal/records.js";
 import { Wal } from "../../../data-dir/wal/wal.js";
 import { type ClusterMember, memberToJson } from "../../../shared/cluster/cluster-member.js";
 import { clusterId, memberId } from "../../../shared/cluster/ids.js";
@@ -55,43 +55,34 @@ export type LogOptions = Pick<
   Partial<Pick<ReplicationOptions, "engine">> &
   LogWritesOptions;
 
+/** How much of the entries' data a start keeps in memory. */
+export const LOG_LOADING = {
+  bytesMax: serverLimits.logMemoryBytesMax,
+  entryOverheadBytes: serverLimits.entryOverheadBytes,
+};
+
 /**
- * Opens the WAL at `start`, the newest snapshot that the engine's content covers (undefined: at its
- * beginning). Later entries that the engine already has are skipped when they are applied.
- * @throws StorageError when the WAL is corrupt in the middle or lacks what the engine needs
+ * Opens a WAL for appending, once it is judged to fit the store. Entries that the engine already
+ * has are skipped when they are applied.
+ * @param summary read with `LOG_LOADING`
+ * @param applied the engine has the entries up to here
+ * @throws StorageError "NO_SPACE" | "IO"
  */
 export async function openRaftLog(
   options: LogOptions,
-  {
-    walDir,
-    start,
-    applied,
-    saved,
-  }: {
-    readonly walDir: string;
-    readonly start: WalSnapshot | undefined;
-    /** The engine has the entries up to here. */
-    readonly applied: LogIndex;
-    /** The history that the WAL has last saved. */
-    readonly saved?: Uint8Array | undefined;
-  },
+  { start, collected, history }: SummarizedWal,
+  { walDir, applied }: { readonly walDir: string; readonly applied: LogIndex },
 ): Promise<OpenedRaftLog> {
   const { logger } = options;
-  const compacted = { index: start?.index ?? 0, term: start?.term ?? 0 };
+  const compacted = { index: start.index, term: start.term };
   const writes = new LogWrites(options);
-  const history = historyFrom(saved, compacted);
   const opened = await Wal.open({
     ...walOptions(options, writes),
     directory: walDir,
     snapshot: compacted,
-    onEntry: (entry) => history.append(entry),
-    loading: {
-      applied,
-      bytesMax: serverLimits.logMemoryBytesMax,
-      entryOverheadBytes: serverLimits.entryOverheadBytes,
-    },
+    loading: { ...LOG_LOADING, applied },
+    collected,
   });
-  history.cutTo(compacted.index + opened.entries.length);
   if (opened.repair !== undefined) {
     logger.warn("repaired a torn tail of the write-ahead log", { ...opened.repair });
   }
@@ -101,10 +92,10 @@ export async function openRaftLog(
     clusterId: opened.metadata.clusterId,
     hardState: opened.hardState,
     compacted,
-    confState: start?.confState,
+    confState: start.confState,
     entries: opened.entries,
     unloadedTo: opened.unloadedTo,
-    history: history.build(Math.max(opened.hardState.commit, applied)),
+    history,
     writes,
   };
 }

@@ -6,12 +6,12 @@ import { expect, onTestFinished, test } from "vitest";
 import type { MemberOptions } from "../../../boot/member-options.js";
 import { closeMember, type MemberParts, openMember } from "../../../boot/open-member.js";
 import { openDataDir } from "../../../data-dir/data-dir.js";
+import { hasReceived } from "../../../data-dir/received-marks.js";
 import { encodeMembership } from "../../../data-dir/snap-files/membership-json.js";
 import { saveDatabase } from "../../../data-dir/snapshot/save-snapshot.js";
 import { wireSnapshots } from "../../../process/member/wire-snapshots.js";
 import type { ApplyLoop, Install } from "../../../state-machine/apply/apply-loop.js";
 import {
-  hasReceived,
   installContext,
   saveReceivedDatabase,
 } from "../../../state-machine/store/install-snapshot.js";

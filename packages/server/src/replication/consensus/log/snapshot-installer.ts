@@ -8,9 +8,9 @@ import type { Cluster } from "../../../shared/cluster/cluster.js";
 import type { Logger } from "../../../shared/observe/logger.js";
 import type { ApplyLoop } from "../../../state-machine/apply/apply-loop.js";
 import {
-  adopt,
   buildFromReceived,
   type InstallContext,
+  useReceived,
 } from "../../../state-machine/store/install-snapshot.js";
 import {
   type OpenedStore,
@@ -94,7 +94,7 @@ export class SnapshotInstaller implements SnapshotSink {
     logger.info("applySnapshot: opened snapshot backend", { "snapshot-index": index });
     const position = readPosition((bucket, key) => backend.get(bucket, key));
     await received.used(index);
-    await adopt(context, index, directory);
+    await useReceived(context, index, directory);
     received.adopted(index);
     onPosition(position, readStoredHistory(backend.get.bind(backend)));
     await replaceContent(opened, opening, { backend, directory }, stop);
