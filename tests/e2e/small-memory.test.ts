@@ -181,16 +181,31 @@ test("every RPC answers its longest fields, and refuses its longest lists", asyn
 }, 180_000);
 
 test.each([
-  { path: WATCH, count: 9_000, message: field(1, field(1, "k")) },
+  { path: WATCH, count: 15_000, message: field(1, field(1, "k")) },
   { path: "/grpc.health.v1.Health/Watch", count: 18_000, message: Buffer.alloc(0) },
-  { path: "/v3electionpb.Election/Observe", count: 2_500, message: field(1, "e") },
+  { path: "/v3electionpb.Election/Observe", count: 4_500, message: field(1, "e") },
   { path: "/v3electionpb.Election/Observe", count: 8, message: field(1, LONG) },
-  { path: "/v3lockpb.Lock/Lock", count: 2_500, message: field(1, "l") },
+  { path: "/v3lockpb.Lock/Lock", count: 4_500, message: field(1, "l") },
 ])("some of $count calls of $path are refused, and other clients are served", async (given) => {
   const on = session();
   const answers = many(given.count, () => call(on, given.path, given.message));
   await Promise.any(answers.map(async (answer) => expect(await answer).toMatch(/no memory for/)));
   await client.kv.put("other", "");
+});
+
+test("2,100 clients with a watch each are served, and probes also beyond the limit", async () => {
+  await client.kv.put("connected", "");
+  const watch = () => call(session(), WATCH, field(1, field(1, "k")));
+  let served = 0;
+  for (let asked = 0; served === asked; asked += 100) {
+    served += (await Promise.all(many(100, watch))).filter((one) => one === "answered").length;
+  }
+  expect(served).toBeGreaterThan(2_100);
+  await Promise.all(many(20, watch));
+  await expect.poll(() => node.log()).toContain("clients have used up their part of the memory");
+  for (const path of ["livez", "metrics"]) {
+    expect((await fetch(`http://${node.endpoint}/${path}`)).status).toBe(200);
+  }
 });
 
 test("one stream can't have more watches than fit, and a cancelled one makes room", async () => {
@@ -204,11 +219,11 @@ test("one stream can't have more watches than fit, and a cancelled one makes roo
     return String((await once(stream, "data"))[0]);
   };
   const refused: boolean[] = [];
-  for (let i = 0; i < 12; i++)
+  for (let i = 0; i < 23; i++)
     refused.push(/no memory for more watches/.test(await ask(create(i))));
-  expect(refused.indexOf(true)).toBe(11);
+  expect(refused.indexOf(true)).toBe(22);
   await ask(grpcFrame(field(2)));
-  expect(await ask(create(12))).not.toMatch(/no memory/);
+  expect(await ask(create(23))).not.toMatch(/no memory/);
 });
 
 test("a transaction is limited by its total, but one that is in the WAL applies", async () => {

@@ -211,7 +211,7 @@ export const CPU_SECONDS: Readonly<Record<string, number>> = {
   "tests/e2e/scripts.test.ts": 8,
   "tests/e2e/signals.test.ts": 5,
   "tests/e2e/silent-host.test.ts": 2,
-  "tests/e2e/small-memory.test.ts": 20,
+  "tests/e2e/small-memory.test.ts": 25,
   "tests/e2e/stand-in.test.ts": 7,
   "tests/e2e/stopped-snapshot.test.ts": 6,
   "tests/e2e/tiny-chunks.test.ts": 4,

@@ -8,7 +8,7 @@ import { randomBytes } from "node:crypto";
  * cheap young-generation collections.
  */
 export class StreamTable<S extends { readonly id: number }> {
-  #slots: (S | undefined)[] = new Array<S | undefined>(SLOTS_MIN).fill(undefined);
+  #slots: (S | undefined)[] = new Array<S | undefined>(FIRST_SLOTS).fill(undefined);
   #size = 0;
 
   get size(): number {
@@ -68,7 +68,9 @@ export class StreamTable<S extends { readonly id: number }> {
   }
 }
 
-/** A power of two. */
+/** Powers of two. Most connections never have more than a few streams. */
+const FIRST_SLOTS = 8;
+/** A table that has grown shrinks no further, or a busy one would be resized all the time. */
 const SLOTS_MIN = 128;
 
 /** Odd, and random per process, so that a client can't choose ids that collide. */

@@ -8,17 +8,14 @@ export class CohortSet {
 
   join(watcher: Watcher): void {
     const { kind } = watcher;
-    let cohorts = this.#byKind.get(kind);
-    if (cohorts === undefined) {
-      cohorts = [];
-      this.#byKind.set(kind, cohorts);
-    }
+    const cohorts = this.#byKind.get(kind) ?? [];
     let cohort = cohorts.find((candidate) => fits(candidate, watcher));
     if (cohort === undefined) {
       cohort = {
         kind,
         stream: watcher.stream,
-        watchers: [],
+        // Most cohorts have one watcher, and the first `push` would allocate space for 17.
+        watchers: [watcher],
         idLength: watcher.idField.length,
         ids: NO_IDS,
         recipients: undefined,
@@ -26,14 +23,13 @@ export class CohortSet {
         progressNotify: watcher.progressNotify,
         slot: kind.cohorts.length,
       };
-      cohorts.push(cohort);
+      this.#byKind.set(kind, cohorts.concat(cohort));
       kind.cohorts.push(cohort);
-    }
+    } else cohort.watchers.push(watcher);
     cohort.recipients = undefined;
     watcher.cohort = cohort;
     this.size++;
-    watcher.slot = cohort.watchers.length;
-    cohort.watchers.push(watcher);
+    watcher.slot = cohort.watchers.length - 1;
     const end = cohort.watchers.length * cohort.idLength;
     if (cohort.ids.length < end) cohort.ids = grown(cohort.ids, end);
     cohort.ids.set(watcher.idField, end - cohort.idLength);

@@ -1,7 +1,7 @@
 /** Bounds of the watch hub. "etcd" names a constant of its source; the rest are this hub's own. */
 export const watchLimits = {
-  /** Heap of a watcher with a range of its own, beside its keys. Source: an estimate. */
-  watcherBytes: 1_400,
+  /** Heap of a watcher with a range of its own, beside its keys. Source: measured in Node 24. */
+  watcherBytes: 1_500,
   /** Watchers served in one turn of a catch-up. etcd: maxWatchersPerSync */
   watchersPerRoundMax: 512,
   /** Revisions of one catch-up response, and of one history read. etcd: watchBatchMaxRevs */

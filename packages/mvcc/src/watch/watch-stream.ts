@@ -26,8 +26,8 @@ export interface WatchStreamOptions {
   readonly fragmentBytes: number;
   /** Period of progress notifications in ms, jitter included. */
   readonly progressIntervalMs: number;
-  /** A new watcher is refused if those of all streams would take more memory. */
-  readonly watchersBytesMax?: number | undefined;
+  /** Whether there is memory for a new watcher of this size. If absent, there always is. */
+  readonly hasMemory?: ((bytes: number) => boolean) | undefined;
 }
 
 /**
@@ -316,9 +316,7 @@ export class WatchStream implements HubStream {
   }
 
   #memoryRefusal({ key, rangeEnd }: etcdserverpb.WatchCreateRequest): string | undefined {
-    const { watchersBytesMax = Number.POSITIVE_INFINITY } = this.#options;
-    const bytes = this.#core.counters.watcherBytes + watcherBytesOf(key, rangeEnd);
-    if (bytes <= watchersBytesMax) return undefined;
+    if (this.#options.hasMemory?.(watcherBytesOf(key, rangeEnd)) !== false) return undefined;
     return "the member has no memory for more watches: cancel some, or give it more memory";
   }
 

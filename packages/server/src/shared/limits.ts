@@ -185,13 +185,23 @@ export const serverLimits = {
   memberConnectionsKept: 40,
   /** How many of these are for connections that wait for a slot. More are closed at once. */
   waitingConnectionsMax: 16,
+  /** How many of these each client or metrics port has for probes, when all slots are taken. */
+  probeConnectionsMax: 8,
+  /** Heap of a connection. Source: measured in Node 24, as are the next three. */
+  connectionBytes: 8_000,
+  /** A connection with TLS has most of its memory in OpenSSL, outside the heap. */
+  tlsConnection: { heapBytes: 12_000, residentBytes: 45_000 },
+  /** The heap that HTTP/1.1 or a WebSocket adds to either, with an open request. */
+  http1ExtraBytes: 3_500,
+  /** Heap of a lease. */
+  leaseBytes: 300,
   /**
    * Fraction of the file descriptors that clients get even if fewer than `descriptorsKept` remain.
    */
   clientShareMin: 0.25,
   /** Spare descriptors needed for `leaseQuestionsGrownMax` to apply. Source: four times that. */
   descriptorsPlenty: 1_024,
-  /** Minimum interval between log lines about connections closed for lack of a slot. */
+  /** Minimum interval between log lines about refusals for lack of descriptors or memory. */
   refusalReportMs: 60_000,
   /**
    * Idle time on a TCP connection after which the OS sends keepalive probes. A dead connection is

@@ -1,15 +1,13 @@
 import type { TransportLimits } from "@kvorum/grpc";
 import type { ReplicationOptions } from "../../replication/replication-options.js";
+import type { ClientMemory } from "../../shared/admission/client-memory.js";
 
 /** What a member admits with its memory. None of it concerns entries, which must always apply. */
 export interface MemoryLimits {
   /** Items in all lists of one request. */
   readonly listItemsMax: number;
-  readonly leasesMax: number;
   /** Snapshot downloads at once, and as many hashes and lists of a lease's keys. */
   readonly largeJobsMax: number;
-  readonly callsBytesMax: number;
-  readonly watchersBytesMax: number;
   /** Heap of users and roles above which they can't grow. */
   readonly authBytesMax: number;
 }
@@ -21,6 +19,8 @@ export interface ApiOptions extends ReplicationOptions {
   readonly transportLimits?: Partial<TransportLimits>;
   /** Absent: none. */
   readonly memoryLimits?: MemoryLimits;
+  /** Shared with the listeners. Absent: no limit. */
+  readonly clientMemory?: ClientMemory;
   readonly watchProgressIntervalMs: number;
 
   readonly concurrentStreamsMax: number;

@@ -6,7 +6,9 @@ import type { ProposalIds } from "../../replication/consensus/proposals/proposal
 import type { LeaseAuthority } from "../../replication/lease/lease-authority.js";
 import type { Downgrades } from "../../replication/membership/downgrades.js";
 import type { Membership } from "../../replication/membership/membership.js";
+import { ClientMemory } from "../../shared/admission/client-memory.js";
 import { WorkQueue } from "../../shared/admission/work-queue.js";
+import { serverLimits } from "../../shared/limits.js";
 import type { Passwords } from "../../state-machine/auth/passwords.js";
 import { RequestRefusals } from "../../state-machine/auth/request-refusals.js";
 import type { Quota } from "../../state-machine/quota.js";
@@ -70,15 +72,11 @@ export interface WiredServices {
   readonly gateway: JsonGateway;
   /** Calls the same methods from within this process. */
   readonly local: LocalClient;
-  readonly callLimits: CallLimits;
 }
 
 const NO_LIMITS: MemoryLimits = {
   listItemsMax: Number.POSITIVE_INFINITY,
-  leasesMax: Number.POSITIVE_INFINITY,
   largeJobsMax: Number.POSITIVE_INFINITY,
-  callsBytesMax: Number.POSITIVE_INFINITY,
-  watchersBytesMax: Number.POSITIVE_INFINITY,
   authBytesMax: Number.POSITIVE_INFINITY,
 };
 
@@ -102,18 +100,21 @@ export function wireServices(options: ServicesOptions): WiredServices {
     takesCommonNames: member.auth?.takesCommonNames ?? false,
   });
   auth.onChange(() => options.openStreams.deny((call) => !identities.recheck(call)));
-  const { listItemsMax, callsBytesMax, watchersBytesMax, authBytesMax } =
-    member.memoryLimits ?? NO_LIMITS;
-  const callLimits = new CallLimits({ itemsMax: listItemsMax, bytesMax: callsBytesMax });
+  const { listItemsMax, authBytesMax } = member.memoryLimits ?? NO_LIMITS;
+  const memory = member.clientMemory ?? new ClientMemory(Number.POSITIVE_INFINITY, member);
+  const callLimits = new CallLimits(listItemsMax, memory);
+  memory.track("calls", () => callLimits.usedBytes);
+  memory.track("watchers", () => opened.watchHub.counters.watcherBytes);
+  memory.track("leases", () => opened.lessor.counters.leases * serverLimits.leaseBytes);
   const services = [
-    ...keyServices(options, { identities, replier, readQueue, callLimits }),
+    ...keyServices(options, { identities, replier, readQueue, callLimits }, memory),
     new WatchService({
       auth,
       identities,
       reads,
       hub: opened.watchHub,
       history: options.history,
-      watchersBytesMax,
+      hasMemory: (bytes) => memory.admits("watchers", bytes),
       fragmentBytes: member.requestBytesMax + limits.grpcOverheadBytes,
       progressIntervalMs: member.watchProgressIntervalMs,
       prng: member.prng,
@@ -140,7 +141,7 @@ export function wireServices(options: ServicesOptions): WiredServices {
     { auth, identities, reads, hasLeader: () => consensus.node.leader !== 0n },
   );
   const local = new LocalClient({ methods: new Map(methods), clock: member.clock, hook });
-  return { ...serve([...methods, ...healthMethods()], options, callLimits), local, callLimits };
+  return { ...serve([...methods, ...healthMethods()], options, callLimits), local };
 }
 
 function maintenanceService(options: ServicesOptions, replier: Replier): MaintenanceService {
@@ -173,6 +174,7 @@ function keyServices(
     readQueue,
     callLimits,
   }: Pick<KvServiceOptions, "identities" | "replier" | "readQueue" | "callLimits">,
+  memory: ClientMemory,
 ): readonly [KvService, LeaseService, LockService, ElectionService] {
   const { member, opened, consensus, ids, quota, onQuotaExceeded } = options;
   const { proposer, reads } = consensus;
@@ -201,6 +203,7 @@ function keyServices(
     refusals,
     authority: options.leases,
     limits: member.memoryLimits ?? NO_LIMITS,
+    memory,
     proposer,
     ids,
     quota,

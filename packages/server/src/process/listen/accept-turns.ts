@@ -33,7 +33,7 @@ export class AcceptTurns {
   /** `socket` may have to wait from now on, paused. */
   add(socket: Socket): void {
     this.#read.add(socket);
-    socket.once("close", () => {
+    socket.on("close", () => {
       this.#read.delete(socket);
       this.#waiting.delete(socket);
     });

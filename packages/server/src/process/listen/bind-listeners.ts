@@ -1,5 +1,6 @@
 import { messageOf } from "@kvorum/base";
 import { nodeClock } from "@kvorum/base/node";
+import type { ClientMemory } from "../../shared/admission/client-memory.js";
 import type { Config, TlsConfig } from "../../shared/config/config.js";
 import { hrefsOf, type ListenUrl } from "../../shared/config/listen-url.js";
 import type { Logger } from "../../shared/observe/logger.js";
@@ -28,6 +29,9 @@ export interface BindContext {
   readonly config: Config;
   readonly logger: Logger;
   readonly connectionLimit: ConnectionLimit;
+  readonly clientMemory: ClientMemory;
+  /** What a connection counts for in `clientMemory`. */
+  readonly connectionBytes: Readonly<Record<Security, number>>;
 }
 
 /** Binds the ports for clients and for metrics. @throws StartError; nothing is bound then */
@@ -91,7 +95,7 @@ async function bindClientPort(
     ? createServerTls({ config, logger, endpoint: "client" })
     : undefined;
   const plainToo = uses.includes(false);
-  const port = portOptions(urls[0], context);
+  const port = portOptions(urls[0], context, tls === undefined ? "plain" : "tls");
   const listener = new ClientListener({ ...port, clock: nodeClock, tls, plainToo });
   await listener.listen();
   const security: Security[] = plainToo ? ["plain"] : [];
@@ -114,7 +118,11 @@ export async function bindPeers(context: BindContext): Promise<PeerListener[]> {
         ? createServerTls({ config: config.peerTls, logger, endpoint: "peer" })
         : undefined;
       const readTimeoutMs = config.raft.peerReadTimeoutMs;
-      const listener = new PeerListener({ ...portOptions(url, context), tls, readTimeoutMs });
+      const listener = new PeerListener({
+        ...portOptions(url, context, "plain"),
+        tls,
+        readTimeoutMs,
+      });
       await listener.listen();
       bound.push(listener);
     } catch (error) {
@@ -137,16 +145,21 @@ export function tlsFields(config: TlsConfig): Readonly<Record<string, unknown>> 
   return { "tls-info": parts.join(", "), "cipher-suites": config.cipherSuites };
 }
 
-function portOptions(url: ListenUrl, context: BindContext): Omit<HeldPortOptions, "tls"> {
-  const { config, logger, connectionLimit } = context;
+function portOptions(
+  url: ListenUrl,
+  context: BindContext,
+  security: Security,
+): Omit<HeldPortOptions, "tls"> {
+  const { config, connectionBytes, ...parts } = context;
+  const shared = { ...parts, connectionBytes: connectionBytes[security] };
   const { host, port, scheme } = url;
-  if (scheme.startsWith("unix")) return { address: { path: host }, connectionLimit, logger };
+  if (scheme.startsWith("unix")) return { address: { path: host }, ...shared };
   // Both localhost and one of its addresses may be given.
   const { clientUrls, clientHttpUrls, metricsUrls, peerUrls } = config.listen;
   const except = [...clientUrls, ...clientHttpUrls, ...metricsUrls, ...peerUrls]
     .filter((other) => other.port === port && port !== 0 && other.host !== host)
     .map((other) => other.host);
-  return { address: { host, port, except }, connectionLimit, logger };
+  return { address: { host, port, except }, ...shared };
 }
 
 /** What to do about the errors of binding a port that people meet. */

@@ -149,6 +149,7 @@ export class ClientListener {
         this.#handHttp2(socket, head);
       } else if (protocol === "http1" && this.#http !== undefined) {
         if (head.length > 0) socket.unshift(head);
+        this.#port.charge(socket, serverLimits.http1ExtraBytes);
         this.#http.emit("connection", socket);
         socket.resume();
         this.#turns.add(socket);

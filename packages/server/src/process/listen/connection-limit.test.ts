@@ -1,4 +1,6 @@
 import { once } from "node:events";
+import http from "node:http";
+import https from "node:https";
 import { connect, Socket } from "node:net";
 import { text } from "node:stream/consumers";
 import { nodeClock } from "@kvorum/base/node";
@@ -6,6 +8,8 @@ import { afterEach, describe, expect, it } from "vitest";
 import { serverLimits } from "../../shared/limits.js";
 import type { LogFields, Logger } from "../../shared/observe/logger.js";
 import { recordingLogger } from "../../shared/observe/testing/recording-logger.js";
+import { createServerTls } from "../../shared/tls/server-tls.js";
+import { SERVER_TLS } from "../../shared/tls/testing/test-tls.js";
 import { ClientListener } from "./client-listener.js";
 import { type Caller, ConnectionLimit } from "./connection-limit.js";
 import { readFileLimit } from "./file-limit.js";
@@ -30,7 +34,7 @@ async function greeter(
   ends.push(() => port.close());
   await port.listen();
   port.serve(
-    (socket) => socket.write("hello"),
+    (socket) => socket.resume().write("hello"),
     () => {},
   );
   return port.address;
@@ -42,10 +46,11 @@ interface Visit {
   readonly greeting: Promise<string>;
 }
 
-function visit(at: string): Visit {
+function visit(at: string, request = "hello"): Visit {
   const socket = connect(Number(at.split(":")[1]), "127.0.0.1");
   ends.push(() => socket.destroy());
   socket.on("error", () => {});
+  socket.write(request);
   const greeting = new Promise<string>((resolve) => {
     socket.once("data", (bytes) => resolve(String(bytes)));
     socket.once("close", () => resolve(""));
@@ -59,7 +64,7 @@ describe("the limit of connections", () => {
     const lines: LogFields[] = [];
     const logger = recordingLogger((_, message, fields) => lines.push({ message, ...fields }));
     const ports = [await greeter(limit, { logger }), await greeter(limit)] as const;
-    const served = ports.map(visit);
+    const served = ports.map((port) => visit(port));
     expect(await Promise.all(served.map(({ greeting }) => greeting))).toEqual(["hello", "hello"]);
     const waiting: Visit[] = [];
     for (let i = 0; i < waitingConnectionsMax; i++) {
@@ -78,6 +83,36 @@ describe("the limit of connections", () => {
     expect(await waiting[2]!.greeting).toBe("hello");
   });
 
+  it.each(["http", "https"])(
+    "lets probes by %s pass when clients hold all slots",
+    async (scheme) => {
+      const connectionLimit = new ConnectionLimit(0);
+      const config = SERVER_TLS;
+      const tls =
+        scheme === "http"
+          ? undefined
+          : createServerTls({ config, logger: recordingLogger(), endpoint: "client" });
+      const listener = new ClientListener({
+        ...testPort({ connectionLimit, tls }),
+        clock: nodeClock,
+      });
+      ends.push(() => listener.close());
+      await listener.listen();
+      listener.serve({ grpc: undefined, http: (_, response) => response.end("page") });
+      const { get } = scheme === "http" ? http : https;
+      for (const request of ["", "PRI * HTTP/2.0\r\n", "GET /metrics HTTP/1.1\r\n"]) {
+        const crowd = Array.from({ length: 40 }, () => visit(listener.address, request).socket);
+        await Promise.all(crowd.map((socket) => once(socket, "connect")));
+        const options = { agent: false, rejectUnauthorized: false };
+        const [response] = await once(
+          get(`${scheme}://${listener.address}/livez`, options),
+          "response",
+        );
+        expect(await text(response)).toBe("page");
+      }
+    },
+  );
+
   it("keeps places for other members", async () => {
     const limit = new ConnectionLimit(1);
     const clients = await greeter(limit);
@@ -94,9 +129,7 @@ describe("the limit of connections", () => {
     await listener.listen();
     listener.serve({ grpc: undefined, http: (_, response) => response.end("page") });
     const ask = async () => {
-      const { socket, greeting } = visit(listener.address);
-      socket.write("GET / HTTP/1.1\r\nHost: a\r\n\r\n");
-      return await greeting;
+      return await visit(listener.address, "GET / HTTP/1.1\r\nHost: a\r\n\r\n").greeting;
     };
     expect(await ask()).toContain("page");
     expect(await ask()).toContain("page");

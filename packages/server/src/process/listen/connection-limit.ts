@@ -17,8 +17,8 @@ export type Caller = "client" | "member";
  *
  * ```
  *  descriptors of the process
- *  |-- shared: clients, and members beyond theirs ------------|-- 150 kept back ----------------|
- *                                                             | members | waiting | own files   |
+ *  |-- shared: clients, and members beyond theirs ------------|-- 150 kept back ---------------------|
+ *                                                             | members | waiting | probes | own files
  * ```
  *
  * A connection beyond the limit waits, unread, until another one closes, as it would in etcd's
@@ -28,6 +28,8 @@ export class ConnectionLimit {
   readonly #shared: Semaphore;
   readonly #ofMembers = new Semaphore("connections", serverLimits.memberConnectionsKept, nodeClock);
   readonly #onShortage = new Set<() => void>();
+  /** What the clients' connections take of the heap. The ports keep it up to date. */
+  heapBytes = 0;
 
   /** @param shared how many connections are served beside those kept for members */
   constructor(shared: number) {
@@ -42,16 +44,26 @@ export class ConnectionLimit {
     const isReserved = caller === "member" && this.#ofMembers.free > 0;
     const semaphore = isReserved ? this.#ofMembers : this.#shared;
     const begin = (): void => {
-      socket.once("close", () => semaphore.release());
+      socket.on("close", () => semaphore.release());
       serve();
     };
     if (semaphore.tryAcquire()) begin();
     else {
       if (semaphore.queueLength >= serverLimits.waitingConnectionsMax) return false;
-      socket.once("close", semaphore.enqueue(begin));
-      for (const closeIdle of this.#onShortage) closeIdle();
+      socket.on("close", semaphore.enqueue(begin));
+      this.closeIdle();
     }
     return true;
+  }
+
+  /** Whether a client's connection would be served at once. */
+  get hasSlot(): boolean {
+    return this.#shared.free > 0;
+  }
+
+  /** Closes the idle connections of all ports, for others that find no slot or no memory. */
+  closeIdle(): void {
+    for (const closeIdle of this.#onShortage) closeIdle();
   }
 
   /** Whether so many descriptors are unused that the member may take more than are kept for it. */

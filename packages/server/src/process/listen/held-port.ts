@@ -1,11 +1,13 @@
 import type { Server, Socket } from "node:net";
 import type { Server as TlsServer } from "node:tls";
 import { nodeClock } from "@kvorum/base/node";
+import type { ClientMemory } from "../../shared/admission/client-memory.js";
 import { serverLimits } from "../../shared/limits.js";
 import type { Logger } from "../../shared/observe/logger.js";
 import type { ServerTls } from "../../shared/tls/server-tls.js";
 import { bindAddress, type ListenAddress } from "./bind-address.js";
 import type { Caller, ConnectionLimit } from "./connection-limit.js";
+import { ProbeSlots } from "./probe-slots.js";
 
 export interface HeldPortOptions {
   readonly address: ListenAddress;
@@ -13,6 +15,9 @@ export interface HeldPortOptions {
   readonly tls: ServerTls | undefined;
   /** Shared by all ports. */
   readonly connectionLimit: ConnectionLimit;
+  readonly clientMemory: ClientMemory;
+  /** What each client's connection counts for in `clientMemory`. */
+  readonly connectionBytes: number;
   readonly logger: Logger;
 }
 
@@ -21,7 +26,7 @@ export interface HeldPortOptions {
  * that come before `serve` wait for it; those beyond a bound are closed.
  *
  * ```
- *  accepted -> a slot among all connections -> served? -> TLS handshake -> taken
+ *  accepted -> a slot among all connections, or one for probes -> served? -> TLS handshake -> taken
  * ```
  */
 export class HeldPort {
@@ -32,6 +37,7 @@ export class HeldPort {
   #servers: readonly Server[] = [];
   readonly #sockets = new Set<Socket>();
   readonly #early = new Set<Socket>();
+  readonly #probes = new ProbeSlots();
   #take: ((socket: Socket) => void) | undefined;
   #endShortage = () => {};
   /** Connections refused since the log told of them. */
@@ -80,6 +86,15 @@ export class HeldPort {
     this.#early.clear();
   }
 
+  /** Counts heap in the clients' memory until the socket closes. */
+  charge(socket: Socket, bytes: number): void {
+    const { connectionLimit } = this.#options;
+    connectionLimit.heapBytes += bytes;
+    socket.on("close", () => {
+      connectionLimit.heapBytes -= bytes;
+    });
+  }
+
   /** Connections that stand go on. */
   stopAccepting(): void {
     this.#endShortage();
@@ -100,15 +115,35 @@ export class HeldPort {
     }
     this.#sockets.add(socket);
     socket.on("error", () => socket.destroy());
-    socket.once("close", () => {
+    socket.on("close", () => {
       this.#sockets.delete(socket);
       this.#early.delete(socket);
     });
     const { connectionLimit } = this.#options;
-    if (!connectionLimit.admit(socket, this.#caller, () => this.#hand(socket))) {
-      socket.destroy();
-      this.#tellRefusal();
+    if (this.#caller === "member" || (this.#hasMemory() && connectionLimit.hasSlot)) {
+      this.#admit(socket);
+      return;
     }
+    this.#probes.examine(socket, (isProbe) => {
+      if (socket.destroyed) return;
+      if (isProbe) return this.#hand(socket);
+      if (this.#hasMemory()) return this.#admit(socket);
+      // The client tries again, and then finds the memory of the idle connections free.
+      connectionLimit.closeIdle();
+      socket.destroy();
+    });
+  }
+
+  #hasMemory(): boolean {
+    return this.#options.clientMemory.admits("connections", this.#options.connectionBytes);
+  }
+
+  #admit(socket: Socket): void {
+    const { connectionLimit } = this.#options;
+    if (this.#caller === "client") this.charge(socket, this.#options.connectionBytes);
+    if (connectionLimit.admit(socket, this.#caller, () => this.#hand(socket))) return;
+    socket.destroy();
+    this.#tellRefusal();
   }
 
   #tellRefusal(): void {

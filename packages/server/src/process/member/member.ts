@@ -2,7 +2,6 @@ import type { RequestListener } from "node:http";
 import type { ClusterId, MemberId, Timer } from "@kvorum/base";
 import type { GrpcServer } from "@kvorum/grpc";
 import type { JsonGateway } from "../../api/gateway/json-gateway.js";
-import type { CallLimits } from "../../api/rpc/call/call-limits.js";
 import { OpenStreams } from "../../api/rpc/call/open-streams.js";
 import type { LocalClient } from "../../api/rpc/concurrency/local-client.js";
 import type { StatusFacts } from "../../api/rpc/maintenance.js";
@@ -73,7 +72,6 @@ export class Member {
   /** Give `grpc` the clients' connections, and `gateway` their HTTP requests under /v3/. */
   readonly grpc: GrpcServer;
   readonly gateway: JsonGateway;
-  readonly callLimits: CallLimits;
   /** The member as a client of itself. */
   readonly local: LocalClient;
   /** The hook on the request path: traffic, audit log and tracing. */
@@ -197,7 +195,6 @@ export class Member {
     this.#passwords = new Passwords(options.auth?.bcryptCost ?? authLimits.bcryptCost);
     const services = this.#wireServices();
     ({ grpc: this.grpc, gateway: this.gateway, local: this.local } = services);
-    this.callLimits = services.callLimits;
     this.#scrub = this.#wireScrubber(repairHost);
     this.#log.opened(parts);
   }

@@ -24,6 +24,7 @@ export interface HostParts
     | "isEphemeral"
     | "lockDirectory"
     | "hasSpareDescriptors"
+    | "clientMemory"
     | "metrics"
     | "logger"
     | "onFault"
@@ -124,10 +125,7 @@ function storeOptions({ member, backend, compaction, featureGates, limits }: Con
     memoryLimits: {
       // A raised --max-txn-ops may use up the margin that the count leaves.
       listItemsMax: Math.max(counts.listItems, Math.min(2 * counts.listItems, 3 * txnOpsMax)),
-      leasesMax: counts.leases,
       largeJobsMax: counts.largeJobs,
-      callsBytesMax: budgets.calls,
-      watchersBytesMax: budgets.watchers,
       authBytesMax: budgets.auth,
     },
     txnListsBytesMax: budgets.txn_lists,

@@ -1,4 +1,5 @@
 import { withoutRemedy } from "@kvorum/base";
+import { type ClientMemory, HOLDINGS } from "../../shared/admission/client-memory.js";
 import { etcdVersion } from "../../shared/config/version.js";
 import type { NodeFacts } from "../../shared/observe/metrics.js";
 import type { NodeStats } from "../../shared/observe/node-stats.js";
@@ -80,8 +81,12 @@ export function statsOf(member: Member): NodeStats {
 }
 
 /** How much of each memory budget is in use. `txn_lists` is per request, and so has no line. */
-export function budgetUseOf(member: Member, budgets: MemoryBudgets): BudgetUse[] {
-  const { store, buffered, watchHub, auth } = member.store;
+export function budgetUseOf(
+  member: Member,
+  budgets: MemoryBudgets,
+  clients: ClientMemory,
+): BudgetUse[] {
+  const { store, buffered, auth } = member.store;
   const transport = member.grpc.usedBytes();
   const rows: readonly (readonly [string, number, number])[] = [
     ["value_cache", store.cachedBytes, budgets.value_cache],
@@ -92,8 +97,7 @@ export function budgetUseOf(member: Member, budgets: MemoryBudgets): BudgetUse[]
     ["json_uploads", member.gateway.uploadBytes, budgets.uploads],
     ["socket_backlog", transport.socketBacklog, budgets.socket_backlog],
     ["requests", transport.requests, budgets.requests],
-    ["calls", member.callLimits.usedBytes, budgets.calls],
-    ["watchers", watchHub.counters.watcherBytes, budgets.watchers],
+    ...HOLDINGS.map((kind) => [kind, clients.usedBytes(kind), clients.limitBytes(kind)] as const),
     ["auth", auth.records.heapBytes, budgets.auth],
   ];
   return rows.map(([name, usedBytes, limitBytes]) => ({ name, usedBytes, limitBytes }));

@@ -3,7 +3,7 @@ import { memoryLimitBytes } from "@kvorum/base/node";
 import { mvccLimits } from "@kvorum/mvcc";
 import { expect, onTestFinished, test, vi } from "vitest";
 import { serverLimits } from "../../shared/limits.js";
-import { memoryBudgetsOf, sharedMemoryBytes } from "./memory-budgets.js";
+import { clientBudgetOf, memoryBudgetsOf, sharedMemoryBytes } from "./memory-budgets.js";
 
 const MIB = 1024 ** 2;
 
@@ -20,6 +20,12 @@ test("with enough memory they have the sizes that suit 100,000 keys", () => {
     write_buffer: mvccLimits.bufferedBytesPressure,
     proposals: serverLimits.proposalsQueuedBytesMax,
   });
+});
+
+test("clients get what both the heap and the memory allow, also for their TLS buffers", () => {
+  const [smallHeap, largeHeap] = [64, 256].map((heap) => clientBudgetOf(256 * MIB, heap * MIB));
+  expect(smallHeap).toMatchObject({ bytesMax: 32 * MIB, connectionBytes: { tls: 12_000 } });
+  expect(largeHeap).toMatchObject({ bytesMax: 64 * MIB, connectionBytes: { tls: 22_500 } });
 });
 
 test("a process without a limit may have the machine's memory", () => {

@@ -35,10 +35,8 @@ const budgetTable = () => ({
   requests: { fraction: 1 / 4, bytesMax: UNBOUNDED },
   /** Unread responses, above which reads wait. The JSON gateway has half as much again. */
   unread_responses: { fraction: 1 / 4, bytesMax: UNBOUNDED },
-  /** The heap of calls that wait or have decoded requests. Large HTTP requests have as much again. */
-  calls: { fraction: 1 / 16, bytesMax: UNBOUNDED },
-  /** The heap of watchers. */
-  watchers: { fraction: 1 / 16, bytesMax: UNBOUNDED },
+  /** The heap of HTTP requests with long headers or forms. */
+  large_requests: { fraction: 1 / 16, bytesMax: UNBOUNDED },
   /** The heap of the v2 API's keys. */
   v2_keys: { fraction: 1 / 16, bytesMax: UNBOUNDED },
   /** The heap of users and roles. */
@@ -54,8 +52,6 @@ const UNBOUNDED = Number.POSITIVE_INFINITY;
 const BYTES_EACH = {
   /** Items in the lists of one request, such as a transaction's operations. */
   listItems: 16 * 1024,
-  leases: 8 * 1024,
-  connections: 128 * 1024,
   /** Snapshot downloads, hashes, and lists of a lease's keys that are being made. */
   largeJobs: 128 * 1024 ** 2,
 } as const;
@@ -65,8 +61,6 @@ export function memoryCountsOf(memoryBytes: number): Record<keyof typeof BYTES_E
   const count = (bytesEach: number) => Math.max(1, Math.round(memoryBytes / bytesEach));
   return {
     listItems: count(BYTES_EACH.listItems),
-    leases: count(BYTES_EACH.leases),
-    connections: count(BYTES_EACH.connections),
     largeJobs: count(BYTES_EACH.largeJobs),
   };
 }
@@ -82,6 +76,26 @@ const HEAP_SHARE = 4;
  */
 export function sharedMemoryBytes(heapLimitBytes = lastingHeapBytes()): number {
   return Math.min(memoryLimitBytes(), heapLimitBytes * HEAP_SHARE);
+}
+
+/**
+ * The size of `ClientMemory` in bytes of heap, and what a connection counts for in it. Clients may
+ * have half of the memory, since an empty member with 256 MB already has a third; with its garbage,
+ * heap takes up to twice its size. They may also have only half of the heap: the code takes a quarter
+ * of one of 64 MB, and V8 gives up if it collects all the time with four fifths in use.
+ */
+export function clientBudgetOf(
+  memoryBytes = sharedMemoryBytes(),
+  heapLimitBytes = lastingHeapBytes(),
+) {
+  const residentBytesMax = memoryBytes / 2;
+  const bytesMax = Math.floor(Math.min(residentBytesMax, heapLimitBytes) / 2);
+  const { connectionBytes: plain, tlsConnection } = serverLimits;
+  const asHeapBytes = Math.ceil((tlsConnection.residentBytes * bytesMax) / residentBytesMax);
+  return {
+    bytesMax,
+    connectionBytes: { plain, tls: Math.max(tlsConnection.heapBytes, asHeapBytes) },
+  };
 }
 
 /** V8's heap limit includes the young generation, which holds nothing for long. */

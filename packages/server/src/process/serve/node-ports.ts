@@ -1,7 +1,9 @@
 import type { RequestListener } from "node:http";
 import { hostname } from "node:os";
+import { nodeClock } from "@kvorum/base/node";
 import type { V2Api } from "../../api/v2/v2-api.js";
 import { StartingHandler } from "../../replication/peer/http/starting-handler.js";
+import { ClientMemory } from "../../shared/admission/client-memory.js";
 import type { Config } from "../../shared/config/config.js";
 import {
   type ClientHttpOptions,
@@ -18,7 +20,7 @@ import { type ConnectionLimit, connectionLimitOfProcess } from "../listen/connec
 import type { PeerListener } from "../listen/peer-listener.js";
 import type { Member } from "../member/member.js";
 import { healthOf } from "./member-health.js";
-import { memoryBudgetsOf, memoryCountsOf, sharedMemoryBytes } from "./memory-budgets.js";
+import { clientBudgetOf, memoryBudgetsOf, sharedMemoryBytes } from "./memory-budgets.js";
 import type { NodeRepair } from "./repair-at-start.js";
 import type { MemberUi } from "./ui-of-member.js";
 
@@ -59,6 +61,8 @@ const SERVING = {
 export class NodePorts {
   /** The client and metrics ports. */
   readonly listening: readonly Listening[];
+  /** The member charges its calls, watchers and leases to the same budget. */
+  readonly clientMemory: ClientMemory;
   readonly #options: NodePortsOptions;
   readonly #peerPorts: readonly PeerListener[];
   readonly #connectionLimit: ConnectionLimit;
@@ -69,15 +73,18 @@ export class NodePorts {
   /** @throws StartError naming the address; no port stays bound then */
   static async bind(options: NodePortsOptions): Promise<NodePorts> {
     const { config, logger } = options;
-    const { connections } = memoryCountsOf(sharedMemoryBytes());
-    const connectionLimit = connectionLimitOfProcess(logger, connections);
-    const binding = { config, logger, connectionLimit };
+    const { bytesMax, connectionBytes } = clientBudgetOf();
+    const clientMemory = new ClientMemory(bytesMax, { logger, clock: nodeClock });
+    const slots = Math.floor(bytesMax / connectionBytes.plain);
+    const connectionLimit = connectionLimitOfProcess(logger, slots);
+    clientMemory.track("connections", () => connectionLimit.heapBytes);
+    const binding = { config, logger, connectionLimit, clientMemory, connectionBytes };
     const peerPorts = await bindPeers(binding);
     const listening = await bindClients(binding).catch((error: unknown) => {
       for (const port of peerPorts) port.close();
       throw error;
     });
-    return new NodePorts(options, { peerPorts, listening, connectionLimit });
+    return new NodePorts(options, { peerPorts, listening, connectionLimit, clientMemory });
   }
 
   private constructor(
@@ -86,10 +93,12 @@ export class NodePorts {
       readonly peerPorts: readonly PeerListener[];
       readonly listening: readonly Listening[];
       readonly connectionLimit: ConnectionLimit;
+      readonly clientMemory: ClientMemory;
     },
   ) {
     this.#options = options;
     this.listening = bound.listening;
+    this.clientMemory = bound.clientMemory;
     this.#peerPorts = bound.peerPorts;
     this.#connectionLimit = bound.connectionLimit;
     this.#starting = new StartingHandler(() => options.repair.running?.inbox);
@@ -158,7 +167,7 @@ export class NodePorts {
       gateway: config.grpc.gateway ? member.gateway.pages : undefined,
       v2: v2?.pages,
       ui: ui?.pages,
-      largeRequestsBytesMax: memoryBudgetsOf(sharedMemoryBytes()).calls,
+      largeRequestsBytesMax: memoryBudgetsOf(sharedMemoryBytes()).large_requests,
       refusesCommonNames: () =>
         config.clientTls.clientCertAuth && config.grpc.gateway && member.store.auth.isEnabled,
     });

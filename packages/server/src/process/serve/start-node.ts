@@ -97,6 +97,7 @@ export async function startNode(given: NodeOptions): Promise<StartedNode> {
     onBegin: () => ports.serveWhileRepairing(metrics),
   });
   const ports: NodePorts = await NodePorts.bind({ ...options, repair });
+  const { clientMemory } = ports;
   let member: Member | undefined;
   let outputs: RequestOutputs | undefined;
   const budgets = memoryBudgetsOf(sharedMemoryBytes(), config.backend.cacheBytes);
@@ -107,7 +108,7 @@ export async function startNode(given: NodeOptions): Promise<StartedNode> {
     clock: nodeClock,
     families: backup?.families,
     stats: () => (member === undefined ? {} : statsOf(member)),
-    budgets: () => (member === undefined ? [] : budgetUseOf(member, budgets)),
+    budgets: () => (member === undefined ? [] : budgetUseOf(member, budgets, clientMemory)),
     facts: () => factsOf(member, { engine: engine.name, repairing: repair.running?.reason }),
   });
   const { onFault, onRemoved, signal } = options;
@@ -123,7 +124,7 @@ export async function startNode(given: NodeOptions): Promise<StartedNode> {
       backup?.attach(opened);
       ports.serveOpened({ member, metrics }, peerHandler);
     };
-    const memberOptions = memberOptionsOf(config, { ...parts, hasSpareDescriptors });
+    const memberOptions = memberOptionsOf(config, { ...parts, hasSpareDescriptors, clientMemory });
     await convertIfNeeded(options, { chosen, memberOptions, ports, repair });
     member = await startMember(memberOptions, onOpened, repair);
   } catch (error) {

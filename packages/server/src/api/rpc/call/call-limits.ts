@@ -1,11 +1,14 @@
 import { ApiError, apiError, hasMoreItems, REQUEST_LISTS } from "@kvorum/api";
 import { Status } from "@kvorum/grpc";
+import type { ClientMemory } from "../../../shared/admission/client-memory.js";
 
 /** What a call takes of the heap beyond what the transport counts for every request. */
 interface Cost {
   readonly callBytes: number;
   /** For each byte of its request, which it decodes or copies. */
   readonly requestFactor: number;
+  /** The call is counted, but served even if the budget is spent. */
+  readonly isNeverRefused?: true;
 }
 
 const KV = "/etcdserverpb.KV";
@@ -24,9 +27,14 @@ const COSTS: Readonly<Record<string, Cost>> = {
   [`${KV}/DeleteRange`]: FREE,
   [TXN]: FREE,
   [`${KV}/RangeStream`]: { callBytes: 4_096, requestFactor: 2 },
-  "/etcdserverpb.Lease/LeaseKeepAlive": FREE,
-  // Its watchers have a budget of their own.
-  "/etcdserverpb.Watch/Watch": { callBytes: 2_048, requestFactor: 0 },
+  // Its leases would expire. The transport bounds the number of such streams.
+  "/etcdserverpb.Lease/LeaseKeepAlive": {
+    callBytes: 2_400,
+    requestFactor: 0,
+    isNeverRefused: true,
+  },
+  // Its watchers are counted apart. Source: measured in Node 24.
+  "/etcdserverpb.Watch/Watch": { callBytes: 2_400, requestFactor: 0 },
   "/v3lockpb.Lock/Lock": WAITER,
   "/v3electionpb.Election/Campaign": WAITER,
   "/v3electionpb.Election/Observe": WAITER,
@@ -49,17 +57,14 @@ export interface MethodLimits {
 /** Bounds the heap that requests take once they are decoded, and that waiting calls hold. */
 export class CallLimits {
   readonly #itemsMax: number;
-  readonly #bytesMax: number;
+  readonly #memory: ClientMemory;
   readonly #held = new Map<object, number>();
   usedBytes = 0;
 
-  /**
-   * @param limits.itemsMax items in all lists of one request
-   * @param limits.bytesMax heap of all open calls
-   */
-  constructor(limits: { readonly itemsMax: number; readonly bytesMax: number }) {
-    this.#itemsMax = limits.itemsMax;
-    this.#bytesMax = limits.bytesMax;
+  /** @param itemsMax items in all lists of one request */
+  constructor(itemsMax: number, memory: ClientMemory) {
+    this.#itemsMax = itemsMax;
+    this.#memory = memory;
   }
 
   /** @returns undefined for a method that needs no check */
@@ -68,7 +73,8 @@ export class CallLimits {
     const lists = REQUEST_LISTS[path];
     if (cost === FREE && lists === undefined) return undefined;
     return {
-      begin: (call) => this.charge(call, cost.callBytes),
+      begin: (call) =>
+        cost.isNeverRefused ? this.#hold(call, cost.callBytes) : this.charge(call, cost.callBytes),
       take: (call, message) => {
         if (lists !== undefined && hasMoreItems(message, lists, this.#itemsMax)) {
           throw apiError(path === TXN ? "tooManyOps" : "requestTooLarge");
@@ -85,10 +91,14 @@ export class CallLimits {
   charge(call: object, bytes: number): void {
     if (bytes <= UNCOUNTED_BYTES_MAX) return;
     const heldBytes = this.#held.get(call) ?? 0;
-    if (this.usedBytes > heldBytes && this.usedBytes + bytes > this.#bytesMax) {
+    if (this.usedBytes > heldBytes && !this.#memory.admits("calls", bytes)) {
       throw new ApiError(Status.RESOURCE_EXHAUSTED, SPENT_TEXT);
     }
-    this.#held.set(call, heldBytes + bytes);
+    this.#hold(call, bytes);
+  }
+
+  #hold(call: object, bytes: number): void {
+    this.#held.set(call, (this.#held.get(call) ?? 0) + bytes);
     this.usedBytes += bytes;
   }
 

@@ -59,7 +59,8 @@ test("a grant beyond what the memory allows is refused before it is proposed", (
   const counters = { leases: 2 };
   let proposed = 0;
   const service = new LeaseService({
-    limits: { leasesMax: 3, largeJobsMax: 1 },
+    limits: { largeJobsMax: 1 },
+    memory: { admits: () => counters.leases < 3 },
     opened: { auth: { anonymousRefusal() {} }, lessor: { counters } },
     identities: {},
     ids: { next: () => 1n },

@@ -12,7 +12,9 @@ import { type Method, Status, type StreamCall, type UnaryCall } from "@kvorum/gr
 import type { ProposalIds } from "../../../replication/consensus/proposals/proposal-ids.js";
 import type { Proposer } from "../../../replication/consensus/proposals/proposer.js";
 import type { LeaseAuthority } from "../../../replication/lease/lease-authority.js";
+import type { ClientMemory } from "../../../shared/admission/client-memory.js";
 import type { WorkQueue } from "../../../shared/admission/work-queue.js";
+import { serverLimits } from "../../../shared/limits.js";
 import { refuse } from "../../../state-machine/auth/auth-applier.js";
 import { type AuthInfo, NOBODY } from "../../../state-machine/auth/auth-info.js";
 import type { Access } from "../../../state-machine/auth/range-permissions.js";
@@ -50,7 +52,8 @@ export interface LeaseServiceOptions {
   readonly identities: Identities;
   readonly refusals: RequestRefusals;
   readonly authority: LeaseAuthority;
-  readonly limits: Pick<MemoryLimits, "leasesMax" | "largeJobsMax">;
+  readonly limits: Pick<MemoryLimits, "largeJobsMax">;
+  readonly memory: Pick<ClientMemory, "admits">;
   readonly proposer: Proposer;
   readonly ids: ProposalIds;
   readonly quota: Quota;
@@ -106,9 +109,9 @@ export class LeaseService {
 
   /** Leases are on the heap, and a member with too many could not start again. @throws ApiError */
   #refuseTooMany(): void {
-    const { leasesMax } = this.#options.limits;
-    if (this.#options.opened.lessor.counters.leases < leasesMax) return;
-    const text = `too many leases: the member's memory allows ${leasesMax}; revoke some, or give it more memory`;
+    const { memory, opened } = this.#options;
+    if (memory.admits("leases", serverLimits.leaseBytes)) return;
+    const text = `too many leases: the member's memory allows ${opened.lessor.counters.leases}; revoke some, or give it more memory`;
     throw new ApiError(Status.RESOURCE_EXHAUSTED, text);
   }
 

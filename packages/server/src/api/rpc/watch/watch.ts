@@ -21,8 +21,8 @@ export interface WatchServiceOptions {
   readonly fragmentBytes: number;
   /** --watch-progress-notify-interval; up to a tenth is added for each stream. */
   readonly progressIntervalMs: number;
-  /** Memory for the watchers of all streams; absent: no limit. */
-  readonly watchersBytesMax?: number;
+  /** Whether there is memory for a new watcher of this size. */
+  readonly hasMemory?: (bytes: number) => boolean;
   readonly prng: Prng;
   readonly clock: Clock;
 }
@@ -57,7 +57,7 @@ export class WatchService {
     const stream = hub.openStream({
       output,
       group: call.peer,
-      watchersBytesMax: this.#options.watchersBytesMax,
+      hasMemory: this.#options.hasMemory,
       fragmentBytes,
       progressIntervalMs: progressIntervalMs * (1 + prng.float() / 10),
     });

@@ -1,14 +1,19 @@
+import { nodeClock } from "@kvorum/base/node";
+import { ClientMemory } from "../../../shared/admission/client-memory.js";
 import { recordingLogger } from "../../../shared/observe/testing/recording-logger.js";
 import { ConnectionLimit } from "../connection-limit.js";
 import type { HeldPortOptions } from "../held-port.js";
 
 /** A plain port of 127.0.0.1 that the system chooses, with room for everybody. */
 export function testPort(options: Partial<HeldPortOptions> = {}): HeldPortOptions {
+  const logger = recordingLogger();
   return {
     address: { host: "127.0.0.1", port: 0 },
     tls: undefined,
     connectionLimit: new ConnectionLimit(Number.POSITIVE_INFINITY),
-    logger: recordingLogger(),
+    clientMemory: new ClientMemory(Number.POSITIVE_INFINITY, { logger, clock: nodeClock }),
+    connectionBytes: 0,
+    logger,
     ...options,
   };
 }
