@@ -344,9 +344,10 @@ export const cacheGrowth = {
   rememberedFactor: 4,
   /**
    * A repeated miss adds this multiple of its bytes, and a first miss takes its bytes away. So a
-   * cache grows while a quarter of its misses are repeated, and holds a list after its second read.
+   * cache grows while a ninth of its misses are repeated. Source: with 3, random gets of 100,000
+   * keys missed twice as often as a cache of full size until all were cached.
    */
-  repeatFactor: 3,
+  repeatFactor: 8,
   /** Of each commit's bytes, the fraction by which the cache of the latest commits shrinks. */
   recentDecayShare: 1 / 8,
 } as const;

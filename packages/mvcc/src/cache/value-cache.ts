@@ -145,7 +145,7 @@ export class ValueCache {
     const mayEvict = !needsRepeatedReads(record, isScan) || this.#repeats.noteMiss(id, bytes);
     if (!mayEvict && !this.#admitsAnyway(bytes)) return record;
     if (!this.#fits(bytes)) {
-      this.#isOpenToAll = !mayEvict || this.#old.size === 0;
+      this.#isOpenToAll = !mayEvict || this.#isFilling;
       this.#old = this.#young;
       this.#oldBytes = this.#youngBytes;
       this.#young = new Map();
@@ -164,12 +164,17 @@ export class ValueCache {
 
   /** Whether to admit a record that is unlikely to be read again. Counts its bytes if refused. */
   #admitsAnyway(bytes: number): boolean {
-    if (this.#old.size === 0 || (this.#isOpenToAll && this.#fits(bytes))) return true;
+    if (this.#isFilling || (this.#isOpenToAll && this.#fits(bytes))) return true;
     this.#deniedBytes += bytes;
     if (this.#deniedBytes < DENIED_FACTOR * this.#readBytesMax) return false;
     this.#deniedBytes = 0;
     this.#isOpenToAll = true;
     return true;
+  }
+
+  /** The cache is new or has grown, so that replacing the old map evicts little. */
+  get #isFilling(): boolean {
+    return this.#oldBytes * 4 < this.#growth.bytes;
   }
 
   /** Whether the bytes fit into the young map. Each map may hold half of the read cache. */
