@@ -1,4 +1,10 @@
 export {
+  decodePutResponse,
+  decodeRangeResponse,
+  encodePutRequest,
+  encodeRangeRequest,
+} from "./codec/client-kv.js";
+export {
   decodeInternalTimeToLive,
   encodeInternalTimeToLive,
   keysOfChunk,
