@@ -41,6 +41,7 @@ const PREREQUISITES: Record<string, () => boolean> = {
   "openssl on PATH": () => whyNoCertificates() === undefined,
   "strace on PATH": () => findOnPath("strace") !== undefined,
   "busybox on PATH": () => findOnPath("busybox") !== undefined,
+  "nginx on PATH": () => findOnPath("nginx") !== undefined,
   "Chromium on PATH or in KVORUM_TEST_CHROMIUM": () => noBrowser === undefined,
   "SeaweedFS, as an S3 server": () => whyNoS3() === undefined,
   "kube-apiserver on PATH or in KVORUM_TEST_KUBE_APISERVER": () => findApiServer() !== undefined,

@@ -80,6 +80,7 @@ function declarationsProject(outDir) {
     compilerOptions: {
       composite: false,
       noCheck: true,
+      stripInternal: true,
       emitDeclarationOnly: true,
       sourceMap: false,
       rootDir: root,

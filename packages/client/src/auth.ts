@@ -49,6 +49,7 @@ const PERMISSION_TYPES = {
 export class Auth {
   readonly #transport: Transport;
 
+  /** @internal */
   constructor(transport: Transport) {
     this.#transport = transport;
   }

@@ -1,4 +1,4 @@
-import { type ApiErrorName, apiErrorName } from "@kvorum/api";
+import { type ApiErrorName, apiErrorName, apiErrorText } from "@kvorum/api";
 import { messageOf } from "@kvorum/base";
 import { Status } from "@kvorum/grpc/wire";
 import type { WatchResponse } from "./responses.js";
@@ -87,12 +87,22 @@ export function unconnectedError(cause: unknown): ClientError {
   return statusError(Status.UNAVAILABLE, text, { cause, isUnsent: true });
 }
 
+const SILENT_TEXT = "No connection established: no endpoint answers";
+
 /** No connection was made in time, and none was refused; nothing was sent. */
 export function silentError(): ClientError {
-  const text = "No connection established: no endpoint answers";
-  return statusError(Status.UNAVAILABLE, text, { isUnsent: true });
+  return statusError(Status.UNAVAILABLE, SILENT_TEXT, { isUnsent: true });
+}
+
+export function isSilentError({ message }: ClientError): boolean {
+  return message === SILENT_TEXT;
 }
 
 export function closedError(): ClientError {
   return new ClientError("CLOSED", "the client is closed");
+}
+
+/** The error for a lease that a server has reported as expired or revoked. */
+export function leaseNotFound(): ClientError {
+  return statusError(Status.NOT_FOUND, apiErrorText("leaseNotFound"));
 }

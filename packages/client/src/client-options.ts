@@ -1,4 +1,5 @@
 import type { Clock } from "@kvorum/base";
+import type { InProcessCarrier } from "./transport/channel.js";
 
 /** Certificates and a key, in PEM format. */
 export interface TlsCertificates {
@@ -35,7 +36,8 @@ export interface ClientOptions {
   readonly auth?: AuthOptions;
   /**
    * How long a request without a deadline keeps retrying endpoints that refuse it. It waits longer
-   * for endpoints that don't answer at all.
+   * for endpoints that don't answer at all. Unless this or `requestTimeoutMs` is set, `follow`,
+   * `observe`, locks and campaigns wait for a server indefinitely, as a watch does.
    */
   readonly dialTimeoutMs?: number;
   /** The timeout for requests that set no `timeoutMs`. Default: no timeout. */
@@ -53,6 +55,8 @@ export interface ClientOptions {
   /** The remedy that errors name for an untrusted certificate, such as a program's own flag. */
   readonly caAdvice?: string;
   readonly clock?: Clock;
+  /** @internal Replaces the network as the way to the client's one endpoint. */
+  readonly inProcess?: InProcessCarrier;
 }
 
 /** Options that every call accepts. */

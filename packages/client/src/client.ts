@@ -1,11 +1,12 @@
 import { Auth } from "./auth.js";
+import { ClientError } from "./client-error.js";
 import type { CallOptions, ClientOptions } from "./client-options.js";
 import { Cluster } from "./cluster.js";
 import type { Election } from "./concurrency/election.js";
 import type { Lock } from "./concurrency/lock.js";
 import type { SessionOptions } from "./concurrency/session.js";
 import { Diagnostics } from "./diagnostics.js";
-import type { FollowOptions, Listing } from "./kv/follow.js";
+import { type FollowOptions, follow, type Listing, type Revision } from "./kv/follow.js";
 import { ALL_KEYS } from "./kv/key-prefix.js";
 import { Keyspace } from "./kv/keyspace.js";
 import type { Kv } from "./kv/kv.js";
@@ -40,8 +41,12 @@ export class Client {
   readonly #hub: WatchHubs;
   readonly #transport: Transport;
 
-  /** @throws ClientError "OPTIONS" */
-  constructor(options: ClientOptions) {
+  /**
+   * @param given its `endpoints` may also be one text, with commas between the endpoints
+   * @throws ClientError "OPTIONS"
+   */
+  constructor(given: ClientOptions | (Omit<ClientOptions, "endpoints"> & { endpoints: string })) {
+    const options = { ...given, endpoints: endpointsOf(given?.endpoints) };
     refuseIdleSecurity(options);
     this.endpoints = options.endpoints;
     this.#transport = new Transport(options);
@@ -64,13 +69,20 @@ export class Client {
 
   /**
    * Yields a listing of all keys with a prefix, and then each change. Where a watch would fail
-   * because its revision is compacted or the history has changed, a new listing follows.
+   * because its revision is compacted or the history has changed, a new listing follows. With
+   * `wholeRevisions`, the changes of each revision come together, so that a copy never shows half a
+   * transaction.
    */
   follow(
     prefix: Bytes,
-    options: FollowOptions = {},
-  ): AsyncGenerator<Listing | Change, void, undefined> {
-    return this.#keys.follow(prefix, options);
+    options: FollowOptions & { readonly wholeRevisions: true },
+  ): AsyncGenerator<Listing | Revision, void, undefined>;
+  follow(
+    prefix: Bytes,
+    options?: FollowOptions & { readonly wholeRevisions?: undefined },
+  ): AsyncGenerator<Listing | Change, void, undefined>;
+  follow(prefix: Bytes, options: FollowOptions = {}) {
+    return follow(this.#keys, prefix, options);
   }
 
   /**
@@ -117,4 +129,10 @@ export class Client {
   async [Symbol.asyncDispose](): Promise<void> {
     this.close();
   }
+}
+
+function endpointsOf(given: unknown): readonly string[] {
+  if (typeof given === "string") return given.split(/\s*,\s*/).filter((text) => text !== "");
+  if (Array.isArray(given) && given.every((text) => typeof text === "string")) return given;
+  throw new ClientError("OPTIONS", 'endpoints must be texts, such as ["127.0.0.1:2379"]');
 }

@@ -24,6 +24,7 @@ const MEMBER_PROMOTE = method(ClusterDefinition, ClusterDefinition.methods.membe
 export class Cluster {
   readonly #transport: Transport;
 
+  /** @internal */
   constructor(transport: Transport) {
     this.#transport = transport;
   }

@@ -30,6 +30,7 @@ export type RevisionAtResponse = Response<kvorumpb.RevisionAtResponse>;
 export class Diagnostics {
   readonly #transport: Transport;
 
+  /** @internal */
   constructor(transport: Transport) {
     this.#transport = transport;
   }

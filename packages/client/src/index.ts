@@ -26,11 +26,19 @@ export {
   type TrafficResponse,
   type UsageResponse,
 } from "./diagnostics.js";
-export type { FollowOptions, Listing } from "./kv/follow.js";
+export type { FollowOptions, Listing, Revision } from "./kv/follow.js";
 export { Keyspace } from "./kv/keyspace.js";
-export { Kv, readJson } from "./kv/kv.js";
-export type { Bytes, DeleteOptions, GetOptions, KeyRange, PutOptions } from "./kv/ops.js";
+export { Kv } from "./kv/kv.js";
+export {
+  type Bytes,
+  type DeleteOptions,
+  type GetOptions,
+  type KeyRange,
+  type PutOptions,
+  readJson,
+} from "./kv/ops.js";
 export type { PagesOptions } from "./kv/pages.js";
+export type { LeaseOptions, Transaction, TransactOptions } from "./kv/transact.js";
 export {
   type Answers,
   type CompareSign,

@@ -22,6 +22,11 @@ export const limits = {
   connectTimeoutMs: 20_000,
   /** A connection without calls is closed after this time; gRPC's default idle timeout. */
   idleMs: 30 * 60_000,
+  /**
+   * Calls in flight on one connection; more wait in the client. nghttp2 1.71 ends a session with
+   * 5,000 unsent frames, and a call may have two: its headers and its reset.
+   */
+  openCallsMax: 1_000,
   /** A connection is replaced after this many calls, before HTTP/2's stream ids run out at 2^30. */
   callsPerConnectionMax: 1_000_000_000,
   /** How long an endpoint or address may take to connect before the next is dialed; RFC 8305. */
@@ -57,6 +62,10 @@ export const limits = {
   renewalReopenWaitMsMax: 250,
   /** The longest wait before an endpoint is dialed again. Leases keep running out meanwhile. */
   redialWaitMsMax: 500,
+  /** A new watch stream asks for progress after this time; doubled each time. Own figure. */
+  firstProgressMs: 250,
+  /** The longest time between such requests: half of nginx's default `grpc_read_timeout`. */
+  progressMsMax: 30_000,
   /** Memory of the responses that one watcher may leave unread before it is taken off its stream. */
   watchQueueBytesMax: 16 * 1024 ** 2,
   /** Memory of a decoded response, beyond its events. Source: measured in Node 20. */

@@ -45,6 +45,7 @@ export interface SnapshotOptions extends EndpointCallOptions {
 export class Maintenance {
   readonly #transport: Transport;
 
+  /** @internal */
   constructor(transport: Transport) {
     this.#transport = transport;
   }

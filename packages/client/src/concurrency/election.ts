@@ -2,8 +2,9 @@ import { apiErrorText, mvccpb } from "@kvorum/api";
 import { asClientError, ClientError } from "../client-error.js";
 import type { CallOptions } from "../client-options.js";
 import type { Bytes } from "../kv/ops.js";
-import { compare, op } from "../kv/txn.js";
+import { type Comparison, op } from "../kv/txn.js";
 import type { KeyValue, ResponseHeader } from "../responses.js";
+import { withPatience } from "../retry/retries.js";
 import { retryOnOverload } from "../retry/retry-on-overload.js";
 import { abortable, FIRST, KeyQueue, needsNewRead, withoutDeadline } from "./key-queue.js";
 import { type RecipeClient, Session, type SessionOptions } from "./session.js";
@@ -25,6 +26,7 @@ export class Election {
   readonly #client: RecipeClient;
   readonly #queue: KeyQueue;
 
+  /** @internal */
   constructor(client: RecipeClient, name: Bytes) {
     this.#client = client;
     this.#queue = new KeyQueue(client, name);
@@ -41,7 +43,7 @@ export class Election {
       const { lease } = session;
       const key = this.#queue.keyOf(lease);
       // The lease is new, so the key can't be there yet.
-      const join = () => this.#client.kv.put(key, value, { lease, signal });
+      const join = () => this.#client.kv.put(key, value, { lease, ...withPatience(signal) });
       const { header } = await retryOnOverload(join);
       await this.#queue.waitUntilFirst(header.revision, signal);
       const own = { key, createRevision: header.revision };
@@ -73,8 +75,8 @@ export class Election {
     options: { readonly signal?: AbortSignal | undefined } = {},
   ): AsyncGenerator<Proclamation, void, undefined> {
     const { signal } = options;
-    // The first read fails at once on a wrong endpoint; later reads wait, as the watches do.
-    for (let read: CallOptions = { signal }; ; read = withoutDeadline(signal)) {
+    // The client's time limits hold only for the first read.
+    for (let read = withPatience(signal); ; read = withoutDeadline(signal)) {
       try {
         yield* this.#observeOne(read);
       } catch (error) {
@@ -124,6 +126,7 @@ export class Leadership {
   readonly #client: RecipeClient;
   readonly #session: Session;
 
+  /** @internal */
   constructor(
     client: RecipeClient,
     session: Session,
@@ -150,14 +153,18 @@ export class Leadership {
     return this.#session.lost;
   }
 
+  /** A transaction condition that is true if this candidate still leads when the transaction runs. */
+  get owner(): Comparison {
+    return this.#session.ownerOf(this);
+  }
+
   /**
    * Proclaims another value, without a new election.
    * @throws ClientError "UNKNOWN" with "election: not leader" when the key is gone or was made anew
    */
   async proclaim(value: Bytes, options: CallOptions = {}): Promise<void> {
     const { lease } = this.#session;
-    const isLeader = compare.createRevision(this.key, "=", this.createRevision);
-    const txn = { compare: [isLeader], success: [op.put(this.key, value, { lease })] };
+    const txn = { compare: [this.owner], success: [op.put(this.key, value, { lease })] };
     const { succeeded } = await this.#client.kv.txn(txn, options);
     if (!succeeded) throw new ClientError("UNKNOWN", apiErrorText("electionNotLeader"));
   }

@@ -144,8 +144,8 @@ export async function* abortable<Item>(
  */
 export function needsNewRead(error: unknown): boolean {
   if (!(error instanceof ClientError)) return false;
-  const isDenied = error.watchResponse?.cancelReason.endsWith(apiErrorText("permissionDenied"));
-  return error.compactRevision !== undefined || isDenied === true;
+  const isDenied = error.watchResponse !== undefined && error.refusal === "permissionDenied";
+  return error.compactRevision !== undefined || isDenied;
 }
 
 /** Waits for a connection and a leader until the signal fires, as it does when a lease is lost. */

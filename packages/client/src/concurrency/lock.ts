@@ -1,6 +1,7 @@
 import type { Bytes } from "../kv/ops.js";
 import { type Comparison, compare, op } from "../kv/txn.js";
 import type { ResponseHeader } from "../responses.js";
+import { withPatience } from "../retry/retries.js";
 import { retryOnOverload } from "../retry/retry-on-overload.js";
 import { FIRST, KeyQueue } from "./key-queue.js";
 import { type RecipeClient, Session, type SessionOptions } from "./session.js";
@@ -12,7 +13,7 @@ type Acquisition = Pick<Lock, "key" | "createRevision" | "header">;
  * to its own lease, which is kept alive. The counterpart of concurrency.Mutex.
  *
  * A client that was cut off may learn of the loss only after the next holder has the lock. If a
- * write must happen only under the lock, use a transaction with `owner` among its conditions.
+ * write must happen only under the lock, give the lock as the `fence` of `kv.transact`.
  */
 export class Lock {
   readonly key: Buffer;
@@ -22,6 +23,7 @@ export class Lock {
   readonly header: ResponseHeader;
   readonly #session: Session;
 
+  /** @internal */
   constructor(session: Session, { key, createRevision, header }: Acquisition) {
     this.key = key;
     this.createRevision = createRevision;
@@ -49,7 +51,7 @@ export class Lock {
 
   /** A transaction condition that is true if the lock is still held when the transaction runs. */
   get owner(): Comparison {
-    return compare.createRevision(this.key, "=", this.createRevision);
+    return this.#session.ownerOf(this);
   }
 
   /**
@@ -73,7 +75,7 @@ export function lock(client: RecipeClient, name: Bytes, options: SessionOptions)
     const key = queue.keyOf(session.lease);
     // The lease is new, so the key can't be there yet.
     const success = [putIn(session, key), op.get(queue.prefix, FIRST)] as const;
-    const joined = await retryOnOverload(() => client.kv.txn({ success }, { signal }));
+    const joined = await retryOnOverload(() => client.kv.txn({ success }, withPatience(signal)));
     const createRevision = joined.header.revision;
     if (joined.results[1]?.kvs[0]?.createRevision === createRevision) {
       return acquired(session, queue, { key, createRevision, header: joined.header });
@@ -91,7 +93,7 @@ export async function tryLock(
   options: SessionOptions,
 ): Promise<Lock | undefined> {
   const queue = new KeyQueue(client, name);
-  return Session.use(client, options, async (session, signal) => {
+  return Session.use(client, { ...options, isImpatient: true }, async (session, signal) => {
     const key = queue.keyOf(session.lease);
     // Every key in the range must have create revision 0, which holds only for an empty queue.
     const isFree = compare.createRevision(queue.prefix, "=", 0, { prefix: true });

@@ -1,12 +1,14 @@
 import { nodeClock } from "@kvorum/base/node";
-import { asClientError, type ClientError } from "../client-error.js";
+import { asClientError, type ClientError, leaseNotFound } from "../client-error.js";
+import type { CallOptions } from "../client-options.js";
 import type { Kv } from "../kv/kv.js";
 import type { Bytes } from "../kv/ops.js";
-import { type Lease, leaseNotFound } from "../lease/lease.js";
+import { type Comparison, compare } from "../kv/txn.js";
+import type { Lease } from "../lease/lease.js";
 import type { LeaseKeepAlive } from "../lease/lease-keep-alive.js";
 import { limits } from "../limits.js";
 import { withHedging } from "../retry/hedged.js";
-import { isTransientRefusal } from "../retry/retries.js";
+import { isTransientRefusal, withPatience } from "../retry/retries.js";
 import { retryOnOverload } from "../retry/retry-on-overload.js";
 import { listenForAbort, stopListening } from "../transport/listen-for-abort.js";
 import { unlessAborted } from "../transport/unless-aborted.js";
@@ -48,22 +50,24 @@ export class Session {
     this.#ttlMs = granted.TTL * 1_000;
     this.lost = this.#loss.signal;
     this.#keepAlive = client.lease.keepAlive(this.lease, { ttlSeconds: granted.TTL });
-    void this.#keepAlive.ended.then((error) => this.#lose(error ?? leaseNotFound()));
+    void this.#keepAlive.ended.then((error) => this.#lose(error ?? this.#keepAlive.loss));
   }
 
   /**
    * Opens a session and runs `use` with it. If `use` fails, the session is ended first, which
    * deletes its keys.
+   * @param options isImpatient: don't wait for a server longer than any other request does
    * @param use gets a signal that fires when the lease is lost or the caller aborts
    */
   static async use<Result>(
     client: RecipeClient,
-    options: SessionOptions,
+    options: SessionOptions & { readonly isImpatient?: boolean },
     use: (session: Session, signal: AbortSignal) => Promise<Result>,
   ): Promise<Result> {
     const { ttlSeconds, signal: given } = options;
     const ttl = ttlSeconds ?? limits.sessionTtlSeconds;
-    const granted = await retryOnOverload(() => client.lease.grant(ttl, { signal: given }));
+    const grant: CallOptions = options.isImpatient ? { signal: given } : withPatience(given);
+    const granted = await retryOnOverload(() => client.lease.grant(ttl, grant));
     const session = new Session(client, granted);
     // AbortSignal.any would leak a reference per session into a long-lived signal.
     const waits = new AbortController();
@@ -80,6 +84,11 @@ export class Session {
     } finally {
       for (const signal of signals) stopListening(signal, endWaits);
     }
+  }
+
+  /** A condition that holds while the key exists that the session has created at this revision. */
+  ownerOf({ key, createRevision }: { key: Buffer; createRevision: number }): Comparison {
+    return this.#client.kv.anchored(compare.createRevision(key, "=", createRevision));
   }
 
   /** Whether the lease is neither ended nor known to be lost. */

@@ -1,6 +1,8 @@
 import { ClientError, type RefusalName } from "../client-error.js";
 import type { KeyValue } from "../responses.js";
-import type { Change } from "../watch/change.js";
+import { withPatience } from "../retry/retries.js";
+import { type Change, changesOf } from "../watch/change.js";
+import type { Watcher } from "../watch/watcher.js";
 import type { Keyspace } from "./keyspace.js";
 import type { Bytes } from "./ops.js";
 
@@ -9,6 +11,13 @@ export interface Listing {
   readonly kind: "list";
   readonly revision: number;
   readonly kvs: readonly KeyValue[];
+}
+
+/** All changes that one revision has made under a prefix, in order. */
+export interface Revision {
+  readonly kind: "revision";
+  readonly revision: number;
+  readonly changes: readonly Change[];
 }
 
 export interface FollowOptions {
@@ -23,15 +32,16 @@ const OUTDATED = new Set<RefusalName | undefined>(["compacted", "historyChanged"
 export async function* follow(
   keys: Keyspace,
   prefix: Bytes,
-  options: FollowOptions,
-): AsyncGenerator<Listing | Change, void, undefined> {
+  options: FollowOptions & { readonly wholeRevisions?: true | undefined },
+): AsyncGenerator<Listing | Change | Revision, void, undefined> {
   const { signal } = options;
-  // Only the first listing has a deadline: later ones wait for a server, as the watch does.
-  for (let patience = {}; !signal?.aborted; patience = { timeoutMs: Number.POSITIVE_INFINITY }) {
+  // The client's time limits hold only for the first listing.
+  const unlimited = { signal, timeoutMs: Number.POSITIVE_INFINITY };
+  for (let read = withPatience(signal); !signal?.aborted; read = unlimited) {
     try {
       const pages: KeyValue[][] = [];
       let revision = 0;
-      for await (const page of keys.kv.pages(prefix, { ...patience, ...(signal && { signal }) })) {
+      for await (const page of keys.kv.pages(prefix, read)) {
         pages.push(page.kvs);
         revision = page.header.revision;
       }
@@ -39,7 +49,7 @@ export async function* follow(
       const watcher = keys.watch(prefix, { prefix: true, startRevision: revision + 1, signal });
       try {
         yield { kind: "list", revision, kvs: pages.splice(0).flat() };
-        yield* watcher.changes();
+        yield* options.wholeRevisions ? revisionsOf(watcher, signal) : watcher.changes();
         return;
       } finally {
         watcher.cancel();
@@ -48,6 +58,21 @@ export async function* follow(
       if (!(error instanceof ClientError)) throw error;
       const isEnded = error.code === "CANCELLED" && signal?.aborted;
       if (!isEnded && !OUTDATED.has(error.refusal)) throw error;
+    }
+  }
+}
+
+/** Splits each response into its revisions. No revision spans two responses. */
+async function* revisionsOf(
+  watcher: Watcher,
+  signal: AbortSignal | undefined,
+): AsyncGenerator<Revision, void, undefined> {
+  for await (const { events } of watcher) {
+    const all = changesOf(events);
+    for (let start = 0, end = 0; start < all.length && !signal?.aborted; start = end) {
+      const { revision } = all[start]!;
+      while (all[end]?.revision === revision) end++;
+      yield { kind: "revision", revision, changes: all.slice(start, end) };
     }
   }
 }

@@ -8,6 +8,10 @@ interface KeyRange {
   readonly rangeEnd: Uint8Array;
 }
 
+/** The condition with its whole key, as the server gets it. */
+const ANCHORED = Symbol("anchored");
+type Condition = etcdserverpb.Compare & { readonly [ANCHORED]?: etcdserverpb.Compare };
+
 type Pair = mvccpb.KeyValue | undefined;
 
 /**
@@ -41,10 +45,15 @@ export class KeyPrefix {
 
   txn({ compare, success, failure }: etcdserverpb.TxnRequest): etcdserverpb.TxnRequest {
     return {
-      compare: compare.map((comparison) => this.range(comparison)),
+      compare: compare.map((one: Condition) => one[ANCHORED] ?? this.range(one)),
       success: success.map((one) => this.#op(one)),
       failure: failure.map((one) => this.#op(one)),
     };
+  }
+
+  /** Ties a condition to this namespace, whichever namespace runs its transaction. */
+  anchored(comparison: etcdserverpb.Compare): Condition {
+    return { ...comparison, [ANCHORED]: this.range(comparison) };
   }
 
   /** Takes the prefix off the keys of pairs that were received, in place. */

@@ -8,12 +8,12 @@ import type { Change } from "../watch/change.js";
 import { Watch, type WatchOptions } from "../watch/watch.js";
 import type { WatchHubs } from "../watch/watch-hubs.js";
 import type { Watcher } from "../watch/watcher.js";
-import { type FollowOptions, follow, type Listing } from "./follow.js";
+import { type FollowOptions, follow, type Listing, type Revision } from "./follow.js";
 import type { KeyPrefix } from "./key-prefix.js";
 import { Kv } from "./kv.js";
 import type { Bytes } from "./ops.js";
 
-/** What all key spaces of a client share. */
+/** @internal What all key spaces of a client share. */
 export interface KeyspaceParts {
   readonly transport: Transport;
   readonly keeper: LeaseKeeper;
@@ -31,6 +31,7 @@ export class Keyspace {
   readonly #prefix: KeyPrefix;
   readonly #watch: Watch;
 
+  /** @internal */
   constructor(parts: KeyspaceParts, prefix: KeyPrefix) {
     this.#parts = parts;
     this.#prefix = prefix;
@@ -47,8 +48,13 @@ export class Keyspace {
   /** See Client.follow. */
   follow(
     prefix: Bytes,
-    options: FollowOptions = {},
-  ): AsyncGenerator<Listing | Change, void, undefined> {
+    options: FollowOptions & { readonly wholeRevisions: true },
+  ): AsyncGenerator<Listing | Revision, void, undefined>;
+  follow(
+    prefix: Bytes,
+    options?: FollowOptions & { readonly wholeRevisions?: undefined },
+  ): AsyncGenerator<Listing | Change, void, undefined>;
+  follow(prefix: Bytes, options: FollowOptions = {}) {
     return follow(this, prefix, options);
   }
 

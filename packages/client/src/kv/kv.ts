@@ -1,12 +1,15 @@
-import { etcdserverpb } from "@kvorum/api";
-import { goQuote, messageOf } from "@kvorum/base";
-import { ClientError } from "../client-error.js";
+import {
+  decodePutResponse,
+  decodeRangeResponse,
+  encodePutRequest,
+  encodeRangeRequest,
+  etcdserverpb,
+} from "@kvorum/api";
 import type { CallOptions } from "../client-options.js";
 import {
   type CompactResponse,
   type DeleteResponse,
   type GetResponse,
-  type KeyValue,
   type PutResponse,
   received,
 } from "../responses.js";
@@ -21,47 +24,45 @@ import {
   type PutOptions,
   putRequest,
   rangeRequest,
+  readJson,
   toBytes,
+  writeJson,
 } from "./ops.js";
 import { type PagesOptions, pagesOf } from "./pages.js";
-import { isReadOnly, type Op, type Txn, type TxnResult, txnRequest, withResults } from "./txn.js";
+import { type Transaction, type TransactOptions, transact } from "./transact.js";
+import {
+  type Comparison,
+  isReadOnly,
+  type Op,
+  type Txn,
+  type TxnResult,
+  txnRequest,
+  withResults,
+} from "./txn.js";
 import { type Updated, type Updater, update } from "./update.js";
 
 const { KVDefinition } = etcdserverpb;
-const RANGE = method(KVDefinition, KVDefinition.methods.range);
+const RANGE = {
+  ...method(KVDefinition, KVDefinition.methods.range),
+  serialize: encodeRangeRequest,
+  deserialize: decodeRangeResponse,
+};
 const RANGE_STREAM = method(KVDefinition, KVDefinition.methods.rangeStream);
-const PUT = method(KVDefinition, KVDefinition.methods.put);
+const PUT = {
+  ...method(KVDefinition, KVDefinition.methods.put),
+  serialize: encodePutRequest,
+  deserialize: decodePutResponse,
+};
 const DELETE_RANGE = method(KVDefinition, KVDefinition.methods.deleteRange);
 const TXN = method(KVDefinition, KVDefinition.methods.txn);
 const COMPACT = method(KVDefinition, KVDefinition.methods.compact);
-
-/** Parses a pair's value as JSON. @throws ClientError "DATA_LOSS" if it is not valid JSON */
-export function readJson<Value = unknown>({ key, value }: KeyValue): Value {
-  try {
-    return JSON.parse(value.toString());
-  } catch (cause) {
-    const text = `the value of ${goQuote(key)} is no JSON: ${messageOf(cause)}`;
-    throw new ClientError("DATA_LOSS", text, { cause });
-  }
-}
-
-function writeJson(value: unknown): string {
-  let text: string | undefined;
-  try {
-    text = JSON.stringify(value);
-  } catch (cause) {
-    const problem = `the value can't be encoded as JSON: ${messageOf(cause)}`;
-    throw new ClientError("INVALID_ARGUMENT", problem, { cause });
-  }
-  if (text !== undefined) return text;
-  throw new ClientError("INVALID_ARGUMENT", `JSON can't encode a value of type ${typeof value}`);
-}
 
 /** Keys and values. Calls fail with ClientError. The counterpart of clientv3's KV. */
 export class Kv {
   readonly #transport: Transport;
   readonly #keys: KeyPrefix;
 
+  /** @internal */
   constructor(transport: Transport, keys: KeyPrefix) {
     this.#transport = transport;
     this.#keys = keys;
@@ -116,8 +117,8 @@ export class Kv {
     options: PutOptions & CallOptions = {},
   ): Promise<PutResponse> {
     const request = putRequest(key, value, options);
-    const prefixed = { ...request, key: this.#keys.key(request.key) };
-    const response = received(await this.#transport.unary(PUT, prefixed, "write", options));
+    request.key = this.#keys.key(request.key);
+    const response = received(await this.#transport.unary(PUT, request, "write", options));
     this.#keys.strip([response.prevKv]);
     return response;
   }
@@ -132,13 +133,29 @@ export class Kv {
   }
 
   /**
+   * Reads, decides and writes several keys as one transaction. `decide` reads one revision of the
+   * store. Its writes are committed together, unless a key that it has read has changed meanwhile.
+   * Then it begins again, so `decide` may be called several times.
+   * @param options `timeoutMs` holds for each request, and `signal` for the whole transaction
+   * @returns what `decide` has returned
+   * @throws what `decide` throws, or ClientError "ABORTED" if the fence is lost; nothing is written
+   *   then. After another ClientError the writes may have been applied.
+   */
+  async transact<Result>(
+    decide: (transaction: Transaction) => Result | Promise<Result>,
+    options: TransactOptions = {},
+  ): Promise<Result> {
+    return (await transact(this, decide, options)).result;
+  }
+
+  /**
    * Replaces a key's value by what `change` makes of it; see `updateAll`.
    * @param change gets `undefined` if the key does not exist
    */
   update(
     key: Bytes,
     change: (value: Buffer | undefined) => Updated<Bytes> | Promise<Updated<Bytes>>,
-    options: CallOptions = {},
+    options: TransactOptions = {},
   ): Promise<number> {
     return this.updateAll([key], async ([value]) => [await change(value)], options);
   }
@@ -147,35 +164,31 @@ export class Kv {
   updateJson<Value = unknown>(
     key: Bytes,
     change: (value: Value | undefined) => Updated<Value> | Promise<Updated<Value>>,
-    options: CallOptions = {},
+    options: TransactOptions = {},
   ): Promise<number> {
     return this.updateAllJson<Value>([key], async ([value]) => [await change(value)], options);
   }
 
   /**
-   * Reads the keys, and writes what `change` returns unless one of them has changed meanwhile. If
-   * one has, it begins again, so `change` may be called several times. Keys keep their leases.
+   * Reads the keys and writes what `change` returns, by `transact`. Keys keep their leases.
    * @param change returns a value for each key: `DELETE` deletes it, and `undefined` leaves it
-   * @param options `timeoutMs` holds for each request, and `signal` for the whole update
    * @returns the revision at which the keys had the new values
-   * @throws what `change` throws, and nothing is written; ClientError, after which the write may
-   *   have been applied
    */
   updateAll(
     keys: readonly Bytes[],
     change: Updater<Buffer, Bytes>,
-    options: CallOptions = {},
+    options: TransactOptions = {},
   ): Promise<number> {
-    return update(this, { keys, change, read: ({ value }) => value, write: toBytes }, options);
+    return update(this, { keys, change, read: "get", write: toBytes }, options);
   }
 
   /** As `updateAll`, for values in JSON. */
   updateAllJson<Value = unknown>(
     keys: readonly Bytes[],
     change: Updater<Value, Value>,
-    options: CallOptions = {},
+    options: TransactOptions = {},
   ): Promise<number> {
-    return update(this, { keys, change, read: readJson<Value>, write: writeJson }, options);
+    return update(this, { keys, change, read: "getJson", write: writeJson }, options);
   }
 
   /** @throws ClientError "OPTIONS" if `prefix` or `fromKey` would override `rangeEnd` */
@@ -211,6 +224,11 @@ export class Kv {
   ): Promise<CompactResponse> {
     const request = { revision, physical: options.physical ?? false };
     return received(await this.#transport.unary(COMPACT, request, "write", options));
+  }
+
+  /** @internal The condition, such that it names the same key in a transaction of any namespace. */
+  anchored(comparison: Comparison): Comparison {
+    return this.#keys.anchored(comparison);
   }
 
   #found(response: etcdserverpb.RangeResponse): GetResponse {

@@ -1,9 +1,10 @@
 import { etcdserverpb } from "@kvorum/api";
-import { prefixEnd, utf8 } from "@kvorum/base";
+import { goQuote, messageOf, prefixEnd, utf8 } from "@kvorum/base";
 import { warnOfMisuse } from "@kvorum/base/node";
 import { ClientError } from "../client-error.js";
+import type { KeyValue } from "../responses.js";
 
-const { RangeRequest, PutRequest, DeleteRangeRequest } = etcdserverpb;
+const { DeleteRangeRequest } = etcdserverpb;
 const { RangeRequest_SortOrder, RangeRequest_SortTarget } = etcdserverpb;
 
 /** A key or value: text is sent as UTF-8. Bytes are borrowed until the call returns. */
@@ -126,12 +127,14 @@ export function strictKeyRange(verb: "delete" | "grant", key: Bytes, range: KeyR
 }
 
 export function rangeRequest(key: Bytes, options: GetOptions): etcdserverpb.RangeRequest {
-  return RangeRequest.create({
-    ...keyRange(key, options),
+  const range = keyRange(key, options);
+  return {
+    key: range.key,
+    rangeEnd: range.rangeEnd,
     limit: options.limit ?? 0,
     revision: options.revision ?? 0,
-    sortOrder: ORDERS[orderOf(options)],
-    sortTarget: TARGETS[options.sortBy ?? "key"],
+    sortOrder: oneOf("order", orderOf(options), ORDERS),
+    sortTarget: oneOf("sortBy", options.sortBy ?? "key", TARGETS),
     serializable: options.serializable ?? false,
     keysOnly: options.keysOnly ?? false,
     countOnly: options.countOnly ?? false,
@@ -139,7 +142,7 @@ export function rangeRequest(key: Bytes, options: GetOptions): etcdserverpb.Rang
     maxModRevision: options.maxModRevision ?? 0,
     minCreateRevision: options.minCreateRevision ?? 0,
     maxCreateRevision: options.maxCreateRevision ?? 0,
-  });
+  };
 }
 
 function orderOf({ order = "none", sortBy = "key", limit }: GetOptions): keyof typeof ORDERS {
@@ -153,17 +156,43 @@ export function putRequest(key: Bytes, value: Bytes, options: PutOptions): etcds
   if ((value === undefined || value === null) && !options.ignoreValue) {
     warnOfMisuse(`put stores an empty value in place of ${value}: give a text or a Buffer`);
   }
-  return PutRequest.create({
+  return {
     key: toBytes(key),
     value: toBytes(value ?? EMPTY),
     lease: options.lease ?? 0n,
     prevKv: options.prevKv ?? false,
     ignoreValue: options.ignoreValue ?? false,
     ignoreLease: options.ignoreLease ?? false,
-  });
+  };
 }
 
 export function deleteRequest(key: Bytes, options: DeleteOptions): etcdserverpb.DeleteRangeRequest {
   const range = strictKeyRange("delete", key, options);
   return DeleteRangeRequest.create({ ...range, prevKv: options.prevKv ?? false });
+}
+
+/**
+ * Parses the value of a pair or of a change as JSON.
+ * @throws ClientError "DATA_LOSS" if it is not valid JSON
+ */
+export function readJson<Value = unknown>({ key, value }: Pick<KeyValue, "key" | "value">): Value {
+  try {
+    return JSON.parse(value.toString());
+  } catch (cause) {
+    const text = `the value of ${goQuote(key)} is no JSON: ${messageOf(cause)}`;
+    throw new ClientError("DATA_LOSS", text, { cause });
+  }
+}
+
+/** @throws ClientError "INVALID_ARGUMENT" if JSON can't encode the value */
+export function writeJson(value: unknown): string {
+  let text: string | undefined;
+  try {
+    text = JSON.stringify(value);
+  } catch (cause) {
+    const problem = `the value can't be encoded as JSON: ${messageOf(cause)}`;
+    throw new ClientError("INVALID_ARGUMENT", problem, { cause });
+  }
+  if (text !== undefined) return text;
+  throw new ClientError("INVALID_ARGUMENT", `JSON can't encode a value of type ${typeof value}`);
 }

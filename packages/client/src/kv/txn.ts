@@ -19,6 +19,7 @@ import {
   putRequest,
   rangeRequest,
   toBytes,
+  writeJson,
 } from "./ops.js";
 
 const { Compare_CompareResult, Compare_CompareTarget } = etcdserverpb;
@@ -82,6 +83,10 @@ export const op = {
   },
   put(key: Bytes, value: Bytes, options: PutOptions = {}): PutOp {
     return { request: { $case: "requestPut", value: putRequest(key, value, options) } };
+  },
+  /** @throws ClientError "INVALID_ARGUMENT" if JSON can't encode the value */
+  putJson(key: Bytes, value: unknown, options: PutOptions = {}): PutOp {
+    return op.put(key, writeJson(value), options);
   },
   delete(key: Bytes, options: DeleteOptions = {}): DeleteOp {
     return { request: { $case: "requestDeleteRange", value: deleteRequest(key, options) } };

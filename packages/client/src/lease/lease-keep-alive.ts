@@ -11,6 +11,8 @@ export class LeaseKeepAlive implements AsyncIterable<LeaseKeepAliveResponse> {
   readonly id: bigint;
   /** Resolves when renewing ends: to the error, or to undefined after expiry, revoke or `stop`. */
   readonly ended: Promise<ClientError | undefined>;
+  /** @internal Why the lease counts as gone, once it does. */
+  loss: ClientError | undefined;
   readonly #keeper: LeaseKeeper;
   /** The newest unread renewal, which supersedes older ones. */
   #latest: LeaseKeepAliveResponse | undefined;
@@ -22,9 +24,14 @@ export class LeaseKeepAlive implements AsyncIterable<LeaseKeepAliveResponse> {
       this.#latest = response;
       this.#wake?.();
     },
-    onEnd: (error) => this.#finish(error),
+    onLost: (reason) => {
+      this.loss = reason;
+      this.#finish(undefined);
+    },
+    onFailed: (error) => this.#finish(error),
   };
 
+  /** @internal */
   constructor(keeper: LeaseKeeper, id: bigint, leftMs?: number) {
     this.id = id;
     this.#keeper = keeper;

@@ -1,7 +1,8 @@
 import { etcdserverpb } from "@kvorum/api";
 import type { Timer } from "@kvorum/base";
 import { Fifo } from "@kvorum/base";
-import { type ClientError, closedError } from "../client-error.js";
+import { Status } from "@kvorum/grpc/wire";
+import { type ClientError, closedError, leaseNotFound, statusError } from "../client-error.js";
 import { limits } from "../limits.js";
 import { type LeaseKeepAliveResponse, received } from "../responses.js";
 import { ReconnectingStream } from "../retry/reconnecting-stream.js";
@@ -21,9 +22,14 @@ const TRANSIENT_CODES: ReadonlySet<ClientError["code"]> = new Set([
   "RESOURCE_EXHAUSTED",
 ] as const);
 
+const UNRENEWED_TEXT = "the lease counts as lost: no server has answered a renewal within its TTL";
+
 export interface KeepListener {
   readonly onResponse: (response: LeaseKeepAliveResponse) => void;
-  readonly onEnd: (error: ClientError | undefined) => void;
+  /** The lease is gone, or must count as gone, for this reason. */
+  readonly onLost: (reason: ClientError) => void;
+  /** Renewing can't continue. */
+  readonly onFailed: (error: ClientError) => void;
 }
 
 /** A lease that is being kept alive. */
@@ -75,14 +81,13 @@ export class LeaseKeeper {
   }
 
   /**
-   * Keeps `id` alive until its last listener calls `release`. `onEnd` is called once: with
-   * undefined if the server says that the lease is gone, otherwise with the error.
+   * Keeps `id` alive until its last listener calls `release`, or learns of a loss or a failure.
    * @param leftMs the lease's remaining time; if absent, the first answer tells
    */
   keep(id: bigint, listener: KeepListener, leftMs = Number.POSITIVE_INFINITY): void {
     const fault = this.#transport.isClosed ? closedError() : whyUnsendable(KEEP_ALIVE, { ID: id });
     if (fault !== undefined) {
-      listener.onEnd(fault);
+      listener.onFailed(fault);
       return;
     }
     const known = this.#kept.get(id);
@@ -177,7 +182,7 @@ export class LeaseKeeper {
     if (response.TTL <= 0) {
       // Later listeners stay, since the id may have been granted again after this renewal.
       for (const listener of concerned) this.release(kept.id, listener);
-      for (const listener of concerned) listener.onEnd(undefined);
+      for (const listener of concerned) listener.onLost(leaseNotFound());
       return;
     }
     const ttlMs = response.TTL * 1_000;
@@ -208,10 +213,14 @@ export class LeaseKeeper {
     return this.#kept.size > 0;
   }
 
+  /** @param error undefined if the lease's time has run out without a response */
   #end(kept: Kept, error: ClientError | undefined): void {
     if (this.#kept.get(kept.id) !== kept) return;
     this.#forget(kept);
-    for (const listener of kept.listeners.keys()) listener.onEnd(error);
+    for (const listener of kept.listeners.keys()) {
+      if (error === undefined) listener.onLost(statusError(Status.UNAVAILABLE, UNRENEWED_TEXT));
+      else listener.onFailed(error);
+    }
   }
 
   #forget(kept: Kept): void {

@@ -1,6 +1,6 @@
 import { etcdserverpb } from "@kvorum/api";
 import { warnOfMisuse } from "@kvorum/base/node";
-import { ClientError, canceledError } from "../client-error.js";
+import { canceledError } from "../client-error.js";
 import type { CallOptions } from "../client-options.js";
 import type { KeyPrefix } from "../kv/key-prefix.js";
 import { millisecondsOrNone } from "../milliseconds.js";
@@ -31,6 +31,7 @@ export class Lease {
   readonly #keeper: LeaseKeeper;
   readonly #keys: KeyPrefix;
 
+  /** @internal */
   constructor(transport: Transport, keeper: LeaseKeeper, keys: KeyPrefix) {
     this.#transport = transport;
     this.#keeper = keeper;
@@ -92,7 +93,7 @@ export class Lease {
     const deadlineMs = timeoutMs === undefined ? undefined : clock.nowMs() + timeoutMs;
     let listener!: KeepListener;
     const renewed = new Promise<LeaseKeepAliveResponse>((resolve, reject) => {
-      listener = { onResponse: resolve, onEnd: (error) => reject(error ?? leaseNotFound()) };
+      listener = { onResponse: resolve, onLost: reject, onFailed: reject };
     });
     const lease = renewedId(id);
     this.#keeper.keep(lease, listener);
@@ -115,9 +116,4 @@ function renewedId(id: bigint): bigint {
   if (/^-?\d+$/.test(String(id))) return BigInt(String(id));
   warnOfMisuse(`a lease id of the type ${typeof id} is not renewed: give the ID of its grant`);
   return id;
-}
-
-/** The error for a lease that has expired or was revoked. */
-export function leaseNotFound(): ClientError {
-  return new ClientError("NOT_FOUND", "etcdserver: requested lease not found", { grpcCode: 5 });
 }

@@ -1,6 +1,7 @@
 // The retry policy for failed requests.
 import { Status } from "@kvorum/grpc/wire";
 import { type ClientError, deadlineError } from "../client-error.js";
+import type { CallOptions } from "../client-options.js";
 
 /**
  * Whether a failed request may be retried. A "read" is retried whenever its server was unavailable.
@@ -12,6 +13,20 @@ export type Safety = "read" | "write";
 export function mayRetry(error: ClientError, safety: Safety): boolean {
   if (error.code !== "UNAVAILABLE") return false;
   return error.isUnsent || safety === "read" || error.refusal === "noLeader";
+}
+
+const IS_PATIENT = Symbol("is patient");
+
+/**
+ * The options of a request that begins a long wait, such as that for a lock. Like a watch, it waits
+ * for a server indefinitely, unless the client has a time limit.
+ */
+export function withPatience(signal: AbortSignal | undefined): CallOptions {
+  return Object.assign({ [IS_PATIENT]: true }, { signal });
+}
+
+export function isPatient(options: CallOptions): boolean {
+  return Object.hasOwn(options, IS_PATIENT);
 }
 
 /** Whether a member refused for a transient reason, and certainly did nothing. */

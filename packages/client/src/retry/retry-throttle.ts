@@ -43,7 +43,7 @@ export class RetryThrottle {
 
   /** Releases all waiting calls: the cluster answers again, or the client is closed. */
   open(): void {
-    for (const goOn of this.#waiting.keys()) goOn();
+    if (this.#waiting.size > 0) for (const goOn of this.#waiting.keys()) goOn();
   }
 
   #takeToken(): boolean {

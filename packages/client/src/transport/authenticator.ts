@@ -32,6 +32,10 @@ export class Authenticator {
     this.#auth = hasUnsetToken ? { username, password } : auth;
   }
 
+  get hasUser(): boolean {
+    return this.#auth !== undefined;
+  }
+
   /**
    * The token to send; undefined without a user, or if the store has authentication disabled.
    * @param patience bounds the wait for the login of another call

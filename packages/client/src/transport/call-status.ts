@@ -5,14 +5,22 @@ import { unescape as percentDecode } from "node:querystring";
 import { Status } from "@kvorum/grpc/wire";
 import { type ClientError, deadlineError, statusError } from "../client-error.js";
 
-/** The error of the status that a server has sent; undefined for OK. */
-export function errorOfTrailers(trailers: IncomingHttpHeaders): ClientError | undefined {
+/** The status that a server has sent. */
+export function statusOfTrailers(trailers: IncomingHttpHeaders): { code: number; message: string } {
   const status = trailers["grpc-status"];
-  if (status === "0") return undefined;
+  if (status === "0") return OK;
   const code = /^[1-9]\d?$/.test(String(status)) ? Number(status) : Status.UNKNOWN;
   const fallback = status === undefined ? "the response has ended without a gRPC status" : "";
-  const error = statusError(code, percentDecode(String(trailers["grpc-message"] ?? fallback)));
-  return code === Status.DEADLINE_EXCEEDED ? deadlineError(new Error(error.message)) : error;
+  return { code, message: percentDecode(String(trailers["grpc-message"] ?? fallback)) };
+}
+
+const OK = { code: Status.OK, message: "" };
+
+/** The error of a server's status; undefined for OK. */
+export function errorOfStatus(code: number, message: string): ClientError | undefined {
+  if (code === Status.OK) return undefined;
+  const isLate = code === Status.DEADLINE_EXCEEDED;
+  return isLate ? deadlineError(new Error(message)) : statusError(code, message);
 }
 
 const OF_HTTP_STATUS: Readonly<Record<number, number>> = {
@@ -50,7 +58,7 @@ export function errorOfReset(end: StreamEnd, cause: Error | undefined): ClientEr
   // The server has refused this stream, or a GOAWAY has excluded it. Either proves that the request
   // had no effect (RFC 9113, 8.7). A GOAWAY with this code says nothing about a single stream.
   if (rstCode === constants.NGHTTP2_REFUSED_STREAM && goawayCode !== rstCode && !hasResponse) {
-    return statusError(Status.UNAVAILABLE, "Stream refused by server", { cause, isUnsent: true });
+    return statusError(Status.UNAVAILABLE, REFUSED_TEXT, { cause, isUnsent: true });
   }
   if (goawayCode === constants.NGHTTP2_ENHANCE_YOUR_CALM) {
     const text = "the server has closed the connection, perhaps for too many pings";
@@ -73,6 +81,13 @@ export function errorOfReset(end: StreamEnd, cause: Error | undefined): ClientEr
   }
 }
 
+const REFUSED_TEXT = "Stream refused by server";
+
+/** Whether a server has turned the call away unread, as a proxy does when it ends a connection. */
+export function isRefusedStream(error: ClientError): boolean {
+  return error.isUnsent && error.message === REFUSED_TEXT;
+}
+
 /** The connection has ended during the call, so the request may have had its effect. */
 export function droppedError(cause?: Error): ClientError {
   const text = cause !== undefined && "syscall" in cause ? cause.message : "Connection dropped";
@@ -90,7 +105,7 @@ const TIMEOUT_VALUE_MAX = 99_999_999;
 /** The value of `grpc-timeout`. It is rounded up, so that the server doesn't give up first. */
 export function formatTimeout(leftMs: number): string {
   for (const [unit, unitMs] of TIMEOUT_UNITS) {
-    const value = Math.ceil(leftMs / unitMs);
+    const value = Math.max(1, Math.ceil(leftMs / unitMs));
     if (value <= TIMEOUT_VALUE_MAX) return `${value}${unit}`;
   }
   return `${TIMEOUT_VALUE_MAX}H`;

@@ -1,5 +1,5 @@
+import type { Metadata } from "./carrier.js";
 import type { Channel } from "./channel.js";
-import type { Metadata } from "./grpc-call.js";
 
 /** The state of a call in flight, across all its attempts. */
 export interface Call {
@@ -10,7 +10,12 @@ export interface Call {
   readonly deadlineMs: number | undefined;
   /** The same deadline on the machine's monotonic clock, which times each attempt. */
   readonly attemptDeadlineMs: number | undefined;
-  readonly dialDeadlineMs: number;
+  /** When a call without a deadline gives up its retries; see `extendRetries`. */
+  dialDeadlineMs: number;
+  /** When its latest attempt began, on the client's clock. */
+  attemptStartMs: number;
+  /** An attempt has failed in another way than by a refused stream. */
+  hasFailed?: boolean;
   /** Failed attempts that may have reached a server. Others are retried until the deadline. */
   failedTries: number;
   /** It has passed the `RetryThrottle`, so it was refused like the calls that wait there. */

@@ -1,166 +1,75 @@
-import type { Timer } from "@kvorum/base";
-import { nodeClock } from "@kvorum/base/node";
-import { type ClientError, closedError, silentError, unconnectedError } from "../client-error.js";
+import { closedError } from "../client-error.js";
 import type { ClientOptions } from "../client-options.js";
 import { limits } from "../limits.js";
-import { millisecondsOrNone } from "../milliseconds.js";
-import { type Credentials, credentialsFor } from "./credentials.js";
-import { Dial, type Dialed, startSilenceTimer } from "./dial.js";
-import type { Endpoint } from "./endpoint.js";
-import {
-  type CarriedCall,
-  GrpcCall,
-  type GrpcCallOptions,
-  type MessageLimits,
-} from "./grpc-call.js";
-import { Http2Connection } from "./http2-connection.js";
+import type { CallStream, Carrier, StreamOwner } from "./carrier.js";
+import { GrpcCall, type GrpcCallOptions, type MessageLimits } from "./grpc-call.js";
 import type { Method } from "./method.js";
 
 export type ChannelState = "idle" | "dialing" | "ready" | "failed" | "closed";
 
-/**
- * Carries the calls to one endpoint, on one connection at a time. It dials only when it is used.
- *
- *     idle --use--> dialing --the server's settings--> ready --connection ends--> idle
- *                      |
- *                      +--error--> failed --backoff--> idle
- *
- * Calls wait while it is dialing. While it has failed, they fail at once with the dial's error.
- */
-export class Channel {
-  readonly #endpoint: Endpoint;
-  readonly #options: ClientOptions;
-  readonly #messageLimits: MessageLimits;
-  /** Kept across dials: building them from the system's CA bundle takes 100 ms or more. */
-  readonly #credentials: Credentials | undefined;
-  /** The ping interval of the next connection. */
-  #keepaliveMs: number;
-  #dial: { readonly attempt: Dial; readonly timer: Timer } | undefined;
-  #latest: Http2Connection | undefined;
-  /** The latest connection, and earlier ones that still finish their calls. */
-  readonly #connections = new Set<Http2Connection>();
-  /** What waits for the dial, oldest first. */
-  readonly #queue = new Set<CarriedCall>();
-  /** The latest dial's failure, until a dial succeeds. */
-  #failure: Failure | undefined;
-  #isClosed = false;
-
-  /** @throws ClientError "OPTIONS" */
-  constructor(endpoint: Endpoint, options: ClientOptions) {
-    this.#endpoint = endpoint;
-    this.#options = options;
-    this.#credentials = credentialsFor(endpoint, options);
-    const keepaliveMs = millisecondsOrNone("keepaliveTimeMs", options.keepaliveTimeMs);
-    this.#keepaliveMs = Math.max(keepaliveMs ?? 0, limits.keepaliveTimeMs);
-    const orNone = (bytes: number) => (Number(bytes) === -1 ? Number.POSITIVE_INFINITY : bytes);
-    this.#messageLimits = {
-      sendBytesMax: orNone(options.sendBytesMax ?? limits.sendBytesMax),
-      receiveBytesMax: orNone(options.receiveBytesMax ?? -1),
-    };
-  }
-
-  get state(): ChannelState {
-    if (this.#isClosed) return "closed";
-    if (this.#latest?.isUsable) return "ready";
-    if (this.#dial !== undefined) return "dialing";
-    return this.#failure && nodeClock.nowMs() < this.#failure.untilMs ? "failed" : "idle";
-  }
-
+/** Carries the calls to one endpoint: an `Http2Channel` or an `InProcessChannel`. */
+export interface Channel {
+  readonly state: ChannelState;
   /** Whether its latest finished dial has failed. */
-  get hasFailed(): boolean {
-    return this.#failure !== undefined;
-  }
-
+  readonly hasFailed: boolean;
   /** Begins to dial if the channel is idle. @returns the state after that */
-  connect(): Exclude<ChannelState, "idle"> {
-    const { state } = this;
-    if (state !== "idle") return state;
-    const attempt = new Dial(this.#endpoint.address, {
-      credentials: this.#credentials,
-      onConnected: (dialed) => this.#connected(dialed),
-      onFailed: (error) => {
-        const doubledMs = Math.max(limits.reopenWaitMs, 2 * (this.#failure?.backoffMs ?? 0));
-        this.#failed(() => unconnectedError(error), Math.min(doubledMs, limits.redialWaitMsMax));
-      },
-    });
-    const { clock = nodeClock } = this.#options;
-    const timer = startSilenceTimer(clock, limits.connectTimeoutMs, () => {
-      this.#failed(silentError, 0);
-    });
-    this.#dial = { attempt, timer };
-    return "dialing";
+  connect(): Exclude<ChannelState, "idle">;
+  /** Begins a call. A failure to connect is reported through its `onEnd`. */
+  call<Request, Response>(
+    method: Method<Request, Response>,
+    options: GrpcCallOptions<Request>,
+  ): GrpcCall<Request, Response>;
+  /** Resolves when the current dial has ended, or after `waitMs`. */
+  whileDialing(waitMs: number): Promise<void>;
+  /** Fails its calls as "CLOSED", and ends its connections and its dial. */
+  close(): void;
+}
+
+/** A client's connection to a member in the same process. */
+export interface InProcessCarrier extends Carrier {
+  open(call: StreamOwner): CallStream;
+  /** The client has closed. @returns its calls that have not ended */
+  close(): StreamOwner[];
+}
+
+/** The channel to a member in the same process. It has nothing to dial, so it is always ready. */
+export class InProcessChannel implements Channel {
+  readonly hasFailed = false;
+  state: "ready" | "closed" = "ready";
+  readonly #carrier: InProcessCarrier;
+  readonly #messageLimits: MessageLimits;
+
+  constructor(carrier: InProcessCarrier, options: ClientOptions) {
+    this.#carrier = carrier;
+    this.#messageLimits = messageLimitsOf(options);
   }
 
-  /** Begins a call. A failure to connect is reported through its `onEnd`. */
+  connect(): "ready" | "closed" {
+    return this.state;
+  }
+
   call<Request, Response>(
     method: Method<Request, Response>,
     options: GrpcCallOptions<Request>,
   ): GrpcCall<Request, Response> {
     const call = new GrpcCall(method, options, this.#messageLimits);
-    const state = this.connect();
-    if (state === "ready") call.start(this.#latest!);
-    else if (state === "dialing") call.waitIn(this.#queue);
-    else call.fail(state === "closed" ? closedError() : this.#failure!.errorOf());
+    if (this.state === "ready") call.start(this.#carrier);
+    else call.fail(closedError());
     return call;
   }
 
-  /** Resolves when the current dial has ended, or after `waitMs`. */
-  whileDialing(waitMs: number): Promise<void> {
-    return new Promise((resolve) => {
-      const goOn = (): void => {
-        timer.clear();
-        this.#queue.delete(waiter);
-        resolve();
-      };
-      const waiter = { start: goOn, fail: goOn };
-      const timer = nodeClock.after(waitMs, goOn);
-      this.#queue.add(waiter);
-    });
-  }
+  async whileDialing(): Promise<void> {}
 
-  /** Fails its calls as "CLOSED", and ends its connections and its dial. */
   close(): void {
-    this.#isClosed = true;
-    this.#failed(closedError, 0);
-    for (const connection of this.#connections) connection.close(closedError);
-  }
-
-  #connected(dialed: Dialed): void {
-    this.#endDial();
-    this.#failure = undefined;
-    const keepaliveMs = this.#keepaliveMs;
-    const { target, serverName, tls } = this.#endpoint;
-    const ownName = tls === "never" ? undefined : (this.#options.tls?.serverName ?? serverName);
-    const connection = new Http2Connection(dialed, {
-      authority: ownName || ("path" in this.#endpoint.address ? "localhost" : target),
-      keepaliveMs,
-      keepaliveTimeoutMs: this.#options.keepaliveTimeoutMs ?? limits.keepaliveTimeoutMs,
-      onTooManyPings: () => {
-        this.#keepaliveMs = Math.max(this.#keepaliveMs, 2 * keepaliveMs);
-      },
-      onClosed: () => this.#connections.delete(connection),
-    });
-    this.#latest = connection;
-    this.#connections.add(connection);
-    for (const call of [...this.#queue]) call.start(connection);
-  }
-
-  #failed(errorOf: () => ClientError, backoffMs: number): void {
-    this.#endDial();
-    this.#failure = { errorOf, backoffMs, untilMs: nodeClock.nowMs() + backoffMs };
-    for (const call of this.#queue) call.fail(errorOf());
-  }
-
-  #endDial(): void {
-    this.#dial?.attempt.cancel();
-    this.#dial?.timer.clear();
-    this.#dial = undefined;
+    this.state = "closed";
+    for (const call of this.#carrier.close()) call.fail(closedError());
   }
 }
 
-interface Failure {
-  readonly errorOf: () => ClientError;
-  readonly backoffMs: number;
-  /** When the endpoint may be dialed again, on the machine's monotonic clock. */
-  readonly untilMs: number;
+export function messageLimitsOf(options: ClientOptions): MessageLimits {
+  const orNone = (bytes: number) => (Number(bytes) === -1 ? Number.POSITIVE_INFINITY : bytes);
+  return {
+    sendBytesMax: orNone(options.sendBytesMax ?? limits.sendBytesMax),
+    receiveBytesMax: orNone(options.receiveBytesMax ?? -1),
+  };
 }

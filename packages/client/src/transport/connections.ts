@@ -4,8 +4,9 @@ import { ClientError, closedError } from "../client-error.js";
 import type { ClientOptions } from "../client-options.js";
 import { limits } from "../limits.js";
 import type { Call } from "./call.js";
-import { Channel } from "./channel.js";
+import { type Channel, InProcessChannel } from "./channel.js";
 import { type Endpoint, parseEndpoint } from "./endpoint.js";
+import { Http2Channel } from "./http2-channel.js";
 import type { Method } from "./method.js";
 
 /** A "call" has one response and may have a deadline; a "stream" has many responses. */
@@ -44,7 +45,7 @@ export class Connections {
     this.#clock = options.clock ?? nodeClock;
     this.#connections = options.endpoints.map((text) => ({
       endpoint: parseEndpoint(text),
-      channel: undefined,
+      channel: options.inProcess && new InProcessChannel(options.inProcess, options),
       wasSlow: false,
       silence: undefined,
     }));
@@ -71,9 +72,10 @@ export class Connections {
    */
   pick(endpoint: string | undefined, use: Use = "call", isBusy?: Call["isBusy"]): Channel {
     if (this.#isClosed) throw closedError();
-    const connection =
-      endpoint === undefined ? this.#pickRoundRobin(use, isBusy) : this.#named(endpoint);
-    connection.channel ??= new Channel(connection.endpoint, this.#options);
+    let connection = this.#connections[0]!;
+    if (endpoint !== undefined) connection = this.#named(endpoint);
+    else if (this.count > 1) connection = this.#pickRoundRobin(use, isBusy);
+    connection.channel ??= new Http2Channel(connection.endpoint, this.#options);
     return connection.channel;
   }
 

@@ -8,7 +8,12 @@ import {
   type ServerHttp2Stream,
   type Settings,
 } from "node:http2";
-import { type AddressInfo, createServer as createPlainServer, type Socket } from "node:net";
+import {
+  type AddressInfo,
+  connect,
+  createServer as createPlainServer,
+  type Socket,
+} from "node:net";
 import { encodeMessage, etcdserverpb } from "@kvorum/api";
 import { nodeClock } from "@kvorum/base/node";
 import { describe, expect, onTestFinished, test, vi } from "vitest";
@@ -56,6 +61,8 @@ function frame(message: Uint8Array): Buffer {
 }
 
 const PUT = frame(encodeMessage(PutResponse, PutResponse.create({ header: headerAt(6) })));
+/** The header of a GOAWAY frame without debug data. */
+const GOAWAY_HEAD = Buffer.of(0, 0, 8, 7, 0, 0, 0, 0, 0);
 const OK = { "grpc-status": "0" };
 
 function begin(stream: ServerHttp2Stream, trailers: OutgoingHttpHeaders = OK): ServerHttp2Stream {
@@ -332,6 +339,72 @@ describe("a connection", () => {
     });
     const { value } = await client.watch("k")[Symbol.asyncIterator]().next();
     expect(value).toMatchObject({ events: [{ kv: { modRevision: 11 } }] });
+  });
+
+  test("lets a call run on after a GOAWAY, until the server goes silent", async () => {
+    setLimits({ keepaliveTimeMs: 5 });
+    const { kv, endpoint } = await serve(
+      async (stream, nth) => {
+        const session = stream.session!;
+        session.goaway(NGHTTP2_NO_ERROR, stream.id);
+        for (let i = 0; i < 3; i++) await once(session, "remoteSettings");
+        if (nth === 0) answer(stream, nth);
+      },
+      { keepaliveTimeoutMs: 500 },
+    );
+    expect((await kv.put("a", "b")).header.revision).toBe(6);
+    let isSilent = false;
+    const relay = createPlainServer((near) => {
+      const far = connect(Number(endpoint.split(":")[1]), "127.0.0.1").on("error", () => undefined);
+      near
+        .on("error", () => undefined)
+        .on("close", () => far.destroy())
+        .pipe(far);
+      far.on("data", (bytes) => {
+        if (!isSilent) near.write(bytes);
+        isSilent ||= bytes.includes(GOAWAY_HEAD);
+      });
+    });
+    await once(relay.listen(0, "127.0.0.1"), "listening");
+    const endpoints = [`127.0.0.1:${(relay.address() as AddressInfo).port}`];
+    await using cut = new Client({ endpoints, keepaliveTimeoutMs: 500 });
+    await expect(cut.kv.put("a", "b")).rejects.toMatchObject({ message: "Connection dropped" });
+    expect(isSilent).toBe(true);
+    await once(relay.close(), "close");
+  });
+
+  test("opens few streams for a burst, and lets a watch pass the calls that wait", async () => {
+    setLimits({ openCallsMax: 4 });
+    const held: ServerHttp2Stream[] = [];
+    let isHolding = true;
+    const { client, requests } = await serve((stream, nth) => {
+      if (isHolding) held.push(stream);
+      else answer(stream, nth);
+    });
+    const burst = Promise.all(Array.from({ length: 50 }, () => client.kv.put("a", "b")));
+    await expect.poll(() => held.length).toBeGreaterThanOrEqual(4);
+    client.watch("k");
+    await expect.poll(() => requests.at(-1)?.[":path"]).toContain("Watch");
+    expect(held).toHaveLength(5);
+    isHolding = false;
+    for (const stream of held.slice(0, 4)) answer(stream, 0);
+    expect(await burst).toHaveLength(50);
+  });
+
+  test("may refuse or drop a call that has waited longer than the time for retries", async () => {
+    const late =
+      (end: Handler): Handler =>
+      (stream, nth) =>
+        nodeClock.after(600, () => end(stream, nth));
+    const refused = late((stream) => stream.close(NGHTTP2_REFUSED_STREAM));
+    const dropped = late(({ session }) => session!.destroy());
+    const steps = [refused, refused, answer, dropped, answer];
+    const { kv, requests } = await serve((stream, nth) => steps[nth]!(stream, nth), {
+      dialTimeoutMs: 500,
+    });
+    await kv.put("a", "b");
+    await kv.get("a");
+    expect(requests).toHaveLength(steps.length);
   });
 
   test("is replaced before its stream ids run out, and finishes its calls", async () => {

@@ -3,15 +3,17 @@ import {
   type ClientHttp2Stream,
   constants,
   type OutgoingHttpHeaders,
+  type Settings,
 } from "node:http2";
 import type { Socket } from "node:net";
 import type { Timer } from "@kvorum/base";
 import { nodeClock } from "@kvorum/base/node";
 import { type ClientError, unconnectedError } from "../client-error.js";
 import { limits } from "../limits.js";
-import { droppedError } from "./call-status.js";
+import { droppedError, formatTimeout } from "./call-status.js";
+import type { CallStream, Carrier, StreamOwner } from "./carrier.js";
 import { type Dialed, startSilenceTimer } from "./dial.js";
-import type { CarriedCall, Metadata } from "./grpc-call.js";
+import { Http2Stream, type StreamConnection } from "./http2-stream.js";
 
 export interface Http2ConnectionOptions {
   /** The value of `:authority`. */
@@ -21,6 +23,8 @@ export interface Http2ConnectionOptions {
   readonly keepaliveTimeoutMs: number;
   /** The server has complained, as it does of pings below its `--grpc-keepalive-min-time`. */
   readonly onTooManyPings: () => void;
+  /** A call has ended, or the server has sent settings or a GOAWAY. */
+  readonly onChange: () => void;
   readonly onClosed: () => void;
 }
 
@@ -28,11 +32,12 @@ export interface Http2ConnectionOptions {
  * An established HTTP/2 connection. While it has calls, it keeps the process alive and pings the
  * server. Without calls it does neither: servers close a connection that pings without a call.
  */
-export class Http2Connection {
+export class Http2Connection implements Carrier, StreamConnection {
   readonly #session: ClientHttp2Session;
   readonly #socket: Socket;
   readonly #options: Http2ConnectionOptions;
-  readonly #calls = new Set<CarriedCall>();
+  readonly #calls = new Set<StreamOwner>();
+  #streamsMax: number;
   #callsLeft: number = limits.callsPerConnectionMax;
   /** Waits for the next ping, for the answer to one, or for the end of an idle connection. */
   #timer: Timer;
@@ -46,9 +51,15 @@ export class Http2Connection {
     this.#socket = socket;
     this.#options = options;
     this.#timer = this.#pingLater();
+    this.#streamsMax = streamsMaxOf(session.remoteSettings);
+    session.on("remoteSettings", (settings) => {
+      this.#streamsMax = streamsMaxOf(settings);
+      options.onChange();
+    });
     session.on("goaway", (code) => {
       this.#goawayCode = code;
       if (code === constants.NGHTTP2_ENHANCE_YOUR_CALM) options.onTooManyPings();
+      options.onChange();
     });
     // Node first ends the streams, each with its own reason. This ends any that it has left.
     const closeSoon = () => nodeClock.soon(() => this.close(droppedError));
@@ -61,6 +72,11 @@ export class Http2Connection {
     return this.#callsLeft > 0 && !this.#session.closed && !this.isBroken;
   }
 
+  /** Whether it takes no more calls although its server is well, as when a proxy reloads. */
+  get isRetired(): boolean {
+    return this.#callsLeft === 0 || this.#goawayCode === constants.NGHTTP2_NO_ERROR;
+  }
+
   get isBroken(): boolean {
     return this.#isClosed || this.#session.destroyed || !this.#socket.writable;
   }
@@ -70,24 +86,16 @@ export class Http2Connection {
     return this.#goawayCode;
   }
 
-  /** The headers of a request. */
-  headers(path: string, metadata: Metadata): OutgoingHttpHeaders {
-    return {
-      ":method": "POST",
-      ":authority": this.#options.authority,
-      ":path": path,
-      "content-type": "application/grpc",
-      te: "trailers",
-      "user-agent": "kvorum-client",
-      ...metadata,
-    };
+  /** Whether the server, and nghttp2's queue of frames, take one more call now. */
+  get hasFreeStream(): boolean {
+    return this.#calls.size < this.#streamsMax;
   }
 
-  /** Opens a stream for the call, which must `release` it. If that fails, the call fails unsent. */
-  open(call: CarriedCall, headers: OutgoingHttpHeaders): ClientHttp2Stream | undefined {
+  /** If the stream can't be opened, the call fails unsent. */
+  open(call: StreamOwner): CallStream | undefined {
     let stream: ClientHttp2Stream;
     try {
-      stream = this.#session.request(headers);
+      stream = this.#session.request(this.#headersOf(call));
     } catch (cause) {
       call.fail(unconnectedError(cause));
       return undefined;
@@ -95,11 +103,13 @@ export class Http2Connection {
     this.#callsLeft--;
     if (this.#calls.add(call).size === 1) this.#socket.ref();
     if (this.#isPingDue) this.#ping();
-    return stream;
+    return new Http2Stream(call, stream, this);
   }
 
-  release(call: CarriedCall): void {
-    if (!this.#calls.delete(call) || this.#calls.size > 0) return;
+  release(call: StreamOwner): void {
+    if (!this.#calls.delete(call)) return;
+    this.#options.onChange();
+    if (this.#calls.size > 0) return;
     this.#socket.unref();
     if (!this.isUsable) this.close(droppedError);
   }
@@ -134,15 +144,40 @@ export class Http2Connection {
     if (this.isBroken) return;
     const drop = () => this.close(droppedError);
     this.#setTimer(startSilenceTimer(nodeClock, this.#options.keepaliveTimeoutMs, drop));
-    this.#session.ping((error) => {
-      // Node refuses to ping after a GOAWAY. So the streams that remain move to a new connection.
+    const onAck = (error: Error | null): void => {
       if (error) drop();
       else if (!this.#isClosed) this.#setTimer(this.#pingLater());
-    });
+    };
+    if (!this.#session.closed) {
+      this.#session.ping(onAck);
+      return;
+    }
+    // Node refuses to ping after a GOAWAY, but a server must also acknowledge settings.
+    this.#session.settings({}, onAck);
+    // Watches and renewals never end by themselves, and resume on a new connection.
+    for (const call of this.#calls) if (call.isBidirectional) call.fail(droppedError());
+  }
+
+  #headersOf({ path, metadata, leftMs }: StreamOwner): OutgoingHttpHeaders {
+    const headers: OutgoingHttpHeaders = {
+      ":method": "POST",
+      ":authority": this.#options.authority,
+      ":path": path,
+      "content-type": "application/grpc",
+      te: "trailers",
+      "user-agent": "kvorum-client",
+      ...metadata,
+    };
+    if (leftMs !== Number.POSITIVE_INFINITY) headers["grpc-timeout"] = formatTimeout(leftMs);
+    return headers;
   }
 
   #setTimer(timer: Timer): void {
     this.#timer.clear();
     this.#timer = timer;
   }
+}
+
+function streamsMaxOf({ maxConcurrentStreams = limits.openCallsMax }: Settings): number {
+  return Math.min(maxConcurrentStreams, limits.openCallsMax);
 }

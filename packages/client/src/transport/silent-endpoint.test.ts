@@ -6,7 +6,7 @@ import { SimulatedClock } from "@kvorum/base";
 import { afterEach, expect, test, vi } from "vitest";
 import { Client } from "../client.js";
 import { deadEndpoint, type FakeHandlers, headerAt, startFakeServer } from "../test-support.js";
-import { Channel } from "./channel.js";
+import { Http2Channel } from "./http2-channel.js";
 
 const { LeaseKeepAliveResponse, PutResponse, RangeResponse, TxnResponse } = etcdserverpb;
 const closers: (() => void)[] = [];
@@ -155,7 +155,7 @@ test("no call is spent on finding out whether an endpoint is still frozen", asyn
 
 test("closing the client ends a probe, which would keep the process alive", async () => {
   const { client, clock, put } = await afterFreeze();
-  const requests = vi.spyOn(Channel.prototype, "call");
+  const requests = vi.spyOn(Http2Channel.prototype, "call");
   closers.push(() => requests.mockRestore());
   clock.advance(1_000);
   await put().then(put);

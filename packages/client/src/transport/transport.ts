@@ -8,6 +8,7 @@ import {
   canceledError,
   closedError,
   deadlineError,
+  isSilentError,
   silentError,
   statusError,
 } from "../client-error.js";
@@ -15,13 +16,22 @@ import type { CallOptions, ClientOptions, EndpointCallOptions } from "../client-
 import { limits } from "../limits.js";
 import { milliseconds, millisecondsOrNone } from "../milliseconds.js";
 import { hedged, isHedged } from "../retry/hedged.js";
-import { hasTimedOut, isAnswer, mayRetry, type Safety, whyLate } from "../retry/retries.js";
+import {
+  hasTimedOut,
+  isAnswer,
+  isPatient,
+  mayRetry,
+  type Safety,
+  whyLate,
+} from "../retry/retries.js";
 import { RetryThrottle } from "../retry/retry-throttle.js";
 import { Authenticator } from "./authenticator.js";
 import type { Call } from "./call.js";
+import { isRefusedStream } from "./call-status.js";
+import type { Metadata } from "./carrier.js";
 import type { Channel } from "./channel.js";
 import { Connections, type Use } from "./connections.js";
-import type { GrpcCall, Metadata } from "./grpc-call.js";
+import type { GrpcCall } from "./grpc-call.js";
 import type { Method } from "./method.js";
 import { unlessAborted } from "./unless-aborted.js";
 
@@ -54,6 +64,8 @@ export class Transport {
   readonly #authenticator: Authenticator;
   readonly #retries: RetryThrottle;
   readonly #requestTimeoutMs: number | undefined;
+  /** The same for a request that is marked `withPatience`. */
+  readonly #patientTimeoutMs: number | undefined;
   readonly #channelOf = new WeakMap<object, Channel>();
   #isClosed = false;
 
@@ -67,6 +79,8 @@ export class Transport {
     this.dialTimeoutMs =
       millisecondsOrNone("dialTimeoutMs", options.dialTimeoutMs) ?? limits.dialTimeoutMs;
     this.#requestTimeoutMs = options.requestTimeoutMs;
+    const isUnlimited = options.dialTimeoutMs === undefined;
+    this.#patientTimeoutMs = options.requestTimeoutMs ?? (isUnlimited ? Infinity : undefined);
   }
 
   get isClosed(): boolean {
@@ -97,7 +111,8 @@ export class Transport {
       // The login is always safe to retry, whatever the request is.
       let retrySafety: Safety = "read";
       try {
-        const metadata = await this.#metadata(call);
+        const isPlain = options.metadata === undefined && !this.#authenticator.hasUser;
+        const metadata = isPlain ? call.metadata : await this.#metadata(call);
         token = metadata.token;
         retrySafety = safety;
         if (isHedged(options)) return await this.#hedged(method, request, { metadata, call });
@@ -244,7 +259,8 @@ export class Transport {
   #begin(options: RelayedOptions, wantsLeader = () => true): Call {
     if (this.#isClosed) throw closedError();
     if (options.signal?.aborted) throw canceledError(options.signal.reason);
-    const givenMs = milliseconds(options.timeoutMs ?? this.#requestTimeoutMs);
+    const defaultMs = isPatient(options) ? this.#patientTimeoutMs : this.#requestTimeoutMs;
+    const givenMs = milliseconds(options.timeoutMs ?? defaultMs);
     const timeoutMs = givenMs !== undefined && givenMs > limits.timeoutMsMax ? Infinity : givenMs;
     const now = this.clock.nowMs();
     return {
@@ -254,6 +270,7 @@ export class Transport {
       deadlineMs: timeoutMs === undefined ? undefined : now + timeoutMs,
       attemptDeadlineMs: timeoutMs === undefined ? undefined : nodeClock.nowMs() + timeoutMs,
       dialDeadlineMs: now + this.dialTimeoutMs,
+      attemptStartMs: now,
       failedTries: 0,
     };
   }
@@ -283,14 +300,18 @@ export class Transport {
     return hedged(call, { clock: this.clock, connections: this.#connections }, attempt);
   }
 
-  async #attempt<Request, Response>(
+  /** With one endpoint there is nothing to wait for, so the call begins before this returns. */
+  #attempt<Request, Response>(
     method: Method<Request, Response>,
     request: Request,
     { metadata, call }: Attempt,
   ): Promise<Response> {
-    const channel = await this.#channel(call, "call");
-    call.channel = channel;
-    return await onlyResponse(this.#start(method, request, { metadata, call, channel }));
+    const send = (channel: Channel): Promise<Response> => {
+      call.channel = channel;
+      return onlyResponse(this.#start(method, request, { metadata, call, channel }));
+    };
+    if (this.#hasChoice(call)) return this.#channel(call, "call").then(send);
+    return send(this.#connections.pick(call.endpoint));
   }
 
   /** @throws ClientError */
@@ -322,10 +343,12 @@ export class Transport {
     const isCounted = !error.isUnsent && call.deadlineMs !== Number.POSITIVE_INFINITY;
     if (isCounted && ++call.failedTries >= limits.attemptsMax) throw error;
     const now = this.clock.nowMs();
+    extendRetries(call, error, now - call.attemptStartMs);
     const { count } = this.#connections;
     const rounds = call.endpoint === undefined ? attempt / count : attempt;
     // Every endpoint gets one attempt, however long the others took.
     if (call.deadlineMs === undefined && now >= call.dialDeadlineMs && rounds >= 1) throw error;
+    call.attemptStartMs = now;
     if (!Number.isInteger(rounds)) return;
     const untilMs = call.deadlineMs ?? call.dialDeadlineMs;
     const leftMs = untilMs - now;
@@ -334,10 +357,22 @@ export class Transport {
     // A call for one endpoint learns nothing about the others, nor they about it.
     call.hasWaited = call.endpoint === undefined && !this.#isClosed;
     if (call.hasWaited) await this.#retries.pass(untilMs, call.signal);
-    if (call.deadlineMs !== undefined && this.clock.nowMs() >= call.deadlineMs) {
+    call.attemptStartMs = this.clock.nowMs();
+    if (call.deadlineMs !== undefined && call.attemptStartMs >= call.deadlineMs) {
       throw deadlineError(error);
     }
   }
+}
+
+/**
+ * The time for retries begins with a call's first failure, since the call may have waited long
+ * behind others or on a dead connection. A proxy may refuse a queued stream at each new connection,
+ * so those waits never count. A silent dial has used the time up.
+ */
+function extendRetries(call: Call, error: ClientError, attemptMs: number): void {
+  const isRefused = isRefusedStream(error);
+  if (isRefused || !(call.hasFailed || isSilentError(error))) call.dialDeadlineMs += attemptMs;
+  call.hasFailed ||= !isRefused;
 }
 
 interface Attempt {
@@ -422,8 +457,8 @@ async function chooseChannel(
   const { deadlineMs = Number.POSITIVE_INFINITY } = call;
   for (let waitedMs = 0; ; waitedMs += limits.nextDialMs) {
     // After the dial timeout, prefer any established connection to a pending one.
-    const isPatient = waitedMs < limits.dialTimeoutMs;
-    const channel = connections.pick(call.endpoint, isPatient ? use : "call", call.isBusy);
+    const isEarly = waitedMs < limits.dialTimeoutMs;
+    const channel = connections.pick(call.endpoint, isEarly ? use : "call", call.isBusy);
     if (!hasChoice || channel.connect() !== "dialing") return channel;
     await channel.whileDialing(Math.min(limits.nextDialMs, deadlineMs - clock.nowMs()));
     if (connections.isClosed) throw closedError();

@@ -41,8 +41,13 @@ class Served {
   }
 
   /** Sends progress to all watchers, and waits until this one has it. */
-  async progress(reader: AsyncIterator<unknown>, revision: number, raftTerm = 3): Promise<void> {
+  async progress(
+    reader: ReturnType<typeof readerOf>,
+    revision: number,
+    raftTerm = 3,
+  ): Promise<void> {
     const header = { ...headerAt(revision), raftTerm };
+    reader.ask();
     this.#stream.write(WatchResponse.create({ header, watchId: -1n }));
     expect((await reader.next()).value).toMatchObject({ header });
   }
@@ -70,7 +75,8 @@ async function start(options: Partial<ClientOptions> = {}) {
   return { client, next: () => vi.waitUntil(() => streams.shift(), { interval: 1 }) };
 }
 
-const readerOf = (watcher: Watcher) => watcher[Symbol.asyncIterator]();
+const readerOf = (watcher: Watcher) =>
+  Object.assign(watcher[Symbol.asyncIterator](), { ask: () => watcher.requestProgress() });
 
 /** A client whose watcher has seen revision 12 in term 3, on a stream with the token "A". */
 async function watching(options: Partial<ClientOptions> = {}) {

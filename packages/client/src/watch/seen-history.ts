@@ -22,6 +22,11 @@ export class SeenHistory {
     return { [HISTORY]: `${term}:${revision}:${token}` };
   }
 
+  /** Whether the current stream's server is Kvorum, once that server has responded. */
+  get isOfKvorum(): boolean {
+    return this.#token !== "";
+  }
+
   noteStream(metadata: IncomingHttpHeaders): void {
     this.#token = metadata[HISTORY]?.toString() ?? "";
   }

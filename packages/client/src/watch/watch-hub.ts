@@ -1,7 +1,7 @@
-import { apiErrorText, etcdserverpb } from "@kvorum/api";
-import { Fifo } from "@kvorum/base";
+import { apiError, apiErrorName, apiErrorText, etcdserverpb } from "@kvorum/api";
+import { Fifo, type Timer } from "@kvorum/base";
 import { Status } from "@kvorum/grpc/wire";
-import { ClientError, closedError } from "../client-error.js";
+import { ClientError, closedError, statusError } from "../client-error.js";
 import { limits } from "../limits.js";
 import { received, type WatchResponse } from "../responses.js";
 import { ReconnectingStream } from "../retry/reconnecting-stream.js";
@@ -39,6 +39,10 @@ export interface HubOwner {
  * A server with another history, as after a restore, refuses the new stream. Every watcher that has
  * a revision to resume from then fails.
  *
+ * A proxy resets a stream that stays silent, and a watcher that has heard nothing would resume at an
+ * old revision, which may be compacted. So the hub asks for progress by itself. It asks only Kvorum,
+ * since older releases of etcd report progress while a watcher is still behind.
+ *
  * Servers answer creates in order, under the ids that were asked for, so many may be in flight.
  * etcd's grpc-proxy does neither: at the first such answer all watchers restart, one at a time.
  */
@@ -62,6 +66,9 @@ export class WatchHub implements WatcherHost {
   readonly #idle = new Set<Watcher>();
   /** The events so far of each fragmented response. */
   readonly #fragments = new Map<bigint, WatchResponse>();
+  #progressTimer: Timer | undefined;
+  /** The user's latest request for progress. Responses to the hub's own reach no reader. */
+  #progressRequest: "none" | "open" | "answered" = "none";
 
   constructor(transport: Transport, owner: HubOwner) {
     this.#transport = transport;
@@ -70,7 +77,10 @@ export class WatchHub implements WatcherHost {
       reopenWaitMsMax: limits.reopenWaitMsMax,
       metadata: () => this.#history.metadata,
       receivedMetadata: (metadata) => this.#history.noteStream(metadata),
-      opened: () => this.#startIdle(),
+      opened: () => {
+        this.#askForProgressAfter(limits.firstProgressMs);
+        this.#startIdle();
+      },
       received: (message) => this.#receive(received(message)),
       broken: (error, isFinal) => this.#broken(error, isFinal),
     });
@@ -100,6 +110,7 @@ export class WatchHub implements WatcherHost {
 
   close(): void {
     this.#failAll(closedError());
+    this.#progressTimer?.clear();
     this.#stream.end();
   }
 
@@ -121,7 +132,18 @@ export class WatchHub implements WatcherHost {
 
   /** For the watchers of this stream. */
   writeProgressRequest(): void {
-    this.#stream.write({ requestUnion: { $case: "progressRequest", value: {} } });
+    this.#progressRequest = "open";
+    this.#stream.write(PROGRESS_REQUEST);
+  }
+
+  /** The wait doubles, so that a new stream soon learns its revision and an old one asks rarely. */
+  #askForProgressAfter(waitMs: number): void {
+    this.#progressTimer?.clear();
+    this.#progressTimer = this.#transport.clock.every(waitMs, () => {
+      if (this.#progressRequest === "answered") this.#progressRequest = "none";
+      if (this.#history.isOfKvorum) this.#stream.write(PROGRESS_REQUEST);
+      this.#askForProgressAfter(Math.min(2 * waitMs, limits.progressMsMax));
+    });
   }
 
   #start(watcher: Watcher): void {
@@ -162,6 +184,8 @@ export class WatchHub implements WatcherHost {
   }
 
   #forgetStream(): void {
+    this.#progressTimer?.clear();
+    this.#history.noteStream({});
     for (const { watcher } of this.#pending.takeAll()) {
       if (!watcher.isEnded) this.#idle.add(watcher);
     }
@@ -177,6 +201,7 @@ export class WatchHub implements WatcherHost {
       this.#canceled(response);
     } else if (response.watchId === PROGRESS_TO_ALL) {
       for (const [id, watcher] of this.#live) this.#deliver(id, watcher, response);
+      if (this.#progressRequest === "open") this.#progressRequest = "answered";
     } else if (!response.created) {
       const watcher = this.#live.get(response.watchId);
       if (watcher === undefined) return;
@@ -262,7 +287,8 @@ export class WatchHub implements WatcherHost {
     // An event may move the revision back: etcd 3.4 reports progress while watchers are behind.
     if (last !== undefined) request.startRevision = last + 1;
     else request.startRevision = Math.max(request.startRevision, response.header.revision + 1);
-    const isAsked = request.progressNotify || response.watchId === PROGRESS_TO_ALL;
+    const isToAll = response.watchId === PROGRESS_TO_ALL;
+    const isAsked = isToAll ? this.#progressRequest !== "none" : request.progressNotify;
     if (last === undefined && !isAsked) return;
     watcher.push(response);
     if (!watcher.isFull) return;
@@ -284,6 +310,7 @@ export class WatchHub implements WatcherHost {
   /** Without a watcher there is no stream, so that it does not keep the process alive. */
   #endIfUnused(): void {
     if (!this.isUnused) return;
+    this.#progressTimer?.clear();
     this.#stream.end();
     this.#history.forget();
   }
@@ -302,6 +329,8 @@ export class WatchHub implements WatcherHost {
 /** Far above the ids that a server assigns itself, so that none is mistaken for ours. */
 const FIRST_ID = 1_000_001n;
 
+const PROGRESS_REQUEST = { requestUnion: { $case: "progressRequest", value: {} } } as const;
+
 /** The watch id of a progress notification that was asked for. */
 const PROGRESS_TO_ALL = -1n;
 
@@ -315,6 +344,9 @@ function reasonOf(response: WatchResponse): ClientError {
   if (cancelReason === "") {
     return new ClientError("OUT_OF_RANGE", apiErrorText("futureRevision"), details);
   }
-  const grpcCode = Status.CANCELLED;
-  return new ClientError("CANCELLED", cancelReason, { ...details, grpcCode });
+  // A refusal comes as Go prints it: "rpc error: code = PermissionDenied desc = " and its text.
+  const text = cancelReason.replace(/^rpc error: code = \w+ desc = /, "");
+  const refusal = apiErrorName(text);
+  const code = refusal === undefined ? Status.FAILED_PRECONDITION : apiError(refusal).code;
+  return statusError(code, text, details);
 }

@@ -39,9 +39,9 @@ export interface WatcherOptions {
  * up still takes a response.
  */
 export class Watcher implements AsyncIterable<WatchResponse> {
-  /** For the hub: what to ask for, with `startRevision` moved on by every response. */
+  /** @internal For the hub: what to ask for, with `startRevision` moved on by every response. */
   readonly request: etcdserverpb.WatchCreateRequest;
-  /** For the hub: which one has it. */
+  /** @internal For the hub: which one has it. */
   host: WatcherHost;
   readonly #keys: KeyPrefix;
   readonly #signal: AbortSignal | undefined;
@@ -54,6 +54,7 @@ export class Watcher implements AsyncIterable<WatchResponse> {
   #replaced: Read | undefined;
   #end: { readonly error: ClientError | undefined } | undefined;
 
+  /** @internal */
   constructor({ request, keys, signal }: WatcherOptions, host: WatcherHost) {
     this.request = request;
     this.host = host;
@@ -103,12 +104,12 @@ export class Watcher implements AsyncIterable<WatchResponse> {
     }
   }
 
-  /** For the hub: the queue of unread responses is full, so stop the stream for this watcher. */
+  /** @internal For the hub: the queue of unread responses is full, so stop the stream for this watcher. */
   get isFull(): boolean {
     return this.#queuedBytes >= limits.watchQueueBytesMax;
   }
 
-  /** For the hub. */
+  /** @internal For the hub. */
   push(response: WatchResponse): void {
     if (this.#end !== undefined) return;
     for (const { kv, prevKv } of response.events) this.#keys.strip([kv, prevKv]);
@@ -124,7 +125,7 @@ export class Watcher implements AsyncIterable<WatchResponse> {
     this.#waiting = undefined;
   }
 
-  /** For the hub: ends the watch once all that was received has been read. */
+  /** @internal For the hub: ends the watch once all that was received has been read. */
   fail(error: ClientError | undefined): void {
     if (this.#end !== undefined) return;
     this.#end = { error };

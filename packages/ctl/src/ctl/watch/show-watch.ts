@@ -29,7 +29,8 @@ export async function showWatch(
     if (error.code === "CLOSED") return;
     // This concerns all watches, so it also ends an interactive command.
     if (error.refusal === "historyChanged") throw failure("interrupted", error);
-    context.io.stderr.write(`watch was canceled (${errorText(error)})\n`);
+    const reason = error.watchResponse?.cancelReason || errorText(error);
+    context.io.stderr.write(`watch was canceled (${reason})\n`);
     if (error.watchResponse !== undefined) context.display.show("watch", error.watchResponse);
   }
 }
