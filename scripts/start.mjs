@@ -1,6 +1,5 @@
 // `npm start`: installs and builds where needed, then runs a node; `npm start -- --backend sqlite`.
 import { join } from "node:path";
-import { isLogSet } from "./is-log-set.mjs";
 import { isUnderNohup } from "./nohup.mjs";
 import { runInFront } from "./run-in-front.mjs";
 import { enginesIn, root, setup } from "./setup.mjs";
@@ -8,6 +7,10 @@ import { dataDirOf, storedEngine } from "./stored-engine.mjs";
 
 const args = process.argv.slice(2);
 await setup({ engines: enginesIn([...args, storedEngine(dataDirOf(args, process.env))]) });
+// This module exists only after the build.
+const { isLogSet } = await import(
+  "../packages/server/dist/process/executable/local-cluster/cluster-settings.js"
+);
 const quiet = isLogSet(process.argv, process.env)
   ? []
   : ["--log-format=console", "--log-level=error"];

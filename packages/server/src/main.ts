@@ -49,6 +49,10 @@ async function main(): Promise<void> {
   process.noDeprecation = true;
   ignoreDebugSignal();
   reportCrashesWithSourceLines();
+  if (process.argv[2] === "cluster") {
+    const { runLocalCluster } = await import("./process/executable/local-cluster/local-cluster.js");
+    return runLocalCluster(process.argv.slice(3));
+  }
   const parsed = parseConfig({
     argv: process.argv.slice(2),
     env: process.env,

@@ -6,7 +6,7 @@ import { systemCode } from "../system-code.js";
 
 /**
  * Below the ephemeral ports (Linux from 32768, macOS from 49152), so the kernel never assigns one to
- * an outgoing connection or to `listen(0)`. Between 22380 and 32379, which `npm run cluster` uses.
+ * an outgoing connection or to `listen(0)`. Between 22380 and 32379, which `kvorum cluster` uses.
  */
 const PORTS = [23_000, 32_000] as const;
 const HOST = "127.0.0.1";

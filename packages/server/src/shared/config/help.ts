@@ -29,6 +29,9 @@ export const usageText = `Usage:
     TLS, authentication or backup there fails the start. Durations without a unit are whole
     nanoseconds, except the milliseconds of heartbeat-interval and election-timeout.
 
+  kvorum cluster [--help]
+    Run a cluster of three members on this machine, until Ctrl-C.
+
   kvorum --version
     Print the version.
 
