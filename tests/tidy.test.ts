@@ -22,7 +22,7 @@ const ARROWS: Record<string, readonly string[]> = {
   grpc: ["base"],
   ui: ["base"],
   backup: ["base"],
-  // `client` for its page's host alone, which asks other members.
+  // `client` for an embedded member's client, and for the console's host, which asks other members.
   server: ["base", "api", "raft", "backends", "mvcc", "grpc", "client", "ui", "backup"],
   client: ["base", "api", "grpc"],
   conformance: ["base", "backends", "client"],
@@ -55,7 +55,7 @@ const LAYERS: Record<string, readonly string[]> = {
       "replication",
       "peer replication-options consensus lease consistency membership link",
     ),
-    ...within("api", "v2 gateway rpc ui"),
+    ...within("api", "v2 gateway in-process rpc ui"),
     "boot",
     ...within("operations", "compaction diagnostics offline repair convert adopt backup salvage"),
     ...within("process", "listen member serve executable"),

@@ -1,26 +1,17 @@
-import { Client, DELETE, op } from "@kvorum/client";
-import { afterAll, beforeAll, describe, expect, test } from "vitest";
-import { findEtcd, type ServerProcess, startEtcd, startKvorum } from "../support/processes.js";
-import { testUnless } from "../support/skip.js";
+import { type Client, DELETE, op, readJson } from "@kvorum/client";
+import { afterAll, beforeAll, describe, expect } from "vitest";
+import { type ClientTarget, TARGETS } from "../support/client-targets.js";
 
-/** `update`, `pages` and `follow` in a namespace, at a Kvorum node and at a real etcd. */
+/** `transact`, `update`, `pages` and `follow` in a namespace, over both channels and at a real etcd. */
 
-const etcd = findEtcd();
-const needsEtcd = testUnless(
-  etcd === undefined ? "no etcd on PATH or in KVORUM_TEST_ETCD" : undefined,
-);
-
-describe.each([
-  { target: "kvorum", start: () => startKvorum("memory"), it: test },
-  { target: "etcd", start: () => startEtcd(etcd!), it: needsEtcd },
-])("at $target", ({ target, start, it }) => {
-  let node: ServerProcess | undefined;
+describe.each(TARGETS)("at $target", ({ start, it }) => {
+  let node: ClientTarget | undefined;
   let client: Client;
 
   beforeAll(async () => {
-    if (target === "etcd" && etcd === undefined) return;
     node = await start();
-    client = new Client({ endpoints: [node.endpoint] });
+    if (node === undefined) return;
+    client = node.open();
   });
   afterAll(async () => {
     client?.close();
@@ -64,6 +55,79 @@ describe.each([
     const updating = kv.updateAll(["read", "written"], interfering, { signal: stop.signal });
     await expect(updating).rejects.toMatchObject({ code: "CANCELLED" });
     expect([calls, (await kv.get("written")).count]).toEqual([3, 0]);
+  });
+
+  it("rival transactions see one revision each, and keep a sum", async () => {
+    const { kv } = client.namespace("bank/");
+    await kv.txn({ success: [op.putJson("a", 100), op.putJson("b", { sum: 0 })] });
+    const move = () =>
+      kv.transact(async (transaction) => {
+        const a = (await transaction.getJson<number>("a"))!;
+        const b = (await transaction.getJson<{ sum: number }>("b"))!;
+        if (a + b.sum !== 100) throw new Error(`read ${a} beside ${b.sum}`);
+        transaction.putJson("a", a - 1);
+        transaction.putJson("b", { sum: b.sum + 1 });
+        return b.sum;
+      });
+    expect(new Set(await Promise.all(Array.from({ length: 20 }, move))).size).toBe(20);
+    expect([await kv.getJson("a"), await kv.getJson("b")]).toEqual([80, { sum: 20 }]);
+  });
+
+  it("a transaction reads its own writes, attaches leases, and outlasts a compaction", async () => {
+    const { kv, lease } = client.namespace("own/");
+    const { ID } = await lease.grant(600);
+    await kv.put("gone", "1");
+    let attempts = 0;
+    const ended = await kv.transact(async (transaction) => {
+      await transaction.get("gone");
+      if (++attempts === 1) await kv.compact((await kv.put("other", "")).header.revision);
+      await transaction.get("other");
+      transaction.delete("gone");
+      transaction.put("leased", "first", { lease: ID });
+      transaction.put("leased", "second", { ignoreLease: true });
+      expect([await transaction.get("gone"), `${await transaction.get("leased")}`]).toEqual([
+        undefined,
+        "second",
+      ]);
+      return transaction;
+    });
+    const { kvs } = await kv.get("", { prefix: true });
+    const pairs = kvs.map(({ key, value, lease }) => `${key}=${value} ${lease}`);
+    expect([attempts, ...pairs]).toEqual([2, `leased=second ${ID}`, "other= 0"]);
+    expect(() => ended.put("late", "")).toThrow("the transaction has ended");
+  });
+
+  it("a lock or a leadership of any namespace fences a transaction", async () => {
+    const { kv } = client.namespace("fenced/");
+    const others = client.namespace("fences/");
+    for (const fence of [await others.lock("l"), await others.election("e").campaign("me")]) {
+      await kv.updateJson<number>("n", (n = 0) => n + 1, { fence });
+      await client.lease.revoke(fence.lease);
+      const late = kv.transact((transaction) => transaction.delete("n"), { fence });
+      await expect(late).rejects.toMatchObject({ code: "ABORTED" });
+      await expect(kv.transact(() => 0, { fence })).rejects.toMatchObject({ code: "ABORTED" });
+    }
+    expect(await kv.getJson("n")).toBe(2);
+  });
+
+  it("follow gives whole revisions, also where one response has several", async () => {
+    const space = client.namespace("whole/");
+    const { pages } = space.kv;
+    space.kv.pages = async function* (...args) {
+      yield* pages.apply(space.kv, args);
+      for (const n of [1, 2])
+        await space.kv.txn({ success: [op.putJson("a", n), op.putJson("b", -n)] });
+    };
+    const seen: unknown[] = [];
+    for await (const step of space.follow("", { wholeRevisions: true })) {
+      if (step.kind === "list") continue;
+      seen.push(step.changes.map((change) => change.kind === "put" && readJson(change)));
+      if (seen.length === 2) break;
+    }
+    expect(seen).toEqual([
+      [1, -1],
+      [2, -2],
+    ]);
   });
 
   it("pages are of one revision, grow, and stay within their prefix", async () => {

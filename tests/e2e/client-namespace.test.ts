@@ -1,26 +1,17 @@
-import { Client, compare, op } from "@kvorum/client";
-import { afterAll, beforeAll, describe, expect, test } from "vitest";
-import { findEtcd, type ServerProcess, startEtcd, startKvorum } from "../support/processes.js";
-import { testUnless } from "../support/skip.js";
+import { type Client, compare, op } from "@kvorum/client";
+import { afterAll, beforeAll, describe, expect } from "vitest";
+import { type ClientTarget, TARGETS } from "../support/client-targets.js";
 
-/** Keys below a prefix as a space of their own, at a Kvorum node and at a real etcd. */
+/** Keys below a prefix as a space of their own, over both channels and at a real etcd. */
 
-const etcd = findEtcd();
-const needsEtcd = testUnless(
-  etcd === undefined ? "no etcd on PATH or in KVORUM_TEST_ETCD" : undefined,
-);
-
-describe.each([
-  { target: "kvorum", start: () => startKvorum("memory"), it: test },
-  { target: "etcd", start: () => startEtcd(etcd!), it: needsEtcd },
-])("at $target", ({ target, start, it }) => {
-  let node: ServerProcess | undefined;
+describe.each(TARGETS)("at $target", ({ target, start, it }) => {
+  let node: ClientTarget | undefined;
   let client: Client;
 
   beforeAll(async () => {
-    if (target === "etcd" && etcd === undefined) return;
     node = await start();
-    client = new Client({ endpoints: [node.endpoint] });
+    if (node === undefined) return;
+    client = node.open();
     // Neighbours of the prefix, which no range of the namespace may reach.
     for (const key of ["ap", "app", "app0", "b"]) await client.kv.put(key, "outside");
   });
@@ -43,7 +34,7 @@ describe.each([
     expect(await keysOf("a", { fromKey: true })).toEqual(["a", "b"]);
     expect(await keysOf("a", { rangeEnd: "b" })).toEqual(["a"]);
     const streamed = [];
-    if (target === "kvorum") {
+    if (target !== "etcd") {
       for await (const { kvs } of kv.getStream("", { prefix: true })) streamed.push(...kvs);
       expect(streamed.map(({ key }) => key.toString())).toEqual(["a", "b"]);
     }

@@ -1,36 +1,28 @@
 import { getEventListeners } from "node:events";
-import { Client, type ClientOptions, type Lock } from "@kvorum/client";
-import { afterAll, afterEach, beforeAll, describe, expect, test } from "vitest";
-import { findEtcd, type ServerProcess, startEtcd, startKvorum } from "../support/processes.js";
-import { testUnless } from "../support/skip.js";
+import type { Client, Lock } from "@kvorum/client";
+import type { EmbeddedClientOptions } from "@kvorum/server";
+import { afterAll, afterEach, beforeAll, describe, expect } from "vitest";
+import { type ClientTarget, TARGETS } from "../support/client-targets.js";
 
-/** Locks and elections of the TypeScript client, at a Kvorum node and at a real etcd. */
-
-const etcd = findEtcd();
-const needsEtcd = testUnless(
-  etcd === undefined ? "no etcd on PATH or in KVORUM_TEST_ETCD" : undefined,
-);
+/** Locks and elections of the TypeScript client, over both channels and at a real etcd. */
 
 /** The least that a member grants, so that a loss shows soon. */
 const SHORT = { ttlSeconds: 2 };
 
-describe.each([
-  { target: "kvorum", start: () => startKvorum("memory"), it: test },
-  { target: "etcd", start: () => startEtcd(etcd!), it: needsEtcd },
-])("at $target", ({ target, start, it }) => {
-  let node: ServerProcess | undefined;
+describe.each(TARGETS)("at $target", ({ start, it }) => {
+  let node: ClientTarget | undefined;
   const clients: Client[] = [];
 
   beforeAll(async () => {
-    if (target === "kvorum" || etcd !== undefined) node = await start();
+    node = await start();
   });
   afterEach(() => {
     for (const client of clients.splice(0)) client.close();
   });
   afterAll(() => node?.stop());
 
-  function open(options: Partial<ClientOptions> = {}): Client {
-    const client = new Client({ endpoints: [node!.endpoint], ...options });
+  function open(options: EmbeddedClientOptions = {}): Client {
+    const client = node!.open(options);
     clients.push(client);
     return client;
   }

@@ -1,13 +1,13 @@
 import { Client } from "@kvorum/client";
 import { startEmbedded } from "@kvorum/server";
 import { expect, onTestFinished, test } from "vitest";
-import { startKvorum } from "../support/processes.js";
+import { CHANNELS } from "../support/client-targets.js";
 
-test("streams get a new token where theirs has ended, and older watchers go on", async () => {
-  const node = await startKvorum("memory", { args: ["--bcrypt-cost=4"] });
+test.each(CHANNELS)("streams at $target get a new token, and older watchers go on", async (at) => {
+  const node = await at.start();
   onTestFinished(() => node.stop().then(() => {}));
   const auth = { username: "root", password: "pw" };
-  await using client = new Client({ endpoints: [node.endpoint], auth });
+  await using client = node.open({ auth });
   await client.auth.userAdd("root", "pw");
   await client.auth.userGrantRole("root", "root");
   await client.auth.enable();
@@ -63,4 +63,23 @@ test("locks and observers of a client with a password outlast auth enable", asyn
   expect(held.isHeld).toBe(true);
   await held.unlock();
   expect((await waiting).isHeld).toBe(true);
+});
+
+test.each(CHANNELS)("a denied watch at $target fails as a denied get does", async (at) => {
+  const node = await at.start();
+  onTestFinished(() => node.stop().then(() => {}));
+  await using anybody = node.open();
+  for (const name of ["root", "ann"]) await anybody.auth.userAdd(name, "pw");
+  await anybody.auth.userGrantRole("root", "root");
+  await anybody.auth.roleAdd("reader");
+  await anybody.auth.roleGrantPermission("reader", { access: "read", key: "hers" });
+  await anybody.auth.userGrantRole("ann", "reader");
+  await anybody.auth.enable();
+  await using ann = node.open({ auth: { username: "ann", password: "pw" } });
+  const denied = { code: "PERMISSION_DENIED", refusal: "permissionDenied" };
+  expect((await ann.kv.get("hers")).count).toBe(0);
+  await expect(ann.kv.get("other")).rejects.toMatchObject(denied);
+  await expect(ann.kv.put("hers", "")).rejects.toMatchObject(denied);
+  await expect(ann.watch("other").changes().next()).rejects.toMatchObject(denied);
+  await expect(anybody.kv.get("hers")).rejects.toMatchObject({ refusal: "userEmpty" });
 });

@@ -1,9 +1,16 @@
-import { spawnSync } from "node:child_process";
+import { execFile, spawn, spawnSync } from "node:child_process";
+import { once } from "node:events";
 import { readFileSync } from "node:fs";
 import { fileURLToPath } from "node:url";
-import { expect, test } from "vitest";
+import { promisify } from "node:util";
+import { reservePort } from "@kvorum/base/testing";
+import { Client } from "@kvorum/client";
+import { afterAll, expect, onTestFinished, test } from "vitest";
+import { removeScratch, scratchDirectory } from "../support/scratch.js";
 
-const cluster = fileURLToPath(new URL("../../scripts/cluster.mjs", import.meta.url));
+afterAll(removeScratch);
+
+const kvorum = fileURLToPath(new URL("../../packages/server/bin/kvorum.js", import.meta.url));
 
 test.each([
   [["--size", "4"], "--size must be one of 1, 3, 5, not 4"],
@@ -13,8 +20,8 @@ test.each([
   [["--base-port", "x"], "--base-port must be a number from 0 to 65530, not x"],
   [["--base-port", "65531"], "--base-port must be a number from 0 to 65530, not 65531"],
   [["--size=1", "--base-port=65535"], "--base-port must be a number from 0 to 65534, not 65535"],
-])("npm run cluster refuses %j before it starts anything", (args, message) => {
-  const { status, stdout, stderr } = spawnSync(process.execPath, [cluster, ...args], {
+])("kvorum cluster refuses %j before it starts anything", (args, message) => {
+  const { status, stdout, stderr } = spawnSync(process.execPath, [kvorum, "cluster", ...args], {
     encoding: "utf8",
   });
   expect({ status, stdout }).toEqual({ status: 2, stdout: "" });
@@ -27,13 +34,37 @@ test.each([
   [["--backends", "lmdb", "--backend", "lmdb"], false],
   [["--backend", "sqlite"], false],
   [["--backends", "sqlite"], false],
-])("npm run cluster with %j warns that --backends is lost: %s", (args, isWarned) => {
+])("kvorum cluster with %j warns that --backends is lost: %s", (args, isWarned) => {
   // The port is refused after the engines are read, so nothing starts.
-  const { stderr } = spawnSync(process.execPath, [cluster, ...args, "--base-port", "x"], {
+  const { stderr } = spawnSync(process.execPath, [kvorum, "cluster", ...args, "--base-port", "x"], {
     encoding: "utf8",
   });
   const warning = "warning: --backends is ignored because --backend is also given\n";
   expect(stderr.slice(0, stderr.indexOf("--base-port must"))).toBe(isWarned ? warning : "");
+});
+
+test("kvorum cluster serves on three members until Ctrl-C", async () => {
+  const args = ["cluster", "--base-port=0", "--data-dir", scratchDirectory("cluster")];
+  const child = spawn(process.execPath, [kvorum, ...args, "--backends=lmdb,leveldb,memory"]);
+  onTestFinished(() => void child.kill());
+  let output = "";
+  child.stdout.on("data", (text) => (output += text));
+  await expect.poll(() => output).toContain("Ctrl-C");
+  await using client = new Client({ endpoints: /--endpoints (\S+)/.exec(output)![1]! });
+  await client.kv.put("hello", "world");
+  expect((await client.cluster.memberList()).members).toHaveLength(3);
+  child.kill("SIGINT");
+  expect(await once(child, "close")).toEqual([0, null]);
+  expect(output.match(/infra\d \| ended/g)).toHaveLength(3);
+});
+
+test("the example of a job queue does each job once across a kill", async () => {
+  const example = fileURLToPath(new URL("../../examples/job-queue.mjs", import.meta.url));
+  const ports = await Promise.all([0, 1, 2].map(() => reservePort()));
+  const { stdout } = await promisify(execFile)(process.execPath, [example, ports.join(",")]);
+  expect(stdout).toMatch(/ leads\n.*-- killing .* leads\n.*all 12 jobs are done\n$/s);
+  const done = stdout.match(/job \d+$/gm)!;
+  expect(new Set(done).size).toBe(done.length);
 });
 
 test.each(["faults", "kill-rounds"])("%s.mjs says how it is used", (name) => {

@@ -3,8 +3,9 @@ import { checkedEngine, type Engine, loadEngine, shownBackend } from "@kvorum/ba
 import { MemoryFileSystem, messageOf, unknownProtection } from "@kvorum/base";
 import { mapStacks, nodeClock } from "@kvorum/base/node";
 import type { EngineObjects } from "./process/serve/choose-engine.js";
+import { type EmbeddedServer, embeddedServerOf } from "./process/serve/embedded-server.js";
 import { REMOVED } from "./process/serve/start-member.js";
-import { type NodeOptions, type RunningNode, startNode } from "./process/serve/start-node.js";
+import { type NodeOptions, startNode } from "./process/serve/start-node.js";
 import type { Config, TlsConfig } from "./shared/config/config.js";
 import type { FlagName } from "./shared/config/flags.js";
 import {
@@ -13,6 +14,11 @@ import {
 } from "./shared/config/sources/program-options.js";
 import { createLogger } from "./shared/observe/logger.js";
 
+export type {
+  EmbeddedClientOptions,
+  EmbeddedServer,
+  Health,
+} from "./process/serve/embedded-server.js";
 export { StartError } from "./shared/start-error.js";
 
 export interface EmbedOptions extends ProgramOptions {
@@ -37,14 +43,6 @@ export interface EmbedEngineOptions extends Omit<EmbedOptions, "backend" | "prev
   readonly previousBackend?: string | Engine;
 }
 
-/** An etcd-compatible server inside this process. */
-export interface EmbeddedServer {
-  /** "host:port" for clients. */
-  readonly endpoints: readonly string[];
-  /** Answers pending requests, makes everything durable and closes; idempotent. */
-  stop(): Promise<void>;
-}
-
 /**
  * Starts a member in this process and resolves once it is serving. It touches no global state, so
  * several members can run side by side, each with its own data directory. With `await using`, the
@@ -54,7 +52,7 @@ export interface EmbeddedServer {
  *   and none is given
  */
 export async function startEmbedded(
-  options: EmbedEngineOptions,
+  options: EmbedEngineOptions = {},
 ): Promise<EmbeddedServer & AsyncDisposable> {
   const lost = unknownProtection(options, []);
   if (lost !== undefined) {
@@ -90,10 +88,10 @@ export async function startEmbedded(
   /** A failed start has already stopped the member, and reports the error to its caller. */
   const stop = (): Promise<void> =>
     started.then(
-      (node) => node.stop(),
+      (server) => server.stop(),
       () => {},
     );
-  const started: Promise<RunningNode> = startNode({
+  const started: Promise<EmbeddedServer & AsyncDisposable> = startNode({
     config: {
       ...withAbsoluteTlsFiles(hasDataDir ? withAbsoluteDirs(config) : config),
       // No service manager would start the member again.
@@ -106,13 +104,11 @@ export async function startEmbedded(
     commandLine: ["kvorum (embedded)", ...commandLine],
     onRemoved: () => onFault(new Error(REMOVED)),
     ...(disk === undefined ? {} : { disk }),
-  });
-  const node = await started.catch((error: unknown) => {
+  }).then((node) => embeddedServerOf(node, logger));
+  return started.catch((error: unknown) => {
     mapStacks(error);
     throw error;
   });
-  const stopNode = () => node.stop();
-  return { endpoints: node.addresses, stop: stopNode, [Symbol.asyncDispose]: stopNode };
 }
 
 /**

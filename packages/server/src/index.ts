@@ -1,5 +1,6 @@
 export type { MemberOptions } from "./boot/member-options.js";
 export {
+  type EmbeddedClientOptions,
   type EmbeddedServer,
   type EmbedEngineOptions,
   type EmbedOptions,

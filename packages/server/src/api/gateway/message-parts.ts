@@ -7,13 +7,19 @@ export function lengthOfParts(parts: readonly MessagePart[]): number {
 /** Concatenates the parts of a message into a new buffer. */
 export function bytesOfParts(parts: readonly MessagePart[]): Buffer {
   const bytes = Buffer.allocUnsafe(lengthOfParts(parts));
-  let at = 0;
+  copyParts(parts, bytes, 0);
+  return bytes;
+}
+
+/** Copies the parts of a message to `into` from `start` on. @returns where they end */
+export function copyParts(parts: readonly MessagePart[], into: Uint8Array, start: number): number {
+  let at = start;
   for (const part of parts) {
-    if (part instanceof Uint8Array) bytes.set(part, at);
-    else part.copyNext(bytes, at, part.length);
+    if (part instanceof Uint8Array) into.set(part, at);
+    else part.copyNext(into, at, part.length);
     at += part.length;
   }
-  return bytes;
+  return at;
 }
 
 /** Like `bytesOfParts`, but without a copy if there is a single buffer. */

@@ -15,6 +15,7 @@ import type { Quota } from "../../state-machine/quota.js";
 import type { OpenedStore } from "../../state-machine/store/open-store.js";
 import { JsonGateway } from "../gateway/json-gateway.js";
 import { gatewayLimitsOf } from "../gateway/limits.js";
+import { InProcessServer } from "../in-process/in-process-server.js";
 import type { ApiOptions, MemoryLimits } from "./api-options.js";
 import { AuthService } from "./auth.js";
 import type { CallHook } from "./call/call-hook.js";
@@ -70,7 +71,8 @@ export interface ServicesOptions {
 export interface WiredServices {
   readonly grpc: GrpcServer;
   readonly gateway: JsonGateway;
-  /** Calls the same methods from within this process. */
+  readonly inProcess: InProcessServer;
+  /** Calls the same methods without the guard, for services that are built on them. */
   readonly local: LocalClient;
 }
 
@@ -80,7 +82,7 @@ const NO_LIMITS: MemoryLimits = {
   authBytesMax: Number.POSITIVE_INFINITY,
 };
 
-/** Builds all of a member's services, behind the guard, for gRPC and the JSON gateway. */
+/** Builds all of a member's services, behind the guard. */
 export function wireServices(options: ServicesOptions): WiredServices {
   const { member, opened, consensus, ids, hook } = options;
   const { proposer, reads } = consensus;
@@ -213,12 +215,12 @@ function keyServices(
   return [kv, lease, ...recipeServices([kv, lease], identities, options)];
 }
 
-/** Guards the methods and serves them over gRPC and the JSON gateway. */
+/** Guards the methods and serves them over gRPC, the JSON gateway, and within the process. */
 function serve(
   methods: Iterable<[string, Method]>,
   { member, consensus, openStreams, hook }: ServicesOptions,
   callLimits: CallLimits,
-): { readonly grpc: GrpcServer; readonly gateway: JsonGateway } {
+): Pick<WiredServices, "grpc" | "gateway" | "inProcess"> {
   const { clock, logger, metrics } = member;
   const guarded = guardMethods(methods, {
     clock,
@@ -252,7 +254,13 @@ function serve(
       else logger.debug("a client broke the protocol", fields);
     },
   });
-  return { grpc, gateway };
+  const inProcess = new InProcessServer({
+    methods: guarded,
+    clock,
+    messageBytesMax,
+    limits: transport,
+  });
+  return { grpc, gateway, inProcess };
 }
 
 /** Locks and elections, which are made of requests to KV and Lease. */

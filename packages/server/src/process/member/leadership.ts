@@ -21,6 +21,8 @@ export class Leadership {
   #leader: MemberId = 0n;
   /** Leaders seen since the start. */
   changes = 0;
+  /** Is called within the Ready loop, whenever the member's role or its leader has changed. */
+  onChange: (() => void) | undefined;
 
   constructor(options: LeadershipOptions) {
     this.#options = options;
@@ -40,6 +42,7 @@ export class Leadership {
       }
     }
     consensus().wake();
+    this.onChange?.();
   }
 
   /** Called when a term's first entry is applied. From then on its leader owns the leases. */

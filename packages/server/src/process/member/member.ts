@@ -2,6 +2,7 @@ import type { RequestListener } from "node:http";
 import type { ClusterId, MemberId, Timer } from "@kvorum/base";
 import type { GrpcServer } from "@kvorum/grpc";
 import type { JsonGateway } from "../../api/gateway/json-gateway.js";
+import type { InProcessServer } from "../../api/in-process/in-process-server.js";
 import { OpenStreams } from "../../api/rpc/call/open-streams.js";
 import type { LocalClient } from "../../api/rpc/concurrency/local-client.js";
 import type { StatusFacts } from "../../api/rpc/maintenance.js";
@@ -72,6 +73,8 @@ export class Member {
   /** Give `grpc` the clients' connections, and `gateway` their HTTP requests under /v3/. */
   readonly grpc: GrpcServer;
   readonly gateway: JsonGateway;
+  readonly inProcess: InProcessServer;
+  readonly leadership: Leadership;
   /** The member as a client of itself. */
   readonly local: LocalClient;
   /** The hook on the request path: traffic, audit log and tracing. */
@@ -91,7 +94,6 @@ export class Member {
   readonly #openStreams: OpenStreams;
   readonly #transfer: LeaderTransfer;
   readonly #applyStats: ApplyMetrics;
-  readonly #leadership: Leadership;
   readonly #leases: LeaseAuthority;
   readonly #passwords: Passwords;
   readonly #scrub: ScrubParts;
@@ -148,7 +150,7 @@ export class Member {
     const probe = () => this.#peers.probe();
     this.#history = wireHistory(parts, { consensus: () => this.consensus, probe });
     this.#peers = this.#wirePeers();
-    this.#leadership = this.#wireLeadership();
+    this.leadership = this.#wireLeadership();
     this.#raft = wireRaftNode(parts, () => this.consensus.wake());
     this.consensus = this.#wireConsensus();
     this.revisionTimes = RevisionTimes.of(parts, this.consensus);
@@ -195,6 +197,7 @@ export class Member {
     this.#passwords = new Passwords(options.auth?.bcryptCost ?? authLimits.bcryptCost);
     const services = this.#wireServices();
     ({ grpc: this.grpc, gateway: this.gateway, local: this.local } = services);
+    this.inProcess = services.inProcess;
     this.#scrub = this.#wireScrubber(repairHost);
     this.#log.opened(parts);
   }
@@ -247,7 +250,7 @@ export class Member {
   /** The counters of the member's parts since the start. */
   counts() {
     return {
-      leaderChanges: this.#leadership.changes,
+      leaderChanges: this.leadership.changes,
       slowApplies: this.#applyStats.slow,
       expiredLeases: this.#duties.expirer.expired,
       lateHeartbeats: this.consensus.lateHeartbeats,
@@ -314,7 +317,8 @@ export class Member {
     this.#openStreams.stop();
     this.#scrub.repairExit.stop();
     const scrubEnded = this.#scrub.scrubber.stop();
-    await Promise.all([this.grpc.drain(), this.gateway.drain(), drained, scrubEnded]);
+    const servers = [this.grpc, this.gateway, this.inProcess];
+    await Promise.all([...servers.map((server) => server.drain()), drained, scrubEnded]);
     this.#passwords.close();
     this.#leases.stop();
     await this.#observer?.stop();
@@ -421,7 +425,7 @@ export class Member {
           this.#membership.publisher.repeat();
         },
       },
-      onSoftState: (state) => this.#leadership.softStateChanged(state),
+      onSoftState: (state) => this.leadership.softStateChanged(state),
       onFault: options.onFault,
       connectedSinceMs: (id) => this.#peers.connectedSinceMs(id),
       members: () => cluster.members().map(({ id }) => id),
@@ -461,7 +465,7 @@ export class Member {
         ),
       onEmptyEntry: (entry) => {
         this.#membership.changes.emptyEntry(entry);
-        this.#leadership.termBegan(entry.term);
+        this.leadership.termBegan(entry.term);
       },
       onEntry: (entry) => {
         this.#observer?.onEntry(entry);

@@ -43,7 +43,10 @@ export async function serveHealth(
 }
 
 /** Why the node is not healthy, or "". */
-async function findReason(options: HealthOptions, query: URLSearchParams): Promise<string> {
+export async function findReason(
+  options: Omit<HealthOptions, "counters">,
+  query: URLSearchParams,
+): Promise<string> {
   const { node, requestTimeoutMs, logger } = options;
   const excluded = query.getAll("exclude");
   const isSerializable = query.get("serializable") === "true";

@@ -16,6 +16,7 @@ import {
   type StatusCode,
   type UnaryCall,
 } from "@kvorum/grpc";
+import { copyParts, lengthOfParts } from "../../gateway/message-parts.js";
 import { type CallHook, recordOf } from "../call/call-hook.js";
 import { failWith } from "../call/guard.js";
 
@@ -190,13 +191,8 @@ class LocalCall implements UnaryCall {
   }
 
   respondParts(parts: readonly MessagePart[]): void {
-    const message = Buffer.allocUnsafeSlow(parts.reduce((length, part) => length + part.length, 0));
-    let at = 0;
-    for (const part of parts) {
-      if (part instanceof Uint8Array) message.set(part, at);
-      else part.copyNext(message, at, part.length);
-      at += part.length;
-    }
+    const message = Buffer.allocUnsafeSlow(lengthOfParts(parts));
+    copyParts(parts, message, 0);
     this.respond(message);
   }
 

@@ -24,8 +24,11 @@ export interface ProgramOptions {
   readonly backend?: string;
   /** The module that wrote the data directory, for converting away from it. */
   readonly previousBackend?: string;
-  /** Where clients connect. Default: a free port of the loopback interface. */
-  readonly listenClientUrl?: string;
+  /**
+   * Where clients connect. Default: a free port of the loopback interface. With `false` the member
+   * has no client listener, and opens a peer port only if `flags` has "listen-peer-urls".
+   */
+  readonly listenClientUrl?: string | false;
   /** Any other flag of the `kvorum` executable, without its dashes: `{ "max-txn-ops": 200 }`. */
   readonly flags?: Readonly<Partial<Record<FlagName | AnyText, FlagSetting>>>;
 }
@@ -57,6 +60,7 @@ export function readProgramOptions(options: ProgramOptions): ProgramConfig {
   for (const [option, name] of OWN_NAMES) {
     const setting = options[option];
     if (setting === undefined || setting === null) continue;
+    if (option === "listenClientUrl" && setting === false) continue;
     settings.set(name, setting);
     written.set(name, option);
   }
@@ -86,7 +90,29 @@ export function readProgramOptions(options: ProgramOptions): ProgramConfig {
   const commandLine = [...settings].map(
     ([name, setting]) => `--${name}=${shown(flagNamed(name), setting)}`,
   );
-  return { config: settled.config, hasDataDir, commandLine };
+  const isListening = options.listenClientUrl !== false;
+  const config = isListening ? settled.config : withoutListeners(settled.config, settings);
+  return { config, hasDataDir, commandLine };
+}
+
+const CLIENT_URL_FLAGS = [
+  "listen-client-urls",
+  "listen-client-http-urls",
+  "advertise-client-urls",
+] as const;
+
+/** Drops the free ports that `withDefaults` has given. */
+function withoutListeners(config: Config, settings: ReadonlyMap<FlagName, FlagSetting>): Config {
+  const given = CLIENT_URL_FLAGS.find((name) => settings.has(name));
+  if (given !== undefined) {
+    throw new Error(`listenClientUrl is false, but flags has "${given}": remove one of them`);
+  }
+  const peerUrls = settings.has("listen-peer-urls") ? config.listen.peerUrls : [];
+  return {
+    ...config,
+    listen: { ...config.listen, clientUrls: [], peerUrls },
+    clustering: { ...config.clustering, advertiseClientUrls: [] },
+  };
 }
 
 /** A flag that only the executable has, at a value that asks for nothing. */
