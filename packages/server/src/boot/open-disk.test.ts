@@ -109,6 +109,16 @@ describe("a store that engine.json does not name", () => {
     expect(await start({ engine: { ...engine, open } })).toBe(POSITION.index);
   });
 
+  test("is removed for its space only once, even if each try leaves another", async () => {
+    let tries = 0;
+    const open: typeof engine.open = async () => {
+      if (++tries < 5) fill(OTHER);
+      throw new BackendError("NO_SPACE", "full");
+    };
+    await expect(start({ engine: { ...engine, open } })).rejects.toThrow("full");
+    expect(tries).toBe(2);
+  });
+
   test.each(["store", "database"])("goes then as a whole %s that the log lacks", async (form) => {
     const receive = (index: number) => {
       const store = storeName(index, "0");

@@ -5,7 +5,7 @@ import { hexId, type LogIndex, utf8, withoutRemedy } from "@kvorum/base";
 import { readCorruptionNote } from "../data-dir/corruption-note.js";
 import { type DataDir, openDataDir } from "../data-dir/data-dir.js";
 import { storedEngineOf } from "../data-dir/engine-file.js";
-import { judge, refuseLostWal } from "../data-dir/judge/judge.js";
+import { judge, refuseLostWal, type Verdict } from "../data-dir/judge/judge.js";
 import { summarizeWal, type WalSummary } from "../data-dir/judge/wal-summary.js";
 import { keepOldStore, oldStorePath } from "../data-dir/old-stores.js";
 import { type Position, readPosition } from "../data-dir/position.js";
@@ -36,7 +36,7 @@ import { defragmentAtStart } from "./defragment-at-start.js";
 import { findExistingCluster } from "./existing-cluster.js";
 import { findForceNote, forceNewCluster } from "./force-new-cluster.js";
 import type { MemberOptions } from "./member-options.js";
-import { createStore, type FoundStore, readStore, summarizeStore } from "./read-store.js";
+import { type FoundStore, readStore, summarizeStore } from "./read-store.js";
 import { discardUnlogged, removeLeftovers, removeTemporary } from "./remove-leftovers.js";
 
 /** What a member has on its disk, opened and locked. */
@@ -94,17 +94,17 @@ export function openDisk(options: MemberOptions): Promise<OpenedDisk> {
  * @throws as `openDisk`; StorageError "NOT_FOUND" if there is no log
  */
 export function reopenDisk(options: Omit<OpeningOptions, "beginLog">): Promise<OpenedDisk> {
-  const refuse = async (path: string): Promise<never> => {
+  const beginLog = async (path: string): Promise<never> => {
     throw new StorageError("NOT_FOUND", `there is no log in ${path}`, { path });
   };
-  return open({ ...options, beginLog: refuse });
+  return open({ ...options, beginLog });
 }
 
 const STORE_ELSEWHERE =
   "the engine's directory is a link or a mount, but a snapshot of the leader would be stored " +
   "beside it; put the whole data directory on that disk instead";
 
-async function open(options: OpeningOptions): Promise<OpenedDisk> {
+async function open(options: OpeningOptions, { isRetry = false } = {}): Promise<OpenedDisk> {
   const { fs, logger } = options;
   const dataDir = await openMemberDataDir(options);
   const path = dataDir.engineDirectory;
@@ -116,11 +116,13 @@ async function open(options: OpeningOptions): Promise<OpenedDisk> {
     // Also without the setting: better a start that fails than a read that ends the member.
     if (dataDir.storedEngine.version >= COMPRESSED_FORMAT_VERSION)
       loadZstd((text) => logger.warn(text));
-    return await (dataDir.hasWal ? recover : begin)(options, installContext(options, dataDir));
+    const context = installContext(options, dataDir);
+    return await (dataDir.hasWal ? recover(options, context) : begin(options, context));
   } catch (error) {
     await dataDir.release();
     const isFull = (error as { readonly code?: unknown }).code === "NO_SPACE";
-    if (isFull && (await freeSpace(options, emptyStore))) return open(options);
+    if (isFull && !isRetry && (await freeSpace(options, emptyStore)))
+      return open(options, { isRetry: true });
     throw doubtingWal(options, error);
   }
 }
@@ -129,7 +131,7 @@ async function open(options: OpeningOptions): Promise<OpenedDisk> {
 async function recover(options: OpeningOptions, context: InstallContext): Promise<OpenedDisk> {
   const { fs, dataDir } = context;
   const store = await readStore(context);
-  let close = store.close;
+  let used: BuiltStore | undefined;
   let log: OpenedRaftLog | undefined;
   try {
     // Read. The WAL is made durable first, so that no record that is read can vanish later.
@@ -140,24 +142,15 @@ async function recover(options: OpeningOptions, context: InstallContext): Promis
     const wal = await summarizeWal(context, { applied: stored.index, loading: LOG_LOADING });
 
     // Judge.
-    const { objections, install } = judge({ paths: dataDir, store: store.summary, wal });
-    if (store.absence && objections[0]?.kind === "storeLost" && store.summary.isPersistent)
-      await refuseUnnamedStore(fs, dataDir);
-    if (objections[0]) throw objections[0].error;
-    if (install === undefined) refuseMissingStore(options, dataDir, store);
+    const verdict = judge({ paths: dataDir, store: store.summary, wal });
+    await refuse(options, { dataDir, store, verdict });
 
     // Act.
-    let built: BuiltStore;
-    if (install === undefined) {
-      const backend = store.backend ?? (await createStore(context));
-      built = { backend, directory: dataDir.engineDirectory };
-    } else {
-      close = async () => {};
-      await store.close();
-      built = await installReceived(options, context, { index: install, wal });
-    }
-    const { backend, directory: engineDirectory } = built;
-    close = () => backend.close();
+    used =
+      verdict.install === undefined
+        ? { backend: await store.use(), directory: dataDir.engineDirectory }
+        : await installReceived(options, context, { index: verdict.install, old: store, wal });
+    const { backend, directory: engineDirectory } = used;
     const position = positionOf(backend);
     await defragmentAtStart(backend, options);
     log = await openRaftLog(options, wal, {
@@ -174,7 +167,7 @@ async function recover(options: OpeningOptions, context: InstallContext): Promis
   } catch (error) {
     // Cleanup errors are dropped: the first error says what is wrong.
     await log?.wal.close().catch(() => {});
-    await close().catch(() => {});
+    await (used?.backend ?? store).close().catch(() => {});
     throw error;
   }
 }
@@ -197,35 +190,42 @@ async function begin(options: OpeningOptions, context: InstallContext): Promise<
   }
 }
 
-/** The WAL alone could fill a new store. But as a repair, the loss is logged and counted. */
-function refuseMissingStore(
-  { autoRepair }: DiskOptions,
-  { engineDirectory: path }: DataDir,
-  { absence, summary }: FoundStore,
-): void {
-  if (autoRepair && absence === "missing" && summary.isPersistent)
+/** Throws the verdict's first objection. An absent store may have a better explanation. */
+async function refuse(
+  { fs, autoRepair }: DiskOptions,
+  { dataDir, store, verdict }: { dataDir: DataDir; store: FoundStore; verdict: Verdict },
+): Promise<void> {
+  const [objection] = verdict.objections;
+  const absence = store.summary.isPersistent ? store.absence : undefined;
+  if (absence && objection?.kind === "storeLost") await refuseUnnamedStore(fs, dataDir);
+  if (objection) throw objection.error;
+  // The WAL alone could fill a new store. But as a repair, the loss is logged and counted.
+  const path = dataDir.engineDirectory;
+  if (absence === "missing" && autoRepair && verdict.install === undefined)
     throw new StorageError("NOT_FOUND", `${path} is missing`, { path, isStoreLost: true });
 }
 
 /**
  * Judges a leader's snapshot that the last process has not installed, and makes it the member's
- * store. The old one must be closed. It is removed, or kept if it was noted as corrupt.
+ * store. The old one is removed, or kept if it was noted as corrupt.
  */
 async function installReceived(
   { logger, signal }: DiskOptions,
   context: InstallContext,
-  { index, wal }: { readonly index: LogIndex; readonly wal: WalSummary },
+  {
+    index,
+    old,
+    wal,
+  }: { readonly index: LogIndex; readonly old: FoundStore; readonly wal: WalSummary },
 ): Promise<BuiltStore> {
   const { fs, engine, dataDir } = context;
   logger.info("Recovering from snapshot backend", { "snapshot-index": index });
+  await old.close();
   const built = await buildFromReceived(context, index, signal);
   try {
     const paths = { ...dataDir, engineDirectory: built.directory };
-    const [objection] = judge({
-      paths,
-      store: await summarizeStore(built.backend),
-      wal,
-    }).objections;
+    const store = await summarizeStore(built.backend);
+    const [objection] = judge({ paths, store, wal }).objections;
     if (objection) throw objection.error;
     // The received store may be that of a repair which was cut off just before its commit.
     const note = engine.capabilities.persistent ? await readCorruptionNote(context) : undefined;

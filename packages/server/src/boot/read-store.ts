@@ -17,7 +17,9 @@ export interface FoundStore {
   readonly backend: Backend | undefined;
   /** Set if the store has neither files nor data. */
   readonly absence: "missing" | "empty" | undefined;
-  /** Closes the engine, and leaves an absent store as it was found. */
+  /** Returns the engine, for a member that goes on with this store. An absent store is created. */
+  use(): Promise<Backend>;
+  /** Closes the engine, and leaves an absent store as it was found. Later calls do nothing. */
   close(): Promise<void>;
 }
 
@@ -37,13 +39,22 @@ export async function readStore(context: InstallContext): Promise<FoundStore> {
   const isBuiltIn = isEngineName(engine.name) && engine.name !== "memory";
   if (absence !== undefined && (isBuiltIn || !isPersistent)) {
     const summary = { ...EMPTY_STORE, isPersistent };
-    return { summary, backend: undefined, absence, close: async () => {} };
+    return {
+      summary,
+      backend: undefined,
+      absence,
+      use: () => createStore(context),
+      close: async () => {},
+    };
   }
   const backend = await (absence ? createStore(context) : engine.open({ directory, warn }));
   try {
     const summary = await summarizeStore(backend);
     const isAbsent = absence !== undefined && summary.position.index === 0;
+    let isClosed = false;
     const close = async (): Promise<void> => {
+      if (isClosed) return;
+      isClosed = true;
       await backend.close();
       if (isAbsent) await removeCreated(context, absence);
     };
@@ -51,6 +62,7 @@ export async function readStore(context: InstallContext): Promise<FoundStore> {
       backend,
       summary: { ...summary, isPersistent },
       absence: isAbsent ? absence : undefined,
+      use: async () => backend,
       close,
     };
   } catch (error) {
@@ -61,7 +73,7 @@ export async function readStore(context: InstallContext): Promise<FoundStore> {
 }
 
 /** Opens the engine in a directory that may not exist yet. */
-export async function createStore({ fs, engine, dataDir, warn }: InstallContext): Promise<Backend> {
+async function createStore({ fs, engine, dataDir, warn }: InstallContext): Promise<Backend> {
   await fs.makeDirectory(dataDir.engineDirectory);
   await syncNames(fs, dataDir.memberDirectory);
   return engine.open({ directory: dataDir.engineDirectory, warn });
