@@ -1,3 +1,4 @@
+// Step 6 of the start (ARCHITECTURE.md): opens the store on the disk that steps 1 to 5 have opened.
 import { HeaderEncoder } from "@kvorum/api";
 import type { LogIndex, MemberId } from "@kvorum/base";
 import type { AppliedHistory } from "../data-dir/history/applied-history.js";

@@ -1,3 +1,4 @@
+// A member. `start` runs the steps of the start (ARCHITECTURE.md), and `#begin` is step 8.
 import type { RequestListener } from "node:http";
 import type { ClusterId, MemberId, Timer } from "@kvorum/base";
 import type { GrpcServer } from "@kvorum/grpc";

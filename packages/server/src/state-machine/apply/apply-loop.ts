@@ -1,4 +1,5 @@
 // Step 8 of the write path: applies entries in order, skipping those up to consistentIndex.
+// It is also step 7 of the start, which replays the WAL.
 
 import { type DecodedProposal, decodeProposal, type WriteConsumer } from "@kvorum/api";
 import {
