@@ -334,21 +334,26 @@ const KEYS_MAX = 250_000;
 const WARM_MS_MAX = 5_000;
 const WIDTH = { connections: 4, streams: 50 };
 
-/** Reads every key once at each endpoint that has a cache of records. */
+/** A cache grows only for keys that are read again. */
+const WARM_PASSES = 2;
+
+/** Reads every key twice at each endpoint that has a cache of records. */
 async function warmCache({ load, data }: WorkloadContext): Promise<void> {
   await awaitCommits(load);
   for (const endpoint of load.endpoints) {
     const metrics = await readMetrics(endpoint, load.tls);
     if (metrics("kvorum_cache_hits_total") === undefined) continue;
     const untilMs = nodeClock.nowMs() + WARM_MS_MAX;
-    let left = Math.min(load.keyCount, KEYS_MAX);
-    // Wrong replies are not reported here: the workload reads the same keys next.
-    await runWhile(
-      { ...load, ...WIDTH, endpoints: [endpoint] },
-      {
-        choose: datasetOf({ load, data }).inOrder(),
-        goesOn: () => left-- > 0 && nodeClock.nowMs() < untilMs,
-      },
-    );
+    for (let pass = 0; pass < WARM_PASSES; pass++) {
+      let left = Math.min(load.keyCount, KEYS_MAX);
+      // Wrong replies are not reported here: the workload reads the same keys next.
+      await runWhile(
+        { ...load, ...WIDTH, endpoints: [endpoint] },
+        {
+          choose: datasetOf({ load, data }).inOrder(),
+          goesOn: () => left-- > 0 && nodeClock.nowMs() < untilMs,
+        },
+      );
+    }
   }
 }
