@@ -1,5 +1,5 @@
 import type { Clock } from "@kvorum/base";
-import type { DeadRevisions } from "./compaction/dead-revisions.js";
+import type { RevisionSet } from "./compaction/revision-set.js";
 import { limits } from "./limits.js";
 
 /** A revocable pin, for a reader whose speed depends on its client. */
@@ -16,7 +16,7 @@ export interface RevocablePin {
  */
 export class Pins {
   /** Readers that may outlast their pins. Each saves, in steps, the dead records it still needs. */
-  readonly savers = new Set<(dead: DeadRevisions) => Generator<void, void, void>>();
+  readonly savers = new Set<(dead: RevisionSet) => Generator<void, void, void>>();
   readonly #held = new Map<number, number>();
   readonly #waiters: { readonly below: number; readonly resolve: () => void }[] = [];
   readonly #revocable = new Map<RevocablePin, number>();
@@ -70,7 +70,7 @@ export class Pins {
   }
 
   /** Lets the savers read these records before a compaction deletes them. */
-  *save(dead: DeadRevisions): Generator<void, void, void> {
+  *save(dead: RevisionSet): Generator<void, void, void> {
     for (const saver of [...this.savers]) if (this.savers.has(saver)) yield* saver(dead);
   }
 

@@ -1,11 +1,9 @@
-import { emptyRevision } from "../key-index/found-revision.js";
 import { limits } from "../limits.js";
 import { BatchCursor } from "../record/batch-cursor.js";
-import { KeyValueReader } from "../record/key-value.js";
 import { nextBatches } from "../record/next-batches.js";
 import { encodeRevisionKey } from "../record/revision-key.js";
 import type { StoreState } from "../store-state.js";
-import { RevisionHasher } from "./revision-hasher.js";
+import { findKept, RevisionHasher } from "./revision-hasher.js";
 
 export interface CompactionHashOptions {
   readonly revision: number;
@@ -24,19 +22,11 @@ export async function hashCompaction(
   state: StoreState,
   { revision, previousRevision, pause }: CompactionHashOptions,
 ): Promise<number> {
-  const found = emptyRevision();
-  const reader = new KeyValueReader();
-  const keeps = ({ main, sub, recordBytes, recordStart, recordEnd }: BatchCursor): boolean => {
-    const key = reader.readAt(recordBytes, recordStart, recordEnd).keyText();
-    return state.index.keep(key, revision, found) && found.main === main && found.sub === sub;
-  };
-  const keepsNothing = await isNothingKept(state, revision, pause);
-  const hasher = new RevisionHasher({
-    compactRevision: previousRevision,
-    revision,
-    keepsNothing,
-    keeps,
-  });
+  const hashed = { compactRevision: previousRevision, revision };
+  const { kept, keepsNothing } = await findKept(state.index, hashed, () => pause(0));
+  // A tombstone at exactly this revision is kept too.
+  const isEmpty = keepsNothing && previousRevision > 0 && !(await hasTombstoneAt(state, revision));
+  const hasher = new RevisionHasher({ ...hashed, kept, keepsNothing: isEmpty });
   let from = encodeRevisionKey(0, 0);
   for (;;) {
     const range = { start: from, end: encodeRevisionKey(revision + 1, 0) };
@@ -62,21 +52,7 @@ export async function hashCompaction(
   }
 }
 
-/** Whether the compaction leaves nothing at all at or below its revision. */
-async function isNothingKept(
-  { index, records }: StoreState,
-  revision: number,
-  pause: CompactionHashOptions["pause"],
-): Promise<boolean> {
-  let from = "";
-  for (;;) {
-    const answer = index.keepsAny(from, revision, limits.indexSearchKeys);
-    if (answer === true) return false;
-    if (answer === false) break;
-    from = answer;
-    await pause(0);
-  }
-  // A tombstone at exactly this revision is kept too.
+async function hasTombstoneAt({ records }: StoreState, revision: number): Promise<boolean> {
   const view = await records.engineView();
   try {
     const range = {
@@ -87,10 +63,10 @@ async function isNothingKept(
       const cursor = new BatchCursor(batch);
       for (let i = 0; i < cursor.count; i++) {
         cursor.moveTo(i);
-        if (cursor.isTombstone) return false;
+        if (cursor.isTombstone) return true;
       }
     }
-    return true;
+    return false;
   } finally {
     await view.close();
   }

@@ -7,8 +7,8 @@ import { FINISHED_COMPACT_KEY, SCHEDULED_COMPACT_KEY } from "../recovery/restore
 import type { StoreState } from "../store-state.js";
 import { hashCompaction } from "./compaction-hash.js";
 import { CompactionPace } from "./compaction-pace.js";
-import { DeadRevisions } from "./dead-revisions.js";
 import type { RevisionHash } from "./hasher.js";
+import { RevisionSet } from "./revision-set.js";
 
 export interface Compaction {
   /** Rejects if the store closes first, or the engine fails. */
@@ -186,9 +186,9 @@ export class Compactor {
     }
   }
 
-  async #compactIndex(revision: number, pace: CompactionPace): Promise<DeadRevisions> {
+  async #compactIndex(revision: number, pace: CompactionPace): Promise<RevisionSet> {
     const { index, timings } = this.#state;
-    const dead = new DeadRevisions();
+    const dead = new RevisionSet();
     const steps = index.compact({ at: revision, unitsMax: limits.indexCompactionUnits, dead });
     this.#checkRunning();
     await pace.repeat(
@@ -202,7 +202,7 @@ export class Compactor {
     return dead;
   }
 
-  #takeStrays(revision: number, dead: DeadRevisions): void {
+  #takeStrays(revision: number, dead: RevisionSet): void {
     const { strays } = this.#state;
     if (strays.length === 0) return;
     this.#state.strays = strays.filter(({ main }) => main > revision);
@@ -211,7 +211,7 @@ export class Compactor {
     }
   }
 
-  async #deleteRecords(dead: DeadRevisions, pace: CompactionPace): Promise<void> {
+  async #deleteRecords(dead: RevisionSet, pace: CompactionPace): Promise<void> {
     const { clock, timings, counters, records, pins } = this.#state;
     const forget = (main: number, sub: number, isTombstone: boolean): void =>
       records.deleteRecord(main, sub, isTombstone);

@@ -2,12 +2,10 @@ import { apiError } from "@kvorum/api";
 import type { Bucket } from "@kvorum/backends";
 import { type MainRevision, turn, utf8 } from "@kvorum/base";
 import { verifiedView } from "../check/digest-check.js";
-import { emptyRevision } from "../key-index/found-revision.js";
 import { limits } from "../limits.js";
 import { BatchCursor } from "../record/batch-cursor.js";
-import { KeyValueReader } from "../record/key-value.js";
 import type { StoreState } from "../store-state.js";
-import { CrcGatherer, RevisionHasher } from "./revision-hasher.js";
+import { CrcGatherer, findKept, RevisionHasher } from "./revision-hasher.js";
 
 /** A hash of the revisions up to `revision`; `compactRevision` is -1 when never compacted. */
 export interface RevisionHash {
@@ -119,20 +117,18 @@ export class Hasher {
     caller: HashCaller | undefined,
   ): Promise<number> {
     const { index, records, pins, clock } = this.#state;
-    const found = emptyRevision();
-    const reader = new KeyValueReader();
-    const keeps = ({ main, sub, recordBytes, recordStart, recordEnd }: BatchCursor): boolean =>
-      index.keep(reader.readAt(recordBytes, recordStart, recordEnd).keyText(), revision, found) &&
-      found.main === main &&
-      found.sub === sub;
     // A negative revision covers no record, so it needs no pin.
     const release = revision < 0 ? undefined : pins.hold(revision);
     try {
       // The engine may open the view later, in its thread. No newer compaction may delete first.
       const view = verifiedView(await records.view().finally(pins.hold(compactRevision)));
       try {
-        const keepsNothing = await this.#keepsNothing(revision);
-        const hasher = new RevisionHasher({ compactRevision, revision, keepsNothing, keeps });
+        const hashed = { compactRevision, revision };
+        const kept = await findKept(index, hashed, () => {
+          this.#checkWanted(caller);
+          return turn(clock);
+        });
+        const hasher = new RevisionHasher({ ...hashed, ...kept });
         const totalBytes = records.sizes.heldBytes;
         let readBytes = 0;
         for await (const batch of view.scan("key")) {
@@ -155,17 +151,6 @@ export class Hasher {
       }
     } finally {
       release?.();
-    }
-  }
-
-  /** Ends at the first key with anything kept, which is nearly always the very first. */
-  async #keepsNothing(revision: number): Promise<boolean> {
-    let from = "";
-    for (;;) {
-      const answer = this.#state.index.keepsAny(from, revision, limits.indexSearchKeys);
-      if (typeof answer === "boolean") return !answer;
-      from = answer;
-      await turn(this.#state.clock);
     }
   }
 

@@ -1,17 +1,26 @@
 import { asBuffer, utf8 } from "@kvorum/base";
 import { crc32c } from "@kvorum/base/checksum";
+import type { TreeIndex } from "../key-index/tree-index.js";
+import { limits } from "../limits.js";
 import type { BatchCursor } from "../record/batch-cursor.js";
+import { RevisionSet } from "./revision-set.js";
 
-export interface RevisionHasherOptions {
+export interface HashedRevisions {
   /** Records at or below it count only if they are kept; -1 for none. */
   readonly compactRevision: number;
   /** Records above it don't count. */
   readonly revision: number;
+}
+
+/** What a compaction at the hashed revision would keep. */
+export interface KeptRevisions {
+  /** Only those at or below the compact revision. */
+  readonly kept: RevisionSet;
   /** Whether nothing at all is kept: then everything counts, as in etcd. */
   readonly keepsNothing: boolean;
-  /** Whether the keep set holds the revision of this record; asked only if it depends on that. */
-  readonly keeps: (cursor: BatchCursor) => boolean;
 }
+
+export type RevisionHasherOptions = HashedRevisions & KeptRevisions;
 
 /**
  * HashKV's CRC-32C over "key" and the counted records of that bucket in key order. The bytes are
@@ -28,10 +37,10 @@ export class RevisionHasher {
 
   /** Adds the record at which the cursor stands. */
   add(cursor: BatchCursor): void {
-    const { compactRevision, revision, keepsNothing, keeps } = this.#options;
+    const { compactRevision, revision, keepsNothing, kept } = this.#options;
     const { main } = cursor;
     if (main > revision) return;
-    if (main <= compactRevision && !keepsNothing && !keeps(cursor)) return;
+    if (main <= compactRevision && !keepsNothing && !kept.hasPut(main, cursor.sub)) return;
     // A tombstone at the compact revision may be gone on members of older releases.
     if (main === compactRevision && cursor.isTombstone) return;
     this.#gather.addRecord(cursor);
@@ -45,6 +54,30 @@ export class RevisionHasher {
   digest(): number {
     return this.#gather.digest();
   }
+}
+
+/**
+ * Collects the kept revisions in one walk of the index. Looking up the key of each record instead
+ * would cost as much as the rest of the hash.
+ * @param pause awaited after each time slice; it throws to abort
+ */
+export async function findKept(
+  index: TreeIndex,
+  { compactRevision, revision }: HashedRevisions,
+  pause: () => Promise<void>,
+): Promise<KeptRevisions> {
+  const kept = new RevisionSet(SPARSE_GROUP_MAINS);
+  let keepsNothing = true;
+  const slice = { at: revision, keysMax: limits.indexSearchKeys };
+  // Without a compaction, no record depends on the result.
+  for (let start = compactRevision > 0 ? "" : undefined; start !== undefined; await pause()) {
+    start = index.visitKept({ start, end: undefined }, slice, ({ main, sub }) => {
+      keepsNothing = false;
+      if (main <= compactRevision) kept.add(main, sub, false);
+    });
+  }
+  while (!kept.sortSome(limits.indexSearchKeys)) await pause();
+  return { kept, keepsNothing };
 }
 
 /**
@@ -118,6 +151,8 @@ export class CrcGatherer {
 }
 
 const BUCKET_NAME = utf8("key");
+/** The keys of an old store were written at revisions that lie far apart. */
+const SPARSE_GROUP_MAINS = 2 ** 18;
 const EMPTY = Buffer.alloc(0);
 const GATHER_BYTES = 64 * 1024;
 /** Above this a call costs less than copying. */

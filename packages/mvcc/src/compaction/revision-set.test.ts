@@ -1,18 +1,18 @@
 import { createPrng } from "@kvorum/base";
 import { expect, test } from "vitest";
-import { DeadRevisions } from "./dead-revisions.js";
+import { RevisionSet } from "./revision-set.js";
 
 const seed = Number(process.env.KVORUM_SEED ?? Date.now() % 1_000_000);
-console.log(`dead revisions: KVORUM_SEED=${seed}`);
+console.log(`revision set: KVORUM_SEED=${seed}`);
 
-test("they come back in revision order, whatever their size", () => {
+test.each([undefined, 2 ** 18])("any revisions come back in order, in groups of %s", (mains) => {
   const prng = createPrng(seed);
   const added = Array.from({ length: 20_000 }, (): [number, number, boolean] => [
-    [0, 2 ** 32, 2 ** 52][prng.below(3)]! + prng.below(30_000),
+    [0, 2 ** 32, 2 ** 52][prng.below(3)]! + prng.below(600_000),
     [0, prng.below(5), 2 ** 32 - 1][prng.below(3)]!,
     prng.below(2) === 0,
   ]);
-  const dead = new DeadRevisions();
+  const dead = new RevisionSet(mains);
   for (const revision of added) dead.add(...revision);
   while (!dead.sortSome(1_000));
   const taken: typeof added = [];
@@ -21,14 +21,14 @@ test("they come back in revision order, whatever their size", () => {
 });
 
 test("millions of them take no heap to speak of", () => {
-  const dead = new DeadRevisions();
+  const dead = new RevisionSet();
   const before = process.memoryUsage().heapUsed;
   for (let main = 0; main < 8_000_000; main++) dead.add(main, 0, false);
   expect(process.memoryUsage().heapUsed - before).toBeLessThan(8 * dead.count);
 });
 
 test("those of one long revision are sorted in steps", () => {
-  const dead = new DeadRevisions();
+  const dead = new RevisionSet();
   for (let i = 0; i < 100_000; i++) dead.add(7, (i * 7_919) % 100_000, true);
   let steps = 1;
   while (!dead.sortSome(1_000)) steps++;

@@ -1,8 +1,6 @@
 import type { DeadRevisionSink } from "../key-index/revision-sinks.js";
 import { lastAtOrBelow } from "../record/last-at-or-below.js";
 
-/** Main revisions per group. Within a group, a revision is packed into one sortable number. */
-const GROUP_MAINS = 2 ** 12;
 /** Multiplier of the packed main revision: above any `2 * sub`, plus 1 for a tombstone. */
 const MAIN_FACTOR = 2 ** 34;
 /** A part of this size is split, so that sorting one takes a fraction of a millisecond. */
@@ -21,13 +19,15 @@ interface Group {
 }
 
 /**
- * The revisions that a compaction deletes. They are gathered by key and returned in revision order,
- * in which an engine changes the fewest pages. A key's oldest records therefore go first, so an
- * interrupted compaction never leaves a put behind whose tombstone is gone.
+ * Revisions that are gathered by key, and then searched or returned in revision order: those that a
+ * compaction deletes, or that a hash counts. Deleting in that order changes the fewest pages of an
+ * engine. A key's oldest records also go first, so an interrupted compaction never leaves a put
+ * behind whose tombstone is gone.
  *
  * They take 8 to 16 bytes each, outside the heap: a first compaction may find a hundred million.
  */
-export class DeadRevisions implements DeadRevisionSink {
+export class RevisionSet implements DeadRevisionSink {
+  readonly #groupMains: number;
   readonly #groups = new Map<number, Group>();
   #ordered: Part[] | undefined;
   #count = 0;
@@ -35,18 +35,26 @@ export class DeadRevisions implements DeadRevisionSink {
   /** The position at which `take` continues. */
   readonly #next = { part: 0, item: 0 };
 
+  /**
+   * @param groupMains main revisions per group, up to 2^18. Within a group, a revision is packed
+   *   into one sortable number. Each group takes some 500 bytes, so a sparse set needs large ones.
+   */
+  constructor(groupMains = 2 ** 12) {
+    this.#groupMains = groupMains;
+  }
+
   get count(): number {
     return this.#count;
   }
 
   add(main: number, sub: number, isTombstone: boolean): void {
-    const firstMain = main - (main % GROUP_MAINS);
+    const firstMain = main - (main % this.#groupMains);
     let group = this.#groups.get(firstMain);
     if (group === undefined) {
       group = { leasts: [0], parts: [{ firstMain, items: new Float64Array(8), count: 0 }] };
       this.#groups.set(firstMain, group);
     }
-    const item = itemOf(main, sub) + Number(isTombstone);
+    const item = itemOf(main - firstMain, sub) + Number(isTombstone);
     const place = lastAtOrBelow(group.leasts, group.leasts.length, item);
     const part = group.parts[place]!;
     if (part.count === part.items.length) {
@@ -72,9 +80,10 @@ export class DeadRevisions implements DeadRevisionSink {
 
   /** Whether the put of this revision is among them, once all are sorted. */
   hasPut(main: number, sub: number): boolean {
-    const group = this.#groups.get(main - (main % GROUP_MAINS));
+    const firstMain = main - (main % this.#groupMains);
+    const group = this.#groups.get(firstMain);
     if (group === undefined) return false;
-    const item = itemOf(main, sub);
+    const item = itemOf(main - firstMain, sub);
     const { items, count } = group.parts[lastAtOrBelow(group.leasts, group.leasts.length, item)]!;
     return items[lastAtOrBelow(items, count, item)] === item;
   }
@@ -95,8 +104,9 @@ export class DeadRevisions implements DeadRevisionSink {
   }
 }
 
-function itemOf(main: number, sub: number): number {
-  return (main % GROUP_MAINS) * MAIN_FACTOR + 2 * sub;
+/** @param mains the distance from the group's first main revision */
+function itemOf(mains: number, sub: number): number {
+  return mains * MAIN_FACTOR + 2 * sub;
 }
 
 function split({ leasts, parts }: Group, place: number): void {

@@ -33,8 +33,10 @@ function knows(index: TreeIndex, main: number, sub: number): boolean {
 }
 
 function kept(index: TreeIndex, at: number): string | undefined {
-  const found: FoundRevision = { main: 0, sub: 0, created: 0, version: 0 };
-  return index.keep("a", at, found) ? `${found.main}.${found.sub}` : undefined;
+  const found: string[] = [];
+  const range = { start: "a", end: "a\0" };
+  index.visitKept(range, { at, keysMax: 9 }, ({ main, sub }) => found.push(`${main}.${sub}`));
+  return found[0];
 }
 
 test("finds the revision that each time sees", () => {

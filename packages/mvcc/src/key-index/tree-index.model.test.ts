@@ -10,8 +10,10 @@ const shown = ({ main, sub, created }: FoundRevision) => `${main} ${sub} ${creat
 function expectSame(index: TreeIndex, [key, model]: [string, ModelKey], at: number): void {
   const found = emptyRevision();
   expect(index.find(key, at, found) ? found : undefined).toEqual(model.find(at));
-  expect(index.keep(key, at, found) ? found : undefined).toEqual(model.keep(at));
   const range = { start: key, end: keyAfter(key) };
+  const kept: FoundRevision[] = [];
+  index.visitKept(range, { at, keysMax: 9 }, (revision) => kept.push(revision));
+  expect(kept[0]).toEqual(model.keep(at));
   expect(index.count(range, at, 9).count).toBe(Number(model.find(at) !== undefined));
   const [changes, to] = [[] as string[], at + 50_000];
   const add = (_: string, ...change: unknown[]) => changes.push(change.join(" "));

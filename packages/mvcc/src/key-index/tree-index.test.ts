@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { DeadRevisions } from "../compaction/dead-revisions.js";
+import { RevisionSet } from "../compaction/revision-set.js";
 import { TreeIndex } from "./tree-index.js";
 
 const KEYS = 20_000;
@@ -13,7 +13,7 @@ test("no tombstone of a later compaction is missed while an earlier one goes on"
   for (let i = 0; i < KEYS; i++) if (i % 10 !== 0) index.tombstone(`k${i}`, ++main, 0);
   const earlier = ++main;
   for (let i = 0; i < KEYS; i += 10) index.tombstone(`k${i}`, ++main, 0);
-  const steps = index.compact({ at: earlier, unitsMax: KEYS, dead: new DeadRevisions() });
+  const steps = index.compact({ at: earlier, unitsMax: KEYS, dead: new RevisionSet() });
   const keys = new Set<string>();
   for (const some of index.deadTombstones({ above: earlier, at: main + 1 })) {
     for (const { key } of some) keys.add(key);

@@ -229,23 +229,20 @@ export class TreeIndex {
     return this.#walk(range, keysMax, (leaf, i) => visitor(leaf, i, entries), isEnough);
   }
 
-  /** The revision that a hash at `at` counts for the key; see `EntryTable.keep`. */
-  keep(key: string, at: number, into: FoundRevision): boolean {
-    const handle = this.#tree.get(key);
-    return handle !== undefined && this.#entries.keep(handle, at, into);
-  }
-
   /**
-   * Looks for any key with a revision to keep at `at`, in at most `keysMax` keys from `from` on.
-   * @returns true: found one; false: none in the whole rest; a string: none so far, go on there
+   * Gives `visitor` the revision that a hash at `at` counts, if any, for up to `keysMax` keys of the
+   * range; see `EntryTable.keep`. The object is reused.
+   * @returns where to go on, or undefined at the end
    */
-  keepsAny(from: string, at: number, keysMax: number): boolean | string {
+  visitKept(
+    range: KeyRange,
+    { at, keysMax }: { readonly at: number; readonly keysMax: number },
+    visitor: (kept: FoundRevision) => void,
+  ): string | undefined {
     const found = emptyRevision();
-    let isFound = false;
-    const next = this.#walk({ start: from, end: undefined }, keysMax, (leaf, i) => {
-      isFound ||= this.#entries.keep(leaf.valueAt(i), at, found);
+    return this.#walk(range, keysMax, (leaf, i) => {
+      if (this.#entries.keep(leaf.valueAt(i), at, found)) visitor(found);
     });
-    return isFound || (next ?? false);
   }
 
   /**

@@ -1,6 +1,6 @@
 import { apiError, type RawKeyValue, type ReplyConsumer } from "@kvorum/api";
 import { assert, varintSize } from "@kvorum/base";
-import type { DeadRevisions } from "../compaction/dead-revisions.js";
+import type { RevisionSet } from "../compaction/revision-set.js";
 import { emptyRevision } from "../key-index/found-revision.js";
 import { NumberList } from "../key-index/packed/number-list.js";
 import { limits } from "../limits.js";
@@ -73,7 +73,7 @@ export class UnreadRecords implements UnreadKeyValues {
   keep(): () => void {
     const { pins } = this.#state;
     const { release } = pins.lend(this.#at);
-    const saver = (dead: DeadRevisions) => this.#save(dead);
+    const saver = (dead: RevisionSet) => this.#save(dead);
     pins.savers.add(saver);
     return () => {
       pins.savers.delete(saver);
@@ -121,7 +121,7 @@ export class UnreadRecords implements UnreadKeyValues {
   }
 
   /** Saves dead records, so that a small allowance doesn't break a reply that fits the budget. */
-  *#save(dead: DeadRevisions): Generator<void, void, void> {
+  *#save(dead: RevisionSet): Generator<void, void, void> {
     const budget = this.#budget;
     if (budget?.sparedBytes === undefined || this.#at >= this.#state.compactRevision) return;
     for (let i = this.#taken; i < this.count && budget.sparedBytes > 0; i++) {

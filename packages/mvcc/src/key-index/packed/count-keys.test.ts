@@ -1,6 +1,6 @@
 import { createPrng } from "@kvorum/base";
 import { expect, test, vi } from "vitest";
-import { DeadRevisions } from "../../compaction/dead-revisions.js";
+import { RevisionSet } from "../../compaction/revision-set.js";
 import { TreeIndex } from "../tree-index.js";
 import { EntryTable } from "./entry-table.js";
 import type { KeyRange } from "./key-tree.js";
@@ -29,7 +29,7 @@ test.each([1, 2, 3])("counts what a visit finds, now and in the past, seed %i", 
       index.tombstoneRange(range, { main, firstSub: 0 }, found, () => {});
     } else if (luck < 4) {
       compacted += prng.below(main - compacted);
-      for (const _ of index.compact({ at: compacted, unitsMax: 100, dead: new DeadRevisions() }));
+      for (const _ of index.compact({ at: compacted, unitsMax: 100, dead: new RevisionSet() }));
     } else if (luck < 150 && index.isLive(key)) index.tombstone(key, main, 0);
     else index.put(key, main, prng.below(2), 0n);
     const at = Math.max(compacted, main - prng.below(2) * prng.below(30));

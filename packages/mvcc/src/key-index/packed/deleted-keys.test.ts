@@ -1,6 +1,6 @@
 import { createPrng } from "@kvorum/base";
 import { expect, test, vi } from "vitest";
-import { DeadRevisions } from "../../compaction/dead-revisions.js";
+import { RevisionSet } from "../../compaction/revision-set.js";
 import { addEntry, entriesOf, filledIndex } from "../../testing/filled-index.js";
 import { ModelKey } from "../../testing/model-key.js";
 import { DELETED } from "../found-revision.js";
@@ -90,7 +90,7 @@ function filled(): TreeIndex {
 
 /** @returns the number of dead revisions */
 function compact(index: TreeIndex, at: number): number {
-  const dead = new DeadRevisions();
+  const dead = new RevisionSet();
   for (const _ of index.compact({ at, unitsMax: 100, dead }));
   return dead.count;
 }
@@ -107,7 +107,7 @@ test("a deleted key is found after the rest of its leaf came back between two st
   const index = filled();
   for (const i of [1, 2]) index.tombstone(keyOf(i), 3, i);
   index.tombstone(keyOf(0), 5, 0);
-  const steps = index.compact({ at: 4, unitsMax: 1, dead: new DeadRevisions() });
+  const steps = index.compact({ at: 4, unitsMax: 1, dead: new RevisionSet() });
   steps.next();
   index.put(keyOf(2), 6, 0, 0n);
   for (const _ of steps);

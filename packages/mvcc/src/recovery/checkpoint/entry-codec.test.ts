@@ -1,6 +1,6 @@
 import { createPrng, type Prng } from "@kvorum/base";
 import { expect, test, vi } from "vitest";
-import { DeadRevisions } from "../../compaction/dead-revisions.js";
+import { RevisionSet } from "../../compaction/revision-set.js";
 import { KeyLeaf } from "../../key-index/packed/key-leaf.js";
 import { TreeIndex } from "../../key-index/tree-index.js";
 import { entriesOf } from "../../testing/filled-index.js";
@@ -28,7 +28,7 @@ function copyOf(index: TreeIndex, { at, sliceKeys }: Record<"at" | "sliceKeys", 
 }
 
 function compact(index: TreeIndex, at: number): void {
-  for (const _ of index.compact({ at, unitsMax: 100, dead: new DeadRevisions() }));
+  for (const _ of index.compact({ at, unitsMax: 100, dead: new RevisionSet() }));
 }
 
 test.each(Object.entries(KEYS))("an index comes back as it was, with keys %s", (_, keyOf) => {

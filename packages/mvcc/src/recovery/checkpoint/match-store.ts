@@ -2,7 +2,7 @@
 
 import { StoreDigest } from "@kvorum/backends/digest";
 import type { RecordStore } from "../../buffer/record-store.js";
-import { DeadRevisions } from "../../compaction/dead-revisions.js";
+import { RevisionSet } from "../../compaction/revision-set.js";
 import { lossError } from "../../error.js";
 import { emptyRevision } from "../../key-index/found-revision.js";
 import type { TreeIndex } from "../../key-index/tree-index.js";
@@ -38,8 +38,8 @@ export function matchDigest(stored: StoreDigest, { index, sizes, unfinishedAt }:
 }
 
 /** What a compaction deletes, by the rule of `KeyHistories.compact`. The index stays as it is. */
-function deadAt(index: TreeIndex, at: number): DeadRevisions {
-  const dead = new DeadRevisions();
+function deadAt(index: TreeIndex, at: number): RevisionSet {
+  const dead = new RevisionSet();
   index.visitPacked("", Number.POSITIVE_INFINITY, (leaf, i, entries) => {
     const cursor = entries.revisions(leaf.valueAt(i));
     let [putMain, putSub] = [-1, 0];
