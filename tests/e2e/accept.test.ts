@@ -1,5 +1,13 @@
 import { createHash } from "node:crypto";
-import { existsSync, readdirSync, renameSync, rmSync, statSync, truncateSync } from "node:fs";
+import {
+  existsSync,
+  readdirSync,
+  renameSync,
+  rmSync,
+  statSync,
+  truncateSync,
+  writeFileSync,
+} from "node:fs";
 import { join, resolve } from "node:path";
 import { type Bucket, loadEngine } from "@kvorum/backends";
 import { utf8 } from "@kvorum/base";
@@ -103,6 +111,20 @@ describe.each(ENGINES)("with %s", (engine) => {
       expect(out + err).toContain("Nothing is given up");
       expect(await member.values()).toEqual({ ...ALL, late: "" });
     }
+  });
+
+  test("the start and the salvage say what to write into a missing engine.json", async () => {
+    const member = new SoleMember(engine);
+    await member.with(({ kv }) => kv.put("a", mark("a")));
+    const file = join(member.dataDir, "member", "engine.json");
+    const directory = "db-0000000000000001e0";
+    renameSync(storeOf(member.dataDir), join(member.dataDir, "member", directory));
+    rmSync(file);
+    const json = JSON.stringify({ engine, version: 1, directory });
+    await expect(member.values()).rejects.toThrow(`write ${json} into it`);
+    expect((await member.accept()).err).toContain(`write ${json} into it`);
+    writeFileSync(file, json);
+    expect(await member.values()).toEqual({ a: ALL.a });
   });
 
   test("stores that are each damaged elsewhere make a whole one, in the same history", async () => {
@@ -278,6 +300,19 @@ describe("authentication", () => {
     const auth = { ...ROOT, password: /the password (\w+)/.exec(out)![1]! };
     const lists = ({ auth }: Client) => Promise.all([auth.userList(), auth.roleList()]);
     expect(await member.with(lists, { auth })).toMatchObject([{ users: ["root"] }, { roles: [] }]);
+  });
+
+  test("keeps only root if a snapshot is used, and the damaged store is ahead of the WAL", async () => {
+    const member = await withAuthentication();
+    await member.with((client) => member.saveSnapshot(client, "own.db"), { auth: ROOT });
+    const [older, wal] = [member.copyTo("older"), join("member", "wal")];
+    await member.with(({ auth }) => auth.userChangePassword("root", "newer"), { auth: ROOT });
+    rmSync(join(member.dataDir, wal), { recursive: true });
+    renameSync(join(older, wal), join(member.dataDir, wal));
+    await lose(member, "authUsers", utf8("root"));
+    const { out } = await member.accept("--force", "--from", member.path("own.db"));
+    expect(out).toContain("The newest writes may be lost");
+    await expect(member.values({ auth: ROOT })).rejects.toThrow("authentication failed");
   });
 
   test("stays off in a cluster that never had it, whatever is lost", async () => {

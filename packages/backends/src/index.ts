@@ -1,7 +1,12 @@
 export { REPAIR_MEMBER, REPLACE_MEMBER } from "@kvorum/base";
 export { type DefinedEngine, defineEngine } from "./define/define-engine.js";
 export type { EngineDefinition, Store } from "./define/definition.js";
-export { ENGINE_NAMES, isEngineName, OPTIONAL_ENGINE_NAMES } from "./engines/engine-names.js";
+export {
+  ENGINE_NAMES,
+  engineOfFiles,
+  isEngineName,
+  OPTIONAL_ENGINE_NAMES,
+} from "./engines/engine-names.js";
 export { checkedEngine, loadEngine } from "./engines/load-engine.js";
 export { MemoryDisk } from "./engines/memory/disk.js";
 export { createMemoryEngine, type MemoryEngineOptions } from "./engines/memory/engine.js";

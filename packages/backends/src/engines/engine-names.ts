@@ -12,3 +12,16 @@ export type EngineName = (typeof ENGINE_NAMES | typeof OPTIONAL_ENGINE_NAMES)[nu
 export function isEngineName(text: string): text is EngineName {
   return [...ENGINE_NAMES, ...OPTIONAL_ENGINE_NAMES].some((name) => name === text);
 }
+
+/** A file that each engine has in its store. RocksDB comes first, since it has LevelDB's too. */
+const TYPICAL_FILES: readonly (readonly [EngineName, RegExp])[] = [
+  ["rocksdb", /^(IDENTITY|OPTIONS-\d+|\d+\.sst)$/],
+  ["leveldb", /^(CURRENT|\d+\.ldb)$/],
+  ["lmdb", /^data\.\d+\.mdb/],
+  ["sqlite", /^data\.sqlite/],
+];
+
+/** The engine that comes with Kvorum and names its files like these; for advice only. */
+export function engineOfFiles(names: readonly string[]): EngineName | undefined {
+  return TYPICAL_FILES.find(([, pattern]) => names.some((name) => pattern.test(name)))?.[0];
+}

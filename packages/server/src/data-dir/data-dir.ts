@@ -17,6 +17,7 @@ import {
   writeEngineFile,
 } from "./engine-file.js";
 import { keepEtcdOut, refuseForeignData } from "./foreign-data.js";
+import { missingEngineFile } from "./missing-engine-file.js";
 import { fromSystemError, StorageError } from "./storage-error.js";
 import { refuseUnfinishedRestore } from "./unfinished-restore.js";
 import { filesOfStore, refuseUnnamedStore } from "./unnamed-stores.js";
@@ -143,7 +144,7 @@ async function prepare(
   const directory = content?.directory ?? MEMBER_FILES.firstStore;
   const isRestart = await hasWal(fs, paths.walDirectory);
   if (owner !== undefined && owner !== engine) throw wrongEngine(paths, owner, engine);
-  if (owner === undefined && isRestart) throw unknownEngine(paths);
+  if (owner === undefined && isRestart) throw await missingEngineFile(fs, paths, engine);
   const engineDirectory = join(paths.memberDirectory, directory);
   await refuseDanglingLink(fs, paths.walDirectory);
   await refuseDanglingLink(fs, engineDirectory);
@@ -189,13 +190,5 @@ function wrongEngine(paths: DataDirPaths, owner: string, engine: string): Storag
   const message =
     `${paths.path} holds data of the storage engine "${owner}", but --backend is "${engine}". ` +
     "Name the engine of the data, or change it with kvorumutl convert. Nothing was changed.";
-  return new StorageError("WRONG_ENGINE", message, { path: paths.engineFile });
-}
-
-function unknownEngine(paths: DataDirPaths): StorageError {
-  const message =
-    `${paths.walDirectory} holds a log, but ${paths.engineFile} is missing, so the storage engine of the ` +
-    "data is unknown. If the log belongs to another data directory, name another --wal-dir; if " +
-    "the file was lost, write it again. Nothing was changed.";
   return new StorageError("WRONG_ENGINE", message, { path: paths.engineFile });
 }

@@ -23,17 +23,26 @@ export async function filesOfStore(fs: FileSystem, directory: string): Promise<s
   return (await fs.list(directory)).filter((name) => name !== LOST_AND_FOUND);
 }
 
+/** Maps the name of each store that is not empty to the names of its files. */
+export async function storesWithFiles(fs: FileSystem, { memberDirectory }: DataDirPaths) {
+  const stores = new Map<string, string[]>();
+  for (const name of (await fs.list(memberDirectory)).filter((each) => STORE.test(each))) {
+    const files = await filesOfStore(fs, join(memberDirectory, name));
+    if (files.length > 0) stores.set(name, files);
+  }
+  return stores;
+}
+
 /**
  * For a member whose `engineDirectory` has no data.
  * @throws StorageError "CORRUPT" when another directory has some
  */
 export async function refuseUnnamedStore(fs: FileSystem, paths: DataDirPaths): Promise<void> {
-  const { memberDirectory, engineDirectory, engineFile } = paths;
+  const { engineDirectory, engineFile } = paths;
   // A repair has begun, and the other directory is the store that it was building.
   if ((await readCorruptionNote({ fs, dataDir: paths })) !== undefined) return;
-  for (const name of await fs.list(memberDirectory)) {
-    if (!STORE.test(name) || name === basename(engineDirectory)) continue;
-    if ((await filesOfStore(fs, join(memberDirectory, name))).length === 0) continue;
+  for (const name of (await storesWithFiles(fs, paths)).keys()) {
+    if (name === basename(engineDirectory)) continue;
     const message =
       `${engineDirectory} has no data, but ${name} exists beside it. If ${engineFile} was written ` +
       `again, give it "directory":"${name}". If the disk of the data is not mounted, mount it. If ` +

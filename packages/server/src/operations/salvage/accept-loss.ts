@@ -25,9 +25,9 @@ export async function acceptLoss(
   member: Salvage,
   store: CompletedStore,
 ): Promise<string | undefined> {
-  const { wal, own, stores, clock, approve } = member;
+  const { own, stores, clock, approve } = member;
   const { base, taken } = store;
-  const log = await readSalvageLog(member, { wal, position: base.position });
+  const log = await readSalvageLog(member, base.position);
   if (log.gap !== undefined && (await hasReceived(member, log.gap.last))) {
     const what = "the member has received a newer store from its leader";
     throw new StorageError("INVALID", `${what}. Start it, so that it installs that one`);
@@ -40,7 +40,7 @@ export async function acceptLoss(
   };
   const staged = StagedStore.for(member, "salvage", 1);
   const replacement = base === own ? undefined : base.name;
-  const wholeLog = await readSalvageLog(member, { wal, position: { index: 0, term: 0 } });
+  const wholeLog = await readSalvageLog(member, { index: 0, term: 0 });
   const parts = { store, stores, log, wholeLog, otherMembers, clock, cluster };
   const evidence = await withNewHistory(member, parts, async (losses, view) => {
     if (!approve({ kind: "loss", replacement, taken, losses, otherMembers })) return undefined;

@@ -7,6 +7,7 @@ import { engineOf } from "../../data-dir/data-dir.js";
 import { dataDirPaths } from "../../data-dir/data-dir-paths.js";
 import { readEngineFile } from "../../data-dir/engine-file.js";
 import { compareHistories } from "../../data-dir/history/compare-histories.js";
+import { missingEngineFile } from "../../data-dir/missing-engine-file.js";
 import { openSnapshot } from "../../data-dir/snapshot/open-snapshot.js";
 import { StorageError } from "../../data-dir/storage-error.js";
 import { loadStoredEngine } from "../../data-dir/stored-engine.js";
@@ -72,6 +73,8 @@ export async function engineIn({ fs, loadEngine }: SalvageOptions, dataDir: stri
   const paths = dataDirPaths(dataDir);
   const stored = (await engineOf(fs, dataDir)) && (await readEngineFile(fs, paths));
   if (!stored) {
+    // Every member that has started has this directory, also if its WAL is elsewhere.
+    if (await fs.stat(paths.snapDirectory)) throw await missingEngineFile(fs, paths);
     throw new StorageError("NOT_FOUND", `${dataDir} holds no data of a member`, { path: dataDir });
   }
   const named = isEngineName(stored.engine) ? undefined : await loadEngine(stored.engine);

@@ -3,9 +3,8 @@ import { type Entry, EntryType } from "@kvorum/raft";
 import { startFor, summarizeWal } from "../../data-dir/judge/wal-summary.js";
 import type { Position } from "../../data-dir/position.js";
 import { StorageError } from "../../data-dir/storage-error.js";
-import type { InstallContext } from "../../state-machine/store/install-snapshot.js";
 import { entriesToApply } from "../offline/entries-to-apply.js";
-import type { MemberWal } from "../repair/member-wal.js";
+import type { Salvage } from "./salvage.js";
 
 /** The entries that a WAL has after a store's position. The WAL may have a gap before them. */
 export interface SalvageLog {
@@ -26,14 +25,13 @@ export interface SalvageLog {
 
 /**
  * Reads what is left of the WAL after a store's position.
- * @param known `wal` is undefined if the WAL is corrupt or missing. The entries before the
- *   corruption are read then.
+ * If the WAL is corrupt, these are the entries before the corruption.
  */
 export async function readSalvageLog(
-  { fs, dataDir }: InstallContext,
-  known: { readonly wal: MemberWal | undefined; readonly position: Position | undefined },
+  { fs, dataDir, wal, stores }: Salvage,
+  known: Position | undefined,
 ): Promise<SalvageLog> {
-  const { wal, position = { index: 0, term: 0 } } = known;
+  const position = known ?? { index: 0, term: 0 };
   const place = { fs, directory: dataDir.walDirectory };
   const log = await summarizeWal(
     { fs, dataDir },
@@ -50,7 +48,7 @@ export async function readSalvageLog(
   if (log.ids === undefined) return { ...none, damage };
   // Without the store's position no entry is applied. Applying one twice could revive a deleted
   // key.
-  if (known.position === undefined)
+  if (known === undefined)
     return { ...none, damage: "the store no longer says which of its entries it has" };
   const { start: snapshot, hardState } = log;
   const atStore = log.entries.find(({ index }) => index === position.index) ?? position;
@@ -59,7 +57,9 @@ export async function readSalvageLog(
   const after = Math.max(position.index, snapshot.index);
   const lastIndex = snapshot.index + entries.length;
   const needed = Math.max(hardState.commit, after);
-  if (lastIndex < needed) damage ??= `it ends with entry ${lastIndex}, before entry ${needed}`;
+  // Another store may show that there were more entries than the WAL knows of.
+  const newest = Math.max(needed, ...stores.map((store) => store.position?.index ?? 0));
+  if (lastIndex < newest) damage ??= `it ends with entry ${lastIndex}, before entry ${newest}`;
   return {
     ids: log.ids,
     gap: after > position.index ? { first: position.index + 1, last: after } : undefined,
