@@ -58,8 +58,8 @@ function serverBlocks(): string[] {
     "## kvorum",
     "Give a setting as a flag or as its environment variable; giving both is an error. Where two " +
       "variables are listed, the first takes precedence.",
-    "With `--config-file`, only the keys of that YAML file count; a setting of TLS, " +
-      "authentication or backup beside it fails the start. A dot in a key stands for " +
+    "With `--config-file`, only the keys of that YAML file count; the start fails if a " +
+      "protection or the data directory would be lost by that. A dot in a key stands for " +
       "nesting. In the file, a duration without a unit is in nanoseconds.",
     ...SECTIONS.flatMap((section) => [
       section === "Kvorum" ? "### Kvorum's own flags" : `### ${section}`,

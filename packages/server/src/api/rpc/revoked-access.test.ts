@@ -241,6 +241,18 @@ describe("a call that waits", () => {
     expect((await ask(path, body)).message).toBe("etcdserver: user name is empty");
   });
 
+  test("to learn of auth enable sends no snapshot to nobody", async () => {
+    const { wait } = ReadIndexQueue.prototype;
+    vi.spyOn(ReadIndexQueue.prototype, "wait").mockImplementationOnce(async function (
+      this: ReadIndexQueue,
+      owner,
+    ) {
+      await asRoot("auth/enable");
+      wait.call(this, owner);
+    });
+    expect(JSON.stringify(await ask("maintenance/snapshot", {}))).toContain(DENIED);
+  });
+
   test("in vain for its member to catch up still defragments", async () => {
     const wait = vi.spyOn(ReadIndexQueue.prototype, "wait");
     wait.mockImplementation((owner) => owner.failed(apiError("timeout")));

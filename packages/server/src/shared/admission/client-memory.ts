@@ -1,10 +1,14 @@
 import type { Clock } from "@kvorum/base";
 import { serverLimits } from "../limits.js";
-import type { Logger } from "../observe/logger.js";
 
 /** What clients keep on a member's heap for as long as they like. */
 export const HOLDINGS = ["connections", "calls", "watchers", "leases"] as const;
 export type Holding = (typeof HOLDINGS)[number];
+
+/** The part of the server log that is needed here. */
+interface Logger {
+  warn(message: string, fields: Readonly<Record<string, unknown>>): void;
+}
 
 /** Each kind may always use this fraction, so that a flood of watches keeps no operator out. */
 const RESERVED_FRACTION = 1 / 16;
