@@ -1,6 +1,7 @@
 import { existsSync } from "node:fs";
 import { BenchError } from "../bench-error.js";
 import type { Target } from "../compare/target.js";
+import { SAMPLES_MIN } from "../load/latency-histogram.js";
 import type { History } from "../replay/history.js";
 import { RECORDED_METRICS } from "../replay/recording.js";
 import { planReplay, type ReplayPlan } from "../replay/replay-plan.js";
@@ -37,21 +38,37 @@ export function restorable(targets: readonly Target[], flags: Flags): Target[] {
   return kept.map((target, i) => ({ ...target, isReference: i === 0 }));
 }
 
+/**
+ * The short warm-up that suits plain puts would leave the code of transactions and watches cold. At
+ * the fixed rate, CPU time is counted in steps of 10 ms, which should be a small part of the run.
+ */
+const LENGTHS = {
+  full: {
+    seconds: 2,
+    warmupSeconds: 2,
+    steadyCallsMin: { writes: 400, reads: SAMPLES_MIN.p99Us + 1 },
+  },
+  quick: { seconds: 1, warmupSeconds: 1, steadyCallsMin: { writes: 400, reads: 0 } },
+  quickAdvice: { seconds: 1, warmupSeconds: 0.5, steadyCallsMin: { writes: 200, reads: 0 } },
+} as const;
+
 /** Reads `--metrics` first, so that a wrong file costs no reading of a snapshot. @throws BenchError */
-export function replayPlanner({ flags, given }: CommandLine): (history: History) => ReplayPlan {
+export function replayPlanner({
+  verb,
+  flags,
+  given,
+}: CommandLine): (history: History) => ReplayPlan {
   const path = flags.metrics ?? RECORDED_METRICS;
   const trafficOf = readTraffic(readFileOf("metrics", path), path);
   const isAssumed = flags.snapshot !== undefined && flags.metrics === undefined;
   const trafficSource = isAssumed
     ? "assumed from a Kubernetes cluster; --metrics FILE takes yours"
     : "from the cluster's metrics";
-  // The short warm-up that suits plain puts would leave the code of transactions and watches cold.
-  const lengthOf = (name: keyof Flags) => numberOf(given, name) ?? (flags.quick ? 1 : 2);
+  const usual = LENGTHS[flags.quick ? (verb === "advise" ? "quickAdvice" : "quick") : "full"];
   const lengths = {
-    seconds: lengthOf("seconds"),
-    areSecondsGiven: given.seconds !== undefined,
-    isQuick: flags.quick === true,
-    warmupSeconds: lengthOf("warmup"),
+    seconds: numberOf(given, "seconds") ?? usual.seconds,
+    warmupSeconds: numberOf(given, "warmup") ?? usual.warmupSeconds,
+    steadyCallsMin: given.seconds === undefined ? usual.steadyCallsMin : { writes: 0, reads: 0 },
   };
   const ratePerSecond = numberOf(flags, "rate");
   const fixed = { ...lengths, ratePerSecond, trafficSource, isOwnTraffic: path === flags.metrics };

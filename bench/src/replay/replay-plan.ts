@@ -2,7 +2,6 @@ import { BenchError } from "../bench-error.js";
 import { STEADY } from "../compare/run-record.js";
 import type { Row } from "../compare/settings.js";
 import { awaitCommits } from "../load/await-commits.js";
-import { SAMPLES_MIN } from "../load/latency-histogram.js";
 import { formatList, formatNumber, formatWhole } from "../report/format.js";
 import { ownServer, type Workload, type WorkloadContext } from "../workloads/workload.js";
 import { compactionInterval } from "./compactor.js";
@@ -20,10 +19,8 @@ export interface ReplayOptions {
   /** Whether that is the user's own page. The recording's has only the lines of the KV service. */
   readonly isOwnTraffic: boolean;
   readonly seconds: number;
-  /** Unless the user has set them, a low fixed rate gets more. */
-  readonly areSecondsGiven: boolean;
-  /** Unless it is set, that run also lasts until the reads have a p99. */
-  readonly isQuick: boolean;
+  /** The run at the fixed rate gets more than `seconds` until it has made these calls. */
+  readonly steadyCallsMin: { readonly writes: number; readonly reads: number };
   readonly warmupSeconds: number;
   readonly ratePerSecond: number | undefined;
 }
@@ -37,8 +34,7 @@ export interface ReplayPlan {
 
 /** The pace of a cluster of some hundred nodes. Large values get less. */
 const STEADY_MAX = { writes: 200, bytes: 10e6 };
-/** CPU time is counted in steps of 10 ms, which should be a small part of a run. */
-const STEADY_RUN = { writesMin: 400, secondsMax: 10 };
+const STEADY_SECONDS_MAX = 10;
 /** What etcd does in a second on two cores, roughly. It turns seconds into equal work for all. */
 const SECOND = { writes: 10_000, serialCalls: 2_000, bytes: 30e6, messages: 25_000 };
 
@@ -63,15 +59,7 @@ export function planReplay(options: ReplayOptions): ReplayPlan {
   const steadyRate =
     options.ratePerSecond ??
     Math.ceil(Math.min(STEADY_MAX.writes, STEADY_MAX.bytes / meanStepBytes, perSecond / 3));
-  const forWrites = Math.min(STEADY_RUN.secondsMax, STEADY_RUN.writesMin / steadyRate);
-  const forReads = (SAMPLES_MIN.p99Us + 1) / (steadyRate * traffic.readsPerWrite);
-  const steadySeconds = options.areSecondsGiven
-    ? seconds
-    : Math.max(
-        seconds,
-        forWrites,
-        options.isQuick || forReads > STEADY_RUN.secondsMax ? 0 : forReads,
-      );
+  const steadySeconds = Math.max(seconds, secondsForCalls(options, steadyRate));
   const players = new Map<string, Player>();
   const playerOf = (context: WorkloadContext) => players.get(ownServer(context).dataDir)!;
   const full: Workload = {
@@ -119,6 +107,13 @@ export function planReplay(options: ReplayOptions): ReplayPlan {
   };
 }
 
+/** Reads are waited for only if they come in time, since fewer would give no percentile anyway. */
+function secondsForCalls({ steadyCallsMin, traffic }: ReplayOptions, rate: number): number {
+  const forWrites = Math.min(STEADY_SECONDS_MAX, steadyCallsMin.writes / rate);
+  const forReads = steadyCallsMin.reads / (rate * traffic.readsPerWrite);
+  return forReads <= STEADY_SECONDS_MAX ? Math.max(forWrites, forReads) : forWrites;
+}
+
 function describeWrites(history: History, writes: number) {
   const interval = compactionInterval(history);
   const { steps, revisions, parallelism, skippedDeletions } = history;
@@ -156,7 +151,8 @@ function describeTraffic(options: ReplayOptions, { ranges, eventsPerChange }: Wa
   const percent = (fraction: number): string => `${(100 * fraction).toFixed(1)} %`;
   const leftOut = traffic.leftOut.map(([method, fraction]) => `${method} (${percent(fraction)})`);
   const covered = traffic.leftOut.reduce((rest, [, fraction]) => rest - fraction, 1);
-  const named = formatList(leftOut.slice(0, LEFT_OUT_MAX));
+  const rarer = leftOut.length > LEFT_OUT_MAX ? ["rarer calls"] : [];
+  const named = formatList([...leftOut.slice(0, LEFT_OUT_MAX), ...rarer]);
   return {
     traffic:
       `${traffic.readsPerWrite.toFixed(2)} reads${grants + renewals > 0 ? leases : ""} for each ` +
@@ -165,7 +161,7 @@ function describeTraffic(options: ReplayOptions, { ranges, eventsPerChange }: Wa
     ...(isOwnTraffic && {
       coverage:
         `${percent(covered)} of the requests that your metrics count` +
-        (named === "" ? "" : `. Most of the others are ${named}`),
+        (named === "" ? "" : `. It leaves out ${named}`),
     }),
   };
 }

@@ -155,7 +155,7 @@ it("says so if it can't cause the counted events", async () => {
   const { described } = planReplay({
     ...{ history: await readHistory(file), traffic: { ...TRAFFIC, eventsPerChange: 0.4 } },
     ...{ trafficSource: "", isOwnTraffic: true, ratePerSecond: undefined },
-    ...{ seconds: 1, areSecondsGiven: true, isQuick: false, warmupSeconds: 1 },
+    ...{ seconds: 1, steadyCallsMin: { writes: 0, reads: 0 }, warmupSeconds: 1 },
   });
   expect(described.traffic).toMatch(/0\.00 events for each change.* 0\.40 .* can't match/);
 });
@@ -290,7 +290,7 @@ it.each(["replay", "advise"])(
     expect(text).toContain("1.50 reads, 0.50 lease grants, 3.00 renewals and 0.25 revocations for");
     expect(text).toMatch(/with 1\.90 events for each change.* own count is \d\.\d\d events a/);
     expect(text).toContain(
-      "covers 96.2 % of the requests that your metrics count. Most of the others are Status (3.1 %) and Watch (0.8 %).",
+      "covers 96.2 % of the requests that your metrics count. It leaves out Status (3.1 %) and Watch (0.8 %).",
     );
     expect(shown).not.toContain("secret");
   },
