@@ -6,7 +6,7 @@ import {
 } from "node:http";
 import { Agent as HttpsAgent, request as requestHttps } from "node:https";
 import type { TcpSocketConnectOpts } from "node:net";
-import type { SecureContext, TLSSocket } from "node:tls";
+import type { ConnectionOptions, SecureContext, TLSSocket } from "node:tls";
 import type { Clock } from "@kvorum/base";
 import { explainUntrusted, limitDial, sharedLookup, systemTrustContext } from "@kvorum/base/node";
 import type { DialTls } from "../../../shared/tls/dial-tls.js";
@@ -42,18 +42,26 @@ export interface DialRequest {
  */
 export class KeptConnections {
   readonly #plain = new HttpAgent({ keepAlive: true });
-  // A resumed TLS session is not verified again, so sessions are never resumed.
-  readonly #secure = new HttpsAgent({ keepAlive: true, maxCachedSessions: 0 });
+  #secure: HttpsAgent | undefined;
 
-  /** For Node's `agent` option. */
-  agentFor(isSecure: boolean): HttpAgent {
-    return isSecure ? this.#secure : this.#plain;
+  /** For Node's `agent` option. @param tls undefined for plain text; its check never changes */
+  agentFor(tls: ConnectionOptions | undefined): HttpAgent {
+    if (tls === undefined) return this.#plain;
+    const { checkServerIdentity } = tls;
+    this.#secure ??= new HttpsAgent({
+      keepAlive: true,
+      // A resumed TLS session is not verified again, so sessions are never resumed.
+      maxCachedSessions: 0,
+      // Node 24 keeps no connection of a request that has such a check, unless its agent has one.
+      ...(checkServerIdentity && { checkServerIdentity }),
+    });
+    return this.#secure;
   }
 
   /** Ends them, those in use too. */
   close(): void {
     this.#plain.destroy();
-    this.#secure.destroy();
+    this.#secure?.destroy();
   }
 }
 
@@ -72,6 +80,7 @@ export class Dialer {
   /** The caller listens for "response" and "error". @throws Error for a URL that is none */
   open({ url, path, method, headers, signal, kept, timeoutMs }: DialRequest): ClientRequest {
     const target = targetOf(url);
+    const tls = target.isSecure ? (this.#options.tls?.options() ?? this.#systemTrust()) : undefined;
     const options: RequestOptions & Pick<TcpSocketConnectOpts, "autoSelectFamilyAttemptTimeout"> = {
       ...target.address,
       path,
@@ -79,12 +88,10 @@ export class Dialer {
       headers,
       lookup: sharedLookup,
       autoSelectFamilyAttemptTimeout: this.#addressTimeoutMs(timeoutMs),
-      agent: kept?.agentFor(target.isSecure) ?? false,
+      agent: kept?.agentFor(tls) ?? false,
       ...(signal === undefined ? {} : { signal }),
     };
-    const request = target.isSecure
-      ? requestHttps({ ...options, ...(this.#options.tls?.options() ?? this.#systemTrust()) })
-      : requestHttp(options);
+    const request = tls ? requestHttps({ ...options, ...tls }) : requestHttp(options);
     request.setSocketKeepAlive(true, peerLimits.tcpKeepAliveMs);
     request.once("socket", (socket) => {
       if (request.reusedSocket) return;
