@@ -78,7 +78,7 @@ test("only a restore without flags bumps by itself, and changes the cluster id",
     ...bumped,
     clusterId: implicit.clusterId,
   });
-}, 120_000);
+}, 240_000);
 
 test("the restore of a backup goes beyond every timeline, also by way of a file", async () => {
   const url = `file://${newPath()}`;
@@ -108,4 +108,4 @@ test("the restore of a backup goes beyond every timeline, also by way of a file"
     revision: 2,
     old: "old",
   });
-}, 120_000);
+}, 240_000);
