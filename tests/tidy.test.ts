@@ -46,7 +46,7 @@ const LAYERS: Record<string, readonly string[]> = {
     "index",
   ],
   server: [
-    ...within("shared", "limits start-error timing admission config observe"),
+    ...within("shared", "limits start-error timing config observe admission"),
     ...within("shared", "tls http cluster discovery"),
     "data-dir",
     ...within("data-dir", "history judge"),

@@ -348,6 +348,6 @@ export const cacheGrowth = {
    * keys missed twice as often as a cache of full size until all were cached.
    */
   repeatFactor: 8,
-  /** Of each commit's bytes, the fraction by which the cache of the latest commits shrinks. */
+  /** The cache of the latest commits shrinks by this fraction of each commit's bytes. */
   recentDecayShare: 1 / 8,
 } as const;

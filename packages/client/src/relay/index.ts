@@ -1,4 +1,3 @@
-export type { CallStream, StreamOwner } from "../transport/carrier.js";
-export type { InProcessCarrier } from "../transport/channel.js";
+export type { CallStream, InProcessCarrier, StreamOwner } from "../transport/carrier.js";
 export { readMetrics } from "./read-metrics.js";
 export { Relay, type RelayedStream } from "./relay.js";

@@ -11,6 +11,13 @@ export interface Carrier {
   open(call: StreamOwner): CallStream | undefined;
 }
 
+/** A client's connection to a member in the same process. */
+export interface InProcessCarrier extends Carrier {
+  open(call: StreamOwner): CallStream;
+  /** The client has closed. @returns its calls that have not ended */
+  close(): StreamOwner[];
+}
+
 /** One call's stream. It calls its owner back only after the method that the owner has called. */
 export interface CallStream {
   /** Takes over the message's memory. @returns false if the owner should wait for `drained` */

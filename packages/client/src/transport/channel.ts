@@ -1,7 +1,7 @@
 import { closedError } from "../client-error.js";
 import type { ClientOptions } from "../client-options.js";
 import { limits } from "../limits.js";
-import type { CallStream, Carrier, StreamOwner } from "./carrier.js";
+import type { InProcessCarrier } from "./carrier.js";
 import { GrpcCall, type GrpcCallOptions, type MessageLimits } from "./grpc-call.js";
 import type { Method } from "./method.js";
 
@@ -23,13 +23,6 @@ export interface Channel {
   whileDialing(waitMs: number): Promise<void>;
   /** Fails its calls as "CLOSED", and ends its connections and its dial. */
   close(): void;
-}
-
-/** A client's connection to a member in the same process. */
-export interface InProcessCarrier extends Carrier {
-  open(call: StreamOwner): CallStream;
-  /** The client has closed. @returns its calls that have not ended */
-  close(): StreamOwner[];
 }
 
 /** The channel to a member in the same process. It has nothing to dial, so it is always ready. */
