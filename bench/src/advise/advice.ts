@@ -115,7 +115,7 @@ function plannedOf({ options }: Comparison, members: number): Measure[] {
 
 function gainOf(report: Comparison, engine: string, rows: readonly Measure[]): string | undefined {
   const etcd = report.targets.find((one) => isEtcd(one) && !hasFaults(report, one.name))?.name;
-  // Of the gains, the sentence names only what counts most.
+  // The sentence names only the gains that count most.
   const others = rows.filter(
     (row) => !isSteady(row) && !row.needsDisk && (row.weight > 1 || row.serves === "memory"),
   );

@@ -61,10 +61,6 @@ export async function advise(line: CommandLine): Promise<number> {
   }
   const putBytes = data.shape.keyBytes + data.shape.valueBytes;
   const share = compressedShare(data, warn);
-  const steadyRate =
-    replay?.described.steadyRate ??
-    asked.ratePerSecond ??
-    Math.ceil(Math.min(STEADY.rate, STEADY.bytesPerSecond / putBytes));
   const cold = coldLoad(data, flags, snapshot === undefined ? asked.entropy : share);
   const script: Script = {
     fills: snapshot === undefined,
@@ -73,11 +69,7 @@ export async function advise(line: CommandLine): Promise<number> {
       OVERWRITES[flags.quick ? "quick" : "full"] * Math.min(1, OVERWRITE_BYTES / putBytes),
     ),
     replay,
-    steadyRate,
-    steadySeconds: Math.max(
-      asked.seconds,
-      Math.min(STEADY_RUN.secondsMax, STEADY_RUN.writesMin / steadyRate),
-    ),
+    ...steadyLoad(replay?.described.steadyRate ?? asked.ratePerSecond, { ...asked, putBytes }),
   };
   const load = { ...asked, ...data.shape, ratePerSecond: undefined };
   const directory = scratchOf(flags);
@@ -106,7 +98,7 @@ export async function advise(line: CommandLine): Promise<number> {
       prefer: prefer ?? "nothing",
       ...(flags["exceeds-memory"] && { exceedsMemory: "yes" }),
       accuracy: flags.quick ? "indicative" : "full",
-      steadyRate,
+      steadyRate: script.steadyRate,
       overwrites: script.overwrites,
       seed: load.seed,
       secondsPerRun: load.seconds,
@@ -116,6 +108,13 @@ export async function advise(line: CommandLine): Promise<number> {
       transport: flags.tls ? "TLS" : "plain text",
     },
   });
+}
+
+function steadyLoad(rate: number | undefined, load: { seconds: number; putBytes: number }) {
+  const steadyRate =
+    rate ?? Math.ceil(Math.min(STEADY.rate, STEADY.bytesPerSecond / load.putBytes));
+  const needed = Math.min(STEADY_RUN.secondsMax, STEADY_RUN.writesMin / steadyRate);
+  return { steadyRate, steadySeconds: Math.max(load.seconds, needed) };
 }
 
 /** Cold reads get generated values of the data's mean size, which compress as well as the data. */

@@ -153,9 +153,14 @@ it("says so if it can't cause the counted events", async () => {
     ],
   );
   const { described } = planReplay({
-    ...{ history: await readHistory(file), traffic: { ...TRAFFIC, eventsPerChange: 0.4 } },
-    ...{ trafficSource: "", isOwnTraffic: true, ratePerSecond: undefined },
-    ...{ seconds: 1, steadyCallsMin: { writes: 0, reads: 0 }, warmupSeconds: 1 },
+    history: await readHistory(file),
+    traffic: { ...TRAFFIC, eventsPerChange: 0.4 },
+    trafficSource: "",
+    isOwnTraffic: true,
+    ratePerSecond: undefined,
+    seconds: 1,
+    steadyCallsMin: { writes: 0, reads: 0 },
+    warmupSeconds: 1,
   });
   expect(described.traffic).toMatch(/0\.00 events for each change.* 0\.40 .* can't match/);
 });

@@ -24,7 +24,7 @@ export interface FigureLine {
   readonly label: string;
   readonly isLessBetter: boolean;
   readonly cells: readonly FigureCell[];
-  /** Of all servers. It has no winner whose median is worse than that of an etcd. */
+  /** All servers take part. No winner has a median that is worse than that of an etcd. */
   readonly ranking: Ranking;
 }
 

@@ -200,8 +200,15 @@ export const REPORTS = {
   replay: reportOf({
     kind: "replay",
     options: {
-      ...{ data: "A snapshot", rounds: 3, members: 3, transport: "TLS", steadyRate: 200 },
-      ...{ history: "its revisions", compactions: "two", traffic: "Some", coverage: "most" },
+      data: "A snapshot",
+      rounds: 3,
+      members: 3,
+      transport: "TLS",
+      steadyRate: 200,
+      history: "its revisions",
+      compactions: "two",
+      traffic: "Some",
+      coverage: "most",
     },
     targets: SERVERS,
     workloads: ["replay", "replay-steady"],

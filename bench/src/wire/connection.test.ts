@@ -159,7 +159,10 @@ describe("after a graceful GOAWAY", () => {
         new Promise((resolve, reject) => {
           let got = "";
           const call: Call = {
-            ...{ path: "/test/Stream", keepsOpen: true, streamId: 0, requestBytesMax: 1 },
+            path: "/test/Stream",
+            keepsOpen: true,
+            streamId: 0,
+            requestBytesMax: 1,
             write: (into, at) => at + into.write(first, at),
             onMessage(bytes, start, end) {
               got += bytes.toString("latin1", start, end);

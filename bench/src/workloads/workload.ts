@@ -7,7 +7,7 @@ import type { Dataset } from "./dataset.js";
 /** What a workload may do to the server beyond its requests, where the run owns it. */
 export interface ServerControl {
   readonly dataDir: string;
-  /** Of all members, whichever of them the load goes to. */
+  /** The addresses of all members, whichever of them the load goes to. */
   readonly endpoints: readonly string[];
   /** The value of `--backend`; undefined for etcd. */
   readonly backend: string | undefined;
