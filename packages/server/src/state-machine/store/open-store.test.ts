@@ -4,7 +4,7 @@ import { nodeClock } from "@kvorum/base/node";
 import type { WatchHub } from "@kvorum/mvcc";
 import { expect, it, vi } from "vitest";
 import { openContent, openingOf } from "../../testing/open-content.js";
-import { type OpenedStore, replaceContent } from "./open-store.js";
+import { type OpenedStore, openStore, replaceContent } from "./open-store.js";
 
 const { PutRequest, WatchCreateRequest, WatchResponse } = etcdserverpb;
 const key = Buffer.from("k");
@@ -64,6 +64,20 @@ it("replaces the content under watchers, which hear of all that lies between, an
   put(opened, 1);
   await expect.poll(() => late?.told).toEqual(["created", "event 7"]);
   opened.watchHub.close();
+  await opened.store.close();
+  await opened.buffered.close();
+});
+
+it.each([
+  ["no hash by default", undefined, []],
+  ["a hash with CompactHashCheck", 60_000, [3]],
+])("a compaction computes %s", async (_, compactHashMs, hashed) => {
+  const opening = await openingOf(nodeClock, new MemoryDisk());
+  const corruptionChecks = { initial: false, periodicMs: 0, compactHashMs };
+  const opened = await openStore({ ...opening, options: { ...opening.options, corruptionChecks } });
+  put(opened, 3);
+  await opened.store.compact(3).done;
+  expect(opened.store.compactionHashes().map(({ revision }) => revision)).toEqual(hashed);
   await opened.store.close();
   await opened.buffered.close();
 });
