@@ -21,14 +21,15 @@ let faults: string[];
 let log: string;
 let noteAtFault: string;
 
-async function start(): Promise<void> {
+async function start(flags: Record<string, string> = {}): Promise<void> {
   faults = [];
   log = "";
   const onFault = (error: unknown) => {
     noteAtFault = note();
     faults.push(String(error));
   };
-  server = await startEmbedded({ backend, dataDir, onFault, onLogLine: (line) => (log += line) });
+  const onLogLine = (line: string) => (log += line);
+  server = await startEmbedded({ backend, dataDir, flags, onFault, onLogLine });
   client = new Client({ endpoints: [...server.endpoints] });
 }
 
@@ -159,6 +160,11 @@ test("records that a scan leaves out fail a snapshot, and are a fault in a watch
 });
 
 test("a physical compaction that fails says why", async () => {
+  await stop();
+  rmSync(mark());
+  // A compaction reads records only for its hash.
+  await start({ "feature-gates": "CompactHashCheck=true" });
+  writeFileSync(mark(), "");
   await expect(client.kv.compact(KEYS, { physical: true })).rejects.toThrow("some file is damaged");
   expect(note()).toContain("some file is damaged");
 });
