@@ -13,7 +13,7 @@ let reads: () => number;
 beforeEach(async () => {
   opened = await openStore();
   for (const key of KEYS) opened.store.put(putOf(key, "v"));
-  const read = vi.spyOn(RecordReader.prototype, "read");
+  const read = vi.spyOn(RecordReader.prototype, "find");
   reads = () => read.mock.calls.length;
   vi.spyOn(nodeClock, "nowMs").mockImplementation(reads);
 });

@@ -73,7 +73,7 @@ async function follower() {
   const { installer, compactor } = wireSnapshots({
     parts,
     received,
-    consensus: {} as Consensus,
+    consensus: { node: { appliedIndex: 0 } } as Consensus,
     applyLoop: { install: (install: Install) => install() } as unknown as ApplyLoop,
     peers: { connect() {}, membersChanged() {} } as unknown as Peers,
   });
