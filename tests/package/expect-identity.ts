@@ -127,7 +127,7 @@ export function expectManual(folder: string): void {
     ...readdirSync(root),
     ...filesIn(join(root, "docs")).map((path) => path.slice(root.length)),
   ].filter((path) => path.endsWith(".md"));
-  expect(pages).toContain("docs/operations/deploy.md");
+  expect(pages).toContain("docs/operations/install.md");
   const dead = pages.flatMap((page) =>
     [...readFileSync(join(folder, page), "utf8").matchAll(/\]\((?!https?:)([^)\s#]+)/g)]
       .filter(([, link]) => !existsSync(join(folder, dirname(page), link!)))
