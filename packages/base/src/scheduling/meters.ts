@@ -2,27 +2,30 @@
 // its members share. A worker thread has its own, which are not exported.
 import type { Clock } from "../clock.js";
 
-/** The values of the label `queue`. docs/operations/monitor.md explains each. */
+/**
+ * The values of the label `queue`: what waits, and for what. Requests that wait because their
+ * client doesn't read its responses are not counted.
+ */
 const QUEUES = [
-  "connections",
-  "proposals",
-  "reads",
-  "key_reads",
-  "long_replies",
-  "large_reads",
-  "engine_views",
-  "json_requests",
-  "json_bodies",
-  "passwords",
-  "permission_checks",
-  "lease_lists",
-  "lease_replies",
-  "lease_forwards",
-  "v2_reads",
-  "v2_changes",
-  "diagnostics",
-  "hashes",
-  "backup_files",
+  "connections", // new connections, for a file descriptor
+  "proposals", // writes, for earlier ones to be applied
+  "reads", // long reads, for their turn on the event loop
+  "key_reads", // gets, for the disk
+  "long_replies", // the chunks of long responses, for their turn on the event loop
+  "large_reads", // ranges that sort or filter many keys, for each other
+  "engine_views", // scans, for a view of the store
+  "json_requests", // requests to the JSON gateway
+  "json_bodies", // the bodies of those requests
+  "passwords", // logins
+  "permission_checks", // renewals of leases with many keys
+  "lease_lists", // long queries about leases, for their turn on the leader
+  "lease_replies", // queries about leases with long responses, of which only a few run at once
+  "lease_forwards", // calls about leases at a follower, to be forwarded to the leader
+  "v2_reads", // reads of the v2 API
+  "v2_changes", // writes of the v2 API
+  "diagnostics", // kvorumctl du and kvorumctl history
+  "hashes", // Hash and HashKV
+  "backup_files", // calls to a file:// backup target
 ] as const;
 
 /** The values of the label `work`; Prometheus reserves `job`. */

@@ -371,6 +371,7 @@ function revived({ first, last }: Readonly<Record<"first" | "last", LogIndex>>):
   return new StorageError(
     "CORRUPT",
     `etcd has revived the replaced entries ${first} to ${last}, so it may have applied writes that ` +
-      "were never acknowledged. docs/migration.md says what to do",
+      "were never acknowledged. To adopt the data as they are, first run etcd once with " +
+      "--snapshot-count 1",
   );
 }

@@ -184,7 +184,7 @@ describe("refused, with the directory unchanged:", () => {
       await receive(wal);
       await wal.append(undefined, makeEntries(21, 1, { term: 4, bytes: 0 }), SYNC);
     });
-    expect(await refusal(fs)).toMatch(/revived the replaced entries 19 to 20.*migration.md/);
+    expect(await refusal(fs)).toMatch(/revived the replaced entries 19 to 20.*--snapshot-count 1/);
   });
 
   test("a v2 key in the .snap file", async () => {

@@ -28,6 +28,13 @@ export interface WatchHistory {
  *
  *     request    term:revision:token    what the client has seen, or "0:0:" for nothing
  *     response   token                  sent once the check has passed
+ *
+ * Over JSON, both are the header Grpc-Metadata-Kvorum-History.
+ *
+ * A token describes the history only up to the start of its stream. For later terms the member
+ * compares only the term and the revision. So the check misses a history that forked after the
+ * stream began, if the fork reaches the same term and the watch's revision before the client
+ * reconnects.
  */
 export const HISTORY = "kvorum-history";
 
