@@ -1,15 +1,19 @@
 // Installs, builds, and runs a tier of the tests; tests/support/tiers.ts says what is in each.
 //   quick [vitest's arguments]   lint and the quick tier; with a path, the tests under it, in any tier
-//   guard                        the slow tests that guard data
-//   sample [seconds]             a sample of the other slow tests that takes about that long
+//   guard                        the slow tests that guard data and access
+//   sample [files]               that many of the other slow files
+//   kit                          the tests of the conformance kit, unless they have passed on it
 //   full                         lint and all tests, with all their rounds and engines
 //   release                      the same, but a missing prerequisite fails before any of them
 import { spawnSync } from "node:child_process";
-import { readFileSync, writeFileSync } from "node:fs";
+import { createHash } from "node:crypto";
+import { readdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { root, run, setup } from "./setup.mjs";
 
-const SAMPLE_SECONDS = 300;
+const SAMPLE_FILES = 40;
+/** Holds the hash of the kit's sources on which its tests last passed. */
+const CHECKED_KIT = ".ci/checked-kit";
 /** With these a run has fewer rounds, engines or file systems. */
 const NARROWING =
   /^KVORUM_(TEST_(SAMPLE|ENGINES|FILE_SYSTEMS)|SEEDS|\w+_(ROUNDS|BACKENDS|OPS|ENGINE))$/;
@@ -24,6 +28,15 @@ const vitest = (env, flags = [], options = {}) =>
 function sample() {
   const commit = spawnSync("git", ["rev-parse", "HEAD"], { cwd: root, encoding: "utf8" });
   return process.env.KVORUM_TEST_SAMPLE || (commit.status === 0 ? commit.stdout.trim() : "0");
+}
+
+function hashOfKit() {
+  const folder = join(root, "packages", "conformance", "src");
+  const hash = createHash("sha256");
+  for (const name of readdirSync(folder, { recursive: true }).sort()) {
+    if (name.endsWith(".ts")) hash.update(name).update(readFileSync(join(folder, name)));
+  }
+  return hash.digest("hex");
 }
 
 /** Runs every step, also after one has failed, and ends with what was skipped and what failed. */
@@ -58,10 +71,20 @@ const TIERS = {
     vitest({ KVORUM_TEST_TIER: "guard", KVORUM_TEST_SAMPLE: sample() }, args);
   },
   sample() {
-    const [seconds = SAMPLE_SECONDS, ...flags] = args;
-    console.log(`To repeat: KVORUM_TEST_SAMPLE=${sample()} npm run test:sample -- ${seconds}`);
-    const env = { KVORUM_TEST_SAMPLE: sample(), KVORUM_TEST_SECONDS: String(seconds) };
+    const [count = SAMPLE_FILES, ...flags] = args;
+    console.log(`To repeat: KVORUM_TEST_SAMPLE=${sample()} npm run test:sample -- ${count}`);
+    const env = { KVORUM_TEST_SAMPLE: sample(), KVORUM_TEST_FILES: String(count) };
     vitest({ ...env, KVORUM_TEST_TIER: "sample" }, flags);
+  },
+  kit() {
+    const hash = `${hashOfKit()}\n`;
+    if (readFileSync(join(root, CHECKED_KIT), "utf8") === hash) {
+      console.log(`skipped: the tests of the kit, which is unchanged since ${CHECKED_KIT}`);
+      return;
+    }
+    vitest({ KVORUM_TEST_TIER: "kit", KVORUM_TEST_SAMPLE: sample() });
+    writeFileSync(join(root, CHECKED_KIT), hash);
+    console.log(`Commit ${CHECKED_KIT}, and CI skips these tests until the kit changes again.`);
   },
   full() {
     script("build-etcd.mjs");

@@ -4,8 +4,7 @@ import { fileURLToPath } from "node:url";
 import { describe, expect, test, vi } from "vitest";
 import { WORKSPACE_ENTRIES } from "../scripts/package/workspace-entries.mjs";
 import { DEADLINE_MS } from "./support/deadline.js";
-import { CPU_SECONDS } from "./support/test-costs.js";
-import { ISOLATED, QUICK, RUNTIME } from "./support/tiers.js";
+import { ISOLATED } from "./support/tiers.js";
 
 /** The house style as a test: the import graph, sizes, names, and what only adapters may touch. */
 
@@ -339,7 +338,8 @@ describe("files", () => {
 
   test("have kebab-case names", () => {
     const wrong = all.filter(
-      ({ path }) => !/^[a-z0-9]+(-[a-z0-9]+)*(\.[a-z]+)?(\.test)?\.tsx?$/.test(basename(path)),
+      ({ path }) =>
+        !/^[a-z0-9]+(-[a-z0-9]+)*((\.[a-z]+)+\.test|\.[a-z]+)?\.tsx?$/.test(basename(path)),
     );
     expect(wrong.map((source) => source.path)).toEqual([]);
   });
@@ -494,15 +494,8 @@ describe("native calls and the engines' private formats", () => {
 });
 
 describe("lists of paths", () => {
-  test.each(Object.entries({ QUICK, RUNTIME, ISOLATED }))(
-    "%s in tests/support/tiers.ts names files that exist",
-    (_, paths) => {
-      expect(paths.filter((path) => !existsSync(join(root, path)))).toEqual([]);
-    },
-  );
-
-  test("tests/support/test-costs.ts names files that exist", () => {
-    expect(Object.keys(CPU_SECONDS).filter((path) => !existsSync(join(root, path)))).toEqual([]);
+  test("ISOLATED in tests/support/tiers.ts names files that exist", () => {
+    expect(ISOLATED.filter((path) => !existsSync(join(root, path)))).toEqual([]);
   });
 
   test("each exception in this file applies to a file that exists", () => {

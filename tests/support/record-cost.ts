@@ -3,7 +3,7 @@ import { afterAll, expect } from "vitest";
 
 /**
  * A setup file that appends what each test file cost to the file that KVORUM_TEST_COSTS names, as a
- * line of JSON. The estimates in test-costs.ts come from it. Linux only.
+ * line of JSON. It tells whether a file is slow, as tiers.ts means it. Linux only.
  */
 
 /** Source: proc(5). Fields 14 to 17 of /proc/self/stat count in 1/100 s. */

@@ -1,86 +1,53 @@
 import { readFileSync } from "node:fs";
 import { expect, test } from "vitest";
-import {
-  allTestFiles,
-  costOf,
-  drawSample,
-  filesLeftOut,
-  GUARD,
-  NOT_GUARD,
-  RUNTIME,
-  tierOf,
-} from "./tiers.js";
+import { allTestFiles, drawSample, filesLeftOut, isInRuntimeTier, tierOf } from "./tiers.js";
 
 const files = allTestFiles();
 const sampled = files.filter((file) => tierOf(file) === "sample");
-const draws = (seconds: number) =>
-  Array.from({ length: 30 }, (_, commit) => drawSample(files, String(commit), seconds));
+const sourceOf = (file: string) => readFileSync(new URL(`../../${file}`, import.meta.url), "utf8");
 
 test.each([
-  ["packages/mvcc/src/new.test.ts", "quick"],
-  ["bench/src/new.test.ts", "quick"],
-  ["tests/new.test.ts", "quick"],
-  ["tests/sim/new.test.ts", "quick"],
-  ["tests/e2e/new.test.ts", "sample"],
-  ["tests/new-folder/new.test.ts", "sample"],
-  ["tests/e2e/new-kills.test.ts", "guard"],
-  ["tests/cluster/backup-new.test.ts", "guard"],
-  ["tests/released/new.test.ts", "guard"],
-])("a new file %s is in the tier %s", (file, expected) => {
-  expect(tierOf(file)).toBe(expected);
+  ["tests/e2e/guard.test.ts", "quick", false],
+  ["packages/mvcc/src/new.model.test.ts", "quick", false],
+  ["packages/mvcc/src/new.runtime.test.ts", "quick", true],
+  ["packages/mvcc/src/new.model.slow.test.ts", "sample", false],
+  ["tests/e2e/new.guard.runtime.test.ts", "guard", true],
+  ["packages/rocksdb/src/new.guard.test.ts", "guard", true],
+  ["packages/conformance/src/new.kit.test.ts", "kit", false],
+])("%s is in the tier %s; in the runtime tier: %s", (file, tier, isInRuntime) => {
+  expect([tierOf(file), isInRuntimeTier(file)]).toEqual([tier, isInRuntime]);
 });
 
 /** What a test uses to cut the power, crash a disk, convert, adopt, back up, restore or install. */
 const GUARDING_CODE =
   /PowerDisk|\.crash\(|run(Kill|Fault|Install)Rounds|\bADOPT\b|adopt-etcd-data|convertToEtcd|"(convert|restore)"|backup-url|support\/backup|writeMutant|"pack"/;
 
-test("a file with the code of a guard is only sampled if NOT_GUARD says why", () => {
-  const source = (file: string) => readFileSync(new URL(`../../${file}`, import.meta.url), "utf8");
-  const unlisted = sampled.filter(
-    (file) => !(file in NOT_GUARD) && GUARDING_CODE.test(source(file)),
-  );
-  expect(unlisted, "enter these in GUARD or NOT_GUARD of tiers.ts").toEqual([]);
+test("a file with the code of a guard is only sampled if it says why", () => {
+  const unexplained = sampled.filter((file) => {
+    const source = sourceOf(file);
+    return GUARDING_CODE.test(source) && !source.startsWith("// Only sampled, since ");
+  });
+  expect(unexplained, 'name these .guard, or begin them with "// Only sampled, since"').toEqual([]);
 });
 
-test("GUARD and NOT_GUARD name only slow files that exist", () => {
-  const slow = files.filter((file) => tierOf(file) !== "quick");
-  expect([...GUARD, ...Object.keys(NOT_GUARD)].filter((file) => !slow.includes(file))).toEqual([]);
-});
-
-test.each(["tests/e2e/kill.test.ts", "tests/e2e/power-loss.test.ts"])(
+test.each(["tests/e2e/kill.runtime.test.ts", "tests/e2e/power-loss.guard.runtime.test.ts"])(
   "CI runs %s on each engine, also on RocksDB in the archive's Node",
   (file) => {
-    expect(tierOf(file)).not.toBe("sample");
-    expect(RUNTIME).toContain(file);
-    const source = readFileSync(new URL(`../../${file}`, import.meta.url), "utf8");
-    expect(source).toContain("diskEngines()");
-    expect(source).not.toMatch(/sampleOf\([^)]*diskEngines/);
+    expect(sourceOf(file)).toContain("diskEngines()");
+    expect(sourceOf(file)).not.toMatch(/sampleOf\([^)]*diskEngines/);
   },
 );
 
-test("the guards fit into CI: 1,800 CPU seconds are a quarter of an hour on two cores", () => {
-  const guards = files.filter((file) => tierOf(file) === "guard");
-  expect(guards.reduce((sum, file) => sum + costOf(file), 0)).toBeLessThan(1_800);
-});
-
-test.each([150, 600])("no sample of %i seconds needs more than two cores can do", (seconds) => {
-  for (const drawn of draws(seconds)) {
-    expect(drawn.reduce((sum, file) => sum + costOf(file), 0)).toBeLessThan(2 * seconds);
-  }
-});
-
-test("each file of the sample tier fits into the shortest sample of CI, and no other is drawn", () => {
-  expect(files.flatMap((file) => drawSample([file], "any", 150))).toEqual(sampled);
-});
-
 test("commits draw different samples, and each always the same", () => {
-  expect(drawSample(files, "a", 150)).toEqual(drawSample(files, "a", 150));
-  expect(new Set(draws(150).flat()).size).toBeGreaterThan(sampled.length / 2);
+  expect(drawSample(files, "a", 20)).toHaveLength(20);
+  expect(drawSample(files, "a", 20)).toEqual(drawSample(files, "a", 20));
+  const draws = Array.from({ length: 30 }, (_, commit) => drawSample(files, String(commit), 20));
+  expect(new Set(draws.flat()).size).toBeGreaterThan(sampled.length / 2);
 });
 
 test("each file runs in one tier, and all in a run without a tier", () => {
-  const run = ["quick", "guard", "sample"].flatMap((tier) => {
-    const leftOut = filesLeftOut({ KVORUM_TEST_TIER: tier, KVORUM_TEST_SECONDS: "1e6" });
+  const run = ["quick", "guard", "sample", "kit"].flatMap((tier) => {
+    const leftOut = filesLeftOut({ KVORUM_TEST_TIER: tier, KVORUM_TEST_FILES: "1e6" });
     return files.filter((file) => !leftOut.includes(file));
   });
   expect(run.sort()).toEqual(files.toSorted());
@@ -88,8 +55,8 @@ test("each file runs in one tier, and all in a run without a tier", () => {
   expect(filesLeftOut({})).toEqual([]);
 });
 
-test("an unknown tier, or a sample without a length, is refused", () => {
+test("an unknown tier, or a sample without a size, is refused", () => {
   expect(() => filesLeftOut({ KVORUM_TEST_TIER: "fast" })).toThrow("KVORUM_TEST_TIER=fast");
-  const env = { KVORUM_TEST_TIER: "sample", KVORUM_TEST_SECONDS: "5m" };
+  const env = { KVORUM_TEST_TIER: "sample", KVORUM_TEST_FILES: "5m" };
   expect(() => filesLeftOut(env)).toThrow('not "5m"');
 });

@@ -9,7 +9,7 @@ import { afterEach, beforeEach, describe, expect, onTestFinished, test, vi } fro
 import { openTarget } from "./open-target.js";
 import { namesIn } from "./test-contract.js";
 
-// Answers that a real server gives only rarely. tests/e2e/s3-target.test.ts has the usual ones.
+// Responses that a real server gives only rarely. s3-target.guard.test.ts has the usual ones.
 
 const BYTES = Buffer.from("bytes");
 const COMPLETE = "<IsTruncated>false</IsTruncated>";

@@ -1,3 +1,4 @@
+// Only sampled, since etcdutl.guard.test.ts has etcd restore a snapshot.
 import { execFile, spawn } from "node:child_process";
 import { existsSync } from "node:fs";
 import { join } from "node:path";

@@ -1,3 +1,4 @@
+// Only sampled, since it tests the command around the kit.
 import { execFileSync, spawn } from "node:child_process";
 import { once } from "node:events";
 import { existsSync, mkdtempSync, readdirSync, readFileSync, rmSync } from "node:fs";

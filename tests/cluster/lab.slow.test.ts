@@ -1,3 +1,4 @@
+// Only sampled, since the test of power losses restores a snapshot on each engine.
 import { execFile } from "node:child_process";
 import { existsSync } from "node:fs";
 import { join } from "node:path";
