@@ -23,6 +23,9 @@ test.each([
   ["4279cb6", "lmdb", 1],
   ["4279cb6", "leveldb", 1],
   ["4279cb6", "sqlite", 2],
+  ["5fba993", "lmdb", 1],
+  ["5fba993", "leveldb", 1],
+  ["5fba993", "sqlite", 2],
 ])("a directory of %s opens whole with %s, at version %i", async (commit, backend, version) => {
   const [engine] = backend.split("?");
   const name = fileURLToPath(new URL(`${commit}-${engine}`, import.meta.url));
