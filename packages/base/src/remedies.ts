@@ -1,14 +1,16 @@
 /** The remedy for a store that is lost or corrupt beside an intact WAL. */
-export const REPAIR_MEMBER = "repair or replace this member (docs/operations/repair.md)";
+export const REPAIR_MEMBER =
+  "repair or replace this member (docs/operations/recovery.md#a-corrupt-store)";
 
 /** The remedy for a lost or corrupt WAL, which alone has the member's votes and acknowledgements. */
 export const REPLACE_MEMBER =
   "replace this member, or restore the whole cluster from a snapshot " +
-  "(docs/operations/backup-and-recovery.md)";
+  "(docs/operations/recovery.md#replacing-a-member)";
 
 /** Follows `REPLACE_MEMBER` where the store may be newer than any snapshot. */
 export const SALVAGE_MEMBER =
-  "If no other member has the data, salvage them with kvorumutl accept (docs/operations/salvage.md)";
+  "If no other member has the data, salvage them with kvorumutl accept " +
+  "(docs/operations/recovery.md#salvage)";
 
 /** The options of an error that says what to do. */
 export interface RemedyOptions {

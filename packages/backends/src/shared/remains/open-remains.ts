@@ -6,6 +6,15 @@ import { readAroundGaps } from "./read-around-gaps.js";
 /**
  * Opens a store to read what is left of it. An engine without a reader for that is opened as usual,
  * and read through the port, which never shows a damaged record.
+ *
+ * Nothing can be read without these parts:
+ * - LMDB: the meta page and the list of tables of one of the last two commits, which a truncated
+ *   file usually lacks.
+ * - SQLite: the first page.
+ * - LevelDB: `CURRENT` and the manifest.
+ *
+ * A bad page of LMDB or SQLite also loses the pages below it in the B-tree. A bad block of LevelDB
+ * may undo its deletions, and damage in LevelDB's own log loses the later commits.
  * @throws BackendError "CORRUPT" if nothing can be read; others of the engine
  */
 export async function openRemains(engine: FastEngine, options: OpenOptions): Promise<Remains> {

@@ -203,8 +203,8 @@ class StartRepair {
     const flags = `--data-dir ${shellWord(dataDir)}${walDir ? ` --wal-dir ${shellWord(walDir)}` : ""}`;
     return (
       "If no source will turn up, stop the member and salvage its store, with --from for each " +
-      "snapshot or other member's stopped directory that you have (docs/operations/salvage.md): " +
-      `kvorumutl accept ${flags}. With a recent ` +
+      "snapshot or other member's stopped directory that you have " +
+      `(docs/operations/recovery.md#salvage): kvorumutl accept ${flags}. With a recent ` +
       `snapshot of this cluster, run this while the member is stopped: kvorumutl repair ${flags} --snapshot FILE`
     );
   }

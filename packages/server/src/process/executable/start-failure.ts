@@ -5,7 +5,7 @@ import { hrefsOf } from "../../shared/config/listen-url.js";
 import type { ParseResult } from "../../shared/config/parse-config.js";
 
 const SEE_FLAGS = "Correct that setting; kvorum --help lists them all.";
-const SEE_MANUAL = "More: docs/operations/troubleshooting.md#a-member-that-does-not-start";
+const SEE_MANUAL = "More: docs/operations/recovery.md#a-member-that-does-not-start";
 
 /** The text for a configuration that was refused. */
 export function explainRefusedConfig(parsed: Extract<ParseResult, { kind: "error" }>): string {

@@ -54,7 +54,7 @@ export class DivergenceWatch {
       logger.error("a member has written other data for the same entries", {
         "remote-peer-id": hexId(id),
         "up-to-index": index,
-        remedy: "an outvoted member repairs itself; in a tie, see docs/operations/repair.md",
+        remedy: "an outvoted member repairs itself; in a tie, see docs/operations/recovery.md",
       });
       probe();
     }
