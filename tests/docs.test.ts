@@ -81,8 +81,6 @@ const SOURCE_TEXTS: Readonly<Record<string, string>> = {
   "CURRENT is missing or corrupt": "… is missing or corrupt, though other files",
   "engine.json is missing": "… is missing, so the storage engine",
   "peer certificate fails verification": "… certificate fails verification",
-  "steady: client delay": "client delay",
-  "Writes in compaction": "writes in compaction",
 };
 
 function filesIn(folders: string[]): { path: string; text: string }[] {

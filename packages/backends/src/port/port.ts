@@ -118,7 +118,8 @@ export interface Backend {
 
   /**
    * Reclaims unused space. Reads and commits may either continue or wait meanwhile. A second call
-   * may join the defragmentation that is already running.
+   * may join the defragmentation that is already running. An engine that wraps another passes both
+   * arguments on.
    * @param onProgress called before each step; if it throws, the defragmentation stops there and
    *   rejects, and the store remains usable as it is
    * @param maySkipPauses true while the engine need not sleep between steps to make way for requests
