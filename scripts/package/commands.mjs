@@ -1,5 +1,5 @@
 // The executables of the package.
-import { copyFileSync, mkdirSync, readFileSync, writeFileSync } from "node:fs";
+import { copyFileSync, mkdirSync, readdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { rolldown } from "rolldown";
 import { refuseOldNode } from "../refuse-old-node.mjs";
@@ -20,7 +20,10 @@ const COMMANDS = {
 export async function bundleCommands(options) {
   for (const folder of ["bin", "commands"]) mkdirSync(join(draft, folder));
   writeFileSync(join(draft, "commands", "package.json"), '{ "type": "commonjs" }\n');
-  copyFileSync(join(root, "scripts", "package", "start.cjs"), join(draft, "start.cjs"));
+  const launcher = join(root, "scripts", "package", "launcher");
+  for (const name of readdirSync(launcher).filter((name) => name.endsWith(".cjs"))) {
+    copyFileSync(join(launcher, name), join(draft, name));
+  }
   const outputs = await Promise.all(
     Object.entries(COMMANDS).map(([name, command]) => bundleCommand(options, name, command)),
   );

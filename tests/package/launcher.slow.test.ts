@@ -1,5 +1,5 @@
 import { execFileSync, spawnSync } from "node:child_process";
-import { copyFileSync, mkdirSync, readdirSync, symlinkSync, writeFileSync } from "node:fs";
+import { copyFileSync, cpSync, mkdirSync, readdirSync, symlinkSync, writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { expect, test } from "vitest";
@@ -17,7 +17,7 @@ function directoryWith(files: Record<string, string>): string {
     mkdirSync(dirname(join(directory, name)), { recursive: true });
     writeFileSync(join(directory, name), text, { mode: 0o755 });
   }
-  copyFileSync(inRepository("scripts/package/start.cjs"), join(directory, "start.cjs"));
+  cpSync(inRepository("scripts/package/launcher"), directory, { recursive: true });
   return directory;
 }
 

@@ -1,13 +1,6 @@
 import { type ChildProcess, execFile, spawn, spawnSync } from "node:child_process";
 import { once } from "node:events";
-import {
-  constants,
-  copyFileSync,
-  mkdirSync,
-  readFileSync,
-  symlinkSync,
-  writeFileSync,
-} from "node:fs";
+import { constants, cpSync, mkdirSync, readFileSync, symlinkSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { text } from "node:stream/consumers";
 import { fileURLToPath } from "node:url";
@@ -49,7 +42,7 @@ function killAfterTest(child: ChildProcess): void {
 /** A directory in which start.cjs runs `command` as one.js. */
 function packageWith(command: string, { hasKoffi }: { readonly hasKoffi: boolean }): string {
   const cwd = scratchDirectory("streams");
-  copyFileSync(inRepository("scripts/package/start.cjs"), join(cwd, "start.cjs"));
+  cpSync(inRepository("scripts/package/launcher"), cwd, { recursive: true });
   mkdirSync(join(cwd, "commands"));
   writeFileSync(join(cwd, "commands", "one.js"), command);
   if (hasKoffi) symlinkSync(inRepository("node_modules"), join(cwd, "node_modules"));

@@ -1,6 +1,6 @@
 import { spawnSync } from "node:child_process";
 import {
-  copyFileSync,
+  cpSync,
   mkdirSync,
   mkdtempSync,
   readdirSync,
@@ -41,10 +41,7 @@ const BURST = `setTimeout(() => {
 function runTwice(command: string, ...nodeFlags: string[]): number[] {
   const place = mkdtempSync(join(tmpdir(), "kvorum-start-"));
   onTestFinished(() => rmSync(place, { recursive: true }));
-  copyFileSync(
-    new URL("../../scripts/package/start.cjs", import.meta.url),
-    join(place, "start.cjs"),
-  );
+  cpSync(new URL("../../scripts/package/launcher", import.meta.url), place, { recursive: true });
   mkdirSync(join(place, "commands"));
   writeFileSync(join(place, "commands", "one.js"), command);
   const runs = [1, 2].map(() => {

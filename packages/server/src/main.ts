@@ -134,7 +134,7 @@ async function run({ config, notices }: Extract<ParseResult, { kind: "run" }>): 
   });
   isServing = true;
   stopper.serving(node);
-  // The launcher, scripts/package/start.cjs, has flags of V8 that would have slowed the start down.
+  // The launcher, scripts/package/launcher/, has flags of V8 that would have slowed the start down.
   (process as NodeJS.EventEmitter).emit("kvorum:serving");
   boundGarbage(nodeClock, sharedMemoryBytes());
   releaseMemoryWhenIdle(node, logger);

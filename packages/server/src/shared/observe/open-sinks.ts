@@ -73,7 +73,7 @@ function openNonBlocking(path: string): number {
 
 /**
  * The executable gives its streams a `tryWrite` where their descriptor may block
- * (scripts/package/start.cjs). In an embedding program, Node has made a pipe non-blocking.
+ * (scripts/package/launcher/). In an embedding program, Node has made a pipe non-blocking.
  */
 export function streamSink(stream: { readonly fd: number; readonly tryWrite?: TryWrite }): LogSink {
   return stream.tryWrite === undefined ? descriptorSink(stream.fd) : lineSink(stream.tryWrite);
