@@ -1,6 +1,6 @@
-// Tells whether a WAL has certain entries, for those that keep no history: the backup archive and
-// Kvorum 0.3.0. A proposal has an id of its member, that member's start time and a counter, so two
-// logs with the same proposal at one index are equal up to there.
+// Tells whether a WAL has certain entries, for the backup archive, which keeps no history. A
+// proposal has an id of its member, that member's start time and a counter, so two logs with the
+// same proposal at one index are equal up to there.
 import { createHash } from "node:crypto";
 import { WireReader } from "@kvorum/api";
 import type { FileSystem, LogIndex, Term } from "@kvorum/base";
@@ -28,7 +28,7 @@ export interface ComparedWal {
 export type SharedHistory = "same" | "other" | "unknown";
 
 /**
- * Compares another member's fingerprints with this WAL, which may be in use. The newest entry that
+ * Compares the archive's fingerprints with this WAL, which may be in use. The newest entry that
  * both have in the same term decides. One of another term counts only once this WAL has committed
  * it, as it may be replaced until then.
  * @throws StorageError "CORRUPT" | "IO"

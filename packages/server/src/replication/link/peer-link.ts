@@ -26,7 +26,7 @@ import { SnapshotExchange, type SnapshotExchangeOptions } from "./snapshot-excha
 export interface Donor {
   /** Whether a transfer needs the Raft log to be kept. */
   readonly needsLog: boolean;
-  respond(request: RepairRequest, coding: Coding): Promise<DonorResponse>;
+  respond(request: RepairRequest, coding: Coding): DonorResponse;
   stop(): Promise<void>;
 }
 

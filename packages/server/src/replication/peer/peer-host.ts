@@ -34,7 +34,7 @@ export interface PeerHost extends PeerQueries {
   /** Discards the snapshot of a `message` that is not stepped, e.g. from a since-removed sender. */
   dropSnapshot(message: Message): void;
   /** Responds to a member that repairs its store, and begins to send this one if it is ordered. */
-  donate(request: RepairRequest, coding: Coding): Promise<DonorResponse>;
+  donate(request: RepairRequest, coding: Coding): DonorResponse;
   /** Another member says that this one was removed from the cluster for good. May come repeatedly. */
   onRemoved(): void;
 }

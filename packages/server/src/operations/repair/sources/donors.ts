@@ -82,7 +82,7 @@ export async function askDonor(asker: Asker, url: string, ticket?: string): Prom
   const target = { url, timeoutMs: requestTimeoutMsOf(member), signal };
   let response: DonorResponse | undefined;
   try {
-    response = await member.peerClient.askDonor(target, local, { fingerprints: [], ticket });
+    response = await member.peerClient.askDonor(target, local, { ticket });
     const isProven = checkResponse(asker, response);
     return { url, response, refusal: undefined, isReachable: true, isProven };
   } catch (error) {
@@ -119,7 +119,7 @@ export function refusalOf(error: unknown): RepairError {
   if (error instanceof RepairError) return error;
   const status = error instanceof PeerError ? error.status : 0;
   if (status === 404) {
-    return new RepairError("UNSUITABLE", "it can't donate a store: etcd, or Kvorum up to 0.2.0");
+    return new RepairError("UNSUITABLE", "it can't donate a store, since it is not Kvorum");
   }
   const code = status === 412 ? "UNSUITABLE" : "UNAVAILABLE";
   return new RepairError(code, messageOf(error), { cause: error });

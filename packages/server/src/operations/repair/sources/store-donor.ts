@@ -9,7 +9,6 @@ import type { Position } from "../../../data-dir/position.js";
 import { endWith } from "../../../data-dir/snapshot/end-with.js";
 import { holdStore } from "../../../data-dir/snapshot/hold-store.js";
 import { sendStore } from "../../../data-dir/snapshot/send-store.js";
-import { compareFingerprints } from "../../../data-dir/wal/fingerprints.js";
 import type { Consensus } from "../../../replication/consensus/consensus.js";
 import { completeSnapshot } from "../../../replication/consensus/log/complete-snapshot.js";
 import type { Donor } from "../../../replication/link/peer-link.js";
@@ -40,12 +39,6 @@ export interface StoreDonorOptions {
   readonly onCorruption: (error: Error) => void;
 }
 
-/**
- * Limits concurrent requests, because each reads WAL segments.
- * Source: one for each other member of a cluster of five.
- */
-const REQUESTS_IN_FLIGHT_MAX = 4;
-
 interface Transfer {
   readonly abort: AbortController;
   /** Never rejects. */
@@ -64,7 +57,6 @@ export class StoreDonor implements Donor {
    * The running transfer to each member. A new request for the store aborts that member's old one.
    */
   readonly #transfers = new Map<MemberId, Transfer>();
-  #requestsInFlight = 0;
   #logHeldUntilMs = 0;
   #isStopped = false;
 
@@ -81,23 +73,15 @@ export class StoreDonor implements Donor {
    * Answers a member that looks for a donor. If the request has a ticket, this also starts to send
    * the store, and responds without waiting for the transfer.
    */
-  async respond(request: RepairRequest, coding: Coding): Promise<DonorResponse> {
-    const { id: donor, opened, context, position, consensus, history: applied } = this.#options;
-    const { from, fingerprints, ticket } = request;
+  respond({ from, ticket }: RepairRequest, coding: Coding): DonorResponse {
+    const { id: donor, opened, position, consensus, history: applied } = this.#options;
     const refusal = this.#refusalOf(from);
     if (refusal !== undefined) return { kind: "refusal", donor, applied: applied(), ...refusal };
-    const wal = { fs: context.fs, directory: context.dataDir.walDirectory };
-    this.#requestsInFlight++;
-    const history = await compareFingerprints(wal, fingerprints).finally(() => {
-      this.#requestsInFlight--;
-    });
-    if (ticket !== undefined && history !== "other" && !this.#isStopped) {
-      this.#begin(from, { ticket, coding });
-    }
+    if (ticket !== undefined && !this.#isStopped) this.#begin(from, { ticket, coding });
     const { index, term } = position();
     const sizeBytes = Math.ceil(opened.buffered.sizes.heldBytes);
     const { leader } = consensus().node;
-    return { kind: "offer", donor, applied: applied(), index, term, sizeBytes, history, leader };
+    return { kind: "offer", donor, applied: applied(), index, term, sizeBytes, leader };
   }
 
   /** Aborts all transfers, and resolves when they no longer read the store. */
@@ -121,8 +105,7 @@ export class StoreDonor implements Donor {
     const isInDoubt = opened.alarms
       .list()
       .some(({ alarm, memberID }) => alarm === etcdserverpb.AlarmType.CORRUPT && memberID !== from);
-    if (isInDoubt) return other("the alarm CORRUPT is raised");
-    return this.#requestsInFlight < REQUESTS_IN_FLIGHT_MAX ? undefined : other("it is busy");
+    return isInDoubt ? other("the alarm CORRUPT is raised") : undefined;
   }
 
   #begin(to: MemberId, order: Order): void {

@@ -11,7 +11,6 @@ import {
   type History,
   requireShort,
 } from "../../../data-dir/history/history.js";
-import type { Fingerprint, SharedHistory } from "../../../data-dir/wal/fingerprints.js";
 import { parseHexId } from "../http/peer-headers.js";
 import { PeerError } from "../peer-error.js";
 
@@ -23,8 +22,6 @@ export const TICKET_HEADER = "X-Kvorum-Repair-Ticket";
 
 export interface RepairRequest {
   readonly from: MemberId;
-  /** Only Kvorum 0.3.0 sends any. */
-  readonly fingerprints: readonly Fingerprint[];
   /** Orders the store. The donor sends it back with the store. */
   readonly ticket?: string | undefined;
 }
@@ -33,8 +30,8 @@ export type DonorResponse = DonorOffer | DonorRefusal;
 
 interface Donor {
   readonly donor: MemberId;
-  /** The history of its store. Kvorum 0.3.0 sends none. */
-  readonly applied?: History | undefined;
+  /** The history of its store. */
+  readonly applied: History;
 }
 
 export interface DonorOffer extends Donor {
@@ -43,8 +40,6 @@ export interface DonorOffer extends Donor {
   readonly index: LogIndex;
   readonly term: Term;
   readonly sizeBytes: number;
-  /** What its WAL says of the request's fingerprints. */
-  readonly history: SharedHistory;
   /** Its leader; 0 if it knows none. */
   readonly leader: MemberId;
 }
@@ -56,9 +51,15 @@ export interface DonorRefusal extends Donor {
   readonly reason: string;
 }
 
+/**
+ * Kvorum 0.4.0 requires these fields, and doesn't use them. An earlier release would, and "other"
+ * makes it refuse the donor.
+ */
+const UNUSED_FIELDS = { fingerprints: [], history: "other" };
+
 /** Ids are written in hex, and a history in base64. */
 export function encodeRepairJson(value: RepairRequest | DonorResponse): Buffer {
-  const text = JSON.stringify(value, (name, each) => {
+  const text = JSON.stringify({ ...value, ...UNUSED_FIELDS }, (name, each) => {
     if (name === "applied" && each) return Buffer.from(encodeHistory(each)).toString("base64");
     return typeof each === "bigint" ? hexId(each) : each;
   });
@@ -68,20 +69,15 @@ export function encodeRepairJson(value: RepairRequest | DonorResponse): Buffer {
 /** @throws PeerError "MALFORMED" */
 export function decodeRepairRequest(bytes: Buffer): RepairRequest {
   const fields = new Fields(parse(bytes));
-  const fingerprints = fields.list("fingerprints").map((each) => ({
-    index: each.count("index"),
-    term: each.count("term"),
-    hash: each.text("hash"),
-  }));
   const ticket = fields.has("ticket") ? fields.text("ticket", /^[0-9a-f]{1,64}$/) : undefined;
-  return { from: fields.id("from"), fingerprints, ticket };
+  return { from: fields.id("from"), ticket };
 }
 
 /** @throws PeerError "MALFORMED" */
 export function decodeDonorResponse(bytes: Buffer): DonorResponse {
   const fields = new Fields(parse(bytes));
   const donor = fields.id("donor");
-  const applied = fields.has("applied") ? fields.history("applied") : undefined;
+  const applied = fields.history("applied");
   if (fields.oneOf("kind", ["offer", "refusal"]) === "refusal") {
     const why = fields.oneOf("why", ["corrupt", "removed", "other"]);
     return { kind: "refusal", donor, applied, why, reason: fields.text("reason") };
@@ -93,7 +89,6 @@ export function decodeDonorResponse(bytes: Buffer): DonorResponse {
     index: fields.count("index"),
     term: fields.count("term"),
     sizeBytes: fields.count("sizeBytes"),
-    history: fields.oneOf("history", ["same", "other", "unknown"]),
     leader: fields.id("leader"),
   };
 }
@@ -142,11 +137,6 @@ class Fields {
     } catch (cause) {
       return invalid(name, { cause });
     }
-  }
-
-  list(name: string): Fields[] {
-    const value = this.#object[name];
-    return Array.isArray(value) ? value.map((each) => new Fields(each)) : invalid(name);
   }
 }
 

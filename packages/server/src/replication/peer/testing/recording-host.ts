@@ -33,7 +33,9 @@ export class RecordingHost implements PeerHost {
   leaseKeepAlive: PeerHost["leaseKeepAlive"] = async () => ({ kind: "not-found" });
   leaseTimeToLive: PeerHost["leaseTimeToLive"] = async () => ({ kind: "not-found" });
   downgradeEnabled: PeerHost["downgradeEnabled"] = async () => ({ kind: "known", enabled: false });
-  donate: PeerHost["donate"] = () => Promise.reject(new Error("no repair expected"));
+  donate: PeerHost["donate"] = () => {
+    throw new Error("no repair expected");
+  };
   version: PeerHost["version"] = () => ({ cluster: "3.7.0", storage: "3.7.0" });
 
   step(message: Message): void {

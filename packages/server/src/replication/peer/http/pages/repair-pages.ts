@@ -32,7 +32,7 @@ export async function serveRepairRequest(pages: PeerPages, exchange: Exchange): 
     .then(decodeRepairRequest)
     .catch((error: unknown) => refuse(exchange, 400, error));
   if (asked === undefined) return;
-  const answer = await pages.host.donate(asked, codingFor(request.headers));
+  const answer = pages.host.donate(asked, codingFor(request.headers));
   respond(response, "application/json", encodeRepairJson(answer));
 }
 
