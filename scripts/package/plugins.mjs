@@ -13,9 +13,13 @@ import { WORKSPACE_ENTRIES } from "./workspace-entries.mjs";
 export function workspace(root, ending) {
   return {
     name: "workspace",
-    resolveId(id) {
-      const entry = WORKSPACE_ENTRIES.get(id);
-      return entry === undefined ? null : join(root, entry + ending);
+    resolveId: {
+      // The plugin for declarations would otherwise find a second copy of them in the last build.
+      order: "pre",
+      handler(id) {
+        const entry = WORKSPACE_ENTRIES.get(id);
+        return entry === undefined ? null : join(root, entry + ending);
+      },
     },
   };
 }
