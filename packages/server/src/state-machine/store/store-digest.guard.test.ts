@@ -183,7 +183,8 @@ describe("a stopped store", () => {
     const open = await stoppedWith(DAMAGES[0]!);
     const place = { fs: new MemoryFileSystem(), dataDir: "/data" };
     const lock = async () => ({ release: async () => {} });
-    const engine = { ...createMemoryEngine(), open };
+    const memory = createMemoryEngine();
+    const engine = { ...memory, capabilities: { ...memory.capabilities, persistent: true }, open };
     await (await openDataDir({ ...place, lock, engine: engine.name })).release();
     const take = async (snapshot: BoltStream) => void (await collect(snapshot));
     const save = () =>
