@@ -18,6 +18,7 @@ import { eventually } from "../support/cluster.js";
 import { DEADLINE_MS } from "../support/deadline.js";
 import { diskEngines } from "../support/engines.js";
 import { SoleMember, valuesOf } from "../support/salvage.js";
+import { sampleOf } from "../support/sample.js";
 import { deleteStore, flipValue, rollBackStore, storeOf } from "../support/store-damage.js";
 
 /** A value that no engine compresses. */
@@ -59,7 +60,7 @@ const stateOf = async ({ maintenance }: Client) => {
 };
 
 // RocksDB's library refuses a whole block, which here has all records.
-const ENGINES = diskEngines().filter((engine) => engine !== "rocksdb");
+const ENGINES = sampleOf(diskEngines().filter((engine) => engine !== "rocksdb"));
 
 describe.each(ENGINES)("with %s", (engine) => {
   test("a bad byte in a superseded revision costs only the history", async () => {

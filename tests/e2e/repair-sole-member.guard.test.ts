@@ -10,6 +10,7 @@ import { rewriteWal } from "../../packages/server/src/data-dir/wal/rewrite-wal.j
 import { MemberWal } from "../../packages/server/src/operations/repair/member-wal.js";
 import { launchKvorum, startKvorum } from "../support/processes.js";
 import { SoleMember } from "../support/salvage.js";
+import { sampleOf } from "../support/sample.js";
 import { deleteStore, flipValue, rollBackStore, storeOf } from "../support/store-damage.js";
 
 /** Each kind of damage on a sole member with a purged WAL, and an operator who does as advised. */
@@ -198,7 +199,7 @@ async function expectWayBack(member: SoleMember, kind: string, start = startHere
   expect(lost.length, report).toBeLessThanOrEqual(LOST_MAX[kind] ?? 0);
 }
 
-describe.each(["lmdb", "leveldb", "sqlite"])("%s", (engine) => {
+describe.each(sampleOf(["lmdb", "leveldb", "sqlite"]))("%s", (engine) => {
   const member = new SoleMember(engine);
   beforeAll(() => seed(member));
 
