@@ -6,6 +6,7 @@ import { startKvorum } from "../support/processes.js";
 /** What a program gets wrong fails that call, and no other. */
 
 const INVALID = { code: "INVALID_ARGUMENT" };
+const warnings: unknown[] = [];
 
 describe.each(CHANNELS)("at $target", ({ start }) => {
   let node: ClientTarget;
@@ -52,7 +53,9 @@ describe.each(CHANNELS)("at $target", ({ start }) => {
     const second = watcher.changes().next();
     await client.kv.put("polled", "1");
     expect((await second).done).toBe(false);
-    expect(String(warning.mock.calls)).toContain("give each loop its own watcher");
+    // A process gives each warning once.
+    warnings.push(...warning.mock.calls);
+    expect(String(warnings)).toContain("give each loop its own watcher");
     watcher.cancel();
     expect((await first).done).toBe(true);
   });

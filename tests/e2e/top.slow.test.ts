@@ -66,11 +66,13 @@ test("top sums all members and protocols, and names a member that is down", asyn
 
   const report = JSON.parse((await top(first, "-w", "json")).out);
   const large = expect.toSatisfy((bytes: number) => bytes > value.length);
-  expect(report.clients).toMatchObject([{ address: "127.0.0.1", requests: 6, watchers: 1 }]);
   expect(report.console.sent_bytes).toEqual(large);
   const byMethod = Object.fromEntries(
     report.methods.map((row: { method: string }) => [row.method, row]),
   );
+  // The watch's client asks for progress from time to time.
+  const requests = 5 + byMethod["Watch/Watch"].requests;
+  expect(report.clients).toMatchObject([{ address: "127.0.0.1", requests, watchers: 1 }]);
   expect(byMethod).toEqual({
     "KV/Put": expect.objectContaining({ requests: 2, received_bytes: large }),
     "KV/Range": expect.objectContaining({ requests: 2, sent_bytes: large }),
