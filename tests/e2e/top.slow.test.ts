@@ -71,15 +71,18 @@ test("top sums all members and protocols, and names a member that is down", asyn
     report.methods.map((row: { method: string }) => [row.method, row]),
   );
   // The watch's client asks for progress from time to time.
-  const requests = 5 + byMethod["Watch/Watch"].requests;
-  expect(report.clients).toMatchObject([{ address: "127.0.0.1", requests, watchers: 1 }]);
+  const watching = (others: number) => ({
+    requests: others + byMethod["Watch/Watch"].requests,
+    watchers: 1,
+  });
+  expect(report.clients).toMatchObject([{ address: "127.0.0.1", ...watching(5) }]);
   expect(byMethod).toEqual({
     "KV/Put": expect.objectContaining({ requests: 2, received_bytes: large }),
     "KV/Range": expect.objectContaining({ requests: 2, sent_bytes: large }),
     "Watch/Watch": expect.objectContaining({ watchers: 1, sent_bytes: large }),
     "v2/PUT": expect.objectContaining({ requests: 1, errors: 0 }),
   });
-  expect(report.prefixes[0]).toMatchObject({ text: "/jobs/", requests: 4, watchers: 1 });
+  expect(report.prefixes[0]).toMatchObject({ text: "/jobs/", ...watching(3) });
 
   await members[2]!.server.stop();
   const { code, out, err } = await top(first, "--command-timeout", "2s");
