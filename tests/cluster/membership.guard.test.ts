@@ -337,7 +337,8 @@ describe("without a quorum", () => {
       granted: [4, "context deadline exceeded"],
       read: timeout,
       listed: timeout,
-      promotion: noLeader,
+      // The member first catches up, since authentication may have been turned on.
+      promotion: timeout,
       alive: noLeader,
       left: noLeader,
     });
