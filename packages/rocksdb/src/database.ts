@@ -30,10 +30,12 @@ const locations = new WeakMap<
   { readonly path: string; readonly lock: string | undefined }
 >();
 
+type Options = Omit<RocksDatabaseOptions, "name" | keyof typeof FIXED_OPTIONS>;
+
 export async function openDatabase(
-  { RocksDatabase, versions }: Library,
+  library: Library,
   directory: string,
-  options: Omit<RocksDatabaseOptions, "name" | keyof typeof FIXED_OPTIONS>,
+  options: Options,
 ): Promise<Database> {
   releaseRemoved();
   const waiting = failed.get(directory);
@@ -47,11 +49,32 @@ export async function openDatabase(
     failed.delete(directory);
     return waiting;
   }
+  checkFiles(directory);
+  // Remove it before RocksDB starts a new manifest, which would look like another copy's.
+  removeMark(directory);
+  return openFamilies(library, directory, options);
+}
+
+/**
+ * Opens a database without its compactions. One that met a corrupt block would fail the database
+ * for good, and this process could not open it again.
+ */
+export function openReadOnly(library: Library, directory: string, options: Options): Database {
+  checkFiles(directory);
+  return openFamilies(library, directory, { ...options, readOnly: true });
+}
+
+function checkFiles(directory: string): void {
   forgetUnfinished(directory);
   refusePartial(directory);
   checkMark(directory);
-  // Remove it before RocksDB starts a new manifest, which would look like another copy's.
-  removeMark(directory);
+}
+
+function openFamilies(
+  { RocksDatabase, versions }: Library,
+  directory: string,
+  options: Options,
+): Database {
   const families = new Map<Bucket, RocksDatabase>();
   try {
     for (const name of BUCKETS) {

@@ -1,7 +1,7 @@
 import type { Readable, Transaction } from "@harperfast/rocksdb-js";
-import { BackendError, defineEngine } from "@kvorum/backends/define";
+import { BackendError, type Bucket, defineEngine } from "@kvorum/backends/define";
 import { compact } from "./compact.js";
-import { closeDatabase, type Database, openDatabase } from "./database.js";
+import { closeDatabase, type Database, openDatabase, openReadOnly } from "./database.js";
 import { DiskPace } from "./disk-pace.js";
 import { FileCheck } from "./format/file-check.js";
 import { type Scan, withPrefetch } from "./format/read-ahead.js";
@@ -44,7 +44,7 @@ export const engine = defineEngine({
     threads: THREADS,
   },
 
-  async open({ directory, settings }) {
+  async open({ directory, settings, isReadOnly }) {
     const { cache, compression, threads, writeBuffer } = settings;
     if (!(threads >= 1 && threads <= THREADS_MAX)) {
       const text = `its setting "threads" is a number from 1 to ${THREADS_MAX}, not ${threads}`;
@@ -52,11 +52,9 @@ export const engine = defineEngine({
     }
     // Every commit is in RocksDB's WAL, so the process may exit without a shutdown.
     library.RocksDatabase.config({ blockCacheSize: cache, shutdownOnExit: false });
-    const database = await openDatabase(library, directory, {
-      compression,
-      parallelismThreads: threads,
-      writeBufferSize: writeBuffer,
-    });
+    const options = { compression, parallelismThreads: threads, writeBufferSize: writeBuffer };
+    if (isReadOnly) return readOnlyStore(openReadOnly(library, directory, options));
+    const database = await openDatabase(library, directory, options);
     const files = new FileCheck(compression);
     // Created on the first write: three threads open the store, but only one writes.
     let pace: DiskPace | undefined;
@@ -109,6 +107,30 @@ export const engine = defineEngine({
     };
   },
 });
+
+function readOnlyStore(database: Database) {
+  const scan = scanOf(database);
+  return {
+    get: (bucket: Bucket, key: Uint8Array) => database[bucket].getSync(key),
+    *scan(...what: Parameters<Scan>) {
+      try {
+        yield* scan(...what);
+      } catch (cause) {
+        // A read-only database notices a missing file only when it reads it.
+        const { message } = cause as Error;
+        if (!message.includes("No such file or directory")) throw cause;
+        throw new BackendError("CORRUPT", message, { cause });
+      }
+    },
+    write() {
+      throw new BackendError("ENGINE", "the store is open only for reading");
+    },
+    stat: () => sizeOf(database),
+    close() {
+      for (const family of Object.values(database)) family.close();
+    },
+  };
+}
 
 /** @param transaction if given, the scan reads its snapshot */
 function scanOf(database: Database, transaction?: Transaction): Scan {

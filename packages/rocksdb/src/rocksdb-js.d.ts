@@ -3,6 +3,7 @@ declare module "@harperfast/rocksdb-js" {
   export interface RocksDatabaseOptions {
     /** The column family's name. */
     readonly name: string;
+    readonly readOnly?: boolean;
     readonly compression: string;
     readonly compressionForAllColumnFamilies: boolean;
     /** Threads that flush and compact. */

@@ -100,14 +100,16 @@ interface Opening extends OpenOptions {
 
 async function open(
   definition: EngineDefinition<SettingsDeclaration>,
-  { directory, warn, settings, values, capabilities }: Opening,
+  { directory, warn, isReadOnly, settings, values, capabilities }: Opening,
 ): Promise<Backend> {
-  const { name: engineName, module, copiesWrites = false } = definition;
+  const { name: engineName, copiesWrites = false } = definition;
+  // The threads would open the store for writing.
+  const module = isReadOnly ? undefined : definition.module;
   let store: Store | undefined;
   let writer: Writer | undefined;
   try {
     if (capabilities.persistent) await prepareDirectory(directory);
-    store = await definition.open({ directory, settings });
+    store = await definition.open({ directory, settings, ...(isReadOnly && { isReadOnly }) });
     checkStore(engineName, store);
     store = withLongKeys(store, definition.keyBytesMax);
     if (store.copy !== undefined) await removeCopies(directory);

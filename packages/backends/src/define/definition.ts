@@ -105,6 +105,8 @@ export interface StoreOptions<Settings extends SettingsDeclaration> {
   readonly directory: string;
   /** The settings given by the user, with defaults for the others. */
   readonly settings: SettingValues<Settings>;
+  /** Set by a salvage, which only reads the store. An engine may then omit its background work. */
+  readonly isReadOnly?: true;
 }
 
 /** An engine as its author describes it to `defineEngine`. */

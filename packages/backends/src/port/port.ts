@@ -143,6 +143,8 @@ export interface OpenOptions {
   readonly directory: string;
   /** Logs a warning: something that the operator should know although the store still works. */
   readonly warn?: ((message: string) => void) | undefined;
+  /** The caller won't write, and the store may be corrupt, as in a salvage. Engines may ignore it. */
+  readonly isReadOnly?: boolean | undefined;
 }
 
 /**

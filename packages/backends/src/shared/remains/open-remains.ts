@@ -4,7 +4,7 @@ import { toBackendError } from "../errors/backend-errors.js";
 import { readAroundGaps } from "./read-around-gaps.js";
 
 /**
- * Opens a store to read what is left of it. An engine without a reader for that is opened as usual,
+ * Opens a store to read what is left of it. An engine without a reader for that is opened read-only,
  * and read through the port, which never shows a damaged record.
  *
  * Nothing can be read without these parts:
@@ -23,7 +23,7 @@ export async function openRemains(engine: FastEngine, options: OpenOptions): Pro
       throw toBackendError(error, options.directory);
     });
   }
-  const backend = await engine.open(options);
+  const backend = await engine.open({ ...options, isReadOnly: true });
   async function* scan(bucket: Bucket, range: ScanRange): AsyncIterable<Remnant> {
     const view = await backend.view();
     try {

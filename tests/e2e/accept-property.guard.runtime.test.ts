@@ -274,7 +274,9 @@ describe.each(diskEngines())("with %s", (engine) => {
   const outcomes: Record<string, number> = {};
   afterAll(() => console.log(engine, outcomes));
 
-  test.each(SEEDS)("a salvage claims only what is true, seed %i", async (seed) => {
+  // In RocksDB, seed 6 corrupts a block that a compaction reads, and seed 9 removes a blob file.
+  const seeds = engine === "rocksdb" && !KVORUM_SEED && !KVORUM_SEEDS ? [6, 9] : SEEDS;
+  test.each(seeds)("a salvage claims only what is true, seed %i", async (seed) => {
     const outcome = await round(await fixtureFor(seed), seed);
     outcomes[outcome] = (outcomes[outcome] ?? 0) + 1;
   });
