@@ -3,7 +3,7 @@ import { expect, test } from "vitest";
 import { eventually, idOf, kvorumOn, TestCluster } from "../support/cluster.js";
 import { PeerNetwork } from "../support/cluster-network.js";
 import { kv, range } from "../support/rpc.js";
-import { askV2, type V2Answer } from "../support/v2-client.js";
+import { askV2, type V2Response } from "../support/v2-client.js";
 
 /** The v2 API on three members at once: one order of changes, whoever is asked. */
 
@@ -15,7 +15,7 @@ interface Event {
   readonly node: { readonly key: string; readonly value?: string; readonly modifiedIndex: number };
 }
 
-const eventOf = ({ body }: V2Answer) => JSON.parse(body) as Event;
+const eventOf = ({ body }: V2Response) => JSON.parse(body) as Event;
 
 /** Adds one to a counter by compare-and-swap, until it holds. */
 async function increment(endpoint: string): Promise<void> {

@@ -25,7 +25,7 @@ interface Asked {
 
 /** A stream that does not end by itself is left after this long without a word. */
 const SILENCE_MS = 1_000;
-const ANSWER_MAX_MS = 60_000;
+const RESPONSE_MAX_MS = 60_000;
 
 /** Otherwise only its own pages may call. */
 const LIKE_ETCD = { args: ["--cors=*"] };
@@ -63,7 +63,7 @@ function ask(endpoint: string, { path, body, method = "POST", headers = {} }: As
         timer.refresh();
       });
     });
-    sent.setTimeout(ANSWER_MAX_MS, () => sent.destroy(new Error(`no answer for ${path}`)));
+    sent.setTimeout(RESPONSE_MAX_MS, () => sent.destroy(new Error(`no answer for ${path}`)));
     sent.on("error", reject).end(body);
   });
 }

@@ -3,14 +3,14 @@ import { connect } from "node:net";
 
 /** Requests that no honest client makes, over node:http2 and bare sockets. */
 
-export interface RawAnswer {
+export interface RawResponse {
   readonly httpStatus: number;
   /** From trailers, or from the headers of an answer without a body. */
   readonly grpcStatus: number | undefined;
   readonly grpcMessage: string;
 }
 
-const ANSWER_WITHIN_MS = 60_000;
+const RESPONSE_WITHIN_MS = 60_000;
 
 /** `body` behind gRPC's five bytes. */
 export function grpcFrame(body: Uint8Array, claimedLength = body.length): Buffer {
@@ -25,7 +25,7 @@ export function rawCall(
   path: string,
   data: Uint8Array,
   headers: Record<string, string> = {},
-): Promise<RawAnswer> {
+): Promise<RawResponse> {
   return new Promise((resolve, reject) => {
     const session = connectHttp2(`http://${endpoint}`);
     session.once("error", reject);
@@ -44,7 +44,7 @@ export function rawCall(
       found = { ...found, ...fields };
     });
     stream.on("error", () => {});
-    stream.setTimeout(ANSWER_WITHIN_MS, () => stream.close(constants.NGHTTP2_CANCEL));
+    stream.setTimeout(RESPONSE_WITHIN_MS, () => stream.close(constants.NGHTTP2_CANCEL));
     stream.once("close", () => {
       session.destroy();
       const status = found["grpc-status"];

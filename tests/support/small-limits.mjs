@@ -31,7 +31,7 @@ const SMALLEST = new Map([
       engineBatchRecords: 2,
       readAheadRecords: 2,
       rangeScanKeys: 1,
-      replyReadBytes: 100,
+      responseReadBytes: 100,
       unreadBatchBytes: 100,
       remainingCountsMax: 1,
       revocablePinMs: 1,
@@ -129,7 +129,7 @@ const SMALLEST = new Map([
   [
     transportLimits,
     {
-      copyReplyBytesMax: 100,
+      copyResponseBytesMax: 100,
       outputHighBytes: 1_000,
       turnBytesMax: 1_000,
       streamHighBytes: 100,

@@ -8,7 +8,7 @@ export interface V2Request {
   readonly body?: string;
 }
 
-export interface V2Answer {
+export interface V2Response {
   readonly status: number;
   /** X-Etcd-Index; NaN: it has none. */
   readonly index: number;
@@ -16,13 +16,17 @@ export interface V2Answer {
   readonly body: string;
 }
 
-const ANSWER_MAX_MS = 60_000;
+const RESPONSE_MAX_MS = 60_000;
 
 /**
  * Resolves with the whole answer: of a watch, once its event has come.
  * @param onHeaders is called earlier, when a watch has begun
  */
-export function askV2(endpoint: string, asked: V2Request, onHeaders = () => {}): Promise<V2Answer> {
+export function askV2(
+  endpoint: string,
+  asked: V2Request,
+  onHeaders = () => {},
+): Promise<V2Response> {
   const [host, port] = endpoint.split(":");
   const { method, path, body = "" } = asked;
   const form = { "Content-Type": "application/x-www-form-urlencoded" };
@@ -41,7 +45,7 @@ export function askV2(endpoint: string, asked: V2Request, onHeaders = () => {}):
       });
     });
     const describe = () => new Error(`no answer for ${method} ${path} ${body}`);
-    sent.setTimeout(ANSWER_MAX_MS, () => sent.destroy(describe()));
+    sent.setTimeout(RESPONSE_MAX_MS, () => sent.destroy(describe()));
     sent.on("error", reject).end(body);
   });
 }
@@ -50,7 +54,7 @@ export function askV2(endpoint: string, asked: V2Request, onHeaders = () => {}):
  * What must be equal: all but the times, and the order of nodes where nobody asked for one, which
  * etcd leaves to chance.
  */
-export function comparableV2({ status, index, headers, body }: V2Answer, path = ""): unknown {
+export function comparableV2({ status, index, headers, body }: V2Response, path = ""): unknown {
   const isSorted = /sorted=(1|true)/.test(path);
   const isJson = String(headers["content-type"]).startsWith("application/json");
   const names = ["content-type", "allow", "location"];

@@ -1,5 +1,5 @@
 import { buildName, thisBuild } from "@kvorum/base/node";
-import type { MemberAnswer, MemberStatus, MembersAnswer } from "@kvorum/ui/host-api";
+import type { MemberReport, MemberStatus, MembersResponse } from "@kvorum/ui/host-api";
 import type { Browser, Page, Request } from "playwright-core";
 import { afterAll, beforeAll, describe, expect } from "vitest";
 import { findEtcd } from "../support/processes.js";
@@ -374,7 +374,7 @@ describe.each([
   async function showsProgress(): Promise<void> {
     await page.route("**/ui/api/members", async (route) => {
       const response = await route.fetch();
-      const { members, ...rest }: MembersAnswer = await response.json();
+      const { members, ...rest }: MembersResponse = await response.json();
       const defragmentation = { doneBytes: 1_000, totalBytes: 4_000 };
       const change = { isDefragmenting: true, defragmentation };
       const json = { ...rest, members: members.map((one) => changed(one, change)) };
@@ -394,6 +394,6 @@ describe.each([
   }
 });
 
-function changed(member: MemberAnswer, change: Partial<MemberStatus>): MemberAnswer {
+function changed(member: MemberReport, change: Partial<MemberStatus>): MemberReport {
   return { ...member, status: member.status && { ...member.status, ...change } };
 }

@@ -1,7 +1,7 @@
 import { varintSize, writeVarint } from "@kvorum/base";
 import type { CallState, Operation } from "../load/operation.js";
 import { headerRevision } from "../load/proto-scan.js";
-import { txnFault } from "../load/txn-reply.js";
+import { txnFault } from "../load/txn-response.js";
 import { fieldBytes, putFieldHead } from "../load/wire-write.js";
 import type { StoredObjects } from "./stored-objects.js";
 

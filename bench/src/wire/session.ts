@@ -352,7 +352,7 @@ export class Http2Session {
     const fields = this.#headers.decode(bytes, start, end);
     if (this.#move) this.#unconfirmed.delete(streamId);
     if ((flags & Flag.END_STREAM) === 0) return;
-    const { status, message } = readReplyStatus(fields ?? []);
+    const { status, message } = readResponseStatus(fields ?? []);
     this.#end(streamId, status, message);
   }
 
@@ -450,15 +450,15 @@ export function withPrefix(message: Buffer): Buffer {
   return bytes;
 }
 
-interface ReplyStatus {
+interface ResponseStatus {
   readonly status: number;
   readonly message: string;
 }
 
-const OK: ReplyStatus = { status: GrpcStatus.OK, message: "" };
+const OK: ResponseStatus = { status: GrpcStatus.OK, message: "" };
 
 /** How a call has ended, from the last header block of its reply. */
-function readReplyStatus(fields: FieldList): ReplyStatus {
+function readResponseStatus(fields: FieldList): ResponseStatus {
   const status = fieldValue(fields, "grpc-status");
   if (status === "0") return OK;
   if (status !== undefined && /^\d+$/.test(status)) {

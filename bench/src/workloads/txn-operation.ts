@@ -1,6 +1,6 @@
 import type { CallState, Operation } from "../load/operation.js";
 import { headerRevision } from "../load/proto-scan.js";
-import { txnFault } from "../load/txn-reply.js";
+import { txnFault } from "../load/txn-response.js";
 import { fieldBytes, putFieldHead } from "../load/wire-write.js";
 import { type PutOptions, writePut } from "./put-operation.js";
 

@@ -68,7 +68,7 @@ export type {
   RawRangeResponse,
   RawResponse,
   RawTxnResponse,
-  ReplyConsumer,
+  ResponseConsumer,
   UnreadList,
   WriteConsumer,
 } from "./raw.js";

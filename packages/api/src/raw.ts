@@ -27,11 +27,11 @@ export interface UnreadList {
    * @param consumer asked before each batch that has to be read; if it refuses, the batch is empty
    * @throws ApiError compacted if a record has since been removed; timeout if the store is gone
    */
-  batches(consumer?: ReplyConsumer): Generator<RawKeyValue[], void, void>;
+  batches(consumer?: ResponseConsumer): Generator<RawKeyValue[], void, void>;
 }
 
 /** The consumer of a long reply. */
-export interface ReplyConsumer {
+export interface ResponseConsumer {
   /** Its byte allowance: how much to read for it now, if less than usual. Above 0. */
   readonly allowanceBytes?: number | undefined;
   /** Large records stay unread for now; each is read once `admitsLarge` agrees. */
@@ -41,7 +41,7 @@ export interface ReplyConsumer {
 }
 
 /** The consumer of a write's reply; false if nobody waits for it on this member. */
-export type WriteConsumer = ReplyConsumer | false;
+export type WriteConsumer = ResponseConsumer | false;
 
 export interface RawRangeResponse {
   readonly kind: "range";

@@ -236,7 +236,7 @@ describe("bounds", () => {
 
   it("a client that provokes replies and reads none is closed, its memory bounded", async () => {
     harness = await startHarness({
-      limits: { unreadReplyBytesMax: 100_000, outputHighBytes: 10_000 },
+      limits: { unreadResponseBytesMax: 100_000, outputHighBytes: 10_000 },
     });
     const client = await RawClient.handshake(harness.port);
     client.socket.pause();

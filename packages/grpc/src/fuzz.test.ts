@@ -120,10 +120,10 @@ const LOW_LIMITS: Partial<TransportLimits> = {
   continuationFramesMax: 3,
   openStreamsMax: 4,
   heldReceiveBytesMax: 20_000,
-  queuedReplySoftBytesMax: 4_096,
+  queuedResponseSoftBytesMax: 4_096,
   resetBurst: 4,
   idleFrameBurst: 20,
-  copyReplyBytesMax: 16,
+  copyResponseBytesMax: 16,
   streamHighBytes: 256,
   requestBodyBytesMax: 1_000,
 };

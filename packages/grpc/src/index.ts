@@ -2,7 +2,7 @@ export { type Upload, UploadBudget, type Uploader } from "./flow-control/uploads
 export { GrpcServer } from "./grpc-server.js";
 export type { Http2Exchange, Http2Handler } from "./http2-exchange.js";
 export type { TransportLimits } from "./limits.js";
-export { defaultLimits as transportLimits, REPLY_BYTES_MAX } from "./limits.js";
+export { defaultLimits as transportLimits, RESPONSE_BYTES_MAX } from "./limits.js";
 export { StalledReaders, type UnreadResponse } from "./send/stalled-readers.js";
 export { sniffProtocol } from "./sniff.js";
 export { NO_REQUEST_MESSAGE } from "./stream/message-receiver.js";
@@ -16,7 +16,7 @@ export {
   type Method,
   type MethodTable,
   type Peer,
-  type ReplyPieces,
+  type ResponsePieces,
   type SendBufferState,
   type SplicedMessage,
   Status,

@@ -61,9 +61,9 @@ export interface TransportLimits {
    * get REFUSED_STREAM. Methods with `isRefusedLast` are accepted until halfway to the hard limit:
    * behind a proxy many clients share a connection, and some must not fail the others.
    */
-  readonly queuedReplySoftBytesMax: number;
+  readonly queuedResponseSoftBytesMax: number;
   /** Reply bytes queued for one connection above which a unary call with a long reply is failed. */
-  readonly queuedReplyHardBytesMax: number;
+  readonly queuedResponseHardBytesMax: number;
   /** A connection above that limit is closed if its client reads nothing for this long. */
   readonly stuckReaderMs: number;
   /**
@@ -100,7 +100,7 @@ export interface TransportLimits {
    * A connection is closed above this many unread bytes outside flow control (acknowledgements,
    * resets, trailers): CVE-2019-9512, -9514, -9515.
    */
-  readonly unreadReplyBytesMax: number;
+  readonly unreadResponseBytesMax: number;
   /** Pings beyond the keepalive policy before GOAWAY: grpc-go's maxPingStrikes. */
   readonly pingStrikesMax: number;
   /** Without a stream, pings closer than this are strikes: grpc-go's defaultPingTimeout, 2 h. */
@@ -108,7 +108,7 @@ export interface TransportLimits {
   /** After a pause, properly spaced pings from this long a period may arrive all at once. */
   readonly heldPingsMs: number;
   /**
-   * Minimum interval between acks of bandwidth pings; see `PingAnswers`. Source: several times
+   * Minimum interval between acks of bandwidth pings; see `PingAcks`. Source: several times
    * what a call takes with 1,000 busy connections.
    */
   readonly measuringPingIntervalMs: number;
@@ -124,11 +124,11 @@ export interface TransportLimits {
    * Replaces `drainPingTimeoutMs` and `lingerMs` if a long reply may still be in the kernel.
    * Source: grpc-go.
    */
-  readonly drainBehindRepliesMs: number;
+  readonly drainBehindResponsesMs: number;
   /** Width of one slot of the deadline wheel. */
   readonly deadlineSlotMs: number;
   /** Replies up to this size are copied into the pooled output; larger ones go by reference. */
-  readonly copyReplyBytesMax: number;
+  readonly copyResponseBytesMax: number;
   /** Size of one pooled output chunk. */
   readonly outputChunkBytes: number;
   /** Output handed to the socket at one time before the queues wait for the next turn. */
@@ -151,10 +151,10 @@ export interface TransportLimits {
 }
 
 /** The longest reply. Source: etcd's maxSendBytes. */
-export const REPLY_BYTES_MAX = 2 ** 31 - 1;
+export const RESPONSE_BYTES_MAX = 2 ** 31 - 1;
 
 /**
- * A connection is closed at this multiple of `queuedReplyHardBytesMax`, even if its client reads.
+ * A connection is closed at this multiple of `queuedResponseHardBytesMax`, even if its client reads.
  * Own figure.
  */
 export const QUEUE_CEILING_FACTOR = 4;
@@ -189,8 +189,8 @@ export const defaultLimits: TransportLimits = {
   openStreamsMax: 65_536,
   heldReceiveBytesMax: 256 * MIB,
   requestsBytesMax: Number.POSITIVE_INFINITY,
-  queuedReplySoftBytesMax: 256 * MIB,
-  queuedReplyHardBytesMax: 1024 * MIB,
+  queuedResponseSoftBytesMax: 256 * MIB,
+  queuedResponseHardBytesMax: 1024 * MIB,
   stuckReaderMs: 10_000,
   sharedQueueBytes: 256 * MIB,
   unreadBytesMax: Number.POSITIVE_INFINITY,
@@ -204,7 +204,7 @@ export const defaultLimits: TransportLimits = {
   idleFrameBurst: 10_000,
   idleFramesPerSecond: 1_000,
   tinyWindowBytes: 32,
-  unreadReplyBytesMax: 4 * MIB,
+  unreadResponseBytesMax: 4 * MIB,
   pingStrikesMax: 2,
   idlePingIntervalMs: 2 * 60 * 60 * 1000,
   heldPingsMs: 60_000,
@@ -213,9 +213,9 @@ export const defaultLimits: TransportLimits = {
   settingsAckTimeoutMs: 30_000,
   lingerMs: 1_000,
   drainPingTimeoutMs: 1_000,
-  drainBehindRepliesMs: 5_000,
+  drainBehindResponsesMs: 5_000,
   deadlineSlotMs: 10,
-  copyReplyBytesMax: 8 * KIB,
+  copyResponseBytesMax: 8 * KIB,
   outputChunkBytes: 64 * KIB,
   outputHighBytes: 512 * KIB,
   turnBytesMax: 4 * MIB,
@@ -328,7 +328,7 @@ export const portions = {
 /** When a connection counts as congested, so that its watches get short responses. */
 export const crowding = {
   /**
-   * Headroom below `queuedReplySoftBytesMax` that is kept free for each stream: two short
+   * Headroom below `queuedResponseSoftBytesMax` that is kept free for each stream: two short
    * responses. With three quarters always kept free, 200 watches of Go's client took a fifth
    * longer.
    */

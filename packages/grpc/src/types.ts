@@ -51,7 +51,7 @@ export interface Peer {
 
 /** A connection's send budget. Lets a handler defer a long reply while much is already queued. */
 export interface SendBufferState {
-  /** More than `queuedReplySoftBytesMax` is queued or reserved by chunked replies. */
+  /** More than `queuedResponseSoftBytesMax` is queued or reserved by chunked replies. */
   readonly isShort: boolean;
   /** Like `isShort`, but ignores reservations. If absent, use `isShort`. */
   readonly isFull?: boolean;
@@ -135,17 +135,17 @@ export interface UnaryCall extends Call {
    * absent, any length can.
    * @returns whether the call was failed
    */
-  refusesReply?(length: number): boolean;
+  refusesResponse?(length: number): boolean;
   /** Begins a reply that is produced as the client reads. Absent if the call needs it whole. */
-  respondInPieces?(length: number): ReplyPieces;
+  respondInPieces?(length: number): ResponsePieces;
   /** Replies up to this length should not be chunked. If absent, there is no such preference. */
-  readonly wholeReplyBytesMax?: number;
+  readonly wholeResponseBytesMax?: number;
   /** Declares the memory that the reply holds beside its queued bytes, until it is sent. */
   hold?(bytes: number): void;
 }
 
 /** A chunked reply in flight. The call's `fail` ends it mid-message. */
-export interface ReplyPieces extends Pick<StreamCall, "cancelled" | "onCancel" | "onDrain"> {
+export interface ResponsePieces extends Pick<StreamCall, "cancelled" | "onCancel" | "onDrain"> {
   /** The next bytes of the message. @returns false asks the sender to wait for `onDrain` */
   writePieces(parts: readonly MessagePart[]): boolean;
   /** Ends the call with OK, once all of the length is written. */
@@ -184,8 +184,8 @@ export interface StreamCall extends Call {
   write(message: Uint8Array): boolean;
   /** Same, for a message in several parts. */
   writeParts(parts: readonly MessagePart[]): boolean;
-  /** See `UnaryCall.refusesReply`. */
-  refusesReply(length: number): boolean;
+  /** See `UnaryCall.refusesResponse`. */
+  refusesResponse(length: number): boolean;
   /** Begins a message that is produced as the client reads. No other may be sent until it ends. */
   beginPieces(length: number): void;
   /** Sends its next bytes, like `write`. The call's `fail` ends it mid-message. */
@@ -225,7 +225,7 @@ export type Method =
       readonly kind: "unary";
       readonly handle: (call: UnaryCall, message: Buffer) => void;
       readonly observer?: CallObserver;
-      /** See `queuedReplySoftBytesMax`. */
+      /** See `queuedResponseSoftBytesMax`. */
       readonly isRefusedLast?: boolean;
     }
   | {

@@ -134,7 +134,7 @@ export const limits = {
    * is sent. In a plain range cached records don't count: deferring them made a range of 100,000
    * small keys take 1.6 times the CPU time. Source: a page of 500 pods is smaller.
    */
-  replyReadBytes: 8 * 1024 ** 2,
+  responseReadBytes: 8 * 1024 ** 2,
   /**
    * Bytes of the remaining records read at once.
    * Source: twice what a socket is handed in a turn.
@@ -142,7 +142,7 @@ export const limits = {
   unreadBatchBytes: 1024 ** 2,
   /** The same for keys_only, with the objects, which each list in progress has on the heap. */
   bareBlockBytes: 256 * 1024,
-  /** A longer record may be deferred; see `ReplyConsumer`. Source: the transport's least allowance. */
+  /** A longer record may be deferred; see `ResponseConsumer`. Source: the transport's least allowance. */
   largeRecordBytes: 64 * 1024,
   /** Memory for one record that is still to be read, in bytes. Source: two numbers, at most. */
   unreadRecordBytes: 16,
@@ -161,9 +161,9 @@ export const limits = {
    * The fraction of `txnListsBytesMax` that the record objects of one reply may take. Source:
    * sixteen long reads then take a sixteenth of the memory, which may be a quarter of the heap.
    */
-  replyObjectsShare: 1 / 32,
+  responseObjectsShare: 1 / 32,
   /** Bytes above which no reply is sent. Source: etcd's maxSendBytes. */
-  replyBytesMax: 2 ** 31 - 1,
+  responseBytesMax: 2 ** 31 - 1,
   /**
    * Cached counts of remaining keys. A page takes two, so half as many clients can list at once.
    */

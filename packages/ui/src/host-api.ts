@@ -2,20 +2,20 @@
  * The web console's endpoints beyond etcd's JSON API. A host is a member, or `kvorumctl ui`.
  *
  * ```
- * GET  /ui/api/host                                      -> HostAnswer
- * GET  /ui/api/summary                                   -> SummaryAnswer
- * GET  /ui/api/diagnostics                               -> DiagnosticsAnswer
- * GET  /ui/api/members                                   -> MembersAnswer
- * GET  /ui/api/samples?after=TIME                        -> SamplesAnswer
+ * GET  /ui/api/host                                      -> HostResponse
+ * GET  /ui/api/summary                                   -> SummaryResponse
+ * GET  /ui/api/diagnostics                               -> DiagnosticsResponse
+ * GET  /ui/api/members                                   -> MembersResponse
+ * GET  /ui/api/samples?after=TIME                        -> SamplesResponse
  * POST /ui/api/members/<id>/v3/maintenance/<verb>        -> as /v3/maintenance/<verb> of that member
  * POST /ui/api/members/<id>/v3/diagnostics/<verb>        -> as /v3/diagnostics/<verb> of that member
  * ```
  *
  * Each takes the token from `/v3/auth/authenticate` in the `Authorization` header, as `/v3/` does.
- * Errors have the same status and body as those of `/v3/`: `RefusalAnswer`. Ids are decimal digits,
+ * Errors have the same status and body as those of `/v3/`: `RefusalResponse`. Ids are decimal digits,
  * as in the JSON API. Null stands for what the host can't know.
  */
-export interface HostAnswer {
+export interface HostResponse {
   readonly kind: "member" | "kvorumctl";
   /** The host's version of Kvorum, such as "1.2.3". */
   readonly version: string;
@@ -35,27 +35,27 @@ export interface HostAnswer {
 }
 
 /** What every view shows of the cluster. */
-export interface SummaryAnswer {
+export interface SummaryResponse {
   /** Whether the member that answers knows a leader. If not, it may be cut off and behind. */
   readonly hasLeader: boolean;
   readonly revision: number;
   /** `memberName` is empty if it is unknown. */
-  readonly alarms: readonly (AlarmAnswer & { readonly memberName: string })[];
+  readonly alarms: readonly (RaisedAlarm & { readonly memberName: string })[];
 }
 
-export interface DiagnosticsAnswer {
+export interface DiagnosticsResponse {
   /** A member that serves the Diagnostics service; null if none of those that answer does. */
   readonly memberId: string | null;
 }
 
-export interface MembersAnswer {
+export interface MembersResponse {
   readonly clusterId: string;
   /** In the order of their names. */
-  readonly members: readonly MemberAnswer[];
-  readonly alarms: readonly AlarmAnswer[];
+  readonly members: readonly MemberReport[];
+  readonly alarms: readonly RaisedAlarm[];
 }
 
-export interface MemberAnswer {
+export interface MemberReport {
   readonly id: string;
   /** Empty as long as the member has never started. */
   readonly name: string;
@@ -66,9 +66,9 @@ export interface MemberAnswer {
   /** "lmdb", "leveldb", "sqlite", "memory" or the name of one's own; "bbolt" of an etcd. */
   readonly engine: string | null;
   /** Null unless the member runs with `--backup-url`. */
-  readonly backup: BackupAnswer | null;
+  readonly backup: BackupResponse | null;
   /** Null if its metrics could not be read. */
-  readonly integrity: IntegrityAnswer | null;
+  readonly integrity: IntegrityResponse | null;
   /** Whether it reports no error but alarms and, unless a learner, serves a linearizable read. */
   readonly isHealthy: boolean;
   /** Why it is not healthy, or what else is wrong, in a sentence; null: nothing. */
@@ -78,7 +78,7 @@ export interface MemberAnswer {
 }
 
 /** Corruption and repairs of a member's store; each field is null if it does not apply. */
-export interface IntegrityAnswer {
+export interface IntegrityResponse {
   /** The error, while the member serves from a corrupt store. */
   readonly corruption: string | null;
   /** The reason, while it repairs its store. */
@@ -108,10 +108,10 @@ export interface MemberStatus {
   readonly appliedIndex: number;
   readonly isDefragmenting: boolean | null;
   /** How far it is; null when none runs, and for an etcd, which does not tell. */
-  readonly defragmentation: DefragmentAnswer | null;
+  readonly defragmentation: DefragmentProgress | null;
 }
 
-export interface BackupAnswer {
+export interface BackupResponse {
   /** Whether this member uploads. The leader does; the others only look at the archive. */
   readonly isActive: boolean;
   /** The age of the oldest entry that is not known to be archived; 0 if there is none. */
@@ -122,13 +122,13 @@ export interface BackupAnswer {
   readonly lastError: string | null;
 }
 
-export interface DefragmentAnswer {
+export interface DefragmentProgress {
   readonly doneBytes: number;
   /** Above 0. */
   readonly totalBytes: number;
 }
 
-export interface AlarmAnswer {
+export interface RaisedAlarm {
   readonly memberId: string;
   readonly alarm: "NOSPACE" | "CORRUPT";
 }
@@ -137,7 +137,7 @@ export interface AlarmAnswer {
  * The newest 15 minutes. A host takes samples as long as somebody asks for them, and a minute
  * longer, so the first answer is empty or has a single sample.
  */
-export interface SamplesAnswer {
+export interface SamplesResponse {
   /** Between two samples. Asking more often is of no use. */
   readonly intervalMs: number;
   /** The host's clock now. */
@@ -183,7 +183,7 @@ export interface Durations {
 }
 
 /** An error in the JSON API's format; `code` is the gRPC status. */
-export interface RefusalAnswer {
+export interface RefusalResponse {
   readonly code: number;
   readonly message?: string;
 }

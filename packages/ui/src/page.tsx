@@ -4,7 +4,7 @@ import { UsersPage } from "./access/users-page.js";
 import { AlarmBanner } from "./cluster/alarms.js";
 import { ClusterPage } from "./cluster/cluster-page.js";
 import { useSummary } from "./cluster/use-summary.js";
-import type { SummaryAnswer } from "./host-api.js";
+import type { SummaryResponse } from "./host-api.js";
 import { KeysPage } from "./keys/keys-page.js";
 import { LeasesPage } from "./leases/leases-page.js";
 import { LivePage } from "./live/live-page.js";
@@ -101,7 +101,7 @@ function PageBody({ page }: { readonly page: PageName }) {
 }
 
 /** A silent or cut-off member looks like a quiet cluster, above all in Live. */
-function ContactWarning({ summary }: { readonly summary: Answer<SummaryAnswer> }) {
+function ContactWarning({ summary }: { readonly summary: Answer<SummaryResponse> }) {
   const { clock } = useShell();
   if (!summary.isOld && summary.value?.hasLeader !== false) return null;
   return (

@@ -10,7 +10,7 @@ import type { Session } from "./api/session.js";
 import { Store } from "./api/store.js";
 import { UserActivity } from "./api/user-activity.js";
 import { MemberTasks } from "./cluster/member-tasks.js";
-import type { HostAnswer } from "./host-api.js";
+import type { HostResponse } from "./host-api.js";
 import { KeysState } from "./keys/keys-state.js";
 import { hasLease } from "./leases/leases.js";
 import { LiveState } from "./live/live-state.js";
@@ -32,7 +32,7 @@ export class Shell {
   readonly revert: RevertState;
   readonly tasks: MemberTasks;
   readonly access: Access;
-  readonly host = signal<HostAnswer | undefined>(undefined);
+  readonly host = signal<HostResponse | undefined>(undefined);
   /** In whose name the page asks; undefined: nobody's. */
   readonly userName = computed(() => this.session.user ?? this.host.value?.user ?? undefined);
 
@@ -79,8 +79,8 @@ export class Shell {
   }
 
   /** Asks who serves the page, and in whose name. */
-  async meetHost(): Promise<HostAnswer> {
-    const host = await this.gateway.host<HostAnswer>("host");
+  async meetHost(): Promise<HostResponse> {
+    const host = await this.gateway.host<HostResponse>("host");
     this.host.value = host;
     return host;
   }
@@ -93,7 +93,7 @@ export class Shell {
     window.location.hash = fragmentOfPlace(place);
   }
 
-  async #knownHost(): Promise<HostAnswer> {
+  async #knownHost(): Promise<HostResponse> {
     return this.host.peek() ?? this.meetHost();
   }
 }

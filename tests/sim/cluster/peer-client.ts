@@ -18,7 +18,7 @@ import {
   type Target,
 } from "../../../packages/server/src/replication/peer/peer-client.js";
 import { PeerError } from "../../../packages/server/src/replication/peer/peer-error.js";
-import type { PromoteAnswer } from "../../../packages/server/src/replication/peer/peer-host.js";
+import type { PromoteResponse } from "../../../packages/server/src/replication/peer/peer-host.js";
 import type { StoreChunks } from "../../../packages/server/src/replication/peer/snapshot/post-store.js";
 import { etcdVersion } from "../../../packages/server/src/shared/config/version.js";
 import type { Dialing, Network } from "./network.js";
@@ -71,7 +71,7 @@ export class SimulatedPeerClient extends PeerClient {
     target: Target,
     id: MemberId,
     token: string | undefined,
-  ): Promise<PromoteAnswer> {
+  ): Promise<PromoteResponse> {
     return this.#ask(target, ({ host }) => host.promote(id, token));
   }
 

@@ -37,7 +37,7 @@ interface Remote {
   outgoing?: Stream | undefined;
   incoming?: Stream | undefined;
   activeSinceMs?: number | undefined;
-  answersSinceMs?: number | undefined;
+  respondingSinceMs?: number | undefined;
 }
 
 /**
@@ -151,8 +151,8 @@ export class SimulatedTransport implements MemberTransport {
     return remote?.isPeer ? remote.activeSinceMs : undefined;
   }
 
-  answersSinceMs(id: MemberId): number | undefined {
-    return this.#remotes.get(id)?.answersSinceMs;
+  respondingSinceMs(id: MemberId): number | undefined {
+    return this.#remotes.get(id)?.respondingSinceMs;
   }
 
   stat(): ReturnType<MemberTransport["stat"]> {
@@ -211,7 +211,7 @@ export class SimulatedTransport implements MemberTransport {
       if (outgoing.hasMessagesInFlight) this.host.reportUnreachable(remote.id);
     }
     if (incoming?.isBroken) {
-      remote.incoming = remote.activeSinceMs = remote.answersSinceMs = undefined;
+      remote.incoming = remote.activeSinceMs = remote.respondingSinceMs = undefined;
     }
     if (remote.isPeer && !remote.incoming && !remote.isDialing) {
       this.#dial(remote).catch(this.#world.fail);
@@ -268,7 +268,8 @@ export class SimulatedTransport implements MemberTransport {
     if (answer !== "accepted" || !this.#isCurrent(remote)) breakStream(stream);
     if (!this.#isCurrent(remote)) return;
     const nowMs = this.clock.nowMs();
-    remote.answersSinceMs = answer === "no answer" ? undefined : (remote.answersSinceMs ?? nowMs);
+    remote.respondingSinceMs =
+      answer === "no answer" ? undefined : (remote.respondingSinceMs ?? nowMs);
     remote.activeSinceMs = answer === "accepted" ? (remote.activeSinceMs ?? nowMs) : undefined;
     if (answer === "accepted") remote.incoming = stream;
     if (answer === "removed") this.host.onRemoved();

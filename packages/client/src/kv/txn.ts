@@ -44,7 +44,7 @@ export interface TxnOp<Result> extends Op {
   readonly "~txn"?: Result;
 }
 
-type AnswerOf<Request> = Request extends Op
+type ResponseOf<Request> = Request extends Op
   ? keyof Request extends keyof Op
     ? unknown
     : NonNullable<Request[Exclude<keyof Request, keyof Op>]>
@@ -66,7 +66,7 @@ export interface Txn<
 
 /** The answers to a list of requests, each with its type. */
 export type Answers<Ops extends readonly Op[]> = {
-  -readonly [At in keyof Ops]: AnswerOf<Ops[At]>;
+  -readonly [At in keyof Ops]: ResponseOf<Ops[At]>;
 };
 
 /** The result of a transaction. */

@@ -134,7 +134,7 @@ export class LeaseKeeper {
   }
 
   #renew(kept: Kept): void {
-    if (!this.#awaitAnswer(kept) || !this.#stream.isOpen) return;
+    if (!this.#awaitResponse(kept) || !this.#stream.isOpen) return;
     if (this.#suspects.has(kept.id) && this.#asked.length > 0) return;
     this.#asked.push(kept.id);
     this.#openCounts.set(kept.id, (this.#openCounts.get(kept.id) ?? 0) + 1);
@@ -147,7 +147,7 @@ export class LeaseKeeper {
    * @param sinceMs from when the stream's silence counts
    * @returns false if the lease has already expired
    */
-  #awaitAnswer(kept: Kept, sinceMs = this.#transport.clock.nowMs()): boolean {
+  #awaitResponse(kept: Kept, sinceMs = this.#transport.clock.nowMs()): boolean {
     const { clock } = this.#transport;
     kept.timer?.clear();
     const leftMs = kept.expiresMs - clock.nowMs();
@@ -161,8 +161,8 @@ export class LeaseKeeper {
       if (!kept.wasAnswered && this.#stream.isOpen) kept.patienceMs *= 2;
       // A stream that answers for other leases is only slow; a new one would have to resend them
       // all.
-      if (this.#lastHeardMs > sinceMs) this.#awaitAnswer(kept, this.#lastHeardMs);
-      else if (this.#awaitAnswer(kept)) this.#stream.leaveSilent();
+      if (this.#lastHeardMs > sinceMs) this.#awaitResponse(kept, this.#lastHeardMs);
+      else if (this.#awaitResponse(kept)) this.#stream.leaveSilent();
     });
     return true;
   }
@@ -178,7 +178,7 @@ export class LeaseKeeper {
     if (suspect !== undefined && this.#asked.length === 0) this.#renew(this.#kept.get(suspect)!);
     const kept = this.#kept.get(response.ID);
     if (kept === undefined) return;
-    const concerned = countAnswer(kept);
+    const concerned = countResponse(kept);
     if (response.TTL <= 0) {
       // Later listeners stay, since the id may have been granted again after this renewal.
       for (const listener of concerned) this.release(kept.id, listener);
@@ -232,7 +232,7 @@ export class LeaseKeeper {
 }
 
 /** @returns the listeners that had joined before the answered renewal was sent */
-function countAnswer({ listeners }: Kept): KeepListener[] {
+function countResponse({ listeners }: Kept): KeepListener[] {
   const concerned: KeepListener[] = [];
   for (const [listener, earlier] of listeners) {
     if (earlier === 0) concerned.push(listener);

@@ -27,7 +27,7 @@ import type { Method, Peer } from "../types.js";
 import { FloodGuard } from "./flood-guard.js";
 import { FrameReceiver } from "./frame-receiver.js";
 import { Keepalive } from "./keepalive.js";
-import { PingAnswers } from "./ping-answers.js";
+import { PingAcks } from "./ping-acks.js";
 import type { Backlog, Reader, ReadFrom } from "./read-scheduler.js";
 
 /** Distinguishes the ack of the drain's PING from that of a keepalive PING. */
@@ -53,7 +53,7 @@ export class Connection implements Reader {
   readonly sender: Sender;
   readonly isShared: boolean;
   readonly keepalive: Keepalive;
-  readonly pings: PingAnswers;
+  readonly pings: PingAcks;
   readonly sendBudget: SendBudget;
   readonly #socket: Socket;
   readonly #parser: FrameParser;
@@ -110,7 +110,7 @@ export class Connection implements Reader {
       sendPing: () => this.#ping(KEEPALIVE_PING),
       onSilence: () => this.destroy(),
     });
-    this.pings = new PingAnswers({
+    this.pings = new PingAcks({
       output: this.sender.output,
       clock,
       intervalMs: limits.measuringPingIntervalMs,
@@ -121,7 +121,8 @@ export class Connection implements Reader {
   }
 
   isOverloadedFor(method: Method | undefined): boolean {
-    const { queuedReplySoftBytesMax: soft, queuedReplyHardBytesMax: hard } = this.context.limits;
+    const { queuedResponseSoftBytesMax: soft, queuedResponseHardBytesMax: hard } =
+      this.context.limits;
     const { queuedBytes } = this.sender;
     return queuedBytes > soft && (!method?.isRefusedLast || queuedBytes > (soft + hard) / 2);
   }
@@ -181,7 +182,7 @@ export class Connection implements Reader {
       this.fail(error);
     }
     const { limits } = this.context;
-    const outputMax = limits.outputHighBytes + limits.unreadReplyBytesMax;
+    const outputMax = limits.outputHighBytes + limits.unreadResponseBytesMax;
     if (this.sender.output.pendingBytes > outputMax) this.onStuck();
     return end;
   }
@@ -284,8 +285,8 @@ export class Connection implements Reader {
     this.#phase = "draining";
     this.#goAway(STREAM_ID_MAX, ErrorCode.NO_ERROR, "graceful_stop");
     this.#ping(DRAIN_PING);
-    const { drainPingTimeoutMs, drainBehindRepliesMs } = this.context.limits;
-    this.#setTimer(this.#mayLag ? drainBehindRepliesMs : drainPingTimeoutMs, () =>
+    const { drainPingTimeoutMs, drainBehindResponsesMs } = this.context.limits;
+    this.#setTimer(this.#mayLag ? drainBehindResponsesMs : drainPingTimeoutMs, () =>
       this.#refuseNew(),
     );
   }
@@ -363,8 +364,8 @@ export class Connection implements Reader {
     // The socket sends its buffered bytes before it ends, unless the linger timeout cuts them off.
     this.sender.output.flushTo(this.#socket);
     this.#socket.end();
-    const { lingerMs, drainBehindRepliesMs } = this.context.limits;
-    this.#setTimer(this.#mayLag ? drainBehindRepliesMs : lingerMs, () => this.destroy());
+    const { lingerMs, drainBehindResponsesMs } = this.context.limits;
+    this.#setTimer(this.#mayLag ? drainBehindResponsesMs : lingerMs, () => this.destroy());
   }
 
   /** Whether replies may still be in transit for several seconds. */

@@ -10,7 +10,7 @@ import type { RequestHost, RequestReceiver } from "../stream/request-receiver.js
 import type { Stream } from "../stream/stream.js";
 import { readSettings } from "./client-settings.js";
 import type { Keepalive } from "./keepalive.js";
-import type { PingAnswers } from "./ping-answers.js";
+import type { PingAcks } from "./ping-acks.js";
 
 /** What the frame receiver needs from its connection, beyond opening requests. */
 export interface FrameHost extends RequestHost {
@@ -18,7 +18,7 @@ export interface FrameHost extends RequestHost {
   /** The connection also carries requests that are not gRPC. */
   readonly isShared: boolean;
   readonly keepalive: Keepalive;
-  readonly pings: PingAnswers;
+  readonly pings: PingAcks;
   readonly window: ConnectionWindow;
   readonly lastFlushedStreamId: number;
   wake(): void;

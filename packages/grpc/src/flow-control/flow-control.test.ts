@@ -278,7 +278,10 @@ describe("sending", () => {
       },
     });
     await start(
-      { methods, limits: { queuedReplySoftBytesMax: 100_000, queuedReplyHardBytesMax: 250_000 } },
+      {
+        methods,
+        limits: { queuedResponseSoftBytesMax: 100_000, queuedResponseHardBytesMax: 250_000 },
+      },
       [Setting.INITIAL_WINDOW_SIZE, 0],
     );
     client.send(headersFrame(1, requestFields("/test.Echo/Flood")));

@@ -20,7 +20,7 @@ beforeEach(async () => {
     for (const each of calls) each.respond(Buffer.alloc(each === call ? 1 : 100_000));
   };
   const methods = new Map<string, Method>([["/a.B/C", { kind: "unary", handle }]]);
-  const limits = { queuedReplySoftBytesMax: 100_000, queuedReplyHardBytesMax: 250_000 };
+  const limits = { queuedResponseSoftBytesMax: 100_000, queuedResponseHardBytesMax: 250_000 };
   clock = new FakeClock();
   harness = await startHarness({ methods, limits, clock });
   client = await RawClient.handshake(harness.port, [Setting.INITIAL_WINDOW_SIZE, 0]);

@@ -33,20 +33,20 @@ export class SendBudget implements SendBufferState {
   get isShort(): boolean {
     const { sender, context } = this.#host;
     if (context.stalledReaders.check()) return true;
-    return sender.queuedBytes + this.promisedBytes > context.limits.queuedReplySoftBytesMax;
+    return sender.queuedBytes + this.promisedBytes > context.limits.queuedResponseSoftBytesMax;
   }
 
   get isFull(): boolean {
     const { sender, context } = this.#host;
     if (context.stalledReaders.check()) return true;
-    return sender.queuedBytes > context.limits.queuedReplySoftBytesMax;
+    return sender.queuedBytes > context.limits.queuedResponseSoftBytesMax;
   }
 
   get isCongested(): boolean {
     const { sender, streams, context } = this.#host;
     const { sharedQueueBytes, ownQueueBytes } = context.limits;
     if (context.queued.bytes > sharedQueueBytes && sender.queuedBytes > ownQueueBytes) return true;
-    const bytesMax = context.limits.queuedReplySoftBytesMax;
+    const bytesMax = context.limits.queuedResponseSoftBytesMax;
     const keptFree = Math.max(
       streams.size * crowding.streamBytes,
       crowding.freeShareMin * bytesMax,
@@ -96,7 +96,7 @@ export class SendBudget implements SendBufferState {
   /** Called when the queues have grown beyond the hard limit. */
   onOverflow(): void {
     const { sender, context } = this.#host;
-    if (sender.queuedBytes > QUEUE_CEILING_FACTOR * context.limits.queuedReplyHardBytesMax) {
+    if (sender.queuedBytes > QUEUE_CEILING_FACTOR * context.limits.queuedResponseHardBytesMax) {
       this.#host.onStuck();
     } else if (this.#timer === undefined) {
       this.#hasSent = false;
@@ -107,7 +107,7 @@ export class SendBudget implements SendBufferState {
   readonly #check = (): void => {
     const { sender, context } = this.#host;
     this.#timer = undefined;
-    if (sender.queuedBytes <= context.limits.queuedReplyHardBytesMax) return;
+    if (sender.queuedBytes <= context.limits.queuedResponseHardBytesMax) return;
     if (this.#hasSent) this.onOverflow();
     else this.#host.onStuck();
   };

@@ -28,7 +28,7 @@ export interface SenderHost {
   wake(): void;
   /** END_STREAM has been written for `stream`. */
   onSent(stream: Stream): void;
-  /** More than `queuedReplyHardBytesMax` is queued. */
+  /** More than `queuedResponseHardBytesMax` is queued. */
   onOverflow(): void;
 }
 
@@ -111,7 +111,7 @@ export class Sender implements StreamSender {
   }
 
   send(stream: Stream, message: Uint8Array): void {
-    if (message.length <= this.#limits.copyReplyBytesMax) {
+    if (message.length <= this.#limits.copyResponseBytesMax) {
       this.sendCopy(stream, message, message.length);
     } else {
       this.sendParts(stream, [message]);
@@ -123,7 +123,7 @@ export class Sender implements StreamSender {
     let length = 0;
     for (const part of parts) length += part.length;
     if (stream.plainBody === undefined) this.#counters.sentBytes += length;
-    const isSmall = length <= this.#limits.copyReplyBytesMax;
+    const isSmall = length <= this.#limits.copyResponseBytesMax;
     if (isSmall && this.#fitsNow(stream, length + MESSAGE_PREFIX_BYTES)) {
       this.#beginMessage(stream, length);
       for (const part of parts) this.output.appendPart(part);
@@ -308,7 +308,7 @@ export class Sender implements StreamSender {
     const isHigh = queue.bytes > this.#limits.streamHighBytes;
     if (isHigh && !this.#feedsOn(stream)) stream.wantsDrain = true;
     this.#joinRing(stream);
-    if (this.queuedBytes > this.#limits.queuedReplyHardBytesMax) this.#host.onOverflow();
+    if (this.queuedBytes > this.#limits.queuedResponseHardBytesMax) this.#host.onOverflow();
   }
 
   #countQueued(bytes: number): void {
@@ -336,7 +336,7 @@ export class Sender implements StreamSender {
     if (count <= 0) return;
     this.#writeHead(stream);
     writeFrameHeader(this.output, count, FrameType.DATA, Flag.NONE, stream.id);
-    queue.moveTo(this.output, count, this.#limits.copyReplyBytesMax);
+    queue.moveTo(this.output, count, this.#limits.copyResponseBytesMax);
     this.#countQueued(-count);
     stream.pumpedFrames++;
     this.pumpedFrames++;

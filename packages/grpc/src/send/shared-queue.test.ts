@@ -13,7 +13,7 @@ beforeEach(async () => {
   calls = [];
   const handle = (call: UnaryCall) => void calls.push(call);
   const methods = new Map<string, Method>([["/a.B/C", { kind: "unary", handle }]]);
-  const limits = { sharedQueueBytes: 16 * MIB, queuedReplySoftBytesMax: 10 * MIB };
+  const limits = { sharedQueueBytes: 16 * MIB, queuedResponseSoftBytesMax: 10 * MIB };
   harness = await startHarness({ methods, limits });
 });
 afterEach(() => harness.close());

@@ -5,7 +5,7 @@ import type { RequestHead } from "../headers/request-head.js";
 import { headFields } from "../headers/response-headers.js";
 import type { Field } from "../http2/hpack/encoder.js";
 import { ErrorCode } from "../http2/http2-error.js";
-import { portions, REPLY_BYTES_MAX } from "../limits.js";
+import { portions, RESPONSE_BYTES_MAX } from "../limits.js";
 import type { SendBudget } from "../send/send-budget.js";
 import type { SendQueue } from "../send/send-queue.js";
 import type { UnreadResponse } from "../send/stalled-readers.js";
@@ -15,7 +15,7 @@ import {
   type MessagePart,
   type Metadata,
   type Peer,
-  type ReplyPieces,
+  type ResponsePieces,
   type SplicedMessage,
   Status,
   type StatusCode,
@@ -81,7 +81,9 @@ export interface StreamHost {
  *                        v                                              v
  *                     closed <------- RST_STREAM of either end ------ closed
  */
-export class Stream implements UnaryCall, StreamCall, ReplyPieces, DeadlineEntry, UnreadResponse {
+export class Stream
+  implements UnaryCall, StreamCall, ResponsePieces, DeadlineEntry, UnreadResponse
+{
   readonly id: number;
   readonly head: RequestHead;
   readonly #host: StreamHost;
@@ -133,7 +135,7 @@ export class Stream implements UnaryCall, StreamCall, ReplyPieces, DeadlineEntry
   queue: SendQueue | undefined = undefined;
   #promisedBytes = 0;
   /** See `hold`. */
-  #replyHeldBytes = 0;
+  #responseHeldBytes = 0;
   /** How many frames have left its queue. */
   pumpedFrames = 0;
   /** Whether it is in the sender's round-robin ring. */
@@ -187,11 +189,11 @@ export class Stream implements UnaryCall, StreamCall, ReplyPieces, DeadlineEntry
   }
 
   hold(bytes: number): void {
-    if (bytes === this.#replyHeldBytes || (this.closed && bytes > 0)) return;
+    if (bytes === this.#responseHeldBytes || (this.closed && bytes > 0)) return;
     const { queued } = this.#host.context;
-    queued.bytes += bytes - this.#replyHeldBytes;
-    queued.heldBytes += bytes - this.#replyHeldBytes;
-    this.#replyHeldBytes = bytes;
+    queued.bytes += bytes - this.#responseHeldBytes;
+    queued.heldBytes += bytes - this.#responseHeldBytes;
+    this.#responseHeldBytes = bytes;
   }
 
   get allowanceBytes(): number {
@@ -242,15 +244,15 @@ export class Stream implements UnaryCall, StreamCall, ReplyPieces, DeadlineEntry
     this.#finish();
   }
 
-  refusesReply(length: number): boolean {
+  refusesResponse(length: number): boolean {
     if (this.head.method?.kind === "unary" && this.#failsOverBudget(length)) return true;
-    if (length <= REPLY_BYTES_MAX) return false;
-    const text = `grpc: trying to send message larger than max (${length} vs. ${REPLY_BYTES_MAX})`;
+    if (length <= RESPONSE_BYTES_MAX) return false;
+    const text = `grpc: trying to send message larger than max (${length} vs. ${RESPONSE_BYTES_MAX})`;
     this.fail(Status.RESOURCE_EXHAUSTED, `${text}; ask for it in parts`);
     return true;
   }
 
-  respondInPieces(length: number): ReplyPieces {
+  respondInPieces(length: number): ResponsePieces {
     if (this.ended || this.cancelled) return this;
     this.promise(Math.min(length, portions.promisedBytesMax));
     this.#host.sender.beginPieces(this, length);
@@ -403,8 +405,8 @@ export class Stream implements UnaryCall, StreamCall, ReplyPieces, DeadlineEntry
    */
   #failsOverBudget(length: number): boolean {
     const { sender, context } = this.#host;
-    if (sender.queuedBytes <= context.limits.queuedReplyHardBytesMax) return false;
-    if (length <= context.limits.copyReplyBytesMax) return false;
+    if (sender.queuedBytes <= context.limits.queuedResponseHardBytesMax) return false;
+    if (length <= context.limits.copyResponseBytesMax) return false;
     this.fail(Status.RESOURCE_EXHAUSTED, OVER_BUDGET_TEXT);
     return true;
   }

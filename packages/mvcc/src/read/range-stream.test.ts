@@ -47,7 +47,7 @@ test("a chunk that was sized by small values ends early among large ones", () =>
   for (let i = 0; i < 30; i++) opened.store.put(putOf(`k${200 + i}`, "x".repeat(1024 ** 2)));
   const chunks = [...opened.store.rangeChunks(rangeOf(all), 1e6)];
   const bytes = chunks.map(({ kvs }) => kvs.reduce((sum, { length }) => sum + length, 0));
-  expect(Math.max(...bytes)).toBeLessThan(limits.replyReadBytes + 1024 ** 2);
+  expect(Math.max(...bytes)).toBeLessThan(limits.responseReadBytes + 1024 ** 2);
   expect(chunks.flatMap(({ kvs }) => kvs)).toHaveLength(130);
 });
 

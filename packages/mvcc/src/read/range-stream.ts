@@ -3,7 +3,7 @@ import {
   etcdserverpb,
   type RawKeyValue,
   type RawRangeResponse,
-  type ReplyConsumer,
+  type ResponseConsumer,
   type UnreadList,
 } from "@kvorum/api";
 import { emptyRevision } from "../key-index/found-revision.js";
@@ -17,7 +17,7 @@ import { prefetchRange } from "./prefetch.js";
 import { type RangeAt, RangeRead } from "./range.js";
 import { hasRevisionFilters, isInKeyOrder } from "./range-options.js";
 import { RecordList } from "./record-list.js";
-import { endsBatch, portionOf, type ReplyBudget, replyBudget } from "./reply-budget.js";
+import { endsBatch, portionOf, type ResponseBudget, responseBudget } from "./response-budget.js";
 import { runTimeSlice } from "./time-slices.js";
 
 /** One message of a RangeStream. An empty chunk that is not the last only yields to other work. */
@@ -42,7 +42,7 @@ export function* rangeChunks(
   state: StoreState,
   request: etcdserverpb.RangeRequest,
   requestBytesMax: number,
-  consumer?: ReplyConsumer,
+  consumer?: ResponseConsumer,
 ): Generator<RangeChunk, void, void> {
   const isSorted = !isInKeyOrder(request);
   const hasOrder = request.sortOrder !== etcdserverpb.RangeRequest_SortOrder.NONE;
@@ -60,7 +60,7 @@ export function* rangeChunks(
     };
     if (isWhole) {
       const when = { at, headerRevision: revision };
-      const read = { request, when, budget: replyBudget(consumer), refuseIfLost };
+      const read = { request, when, budget: responseBudget(consumer), refuseIfLost };
       const { kvs, unread, more, count } = yield* readWhole(state, read);
       // Counted only now, since a long read may be abandoned and retried.
       state.counters.ranges++;
@@ -81,7 +81,7 @@ export function* rangeChunks(
 function* chunksOfList(
   kvs: readonly RawKeyValue[],
   unread: UnreadList,
-  consumer: ReplyConsumer | undefined,
+  consumer: ResponseConsumer | undefined,
 ): Generator<RangeChunk, void, void> {
   const release = unread.keep();
   try {
@@ -102,7 +102,7 @@ function* readWhole(
   options: {
     readonly request: etcdserverpb.RangeRequest;
     readonly when: RangeAt;
-    readonly budget: ReplyBudget;
+    readonly budget: ResponseBudget;
     readonly refuseIfLost: () => void;
   },
 ): Generator<RangeChunk, RawRangeResponse, void> {
@@ -126,7 +126,7 @@ function* chunksOf(
     readonly at: number;
     readonly revision: number;
     readonly requestBytesMax: number;
-    readonly consumer: ReplyConsumer | undefined;
+    readonly consumer: ResponseConsumer | undefined;
   },
 ): Generator<RangeChunk, void, void> {
   const { request, at, revision, requestBytesMax, consumer } = options;
@@ -175,12 +175,12 @@ function readChunk(
     readonly at: number;
     readonly request: etcdserverpb.RangeRequest;
     readonly keysMax: number;
-    readonly consumer: ReplyConsumer | undefined;
+    readonly consumer: ResponseConsumer | undefined;
     readonly isScan: boolean;
   },
 ): StreamChunk {
   const { at, request, consumer, isScan } = options;
-  const bytesMax = portionOf(consumer, limits.replyReadBytes);
+  const bytesMax = portionOf(consumer, limits.responseReadBytes);
   const defersLarge = consumer?.defersLarge && !request.keysOnly;
   let { keysMax } = options;
   const timer = new BatchTimer(state);

@@ -41,7 +41,7 @@ test.each([
 ])("keys alone, %s: the later ones are packed", async (_name, ask, options) => {
   const wanted = await whole(options);
   const { kvs, unread, more, count } = await ask({ ...options, keysOnly: true });
-  expect(kvs.length).toBeLessThan(limits.replyReadBytes / 400);
+  expect(kvs.length).toBeLessThan(limits.responseReadBytes / 400);
   const batches = [...unread!.batches()];
   expect(batches.length).toBeGreaterThan(1);
   const later = batches.flat();

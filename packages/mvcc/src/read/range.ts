@@ -20,7 +20,12 @@ import {
 } from "./range-options.js";
 import { RecordList } from "./record-list.js";
 import type { RemainingKeyCounts } from "./remaining-key-counts.js";
-import { chargeBudget, fitsReplyBudget, type ReplyBudget, replyBudget } from "./reply-budget.js";
+import {
+  chargeBudget,
+  fitsResponseBudget,
+  type ResponseBudget,
+  responseBudget,
+} from "./response-budget.js";
 import { type RangeReader, readAtOnce, readInTimeSlices, type SteppedRead } from "./time-slices.js";
 import { UnreadRecords } from "./unread-records.js";
 
@@ -35,7 +40,7 @@ export interface RangeAt {
 }
 
 interface RangeReadOptions {
-  readonly budget: ReplyBudget;
+  readonly budget: ResponseBudget;
   /** Records that are already in memory are charged to the budget only for their objects. */
   readonly sparesCached?: boolean;
   /** Absent within a transaction, which may still add changes to its revision. */
@@ -47,7 +52,7 @@ export function rangeNow(
   state: StoreState,
   request: RangeRequest,
   when: RangeAt,
-  budget: ReplyBudget,
+  budget: ResponseBudget,
 ): RawRangeResponse {
   if (request.rangeEnd.length === 0 && budget.bytesLeft > 0 && !budget.defersLarge) {
     const response = rangeOneKey(state, request, when);
@@ -67,7 +72,7 @@ export function rangeInChunks(
   if (request.rangeEnd.length === 0 && !reader?.defersLarge)
     return rangeOneKey(state, request, when);
   const budget =
-    reader === undefined ? { bytesLeft: Number.POSITIVE_INFINITY } : replyBudget(reader);
+    reader === undefined ? { bytesLeft: Number.POSITIVE_INFINITY } : responseBudget(reader);
   if (request.rangeEnd.length === 0) return rangeNow(state, request, when, budget);
   const range = new RangeRead(state, request, when, {
     budget,
@@ -123,7 +128,7 @@ export class RangeRead implements SteppedRead<RawRangeResponse> {
   /** Keys that have passed the filters. */
   #noted = 0;
   readonly #kvs: RecordList;
-  readonly #budget: ReplyBudget;
+  readonly #budget: ResponseBudget;
   readonly #sparesCached: boolean;
   /** Each record's charge to the budget beyond its bytes: many tiny ones also fill the heap. */
   readonly #objectBytes: number;
@@ -147,8 +152,8 @@ export class RangeRead implements SteppedRead<RawRangeResponse> {
     this.#budget = options.budget;
     this.#sparesCached = options.sparesCached ?? false;
     const recordsMax =
-      (state.txnListsBytesMax * limits.replyObjectsShare) / limits.recordOverheadBytes;
-    this.#objectBytes = Math.ceil(limits.replyReadBytes / recordsMax);
+      (state.txnListsBytesMax * limits.responseObjectsShare) / limits.recordOverheadBytes;
+    this.#objectBytes = Math.ceil(limits.responseReadBytes / recordsMax);
     this.#next = this.#range.start;
     const fetchesAll = !isInKeyOrder(request) || hasRevisionFilters(request);
     this.#limit = request.limit > 0 ? request.limit : Number.POSITIVE_INFINITY;
@@ -216,7 +221,7 @@ export class RangeRead implements SteppedRead<RawRangeResponse> {
     const { bytesLeft, defersLarge } = this.#budget;
     const mayBeFree = defersLarge && this.#sparesCached && bytesLeft > 0;
     if (mayBeFree && this.#state.reader.holds({ main, sub })) return true;
-    return fitsReplyBudget(this.#state, this.#budget, main, sub);
+    return fitsResponseBudget(this.#state, this.#budget, main, sub);
   }
 
   #listBare(record: RawKeyValue): void {

@@ -1,4 +1,4 @@
-import type { ReplyConsumer } from "@kvorum/api";
+import type { ResponseConsumer } from "@kvorum/api";
 import type { Clock } from "@kvorum/base";
 import { limits } from "../limits.js";
 import type { StoreState } from "../store-state.js";
@@ -14,7 +14,7 @@ export interface SteppedRead<Response> extends GrowingRead {
 }
 
 /** The consumer of a read. */
-export interface RangeReader extends ReplyConsumer {
+export interface RangeReader extends ResponseConsumer {
   /** Once true, the read stops and its reply is incomplete. */
   readonly cancelled: boolean;
   /** Limits the read to the `TimeBudget` time slice, even if it is as short as a list page. */

@@ -47,7 +47,7 @@ test.each([
   const reads = vi.spyOn(opened.buffered, "engineRecord");
   const { kvs, unread, more, count } = await begin(requestOf(options));
   expect(reads.mock.calls.length).toBeLessThanOrEqual(kvs.length);
-  expect(Buffer.concat(kvs.slice(0, -1)).length).toBeLessThan(limits.replyReadBytes);
+  expect(Buffer.concat(kvs.slice(0, -1)).length).toBeLessThan(limits.responseReadBytes);
   const batches = [...unread!.batches()];
   expect(batches.length).toBeGreaterThan(2);
   const later = batches.flat();
@@ -68,7 +68,7 @@ test("what is in memory anyway is not put off", async () => {
 });
 
 test("where memory is scarce, tiny records are put off by their number", async () => {
-  const txnListsBytesMax = (100 * limits.recordOverheadBytes) / limits.replyObjectsShare;
+  const txnListsBytesMax = (100 * limits.recordOverheadBytes) / limits.responseObjectsShare;
   const { store, close } = await openStore({ store: { txnListsBytesMax } });
   onTestFinished(close);
   for (let i = 0; i < 110; i++) store.put(putOf(`k${i}`, ""));
@@ -200,14 +200,14 @@ test("a range that is sorted by value holds no more of them than another", async
   const { kvs } = await opened.store.range(requestOf());
   const expected = kvs.toSorted((left, right) => valueAt(right).compare(valueAt(left)));
   const lists = listsOf(await begin(requestOf({ sortTarget: By.VALUE, sortOrder: Order.DESCEND })));
-  expect(readBytesOf(lists)).toBeLessThan(limits.replyReadBytes + 2 * LONGEST);
+  expect(readBytesOf(lists)).toBeLessThan(limits.responseReadBytes + 2 * LONGEST);
   expect(isSame(lists[0]!.whole, expected)).toBe(true);
 });
 
 test("a deletion reads only the first of its old values", async () => {
   const before = await opened.store.range(requestOf());
   const lists = listsOf(opened.store.deleteRange(deleteOf(ALL, { prevKv: true })));
-  expect(readBytesOf(lists)).toBeLessThan(limits.replyReadBytes + LONGEST);
+  expect(readBytesOf(lists)).toBeLessThan(limits.responseReadBytes + LONGEST);
   expect(isSame(lists[0]!.whole, before.kvs)).toBe(true);
 });
 
@@ -225,7 +225,7 @@ test("the operations of a transaction share the room, and each sees those before
       ]),
     ),
   );
-  expect(readBytesOf(lists)).toBeLessThan(limits.replyReadBytes + LONGEST);
+  expect(readBytesOf(lists)).toBeLessThan(limits.responseReadBytes + LONGEST);
   const [all, replaced, created, written, deleted, gone] = lists.map(({ whole }) => whole);
   const areSame = [
     isSame(all!, kvs),
@@ -239,7 +239,7 @@ test("the operations of a transaction share the room, and each sees those before
 test("so do the single keys of one that only reads", () => {
   const request = rangeOf({ key: "k107" });
   const lists = listsOf(opened.store.readTxn(txnOf(Array(500).fill(op.range(request)))));
-  expect(readBytesOf(lists)).toBeLessThan(limits.replyReadBytes + LONGEST);
+  expect(readBytesOf(lists)).toBeLessThan(limits.responseReadBytes + LONGEST);
   expect(lists.map(({ whole }) => whole.map(plain)[0]!.value.length)).toEqual(
     Array(500).fill(50_001),
   );
@@ -262,7 +262,7 @@ test.each([{ limit: -1 }, { sortTarget: By.MOD }])(
     const { kvs, count } = await opened.store.range(requestOf(options));
     const chunks = [...opened.store.rangeChunks(requestOf(options), 1_000)];
     const longest = Math.max(...chunks.map((chunk) => Buffer.concat(chunk.kvs).length));
-    expect(longest).toBeLessThan(limits.replyReadBytes + LONGEST);
+    expect(longest).toBeLessThan(limits.responseReadBytes + LONGEST);
     expect(
       isSame(
         chunks.flatMap((chunk) => chunk.kvs),
@@ -274,7 +274,7 @@ test.each([{ limit: -1 }, { sortTarget: By.MOD }])(
 );
 
 test("the ranges of a transaction share that number", async () => {
-  const txnListsBytesMax = (100 * limits.recordOverheadBytes) / limits.replyObjectsShare;
+  const txnListsBytesMax = (100 * limits.recordOverheadBytes) / limits.responseObjectsShare;
   const { store, close } = await openStore({ store: { txnListsBytesMax } });
   onTestFinished(close);
   for (let i = 0; i < 60; i++) store.put(putOf(`k${i}`, ""));

@@ -1,4 +1,4 @@
-import { apiError, type RawKeyValue, type ReplyConsumer } from "@kvorum/api";
+import { apiError, type RawKeyValue, type ResponseConsumer } from "@kvorum/api";
 import { assert, varintSize } from "@kvorum/base";
 import type { RevisionSet } from "../compaction/revision-set.js";
 import { emptyRevision } from "../key-index/found-revision.js";
@@ -10,7 +10,7 @@ import type { Revision, UnreadKeyValues } from "../types.js";
 import { BatchTimer } from "./batch-timer.js";
 import { prefetchRevisions } from "./prefetch.js";
 import { RecordList } from "./record-list.js";
-import { endsBatch, portionOf, type ReplyBudget } from "./reply-budget.js";
+import { endsBatch, portionOf, type ResponseBudget } from "./response-budget.js";
 
 /**
  * The later records of a long reply, known only by revision and length. They are read as the client
@@ -21,7 +21,7 @@ export class UnreadRecords implements UnreadKeyValues {
   readonly #at: number;
   readonly #mains = new NumberList();
   readonly #subs = new NumberList();
-  readonly #budget: ReplyBudget | undefined;
+  readonly #budget: ResponseBudget | undefined;
   #listBytes = 0;
   /** How many records have left in batches. */
   #taken = 0;
@@ -32,7 +32,7 @@ export class UnreadRecords implements UnreadKeyValues {
    * @param at the revision that is read
    * @param budget the budget of a reply that consumes the records once
    */
-  constructor(state: StoreState, at: number, budget?: ReplyBudget) {
+  constructor(state: StoreState, at: number, budget?: ResponseBudget) {
     this.#budget = budget;
     this.#state = state;
     // A transaction may overwrite what it read. A compaction at its revision then deletes that.
@@ -81,7 +81,7 @@ export class UnreadRecords implements UnreadKeyValues {
     };
   }
 
-  *batches(consumer?: ReplyConsumer): Generator<RawKeyValue[], void, void> {
+  *batches(consumer?: ResponseConsumer): Generator<RawKeyValue[], void, void> {
     for (let from = 0; from < this.count; ) {
       if (this.#state.pins.isClosed) throw apiError("timeout");
       const batch = this.#readFrom(from, consumer);
@@ -96,7 +96,7 @@ export class UnreadRecords implements UnreadKeyValues {
     return this.count > 1;
   }
 
-  #readFrom(from: number, consumer: ReplyConsumer | undefined): RawKeyValue[] {
+  #readFrom(from: number, consumer: ResponseConsumer | undefined): RawKeyValue[] {
     const bytesMax = portionOf(consumer, limits.unreadBatchBytes);
     const defersLarge = consumer?.defersLarge;
     const { records, compactRevision } = this.#state;

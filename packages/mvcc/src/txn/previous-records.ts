@@ -1,7 +1,7 @@
 import type { RawKeyValue } from "@kvorum/api";
 import { limits } from "../limits.js";
 import { prefetchRevisions } from "../read/prefetch.js";
-import { chargeBudget, fitsReplyBudget, type ReplyBudget } from "../read/reply-budget.js";
+import { chargeBudget, fitsResponseBudget, type ResponseBudget } from "../read/response-budget.js";
 import { UnreadRecords } from "../read/unread-records.js";
 import type { StoreState } from "../store-state.js";
 import type { Revision } from "../types.js";
@@ -12,9 +12,9 @@ export class PreviousRecords {
   /** What follows `prevKvs`. */
   unread: UnreadRecords | undefined;
   readonly #state: StoreState;
-  readonly #budget: ReplyBudget;
+  readonly #budget: ResponseBudget;
 
-  constructor(state: StoreState, budget: ReplyBudget) {
+  constructor(state: StoreState, budget: ResponseBudget) {
     this.#state = state;
     this.#budget = budget;
   }
@@ -28,7 +28,7 @@ export class PreviousRecords {
     const [state, budget] = [this.#state, this.#budget];
     for (let i = 0; i < revisions.length; i++) {
       const { main, sub } = revisions[i]!;
-      if (!fitsReplyBudget(state, budget, main, sub)) {
+      if (!fitsResponseBudget(state, budget, main, sub)) {
         this.unread ??= new UnreadRecords(state, state.currentRevision, budget);
         this.unread.add(main, sub);
         continue;

@@ -20,8 +20,8 @@ const LISTS_MIN = 1_024;
 export class TxnLists {
   /** A range was left out, so the reply must not be sent. */
   isCut = false;
-  #replyBytesLeft: number = limits.replyBytesMax;
-  /** Memory of the ranges so far, beyond `limits.replyReadBytes`. */
+  #responseBytesLeft: number = limits.responseBytesMax;
+  /** Memory of the ranges so far, beyond `limits.responseReadBytes`. */
   heldBytes = 0;
   readonly #heldBytesMax: number;
   #lists = 0;
@@ -32,7 +32,7 @@ export class TxnLists {
 
   /** Whether to read this range. For one key, only `#hold` causes the cut. */
   admit({ rangeEnd, countOnly }: etcdserverpb.RangeRequest): boolean {
-    const isFull = this.#replyBytesLeft < 0 || this.heldBytes > this.#heldBytesMax;
+    const isFull = this.#responseBytesLeft < 0 || this.heldBytes > this.#heldBytesMax;
     this.isCut ||= isFull && rangeEnd.length > 0 && !countOnly;
     return !this.isCut;
   }
@@ -40,7 +40,7 @@ export class TxnLists {
   /** Counts a range that was admitted and read. */
   add({ unread }: RawRangeResponse): void {
     if (unread === undefined) return;
-    this.#replyBytesLeft -= unread.listBytes;
+    this.#responseBytesLeft -= unread.listBytes;
     this.#hold(unread);
   }
 

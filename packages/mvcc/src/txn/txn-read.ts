@@ -3,12 +3,12 @@ import {
   type etcdserverpb,
   type RawResponse,
   type RawTxnResponse,
-  type ReplyConsumer,
+  type ResponseConsumer,
 } from "@kvorum/api";
 import type { MainRevision } from "@kvorum/base";
 import { limits } from "../limits.js";
 import { RangeRead, rangeNow } from "../read/range.js";
-import { type ReplyBudget, replyBudget } from "../read/reply-budget.js";
+import { type ResponseBudget, responseBudget } from "../read/response-budget.js";
 import type { SteppedRead } from "../read/time-slices.js";
 import type { StoreState } from "../store-state.js";
 import { checkRangeRevision } from "./txn-apply.js";
@@ -25,7 +25,7 @@ export class TxnRead implements SteppedRead<RawTxnResponse> {
   readonly #state: StoreState;
   readonly #request: etcdserverpb.TxnRequest;
   readonly #begun: Pick<StoreState, "currentRevision" | "compactRevision">;
-  readonly #budget: ReplyBudget;
+  readonly #budget: ResponseBudget;
   readonly #lists: TxnLists;
   readonly #responses: RawResponse[] = [];
   readonly #compares: Compares;
@@ -33,8 +33,8 @@ export class TxnRead implements SteppedRead<RawTxnResponse> {
   #ranges: etcdserverpb.RangeRequest[] | undefined;
   #range: RangeRead | undefined;
 
-  constructor(state: StoreState, request: etcdserverpb.TxnRequest, consumer?: ReplyConsumer) {
-    this.#budget = replyBudget(consumer);
+  constructor(state: StoreState, request: etcdserverpb.TxnRequest, consumer?: ResponseConsumer) {
+    this.#budget = responseBudget(consumer);
     this.#state = state;
     this.#request = request;
     this.#compares = new Compares(state, request);

@@ -138,7 +138,7 @@ describe("the lists of one transaction", () => {
     const bound = new TxnLists(Number.POSITIVE_INFINITY);
     const add = (listBytes: number) =>
       bound.add({ unread: { listBytes, count: 1 } } as RawRangeResponse);
-    add(limits.replyBytesMax);
+    add(limits.responseBytesMax);
     expect(bound.admit(rangeOf(ALL))).toBe(true);
     add(1);
     expect(bound.admit(rangeOf(ALL))).toBe(false);

@@ -8,7 +8,7 @@ import {
 import { asBuffer, assert, bytesToLatin1 } from "@kvorum/base";
 import { emptyRevision } from "../key-index/found-revision.js";
 import type { KeyRange } from "../key-index/packed/key-tree.js";
-import { type ReplyBudget, replyBudget } from "../read/reply-budget.js";
+import { type ResponseBudget, responseBudget } from "../read/response-budget.js";
 import {
   encodeKeyValue,
   KeyValueReader,
@@ -29,7 +29,7 @@ import { RevisionEventList } from "./revision-event-list.js";
  */
 export class WriteTransaction {
   readonly #consumer: WriteConsumer;
-  #budget: ReplyBudget | undefined;
+  #budget: ResponseBudget | undefined;
   readonly #state: StoreState;
   readonly #main: number;
   readonly #keysBefore: number;
@@ -62,8 +62,8 @@ export class WriteTransaction {
   }
 
   /** The budget for the reply's records. Created on demand, since most replies have none. */
-  get budget(): ReplyBudget {
-    this.#budget ??= replyBudget(this.#consumer || undefined);
+  get budget(): ResponseBudget {
+    this.#budget ??= responseBudget(this.#consumer || undefined);
     return this.#budget;
   }
 

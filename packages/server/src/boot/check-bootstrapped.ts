@@ -3,7 +3,7 @@ import { memberId } from "../shared/cluster/ids.js";
 import type { MemberOptions } from "./member-options.js";
 
 /** How long another member may take to answer. Source: etcd BootstrapTimeoutEffective. */
-const ANSWER_TIMEOUT_MS = 1_000;
+const RESPONSE_TIMEOUT_MS = 1_000;
 
 /**
  * Asks the other members, in parallel, before this member founds a cluster. If they know it with
@@ -18,7 +18,7 @@ export async function checkNotBootstrapped(
   const id = memberId(members.get(name) ?? [], initialClusterToken);
   const urls = [...members].filter(([other]) => other !== name).flatMap(([, peerUrls]) => peerUrls);
   const answers = await Promise.allSettled(
-    urls.map((url) => peerClient.getMembers([url], ANSWER_TIMEOUT_MS)),
+    urls.map((url) => peerClient.getMembers([url], RESPONSE_TIMEOUT_MS)),
   );
   const isKnown = answers.some(
     (answer) =>

@@ -1,5 +1,5 @@
 import { hexId, messageOf, type Timer } from "@kvorum/base";
-import { firstAnswer } from "../replication/peer/first-answer.js";
+import { firstResponse } from "../replication/peer/first-response.js";
 import { peerLimits } from "../replication/peer/limits.js";
 import type { ClusterMember } from "../shared/cluster/cluster-member.js";
 import { etcdVersion } from "../shared/config/version.js";
@@ -24,7 +24,7 @@ export async function checkCompatible(
   const [versions, downgrading = false] = await Promise.all([
     askVersions(options, others, timeoutMs),
     // Any member's answer decides: it answers after a linearizable read.
-    firstAnswer(
+    firstResponse(
       others.flatMap(({ peerUrls }) => peerUrls),
       (url, signal) => peerClient.getDowngradeEnabled({ url, timeoutMs, signal }),
       options,
@@ -93,7 +93,11 @@ async function askVersions(
   const ended = signal === undefined ? enough.signal : AbortSignal.any([signal, enough.signal]);
   const versions = await Promise.all(
     others.map(async (member) => {
-      const version = await firstAnswer(member.peerUrls, ask, { clock, signal: ended, onFailure });
+      const version = await firstResponse(member.peerUrls, ask, {
+        clock,
+        signal: ended,
+        onFailure,
+      });
       if (version !== undefined && VERSION.test(version.cluster))
         timer ??= clock.after(peerLimits.nextQuestionMs, () => enough.abort());
       return { member, version };

@@ -51,7 +51,7 @@ export async function findExistingCluster(options: MemberOptions): Promise<Exist
 }
 
 /** How long one member may take to answer. Source: etcd. */
-const ANSWER_TIMEOUT_MS = 10_000;
+const RESPONSE_TIMEOUT_MS = 10_000;
 
 async function askMembers(
   { peerClient, logger, signal }: MemberOptions,
@@ -60,7 +60,7 @@ async function askMembers(
   const onFailure = (address: string, error: Error) =>
     logger.warn("failed to get cluster response", { address, error: error.message });
   try {
-    return await peerClient.getMembers(urls, ANSWER_TIMEOUT_MS, onFailure, signal);
+    return await peerClient.getMembers(urls, RESPONSE_TIMEOUT_MS, onFailure, signal);
   } catch (error) {
     const reason = messageOf(error);
     throw new Error(

@@ -147,7 +147,7 @@ export const serverLimits = {
    */
   leaseRevokeKeysPendingMax: 4_000,
   /** In-flight requests for a lease's keys, per connection. Source: the slots for long reads. */
-  fetchedRepliesMax: 16,
+  fetchedResponsesMax: 16,
   /**
    * A follower's in-flight requests to the leader about single leases, each on its own connection.
    * After an election all clients wait, and a handshake for each would hold up the new leader.

@@ -3,7 +3,7 @@ import { useCallback } from "preact/hooks";
 import { type CallError, callErrorOf } from "../api/call-error.js";
 import { Failure } from "../parts/failure.js";
 import { ReadAt } from "../parts/read-at.js";
-import { useAnswer } from "../parts/use-answer.js";
+import { useResponse } from "../parts/use-response.js";
 import { useShell } from "../shell.js";
 import { AuthSwitch } from "./auth-switch.js";
 import type { Change } from "./change.js";
@@ -21,7 +21,7 @@ export function UsersPage() {
       (await Promise.all([access.read(me, signal), shell.meetHost()]))[0],
     [shell, access, me],
   );
-  const [answer, askAgain] = useAnswer(ask);
+  const [answer, askAgain] = useResponse(ask);
   const refusal = useSignal<CallError | undefined>(undefined);
   const change: Change = async (path, request) => {
     refusal.value = undefined;

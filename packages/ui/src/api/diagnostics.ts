@@ -1,4 +1,4 @@
-import type { DiagnosticsAnswer, HostAnswer } from "../host-api.js";
+import type { DiagnosticsResponse, HostResponse } from "../host-api.js";
 import { type Bytes, bytesFromBase64, bytesToBase64 } from "./bytes.js";
 import { CallError, Code, callErrorOf } from "./call-error.js";
 import { type CallOptions, type Gateway, LONG_TIMEOUT_MS } from "./gateway.js";
@@ -42,13 +42,13 @@ export type PastTime = { readonly timeMs: number } | { readonly agoMs: number };
  */
 export class Diagnostics {
   readonly #gateway: Pick<Gateway, "call" | "host">;
-  readonly #hostKind: () => Promise<HostAnswer["kind"]>;
+  readonly #hostKind: () => Promise<HostResponse["kind"]>;
   /** Where calls go; it resolves to undefined if no member has the service. */
   #route: Promise<Pick<CallOptions, "member"> | undefined> | undefined;
 
   constructor(
     gateway: Pick<Gateway, "call" | "host">,
-    hostKind: () => Promise<HostAnswer["kind"]>,
+    hostKind: () => Promise<HostResponse["kind"]>,
   ) {
     this.#gateway = gateway;
     this.#hostKind = hostKind;
@@ -118,7 +118,7 @@ export class Diagnostics {
     this.#route ??= this.#hostKind()
       .then(async (kind) => {
         if (kind === "member") return {};
-        const { memberId } = await this.#gateway.host<DiagnosticsAnswer>("diagnostics", {
+        const { memberId } = await this.#gateway.host<DiagnosticsResponse>("diagnostics", {
           isPolling: true,
         });
         return memberId === null ? undefined : { member: memberId };

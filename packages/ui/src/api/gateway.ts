@@ -47,13 +47,13 @@ export class Gateway {
 
   /** A method of etcd's API: `kv/range`. */
   call<T>(path: string, request: object, options: CallOptions = {}): Promise<T> {
-    return this.#fetch(addressOf(path, options), { ...options, request }, readAnswer<T>);
+    return this.#fetch(addressOf(path, options), { ...options, request }, readResponse<T>);
   }
 
   /** @returns a token for this user. An old one is not sent along: etcd 3.4 would refuse it. */
   async authenticate(name: string, password: string): Promise<string> {
     const options = { request: { name, password } };
-    const read = readAnswer<{ token: string }>;
+    const read = readResponse<{ token: string }>;
     const answer = await this.#attempt("../v3/auth/authenticate", options, read);
     if (answer instanceof CallError) throw answer;
     return answer.token;
@@ -111,7 +111,7 @@ export class Gateway {
 
   /** What the host says by itself: `members`. */
   host<T>(path: string, options: CallOptions = {}): Promise<T> {
-    return this.#fetch(`api/${path}`, options, readAnswer<T>);
+    return this.#fetch(`api/${path}`, options, readResponse<T>);
   }
 
   /**
@@ -264,7 +264,7 @@ function lost(cause: unknown, signal: AbortSignal | undefined): CallError {
   return new CallError(Code.unreachable, `the connection failed: ${why}`, { cause });
 }
 
-async function readAnswer<T>(response: Response): Promise<T> {
+async function readResponse<T>(response: Response): Promise<T> {
   try {
     return (await response.json()) as T;
   } catch (cause) {

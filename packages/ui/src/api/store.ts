@@ -34,7 +34,7 @@ export interface KeysRequest extends KeyRange {
   readonly limit: number;
 }
 
-export interface KeysAnswer {
+export interface KeysResponse {
   readonly revision: number;
   readonly keys: readonly KeyValue[];
   readonly hasMore: boolean;
@@ -59,7 +59,7 @@ export class Store {
   async keys(
     request: KeysRequest,
     { revision = 0, countOf, signal }: CallOptions & { revision?: number; countOf?: KeyRange } = {},
-  ): Promise<KeysAnswer & { readonly count: number }> {
+  ): Promise<KeysResponse & { readonly count: number }> {
     const at = String(revision);
     const range = {
       ...rangeOf(request),

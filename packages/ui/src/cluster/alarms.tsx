@@ -1,10 +1,10 @@
 import { nameText } from "../api/key-text.js";
-import type { AlarmAnswer, SummaryAnswer } from "../host-api.js";
+import type { RaisedAlarm, SummaryResponse } from "../host-api.js";
 import { idText } from "../parts/number-text.js";
 import { fragmentOfPlace } from "../place.js";
 
 /** The raised alarms, above a view: one line for each kind. */
-export function AlarmBanner({ alarms }: Pick<SummaryAnswer, "alarms">) {
+export function AlarmBanner({ alarms }: Pick<SummaryResponse, "alarms">) {
   const kinds = [...new Set(alarms.map(({ alarm }) => alarm))];
   return (
     <div class="alarms">
@@ -27,7 +27,7 @@ export function AlarmBanner({ alarms }: Pick<SummaryAnswer, "alarms">) {
 }
 
 /** What an alarm means for the whole cluster, whichever member raised it. */
-const EFFECTS: Readonly<Record<AlarmAnswer["alarm"], string>> = {
+const EFFECTS: Readonly<Record<RaisedAlarm["alarm"], string>> = {
   NOSPACE: "the cluster accepts only reads and deletes",
   CORRUPT: "the cluster refuses reads and writes",
 };

@@ -1,11 +1,11 @@
-import type { MemberAnswer } from "../host-api.js";
+import type { MemberReport } from "../host-api.js";
 import { integerText, secondsText } from "../parts/number-text.js";
 import { memberText } from "./alarms.js";
 
 const LAG_SECONDS_MAX = 60;
 
 /** The continuous backup's lag and errors; nothing if no member has it on. */
-export function BackupStatus({ members }: { readonly members: readonly MemberAnswer[] }) {
+export function BackupStatus({ members }: { readonly members: readonly MemberReport[] }) {
   const all = members.flatMap(({ id, name, backup }) =>
     backup === null ? [] : [{ ...backup, member: memberText(id, name) }],
   );

@@ -1,8 +1,8 @@
 import { useCallback } from "preact/hooks";
-import type { AlarmAnswer, MemberAnswer, MembersAnswer } from "../host-api.js";
+import type { MemberReport, MembersResponse, RaisedAlarm } from "../host-api.js";
 import { Failure } from "../parts/failure.js";
 import { OldMark } from "../parts/read-at.js";
-import { usePolledAnswer } from "../parts/use-answer.js";
+import { usePolledResponse } from "../parts/use-response.js";
 import { useShell } from "../shell.js";
 import { memberText } from "./alarms.js";
 import { BackupStatus } from "./backup-status.js";
@@ -16,10 +16,10 @@ const EVERY_MS = 2_000;
 export function ClusterPage() {
   const { gateway } = useShell();
   const ask = useCallback(
-    (signal: AbortSignal) => gateway.host<MembersAnswer>("members", { signal, isPolling: true }),
+    (signal: AbortSignal) => gateway.host<MembersResponse>("members", { signal, isPolling: true }),
     [gateway],
   );
-  const [answer, askAgain] = usePolledAnswer(ask, { everyMs: EVERY_MS });
+  const [answer, askAgain] = usePolledResponse(ask, { everyMs: EVERY_MS });
   const { value, error, isOld } = answer.value;
   const refresh = () => void askAgain();
   return (
@@ -58,7 +58,7 @@ function HostBuild() {
 }
 
 interface MembersProps {
-  readonly answer: MembersAnswer;
+  readonly answer: MembersResponse;
   readonly isOld: boolean;
   readonly refresh: () => void;
 }
@@ -68,7 +68,7 @@ function Members({ answer, isOld, refresh }: MembersProps) {
   const { members, alarms } = answer;
   const leader = members.find(({ isLeader }) => isLeader);
   const committed = members.map(({ status }) => status?.committedIndex ?? 0);
-  const sizeOf = async ({ id }: MemberAnswer) => {
+  const sizeOf = async ({ id }: MemberReport) => {
     const options = { member: id };
     const status = await gateway.call<{ dbSize?: string }>("maintenance/status", {}, options);
     return Number(status.dbSize ?? 0);
@@ -109,7 +109,7 @@ function Members({ answer, isOld, refresh }: MembersProps) {
   );
 }
 
-const MEANINGS: Readonly<Record<AlarmAnswer["alarm"], string>> = {
+const MEANINGS: Readonly<Record<RaisedAlarm["alarm"], string>> = {
   NOSPACE:
     "has reached its quota, so the cluster takes no writes. Delete what is not needed, compact, defragment each member, then disarm the alarm.",
   CORRUPT:
@@ -117,7 +117,7 @@ const MEANINGS: Readonly<Record<AlarmAnswer["alarm"], string>> = {
 };
 
 function Alarm(props: {
-  readonly alarm: AlarmAnswer;
+  readonly alarm: RaisedAlarm;
   readonly name: string;
   readonly onDisarm: () => void;
 }) {

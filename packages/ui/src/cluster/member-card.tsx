@@ -1,5 +1,5 @@
 import { UNTRUSTED_CERTIFICATE } from "../api/advice.js";
-import type { AlarmAnswer, DefragmentAnswer, MemberAnswer, MemberStatus } from "../host-api.js";
+import type { DefragmentProgress, MemberReport, MemberStatus, RaisedAlarm } from "../host-api.js";
 import { ConfirmButton } from "../parts/confirm-button.js";
 import { Failure } from "../parts/failure.js";
 import { bytesText, idText, integerText } from "../parts/number-text.js";
@@ -8,11 +8,11 @@ import { useShell } from "../shell.js";
 import { LEADS_NOW, type MemberTask } from "./member-tasks.js";
 
 export interface MemberCardProps {
-  readonly member: MemberAnswer;
+  readonly member: MemberReport;
   /** The answer is old, so the member's present role and health are unknown. */
   readonly isOld: boolean;
   /** Those of all members. */
-  readonly alarms: readonly AlarmAnswer[];
+  readonly alarms: readonly RaisedAlarm[];
   /** The newest entry that any member has committed. */
   readonly committedIndex: number;
   readonly task: MemberTask | undefined;
@@ -128,7 +128,7 @@ function StatusFacts(props: { readonly status: MemberStatus; readonly committedI
   );
 }
 
-function Defragmentation({ progress }: { readonly progress: DefragmentAnswer | null }) {
+function Defragmentation({ progress }: { readonly progress: DefragmentProgress | null }) {
   if (progress === null) return <Fact name="Now" text="defragmenting" />;
   const { doneBytes, totalBytes } = progress;
   return (
@@ -154,7 +154,7 @@ function Fact({ name, text }: { readonly name: string; readonly text: string }) 
 
 const UNKNOWN_HEALTH = { level: "limited", text: "Health unknown" };
 
-function healthOf(member: MemberAnswer, alarms: readonly AlarmAnswer[]) {
+function healthOf(member: MemberReport, alarms: readonly RaisedAlarm[]) {
   const { id, isHealthy, status, integrity } = member;
   if (integrity?.repairing) return { level: "limited", text: "Repairing its store:" };
   if (isClosed(member)) return UNKNOWN_HEALTH;
@@ -170,12 +170,12 @@ function healthOf(member: MemberAnswer, alarms: readonly AlarmAnswer[]) {
 }
 
 /** The member runs, but the console's host won't talk to it, or it has forgotten the sign-in. */
-function isClosed({ status, problem }: MemberAnswer): boolean {
+function isClosed({ status, problem }: MemberReport): boolean {
   const text = problem ?? "";
   return status === null && (UNTRUSTED_CERTIFICATE.test(text) || /invalid auth token/.test(text));
 }
 
-function roleOf(member: MemberAnswer): string {
+function roleOf(member: MemberReport): string {
   const { isLeader, isLearner, status } = member;
   // The others go on naming a stopped leader until they have elected another.
   if (status === null && !isClosed(member) && !isLearner) return "Away";

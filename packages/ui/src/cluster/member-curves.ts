@@ -1,4 +1,4 @@
-import type { Sample, SamplesAnswer } from "../host-api.js";
+import type { Sample, SamplesResponse } from "../host-api.js";
 
 export interface MemberCurve {
   readonly id: string;
@@ -15,7 +15,7 @@ const SHOWN_MS = 15 * 60_000;
 /** Adds an answer's samples to those that are known, and drops what is too old to be shown. */
 export function mergeSamples(
   known: readonly MemberCurve[],
-  answer: SamplesAnswer,
+  answer: SamplesResponse,
 ): readonly MemberCurve[] {
   return answer.members.map(({ id, name, engine, problem, samples }) => {
     const before = known.find((curve) => curve.id === id)?.samples ?? [];

@@ -3,7 +3,7 @@ import { signal } from "@preact/signals";
 import { type CallError, callErrorOf } from "../api/call-error.js";
 import { type Gateway, LONG_TIMEOUT_MS } from "../api/gateway.js";
 import { saveFile } from "../browser/save-file.js";
-import type { AlarmAnswer } from "../host-api.js";
+import type { RaisedAlarm } from "../host-api.js";
 import { bytesText, secondsText } from "../parts/number-text.js";
 import { readSnapshot, type SnapshotChunk } from "./read-snapshot.js";
 
@@ -51,7 +51,7 @@ export class MemberTasks {
     });
   }
 
-  disarm({ memberId, alarm }: AlarmAnswer): Promise<void> {
+  disarm({ memberId, alarm }: RaisedAlarm): Promise<void> {
     return this.#run(memberId, "Disarming the alarm", async () => {
       const request = { action: "DEACTIVATE", memberID: memberId, alarm };
       await this.#gateway.call("maintenance/alarm", request);

@@ -1,8 +1,8 @@
 import { useMemo } from "preact/hooks";
-import type { Durations, Sample, SamplesAnswer } from "../host-api.js";
+import type { Durations, Sample, SamplesResponse } from "../host-api.js";
 import { bytesText, durationText, rateText } from "../parts/number-text.js";
 import { OldMark } from "../parts/read-at.js";
-import { usePolledAnswer } from "../parts/use-answer.js";
+import { usePolledResponse } from "../parts/use-response.js";
 import { useShell } from "../shell.js";
 import { type MemberCurve, mergeSamples, plotRows } from "./member-curves.js";
 import { Plot } from "./plot.js";
@@ -46,13 +46,13 @@ export function Plots() {
       const known = curves.map(({ samples }) => samples.at(-1)?.timeMs ?? 0);
       // A member that was away may have fewer than the others.
       const path = `samples?after=${known.length === 0 ? 0 : Math.min(...known)}`;
-      const answer = await gateway.host<SamplesAnswer>(path, { signal, isPolling: true });
+      const answer = await gateway.host<SamplesResponse>(path, { signal, isPolling: true });
       curves = mergeSamples(curves, answer);
       return { curves, intervalMs: answer.intervalMs };
     };
   }, [gateway]);
   // The host takes samples only while somebody asks for them.
-  const [answer] = usePolledAnswer(ask, { everyMs: EVERY_MS, whileHidden: true });
+  const [answer] = usePolledResponse(ask, { everyMs: EVERY_MS, whileHidden: true });
   const { value, error, isOld } = answer.value;
   if (value === undefined || value.curves.every(({ samples }) => samples.length < 2)) {
     if (error !== undefined) return <p class="note">The metrics can't be read: {error.message}</p>;

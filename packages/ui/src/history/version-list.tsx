@@ -4,7 +4,7 @@ import type { KeyValue } from "../api/store.js";
 import { Failure } from "../parts/failure.js";
 import { bytesText, integerText } from "../parts/number-text.js";
 import { Time } from "../parts/time.js";
-import { useAnswer } from "../parts/use-answer.js";
+import { useResponse } from "../parts/use-response.js";
 import { useShell } from "../shell.js";
 import { Difference } from "../values/difference.js";
 import { ValueView } from "../values/value-view.js";
@@ -41,7 +41,7 @@ export function VersionList({ name: key, revision, newest, onBringBack }: Versio
     // `revision` stands for `newest`, of which each read makes another copy.
     [store, gateway, diagnostics, clock, key, revision, keys.refreshes.value],
   );
-  const history = useAnswer(open)[0].value.value;
+  const history = useResponse(open)[0].value.value;
   if (history === undefined) return <p class="quiet">Reading …</p>;
   const lines = history.lines.value;
   return (

@@ -4,7 +4,7 @@ import type { LeaseTimeToLiveResponse } from "../api/messages.js";
 import type { KeyValue } from "../api/store.js";
 import { KeyLink } from "../parts/key-link.js";
 import { bytesText, idText, integerText, secondsText } from "../parts/number-text.js";
-import { usePolledAnswer } from "../parts/use-answer.js";
+import { usePolledResponse } from "../parts/use-response.js";
 import { useShell } from "../shell.js";
 
 /** A key's metadata. */
@@ -44,7 +44,7 @@ function LeaseFact({ id }: { readonly id: string }) {
     },
     [gateway, clock, id],
   );
-  const [answer] = usePolledAnswer(ask, { everyMs: ASK_AGAIN_MS });
+  const [answer] = usePolledResponse(ask, { everyMs: ASK_AGAIN_MS });
   const nowMs = useSignal(clock.nowMs());
   useEffect(() => {
     const tick = clock.every(1_000, () => {

@@ -11,7 +11,7 @@ import { Failure } from "../parts/failure.js";
 import { integerText } from "../parts/number-text.js";
 import type { Answer } from "../parts/question.js";
 import { ReadAt } from "../parts/read-at.js";
-import { useAnswer } from "../parts/use-answer.js";
+import { useResponse } from "../parts/use-response.js";
 import { fragmentOfPlace } from "../place.js";
 import { useShell } from "../shell.js";
 import { ValueView } from "../values/value-view.js";
@@ -100,7 +100,7 @@ function useKey(
       revision === undefined ? undefined : store.get(name, revision, { signal }),
     [store, name, revision, keys.changesOf(name)],
   );
-  const [answer, askAgain] = useAnswer(ask);
+  const [answer, askAgain] = useResponse(ask);
   const refreshes = keys.refreshes.value;
   const first = useRef(refreshes);
   useEffect(() => {

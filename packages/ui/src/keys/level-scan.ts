@@ -1,5 +1,5 @@
 import { type Bytes, NO_END, prefixEnd } from "../api/bytes.js";
-import type { KeyRange, KeysAnswer, KeysRequest, KeyValue } from "../api/store.js";
+import type { KeyRange, KeysRequest, KeysResponse, KeyValue } from "../api/store.js";
 
 /** All keys under `prefix`, which ends with the separator. */
 export interface Folder {
@@ -80,7 +80,7 @@ export class LevelScan {
   }
 
   /** @returns the entries that the answer to the last step adds, in order */
-  take({ keys, hasMore }: Pick<KeysAnswer, "keys" | "hasMore">, count: number): Entry[] {
+  take({ keys, hasMore }: Pick<KeysResponse, "keys" | "hasMore">, count: number): Entry[] {
     const entries: Entry[] = [];
     if (this.#open !== undefined) {
       entries.push({ kind: "folder", prefix: this.#open, count });

@@ -8,7 +8,7 @@ import { countText, idText, integerText, secondsText } from "../parts/number-tex
 import { ReadAt } from "../parts/read-at.js";
 import { Table } from "../parts/table.js";
 import { TextField } from "../parts/text-field.js";
-import { useAnswer } from "../parts/use-answer.js";
+import { useResponse } from "../parts/use-response.js";
 import { useShell } from "../shell.js";
 import { type Lease, listLeases, parseLeaseId, readLease } from "./leases.js";
 
@@ -33,7 +33,7 @@ export function LeasesPage() {
     },
     [gateway, chosen, first],
   );
-  const [answer, askAgain] = useAnswer(ask);
+  const [answer, askAgain] = useResponse(ask);
   const { value, error } = answer.value;
   const keysMax = chosen === undefined ? KEYS_IN_LIST_MAX : KEYS_OF_ONE_MAX;
   return (

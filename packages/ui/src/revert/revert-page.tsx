@@ -8,7 +8,7 @@ import { KeyLink } from "../parts/key-link.js";
 import { countText, integerText, secondsText } from "../parts/number-text.js";
 import { TextField } from "../parts/text-field.js";
 import { zonedTimeText, zoneName } from "../parts/time.js";
-import { useAnswer } from "../parts/use-answer.js";
+import { useResponse } from "../parts/use-response.js";
 import { useShell } from "../shell.js";
 import { Difference } from "../values/difference.js";
 import type { ListedKey, PlannedStep, WritingStep } from "./revert-state.js";
@@ -232,7 +232,7 @@ function WholeValues({ name, step }: { readonly name: Bytes; readonly step: Plan
       Promise.all([step.plannedAt, step.toRevision].map((at) => store.get(name, at, { signal }))),
     [store, name, step],
   );
-  const { value, error } = useAnswer(ask)[0].value;
+  const { value, error } = useResponse(ask)[0].value;
   if (error !== undefined) return <Failure error={error} />;
   if (value === undefined) return <p class="quiet">Reading …</p>;
   return <Difference before={value[0]?.value ?? ""} after={value[1]?.value ?? ""} />;

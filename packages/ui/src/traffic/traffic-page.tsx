@@ -9,7 +9,7 @@ import { KeyLink } from "../parts/key-link.js";
 import { bytesText, countText, integerText, rateText } from "../parts/number-text.js";
 import { OldMark } from "../parts/read-at.js";
 import { type Column, Share, Table } from "../parts/table.js";
-import { usePolledAnswer } from "../parts/use-answer.js";
+import { usePolledResponse } from "../parts/use-response.js";
 import { useShell } from "../shell.js";
 import { type ClusterTraffic, type Load, TrafficReader } from "./cluster-traffic.js";
 
@@ -23,7 +23,7 @@ export function TrafficPage() {
     async (signal: AbortSignal) => ((await diagnostics.isAvailable()) ? reader.read(signal) : null),
     [diagnostics, reader],
   );
-  const [answer] = usePolledAnswer(ask, { everyMs: EVERY_MS });
+  const [answer] = usePolledResponse(ask, { everyMs: EVERY_MS });
   const { value: traffic, error } = answer.value;
   return (
     <div class="report">

@@ -7,7 +7,7 @@ import { KeyLink } from "../parts/key-link.js";
 import { bytesText, countText, integerText } from "../parts/number-text.js";
 import { ReadAt } from "../parts/read-at.js";
 import { type Column, Share, Table } from "../parts/table.js";
-import { useAnswer } from "../parts/use-answer.js";
+import { useResponse } from "../parts/use-response.js";
 import { fragmentOfPlace } from "../place.js";
 import { useShell } from "../shell.js";
 
@@ -25,7 +25,7 @@ export function UsagePage() {
         : null,
     [diagnostics, prefix],
   );
-  const [answer, askAgain] = useAnswer(ask);
+  const [answer, askAgain] = useResponse(ask);
   const { value: usage, error, isLoading } = answer.value;
   return (
     <div class="report">

@@ -2,7 +2,7 @@ import { useSignal } from "@preact/signals";
 import { useCallback, useMemo } from "preact/hooks";
 import type { Bytes } from "../api/bytes.js";
 import { Choice } from "../parts/choice.js";
-import { useAnswer } from "../parts/use-answer.js";
+import { useResponse } from "../parts/use-response.js";
 import { hexDump } from "./hex-dump.js";
 import { hexOfBytes } from "./hex-text.js";
 import type { KubernetesObject } from "./kubernetes-object.js";
@@ -118,7 +118,7 @@ function JsonText({ forms }: { forms: ValueFormats }) {
 
 /** The library that writes YAML is loaded when somebody asks for it. */
 function YamlText({ json }: { json: string }) {
-  const [answer] = useAnswer(useCallback(() => yamlOf(json), [json]));
+  const [answer] = useResponse(useCallback(() => yamlOf(json), [json]));
   const { value = "", error } = answer.value;
   if (error === undefined) return <LongText text={value} />;
   return <p class="warning">This value can't be shown as YAML: {error.message}</p>;

@@ -17,7 +17,7 @@ export class TestStore {
   readonly writer: Connection;
   readonly file: string;
   /** So many of the next questions about the journal get no figures. */
-  busyAnswers = 0;
+  busyResponses = 0;
   readonly #asker: Connection;
   readonly #descriptor: number;
 
@@ -84,7 +84,7 @@ export class TestStore {
     const asker = {
       pragma: (source: string): unknown => {
         beforeAsking();
-        if (this.busyAnswers-- > 0) return [{ busy: 1, log: -1, checkpointed: -1 }];
+        if (this.busyResponses-- > 0) return [{ busy: 1, log: -1, checkpointed: -1 }];
         return this.#asker.pragma(source);
       },
     };

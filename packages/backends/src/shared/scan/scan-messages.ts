@@ -15,7 +15,7 @@ export type ViewRequest =
   /** Ends a view and its scans. */
   | { readonly kind: "closeView"; readonly view: number };
 
-/** The messages that drive a scan. The thread sends its parts as `ScanAnswer`s. */
+/** The messages that drive a scan. The thread sends its parts as `ScanResponse`s. */
 export type ScanRequest =
   /** Begins a scan, which makes one batch and then as many as "more" asks for. */
   | {
@@ -47,7 +47,7 @@ export type ScanRequest =
   /** The reader has abandoned the scan. */
   | { readonly kind: "stop"; readonly scan: number };
 
-export type ScanAnswer =
+export type ScanResponse =
   | {
       readonly kind: "batch";
       readonly scan: number;

@@ -6,7 +6,7 @@ import { receivedError, type SentError } from "../errors/sent-error.js";
 import { SCAN_PREFETCH_BATCHES } from "../limits.js";
 import type { EngineThread } from "../thread/engine-thread.js";
 import { PackedBatch } from "./packed-batch.js";
-import type { ScanAnswer, ScanRequest, StreamFormat, ViewRequest } from "./scan-messages.js";
+import type { ScanRequest, ScanResponse, StreamFormat, ViewRequest } from "./scan-messages.js";
 
 /**
  * Runs scans in a thread whose script calls `serveScans`. That thread reads, verifies and packs the
@@ -23,7 +23,7 @@ export class ScanThread {
   constructor(thread: EngineThread) {
     this.thread = thread;
     thread.listen({
-      onMessage: (message) => this.#receive(message as ScanAnswer),
+      onMessage: (message) => this.#receive(message as ScanResponse),
       onExit: ({ code, message }) => {
         for (const scan of this.#scans.values()) scan.fail({ code, message });
       },
@@ -124,7 +124,7 @@ export class ScanThread {
     return this.thread.ask(request);
   }
 
-  #receive(answer: ScanAnswer): void {
+  #receive(answer: ScanResponse): void {
     switch (answer.kind) {
       case "batch": {
         const { count, bytes, bounds } = answer;

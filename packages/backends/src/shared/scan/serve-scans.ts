@@ -4,7 +4,7 @@ import type { Bucket, ScanRange } from "../../port/port.js";
 import { type SentError, sentError } from "../errors/sent-error.js";
 import { type Request, respond } from "../thread/messages.js";
 import { BatchMemory } from "./batch-memory.js";
-import type { ScanAnswer, ScanRequest, ViewRequest } from "./scan-messages.js";
+import type { ScanRequest, ScanResponse, ViewRequest } from "./scan-messages.js";
 
 /** A view inside the scan thread. What it throws reaches the reader of the scan. */
 export interface ServedView {
@@ -139,7 +139,7 @@ class ScanServer {
     this.#send({ kind: "batch", scan, count: part.count, bytes, bounds }, [bytes, bounds]);
   }
 
-  #send(answer: ScanAnswer, transfer: ArrayBuffer[] = []): void {
+  #send(answer: ScanResponse, transfer: ArrayBuffer[] = []): void {
     this.#port.postMessage(answer, transfer);
   }
 }

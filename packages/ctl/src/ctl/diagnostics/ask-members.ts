@@ -1,7 +1,7 @@
 import { type Client, ClientError, type EndpointCallOptions } from "@kvorum/client";
 
 /** Why a member has no answer, most telling first: it doesn't know, or it is etcd. */
-const NO_ANSWER = ["OUT_OF_RANGE", "UNIMPLEMENTED"];
+const NO_RESPONSE = ["OUT_OF_RANGE", "UNIMPLEMENTED"];
 
 /**
  * Asks one member. If that has no answer, asks all of the client's endpoints and takes the first.
@@ -14,14 +14,14 @@ export async function askMembers<Answer>(
   try {
     return await ask({});
   } catch (first) {
-    if (endpoints.length === 1 || !NO_ANSWER.some((code) => hasCode(first, code))) throw first;
+    if (endpoints.length === 1 || !NO_RESPONSE.some((code) => hasCode(first, code))) throw first;
     const answered = new AbortController();
     try {
       const { signal } = answered;
       return await Promise.any(endpoints.map((endpoint) => ask({ endpoint, signal })));
     } catch (all) {
       const errors: unknown[] = [first, ...(all as AggregateError).errors];
-      throw NO_ANSWER.flatMap((code) => errors.filter((error) => hasCode(error, code)))[0];
+      throw NO_RESPONSE.flatMap((code) => errors.filter((error) => hasCode(error, code)))[0];
     } finally {
       answered.abort();
     }

@@ -38,7 +38,10 @@ export class EncodedEvents {
   }
 
   add(kind: ResponseKind, logged: LoggedEvent, source: WatchSource): void {
-    if (this.bytes >= limits.replyReadBytes || this.events.length >= watchLimits.pieceEventsMax) {
+    if (
+      this.bytes >= limits.responseReadBytes ||
+      this.events.length >= watchLimits.pieceEventsMax
+    ) {
       const { event } = logged;
       this.unread ??= new UnreadEvents(
         kind.prevKv ? source.unreadAt(event.revision.main - 1) : undefined,

@@ -26,7 +26,7 @@ export interface CallContext {
   readonly longJson: LongJson;
   readonly unread: UnreadJson;
   /** The unary calls whose replies are being streamed. A call is removed when it is over. */
-  readonly streamedReplies: Set<object>;
+  readonly streamedResponses: Set<object>;
   /** Called when the call ends, for any reason. */
   readonly onOver: () => void;
 }

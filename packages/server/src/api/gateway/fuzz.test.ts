@@ -73,7 +73,7 @@ const gateways = [
       valueExtraBytes: 100,
       jsonPieceBytes: 24,
       jsonStepBytes: 4_096,
-      wholeReplyBytesMax: 150,
+      wholeResponseBytesMax: 150,
     },
   }),
 ];

@@ -9,8 +9,8 @@ import { CallMetadata, readTimeoutMs } from "./call-metadata.js";
 import { type GatewayLimits, gatewayLimits } from "./limits.js";
 import { LongJson } from "./long-json.js";
 import { refusalOf } from "./refusal.js";
-import { respondRefusal } from "./reply.js";
 import { type HeldBodies, readMessages, valueBytesMaxOf } from "./request-messages.js";
+import { respondRefusal } from "./respond-json.js";
 import { createRoutes, type Route } from "./routes.js";
 import { StreamJsonCall } from "./stream-json-call.js";
 import { UnaryJsonCall } from "./unary-json-call.js";
@@ -51,10 +51,10 @@ export class JsonGateway {
   readonly #bodyQueue: WorkQueue;
   readonly #uploadBudget: UploadBudget;
   readonly #unread: UnreadJson;
-  readonly #longAnswers: LongJson;
+  readonly #longResponses: LongJson;
   /** A separate queue: streams ignore its backpressure, and would starve the reads. */
   readonly #longLines: LongJson;
-  readonly #streamedReplies = new Set<object>();
+  readonly #streamedResponses = new Set<object>();
   /** Loaded on the first handshake, since most members never get one. */
   #webSockets: Promise<WebSocketServer> | undefined;
   readonly #calls = new Set<UnaryJsonCall | StreamJsonCall>();
@@ -74,10 +74,10 @@ export class JsonGateway {
     this.#bodyQueue = new WorkQueue("json_bodies", options.clock);
     this.#uploadBudget = new UploadBudget(options.clock, this.#limits.uploadsBytesMax);
     this.#unread = new UnreadJson(options.clock, this.#limits.unreadBytesMax, () => {
-      this.#longAnswers.resume();
+      this.#longResponses.resume();
       this.#longLines.resume();
     });
-    this.#longAnswers = new LongJson(options.clock, this.#limits, this.#unread);
+    this.#longResponses = new LongJson(options.clock, this.#limits, this.#unread);
     this.#longLines = new LongJson(options.clock, this.#limits, this.#unread);
   }
 
@@ -172,9 +172,9 @@ export class JsonGateway {
       traffic: this.#traffic,
       deadlineMs: clock.nowMs() + timeoutMs,
       metadata: new CallMetadata(request.headers),
-      peer: { ...peerOf(request), sendBuffer: this.#longAnswers },
-      longJson: route.json.givesStream ? this.#longLines : this.#longAnswers,
-      streamedReplies: this.#streamedReplies,
+      peer: { ...peerOf(request), sendBuffer: this.#longResponses },
+      longJson: route.json.givesStream ? this.#longLines : this.#longResponses,
+      streamedResponses: this.#streamedResponses,
       unread: this.#unread,
     };
     if (route.json.takesStream) this.#openStream(context, request);
@@ -274,7 +274,7 @@ export class JsonGateway {
   }
 
   #over(call: UnaryJsonCall | StreamJsonCall, route: Route): void {
-    this.#streamedReplies.delete(call);
+    this.#streamedResponses.delete(call);
     if (this.#calls.delete(call) && isLongLived(route)) this.#longLivedCount--;
     if (this.#calls.size === 0) this.#onDrained?.();
   }

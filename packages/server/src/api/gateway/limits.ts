@@ -1,4 +1,4 @@
-import { REPLY_BYTES_MAX, type TransportLimits } from "@kvorum/grpc";
+import { RESPONSE_BYTES_MAX, type TransportLimits } from "@kvorum/grpc";
 
 const KIB = 1024;
 const MIB = 1024 * KIB;
@@ -40,17 +40,17 @@ export interface GatewayLimits {
    * An encoded unary reply up to this length is converted whole, so that it has a Content-Length and
    * can't break off. A longer one is streamed. JSON takes up to eight times as many bytes.
    */
-  readonly wholeReplyBytesMax: number;
+  readonly wholeResponseBytesMax: number;
   /** The same for a message of a stream, which clients expect in one HTTP/1.1 chunk. */
   readonly wholeMessageBytesMax: number;
   /** Encoded bytes of a streamed message that are converted before the next write to the client. */
   readonly jsonStepBytes: number;
   /** With more streamed replies in flight, new reads start with one step's bytes, not megabytes. */
-  readonly slackStreamedRepliesMax: number;
+  readonly slackStreamedResponsesMax: number;
   /** With fewer, they start with at most this. */
   readonly firstChunkBytesMax: number;
   /** A longer encoded range or message of a stream is refused. Source: as over gRPC. */
-  readonly replyBytesMax: number;
+  readonly responseBytesMax: number;
   /** Bytes of JSON that a stream's client has not read. Above this, the call fails. */
   readonly streamQueueBytesMax: number;
   /**
@@ -74,12 +74,12 @@ export const gatewayLimits: GatewayLimits = {
   jsonPieceBytes: 64 * KIB,
   jsonTurnMs: 10,
   jsonWaitingBytesMax: 16 * MIB,
-  wholeReplyBytesMax: 16 * MIB,
+  wholeResponseBytesMax: 16 * MIB,
   wholeMessageBytesMax: 64 * MIB,
   jsonStepBytes: 256 * KIB,
-  slackStreamedRepliesMax: 8,
+  slackStreamedResponsesMax: 8,
   firstChunkBytesMax: Number.POSITIVE_INFINITY,
-  replyBytesMax: REPLY_BYTES_MAX,
+  responseBytesMax: RESPONSE_BYTES_MAX,
   streamQueueBytesMax: 64 * MIB,
   streamWaitingBytesMax: 8 * MIB,
 };
@@ -96,7 +96,7 @@ export function gatewayLimitsOf(
     unreadBytesMax: unreadBytesMax / 2,
     firstChunkBytesMax: unreadBytesMax / 32,
     jsonWaitingBytesMax: Math.min(gatewayLimits.jsonWaitingBytesMax, unreadBytesMax / 16),
-    wholeReplyBytesMax: Math.min(gatewayLimits.wholeReplyBytesMax, unreadBytesMax / 32),
+    wholeResponseBytesMax: Math.min(gatewayLimits.wholeResponseBytesMax, unreadBytesMax / 32),
     wholeMessageBytesMax: Math.min(gatewayLimits.wholeMessageBytesMax, unreadBytesMax / 8),
   };
 }

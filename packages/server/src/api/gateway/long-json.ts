@@ -3,7 +3,7 @@ import { type Clock, Fifo, TimeBudget } from "@kvorum/base";
 import type { MessagePart, SendBufferState } from "@kvorum/grpc";
 import type { GatewayLimits } from "./limits.js";
 import { lengthOfParts, wholeOfParts } from "./message-parts.js";
-import { malformedAnswer, type Refusal } from "./refusal.js";
+import { malformedResponse, type Refusal } from "./refusal.js";
 import type { UnreadJson } from "./unread-json.js";
 
 /** A message to convert to JSON. */
@@ -128,7 +128,7 @@ function convertChunk({ call, texts, pieces }: Job): boolean {
     if (!done && value !== "") pieces.push(Buffer.from(value));
     return !done;
   } catch (error) {
-    call.abort(malformedAnswer(error));
+    call.abort(malformedResponse(error));
     return false;
   }
 }

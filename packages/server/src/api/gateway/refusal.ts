@@ -24,7 +24,7 @@ export function refusalOf(error: unknown): Refusal {
  * The status for an answer that can't be converted to JSON: the web console relays messages from
  * other servers, which may be malformed. Rethrows any other error.
  */
-export function malformedAnswer(error: unknown): Refusal {
+export function malformedResponse(error: unknown): Refusal {
   if (!(error instanceof WireError)) throw error;
   return { code: Status.INTERNAL, message: `the answer is no valid message: ${error.message}` };
 }

@@ -1,5 +1,5 @@
 import { type JsonMethod, messageToJson } from "@kvorum/api";
-import { malformedAnswer, type Refusal } from "./refusal.js";
+import { malformedResponse, type Refusal } from "./refusal.js";
 
 /** @returns undefined if the message is malformed; its call has then been aborted */
 export function shortJson(
@@ -10,7 +10,7 @@ export function shortJson(
   try {
     return messageToJson(output, message);
   } catch (error) {
-    call.abort(malformedAnswer(error));
+    call.abort(malformedResponse(error));
     return undefined;
   }
 }

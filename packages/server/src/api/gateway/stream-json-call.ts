@@ -12,7 +12,7 @@ import type { CallContext } from "./call-context.js";
 import { CallEnd } from "./call-end.js";
 import { bytesOfParts, lengthOfParts, messagesOfFrames, tooLongText } from "./message-parts.js";
 import { httpStatusOf, type Refusal, refusalJson } from "./refusal.js";
-import { CALL_HEADERS, JSON_TYPE, respondRefusal } from "./reply.js";
+import { CALL_HEADERS, JSON_TYPE, respondRefusal } from "./respond-json.js";
 import { shortJson } from "./short-json.js";
 import { type JsonPosition, StreamedJson } from "./streamed-json.js";
 
@@ -133,10 +133,10 @@ export class StreamJsonCall implements StreamCall {
     return false;
   }
 
-  refusesReply(length: number): boolean {
-    const { replyBytesMax } = this.#context.limits;
-    if (length <= replyBytesMax) return false;
-    this.fail(Status.RESOURCE_EXHAUSTED, tooLongText(length, replyBytesMax));
+  refusesResponse(length: number): boolean {
+    const { responseBytesMax } = this.#context.limits;
+    if (length <= responseBytesMax) return false;
+    this.fail(Status.RESOURCE_EXHAUSTED, tooLongText(length, responseBytesMax));
     return true;
   }
 

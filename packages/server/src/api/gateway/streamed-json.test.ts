@@ -11,7 +11,7 @@ afterEach(stopServing);
 const { DeleteRangeResponse, RangeResponse, WatchResponse } = etcdserverpb;
 const DELETE = "/etcdserverpb.KV/DeleteRange";
 const limits: Partial<GatewayLimits> = {
-  wholeReplyBytesMax: 1_000,
+  wholeResponseBytesMax: 1_000,
   wholeMessageBytesMax: 1_000,
   jsonPieceBytes: 100,
   jsonStepBytes: 700,
@@ -53,7 +53,7 @@ test("above the limit a range is refused, but the reply to a write is sent", asy
       [RANGE]: { unary: (call) => call.respond(range) },
       [DELETE]: { unary: (call) => call.respond(DeleteRangeResponse.encode(deletion).finish()) },
     },
-    { limits: { ...limits, replyBytesMax: 2_000 } },
+    { limits: { ...limits, responseBytesMax: 2_000 } },
   );
   expect((await ask("/v3/kv/range", "{}")).status).toBe(429);
   const { body } = await ask("/v3/kv/deleterange", "{}");
@@ -76,7 +76,7 @@ test("a client that stops reading stops its reply, and delays nobody else", asyn
     pieces.onDrain = () => void (++written && pieces.writePieces([piece]));
     pieces.onDrain();
   };
-  const small = { wholeReplyBytesMax: 1_000, slackStreamedRepliesMax: 0 };
+  const small = { wholeResponseBytesMax: 1_000, slackStreamedResponsesMax: 0 };
   await serve({ [RANGE]: { unary } }, { limits: small });
   const { sent, answer } = begin("/v3/kv/range");
   answer.catch(() => {});
@@ -132,7 +132,7 @@ test("a stream's message above the bound for whole ones keeps its place among th
     WatchResponse.encode(WatchResponse.fromPartial({ watchId })).finish();
   const stream = (call: StreamCall) => {
     call.write(short(1));
-    expect(call.refusesReply(2 ** 30)).toBe(false);
+    expect(call.refusesResponse(2 ** 30)).toBe(false);
     call.beginPieces(watched.length);
     feed(call, watched, () => {
       call.write(short(2));

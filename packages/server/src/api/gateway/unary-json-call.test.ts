@@ -114,7 +114,7 @@ describe("a unary call", () => {
   it("is bounded in its request and its answer", async () => {
     await serve(
       { [RANGE]: { unary: echoes } },
-      { limits: { replyBytesMax: 800, valueExtraBytes: 0 } },
+      { limits: { responseBytesMax: 800, valueExtraBytes: 0 } },
     );
     const json = (bytes: number) => `{"key":"${Buffer.alloc(bytes, "a").toString("base64")}"}`;
     expect((await ask("/v3/kv/range", json(700))).status).toBe(200);

@@ -2,7 +2,7 @@ import {
   type MessagePart,
   type Metadata,
   type Peer,
-  type ReplyPieces,
+  type ResponsePieces,
   type SplicedMessage,
   Status,
   type StatusCode,
@@ -12,7 +12,7 @@ import type { CallContext } from "./call-context.js";
 import { CallEnd } from "./call-end.js";
 import { bytesOfParts, lengthOfParts, tooLongText, wholeOfParts } from "./message-parts.js";
 import type { Refusal } from "./refusal.js";
-import { CALL_HEADERS, JSON_TYPE, respondJson, respondRefusal } from "./reply.js";
+import { CALL_HEADERS, JSON_TYPE, respondJson, respondRefusal } from "./respond-json.js";
 import { shortJson } from "./short-json.js";
 import { StreamedJson } from "./streamed-json.js";
 
@@ -21,7 +21,7 @@ const RANGE = "/etcdserverpb.KV/Range";
 const PART_BYTES = 1024 ** 2;
 
 /** A unary call whose answer becomes the JSON body of a response. */
-export class UnaryJsonCall implements UnaryCall, ReplyPieces {
+export class UnaryJsonCall implements UnaryCall, ResponsePieces {
   readonly path: string;
   readonly metadata: Metadata;
   readonly peer: Peer;
@@ -58,13 +58,13 @@ export class UnaryJsonCall implements UnaryCall, ReplyPieces {
    * it.
    */
   get allowanceBytes(): number {
-    const { streamedReplies, limits } = this.#context;
-    const hasSlack = streamedReplies.size <= limits.slackStreamedRepliesMax;
+    const { streamedResponses, limits } = this.#context;
+    const hasSlack = streamedResponses.size <= limits.slackStreamedResponsesMax;
     return hasSlack ? limits.firstChunkBytesMax : limits.jsonStepBytes;
   }
 
-  get wholeReplyBytesMax(): number {
-    return this.#context.limits.wholeReplyBytesMax;
+  get wholeResponseBytesMax(): number {
+    return this.#context.limits.wholeResponseBytesMax;
   }
 
   hold(bytes: number): void {
@@ -77,12 +77,12 @@ export class UnaryJsonCall implements UnaryCall, ReplyPieces {
 
   respondParts(parts: readonly MessagePart[]): void {
     const length = lengthOfParts(parts);
-    if (this.refusesReply(length) || this.callEnd.isOver) return;
+    if (this.refusesResponse(length) || this.callEnd.isOver) return;
     const { route, traffic, limits, longJson } = this.#context;
     const { output } = route.json;
     // The handler is done, so it needs no notice of a later cancellation.
     this.onCancel = undefined;
-    if (length > limits.wholeReplyBytesMax) {
+    if (length > limits.wholeResponseBytesMax) {
       this.respondInPieces(length).writePieces(parts);
       return;
     }
@@ -111,9 +111,9 @@ export class UnaryJsonCall implements UnaryCall, ReplyPieces {
     this.respond(Buffer.concat([head, body, message.tail]));
   }
 
-  respondInPieces(length: number): ReplyPieces {
+  respondInPieces(length: number): ResponsePieces {
     if (this.callEnd.isOver) return this;
-    const { route, response, streamedReplies } = this.#context;
+    const { route, response, streamedResponses } = this.#context;
     route.method.observer?.sentBytes?.(this, length);
     // Not for a whole reply, which may wait for the memory that it would count against.
     this.#context.unread.hold(response, this.#heldBytes + Math.min(length, PART_BYTES));
@@ -130,7 +130,7 @@ export class UnaryJsonCall implements UnaryCall, ReplyPieces {
       onDrain: () => this.onDrain?.(),
     });
     this.#streamed = streamed;
-    streamedReplies.add(this);
+    streamedResponses.add(this);
     response.on("drain", () => streamed.resume());
     return this;
   }
@@ -153,10 +153,10 @@ export class UnaryJsonCall implements UnaryCall, ReplyPieces {
   }
 
   /** Only a range is refused: after a write, status 429 would suggest that nothing was written. */
-  refusesReply(length: number): boolean {
-    const { replyBytesMax } = this.#context.limits;
-    if (length <= replyBytesMax || this.path !== RANGE) return false;
-    this.fail(Status.RESOURCE_EXHAUSTED, tooLongText(length, replyBytesMax));
+  refusesResponse(length: number): boolean {
+    const { responseBytesMax } = this.#context.limits;
+    if (length <= responseBytesMax || this.path !== RANGE) return false;
+    this.fail(Status.RESOURCE_EXHAUSTED, tooLongText(length, responseBytesMax));
     return true;
   }
 

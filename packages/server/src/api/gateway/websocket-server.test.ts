@@ -44,7 +44,7 @@ test("a stream works in both directions, and is cancelled when its client leaves
 test.each([
   { what: "short", limits: {} },
   { what: "converted in pieces", limits: { jsonPieceBytes: 100 } },
-  { what: "streamed", limits: { wholeReplyBytesMax: 100, jsonStepBytes: 300 } },
+  { what: "streamed", limits: { wholeResponseBytesMax: 100, jsonStepBytes: 300 } },
 ])("a unary reply that is $what is one message, and then the end", async ({ limits }) => {
   const kvs = Array(300).fill({ key: Buffer.from("a") });
   const reply = RangeResponse.encode(RangeResponse.fromPartial({ kvs })).finish();

@@ -6,7 +6,7 @@ import {
   type Metadata,
   type Method,
   type Peer,
-  REPLY_BYTES_MAX,
+  RESPONSE_BYTES_MAX,
   type SplicedMessage,
   Status,
   type StatusCode,
@@ -192,9 +192,9 @@ export class InProcessCall implements CallStream, UnaryCall, StreamCall, Metadat
     this.#respond(message);
   }
 
-  refusesReply(length: number): boolean {
-    if (length <= REPLY_BYTES_MAX) return false;
-    const text = `grpc: trying to send message larger than max (${length} vs. ${REPLY_BYTES_MAX})`;
+  refusesResponse(length: number): boolean {
+    if (length <= RESPONSE_BYTES_MAX) return false;
+    const text = `grpc: trying to send message larger than max (${length} vs. ${RESPONSE_BYTES_MAX})`;
     this.fail(Status.RESOURCE_EXHAUSTED, `${text}; ask for it in parts`);
     return true;
   }

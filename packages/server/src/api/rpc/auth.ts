@@ -21,7 +21,7 @@ import type { Passwords } from "../../state-machine/auth/passwords.js";
 import { failWith } from "./call/guard.js";
 import type { Identities } from "./call/identities.js";
 import { ownerOfCall } from "./call/owner-of-call.js";
-import { fail, type Replier } from "./response/reply.js";
+import { fail, type Responder } from "./response/responder.js";
 
 const {
   AuthenticateRequest,
@@ -43,7 +43,7 @@ export interface AuthServiceOptions {
   readonly proposer: Proposer;
   readonly ids: ProposalIds;
   readonly reads: ReadIndexQueue;
-  readonly replier: Replier;
+  readonly responder: Responder;
   readonly logger: Logger;
   /** Heap of users and roles above which requests that add to them are refused. */
   readonly recordsBytesMax: number;
@@ -143,8 +143,8 @@ export class AuthService {
   }
 
   #respond(call: UnaryCall, applied: AuthApplied): void {
-    const { replier } = this.#options;
-    call.respond(replier.withHeader(bodyOf(applied)));
+    const { responder } = this.#options;
+    call.respond(responder.withHeader(bodyOf(applied)));
   }
 
   async #userAdd(message: Buffer, call: UnaryCall): Promise<Request> {
@@ -216,11 +216,11 @@ export class AuthService {
   /** Signing a token takes time; the header has the revision at which the login was applied. */
   #respondToken(call: UnaryCall, applied: AuthApplied): void {
     assert(applied.answer === "token", `a login answers with a token, not ${applied.answer}`);
-    const { replier } = this.#options;
-    const revision = replier.currentRevision();
+    const { responder } = this.#options;
+    const revision = responder.currentRevision();
     const respond = (token: string) => {
       const body = AuthenticateResponse.encode({ header: undefined, token }).finish();
-      call.respond(replier.withHeader(body, revision));
+      call.respond(responder.withHeader(body, revision));
     };
     if (typeof applied.token === "string") respond(applied.token);
     else applied.token().then(respond, (error: unknown) => failWith(call, unknownError(error)));

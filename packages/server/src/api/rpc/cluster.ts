@@ -8,7 +8,7 @@ import type { AuthStore } from "../../state-machine/auth/auth-store.js";
 import { failWith } from "./call/guard.js";
 import type { Identities } from "./call/identities.js";
 import { unary } from "./call/unary.js";
-import { fail, type Replier } from "./response/reply.js";
+import { fail, type Responder } from "./response/responder.js";
 
 const {
   MemberAddRequest,
@@ -23,7 +23,7 @@ const {
 export interface ClusterServiceOptions {
   readonly membership: Membership;
   readonly reads: ReadIndexQueue;
-  readonly replier: Replier;
+  readonly responder: Responder;
   readonly auth: AuthStore;
   readonly identities: Identities;
 }
@@ -76,7 +76,7 @@ export class ClusterService {
         const member = toMessage(added);
         const members = this.#options.membership.members().map(toMessage);
         const body = MemberAddResponse.encode({ header: undefined, member, members }).finish();
-        call.respond(this.#options.replier.withHeader(body, 0));
+        call.respond(this.#options.responder.withHeader(body, 0));
       },
       (error: unknown) => failWith(call, error),
     );
@@ -114,7 +114,7 @@ export class ClusterService {
   #respondMembers(call: UnaryCall, members: readonly ClusterMember[]): void {
     const list = members.map(toMessage);
     const body = MemberListResponse.encode({ header: undefined, members: list });
-    call.respond(this.#options.replier.withHeader(body.finish(), 0));
+    call.respond(this.#options.responder.withHeader(body.finish(), 0));
   }
 }
 

@@ -11,7 +11,7 @@ import type { OpenedStore } from "../../state-machine/store/open-store.js";
 import { onRequest } from "./call/on-request.js";
 import { ownerOfCall } from "./call/owner-of-call.js";
 import { unary } from "./call/unary.js";
-import { fail, type Replier } from "./response/reply.js";
+import { fail, type Responder } from "./response/responder.js";
 import { type SnapshotSource, sendSnapshot } from "./snapshot.js";
 import type { SnapshotSlots } from "./snapshot-slots.js";
 
@@ -37,7 +37,7 @@ export interface MaintenanceServiceOptions {
   readonly opened: OpenedStore;
   readonly proposer: Proposer;
   readonly reads: Pick<ReadIndexQueue, "wait">;
-  readonly replier: Replier;
+  readonly responder: Responder;
   readonly status: () => StatusFacts;
   readonly defragment: () => Promise<void>;
   /** @throws ApiError notLeader | badLeaderTransferee | timeoutLeaderTransfer */
@@ -83,12 +83,12 @@ export class MaintenanceService {
   #alarm(call: UnaryCall, message: Buffer): void {
     // Re-encoded, so that no bytes after an end-group tag get into the entry.
     const request = AlarmRequest.encode(decodeMessage(AlarmRequest, message)).finish();
-    const { proposer, replier } = this.#options;
+    const { proposer, responder } = this.#options;
     const owner = ownerOfCall(call, {
       applied(response) {
         assert(response.kind === "alarm", `an alarm answers itself, not ${response.kind}`);
         const body = { header: undefined, alarms: [...response.alarms] };
-        call.respond(replier.withHeader(AlarmResponse.encode(body).finish()));
+        call.respond(responder.withHeader(AlarmResponse.encode(body).finish()));
       },
     });
     proposer.propose(ProposalField.alarm, request, owner);
@@ -96,7 +96,7 @@ export class MaintenanceService {
 
   #status(call: UnaryCall): void {
     const body = StatusResponse.encode({ header: undefined, ...this.#options.status() }).finish();
-    call.respond(this.#options.replier.withHeader(body));
+    call.respond(this.#options.responder.withHeader(body));
   }
 
   #defragment(call: UnaryCall): void {
@@ -114,7 +114,7 @@ export class MaintenanceService {
           if (found === undefined) return;
           const { hash, revision } = found;
           const body = HashResponse.encode({ header: undefined, hash }).finish();
-          call.respond(this.#options.replier.withHeader(body, revision));
+          call.respond(this.#options.responder.withHeader(body, revision));
         },
         (error: unknown) => this.#failLate(call, error),
       );
@@ -133,7 +133,7 @@ export class MaintenanceService {
             compactRevision: found.compactRevision,
             hashRevision: found.hashRevision,
           }).finish();
-          call.respond(this.#options.replier.withHeader(body, found.currentRevision));
+          call.respond(this.#options.responder.withHeader(body, found.currentRevision));
         },
         (error: unknown) => this.#failLate(call, error),
       );
@@ -152,7 +152,7 @@ export class MaintenanceService {
     this.#changeVersion(decodeMessage(DowngradeRequest, message)).then(
       (version) => {
         const body = DowngradeResponse.encode({ header: undefined, version }).finish();
-        call.respond(this.#options.replier.withHeader(body));
+        call.respond(this.#options.responder.withHeader(body));
       },
       (error: unknown) => this.#failLate(call, error),
     );

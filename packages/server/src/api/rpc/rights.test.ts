@@ -80,7 +80,7 @@ describe("a range", () => {
       identities,
       readQueue,
       refusals: new RequestRefusals(opened.auth, () => opened.lessor),
-      replier: { respond: () => heard.push("answered") },
+      responder: { respond: () => heard.push("answered") },
     } as unknown as KvServiceOptions);
     const method = new Map(service.methods()).get(`/etcdserverpb.KV/${name}`)!;
     ask(method, RangeRequest.encode(RANGE).finish(), token);
@@ -216,9 +216,9 @@ describe("a lease", () => {
       renew: () => heard.push("renewed"),
       timeToLive: async () => atLeader ?? new Promise(() => heard.push("listed")),
     };
-    const replier = { currentRevision: () => 1 };
+    const responder = { currentRevision: () => 1 };
     const permissionCheckQueue = new WorkQueue("reads", new SimulatedClock());
-    const options = { opened, identities, refusals, authority, replier, permissionCheckQueue };
+    const options = { opened, identities, refusals, authority, responder, permissionCheckQueue };
     const service = new LeaseService({
       clock,
       ...options,

@@ -33,7 +33,7 @@ import { healthMethods } from "./health.js";
 import { KvService, type KvServiceOptions } from "./kv/kv.js";
 import { LeaseService } from "./lease/lease.js";
 import { MaintenanceService, type StatusFacts } from "./maintenance.js";
-import { Replier } from "./response/reply.js";
+import { Responder } from "./response/responder.js";
 import type { SnapshotSource } from "./snapshot.js";
 import { SnapshotSlots } from "./snapshot-slots.js";
 import { WatchService } from "./watch/watch.js";
@@ -64,7 +64,7 @@ export interface ServicesOptions {
   /** The methods of kvorumpb.Diagnostics, which is built on this layer. */
   readonly diagnostics: (parts: {
     readonly identities: Identities;
-    readonly replier: Replier;
+    readonly responder: Responder;
   }) => [string, Method][];
 }
 
@@ -87,7 +87,7 @@ export function wireServices(options: ServicesOptions): WiredServices {
   const { member, opened, consensus, ids, hook } = options;
   const { proposer, reads } = consensus;
   const readQueue = new WorkQueue("reads", member.clock);
-  const replier = new Replier({
+  const responder = new Responder({
     clock: member.clock,
     timeBudget: { soon: (callback) => opened.store.timeBudget.soon(callback) },
     readQueue,
@@ -109,7 +109,7 @@ export function wireServices(options: ServicesOptions): WiredServices {
   memory.track("watchers", () => opened.watchHub.counters.watcherBytes);
   memory.track("leases", () => opened.lessor.counters.leases * serverLimits.leaseBytes);
   const services = [
-    ...keyServices(options, { identities, replier, readQueue, callLimits }, memory),
+    ...keyServices(options, { identities, responder, readQueue, callLimits }, memory),
     new WatchService({
       auth,
       identities,
@@ -122,15 +122,15 @@ export function wireServices(options: ServicesOptions): WiredServices {
       prng: member.prng,
       clock: member.clock,
     }),
-    new ClusterService({ membership: options.membership, reads, replier, auth, identities }),
-    maintenanceService(options, replier),
+    new ClusterService({ membership: options.membership, reads, responder, auth, identities }),
+    maintenanceService(options, responder),
     new AuthService({
       auth,
       identities,
       proposer,
       ids,
       reads,
-      replier,
+      responder,
       logger: member.logger,
       passwords: options.passwords,
       recordsBytesMax: authBytesMax,
@@ -139,14 +139,14 @@ export function wireServices(options: ServicesOptions): WiredServices {
   const methods = applyCallRules(
     services
       .flatMap((service) => service.methods())
-      .concat(options.diagnostics({ identities, replier })),
+      .concat(options.diagnostics({ identities, responder })),
     { auth, identities, reads, hasLeader: () => consensus.node.leader !== 0n },
   );
   const local = new LocalClient({ methods: new Map(methods), clock: member.clock, hook });
   return { ...serve([...methods, ...healthMethods()], options, callLimits), local };
 }
 
-function maintenanceService(options: ServicesOptions, replier: Replier): MaintenanceService {
+function maintenanceService(options: ServicesOptions, responder: Responder): MaintenanceService {
   const { member, opened, consensus } = options;
   const { proposer, reads } = consensus;
   const { largeJobsMax } = member.memoryLimits ?? NO_LIMITS;
@@ -155,7 +155,7 @@ function maintenanceService(options: ServicesOptions, replier: Replier): Mainten
     opened,
     proposer,
     reads,
-    replier,
+    responder,
     status: options.status,
     defragment: options.defragment,
     moveLeader: options.moveLeader,
@@ -172,10 +172,10 @@ function keyServices(
   options: ServicesOptions,
   {
     identities,
-    replier,
+    responder,
     readQueue,
     callLimits,
-  }: Pick<KvServiceOptions, "identities" | "replier" | "readQueue" | "callLimits">,
+  }: Pick<KvServiceOptions, "identities" | "responder" | "readQueue" | "callLimits">,
   memory: ClientMemory,
 ): readonly [KvService, LeaseService, LockService, ElectionService] {
   const { member, opened, consensus, ids, quota, onQuotaExceeded } = options;
@@ -190,7 +190,7 @@ function keyServices(
     proposer,
     reads,
     quota,
-    replier,
+    responder,
     onQuotaExceeded,
     callLimits,
     txnOpsMax: member.txnOpsMax,
@@ -209,7 +209,7 @@ function keyServices(
     proposer,
     ids,
     quota,
-    replier,
+    responder,
     onQuotaExceeded,
   });
   return [kv, lease, ...recipeServices([kv, lease], identities, options)];

@@ -1,4 +1,4 @@
-import type { AlarmAnswer } from "@kvorum/ui/host-api";
+import type { RaisedAlarm } from "@kvorum/ui/host-api";
 
 const ALARM = /memberID:\s*(\d+)\s+alarm:\s*(NOSPACE|CORRUPT)/;
 
@@ -6,12 +6,12 @@ const ALARM = /memberID:\s*(\d+)\s+alarm:\s*(NOSPACE|CORRUPT)/;
  * The alarms among the errors of Status replies, each once. The Alarm method would need a quorum,
  * and add an entry to the Raft log with every poll.
  */
-export function alarmsOf(errors: readonly string[]): readonly AlarmAnswer[] {
-  const alarms = new Map<string, AlarmAnswer>();
+export function alarmsOf(errors: readonly string[]): readonly RaisedAlarm[] {
+  const alarms = new Map<string, RaisedAlarm>();
   for (const error of errors) {
     const [, memberId, alarm] = ALARM.exec(error) ?? [];
     if (memberId === undefined) continue;
-    alarms.set(`${memberId} ${alarm}`, { memberId, alarm: alarm as AlarmAnswer["alarm"] });
+    alarms.set(`${memberId} ${alarm}`, { memberId, alarm: alarm as RaisedAlarm["alarm"] });
   }
   return [...alarms.values()];
 }

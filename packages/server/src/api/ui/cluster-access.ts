@@ -1,6 +1,6 @@
 import type { DecodableType, etcdserverpb } from "@kvorum/api";
 import type { Metadata, Peer } from "@kvorum/grpc";
-import type { HostAnswer } from "@kvorum/ui/host-api";
+import type { HostResponse } from "@kvorum/ui/host-api";
 import type { Pages } from "../../shared/http/page.js";
 
 /** Who asks: the page's request. */
@@ -33,7 +33,7 @@ export interface MemberAccess extends ApiAccess {
  * URLs of the others, `kvorumctl ui` with the endpoints that it was given.
  */
 export interface ClusterAccess extends ApiAccess {
-  readonly about: Pick<HostAnswer, "kind" | "endpoints" | "memberId" | "user">;
+  readonly about: Pick<HostResponse, "kind" | "endpoints" | "memberId" | "user">;
   /**
    * Reaches one member of the list that the cluster gave.
    * @throws ApiError when none of its addresses answers as this member

@@ -1,4 +1,4 @@
-import type { BackupAnswer, DefragmentAnswer, IntegrityAnswer } from "@kvorum/ui/host-api";
+import type { BackupResponse, DefragmentProgress, IntegrityResponse } from "@kvorum/ui/host-api";
 
 /** A histogram as Prometheus writes it, the series of all labels added up. */
 export interface Distribution {
@@ -12,9 +12,9 @@ export interface Distribution {
 export interface Figures {
   readonly engine: string | null;
   readonly isDefragmenting: boolean | null;
-  readonly defragmentation: DefragmentAnswer | null;
-  readonly backup: BackupAnswer | null;
-  readonly integrity: IntegrityAnswer;
+  readonly defragmentation: DefragmentProgress | null;
+  readonly backup: BackupResponse | null;
+  readonly integrity: IntegrityResponse;
   readonly quotaBytes: number | null;
   readonly memoryBytes: number | null;
   readonly sizeBytes: number | null;
@@ -121,7 +121,7 @@ function statusIn(
 function integrityOf(
   labelsByName: ReadonlyMap<string, string>,
   lastRepairSeconds: number | null,
-): IntegrityAnswer {
+): IntegrityResponse {
   const label = (metric: string, name: string) => labelOf(labelsByName.get(metric) ?? "", name);
   const timeMs = (lastRepairSeconds ?? Number.NaN) * 1000;
   return {

@@ -1,5 +1,5 @@
 import { type Clock, messageOf, rethrowInvariant, type Timer } from "@kvorum/base";
-import type { MemberSamples, Sample, SamplesAnswer } from "@kvorum/ui/host-api";
+import type { MemberSamples, Sample, SamplesResponse } from "@kvorum/ui/host-api";
 import type { Asker, ClusterAccess } from "./cluster-access.js";
 import { readFigures } from "./figures.js";
 import { uiLimits } from "./limits.js";
@@ -35,7 +35,7 @@ export class Sampler {
   }
 
   /** The samples later than `afterMs`. @throws ApiError for one who may not list the members */
-  async answer(asker: Asker, afterMs: number): Promise<SamplesAnswer> {
+  async answer(asker: Asker, afterMs: number): Promise<SamplesResponse> {
     const { members } = await listMembers(this.#cluster, asker);
     this.#members = members;
     this.#asker = asker;

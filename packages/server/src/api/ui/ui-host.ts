@@ -2,25 +2,25 @@ import { ApiError } from "@kvorum/api";
 import { type Clock, messageOf, rethrowInvariant } from "@kvorum/base";
 import { thisBuild } from "@kvorum/base/node";
 import { Status } from "@kvorum/grpc";
-import type { HostAnswer } from "@kvorum/ui/host-api";
+import type { HostResponse } from "@kvorum/ui/host-api";
 import type { PageRequest, PageResponse, Pages } from "../../shared/http/page.js";
 import { respond, respondError, respondNotFound } from "../../shared/http/respond.js";
 import { CallMetadata } from "../gateway/call-metadata.js";
 import { peerOf } from "../gateway/json-gateway.js";
 import { refusalOf } from "../gateway/refusal.js";
-import { respondRefusal } from "../gateway/reply.js";
+import { respondRefusal } from "../gateway/respond-json.js";
 import { readAuthState } from "./auth-state.js";
 import type { Asker, ClusterAccess } from "./cluster-access.js";
-import { findDiagnostics } from "./diagnostics-answer.js";
+import { findDiagnostics } from "./diagnostics-response.js";
 import { uiLimits } from "./limits.js";
 import { listMembers, type MemberList } from "./member-list.js";
-import { readMembers } from "./members-answer.js";
+import { readMembers } from "./members-response.js";
 import type { PageFiles } from "./page-files.js";
 import { markAsPolling } from "./polling.js";
 import { Sampler } from "./sampler.js";
 import { SAFE_HEADERS, sendFile } from "./send-file.js";
 import { statusOf } from "./status-of.js";
-import { readSummary } from "./summary-answer.js";
+import { readSummary } from "./summary-response.js";
 
 export interface UiHostOptions {
   readonly cluster: ClusterAccess;
@@ -119,7 +119,7 @@ export class UiHost {
   async #ask({ path, query, asker }: Exchange): Promise<unknown> {
     switch (path) {
       case "api/host":
-        return this.#hostAnswer(asker);
+        return this.#hostResponse(asker);
       case "api/summary": {
         const summary = await readSummary(this.#options.cluster, asker);
         this.#extendToken(asker).catch(this.#options.onError);
@@ -169,7 +169,7 @@ export class UiHost {
     throw new ApiError(Status.NOT_FOUND, `the cluster has no member ${id}`);
   }
 
-  async #hostAnswer(asker: Asker): Promise<HostAnswer> {
+  async #hostResponse(asker: Asker): Promise<HostResponse> {
     const { cluster } = this.#options;
     const isAuthEnabled = await readAuthState(cluster, asker);
     return { ...cluster.about, ...thisBuild(), isAuthEnabled };

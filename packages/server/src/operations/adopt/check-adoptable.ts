@@ -9,7 +9,7 @@ import { newestSnapshotIndex, startFor } from "../../data-dir/judge/wal-summary.
 import { missingDatabase, receivedDatabasePath } from "../../data-dir/received-marks.js";
 import { StorageError } from "../../data-dir/storage-error.js";
 import { changeMembers } from "../../replication/membership/change-members.js";
-import { firstAnswer } from "../../replication/peer/first-answer.js";
+import { firstResponse } from "../../replication/peer/first-response.js";
 import { etcdVersion, majorMinor } from "../../shared/config/version.js";
 import { membershipDifference } from "./check-membership.js";
 import { checkPermissions } from "./check-permissions.js";
@@ -158,7 +158,7 @@ async function askPeerVersions(
   };
   const others = cluster.members().filter(({ id }) => id !== log.ids.memberId);
   const answers = await Promise.all(
-    others.map(({ peerUrls }) => firstAnswer(peerUrls, ask, { clock, signal })),
+    others.map(({ peerUrls }) => firstResponse(peerUrls, ask, { clock, signal })),
   );
   signal?.throwIfAborted();
   return answers.filter((answer) => answer !== undefined);

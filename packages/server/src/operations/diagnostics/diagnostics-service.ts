@@ -6,7 +6,7 @@ import { failWith } from "../../api/rpc/call/guard.js";
 import type { Identities } from "../../api/rpc/call/identities.js";
 import { unary } from "../../api/rpc/call/unary.js";
 import { sendBufferOf } from "../../api/rpc/response/read-admission.js";
-import type { Replier } from "../../api/rpc/response/reply.js";
+import type { Responder } from "../../api/rpc/response/responder.js";
 import type { ReadIndexQueue } from "../../replication/consensus/read-index.js";
 import { WorkQueue } from "../../shared/admission/work-queue.js";
 import { refuse } from "../../state-machine/auth/auth-applier.js";
@@ -21,7 +21,7 @@ export interface DiagnosticsServiceOptions {
   readonly clock: Clock;
   readonly opened: Pick<OpenedStore, "store" | "auth">;
   readonly identities: Identities;
-  readonly replier: Replier;
+  readonly responder: Responder;
   readonly reads: ReadIndexQueue;
   readonly times: RevisionTimes;
   readonly traffic: Traffic;
@@ -76,14 +76,14 @@ export class DiagnosticsService {
   }
 
   async #engine(call: UnaryCall): Promise<void> {
-    const { replier, engineName: name } = this.#options;
+    const { responder, engineName: name } = this.#options;
     const body = kvorumpb.EngineResponse.encode({ header: undefined, name });
-    call.respond(replier.withHeader(body.finish()));
+    call.respond(responder.withHeader(body.finish()));
   }
 
   /** Needs no quorum: a cluster that is in trouble can still be asked. */
   async #usage(call: UnaryCall, message: Buffer): Promise<void> {
-    const { opened, identities, replier } = this.#options;
+    const { opened, identities, responder } = this.#options;
     const request = decodeMessage(kvorumpb.UsageRequest, message);
     const prefix = bytesToLatin1(request.prefix);
     const depth = inRange("depth", request.depth, Number.MAX_SAFE_INTEGER) || 1;
@@ -115,17 +115,17 @@ export class DiagnosticsService {
       refuse(auth.anonymousRefusal(caller) ?? auth.staleRefusal(who));
       const compactRevision = Math.max(0, store.compactRevision);
       const body = { header: undefined, ...tally.end(), ...retained, compactRevision, partial };
-      call.respond(replier.withHeader(kvorumpb.UsageResponse.encode(body).finish(), at));
+      call.respond(responder.withHeader(kvorumpb.UsageResponse.encode(body).finish(), at));
     }, call);
   }
 
   /** Needs no quorum either. The call rules have checked for the root role. */
   async #traffic(call: UnaryCall, message: Buffer): Promise<void> {
-    const { traffic, replier } = this.#options;
+    const { traffic, responder } = this.#options;
     const { limit } = decodeMessage(kvorumpb.TrafficRequest, message);
     const report = await traffic.report(inRange("limit", limit, Number.MAX_SAFE_INTEGER));
     const body = kvorumpb.TrafficResponse.encode({ header: undefined, ...report });
-    call.respond(replier.withHeader(body.finish()));
+    call.respond(responder.withHeader(body.finish()));
   }
 
   async #keyHistory(call: UnaryCall, message: Buffer): Promise<void> {
@@ -150,7 +150,7 @@ export class DiagnosticsService {
   }
 
   async #respondHistory(call: UnaryCall, { request, query, who }: AskedHistory): Promise<void> {
-    const { opened, replier, times } = this.#options;
+    const { opened, responder, times } = this.#options;
     const { store, auth } = opened;
     refuse(auth.accessRefusal(who, "read", { key: request.key, rangeEnd: NO_BYTES }));
     const { currentRevision, compactRevision } = store;
@@ -168,20 +168,20 @@ export class DiagnosticsService {
       more,
       compactRevision: Math.max(0, compactRevision),
     });
-    call.respond(replier.withHeader(body.finish(), currentRevision));
+    call.respond(responder.withHeader(body.finish(), currentRevision));
   }
 
   async #revisionTimes(call: UnaryCall, message: Buffer): Promise<void> {
-    const { replier, times } = this.#options;
+    const { responder, times } = this.#options;
     const { revisions } = decodeMessage(kvorumpb.RevisionTimesRequest, message);
     inRange("the number of revisions", revisions.length, limits.versionsMax);
     const timesMs = revisions.map((revision) => BigInt(times.timeOf(Number(revision)) ?? 0));
     const body = kvorumpb.RevisionTimesResponse.encode({ header: undefined, timesMs });
-    call.respond(replier.withHeader(body.finish()));
+    call.respond(responder.withHeader(body.finish()));
   }
 
   async #revisionAt(call: UnaryCall, message: Buffer): Promise<void> {
-    const { replier, times, clock } = this.#options;
+    const { responder, times, clock } = this.#options;
     const { timeMs, agoMs } = decodeMessage(kvorumpb.RevisionAtRequest, message);
     const nowMs = Math.floor(clock.wallMs());
     const found = times.revisionAt(agoMs === 0 ? timeMs : nowMs - agoMs);
@@ -190,7 +190,7 @@ export class DiagnosticsService {
     const { revision, clockStepMs } = found;
     const body = { revision, timeMs: times.timeOf(revision) ?? 0, nowMs, clockStepMs };
     const encoded = kvorumpb.RevisionAtResponse.encode({ header: undefined, ...body });
-    call.respond(replier.withHeader(encoded.finish()));
+    call.respond(responder.withHeader(encoded.finish()));
   }
 }
 

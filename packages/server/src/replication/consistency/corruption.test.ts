@@ -2,7 +2,7 @@ import { type MainRevision, type MemberId, SimulatedClock } from "@kvorum/base";
 import type { Hashes, RevisionHash } from "@kvorum/mvcc";
 import { beforeEach, describe, expect, test } from "vitest";
 import { recordingLogger } from "../../shared/observe/testing/recording-logger.js";
-import type { HashKvReply } from "../peer/peer-client.js";
+import type { HashKvResult } from "../peer/peer-client.js";
 import { CompactHashChecker } from "./compact-hash-checker.js";
 import { checkInitially } from "./initial-check.js";
 import { askPeerHashes, type PeerHash } from "./peer-hashes.js";
@@ -10,7 +10,7 @@ import { checkPeriodically } from "./periodic-check.js";
 
 const SELF: MemberId = 0xan;
 /** By member: what it answers for a revision. */
-let peers: Map<MemberId, (revision: MainRevision) => HashKvReply>;
+let peers: Map<MemberId, (revision: MainRevision) => HashKvResult>;
 let asked: MainRevision[];
 let alarms: MemberId[];
 let lines: string[];
@@ -177,15 +177,15 @@ describe("compaction hashes", () => {
     });
   });
   const compactOf = (revision: MainRevision) => (revision === 20 ? 10 : 5);
-  const repliesTo = (id: MemberId, hash: (revision: MainRevision) => number) =>
+  const responsesTo = (id: MemberId, hash: (revision: MainRevision) => number) =>
     peers.set(id, (revision) => ({
       kind: "hash",
       ...hashes({ hash: hash(revision), compactRevision: compactOf(revision) }),
     }));
 
   test("the newest is enough when all agree, and isn't looked at again", async () => {
-    repliesTo(1n, () => 7);
-    repliesTo(2n, () => 7);
+    responsesTo(1n, () => 7);
+    responsesTo(2n, () => 7);
     await checker.check();
     await checker.check();
     expect(asked).toEqual([20]);
@@ -197,7 +197,7 @@ describe("compaction hashes", () => {
   });
 
   test("one that some member doesn't have is passed over for an older one", async () => {
-    repliesTo(1n, () => 7);
+    responsesTo(1n, () => 7);
     peers.set(2n, (revision) =>
       revision === 20
         ? { kind: "future-revision" }
@@ -209,15 +209,15 @@ describe("compaction hashes", () => {
   });
 
   test("members outside of the majority get the alarm, the leader too", async () => {
-    repliesTo(1n, () => 8);
-    repliesTo(2n, () => 8);
+    responsesTo(1n, () => 8);
+    responsesTo(2n, () => 8);
     await checker.check();
     expect(alarms).toEqual([SELF]);
     expect(asked).toEqual([20]);
   });
 
   test("without a majority the whole cluster gets it", async () => {
-    repliesTo(1n, () => 8);
+    responsesTo(1n, () => 8);
     await checker.check();
     expect(alarms).toEqual([0n]);
     expect(lines.filter((line) => line === "error Detected compaction hash mismatch").length).toBe(

@@ -1,14 +1,14 @@
 import { type ClusterId, hexId, type MainRevision, type MemberId, messageOf } from "@kvorum/base";
 import type { ClusterMember } from "../../shared/cluster/cluster-member.js";
 import type { Logger } from "../../shared/observe/logger.js";
-import type { HashKvReply, PeerClient } from "../peer/peer-client.js";
+import type { HashKvResult, PeerClient } from "../peer/peer-client.js";
 
 /** What another member answered when it was asked for the hash of a revision. */
 export interface PeerHash {
   readonly id: MemberId;
   readonly peerUrls: readonly string[];
   /** Its kind is also "failed" if the member did not respond at all. */
-  readonly reply: HashKvReply;
+  readonly reply: HashKvResult;
 }
 
 /** Limits how long the other members may take to respond. */
@@ -42,7 +42,7 @@ export function askPeerHashes(options: {
     { extraMs = 0, signal }: Patience,
   ): Promise<PeerHash> => {
     const timeoutMs = options.timeoutMs + Math.ceil(extraMs);
-    let reply: HashKvReply = { kind: "failed", reason: "no peer URL" };
+    let reply: HashKvResult = { kind: "failed", reason: "no peer URL" };
     for (const url of peer.peerUrls) {
       try {
         reply = await peerClient.hashKv({ url, timeoutMs, signal }, { clusterId, revision });

@@ -4,7 +4,7 @@ import type { Waiter } from "../../shared/admission/work-queue.js";
 import type { Cluster } from "../../shared/cluster/cluster.js";
 import type { OpenedStore } from "../../state-machine/store/open-store.js";
 import type { Consensus } from "../consensus/consensus.js";
-import type { LeaseTimeToLiveAnswer } from "../peer/peer-host.js";
+import type { PeerTimeToLiveResponse } from "../peer/peer-host.js";
 import type { ReplicationOptions } from "../replication-options.js";
 import { LeaseForwarder } from "./lease-forwarder.js";
 import { PrimaryLeases } from "./primary-leases.js";
@@ -12,7 +12,7 @@ import { PrimaryLeases } from "./primary-leases.js";
 /** @param outcome the granted TTL in seconds, 0 for a lease that is gone, or why nobody could say */
 export type RenewalDone = (outcome: number | ApiError) => void;
 
-type FoundLease = Extract<LeaseTimeToLiveAnswer, { kind: "found" }>;
+type FoundLease = Extract<PeerTimeToLiveResponse, { kind: "found" }>;
 
 interface Asker {
   readonly caller?: Waiter;

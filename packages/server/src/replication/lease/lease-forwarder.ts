@@ -12,7 +12,7 @@ import type { Logger } from "../../shared/observe/logger.js";
 import { KeptConnections } from "../peer/http/dialer.js";
 import { UrlPicker } from "../peer/http/url-picker.js";
 import type { PeerClient, Target } from "../peer/peer-client.js";
-import type { LeaseKeepAliveAnswer, LeaseTimeToLiveAnswer } from "../peer/peer-host.js";
+import type { PeerKeepAliveResponse, PeerTimeToLiveResponse } from "../peer/peer-host.js";
 import { RenewalBatches } from "./renewal-batches.js";
 
 export interface LeaseForwarderOptions {
@@ -62,7 +62,7 @@ export class LeaseForwarder {
     });
   }
 
-  async renew(id: LeaseId, deadlineMs: number): Promise<LeaseKeepAliveAnswer | undefined> {
+  async renew(id: LeaseId, deadlineMs: number): Promise<PeerKeepAliveResponse | undefined> {
     const ttlSeconds = this.#takesBatches ? await this.#batches.renew(id, deadlineMs) : 0;
     if (ttlSeconds === undefined) return undefined;
     if (ttlSeconds > 0) return { kind: "renewed", ttlSeconds };
@@ -73,7 +73,7 @@ export class LeaseForwarder {
     asked: { readonly id: LeaseId; readonly withKeys: boolean },
     deadlineMs: number,
     caller?: Waiter,
-  ): Promise<LeaseTimeToLiveAnswer | undefined> {
+  ): Promise<PeerTimeToLiveResponse | undefined> {
     const { peerClient } = this.#options;
     return this.#askQueued(deadlineMs, (at) => peerClient.leaseTimeToLive(at, asked), caller);
   }

@@ -4,7 +4,7 @@ import type { RenewCallback } from "@kvorum/mvcc";
 import { type Waiter, WorkQueue } from "../../shared/admission/work-queue.js";
 import type { OpenedStore } from "../../state-machine/store/open-store.js";
 import type { Consensus } from "../consensus/consensus.js";
-import type { LeaseTimeToLiveAnswer } from "../peer/peer-host.js";
+import type { PeerTimeToLiveResponse } from "../peer/peer-host.js";
 
 const { LeaseCheckpointRequest } = etcdserverpb;
 
@@ -44,11 +44,11 @@ export class PrimaryLeases {
     id: LeaseId,
     withKeys: boolean,
     caller = ANOTHER_MEMBER,
-  ): Promise<LeaseTimeToLiveAnswer> {
+  ): Promise<PeerTimeToLiveResponse> {
     const catchesUp = this.#isBehind() || this.#isUnknown(id);
     if (!(await this.#isPrimary({ catchesUp }))) return { kind: "not-primary" };
     const { opened, clock } = this.#options;
-    const answer = (): LeaseTimeToLiveAnswer | Promise<LeaseTimeToLiveAnswer> => {
+    const answer = (): PeerTimeToLiveResponse | Promise<PeerTimeToLiveResponse> => {
       const { lessor, store } = opened;
       const writeEnded = withKeys ? store.writeEnded() : undefined;
       if (writeEnded !== undefined) return writeEnded.then(answer);

@@ -19,7 +19,7 @@ import { PeerTransport } from "../peer/peer-transport.js";
 import type { TakenForms } from "../peer/snapshot/snapshot-form.js";
 import type { MemberTransport, ReplicationOptions } from "../replication-options.js";
 import type { HistoryGuard } from "./history-guard.js";
-import { PeerAnswers, type PeerAnswersOptions } from "./peer-answers.js";
+import { PeerResponder, type PeerResponderOptions } from "./peer-responder.js";
 import { SnapshotExchange, type SnapshotExchangeOptions } from "./snapshot-exchange.js";
 
 /** Sends this member's store to a peer that repairs its own. */
@@ -30,7 +30,7 @@ export interface Donor {
   stop(): Promise<void>;
 }
 
-export interface PeerLinkOptions extends Omit<PeerAnswersOptions, "consensus" | "clock"> {
+export interface PeerLinkOptions extends Omit<PeerResponderOptions, "consensus" | "clock"> {
   readonly member: ReplicationOptions;
   readonly id: MemberId;
   readonly cluster: Cluster;
@@ -59,14 +59,14 @@ export class PeerLink implements Peers {
   /** Reused, because a leader keeps polling the members' versions. */
   readonly #kept = new KeptConnections();
   readonly #stopping = new AbortController();
-  #answers: PeerAnswers | undefined;
+  #answers: PeerResponder | undefined;
 
   constructor(options: PeerLinkOptions) {
     this.#options = options;
     const { member, id, cluster, consensus, guard, onRemoved } = options;
     setMaxListeners(0, this.#stopping.signal);
     const answers = () => {
-      this.#answers ??= new PeerAnswers({
+      this.#answers ??= new PeerResponder({
         ...options,
         clock: member.clock,
         consensus: consensus(),

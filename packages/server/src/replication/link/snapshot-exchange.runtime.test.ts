@@ -79,7 +79,7 @@ async function leader({ hasFiles = false, mebibytes = 0 } = {}) {
       discardDatabase: async (index: number) => void discarded.push(`db file ${index}`),
     } as unknown as ReceivedStores,
     transport: {
-      answersSinceMs: () => undefined,
+      respondingSinceMs: () => undefined,
       snapshotCoding: (id) => (id === 4n ? "zstd" : "brotli"),
       snapshotForm: (id) => (["records", "database", "files"] as const)[Number(id) - 2]!,
       sendSnapshot: (message, content) => void sent.push({ message, content }),

@@ -36,7 +36,7 @@ export interface SnapshotExchangeOptions {
   readonly received: ReceivedStores;
   readonly transport: Pick<
     PeerTransport,
-    "sendSnapshot" | "snapshotForm" | "snapshotCoding" | "answersSinceMs"
+    "sendSnapshot" | "snapshotForm" | "snapshotCoding" | "respondingSinceMs"
   >;
   /** A function, because the consensus is created after this object. */
   readonly consensus: () => Consensus;
@@ -92,7 +92,7 @@ export class SnapshotExchange {
     this.#bound = new RecordBound(options.member.logger);
     this.#retries = new SnapshotRetries({
       clock: options.member.clock,
-      answersSinceMs: (id) => options.transport.answersSinceMs(id),
+      respondingSinceMs: (id) => options.transport.respondingSinceMs(id),
       onDue: (id) => this.#tellRaft(id, false),
     });
   }

@@ -7,10 +7,10 @@ const SECOND_MS = 1_000;
 
 function sender() {
   const clock = new SimulatedClock();
-  const state = { answersSinceMs: undefined as number | undefined, due: 0 };
+  const state = { respondingSinceMs: undefined as number | undefined, due: 0 };
   const retries = new SnapshotRetries({
     clock,
-    answersSinceMs: () => state.answersSinceMs,
+    respondingSinceMs: () => state.respondingSinceMs,
     onDue: () => void state.due++,
   });
   const fail = (seconds: number): void => {
@@ -45,23 +45,23 @@ test("a snapshot that arrives ends the series, and so does a long time without o
 });
 
 test.each([
-  { how: "it was cut off", answersSinceMs: undefined },
-  { how: "it refused the store", answersSinceMs: 0 },
-])("a member that has started again after $how does not wait", ({ answersSinceMs }) => {
+  { how: "it was cut off", respondingSinceMs: undefined },
+  { how: "it refused the store", respondingSinceMs: 0 },
+])("a member that has started again after $how does not wait", ({ respondingSinceMs }) => {
   const { state, clock, fail } = sender();
-  state.answersSinceMs = answersSinceMs;
+  state.respondingSinceMs = respondingSinceMs;
   for (const seconds of [60, 60]) fail(seconds);
-  state.answersSinceMs = undefined;
+  state.respondingSinceMs = undefined;
   clock.advance(10 * SECOND_MS);
   expect(state.due).toBe(1);
-  state.answersSinceMs = clock.nowMs();
+  state.respondingSinceMs = clock.nowMs();
   clock.advance(SECOND_MS);
   expect(state.due).toBe(2);
 });
 
 test("one that is in touch all along waits, as when the leader failed before it sent anything", () => {
   const { state, pauseAfter } = sender();
-  state.answersSinceMs = 0;
+  state.respondingSinceMs = 0;
   expect([5, 5].map(pauseAfter)).toEqual([0, 5]);
 });
 

@@ -3,7 +3,7 @@ import type { Clock, MemberId, Timer } from "@kvorum/base";
 export interface SnapshotRetriesOptions {
   readonly clock: Clock;
   /** Since when the member has been reachable; undefined while it is not. */
-  readonly answersSinceMs: (id: MemberId) => number | undefined;
+  readonly respondingSinceMs: (id: MemberId) => number | undefined;
   /** Called when the member may be sent its next snapshot. */
   readonly onDue: (id: MemberId) => void;
 }
@@ -78,7 +78,7 @@ export class SnapshotRetries {
    * @returns the most milliseconds until `onDue` is called
    */
   failed(id: MemberId): number {
-    const { clock, answersSinceMs, onDue } = this.#options;
+    const { clock, respondingSinceMs, onDue } = this.#options;
     const series = this.#series.get(id);
     if (series === undefined) {
       onDue(id);
@@ -86,10 +86,10 @@ export class SnapshotRetries {
     }
     const pauseMs = Math.min(PAUSE_MS_MAX, series.failures++ * (clock.nowMs() - series.sinceMs));
     const dueMs = clock.nowMs() + pauseMs;
-    const failedSinceMs = answersSinceMs(id);
+    const failedSinceMs = respondingSinceMs(id);
     const look = (): void => {
       const leftMs = dueMs - clock.nowMs();
-      const sinceMs = answersSinceMs(id);
+      const sinceMs = respondingSinceMs(id);
       const isBack = sinceMs !== undefined && sinceMs !== failedSinceMs;
       if (leftMs > 0 && !isBack) {
         series.pause = clock.after(Math.min(leftMs, POLL_MS), look);

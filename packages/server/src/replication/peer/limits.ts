@@ -52,7 +52,7 @@ export const peerLimits = {
   /** A snapshot has failed if the far end needs this long for one chunk, about a mebibyte. */
   snapshotStallMs: 30_000,
   /** From a snapshot's last byte to the answer: the receiver syncs the file first. */
-  snapshotAnswerTimeoutMs: 300_000,
+  snapshotResponseTimeoutMs: 300_000,
   /** Members known only from the headers of their requests. */
   remotesMax: 128,
   /** Body of an answer that is either empty or an error's text. */
@@ -68,7 +68,7 @@ export const peerLimits = {
   /** Body of a lease request or of a hash request. Source: etcd maxLeaseHTTPRequestSize. */
   requestBodyBytesMax: 64 * 1024,
   /** Body of a lease answer, which may hold all keys of a lease. Source: etcd maxLeaseHTTPResponseSize. */
-  leaseAnswerBytesMax: 100 * 1024 * 1024,
+  leaseResponseBytesMax: 100 * 1024 * 1024,
   /** How long a joining member waits for a silent member before it relies on the others. */
   nextQuestionMs: 1_000,
   /** Body of GET /members. */

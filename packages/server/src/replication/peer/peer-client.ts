@@ -23,9 +23,9 @@ import {
   type RepairRequest,
   TICKET_HEADER,
 } from "./codec/repair-codec.js";
-import { firstAnswer } from "./first-answer.js";
+import { firstResponse } from "./first-response.js";
 import { Dialer, type KeptConnections } from "./http/dialer.js";
-import { callPeer, type HttpAnswer } from "./http/http-call.js";
+import { callPeer, type PeerResponse } from "./http/http-call.js";
 import {
   headerOf,
   type LocalIdentity,
@@ -36,10 +36,10 @@ import {
 import { peerLimits } from "./limits.js";
 import { PeerError } from "./peer-error.js";
 import type {
-  HashKvAnswer,
-  LeaseKeepAliveAnswer,
-  LeaseTimeToLiveAnswer,
-  PromoteAnswer,
+  PeerHashResponse,
+  PeerKeepAliveResponse,
+  PeerTimeToLiveResponse,
+  PromoteResponse,
 } from "./peer-host.js";
 import { postStore, type StoreChunks } from "./snapshot/post-store.js";
 
@@ -86,8 +86,8 @@ export interface DonationTarget {
   readonly signal: AbortSignal;
 }
 
-export type HashKvReply = HashKvAnswer | { readonly kind: "cluster-mismatch" };
-export type TimeToLiveReply = LeaseTimeToLiveAnswer;
+export type HashKvResult = PeerHashResponse | { readonly kind: "cluster-mismatch" };
+export type TimeToLiveResult = PeerTimeToLiveResponse;
 
 /**
  * The requests that members send each other outside of raft. Each is one HTTP call with a time-out
@@ -116,7 +116,7 @@ export class PeerClient {
   ): Promise<RemoteCluster> {
     const ask = (url: string, ended: AbortSignal) =>
       this.#getMembersAt({ url, timeoutMs, signal: ended });
-    const found = await firstAnswer(urls, ask, {
+    const found = await firstResponse(urls, ask, {
       clock: this.#clock,
       signal,
       onFailure: (url, error) => onFailure(`${url}/members`, asPeerError(error)),
@@ -154,7 +154,7 @@ export class PeerClient {
     target: Target,
     id: MemberId,
     token: string | undefined,
-  ): Promise<PromoteAnswer | { readonly kind: "timed-out" }> {
+  ): Promise<PromoteResponse | { readonly kind: "timed-out" }> {
     const headers: Record<string, string> = token === undefined ? {} : { Authorization: token };
     const answer = await this.#call(target, {
       path: `/members/promote/${id}`,
@@ -178,7 +178,7 @@ export class PeerClient {
   async hashKv(
     target: Target,
     { clusterId, revision }: { readonly clusterId: ClusterId; readonly revision: MainRevision },
-  ): Promise<HashKvReply> {
+  ): Promise<HashKvResult> {
     const body = Buffer.from(JSON.stringify(revision === 0 ? {} : { revision }));
     const headers = {
       "Content-Type": "application/json",
@@ -228,7 +228,7 @@ export class PeerClient {
     const onFailure = (_: string, error: unknown) => {
       failure = error;
     };
-    const url = await firstAnswer(urls, reach, { clock: this.#clock, signal, onFailure });
+    const url = await firstResponse(urls, reach, { clock: this.#clock, signal, onFailure });
     if (url === undefined) throw failure;
     const post = { url, path: REPAIR_STORE_PATH, headers: { [TICKET_HEADER]: ticket }, signal };
     const route = { dialer: this.#dialer, clock: this.#clock };
@@ -238,7 +238,7 @@ export class PeerClient {
   }
 
   /** Renews a lease at the leader. */
-  async leaseKeepAlive(target: Target, id: LeaseId): Promise<LeaseKeepAliveAnswer> {
+  async leaseKeepAlive(target: Target, id: LeaseId): Promise<PeerKeepAliveResponse> {
     const body = etcdserverpb.LeaseKeepAliveRequest.encode({ ID: id }).finish();
     const answer = await this.#postLease(target, "/leases", body);
     if (answer.status !== 200) return leaseRefusal(answer);
@@ -264,7 +264,7 @@ export class PeerClient {
   async leaseTimeToLive(
     target: Target,
     { id, withKeys }: { readonly id: LeaseId; readonly withKeys: boolean },
-  ): Promise<TimeToLiveReply> {
+  ): Promise<TimeToLiveResult> {
     const asked = { LeaseTimeToLiveRequest: { ID: id, keys: withKeys } };
     const body = leasepb.LeaseInternalRequest.encode(asked).finish();
     const answer = await this.#postLease(target, "/leases/internal", body);
@@ -275,7 +275,7 @@ export class PeerClient {
     return { kind: "found", ttlSeconds: TTL, grantedTtlSeconds: grantedTTL, keyChunks };
   }
 
-  async #get(target: Target, path: string): Promise<HttpAnswer> {
+  async #get(target: Target, path: string): Promise<PeerResponse> {
     const answer = await this.#call(target, { path, method: "GET", headers: {} });
     const { status, body } = answer;
     if (status === 200) return answer;
@@ -283,9 +283,9 @@ export class PeerClient {
     throw new PeerError("REFUSED", text, { status });
   }
 
-  #postLease(target: Target, path: string, body: Uint8Array): Promise<HttpAnswer> {
+  #postLease(target: Target, path: string, body: Uint8Array): Promise<PeerResponse> {
     const headers = { "Content-Type": "application/protobuf" };
-    const answerBytesMax = peerLimits.leaseAnswerBytesMax;
+    const answerBytesMax = peerLimits.leaseResponseBytesMax;
     return this.#call(target, { path, method: "POST", headers, body, answerBytesMax });
   }
 
@@ -298,7 +298,7 @@ export class PeerClient {
       readonly body?: Uint8Array;
       readonly answerBytesMax?: number;
     },
-  ): Promise<HttpAnswer> {
+  ): Promise<PeerResponse> {
     const { body, answerBytesMax = peerLimits.membersBytesMax, ...rest } = request;
     return callPeer(
       { dialer: this.#dialer, clock: this.#clock },
@@ -307,11 +307,11 @@ export class PeerClient {
   }
 }
 
-function refused({ status, body }: HttpAnswer): PeerError {
+function refused({ status, body }: PeerResponse): PeerError {
   return new PeerError("REFUSED", body.toString("utf8", 0, 1000).trimEnd(), { status });
 }
 
-function readHash(body: Buffer): HashKvAnswer {
+function readHash(body: Buffer): PeerHashResponse {
   const { header, hash = 0, compact_revision = 0, hash_revision = 0 } = parseObject(body);
   const currentRevision = (header as { revision?: unknown } | undefined)?.revision ?? 0;
   const numbers = [currentRevision, hash, compact_revision, hash_revision];
@@ -328,7 +328,7 @@ function readHash(body: Buffer): HashKvAnswer {
   };
 }
 
-function leaseRefusal({ status, body }: HttpAnswer): LeaseKeepAliveAnswer & TimeToLiveReply {
+function leaseRefusal({ status, body }: PeerResponse): PeerKeepAliveResponse & TimeToLiveResult {
   const text = body.toString("utf8").trimEnd();
   if (status === 404) return { kind: "not-found" };
   if (status === 408) return { kind: "timed-out" };

@@ -44,20 +44,20 @@ export interface PeerQueries {
   /** Sorted by id. */
   members(): readonly ClusterMember[];
   /** @param token identifies the user who asked for it; undefined without one */
-  promote(id: MemberId, token: string | undefined): Promise<PromoteAnswer>;
+  promote(id: MemberId, token: string | undefined): Promise<PromoteResponse>;
   /** @param revision 0 means the latest */
-  hashKv(revision: MainRevision, caller: HashAsker): Promise<HashKvAnswer>;
+  hashKv(revision: MainRevision, caller: HashAsker): Promise<PeerHashResponse>;
   /** @returns the TTL of each in seconds; 0 for one that is expired, unknown or has a checkpoint */
   renewLeases(ids: readonly LeaseId[]): Promise<number[]>;
   /** Waits until committed entries are applied before it reports a lease as not found. */
-  leaseKeepAlive(id: LeaseId): Promise<LeaseKeepAliveAnswer>;
-  leaseTimeToLive(id: LeaseId, withKeys: boolean): Promise<LeaseTimeToLiveAnswer>;
+  leaseKeepAlive(id: LeaseId): Promise<PeerKeepAliveResponse>;
+  leaseTimeToLive(id: LeaseId, withKeys: boolean): Promise<PeerTimeToLiveResponse>;
   /** After a linearizable read. */
-  downgradeEnabled(): Promise<DowngradeAnswer>;
+  downgradeEnabled(): Promise<DowngradeEnabledResponse>;
   version(): PeerVersions;
 }
 
-export type PromoteAnswer =
+export type PromoteResponse =
   | { readonly kind: "promoted"; readonly members: readonly ClusterMember[] }
   | { readonly kind: "unknown-member" | "not-a-learner" | "learner-not-ready" }
   /** Logged; the caller is told nothing. */
@@ -68,7 +68,7 @@ export interface HashAsker extends HashCaller {
   readonly timeoutMs?: number;
 }
 
-export type HashKvAnswer =
+export type PeerHashResponse =
   | {
       readonly kind: "hash";
       /** The store's revision when it was hashed. */
@@ -87,10 +87,10 @@ export type LeaseRefusal = {
   readonly kind: "not-found" | "not-primary" | "timed-out";
 };
 
-export type LeaseKeepAliveAnswer =
+export type PeerKeepAliveResponse =
   { readonly kind: "renewed"; readonly ttlSeconds: number } | LeaseRefusal;
 
-export type LeaseTimeToLiveAnswer =
+export type PeerTimeToLiveResponse =
   | {
       readonly kind: "found";
       /** What is left, rounded down. */
@@ -101,7 +101,7 @@ export type LeaseTimeToLiveAnswer =
     }
   | LeaseRefusal;
 
-export type DowngradeAnswer =
+export type DowngradeEnabledResponse =
   | { readonly kind: "known"; readonly enabled: boolean }
   | { readonly kind: "failed"; readonly reason: string };
 

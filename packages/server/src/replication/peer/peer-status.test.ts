@@ -12,16 +12,16 @@ test("a joining member, which refuses streams, counts as reachable until it is g
   const { transport, log } = await cluster.start({ id: 1n });
   const joining = await cluster.start({ id: 2n });
   transport.addPeer(2n, [joining.url]);
-  await expect.poll(() => transport.answersSinceMs(2n)).toBeDefined();
-  const sinceMs = transport.answersSinceMs(2n);
+  await expect.poll(() => transport.respondingSinceMs(2n)).toBeDefined();
+  const sinceMs = transport.respondingSinceMs(2n);
   await vi.waitFor(() => {
     transport.send([messageOf({ type: MessageType.Heartbeat, from: 1n, to: 2n, term: 3 })]);
     const losses = log.filter(({ message }) => message.startsWith("peer became inactive"));
     expect(losses.length).toBeGreaterThan(1);
   });
-  expect(transport.answersSinceMs(2n)).toBe(sinceMs);
+  expect(transport.respondingSinceMs(2n)).toBe(sinceMs);
   joining.listener.close();
-  await expect.poll(() => transport.answersSinceMs(2n)).toBeUndefined();
+  await expect.poll(() => transport.respondingSinceMs(2n)).toBeUndefined();
 });
 
 test("a proxy that answers for a member that is down does not make it reachable", async () => {
@@ -39,5 +39,5 @@ test("a proxy that answers for a member that is down does not make it reachable"
   const { transport } = await cluster.start({ id: 1n });
   transport.addPeer(2n, [`http://127.0.0.1:${(proxy.address() as AddressInfo).port}`]);
   await expect.poll(() => refusals).toBeGreaterThan(4);
-  expect(transport.answersSinceMs(2n)).toBeUndefined();
+  expect(transport.respondingSinceMs(2n)).toBeUndefined();
 });

@@ -23,7 +23,7 @@ export class PeerStatus {
    * doesn't answer. Unlike `activeSinceMs`, this outlasts refusals: a joining member refuses streams
    * and takes posts, so it is active and inactive in turn until it has its first snapshot.
    */
-  answersSinceMs: number | undefined;
+  respondingSinceMs: number | undefined;
 
   constructor(options: {
     readonly id: MemberId;

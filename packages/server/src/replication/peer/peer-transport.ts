@@ -255,8 +255,8 @@ export class PeerTransport {
   }
 
   /** Since when `id` has been reachable, even if it refuses requests. A restart changes it. */
-  answersSinceMs(id: MemberId): number | undefined {
-    return this.#peers.get(id)?.status.answersSinceMs;
+  respondingSinceMs(id: MemberId): number | undefined {
+    return this.#peers.get(id)?.status.respondingSinceMs;
   }
 
   stat(): PeerTransportStat {

@@ -3,7 +3,7 @@ import { type Message, MessageType } from "@kvorum/raft";
 import type { Logger } from "../../shared/observe/logger.js";
 import { messageToBytes, sizeMessage } from "./codec/message-codec.js";
 import { KeptConnections } from "./http/dialer.js";
-import { callPeer, type HttpAnswer } from "./http/http-call.js";
+import { callPeer, type PeerResponse } from "./http/http-call.js";
 import { headerOf, type LocalIdentity, preconditionText } from "./http/peer-headers.js";
 import { type PeerRoute, routeHeaders } from "./http/peer-route.js";
 import { peerLimits } from "./limits.js";
@@ -127,7 +127,7 @@ export class Pipeline {
 }
 
 /** What a peer's answer to a post means; undefined: it took the message. */
-export function refusalOf({ status, body }: HttpAnswer, address: string): PeerError | undefined {
+export function refusalOf({ status, body }: PeerResponse, address: string): PeerError | undefined {
   if (status === 204) return undefined;
   if (status === 403) {
     const removed = "the member has been permanently removed from the cluster";
@@ -145,7 +145,7 @@ export function refusalOf({ status, body }: HttpAnswer, address: string): PeerEr
 export function logRefusal(
   refusal: PeerError,
   context: {
-    readonly answer: HttpAnswer;
+    readonly answer: PeerResponse;
     readonly logger: Logger;
     readonly local: LocalIdentity;
     readonly peerId: MemberId;

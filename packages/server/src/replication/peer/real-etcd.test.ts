@@ -89,14 +89,14 @@ describe.skipIf(found === undefined)("a real etcd", () => {
     const keys: string[] = [];
     let last = 0;
     learner.host.onStep = (message) => {
-      const reply = replyTo(message, last);
+      const reply = responseTo(message, last);
       if (message.type === MessageType.App && message.index <= last) {
         for (const entry of message.entries.filter(({ index }) => index > last)) {
           keys.push(Buffer.from(entry.data).toString("latin1"));
           last = entry.index;
         }
       }
-      if (reply !== undefined) learner.transport.send([replyTo(message, last)!]);
+      if (reply !== undefined) learner.transport.send([responseTo(message, last)!]);
     };
     learner.transport.addPeer(real.id, [etcd.peerUrl]);
     const isUp = () => learner.transport.stat().peers[0]?.hasAllStreams;
@@ -136,7 +136,7 @@ it.skipIf(!isCurrent)(
         }
       };
       host.onStep = (message) => {
-        const reply = replyTo(message, 0);
+        const reply = responseTo(message, 0);
         if (reply !== undefined) transport.send([reply]);
       };
       transport.addPeer(members[0]!.id, [etcd.peerUrl]);
@@ -158,7 +158,7 @@ it.skipIf(!isCurrent)(
 );
 
 /** What a follower with `last` entries answers, without looking at terms. */
-function replyTo(message: Message, last: number): Message | undefined {
+function responseTo(message: Message, last: number): Message | undefined {
   const { from, to, term, context, index, commit } = message;
   const reply = messageOf({ to: from, from: to, term });
   if (message.type === MessageType.Heartbeat) {

@@ -1,4 +1,4 @@
-import type { ApiError, ReplyConsumer, WriteConsumer } from "@kvorum/api";
+import type { ApiError, ResponseConsumer, WriteConsumer } from "@kvorum/api";
 import { violated } from "@kvorum/base";
 import type { AppliedResponse } from "./applied-response.js";
 
@@ -9,7 +9,7 @@ export interface ProposalOwner {
   /** Identifies the client. Queued requests are served round-robin by client. */
   readonly client?: object;
   /** Decides how many records are read for the answer at once. */
-  readonly consumer?: ReplyConsumer;
+  readonly consumer?: ResponseConsumer;
   /** Nobody waits for the response any more, so the request may be dropped if not yet proposed. */
   readonly isOver?: boolean;
   /**

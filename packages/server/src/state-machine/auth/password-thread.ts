@@ -7,7 +7,7 @@ export type PasswordJob =
   | { readonly kind: "hash"; readonly password: string; readonly cost: number }
   | { readonly kind: "matches"; readonly password: string; readonly hashed: string };
 
-export type PasswordAnswer = { readonly result: string | boolean } | { readonly error: string };
+export type PasswordResponse = { readonly result: string | boolean } | { readonly error: string };
 
 /** A job or answer with its id. An answer matched to the wrong job could admit a bad password. */
 export type Numbered<Message> = Message & { readonly id: number };
@@ -37,7 +37,7 @@ export class PasswordThread {
     // Use the built file even when running from source: a worker can't run TypeScript.
     const script = new URL("../../../dist/state-machine/auth/password-worker.js", import.meta.url);
     this.#worker = startThread(script);
-    onThreadMessage(this.#worker, (answer: Numbered<PasswordAnswer>) => this.#settle(answer));
+    onThreadMessage(this.#worker, (answer: Numbered<PasswordResponse>) => this.#settle(answer));
     this.#worker.on("error", (error) => this.#end(withLoadCause(error)));
     this.#worker.on("exit", () => this.#end(undefined));
     // Only work under way keeps the process alive.
@@ -64,7 +64,7 @@ export class PasswordThread {
     this.#worker.terminate().catch(() => {});
   }
 
-  #settle(answer: Numbered<PasswordAnswer>): void {
+  #settle(answer: Numbered<PasswordResponse>): void {
     if (answer.id !== this.#lastId) return;
     const waiter = this.#waiter;
     this.#waiter = undefined;

@@ -1,7 +1,7 @@
 import { parentPort } from "node:worker_threads";
 import { assert, messageOf } from "@kvorum/base";
 import { bcrypt } from "./bcrypt.js";
-import type { Numbered, PasswordAnswer, PasswordJob } from "./password-thread.js";
+import type { Numbered, PasswordJob, PasswordResponse } from "./password-thread.js";
 
 /** The thread that works on passwords, one after the other. */
 const port = parentPort;
@@ -12,7 +12,7 @@ port.on("message", (job: Numbered<PasswordJob>) =>
   port.postMessage({ ...answer(job), id: job.id }),
 );
 
-function answer({ password, ...job }: PasswordJob): PasswordAnswer {
+function answer({ password, ...job }: PasswordJob): PasswordResponse {
   if (job.kind === "matches") return { result: matches(password, job.hashed) };
   try {
     return { result: library.hashSync(password, job.cost) };

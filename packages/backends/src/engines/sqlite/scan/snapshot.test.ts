@@ -29,7 +29,7 @@ test("records that are in the journal alone", () => {
 
 test("a busy index is not taken for an empty journal", () => {
   put(0, 50);
-  store.busyAnswers = 3;
+  store.busyResponses = 3;
   expect(store.scan("key")).toBe(store.select("key"));
 });
 

@@ -2,7 +2,7 @@
 import { apiError, decodeMessage, etcdserverpb, WireError } from "@kvorum/api";
 import type { Clock } from "@kvorum/base";
 import type { CallObserver, Method, MethodTable, StreamCall, UnaryCall } from "@kvorum/grpc";
-import { failRead, failUndecodable } from "../response/reply.js";
+import { failRead, failUndecodable } from "../response/responder.js";
 import { type CallHook, recordOf } from "./call-hook.js";
 import type { CallLimits, MethodLimits } from "./call-limits.js";
 import type { CallMetrics, MethodObserver } from "./call-metrics.js";

@@ -1,6 +1,6 @@
 import type { UnaryCall } from "@kvorum/grpc";
 import type { ProposalOwner } from "../../../state-machine/apply/pending-proposals.js";
-import { fail } from "../response/reply.js";
+import { fail } from "../response/responder.js";
 import { recordOf } from "./call-hook.js";
 
 /** How a call is answered once its proposal is applied. */

@@ -30,7 +30,7 @@ function member() {
       sent.push(kvs[0]![0]);
       return isRead;
     };
-    const options = { clock, readQueue, open, pace: new Pace(call), replier: { sendChunk } };
+    const options = { clock, readQueue, open, pace: new Pace(call), responder: { sendChunk } };
     const done = new ChunkSender(call, options).run().then((isComplete) => isComplete && sent);
     const cancel = () => Object.assign(call, { cancelled: true }).onCancel!();
     onTestFinished(cancel);

@@ -3,7 +3,7 @@ import type { StreamCall } from "@kvorum/grpc";
 import type { RangeChunk } from "@kvorum/mvcc";
 import type { WorkQueue } from "../../../shared/admission/work-queue.js";
 import type { Pace } from "../response/pace.js";
-import type { Replier } from "../response/reply.js";
+import type { Responder } from "../response/responder.js";
 
 type Chunks = Generator<RangeChunk, void, void>;
 
@@ -11,7 +11,7 @@ export interface ChunkSenderOptions {
   /** Schedules the read of the next chunk; see `TimeBudget`. */
   readonly clock: Pick<Clock, "soon">;
   readonly readQueue: WorkQueue;
-  readonly replier: Pick<Replier, "sendChunk">;
+  readonly responder: Pick<Responder, "sendChunk">;
   readonly pace: Pace;
   /** Starts the read. Called again if the read turns out to be long and has to wait for a slot. */
   readonly open: () => Chunks;
@@ -73,7 +73,7 @@ export class ChunkSender {
    * @returns false if the read needs more time slices to produce a message
    */
   #step(): boolean {
-    const { replier, pace } = this.#options;
+    const { responder, pace } = this.#options;
     this.#drained = undefined;
     if (pace.isOver) return true;
     const { kvs, last, isPutOff } = this.#chunks!.next().value!;
@@ -85,7 +85,8 @@ export class ChunkSender {
     this.#isComplete = last !== undefined;
     const response = { kind: "range", kvs: kvs.splice(0), ...(last ?? NOT_LAST) } as const;
     // Register for the drain now: the queue may drain before `run` continues.
-    if (!replier.sendChunk(this.#call, response, this.#isComplete)) this.#drained = pace.drained();
+    if (!responder.sendChunk(this.#call, response, this.#isComplete))
+      this.#drained = pace.drained();
     return true;
   }
 }

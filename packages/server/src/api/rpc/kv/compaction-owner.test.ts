@@ -44,8 +44,8 @@ function ownerAt(opened: object) {
     tell = resolve;
   });
   const call = { respond: () => tell("done"), fail: (_code: number, text: string) => tell(text) };
-  const replier = { withHeader: (bytes: Uint8Array) => bytes };
-  return { owner: new CompactionOwner(call as never, true, { opened, replier } as never), told };
+  const responder = { withHeader: (bytes: Uint8Array) => bytes };
+  return { owner: new CompactionOwner(call as never, true, { opened, responder } as never), told };
 }
 
 test.each([

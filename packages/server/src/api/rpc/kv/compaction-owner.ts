@@ -5,11 +5,11 @@ import { Status, type UnaryCall } from "@kvorum/grpc";
 import type { AppliedResponse } from "../../../state-machine/apply/applied-response.js";
 import type { ProposalOwner } from "../../../state-machine/apply/pending-proposals.js";
 import type { OpenedStore } from "../../../state-machine/store/open-store.js";
-import { fail, type Replier } from "../response/reply.js";
+import { fail, type Responder } from "../response/responder.js";
 
 export interface CompactionOwnerOptions {
   readonly opened: OpenedStore;
-  readonly replier: Replier;
+  readonly responder: Responder;
 }
 
 /** A physical compaction is answered when its deletions are done and committed. */
@@ -67,6 +67,6 @@ export class CompactionOwner implements ProposalOwner {
   }
 
   #respond(): void {
-    this.#call.respond(this.#options.replier.withHeader(new Uint8Array(0)));
+    this.#call.respond(this.#options.responder.withHeader(new Uint8Array(0)));
   }
 }

@@ -17,7 +17,7 @@ import {
   plainRangeKeyEnd,
   plainTxnPutBytes,
   type RawResponse,
-  type ReplyConsumer,
+  type ResponseConsumer,
 } from "@kvorum/api";
 import type { Method, UnaryCall } from "@kvorum/grpc";
 import type { GatheredRead, LatestRecord } from "@kvorum/mvcc";
@@ -34,7 +34,7 @@ import type { CallLimits } from "../call/call-limits.js";
 import { unary } from "../call/unary.js";
 import { hasCallerGone, isLocal, isResendUnsafe } from "../concurrency/local-client.js";
 import { isQueueFull, queueRead } from "../response/read-admission.js";
-import { fail, failRead, type Replier } from "../response/reply.js";
+import { fail, failRead, type Responder } from "../response/responder.js";
 import { CompactionOwner } from "./compaction-owner.js";
 import { openRangeStream, type RangeStreamOptions } from "./range-stream.js";
 import { RANGE, StoreRead, TXN } from "./store-read.js";
@@ -170,8 +170,8 @@ export class KvService {
     message: Uint8Array,
     call: UnaryCall,
   ): void {
-    const { proposer, replier } = this.#options;
-    proposer.propose(field, message, new WriteOwner(call, replier), who);
+    const { proposer, responder } = this.#options;
+    proposer.propose(field, message, new WriteOwner(call, responder), who);
     recordOf(call)?.proposed();
   }
 }
@@ -179,11 +179,11 @@ export class KvService {
 /** Answers a put, delete or transaction once it is applied. */
 class WriteOwner implements ProposalOwner {
   readonly #call: UnaryCall;
-  readonly #replier: Replier;
+  readonly #responder: Responder;
 
-  constructor(call: UnaryCall, replier: Replier) {
+  constructor(call: UnaryCall, responder: Responder) {
     this.#call = call;
-    this.#replier = replier;
+    this.#responder = responder;
   }
 
   get startMs(): number {
@@ -194,7 +194,7 @@ class WriteOwner implements ProposalOwner {
     return this.#call.peer;
   }
 
-  get consumer(): ReplyConsumer {
+  get consumer(): ResponseConsumer {
     return this.#call;
   }
 
@@ -212,7 +212,7 @@ class WriteOwner implements ProposalOwner {
 
   applied(response: AppliedResponse): void {
     recordOf(this.#call)?.applied(response);
-    if (!this.#call.cancelled) this.#replier.respond(this.#call, response as RawResponse);
+    if (!this.#call.cancelled) this.#responder.respond(this.#call, response as RawResponse);
   }
 
   failed(error: ApiError): void {
@@ -279,13 +279,13 @@ class KeyRead implements ReadOwner, GatheredRead {
   }
 
   #answer(): void {
-    const { replier, opened, readQueue } = this.#options;
+    const { responder, opened, readQueue } = this.#options;
     const { store } = opened;
     const isFound = store.readLatest(this, record);
     const bytes = isFound ? record.end - record.start : 0;
     if (bytes > COPIED_RECORD_BYTES_MAX) this.#answerAsRange();
     else if (bytes > ALWAYS_SENT_BYTES && isQueueFull(this.#call)) this.#answerLater(readQueue);
-    else replier.respondRecord(this.#call, store.currentRevision, isFound ? record : undefined);
+    else responder.respondRecord(this.#call, store.currentRevision, isFound ? record : undefined);
     // Drop the reference to the cache's memory, so that an idle member can reclaim it.
     record.bytes = NO_BYTES;
   }

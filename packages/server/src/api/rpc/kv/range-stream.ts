@@ -11,7 +11,7 @@ import { failWith } from "../call/guard.js";
 import type { Identities } from "../call/identities.js";
 import { onRequest } from "../call/on-request.js";
 import { Pace } from "../response/pace.js";
-import { fail, type Replier } from "../response/reply.js";
+import { fail, type Responder } from "../response/responder.js";
 import { ChunkSender } from "./chunk-sender.js";
 import { validateRange } from "./txn-validation.js";
 
@@ -22,7 +22,7 @@ export interface RangeStreamOptions {
   readonly refusals: RequestRefusals;
   readonly reads: ReadIndexQueue;
   readonly readQueue: WorkQueue;
-  readonly replier: Replier;
+  readonly responder: Responder;
   /** --max-request-bytes, which determines the chunk size. */
   readonly requestBytesMax: number;
 }

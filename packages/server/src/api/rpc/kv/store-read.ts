@@ -10,13 +10,13 @@ import type { OpenedStore } from "../../../state-machine/store/open-store.js";
 import type { Identities } from "../call/identities.js";
 import { isLocal } from "../concurrency/local-client.js";
 import { answerWhenWritable, queueRead } from "../response/read-admission.js";
-import { fail, failRead, type Replier } from "../response/reply.js";
+import { fail, failRead, type Responder } from "../response/responder.js";
 
 export interface StoreReadOptions {
   readonly opened: Pick<OpenedStore, "store" | "auth">;
   readonly identities: Identities;
   readonly refusals: RequestRefusals;
-  readonly replier: Replier;
+  readonly responder: Responder;
   readonly readQueue: WorkQueue;
 }
 
@@ -80,8 +80,9 @@ export class StoreRead<Request> implements ReadOwner, RangeReader {
    */
   #begin(isTrial: boolean): void | Promise<void> {
     const call = this.#call;
-    const { identities, replier, readQueue } = this.#options;
-    if (!identities.areNeeded) return this.#read(isTrial, (found) => replier.respond(call, found));
+    const { identities, responder, readQueue } = this.#options;
+    if (!identities.areNeeded)
+      return this.#read(isTrial, (found) => responder.respond(call, found));
     const found = identities.of(call);
     if (!(found instanceof Promise)) return this.#readPermitted(isTrial, found);
     // Waiting for a login must not hold one of the few slots.
@@ -103,11 +104,11 @@ export class StoreRead<Request> implements ReadOwner, RangeReader {
 
   /** Answers only if users and roles are still the same afterwards. Source: etcd's doSerialize. */
   #readPermitted(isTrial: boolean, who: AuthInfo = NOBODY): void | Promise<void> {
-    const { opened, refusals, replier } = this.#options;
+    const { opened, refusals, responder } = this.#options;
     refuse(this.#query.refusal(refusals, who, this.#request));
     return this.#read(isTrial, (response) => {
       refuse(opened.auth.staleRefusal(who));
-      replier.respond(this.#call, response);
+      responder.respond(this.#call, response);
     });
   }
 }

@@ -28,7 +28,7 @@ function serving() {
     resume: () => Object.assign(call, { isPaused: false }),
   };
   const options = {
-    replier: { currentRevision: () => 1, withHeader: (body: Uint8Array) => body },
+    responder: { currentRevision: () => 1, withHeader: (body: Uint8Array) => body },
     renew(id: bigint, done: (renewed: Renewed) => void) {
       if (id === REFUSED) throw apiError("permissionDenied");
       begun.push(done);

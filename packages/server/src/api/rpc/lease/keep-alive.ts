@@ -3,7 +3,7 @@ import type { LeaseId } from "@kvorum/base";
 import type { StreamCall } from "@kvorum/grpc";
 import { serverLimits } from "../../../shared/limits.js";
 import { failWith } from "../call/guard.js";
-import type { Replier } from "../response/reply.js";
+import type { Responder } from "../response/responder.js";
 
 const { LeaseKeepAliveRequest, LeaseKeepAliveResponse } = etcdserverpb;
 
@@ -11,7 +11,7 @@ const { LeaseKeepAliveRequest, LeaseKeepAliveResponse } = etcdserverpb;
 export type Renewed = number | { readonly error: unknown };
 
 export interface KeepAliveOptions {
-  readonly replier: Pick<Replier, "currentRevision" | "withHeader">;
+  readonly responder: Pick<Responder, "currentRevision" | "withHeader">;
   /** An error that it throws also ends the stream. */
   readonly renew: (id: LeaseId, done: (renewed: Renewed) => void) => void;
 }
@@ -57,8 +57,8 @@ export class KeepAlive {
   }
 
   #take(message: Buffer): void {
-    const { replier, renew } = this.#options;
-    const request: Request = { id: 0n, revision: replier.currentRevision(), renewed: undefined };
+    const { responder, renew } = this.#options;
+    const request: Request = { id: 0n, revision: responder.currentRevision(), renewed: undefined };
     const done = (renewed: Renewed) => {
       if (typeof renewed !== "number") {
         // The error came from sending the answer; the request itself did not fail.
@@ -91,7 +91,7 @@ export class KeepAlive {
       }
       this.#open.shift();
       const body = LeaseKeepAliveResponse.encode({ header: undefined, ID, TTL: renewed }).finish();
-      this.#isBackedUp = !call.write(this.#options.replier.withHeader(body, revision));
+      this.#isBackedUp = !call.write(this.#options.responder.withHeader(body, revision));
     }
     if (this.#isHalfClosed && this.#open.length === 0) call.end();
     else this.#applyBackpressure();

@@ -17,7 +17,7 @@ test("long lists of leases take turns, and none is made for a caller that has go
     limits: { largeJobsMax: Number.POSITIVE_INFINITY },
     opened: { auth: { anonymousRefusal() {} }, lessor: { leases } },
     identities: {},
-    replier: { withHeader() {} },
+    responder: { withHeader() {} },
     readQueue: new WorkQueue("reads", clock),
   } as unknown as LeaseServiceOptions);
   const method = new Map(service.methods()).get("/etcdserverpb.Lease/LeaseLeases")!;
@@ -43,7 +43,7 @@ test("a long list of leases lets other work run, and arrives whole", async () =>
     limits: { largeJobsMax: 1 },
     opened: { auth: { anonymousRefusal() {} }, lessor: { leases } },
     identities: {},
-    replier: { withHeader: (body: Uint8Array) => body },
+    responder: { withHeader: (body: Uint8Array) => body },
     readQueue: new WorkQueue("reads", clock),
   } as unknown as LeaseServiceOptions);
   const respondParts = (parts: Uint8Array[]) =>
@@ -98,7 +98,7 @@ function checking(identity: () => unknown) {
       deadlineMs() {},
       timeToLive() {},
     },
-    replier: { withHeader() {}, currentRevision() {} },
+    responder: { withHeader() {}, currentRevision() {} },
     permissionCheckQueue: new WorkQueue("reads", clock),
   } as unknown as LeaseServiceOptions);
   /** As one client, in one burst. */

@@ -27,9 +27,9 @@ import type { Identities } from "../call/identities.js";
 import { type Answer, ownerOfCall } from "../call/owner-of-call.js";
 import { unary } from "../call/unary.js";
 import { queueRead } from "../response/read-admission.js";
-import { fail, type Replier } from "../response/reply.js";
+import { fail, type Responder } from "../response/responder.js";
 import { KeepAlive, type Renewed } from "./keep-alive.js";
-import { ReplyFetchLimiter } from "./reply-fetch-limiter.js";
+import { ResponseFetchLimiter } from "./response-fetch-limiter.js";
 
 const {
   LeaseGrantRequest,
@@ -57,7 +57,7 @@ export interface LeaseServiceOptions {
   readonly proposer: Proposer;
   readonly ids: ProposalIds;
   readonly quota: Quota;
-  readonly replier: Replier;
+  readonly responder: Responder;
   readonly onQuotaExceeded: (refuse: () => void) => void;
 }
 
@@ -66,11 +66,11 @@ const NO_BYTES = new Uint8Array(0);
 /** etcdserverpb.Lease */
 export class LeaseService {
   readonly #options: LeaseServiceOptions;
-  readonly #listFetches: ReplyFetchLimiter;
+  readonly #listFetches: ResponseFetchLimiter;
 
   constructor(options: LeaseServiceOptions) {
     this.#options = options;
-    this.#listFetches = new ReplyFetchLimiter(options.clock, options.limits.largeJobsMax);
+    this.#listFetches = new ResponseFetchLimiter(options.clock, options.limits.largeJobsMax);
   }
 
   methods(): [string, Method][] {
@@ -90,7 +90,7 @@ export class LeaseService {
   }
 
   #grant(call: UnaryCall, message: Buffer): void {
-    const { quota, onQuotaExceeded, ids, replier } = this.#options;
+    const { quota, onQuotaExceeded, ids, responder } = this.#options;
     if (!quota.allows(limits.quotaLeaseBytes)) {
       onQuotaExceeded(() => fail(call, apiError("noSpace")));
       return;
@@ -102,7 +102,7 @@ export class LeaseService {
       applied(response) {
         assert(response.kind === "leaseGrant", `a grant answers itself, not ${response.kind}`);
         const body = { header: undefined, ID: response.id, TTL: response.ttl, error: "" };
-        call.respond(replier.withHeader(LeaseGrantResponse.encode(body).finish()));
+        call.respond(responder.withHeader(LeaseGrantResponse.encode(body).finish()));
       },
     });
   }
@@ -116,12 +116,12 @@ export class LeaseService {
   }
 
   #revoke(call: UnaryCall, message: Buffer): void {
-    const { replier } = this.#options;
+    const { responder } = this.#options;
     const { LeaseRevokeRequest } = etcdserverpb;
     // Re-encoded, so that no bytes after an end-group tag get into the entry.
     const request = LeaseRevokeRequest.encode(decodeMessage(LeaseRevokeRequest, message)).finish();
     this.#propose(call, ProposalField.leaseRevoke, request, {
-      applied: () => call.respond(replier.withHeader(NO_BYTES)),
+      applied: () => call.respond(responder.withHeader(NO_BYTES)),
     });
   }
 
@@ -167,7 +167,7 @@ export class LeaseService {
   }
 
   #keepAlive(call: StreamCall): void {
-    const { replier, authority } = this.#options;
+    const { responder, authority } = this.#options;
     const renew = (id: LeaseId, done: (renewed: Renewed) => void) => {
       const renewFor = (who: AuthInfo | undefined) => {
         this.#refuseUnpermitted(who, "write", id);
@@ -175,7 +175,7 @@ export class LeaseService {
       };
       this.#identifiedInTurn(call, renewFor, (error) => done({ error }));
     };
-    new KeepAlive(call, { replier, renew }).serve();
+    new KeepAlive(call, { responder, renew }).serve();
   }
 
   #timeToLive(call: UnaryCall, message: Buffer): void {
@@ -197,7 +197,7 @@ export class LeaseService {
     asked: etcdserverpb.LeaseTimeToLiveRequest & { readonly deadlineMs: number },
     who: AuthInfo | undefined,
   ): Promise<void> {
-    const { authority, clock, opened, refusals, replier } = this.#options;
+    const { authority, clock, opened, refusals, responder } = this.#options;
     const { ID, keys: withKeys, deadlineMs } = asked;
     const { revision } = opened.auth;
     const found = await authority.timeToLive(ID, withKeys, { caller: call, deadlineMs });
@@ -216,7 +216,7 @@ export class LeaseService {
     }
     const times = { TTL: found?.ttlSeconds ?? -1, grantedTTL: found?.grantedTtlSeconds ?? 0 };
     const fields = { header: undefined, ID, ...times, keys: [] };
-    const head = replier.withHeader(LeaseTimeToLiveResponse.encode(fields).finish());
+    const head = responder.withHeader(LeaseTimeToLiveResponse.encode(fields).finish());
     if (keyChunks.length === 0) call.respond(head);
     else call.respondParts([head, ...keyChunks]);
   }
@@ -234,7 +234,7 @@ export class LeaseService {
   }
 
   async #respondLeases(call: UnaryCall, who: AuthInfo | undefined): Promise<void> {
-    const { clock, opened, replier } = this.#options;
+    const { clock, opened, responder } = this.#options;
     const parts: Uint8Array[] = [];
     await forEachInSlices(clock, opened.lessor.leases(), (ids) => {
       if (ids.length === 0) return;
@@ -242,7 +242,7 @@ export class LeaseService {
       const leases = ids.map((ID) => ({ ID }));
       parts.push(LeaseLeasesResponse.encode({ header: undefined, leases }).finish());
     });
-    call.respondParts([replier.withHeader(Buffer.alloc(0)), ...parts]);
+    call.respondParts([responder.withHeader(Buffer.alloc(0)), ...parts]);
   }
 
   /** @throws ApiError unless the caller has this access to every key of the lease */

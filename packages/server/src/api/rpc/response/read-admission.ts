@@ -4,7 +4,7 @@ import type { RawResponse, UnreadList } from "@kvorum/api";
 import type { SendBufferState, UnaryCall } from "@kvorum/grpc";
 import type { WorkQueue } from "../../../shared/admission/work-queue.js";
 import { isLocal } from "../concurrency/local-client.js";
-import { failRead } from "./reply.js";
+import { failRead } from "./responder.js";
 
 /**
  * Runs a read through the work queue, with backpressure from the call's connection.

@@ -35,7 +35,7 @@ afterEach(async () => {
 });
 
 /** A stream whose client takes a write only when it is told to read. */
-function open(replyBytesMax = Number.POSITIVE_INFINITY) {
+function open(responseBytesMax = Number.POSITIVE_INFINITY) {
   const messages: Uint8Array[][] = [];
   const failures: number[] = [];
   let bytesLeft = 0;
@@ -58,8 +58,8 @@ function open(replyBytesMax = Number.POSITIVE_INFINITY) {
     writePieces,
     openFrame: () => undefined,
     fail: (code: number) => failures.push(code),
-    refusesReply: (length: number) =>
-      length > replyBytesMax && failures.push(Status.RESOURCE_EXHAUSTED) > 0,
+    refusesResponse: (length: number) =>
+      length > responseBytesMax && failures.push(Status.RESOURCE_EXHAUSTED) > 0,
     writeParts(parts: Uint8Array[]) {
       beginPieces(0);
       messages.at(-1)!.push(...parts);

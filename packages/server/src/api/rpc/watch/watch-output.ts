@@ -2,7 +2,7 @@ import { ApiError, apiError } from "@kvorum/api";
 import type { Clock } from "@kvorum/base";
 import { type FrameSpace, Status, type StreamCall } from "@kvorum/grpc";
 import type { ResponsePiece, WatchOutput } from "@kvorum/mvcc";
-import { failRead } from "../response/reply.js";
+import { failRead } from "../response/responder.js";
 
 /**
  * How many answers to a client's requests may queue behind a long response. Source: about as many
@@ -105,7 +105,7 @@ export class CallWatchOutput implements WatchOutput {
 
   #send({ responseBytes, parts }: ResponsePiece): void {
     if (responseBytes !== undefined) {
-      if (this.#call.refusesReply(responseBytes)) {
+      if (this.#call.refusesResponse(responseBytes)) {
         this.end();
         return;
       }

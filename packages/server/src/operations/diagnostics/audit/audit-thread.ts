@@ -10,7 +10,7 @@ export interface AuditFileOptions {
 }
 
 /** The worker's answer to its start, and to each batch. */
-export type AuditAnswer =
+export type AuditResponse =
   { readonly kind: "ok" } | { readonly kind: "error"; readonly error: string };
 
 /**
@@ -19,9 +19,9 @@ export type AuditAnswer =
  */
 export class AuditThread implements AuditFile {
   readonly #worker: Worker;
-  #waiter: ((answer: AuditAnswer) => void) | undefined;
+  #waiter: ((answer: AuditResponse) => void) | undefined;
   /** The answer to every batch once the thread has ended. */
-  #gone: AuditAnswer | undefined;
+  #gone: AuditResponse | undefined;
 
   /** @throws Error that names the file and the remedy */
   static async open(options: AuditFileOptions): Promise<AuditThread> {
@@ -45,7 +45,7 @@ export class AuditThread implements AuditFile {
       import.meta.url,
     );
     this.#worker = startThread(script, { workerData });
-    onThreadMessage(this.#worker, (answer: AuditAnswer) => this.#waiter?.(answer));
+    onThreadMessage(this.#worker, (answer: AuditResponse) => this.#waiter?.(answer));
     this.#worker.on("error", (error) => this.#end(messageOf(error)));
     this.#worker.on("exit", () => this.#end("its thread has ended"));
   }
@@ -64,7 +64,7 @@ export class AuditThread implements AuditFile {
   async #answer(): Promise<void> {
     const answer =
       this.#gone ??
-      (await new Promise<AuditAnswer>((resolve) => {
+      (await new Promise<AuditResponse>((resolve) => {
         this.#waiter = resolve;
       }));
     if (answer.kind === "error") throw new Error(answer.error);

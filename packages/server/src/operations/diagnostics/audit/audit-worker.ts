@@ -5,7 +5,7 @@ import { parentPort, workerData } from "node:worker_threads";
 import { assert, messageOf } from "@kvorum/base";
 import { makeDirectorySync, nodeClock } from "@kvorum/base/node";
 import { RotatingFile } from "../../../shared/observe/rotating-file.js";
-import type { AuditAnswer, AuditFileOptions } from "./audit-thread.js";
+import type { AuditFileOptions, AuditResponse } from "./audit-thread.js";
 
 const OTHERS_ACCESS = 0o007;
 const OWNER_ONLY = 0o600;
@@ -46,7 +46,7 @@ function inodeNow(): number | undefined {
   return statSync(path, { throwIfNoEntry: false })?.ino;
 }
 
-function answerOf(work: () => unknown): AuditAnswer {
+function answerOf(work: () => unknown): AuditResponse {
   try {
     work();
     return { kind: "ok" };

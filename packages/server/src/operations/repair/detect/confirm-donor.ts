@@ -4,7 +4,7 @@ import { MemberWal } from "../member-wal.js";
 import { readRepairs } from "../repair-history.js";
 import { findRepairLoop } from "../repair-limit.js";
 import { askDonors, type DonorVerdict } from "../sources/donors.js";
-import type { DonorAnswer, Donors } from "./repair-exit.js";
+import type { DonorResponse, Donors } from "./repair-exit.js";
 
 /**
  * Asks the peers of a running member whether they could repair it. No store is transferred, and
@@ -19,7 +19,7 @@ export async function confirmDonor(parts: MemberParts, signal?: AbortSignal): Pr
   const peers = cluster.members().filter(({ id }) => id !== wal.memberId);
   const urls = peers.flatMap(({ peerUrls }) => peerUrls);
   const verdicts = await askDonors({ member, wal, signal }, urls, { isHurried: false });
-  const answers = new Map<MemberId, DonorAnswer>();
+  const answers = new Map<MemberId, DonorResponse>();
   for (const { id, peerUrls } of peers) {
     const own = verdicts.filter(({ url, isReachable }) => isReachable && peerUrls.includes(url));
     if (own.length > 0) answers.set(id, answerOf(own));
@@ -34,7 +34,7 @@ export async function confirmDonor(parts: MemberParts, signal?: AbortSignal): Pr
   return { isRepairable, answers };
 }
 
-function answerOf(verdicts: readonly DonorVerdict[]): DonorAnswer {
+function answerOf(verdicts: readonly DonorVerdict[]): DonorResponse {
   if (verdicts.some(({ refusal }) => refusal === undefined)) return "donor";
   const isCorrupt = verdicts.some(
     ({ response }) => response?.kind === "refusal" && response.why === "corrupt",

@@ -9,14 +9,14 @@ import type { SeenCorruption } from "../../../state-machine/store/seen-corruptio
  * - "corrupt": it knows that its own store is corrupt.
  * - "other": it can't send its store for another reason.
  */
-export type DonorAnswer = "donor" | "corrupt" | "other";
+export type DonorResponse = "donor" | "corrupt" | "other";
 
 /** What the other members say when asked for a store. */
 export interface Donors {
   /** Whether some member can donate its store, and the next start would carry out the repair. */
   readonly isRepairable: boolean;
   /** A member that did not respond has no entry. */
-  readonly answers: ReadonlyMap<MemberId, DonorAnswer>;
+  readonly answers: ReadonlyMap<MemberId, DonorResponse>;
 }
 
 export interface RepairExitOptions {
@@ -37,8 +37,8 @@ const ASK_MS_MAX = 5_000;
  * The peers' responses permit an exit only for this long after the request. All members must use
  * the same value.
  */
-const ANSWERS_VALID_MS = 10_000;
-/** The wait before the first request. It must exceed `ANSWERS_VALID_MS`; see `RepairExit`. */
+const RESPONSES_VALID_MS = 10_000;
+/** The wait before the first request. It must exceed `RESPONSES_VALID_MS`; see `RepairExit`. */
 const FIRST_WAIT_MS = 12_000;
 const RETRY_MS = 60_000;
 
@@ -88,7 +88,7 @@ export class RepairExit {
     for (let waitMs = FIRST_WAIT_MS; ; waitMs = RETRY_MS) {
       await pause(member.clock, waitMs, signal);
       if (!isWanted()) return;
-      const expiresMs = member.clock.nowMs() + ANSWERS_VALID_MS;
+      const expiresMs = member.clock.nowMs() + RESPONSES_VALID_MS;
       const obstacle = await this.#prepare().catch((cause: unknown) => {
         rethrowInvariant(cause);
         return messageOf(cause);

@@ -11,7 +11,7 @@ export interface HttpCall extends DialRequest {
   readonly answerBytesMax: number;
 }
 
-export interface HttpAnswer {
+export interface PeerResponse {
   readonly status: number;
   readonly headers: IncomingHttpHeaders;
   readonly body: Buffer;
@@ -25,7 +25,7 @@ export interface HttpAnswer {
 export async function callPeer(
   { dialer, clock }: { readonly dialer: Dialer; readonly clock: Clock },
   call: HttpCall,
-): Promise<HttpAnswer> {
+): Promise<PeerResponse> {
   const request = openRequest(dialer, call);
   let late: PeerError | undefined;
   const timer = startLivenessTimer(clock, call.timeoutMs, () => {

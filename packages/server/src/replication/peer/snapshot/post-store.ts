@@ -3,7 +3,7 @@ import { type Clock, startLivenessTimer, type Timer } from "@kvorum/base";
 import type { Message } from "@kvorum/raft";
 import { frameMessage } from "../codec/message-stream-codec.js";
 import { type DialRequest, KeptConnections } from "../http/dialer.js";
-import { answerOf, callPeer, type HttpAnswer, readBody, toPeerError } from "../http/http-call.js";
+import { answerOf, callPeer, type PeerResponse, readBody, toPeerError } from "../http/http-call.js";
 import type { PeerRoute } from "../http/peer-route.js";
 import { peerLimits } from "../limits.js";
 import { PeerError } from "../peer-error.js";
@@ -27,7 +27,7 @@ type Route = Pick<PeerRoute, "dialer" | "clock">;
  * Posts the length-prefixed message, then the store, with backpressure from the receiver.
  * @returns the response, whatever its status, or why there is none
  */
-export async function postStore(route: Route, post: StorePost): Promise<HttpAnswer | PeerError> {
+export async function postStore(route: Route, post: StorePost): Promise<PeerResponse | PeerError> {
   const { url, path, signal } = post;
   const headers = { ...post.headers, "Content-Type": "application/octet-stream" };
   const kept = new KeptConnections();
@@ -99,7 +99,7 @@ async function upload(
       );
       if (await Promise.race([drained, isAnswered])) break;
     }
-    watch(peerLimits.snapshotAnswerTimeoutMs);
+    watch(peerLimits.snapshotResponseTimeoutMs);
     if (!request.destroyed) request.end();
     return await answer;
   } finally {

@@ -129,7 +129,7 @@ export class StreamReader {
     }
     attempt.isAnswered = true;
     attempt.lastByteMs = this.#options.clock.nowMs();
-    this.#options.status.answersSinceMs ??= attempt.lastByteMs;
+    this.#options.status.respondingSinceMs ??= attempt.lastByteMs;
     const { history, peerId } = this.#options;
     if (!history.heard(peerId, headerOf(response.headers, HISTORY_HEADER))) {
       this.#finish(attempt, HISTORY_MISMATCH);
@@ -202,7 +202,7 @@ export class StreamReader {
     this.#attempt = undefined;
     if (this.#isStopped) return;
     const isRefused = attempt.isAnswered && !attempt.isEstablished;
-    if (!isRefused) this.#options.status.answersSinceMs = undefined;
+    if (!isRefused) this.#options.status.respondingSinceMs = undefined;
     if (attempt.isEstablished) this.#lose(reason);
     else this.#failDial(attempt.url, reason);
     this.#scheduleRedial();

@@ -7,7 +7,7 @@ import { decodeNumbers, encodeNumbers, RENEWALS_PATH } from "../../codec/renewal
 import { REPAIR_PATH } from "../../codec/repair-codec.js";
 import { peerLimits } from "../../limits.js";
 import { PeerError } from "../../peer-error.js";
-import type { HashKvAnswer, LeaseRefusal } from "../../peer-host.js";
+import type { LeaseRefusal, PeerHashResponse } from "../../peer-host.js";
 import { readBody } from "../http-call.js";
 import { headerOf, TIMEOUT_HEADER } from "../peer-headers.js";
 import type { Exchange, PeerPages } from "./exchange.js";
@@ -162,7 +162,7 @@ function parseRevision(body: Buffer): number | undefined {
 }
 
 /** encoding/json of HashKVResponse, which leaves zeros out. */
-function hashJson(answer: Extract<HashKvAnswer, { kind: "hash" }>): string {
+function hashJson(answer: Extract<PeerHashResponse, { kind: "hash" }>): string {
   const { currentRevision, hash, compactRevision, hashRevision } = answer;
   const orNothing = (value: number) => (value === 0 ? undefined : value);
   return JSON.stringify({

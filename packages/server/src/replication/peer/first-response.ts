@@ -1,7 +1,7 @@
 import type { Clock, Timer } from "@kvorum/base";
 import { peerLimits } from "./limits.js";
 
-export interface FirstAnswerOptions {
+export interface FirstResponseOptions {
   readonly clock: Clock;
   /** Ends the questions, as if all had failed. */
   readonly signal?: AbortSignal | undefined;
@@ -14,10 +14,10 @@ export interface FirstAnswerOptions {
  * `nextQuestionMs` of silence, while earlier requests stay open. A frozen or joining member accepts
  * connections but does not answer.
  */
-export function firstAnswer<Answer>(
+export function firstResponse<Answer>(
   urls: readonly string[],
   ask: (url: string, signal: AbortSignal) => Promise<Answer>,
-  { clock, signal, onFailure }: FirstAnswerOptions,
+  { clock, signal, onFailure }: FirstResponseOptions,
 ): Promise<Answer | undefined> {
   const over = new AbortController();
   const ended = signal === undefined ? over.signal : AbortSignal.any([signal, over.signal]);

@@ -1,7 +1,7 @@
 import { once } from "node:events";
 import { connect } from "node:http2";
 import { afterEach, expect, test } from "vitest";
-import { REPLY_BYTES_MAX } from "../limits.js";
+import { RESPONSE_BYTES_MAX } from "../limits.js";
 import { type Harness, startHarness } from "../testing/harness.js";
 import { grpcMessage } from "../testing/raw-client.js";
 import type { Method, UnaryCall } from "../types.js";
@@ -45,7 +45,10 @@ test("a reply in pieces is one message, made at the pace of its client", async (
 test("a reply that no client would take is refused by its length", async () => {
   const refused: boolean[] = [];
   const { status, text } = await ask((call) => {
-    refused.push(call.refusesReply!(REPLY_BYTES_MAX), call.refusesReply!(REPLY_BYTES_MAX + 1));
+    refused.push(
+      call.refusesResponse!(RESPONSE_BYTES_MAX),
+      call.refusesResponse!(RESPONSE_BYTES_MAX + 1),
+    );
   });
   expect([refused, status]).toEqual([[false, true], "8"]);
   expect(text).toContain("trying to send message larger than max (2147483648 vs. 2147483647)");

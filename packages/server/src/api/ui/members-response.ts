@@ -1,6 +1,6 @@
 import { apiErrorText, encodeMessage, etcdserverpb } from "@kvorum/api";
 import { messageOf, rethrowInvariant } from "@kvorum/base";
-import type { MemberAnswer, MemberStatus, MembersAnswer } from "@kvorum/ui/host-api";
+import type { MemberReport, MemberStatus, MembersResponse } from "@kvorum/ui/host-api";
 import { alarmsOf, isAlarm } from "./alarms.js";
 import type { Asker, ClusterAccess, MemberAccess } from "./cluster-access.js";
 import { type Figures, readFigures } from "./figures.js";
@@ -17,13 +17,13 @@ interface Found {
 }
 
 /** Asks all members about themselves, in parallel. @throws ApiError when the list can't be read */
-export async function readMembers(cluster: ClusterAccess, asker: Asker): Promise<MembersAnswer> {
+export async function readMembers(cluster: ClusterAccess, asker: Asker): Promise<MembersResponse> {
   const { clusterId, members } = await listMembers(cluster, asker);
   const found = await Promise.all(members.map((member) => readMember(cluster, asker, member)));
   const leader = leaderOf(found);
   return {
     clusterId: String(clusterId),
-    members: found.map((one) => memberAnswer(one, leader)),
+    members: found.map((one) => memberReport(one, leader)),
     alarms: alarmsOf(
       found.flatMap(({ status }) => (typeof status === "string" ? [] : status.errors)),
     ),
@@ -97,11 +97,11 @@ function leaderOf(found: readonly Found[]): bigint {
   return leader;
 }
 
-function memberAnswer({ member, status, figures, readProblem }: Found, leader: bigint) {
+function memberReport({ member, status, figures, readProblem }: Found, leader: bigint) {
   const isAnswering = typeof status !== "string";
   const errors = isAnswering ? status.errors.filter((error) => !isAlarm(error)) : [status];
   const problem = readProblem ?? errors[0] ?? null;
-  const answer: MemberAnswer = {
+  const answer: MemberReport = {
     id: String(member.ID),
     name: member.name,
     peerUrls: member.peerURLs,

@@ -1,6 +1,6 @@
 import { ApiError, kvorumpb } from "@kvorum/api";
 import { Status } from "@kvorum/grpc";
-import type { DiagnosticsAnswer } from "@kvorum/ui/host-api";
+import type { DiagnosticsResponse } from "@kvorum/ui/host-api";
 import type { Asker, ClusterAccess } from "./cluster-access.js";
 import { listMembers } from "./member-list.js";
 
@@ -11,7 +11,7 @@ import { listMembers } from "./member-list.js";
 export async function findDiagnostics(
   cluster: ClusterAccess,
   asker: Asker,
-): Promise<DiagnosticsAnswer> {
+): Promise<DiagnosticsResponse> {
   const { members } = await listMembers(cluster, asker);
   const probes = members.map(async (member) => {
     const access = await cluster.member(member, asker);

@@ -10,14 +10,20 @@ import { type ClusterId, type MemberId, SimulatedClock } from "@kvorum/base";
 import type { MessagePart, SplicedMessage, StreamCall, UnaryCall } from "@kvorum/grpc";
 import { expect, test } from "vitest";
 import { WorkQueue } from "../../../shared/admission/work-queue.js";
-import { Replier } from "./reply.js";
+import { Responder } from "./responder.js";
 
 const TERM = 3;
 
 const header = new HeaderEncoder({ clusterId: 7n as ClusterId, memberId: 8n as MemberId });
 const clock = new SimulatedClock();
 const readQueue = new WorkQueue("reads", clock);
-const replier = new Replier({ clock, readQueue, header, term: () => TERM, revision: () => 900 });
+const responder = new Responder({
+  clock,
+  readQueue,
+  header,
+  term: () => TERM,
+  revision: () => 900,
+});
 
 /** Collects what is sent, whichever way it goes. */
 class Recorder {
@@ -67,7 +73,7 @@ test.each([0, 5, 500])(
     for (const more of [false, true]) {
       const response = rangeOf(records, { more });
       const recorder = new Recorder();
-      replier.respond(recorder as unknown as UnaryCall, response);
+      responder.respond(recorder as unknown as UnaryCall, response);
       const writer = new WireWriter();
       writeResponse(writer, header, TERM, response);
       expect(recorder.sent.equals(writer.toBytes())).toBe(true);
@@ -81,7 +87,7 @@ test.each([5, 500])("so is each message of a stream, here of %i records", (recor
     const whole = rangeOf(records, { more: true });
     const response = isLast ? whole : { ...whole, revision: 0, more: false, count: 0 };
     const recorder = new Recorder();
-    replier.sendChunk(recorder as unknown as StreamCall, response, isLast);
+    responder.sendChunk(recorder as unknown as StreamCall, response, isLast);
     const writer = new WireWriter();
     writeRangeChunk(writer, response, isLast ? { encoder: header, term: TERM } : undefined);
     expect(recorder.sent.equals(writer.toBytes())).toBe(true);
@@ -91,7 +97,13 @@ test.each([5, 500])("so is each message of a stream, here of %i records", (recor
 
 test("one record is answered in the bytes of its encoding, with a header that is kept", () => {
   let term = TERM;
-  const keeping = new Replier({ clock, readQueue, header, term: () => term, revision: () => 900 });
+  const keeping = new Responder({
+    clock,
+    readQueue,
+    header,
+    term: () => term,
+    revision: () => 900,
+  });
   const writer = new WireWriter();
   const records = [undefined, 0, 1, 127, 128, 20_000];
   // The header is made anew when either number changes, and only then.
@@ -125,6 +137,6 @@ test("a reply with a body of its own begins with the header", () => {
   const ids = { clusterId: 7n, memberId: 8n, raftTerm: TERM };
   for (const revision of [undefined, 0, 5]) {
     const expected = create({ header: { ...ids, revision: revision ?? 900 }, TTL: 5 });
-    expect(replier.withHeader(body, revision)).toEqual(Buffer.from(encode(expected).finish()));
+    expect(responder.withHeader(body, revision)).toEqual(Buffer.from(encode(expected).finish()));
   }
 });

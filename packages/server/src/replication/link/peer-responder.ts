@@ -17,17 +17,17 @@ import { PrimaryLeases } from "../lease/primary-leases.js";
 import type { Membership } from "../membership/membership.js";
 import { timedCaller } from "../membership/timed-caller.js";
 import type {
-  DowngradeAnswer,
+  DowngradeEnabledResponse,
   HashAsker,
-  HashKvAnswer,
-  LeaseKeepAliveAnswer,
-  LeaseTimeToLiveAnswer,
+  PeerHashResponse,
+  PeerKeepAliveResponse,
   PeerQueries,
+  PeerTimeToLiveResponse,
   PeerVersions,
-  PromoteAnswer,
+  PromoteResponse,
 } from "../peer/peer-host.js";
 
-export interface PeerAnswersOptions {
+export interface PeerResponderOptions {
   readonly opened: OpenedStore;
   readonly cluster: Cluster;
   readonly consensus: Consensus;
@@ -37,11 +37,11 @@ export interface PeerAnswersOptions {
 }
 
 /** Answers the other members' queries. */
-export class PeerAnswers implements PeerQueries {
-  readonly #options: PeerAnswersOptions;
+export class PeerResponder implements PeerQueries {
+  readonly #options: PeerResponderOptions;
   readonly #leases: PrimaryLeases;
 
-  constructor(options: PeerAnswersOptions) {
+  constructor(options: PeerResponderOptions) {
     this.#options = options;
     this.#leases = new PrimaryLeases(options);
   }
@@ -50,7 +50,7 @@ export class PeerAnswers implements PeerQueries {
     return this.#options.cluster.members();
   }
 
-  async promote(id: MemberId, token: string | undefined): Promise<PromoteAnswer> {
+  async promote(id: MemberId, token: string | undefined): Promise<PromoteResponse> {
     try {
       const { consensus, clock } = this.#options;
       const deadlineMs = clock.nowMs() + consensus.requestTimeoutMs;
@@ -78,7 +78,7 @@ export class PeerAnswers implements PeerQueries {
     }
   }
 
-  async hashKv(revision: MainRevision, caller: HashAsker): Promise<HashKvAnswer> {
+  async hashKv(revision: MainRevision, caller: HashAsker): Promise<PeerHashResponse> {
     try {
       const { opened, clock, consensus } = this.#options;
       const timed = timedCaller(caller, clock, caller.timeoutMs ?? consensus.requestTimeoutMs);
@@ -99,7 +99,7 @@ export class PeerAnswers implements PeerQueries {
     return this.#leases.renewBatch(ids);
   }
 
-  leaseKeepAlive(id: LeaseId): Promise<LeaseKeepAliveAnswer> {
+  leaseKeepAlive(id: LeaseId): Promise<PeerKeepAliveResponse> {
     return new Promise((resolve) => {
       this.#leases.renew(id, (outcome) => {
         if (outcome === "leaseNotFound") resolve({ kind: "not-found" });
@@ -109,11 +109,11 @@ export class PeerAnswers implements PeerQueries {
     });
   }
 
-  leaseTimeToLive(id: LeaseId, withKeys: boolean): Promise<LeaseTimeToLiveAnswer> {
+  leaseTimeToLive(id: LeaseId, withKeys: boolean): Promise<PeerTimeToLiveResponse> {
     return this.#leases.timeToLive(id, withKeys);
   }
 
-  downgradeEnabled(): Promise<DowngradeAnswer> {
+  downgradeEnabled(): Promise<DowngradeEnabledResponse> {
     const { consensus, cluster } = this.#options;
     return new Promise((resolve) => {
       consensus.reads.wait({

@@ -5,7 +5,7 @@ import { nodeClock } from "@kvorum/base/node";
 import type { MessageSource, UnaryCall } from "@kvorum/grpc";
 import { expect, test, vi } from "vitest";
 import { WorkQueue } from "../../../shared/admission/work-queue.js";
-import { sendLongReply } from "./long-reply.js";
+import { sendLongResponse } from "./long-response.js";
 
 const readQueue = new WorkQueue("reads", nodeClock);
 
@@ -30,7 +30,7 @@ test("replies that may go on together are read in several turns", async () => {
   const sent = Array.from({ length: 30 }, () => {
     const respondInPieces = () => ({ cancelled: false, writePieces: () => true, end });
     const call = { cancelled: false, peer: {}, respondInPieces } as unknown as UnaryCall;
-    return sendLongReply(call, [Buffer.alloc(1), gap], { clock, workQueue, readQueue });
+    return sendLongResponse(call, [Buffer.alloc(1), gap], { clock, workQueue, readQueue });
   });
   expect(pins).toBe(30);
   while (pins > 0) {
@@ -56,7 +56,7 @@ test("a reply that waits keeps nothing of what it has sent", async () => {
   const pieces = { cancelled: false, writePieces, onCancel: () => {} };
   const call = { cancelled: false, respondInPieces: () => pieces } as unknown as UnaryCall;
   const options = { clock: nodeClock, workQueue: new WorkQueue("reads", nodeClock), readQueue };
-  const sent = sendLongReply(call, [{ at: 0, tag: 0x12, unread }], options);
+  const sent = sendLongResponse(call, [{ at: 0, tag: 0x12, unread }], options);
   await new Promise<void>((resolve) => nodeClock.soon(resolve));
   setFlagsFromString("--expose-gc");
   runInNewContext("gc")();
@@ -81,7 +81,7 @@ test.each([false, true])(
     };
     const reply = [Buffer.alloc(1), { at: 1, tag: 0x12, unread }];
     const options = { clock: nodeClock, workQueue: new WorkQueue("reads", nodeClock), readQueue };
-    const sent = sendLongReply(call as unknown as UnaryCall, reply, options);
+    const sent = sendLongResponse(call as unknown as UnaryCall, reply, options);
     const counts = () =>
       [unread.keep, batches, respondParts, release].map((f) => f.mock.calls.length);
     await vi.waitUntil(() => whenFree.mock.lastCall);

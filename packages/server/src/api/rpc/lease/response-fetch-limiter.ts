@@ -12,16 +12,16 @@ type Answer = () => Promise<void>;
  * reply enters the send buffer only later, so the buffer's backpressure misses those in flight.
  * `WorkQueue` doesn't fit here: work that waits for a leader would take the slots of all reads.
  */
-export class ReplyFetchLimiter {
+export class ResponseFetchLimiter {
   readonly #clock: Clock;
   /** Each queue is bounded by the connection's open streams. */
   readonly #semaphores = new WeakMap<SendBufferState, Semaphore>();
   readonly #ofAll: Semaphore;
 
-  /** @param repliesMax how many all connections together fetch at once */
-  constructor(clock: Clock, repliesMax: number) {
+  /** @param responsesMax how many all connections together fetch at once */
+  constructor(clock: Clock, responsesMax: number) {
     this.#clock = clock;
-    this.#ofAll = new Semaphore("lease_replies", repliesMax, clock);
+    this.#ofAll = new Semaphore("lease_replies", responsesMax, clock);
   }
 
   /**
@@ -35,7 +35,7 @@ export class ReplyFetchLimiter {
     }
     const semaphore =
       this.#semaphores.get(sendBuffer) ??
-      new Semaphore("lease_replies", serverLimits.fetchedRepliesMax, this.#clock);
+      new Semaphore("lease_replies", serverLimits.fetchedResponsesMax, this.#clock);
     this.#semaphores.set(sendBuffer, semaphore);
     // A connection whose buffer is full must not hold a slot that the others need.
     const answerIfFree = async (): Promise<boolean> => {

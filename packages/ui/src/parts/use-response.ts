@@ -13,7 +13,7 @@ type Asked<T> = [answer: ReadonlySignal<Answer<T>>, askAgain: () => Promise<void
  * Calls `ask`, and again whenever its identity changes, so it must come from `useCallback`. Returns
  * the answer, which is never that of an earlier `ask`, and a function that asks again.
  */
-export function useAnswer<T>(
+export function useResponse<T>(
   ask: (signal: AbortSignal) => Promise<T>,
   oldAfterMs?: number,
 ): Asked<T> {
@@ -26,13 +26,13 @@ export function useAnswer<T>(
   return [question.answer, question.ask];
 }
 
-/** Like `useAnswer`, and repeats the call, one at a time; by default while the tab is visible. */
-export function usePolledAnswer<T>(
+/** Like `useResponse`, and repeats the call, one at a time; by default while the tab is visible. */
+export function usePolledResponse<T>(
   ask: (signal: AbortSignal) => Promise<T>,
   { everyMs, whileHidden = false }: { readonly everyMs: number; readonly whileHidden?: boolean },
 ): Asked<T> {
   const { clock } = useShell();
-  const [answer, askAgain] = useAnswer(ask, everyMs + OVERDUE_MS);
+  const [answer, askAgain] = useResponse(ask, everyMs + OVERDUE_MS);
   useEffect(() => {
     const poll = () => {
       const { isLoading, error } = answer.peek();

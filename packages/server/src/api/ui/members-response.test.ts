@@ -1,5 +1,5 @@
 import { expect, it } from "vitest";
-import { readMembers } from "./members-answer.js";
+import { readMembers } from "./members-response.js";
 import { asker, fakeCluster } from "./testing/fake-cluster.js";
 
 it("shows each member by its own word, and why one does not answer", async () => {

@@ -31,14 +31,14 @@ test("a lease's keys are fetched no faster than their client reads them", async 
     authority: { timeToLive, deadlineMs: () => deadlineMs },
     refusals: { keys() {} },
     opened: { auth: { anonymousRefusal() {}, adminRefusal() {} } },
-    replier: { withHeader() {} },
+    responder: { withHeader() {} },
   } as unknown as LeaseServiceOptions);
   const method = new Map(service.methods()).get("/etcdserverpb.Lease/LeaseTimeToLive")!;
   const ask = (call: object, keys: boolean) => {
     const request = etcdserverpb.LeaseTimeToLiveRequest.encode({ ID: 1n, keys }).finish();
     if (method.kind === "unary") method.handle(Object.create(call), Buffer.from(request));
   };
-  const { fetchedRepliesMax: places } = serverLimits;
+  const { fetchedResponsesMax: places } = serverLimits;
   const [slow, other] = [connection(), connection()];
   for (let i = 0; i < 5 * places; i++) ask(slow.call, true);
   await settle();

@@ -1,9 +1,9 @@
-import type { ReplyConsumer } from "@kvorum/api";
+import type { ResponseConsumer } from "@kvorum/api";
 import { limits } from "../limits.js";
 import type { StoreState } from "../store-state.js";
 
 /** The byte budget for records that one reply reads up front. Later records stay unread. */
-export interface ReplyBudget {
+export interface ResponseBudget {
   bytesLeft: number;
   /** The consumer's remaining byte allowance; undefined means the whole budget. */
   allowanceLeft?: number | undefined;
@@ -14,9 +14,9 @@ export interface ReplyBudget {
 }
 
 /** The budget of a new reply, with the consumer's current allowance. */
-export function replyBudget(consumer: ReplyConsumer | undefined): ReplyBudget {
+export function responseBudget(consumer: ResponseConsumer | undefined): ResponseBudget {
   return {
-    bytesLeft: limits.replyReadBytes,
+    bytesLeft: limits.responseReadBytes,
     allowanceLeft: consumer?.allowanceBytes,
     sparedBytes: 0,
     defersLarge: consumer?.defersLarge,
@@ -24,9 +24,9 @@ export function replyBudget(consumer: ReplyConsumer | undefined): ReplyBudget {
 }
 
 /** Whether to read this record now. Once false, it is false for all that follow. */
-export function fitsReplyBudget(
+export function fitsResponseBudget(
   state: StoreState,
-  budget: ReplyBudget,
+  budget: ResponseBudget,
   main: number,
   sub: number,
 ): boolean {
@@ -42,7 +42,7 @@ export function fitsReplyBudget(
  * record starts a new batch once the consumer admits it.
  */
 export function endsBatch(
-  consumer: ReplyConsumer,
+  consumer: ResponseConsumer,
   batch: { readonly length: number },
   bytes: number,
 ): boolean {
@@ -51,19 +51,19 @@ export function endsBatch(
 }
 
 /** Charges a record that was read to the budget. */
-export function chargeBudget(budget: ReplyBudget, bytes: number): void {
+export function chargeBudget(budget: ResponseBudget, bytes: number): void {
   budget.bytesLeft -= bytes;
   if (budget.allowanceLeft === undefined) return;
   budget.allowanceLeft -= bytes;
   if (budget.allowanceLeft <= 0) endAllowance(budget);
 }
 
-function endAllowance(budget: ReplyBudget): void {
+function endAllowance(budget: ResponseBudget): void {
   budget.sparedBytes = budget.bytesLeft;
   budget.bytesLeft = 0;
 }
 
 /** Bytes to read for the consumer now: `usualBytes`, or its allowance if that is smaller. */
-export function portionOf(consumer: ReplyConsumer | undefined, usualBytes: number): number {
+export function portionOf(consumer: ResponseConsumer | undefined, usualBytes: number): number {
   return Math.min(usualBytes, consumer?.allowanceBytes ?? usualBytes);
 }

@@ -1,4 +1,4 @@
-import type { Gap, RawKeyValue, ReplyConsumer } from "@kvorum/api";
+import type { Gap, RawKeyValue, ResponseConsumer } from "@kvorum/api";
 import { assert, type Clock, turn } from "@kvorum/base";
 import type { MessagePart, UnaryCall } from "@kvorum/grpc";
 import type { WorkQueue } from "../../../shared/admission/work-queue.js";
@@ -6,9 +6,9 @@ import { Pace } from "./pace.js";
 import { RecordsSource } from "./records-source.js";
 
 /** The parts of a reply, in order. A gap stands for records that are still in the store. */
-export type LongReply = readonly (MessagePart | Gap)[];
+export type LongResponse = readonly (MessagePart | Gap)[];
 
-export interface LongReplyOptions {
+export interface LongResponseOptions {
   /** Schedules the read of the next chunk; see `TimeBudget`. */
   readonly clock: Pick<Clock, "soon">;
   /** The work queue for chunks. A reply that has begun must not wait for a slot among the reads. */
@@ -18,7 +18,7 @@ export interface LongReplyOptions {
 }
 
 /** The encoded reply from `start` on, with its gaps between the bytes. */
-export function withGaps(bytes: Uint8Array, gaps: readonly Gap[], start = 0): LongReply {
+export function withGaps(bytes: Uint8Array, gaps: readonly Gap[], start = 0): LongResponse {
   const reply = gaps.flatMap((gap, i) => [bytes.subarray(gaps[i - 1]?.at ?? start, gap.at), gap]);
   return [...reply, bytes.subarray(gaps.at(-1)!.at)];
 }
@@ -28,15 +28,15 @@ export function withGaps(bytes: Uint8Array, gaps: readonly Gap[], start = 0): Lo
  * call is refused before any more of it is read.
  * @throws as `UnreadList.batches`
  */
-export async function sendLongReply(
+export async function sendLongResponse(
   call: UnaryCall,
-  reply: LongReply,
-  options: LongReplyOptions,
+  reply: LongResponse,
+  options: LongResponseOptions,
 ): Promise<void> {
   let length = 0;
   for (const part of reply) length += "unread" in part ? part.unread.listBytes : part.length;
-  if (call.cancelled || call.refusesReply?.(length) === true) return;
-  const isWhole = length <= (call.wholeReplyBytesMax ?? 0);
+  if (call.cancelled || call.refusesResponse?.(length) === true) return;
+  const isWhole = length <= (call.wholeResponseBytesMax ?? 0);
   const chunked = isWhole ? undefined : call.respondInPieces?.(length);
   if (chunked === undefined) return sendWhole(call, reply, options);
   const { clock, workQueue } = options;
@@ -69,8 +69,8 @@ export async function sendLongReply(
  */
 async function sendWhole(
   call: UnaryCall,
-  reply: LongReply,
-  { clock, readQueue }: LongReplyOptions,
+  reply: LongResponse,
+  { clock, readQueue }: LongResponseOptions,
 ): Promise<void> {
   const parts = partsOf(reply, call);
   // Taking the first part pins the revisions.
@@ -90,7 +90,10 @@ async function sendWhole(
 }
 
 /** Yields the reply's parts. An empty part means that the consumer has deferred a large record. */
-function* partsOf(reply: LongReply, consumer: ReplyConsumer): Generator<MessagePart, void, void> {
+function* partsOf(
+  reply: LongResponse,
+  consumer: ResponseConsumer,
+): Generator<MessagePart, void, void> {
   const releases = reply.flatMap((part) => ("unread" in part ? [part.unread.keep()] : []));
   try {
     for (const part of reply) {
@@ -105,7 +108,7 @@ function* partsOf(reply: LongReply, consumer: ReplyConsumer): Generator<MessageP
 /** The message's length was announced in advance, so the records must add up to it exactly. */
 function* sourcesOf(
   { unread, tag }: Gap,
-  consumer: ReplyConsumer,
+  consumer: ResponseConsumer,
 ): Generator<RecordsSource, void, void> {
   let left = unread.listBytes;
   for (const batch of unread.batches(consumer)) {

@@ -1,5 +1,5 @@
 import { expect, it } from "vitest";
-import { findDiagnostics } from "./diagnostics-answer.js";
+import { findDiagnostics } from "./diagnostics-response.js";
 import { asker, type FakeMember, fakeCluster } from "./testing/fake-cluster.js";
 
 const etcd = { id: 1n, name: "a", status: {} };

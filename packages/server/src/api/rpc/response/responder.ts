@@ -19,7 +19,12 @@ import {
 import { type LatestRecord, MvccError, mvccLimits } from "@kvorum/mvcc";
 import { WorkQueue } from "../../../shared/admission/work-queue.js";
 import { recordOf } from "../call/call-hook.js";
-import { type LongReply, type LongReplyOptions, sendLongReply, withGaps } from "./long-reply.js";
+import {
+  type LongResponse,
+  type LongResponseOptions,
+  sendLongResponse,
+  withGaps,
+} from "./long-response.js";
 import { isLongerThan, RecordsSource } from "./records-source.js";
 
 /**
@@ -35,10 +40,10 @@ const CUT_TEXT =
  * Encodes replies with this member's header. One writer serves every call: a reply is encoded and
  * handed over in one step.
  */
-export class Replier {
+export class Responder {
   readonly #writer = new WireWriter();
-  readonly #recordReply = new RecordReply();
-  readonly #long: LongReplyOptions;
+  readonly #recordResponse = new RecordResponse();
+  readonly #long: LongResponseOptions;
   readonly #header: HeaderEncoder;
   readonly #term: () => Term;
   readonly #revision: () => MainRevision;
@@ -100,8 +105,8 @@ export class Replier {
     else this.#respondLong(call, [...before, ...withGaps(around, gaps, kvsStart)], "range");
   }
 
-  #respondLong(call: UnaryCall, reply: LongReply, kind: RawResponse["kind"]): void {
-    sendLongReply(call, reply, this.#long).catch((error: unknown) => {
+  #respondLong(call: UnaryCall, reply: LongResponse, kind: RawResponse["kind"]): void {
+    sendLongResponse(call, reply, this.#long).catch((error: unknown) => {
       const mayHaveWritten = kind !== "range" && error instanceof ApiError;
       failRead(call, mayHaveWritten ? apiError("timeout") : error);
     });
@@ -113,7 +118,7 @@ export class Replier {
    */
   respondRecord(call: UnaryCall, revision: MainRevision, record: LatestRecord | undefined): void {
     recordOf(call)?.found(record === undefined ? 0 : 1);
-    const reply = this.#recordReply;
+    const reply = this.#recordResponse;
     const term = this.#term();
     if (reply.revision !== revision || reply.term !== term) {
       reply.setHeader(this.#header, revision, term);
@@ -181,7 +186,7 @@ const NO_BYTES = Buffer.alloc(0);
  *     0a length header | 12 length        record        20 01 (the count)
  *     head                                body          tail
  */
-class RecordReply implements SplicedMessage {
+class RecordResponse implements SplicedMessage {
   readonly #writer = new WireWriter();
   readonly tail = Buffer.from([0x20, 1]);
   revision: MainRevision = -1;

@@ -6,7 +6,7 @@ import type { Output } from "../http2/output.js";
 /** What grpc-go puts into the pings that measure bandwidth. Source: its bdp_estimator.go. */
 const MEASURING_PING = Buffer.from([2, 4, 16, 16, 9, 14, 7, 7]);
 
-export interface PingAnswersOptions {
+export interface PingAcksOptions {
   readonly output: Output;
   readonly clock: Clock;
   /** The least time between two answers to measuring pings, while no reply waits. */
@@ -23,13 +23,13 @@ export interface PingAnswersOptions {
  * `intervalMs` apart. The client needs the answer only to widen its windows, so it is sent early as
  * soon as a reply has to wait (`release`).
  */
-export class PingAnswers {
-  readonly #options: PingAnswersOptions;
+export class PingAcks {
+  readonly #options: PingAcksOptions;
   #answeredMs = Number.NEGATIVE_INFINITY;
   /** Runs while an answer is owed. */
   #timer: Timer | undefined;
 
-  constructor(options: PingAnswersOptions) {
+  constructor(options: PingAcksOptions) {
     this.#options = options;
   }
 

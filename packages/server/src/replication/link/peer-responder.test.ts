@@ -3,7 +3,7 @@ import type { HashCaller } from "@kvorum/mvcc";
 import { expect, test } from "vitest";
 import { enableUsers } from "../../testing/enable-users.js";
 import { openContent } from "../../testing/open-content.js";
-import { PeerAnswers, type PeerAnswersOptions } from "./peer-answers.js";
+import { PeerResponder, type PeerResponderOptions } from "./peer-responder.js";
 
 test.each([
   [undefined, { kind: "failed", reason: "etcdserver: user name is empty" }],
@@ -13,12 +13,12 @@ test.each([
   const clock = new SimulatedClock();
   const opened = await openContent(clock);
   enableUsers(opened.auth);
-  const answers = new PeerAnswers({
+  const answers = new PeerResponder({
     opened,
     clock,
     consensus: { requestTimeoutMs: 7_000 },
     membership: () => ({ promoteHere: async () => [] }),
-  } as unknown as PeerAnswersOptions);
+  } as unknown as PeerResponderOptions);
   expect(await answers.promote(2n, token)).toEqual(answer);
 });
 
@@ -32,10 +32,10 @@ test.each([
     caller.onProgress?.(200e6, 20e9);
     return {};
   };
-  const answers = new PeerAnswers({
+  const answers = new PeerResponder({
     opened: { store: { hashKv } },
     clock,
     consensus: { requestTimeoutMs: 7_000 },
-  } as unknown as PeerAnswersOptions);
+  } as unknown as PeerResponderOptions);
   expect(await answers.hashKv(5, { cancelled: false, ...patience })).toMatchObject({ kind });
 });

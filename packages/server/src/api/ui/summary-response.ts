@@ -1,11 +1,11 @@
-import type { SummaryAnswer } from "@kvorum/ui/host-api";
+import type { SummaryResponse } from "@kvorum/ui/host-api";
 import { alarmsOf } from "./alarms.js";
 import type { Asker, ClusterAccess } from "./cluster-access.js";
 import { listMembers } from "./member-list.js";
 import { statusOf } from "./status-of.js";
 
 /** One member's status is enough, since every member knows all alarms. @throws ApiError */
-export async function readSummary(cluster: ClusterAccess, asker: Asker): Promise<SummaryAnswer> {
+export async function readSummary(cluster: ClusterAccess, asker: Asker): Promise<SummaryResponse> {
   const { header, errors, isLearner, leader } = await statusOf(cluster, asker);
   const alarms = alarmsOf(errors);
   // A learner refuses MemberList.

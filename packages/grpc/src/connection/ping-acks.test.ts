@@ -21,7 +21,7 @@ let harness: Harness;
 afterEach(() => harness.close());
 
 /** A client whose first measuring ping was answered, and whose second one has arrived. */
-async function withAnswerOwed() {
+async function withResponseOwed() {
   const clock = new FakeClock();
   harness = await startHarness({ clock });
   const client = await RawClient.handshake(harness.port);
@@ -42,7 +42,7 @@ async function withAnswerOwed() {
 }
 
 test("a measuring ping is answered when the last answer is old enough", async () => {
-  const { clock, call, answers } = await withAnswerOwed();
+  const { clock, call, answers } = await withResponseOwed();
   clock.advance(defaultLimits.measuringPingIntervalMs - 1);
   await call();
   expect(answers()).toEqual([2]);
@@ -55,20 +55,20 @@ test("a measuring ping is answered when the last answer is old enough", async ()
 });
 
 test("any other ping is answered at once, behind the answer that was owed", async () => {
-  const { call, answers } = await withAnswerOwed();
+  const { call, answers } = await withResponseOwed();
   await call(OTHER);
   await call(OTHER);
   expect(answers()).toEqual([2, 2, 1, 1]);
 });
 
 test("a client that does not wait for its answer gets one for each ping", async () => {
-  const { call, answers } = await withAnswerOwed();
+  const { call, answers } = await withResponseOwed();
   await call(MEASURING);
   expect(answers()).toEqual([2, 2, 2]);
 });
 
 test("no answer waits while a reply does, which wider windows would let through", async () => {
-  const { client, answers } = await withAnswerOwed();
+  const { client, answers } = await withResponseOwed();
   // Its echo is longer than the first window of 65,535 bytes.
   const body = grpcMessage(Buffer.alloc(80_000));
   client.send(headersFrame(101, requestFields(UNARY)));
@@ -83,7 +83,7 @@ test("no answer waits while a reply does, which wider windows would let through"
 });
 
 test("a connection that ends leaves no timer behind", async () => {
-  const { clock } = await withAnswerOwed();
+  const { clock } = await withResponseOwed();
   await harness.close();
   expect(clock.timers).toBe(0);
 });
