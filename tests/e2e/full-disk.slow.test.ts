@@ -11,7 +11,7 @@ import { kv, put, Rpc } from "../support/rpc.js";
 import { sampleOf } from "../support/sample.js";
 import { testUnless } from "../support/skip.js";
 import { checkStore } from "../support/store-check.js";
-import { WriteHistory } from "../support/write-history.js";
+import { WriteLedger } from "../support/write-ledger.js";
 
 /** A node whose disk is full ends, saying so, and goes on where it stopped once there is space. */
 
@@ -56,7 +56,7 @@ describe.each(cases)("a full %s under %s", (fileSystem, engine) => {
     const { bavail, bsize } = statfsSync(disk);
     execFileSync("fallocate", ["-l", String(bavail * bsize - FREE_BYTES), ballast]);
     const dataDir = join(disk, "data");
-    const history = new WriteHistory();
+    const history = new WriteLedger();
 
     const node = await startKvorum(engine, { dataDir });
     const rpc = new Rpc(node.endpoint);

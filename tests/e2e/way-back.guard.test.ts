@@ -9,10 +9,10 @@ import { startEmbedded } from "../../packages/server/src/embed.js";
 import { convertToEtcd } from "../../packages/server/src/operations/adopt/convert-to-etcd.js";
 import { readAsEtcd } from "../../packages/server/src/operations/adopt/testing/etcd-start.js";
 import {
-  History,
   MEMBERS_MAX,
+  Scenario,
   seedsToRun,
-} from "../../packages/server/src/operations/adopt/testing/history.js";
+} from "../../packages/server/src/operations/adopt/testing/scenario.js";
 import { recordingLogger } from "../../packages/server/src/shared/observe/testing/recording-logger.js";
 import { eventually } from "../support/cluster.js";
 import { lastingPort } from "../support/cluster-ports.js";
@@ -93,7 +93,7 @@ async function thereAndBack(firstEtcd: string, seed: number): Promise<void> {
   const scratch = scratchDirectory("way-back");
   const paths = dataDirPaths(join(scratch, "data"), seed % 2 ? undefined : join(scratch, "wal"));
   const owner = await loadEngine("lmdb");
-  const history = await History.write({ fs: nodeFileSystem, paths, seed, owner, peerUrls });
+  const history = await Scenario.write({ fs: nodeFileSystem, paths, seed, owner, peerUrls });
   const { term, commit, log } = history;
   // A sole member commits its whole log. Any other needs --force-new-cluster, which drops the tail.
   const isSole = history.membersAt(commit).length === 1;
@@ -135,7 +135,7 @@ for (const seed of seedsToRun([8, 9, 12, 14])) {
 async function etcdWithReplacedTail(): Promise<Member> {
   const paths = dataDirPaths(join(scratchDirectory("replaced"), "data"));
   const write = (fs: FileSystem, seed: number) =>
-    History.write({ fs, paths, seed, owner: "etcd", peerUrls });
+    Scenario.write({ fs, paths, seed, owner: "etcd", peerUrls });
   for (let seed = 1; ; seed++) {
     const fs = new MemoryFileSystem();
     const history = await write(fs, seed);

@@ -17,8 +17,8 @@ import {
   stampedValue,
   stampOf,
   type Write,
-  WriteHistory,
-} from "../support/write-history.js";
+  WriteLedger,
+} from "../support/write-ledger.js";
 
 /**
  * A member on a simulated disk, written to at random, crashed at random, restarted: what it
@@ -42,7 +42,7 @@ const header: HeaderEncoder = new Header({ clusterId: 1n, memberId: 1n });
 class Run {
   readonly #prng: Prng;
   readonly #node: SimulatedMember;
-  readonly history = new WriteHistory();
+  readonly history = new WriteLedger();
   readonly #pending = new Set<Write>();
   #count = 0;
   #compacted = 0;

@@ -1,7 +1,7 @@
 import { etcdserverpb } from "@kvorum/api";
 import { createPrng, type Prng } from "@kvorum/base";
 import { deleteRange, kv, put, type Rpc } from "./rpc.js";
-import { stampedValue, type Write, type WriteHistory } from "./write-history.js";
+import { stampedValue, type Write, type WriteLedger } from "./write-ledger.js";
 
 const CLIENTS = 24;
 /** Keys of each client; nobody else writes them, so its writes to them are in its own order. */
@@ -13,7 +13,7 @@ const ATTEMPT_TIMEOUT_MS = 5_000;
 
 export interface LoadOptions {
   readonly rpc: Rpc;
-  readonly history: WriteHistory;
+  readonly history: WriteLedger;
   readonly prng: Prng;
   /** Makes stamps unique. */
   readonly round: number;

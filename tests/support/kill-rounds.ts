@@ -5,7 +5,7 @@ import { PowerDisk, powerFileSystems } from "./power-disk.js";
 import { type LaunchedServer, launchKvorum, scratchDirectory } from "./processes.js";
 import { kv, maintenance, Rpc } from "./rpc.js";
 import { type CheckedStore, checkStore } from "./store-check.js";
-import { WriteHistory } from "./write-history.js";
+import { WriteLedger } from "./write-ledger.js";
 
 /** When in its life a server is killed. */
 const MOMENTS = ["load", "large", "compaction", "defragmentation", "start", "stop"] as const;
@@ -107,7 +107,7 @@ class KilledDirectory {
   readonly #largeBytes: number;
   readonly #prng: Prng;
   readonly #dataDir: string;
-  readonly #history = new WriteHistory();
+  readonly #history = new WriteLedger();
   #checked: CheckedStore | undefined;
   #compactions = 0;
 

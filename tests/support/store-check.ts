@@ -1,6 +1,6 @@
 import { etcdserverpb, mvccpb } from "@kvorum/api";
 import { kv, maintenance, type Rpc, range } from "./rpc.js";
-import { type ExpectedKey, type SeenEvent, stampOf, type WriteHistory } from "./write-history.js";
+import { type ExpectedKey, type SeenEvent, stampOf, type WriteLedger } from "./write-ledger.js";
 
 /** Every key of the store. */
 const EVERYTHING = { key: Buffer.from([0]), rangeEnd: Buffer.from([0]) };
@@ -22,7 +22,7 @@ export interface CheckedStore {
  */
 export async function checkStore(
   rpc: Rpc,
-  history: WriteHistory,
+  history: WriteLedger,
   before: CheckedStore | undefined,
 ): Promise<CheckedStore> {
   const hashed = await rpc.call(maintenance.hashKV, { revision: 0 });
@@ -91,7 +91,7 @@ function collect(seen: Map<number, SeenEvent[]>, { type, kv: item }: mvccpb.Even
   else events.push(event);
 }
 
-async function checkState(rpc: Rpc, history: WriteHistory, revision: number): Promise<void> {
+async function checkState(rpc: Rpc, history: WriteLedger, revision: number): Promise<void> {
   const expected = history.stateAt(revision);
   const { kvs, count } = await rpc.call(kv.range, range({ ...EVERYTHING, revision }));
   if (count !== expected.size || kvs.length !== count) {

@@ -11,7 +11,7 @@ import { BenchError } from "../bench-error.js";
 import { parseMembers } from "../compare/settings.js";
 import type { Target } from "../compare/target.js";
 import { COLD_STORE_BYTES } from "../engines/cold-gets.js";
-import { readHistory } from "../replay/history.js";
+import { readHistory } from "../replay/change-log.js";
 import { shortName } from "../report/format.js";
 import type { CommandLine } from "./command-line.js";
 import { checkDisk, memberBytesOf } from "./disk-space.js";

@@ -2,7 +2,7 @@ import { existsSync } from "node:fs";
 import { BenchError } from "../bench-error.js";
 import type { Target } from "../compare/target.js";
 import { SAMPLES_MIN } from "../load/latency-histogram.js";
-import type { History } from "../replay/history.js";
+import type { History } from "../replay/change-log.js";
 import { RECORDED_METRICS } from "../replay/recording.js";
 import { planReplay, type ReplayPlan } from "../replay/replay-plan.js";
 import { readTraffic } from "../replay/traffic.js";

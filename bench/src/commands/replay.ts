@@ -1,6 +1,6 @@
 import { BenchError } from "../bench-error.js";
 import { parseMembers, rowAlone } from "../compare/settings.js";
-import { readHistory } from "../replay/history.js";
+import { readHistory } from "../replay/change-log.js";
 import { withRecording } from "../replay/recording.js";
 import { formatBytes } from "../report/format.js";
 import type { CommandLine } from "./command-line.js";

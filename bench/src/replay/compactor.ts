@@ -1,7 +1,7 @@
 import { BenchError } from "../bench-error.js";
 import { type RpcClient, withClient } from "../workloads/rpc-client.js";
 import type { WorkloadContext } from "../workloads/workload.js";
-import type { History } from "./history.js";
+import type { History } from "./change-log.js";
 
 const INTERVAL_WRITES_MIN = 5_000;
 

@@ -1,6 +1,6 @@
 import { mvccpb } from "@kvorum/api";
 import { bytesToLatin1 } from "@kvorum/base";
-import { type Change, type History, type KeyState, PASS_SUFFIX } from "./history.js";
+import { type Change, type History, type KeyState, PASS_SUFFIX } from "./change-log.js";
 
 /** A state that a key has had, or will have once its write is answered. */
 export interface State extends KeyState {

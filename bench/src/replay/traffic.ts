@@ -1,6 +1,6 @@
 import { decodeText } from "@kvorum/base";
 import { BenchError } from "../bench-error.js";
-import type { History } from "./history.js";
+import type { History } from "./change-log.js";
 
 /** What clients do beside their writes, which no snapshot tells. */
 export interface Traffic {

@@ -1,5 +1,5 @@
 import { bytesToLatin1, prefixEnd } from "@kvorum/base";
-import { type History, PASS_SUFFIX } from "./history.js";
+import { type History, PASS_SUFFIX } from "./change-log.js";
 import type { Traffic } from "./traffic.js";
 
 /** What the watchers of a replay watch. */

@@ -6,7 +6,7 @@ export { checkedView } from "./check/size-check.js";
 export type { Compaction } from "./compaction/compactor.js";
 export type { HashCaller, Hashes, RevisionHash } from "./compaction/hasher.js";
 export { isLoss, MvccError } from "./error.js";
-export type { KeyVersion } from "./history/key-versions.js";
+export type { KeyVersion } from "./events/key-versions.js";
 export type { KeyRange } from "./key-index/packed/key-tree.js";
 export { LeaseTime } from "./lease/lease-time.js";
 export {

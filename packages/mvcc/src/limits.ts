@@ -200,15 +200,15 @@ export const limits = {
    * One read of the history takes no further revision after this many bytes of events. Source: with
    * their old values they are what a watch's stream takes in a turn.
    */
-  historyBytesMax: 2 * 1024 ** 2,
+  eventReadBytesMax: 2 * 1024 ** 2,
   /** What such an event takes beside its record. Source: an estimate of its objects. */
-  historyEventBytes: 400,
+  eventOverheadBytes: 400,
   /** A history scan that is followed prefetches this many reads' worth from one view. */
-  historyAheadReads: 4,
+  eventAheadReads: 4,
   /** Such scans that are kept; each holds two loads at most. Source: three API servers. */
-  historyScansMax: 3,
+  eventScansMax: 3,
   /** How long a scan is kept for its next read. Source: `watchLimits.sliceIdleMs`. */
-  historyScanIdleMs: 1_000,
+  eventScanIdleMs: 1_000,
   /**
    * After this many changes in one revision, a deletion gets an event only if a watcher wants it.
    * Source: with keys of 64 bytes, this is more than the watchers' log of recent revisions keeps.

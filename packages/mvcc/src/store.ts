@@ -12,13 +12,9 @@ import { type MainRevision, TimeBudget } from "@kvorum/base";
 import { RecordReader } from "./cache/record-reader.js";
 import { type Compaction, Compactor } from "./compaction/compactor.js";
 import { type HashCaller, Hasher, type Hashes, type RevisionHash } from "./compaction/hasher.js";
-import { HistoryReader } from "./history/history-reader.js";
-import { readIndexedHistory } from "./history/indexed-history.js";
-import {
-  type KeyVersions,
-  type KeyVersionsQuery,
-  readKeyVersions,
-} from "./history/key-versions.js";
+import { EventReader } from "./events/event-reader.js";
+import { readIndexedEvents } from "./events/indexed-events.js";
+import { type KeyVersions, type KeyVersionsQuery, readKeyVersions } from "./events/key-versions.js";
 import { emptyRevision } from "./key-index/found-revision.js";
 import type { KeyRange } from "./key-index/packed/key-tree.js";
 import { limits } from "./limits.js";
@@ -70,7 +66,7 @@ export class Store implements WatchSource {
   readonly #compactor: Compactor;
   readonly #hasher: Hasher;
   readonly #gathered: GatheredReads;
-  readonly #history: HistoryReader;
+  readonly #history: EventReader;
   readonly #checkpointer: Checkpointer | undefined;
   readonly #onScanError: StoreOptions["onScanError"];
 
@@ -133,7 +129,7 @@ export class Store implements WatchSource {
           });
     this.#hasher = new Hasher(state);
     this.#gathered = new GatheredReads(state);
-    this.#history = new HistoryReader(state);
+    this.#history = new EventReader(state);
     this.#compactor = new Compactor(state, {
       batchLimit: options.compactionBatchLimit ?? limits.compactionBatchLimit,
       sleepMs: options.compactionSleepMs ?? limits.compactionSleepMs,
@@ -388,7 +384,7 @@ export class Store implements WatchSource {
   }
 
   historyOf(range: KeyRange, from: MainRevision): History | undefined {
-    return readIndexedHistory(this.#state, range, from);
+    return readIndexedEvents(this.#state, range, from);
   }
 
   /** One key's versions, deletions included, read in time slices. */

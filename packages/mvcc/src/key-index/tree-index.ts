@@ -246,7 +246,7 @@ export class TreeIndex {
   }
 
   /**
-   * Forgets what a compaction drops; see `KeyHistories.compact`. It passes every leaf, but reads
+   * Forgets what a compaction drops; see `RevisionLists.compact`. It passes every leaf, but reads
    * only keys with a history or a tombstone. The index may be used between its steps.
    */
   *compact(compaction: IndexCompaction): Generator<void, void, void> {

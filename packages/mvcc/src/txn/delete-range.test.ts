@@ -1,7 +1,7 @@
 import type { RawRangeResponse } from "@kvorum/api";
 import { createPrng } from "@kvorum/base";
 import { afterEach, beforeEach, expect, test } from "vitest";
-import { unpacked } from "../history/packed-deletions.js";
+import { unpacked } from "../events/packed-deletions.js";
 import { type FakeLeases, type OpenedStore, openStore } from "../testing/open-store.js";
 import { deleteOf, op, plain, plainEvent, putOf, rangeOf, txnOf } from "../testing/requests.js";
 

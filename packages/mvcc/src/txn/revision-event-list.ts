@@ -1,7 +1,7 @@
 import type { MainRevision } from "@kvorum/base";
-import { DeleteEvent } from "../history/delete-event.js";
-import { appendEvent } from "../history/packed-deletions.js";
-import { storedEvent } from "../history/stored-event.js";
+import { DeleteEvent } from "../events/delete-event.js";
+import { appendEvent } from "../events/packed-deletions.js";
+import { storedEvent } from "../events/stored-event.js";
 import { limits } from "../limits.js";
 import type { StoreState } from "../store-state.js";
 import type { RevisionEvents, StoreEvent } from "../types.js";

@@ -1,7 +1,7 @@
 import type { etcdserverpb } from "@kvorum/api";
 import { nodeClock } from "@kvorum/base/node";
 import { afterEach, beforeEach, describe, expect, it, onTestFinished, vi } from "vitest";
-import { unpacked } from "../history/packed-deletions.js";
+import { unpacked } from "../events/packed-deletions.js";
 import { Lessor } from "../lease/lessor.js";
 import { FakeBufferedStore } from "../lease/testing/fake-buffered-store.js";
 import { limits } from "../limits.js";

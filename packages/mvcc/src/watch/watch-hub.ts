@@ -1,5 +1,5 @@
 import type { Clock, MainRevision } from "@kvorum/base";
-import { eventCountOf, isPacked, type PackedDeletions } from "../history/packed-deletions.js";
+import { eventCountOf, isPacked, type PackedDeletions } from "../events/packed-deletions.js";
 import type { KeyAt, RevisionEvents, StoreEvent, WatchSink, WatchSource } from "../types.js";
 import { CatchUp } from "./catch-up/catch-up.js";
 import { EventLog, LoggedEvent } from "./catch-up/event-log.js";

@@ -3,9 +3,9 @@ import { createPrng } from "@kvorum/base";
 import { type ConformanceContext, Violation } from "../../context.js";
 import { withoutNumbers } from "../assertions.js";
 import type { Loss } from "./crash-images.js";
-import { SHORT_HISTORY, STEPS_AFTER_ERROR } from "./history.js";
 import { type Call, pathOf, SYNC_CALLS } from "./strace.js";
 import { TracedWriter, testTraced } from "./traced-writer.js";
+import { SHORT_HISTORY, STEPS_AFTER_ERROR } from "./workload.js";
 
 /** Each trial starts a process, so their number is limited. */
 const TRIALS_MAX = 8;

@@ -2,9 +2,9 @@ import { join } from "node:path";
 import type { Engine } from "@kvorum/backends";
 import { type ConformanceContext, Violation } from "../../context.js";
 import { withoutNumbers } from "../assertions.js";
-import { SHORT_HISTORY, STEPS_AFTER_ERROR } from "./history.js";
 import { type Call, pathOf } from "./strace.js";
 import { TracedWriter, testTraced } from "./traced-writer.js";
+import { SHORT_HISTORY, STEPS_AFTER_ERROR } from "./workload.js";
 
 /** Each trial starts a process, so their number is limited. */
 const TRIALS_MAX = 4;

@@ -4,9 +4,9 @@ import { withoutNumbers } from "../assertions.js";
 import { CrashingStore } from "../crash/crashing-store.js";
 import { BALLAST, USUAL } from "../crash/kills.js";
 import type { Step } from "../crash/round.js";
-import { HISTORY } from "./history.js";
 import { NAME_CALLS, PLAIN_WRITE_CALLS } from "./strace.js";
 import { TracedWriter, testTraced } from "./traced-writer.js";
+import { HISTORY } from "./workload.js";
 
 /**
  * The writer is killed during these steps, and the recovery that follows is traced. These kills

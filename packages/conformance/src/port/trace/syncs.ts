@@ -1,9 +1,9 @@
 import { type ConformanceContext, Violation } from "../../context.js";
 import type { Step } from "../crash/round.js";
 import type { Loss } from "./crash-images.js";
-import { HISTORY, KEPT, repeated, replacing } from "./history.js";
 import { NAME_CALLS, SYNC_CALLS } from "./strace.js";
 import { type TracedRun, TracedWriter, testTraced, UNSEEN } from "./traced-writer.js";
+import { HISTORY, KEPT, repeated, replacing } from "./workload.js";
 
 const ONE_PUT: Step = { puts: 0, valueBytes: 0, setsIndex: true };
 

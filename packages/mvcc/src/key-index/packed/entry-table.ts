@@ -6,9 +6,9 @@ import {
   isCreation,
 } from "../found-revision.js";
 import type { DeadRevisionSink } from "../revision-sinks.js";
-import { KeyHistories } from "./key-histories.js";
 import { KeyRows } from "./key-rows.js";
 import { RevisionCursor } from "./revision-cursor.js";
+import { RevisionLists } from "./revision-lists.js";
 import { NO_SLOT } from "./slot-pool.js";
 
 /**
@@ -22,7 +22,7 @@ import { NO_SLOT } from "./slot-pool.js";
  */
 export class EntryTable {
   readonly #rows = new KeyRows();
-  readonly #histories = new KeyHistories();
+  readonly #histories = new RevisionLists();
   /** A key that has a row and no tombstone exists from this revision on, at the latest. */
   #rowsExistFrom = 0;
   readonly #cursor = new RevisionCursor();
@@ -143,7 +143,7 @@ export class EntryTable {
   }
 
   /**
-   * Compacts a key that has a tombstone; see `KeyHistories.compact`.
+   * Compacts a key that has a tombstone; see `RevisionLists.compact`.
    * @returns its handle from now on; undefined if nothing is left of it
    */
   compactDeleted(handle: number, { at, dead }: IndexCompaction): number | undefined {

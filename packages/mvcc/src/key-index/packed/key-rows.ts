@@ -5,7 +5,7 @@ import { BLOCK_UNITS, blockNumberOf, NO_SLOT, offsetOf, SlotPool } from "./slot-
 /**
  * The newest revision and the lease of keys, in numbered rows outside the heap:
  *
- *     | main (8) | created (8) | version (8) | sub (4) | slot in `KeyHistories`, if any (4) |
+ *     | main (8) | created (8) | version (8) | sub (4) | slot in `RevisionLists`, if any (4) |
  */
 export class KeyRows {
   readonly #pool = new SlotPool();

@@ -37,7 +37,7 @@ export function matchDigest(stored: StoreDigest, { index, sizes, unfinishedAt }:
   return stored.differenceOf(counted, "key") === undefined;
 }
 
-/** What a compaction deletes, by the rule of `KeyHistories.compact`. The index stays as it is. */
+/** What a compaction deletes, by the rule of `RevisionLists.compact`. The index stays as it is. */
 function deadAt(index: TreeIndex, at: number): RevisionSet {
   const dead = new RevisionSet();
   index.visitPacked("", Number.POSITIVE_INFINITY, (leaf, i, entries) => {

@@ -1,5 +1,5 @@
 import { type MainRevision, TimeBudget } from "@kvorum/base";
-import { kvBytesOf } from "../../history/packed-deletions.js";
+import { kvBytesOf } from "../../events/packed-deletions.js";
 import { watchLimits } from "../limits.js";
 import type { WatchCore } from "../watch-core.js";
 import { type LogSlice, lowerBound } from "./event-log.js";

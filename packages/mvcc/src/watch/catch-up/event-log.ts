@@ -1,5 +1,5 @@
 import type { MainRevision } from "@kvorum/base";
-import { isPacked, kvBytesOf } from "../../history/packed-deletions.js";
+import { isPacked, kvBytesOf } from "../../events/packed-deletions.js";
 import type { RevisionEvents, StoreEvent, WatchSource } from "../../types.js";
 import { encodeEventField } from "../delivery/wire.js";
 import { watchLimits } from "../limits.js";

@@ -58,7 +58,7 @@ export class SliceCache {
   add({ from, next, revisions }: HistoryRead, keys?: object): LogSlice {
     let readBytes = 0;
     for (const revision of revisions) {
-      readBytes += revisionBytes(revision) + revision.events.length * limits.historyEventBytes;
+      readBytes += revisionBytes(revision) + revision.events.length * limits.eventOverheadBytes;
     }
     const kept = { bytes: 0 };
     const logged = revisions.map((revision) => new LoggedRevision(revision, kept));

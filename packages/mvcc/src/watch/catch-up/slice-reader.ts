@@ -1,5 +1,5 @@
 import type { MainRevision } from "@kvorum/base";
-import { isPacked } from "../../history/packed-deletions.js";
+import { isPacked } from "../../events/packed-deletions.js";
 import type { WatchSource } from "../../types.js";
 import { Batch } from "../delivery/batch.js";
 import { EncodedEvents, passes } from "../delivery/encoded-events.js";

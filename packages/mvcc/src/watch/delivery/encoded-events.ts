@@ -1,4 +1,4 @@
-import { isPacked } from "../../history/packed-deletions.js";
+import { isPacked } from "../../events/packed-deletions.js";
 import { limits } from "../../limits.js";
 import type { WatchSource } from "../../types.js";
 import { type LoggedEvent, unpackLogged } from "../catch-up/event-log.js";

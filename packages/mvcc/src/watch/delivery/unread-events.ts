@@ -1,5 +1,5 @@
 import type { RawKeyValue } from "@kvorum/api";
-import { appendEvent, unpacked } from "../../history/packed-deletions.js";
+import { appendEvent, unpacked } from "../../events/packed-deletions.js";
 import type { StoreEvent, UnreadKeyValues } from "../../types.js";
 import { watchLimits } from "../limits.js";
 import { encodeEventField, eventFieldBytes } from "./wire.js";

@@ -1,6 +1,6 @@
 import type { RawKeyValue } from "@kvorum/api";
 import { varintSize, varintSize64, writeVarint, writeVarint64 } from "@kvorum/base";
-import { kvBytesOf } from "../../history/packed-deletions.js";
+import { kvBytesOf } from "../../events/packed-deletions.js";
 import type { StoreEvent } from "../../types.js";
 
 /**

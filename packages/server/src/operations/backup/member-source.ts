@@ -14,7 +14,7 @@ import { sendStore } from "../../data-dir/snapshot/send-store.js";
 import { listSegments } from "../../data-dir/wal/read-wal.js";
 import type { Consensus } from "../../replication/consensus/consensus.js";
 import { minLeaseTtlSecondsOf } from "../../shared/timing.js";
-import type { RevisionTimes } from "../diagnostics/history/revision-times.js";
+import type { RevisionTimes } from "../diagnostics/times/revision-times.js";
 import { AppliedEntries } from "./applied-entries.js";
 import { memberBackupLimits } from "./limits.js";
 import { withoutSecrets } from "./without-secrets.js";

@@ -12,9 +12,9 @@ import { WorkQueue } from "../../shared/admission/work-queue.js";
 import { refuse } from "../../state-machine/auth/auth-applier.js";
 import { type AuthInfo, NOBODY } from "../../state-machine/auth/auth-info.js";
 import type { OpenedStore } from "../../state-machine/store/open-store.js";
-import type { RevisionTimes } from "./history/revision-times.js";
 import { diagnosticsLimits as limits } from "./limits.js";
 import { readableRanges } from "./readable-ranges.js";
+import type { RevisionTimes } from "./times/revision-times.js";
 import type { Traffic } from "./traffic/traffic.js";
 
 export interface DiagnosticsServiceOptions {

@@ -13,9 +13,9 @@ import type { DonationInbox } from "../../replication/peer/http/pages/repair-pag
 import { installContext } from "../../state-machine/store/install-snapshot.js";
 import { repairLimits } from "./limits.js";
 import { openWalForRepair } from "./open-wal.js";
+import { readRepairs } from "./past-repairs.js";
 import { blamesStore, mayBeUnmounted, needsPeer, reopenToConfirm } from "./proven-damage.js";
 import { RepairError } from "./repair-error.js";
-import { readRepairs } from "./repair-history.js";
 import { findRepairLoop } from "./repair-limit.js";
 import { beginRepair, isSameRepair, switchStore } from "./replace-store.js";
 import { fetchStore } from "./sources/fetch-store.js";

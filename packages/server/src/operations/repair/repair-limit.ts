@@ -1,5 +1,5 @@
 import { repairLimits } from "./limits.js";
-import { type PastRepair, repairHistoryPath } from "./repair-history.js";
+import { type PastRepair, pastRepairsPath } from "./past-repairs.js";
 
 /**
  * Returns why the member must not repair its store again at startup; undefined if it may. A repair
@@ -13,6 +13,6 @@ export function findRepairLoop(
   if (recent.length < repairLimits.repairsMax) return undefined;
   return (
     `it was repaired ${recent.length} times within a day, so its disk or its engine keeps failing. ` +
-    `Replace that, then delete ${repairHistoryPath({ memberDirectory })} and start again`
+    `Replace that, then delete ${pastRepairsPath({ memberDirectory })} and start again`
   );
 }

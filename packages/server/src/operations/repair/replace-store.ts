@@ -34,8 +34,8 @@ import { Wal } from "../../data-dir/wal/wal.js";
 import { confStateOf } from "../../replication/consensus/open-raft-node.js";
 import { removeReceived } from "../../state-machine/store/install-snapshot.js";
 import { catchUp, catchUpTarget } from "./catch-up.js";
+import { readRepairs, writeRepairs } from "./past-repairs.js";
 import { provesHistory } from "./placement.js";
-import { readRepairs, writeRepairs } from "./repair-history.js";
 import type { NewStore, RepairContext } from "./sources/source.js";
 
 /**

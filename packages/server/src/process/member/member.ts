@@ -13,11 +13,11 @@ import { closeMember, type MemberParts, openMember } from "../../boot/open-membe
 import { RemovalWatch } from "../../data-dir/removal-watch.js";
 import type { EntryObserver } from "../../operations/backup/member-source.js";
 import { DiagnosticsService } from "../../operations/diagnostics/diagnostics-service.js";
-import { RevisionTimes } from "../../operations/diagnostics/history/revision-times.js";
 import { RequestObserver } from "../../operations/diagnostics/request-observer.js";
+import { RevisionTimes } from "../../operations/diagnostics/times/revision-times.js";
 import { type ScrubParts, wireScrubber } from "../../operations/repair/detect/wire-scrubber.js";
+import { type PastRepair, readRepairs } from "../../operations/repair/past-repairs.js";
 import { type RepairHost, repairAndReopen } from "../../operations/repair/repair-and-reopen.js";
-import { type PastRepair, readRepairs } from "../../operations/repair/repair-history.js";
 import { StoreDonor } from "../../operations/repair/sources/store-donor.js";
 import { Consensus } from "../../replication/consensus/consensus.js";
 import { LeaderTransfer } from "../../replication/consensus/leadership/leader-transfer.js";

@@ -1,7 +1,7 @@
 import type { MemberId } from "@kvorum/base";
 import type { MemberParts } from "../../../boot/open-member.js";
 import { MemberWal } from "../member-wal.js";
-import { readRepairs } from "../repair-history.js";
+import { readRepairs } from "../past-repairs.js";
 import { findRepairLoop } from "../repair-limit.js";
 import { askDonors, type DonorVerdict } from "../sources/donors.js";
 import type { DonorResponse, Donors } from "./repair-exit.js";

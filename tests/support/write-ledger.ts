@@ -24,7 +24,7 @@ export interface ExpectedKey {
  * server was killed before it answered; `settle` then finds out from the store's own history, and
  * what it found must stay so.
  */
-export class WriteHistory {
+export class WriteLedger {
   readonly #writes = new Map<number, Write>();
   #uncertain: Write[] = [];
   /** The newest revision that was acknowledged or seen. */

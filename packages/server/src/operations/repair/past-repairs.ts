@@ -24,7 +24,7 @@ const REPAIRS_KEPT = 100;
 
 /** Oldest first. A file that is not such a list counts as none, since it must not stop a start. */
 export async function readRepairs(location: Location): Promise<PastRepair[]> {
-  const path = repairHistoryPath(location.dataDir);
+  const path = pastRepairsPath(location.dataDir);
   if ((await location.fs.stat(path)) === undefined) return [];
   const decoded = decodeText(await location.fs.readFile(path));
   if (decoded.kind === "error") return [];
@@ -42,14 +42,14 @@ export async function writeRepairs(
   { fs, dataDir }: Location,
   repairs: readonly PastRepair[],
 ): Promise<void> {
-  const path = repairHistoryPath(dataDir);
+  const path = pastRepairsPath(dataDir);
   const text = `${JSON.stringify(repairs.slice(-REPAIRS_KEPT), undefined, 2)}\n`;
   await fs.writeFile(`${path}.tmp`, Buffer.from(text));
   await fs.rename(`${path}.tmp`, path);
   await fs.syncDirectory(dataDir.memberDirectory);
 }
 
-export function repairHistoryPath({ memberDirectory }: Location["dataDir"]): string {
+export function pastRepairsPath({ memberDirectory }: Location["dataDir"]): string {
   return memberPath({ memberDirectory }, "repairs");
 }
 

@@ -3,7 +3,7 @@ import type { Bytes } from "../api/bytes.js";
 import { type CallError, callErrorOf } from "../api/call-error.js";
 import type { KeyValue, Store } from "../api/store.js";
 import type { DeletionSearch } from "./deletion-search.js";
-import { type History, type HistoryEnd, type HistoryLine, STEP_LINES } from "./history.js";
+import { type History, type HistoryEnd, type HistoryLine, STEP_LINES } from "./versions.js";
 
 export interface VersionWalkOptions {
   readonly store: Pick<Store, "get">;

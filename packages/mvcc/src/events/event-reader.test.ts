@@ -91,7 +91,7 @@ test.each(["memory", "engine"])(
 );
 
 test.each(["memory", "engine"])("a read from %s counts what tiny events take", async (layer) => {
-  const eventsMax = limits.historyBytesMax / limits.historyEventBytes;
+  const eventsMax = limits.eventReadBytesMax / limits.eventOverheadBytes;
   for (let round = 0; round < eventsMax / 1_000 + 1; round++) {
     const puts = Array.from({ length: 1_000 }, (_, i) => op.put(putOf(`${i}`, "")));
     opened.store.txn(txnOf(puts));

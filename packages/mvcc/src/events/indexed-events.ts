@@ -12,10 +12,10 @@ import { storedEvent } from "./stored-event.js";
  * The events of a range from revision `from` on, found through the index. The cost depends on the
  * range's keys and these events, not on other writes. `limits.indexedEventsMax` and
  * `limits.indexedBytesMax` bound the result; a revision is never split.
- * @returns undefined where `HistoryReader` is about as quick, or knows more than the index
+ * @returns undefined where `EventReader` is about as quick, or knows more than the index
  * @throws as `RecordReader.read`
  */
-export function readIndexedHistory(
+export function readIndexedEvents(
   state: StoreState,
   range: KeyRange,
   from: MainRevision,

@@ -7,8 +7,8 @@ import { type OpenedStore, openStore } from "../testing/open-store.js";
 import { op, plain, putOf, txnOf } from "../testing/requests.js";
 
 /** Sixteen make a read. */
-const VALUE = "v".repeat(limits.historyBytesMax / 16);
-const READS = 1 + 3 * limits.historyAheadReads;
+const VALUE = "v".repeat(limits.eventReadBytesMax / 16);
+const READS = 1 + 3 * limits.eventAheadReads;
 const END = 2 + 16 * READS;
 
 function writeLongHistory({ store }: OpenedStore): void {
@@ -22,7 +22,7 @@ async function restarted(write = writeLongHistory) {
   await before.close();
   const timers = new Set<() => void>();
   const after = (delayMs: number, callback: () => void) => {
-    if (delayMs !== limits.historyScanIdleMs) return nodeClock.after(delayMs, callback);
+    if (delayMs !== limits.eventScanIdleMs) return nodeClock.after(delayMs, callback);
     timers.add(callback);
     return { clear: () => void timers.delete(callback) };
   };
@@ -74,7 +74,7 @@ test("the engine scans ahead of them, by one load", async () => {
   const { engine, read, loaded } = await restarted();
   await read(await read(2));
   await loaded();
-  expect(engine.records).toBe(16 * (1 + 2 * limits.historyAheadReads));
+  expect(engine.records).toBe(16 * (1 + 2 * limits.eventAheadReads));
 });
 
 test("an error in scanning ahead fails the read that needs the records, and no other", async () => {
@@ -82,7 +82,7 @@ test("an error in scanning ahead fails the read that needs the records, and no o
   let from = await read(2);
   const open = view.getMockImplementation()!;
   view.mockImplementationOnce(open).mockRejectedValueOnce(new Error("too many open files"));
-  for (let i = 0; i < limits.historyAheadReads; i++) from = await read(from);
+  for (let i = 0; i < limits.eventAheadReads; i++) from = await read(from);
   await expect(read(from)).rejects.toThrow("too many open files");
   while (from < END) from = await read(from);
 });
@@ -123,7 +123,7 @@ test("few scans are kept, and those that are followed stay among many others", a
   const { engine, timers, read, loaded } = await restarted();
   const from = await read(await read(2));
   for (let other = 100; other < 120; other += 2) await read(other, 1);
-  expect(timers.size).toBe(limits.historyScansMax);
+  expect(timers.size).toBe(limits.eventScansMax);
   await loaded();
   const { views } = engine;
   await read(from);

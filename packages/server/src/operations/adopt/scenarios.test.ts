@@ -3,7 +3,7 @@ import { expect, test } from "vitest";
 import { dataDirPaths } from "../../data-dir/data-dir-paths.js";
 import { fileEngine } from "../convert/testing/file-engine.js";
 import { PATHS } from "./testing/etcd-directory.js";
-import { History, seedsToRun } from "./testing/history.js";
+import { Scenario, seedsToRun } from "./testing/scenario.js";
 import { etcdFinds, goBack, kvorumFinds, logOf } from "./testing/starts.js";
 
 /**
@@ -19,7 +19,7 @@ async function begin(seed: number, owner: "etcd" | "Kvorum") {
   const walDir = seed % 2 === 0 ? "/elsewhere" : undefined;
   const paths = dataDirPaths(PATHS.path, walDir);
   const engine = owner === "etcd" ? owner : fileEngine("new", fs);
-  const history = await History.write({ fs, paths, seed, owner: engine });
+  const history = await Scenario.write({ fs, paths, seed, owner: engine });
   const { term, commit, applied, log: entries } = history;
   const hardState = { term, vote: 1n, commit };
   const log = logOf({ hardState, snapshot: { index: 0, term: 0 }, entries }, applied);

@@ -24,7 +24,7 @@ import {
   writeDatabase,
 } from "./etcd-directory.js";
 
-export interface HistoryOptions {
+export interface ScenarioOptions {
   readonly fs: FileSystem;
   readonly paths: DataDirPaths;
   readonly seed: number;
@@ -49,7 +49,7 @@ const SELF = 1;
 export const MEMBERS_MAX = 7;
 
 /** Its fields are the oracle: they are never read back from a file. */
-export class History {
+export class Scenario {
   /** All entries from index 1, including those that the member has only got in a snapshot. */
   readonly log: (Entry & Step)[] = [];
   /** What has happened, in order. */
@@ -58,7 +58,7 @@ export class History {
   commit = 0;
   /** The store's index, once it has installed a leader's snapshot. */
   applied = 0;
-  readonly #options: HistoryOptions;
+  readonly #options: ScenarioOptions;
   readonly #prng: Prng;
   readonly #snaps: SnapStore;
   #wal: Wal;
@@ -68,7 +68,7 @@ export class History {
   #lastId = 0;
   #puts = 0;
 
-  private constructor(options: HistoryOptions, wal: Wal) {
+  private constructor(options: ScenarioOptions, wal: Wal) {
     this.#options = options;
     this.#prng = createPrng(options.seed);
     this.#snaps = new SnapStore({ fs: options.fs, directory: options.paths.snapDirectory });
@@ -76,7 +76,7 @@ export class History {
   }
 
   /** Writes the data directory of a stopped member. */
-  static async write(options: HistoryOptions): Promise<History> {
+  static async write(options: ScenarioOptions): Promise<Scenario> {
     const { fs, paths, owner } = options;
     await fs.makeDirectory(paths.snapDirectory);
     if (owner !== "etcd") {
@@ -85,7 +85,7 @@ export class History {
     }
     const metadata = { memberId: BigInt(SELF), clusterId: 77n };
     const wal = { ...WAL, fs, directory: paths.walDirectory };
-    const history = new History(options, await Wal.create({ ...wal, metadata }));
+    const history = new Scenario(options, await Wal.create({ ...wal, metadata }));
     await history.#live();
     await history.#writeStore();
     await syncNames(fs, paths.snapDirectory);

@@ -18,7 +18,7 @@ import { NO_SLOT, offsetOf, SlotPool } from "./slot-pool.js";
  * Rejected: an object with arrays for each key. That took 220 to 470 bytes of V8's heap beside the
  * key's string, and the heap ends at 4 GB.
  */
-export class KeyHistories {
+export class RevisionLists {
   readonly #pool = new SlotPool();
   readonly #cursor = new RevisionCursor();
   readonly #encoded = new Uint8Array(PAGE_BYTES);

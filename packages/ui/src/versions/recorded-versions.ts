@@ -4,9 +4,9 @@ import { type CallError, callErrorOf } from "../api/call-error.js";
 import type { Diagnostics } from "../api/diagnostics.js";
 import type { WireKeyValue } from "../api/messages.js";
 import { keyValueOf } from "../api/store.js";
-import { type History, type HistoryEnd, type HistoryLine, STEP_LINES } from "./history.js";
+import { type History, type HistoryEnd, type HistoryLine, STEP_LINES } from "./versions.js";
 
-export interface RecordedHistoryOptions {
+export interface RecordedVersionsOptions {
   readonly diagnostics: Pick<Diagnostics, "call">;
   readonly key: Bytes;
   /** The newest revision to include; 0: all. */
@@ -14,16 +14,16 @@ export interface RecordedHistoryOptions {
 }
 
 /** A key's history as a member of Kvorum reports it, with times and deletions. */
-export class RecordedHistory implements History {
+export class RecordedVersions implements History {
   readonly lines = signal<readonly HistoryLine[]>([]);
   readonly end = signal<HistoryEnd | undefined>(undefined);
   readonly isReading = signal(false);
   readonly error = signal<CallError | undefined>(undefined);
   readonly needsSearch = false;
-  readonly #options: RecordedHistoryOptions;
+  readonly #options: RecordedVersionsOptions;
   readonly #aborter = new AbortController();
 
-  constructor(options: RecordedHistoryOptions) {
+  constructor(options: RecordedVersionsOptions) {
     this.#options = options;
   }
 

@@ -18,7 +18,7 @@ import { StoredRevision, storedEvent } from "./stored-event.js";
  * Only the events of one part are objects at a time, so they die young. No view stays open between
  * two loads, and a scan that is dropped needs no closing.
  */
-export class HistoryScan {
+export class EventScan {
   readonly #records: RecordStore;
   readonly #endMain: MainRevision;
   /** What is loaded and not read yet, from the record `#index` of the first batch on. */
@@ -60,7 +60,7 @@ export class HistoryScan {
   }
 
   /**
-   * The next part, as `HistoryReader.read` bounds it. One call at a time, and none after an error.
+   * The next part, as `EventReader.read` bounds it. One call at a time, and none after an error.
    * @throws as `checkedView`, and what the engine's view throws
    */
   async read(revisionsMax: number): Promise<History> {
@@ -100,8 +100,8 @@ export class HistoryScan {
 
   /** Computes the end from the record sizes, so the engine's thread scans nothing in vain. */
   #endOfLoad(revisionsMax: number): MainRevision {
-    const bytes = limits.historyBytesMax * (this.isFollowed ? limits.historyAheadReads : 1);
-    const weight = { bytes, extraBytes: limits.historyEventBytes };
+    const bytes = limits.eventReadBytesMax * (this.isFollowed ? limits.eventAheadReads : 1);
+    const weight = { bytes, extraBytes: limits.eventOverheadBytes };
     const end = Math.min(this.#records.sizes.endOf(this.#unloaded, weight), this.#endMain);
     return this.isFollowed ? end : Math.min(end, this.#unloaded.main + revisionsMax);
   }
@@ -137,12 +137,12 @@ class EventCollector {
     const { main, sub, isTombstone } = cursor;
     if (main !== revisions.at(-1)?.main) {
       if (revisions.length === this.#revisionsMax) return false;
-      if (this.#bytes >= limits.historyBytesMax) return false;
+      if (this.#bytes >= limits.eventReadBytesMax) return false;
       revisions.push(new StoredRevision(main));
     }
     // A copy, because a slow watcher keeps its events for long, and the batch's memory is freed.
     const record = cursor.copyRecord();
-    this.#bytes += record.length + limits.historyEventBytes;
+    this.#bytes += record.length + limits.eventOverheadBytes;
     appendEvent(revisions.at(-1)!.events, storedEvent({ main, sub }, record, isTombstone));
     return true;
   }

@@ -3,7 +3,7 @@ import type { WriteGeneration } from "../buffer/write-generation.js";
 import { limits } from "../limits.js";
 import type { StoreState } from "../store-state.js";
 import type { History, RevisionEvents, StoreEvent } from "../types.js";
-import { HistoryScan } from "./history-scan.js";
+import { EventScan } from "./event-scan.js";
 import { appendEvent, kvBytesOf } from "./packed-deletions.js";
 import { storedEvent } from "./stored-event.js";
 
@@ -12,19 +12,19 @@ import { storedEvent } from "./stored-event.js";
  * cache still hold a revision, else from the engine. A few scans of the engine are kept for a
  * moment, since their watchers usually ask for what follows.
  */
-export class HistoryReader {
+export class EventReader {
   readonly #state: StoreState;
   /** The scans that wait for their next read, each with the timer that drops it. */
-  readonly #scans = new Map<HistoryScan, Timer>();
+  readonly #scans = new Map<EventScan, Timer>();
 
   constructor(state: StoreState) {
     this.#state = state;
   }
 
   /**
-   * The events from revision `from` on. `revisionsMax` and `limits.historyBytesMax` bound the
+   * The events from revision `from` on. `revisionsMax` and `limits.eventReadBytesMax` bound the
    * revisions returned; one is never split.
-   * @throws as `HistoryScan.read`
+   * @throws as `EventScan.read`
    */
   async read(from: MainRevision, revisionsMax: number): Promise<History> {
     const recent = fromMemory(this.#state, from, revisionsMax);
@@ -41,25 +41,25 @@ export class HistoryReader {
     this.#scans.clear();
   }
 
-  #begin(from: MainRevision): HistoryScan {
+  #begin(from: MainRevision): EventScan {
     const { records, currentRevision } = this.#state;
     // The engine's view is sure to hold all revisions before the oldest uncommitted one.
     const unsettled = records.unsettled().find(({ firstMain }) => firstMain !== undefined);
-    return new HistoryScan(records, { from, to: unsettled?.firstMain ?? currentRevision + 1 });
+    return new EventScan(records, { from, to: unsettled?.firstMain ?? currentRevision + 1 });
   }
 
   /** Never evicts a scan that is followed: many watchers would waste each other's batches. */
-  #keep(scan: HistoryScan): void {
+  #keep(scan: EventScan): void {
     const { clock, pins } = this.#state;
     if (pins.isClosing) return;
-    const isFull = this.#scans.size >= limits.historyScansMax;
+    const isFull = this.#scans.size >= limits.eventScansMax;
     if (isFull && this.#take((kept) => !kept.isFollowed) === undefined) return;
-    const timer = clock.after(limits.historyScanIdleMs, () => this.#scans.delete(scan));
+    const timer = clock.after(limits.eventScanIdleMs, () => this.#scans.delete(scan));
     this.#scans.set(scan, timer);
   }
 
   /** Takes out the first scan that matches. */
-  #take(matches: (scan: HistoryScan) => boolean): HistoryScan | undefined {
+  #take(matches: (scan: EventScan) => boolean): EventScan | undefined {
     for (const [scan, timer] of this.#scans) {
       if (!matches(scan)) continue;
       timer.clear();
@@ -81,10 +81,10 @@ function fromMemory(state: StoreState, from: number, revisionsMax: number): Hist
   const revisions: RevisionEvents[] = [];
   let main = from;
   for (let bytes = 0; main < end && revisions.length < revisionsMax; main++) {
-    if (bytes >= limits.historyBytesMax) break;
+    if (bytes >= limits.eventReadBytesMax) break;
     while (g + 1 < held.length && held[g + 1]!.firstMain! <= main) g++;
     const events = eventsOf(held[g]!, main);
-    for (const event of events) bytes += kvBytesOf(event) + limits.historyEventBytes;
+    for (const event of events) bytes += kvBytesOf(event) + limits.eventOverheadBytes;
     if (events.length > 0) revisions.push({ main, events });
   }
   return { revisions, next: main };

@@ -9,9 +9,9 @@ import { useShell } from "../shell.js";
 import { Difference } from "../values/difference.js";
 import { ValueView } from "../values/value-view.js";
 import { DeletionSearch, type DeletionSearchOptions } from "./deletion-search.js";
-import type { History, HistoryEnd, HistoryLine } from "./history.js";
-import { RecordedHistory } from "./recorded-history.js";
+import { RecordedVersions } from "./recorded-versions.js";
 import { VersionWalk } from "./version-walk.js";
+import type { History, HistoryEnd, HistoryLine } from "./versions.js";
 
 export interface VersionListProps {
   readonly name: Bytes;
@@ -32,7 +32,7 @@ export function VersionList({ name: key, revision, newest, onBringBack }: Versio
       const deletions = new DeletionSearch({ key, clock, store, watch });
       // If no member can be asked, the walk still works, or reports the error itself.
       const history = (await diagnostics.isAvailable().catch(() => false))
-        ? new RecordedHistory({ diagnostics, key, revision })
+        ? new RecordedVersions({ diagnostics, key, revision })
         : new VersionWalk({ store, deletions, key, newest });
       signal.addEventListener("abort", () => history.stop());
       void history.start();
