@@ -8,9 +8,9 @@ import { promisify } from "node:util";
 import { rolldown } from "rolldown";
 import { dts } from "rolldown-plugin-dts";
 import { bundleCommands } from "./commands.mjs";
+import { buildConsole, pageFiles } from "./console.mjs";
 import { writeLicences } from "./licences.mjs";
 import { lineTables, WITH_MAPS } from "./line-tables.mjs";
-import { buildPage, pageFiles } from "./page.mjs";
 import { byRequire, lazyRequires, scriptsByUrl, workspace } from "./plugins.mjs";
 import { identify, writeStamp } from "./stamp.mjs";
 import { dist, draft, isAsNewAsSources, markMade, root } from "./state.mjs";
@@ -120,7 +120,7 @@ if (isAsNewAsSources()) {
   const [modules, commands, page] = await Promise.all([
     bundleModules(),
     bundleCommands(options),
-    buildPage(),
+    buildConsole(),
     bundleTypes(),
   ]);
   cpSync(pageFiles, join(draft, "ui"), { recursive: true });

@@ -14,9 +14,9 @@ import {
 import { scratchDirectory } from "../support/processes.js";
 import { ROOT_PASSWORD } from "../support/random-auth-ops.js";
 import { auth } from "../support/rpc.js";
-import { enterPage } from "../support/served-page.js";
+import { enterConsole } from "../support/served-console.js";
 import { testUnless } from "../support/skip.js";
-import { servePage } from "../ui/support.js";
+import { serveConsole } from "../ui/support.js";
 
 /** What the page's hosts say of other members: over TLS, and in whose name they ask them. */
 
@@ -39,9 +39,9 @@ function readSecurely(url: string, { ca, cert, key }: Certificates): Promise<str
 }
 
 async function membersByTool(endpoint: string, flags: readonly string[]): Promise<unknown> {
-  const served = await servePage(endpoint, ...flags);
+  const served = await serveConsole(endpoint, ...flags);
   try {
-    const { url, cookie } = await enterPage(served.address());
+    const { url, cookie } = await enterConsole(served.address());
     return await (await fetch(`${url}ui/api/members`, { headers: { cookie } })).json();
   } finally {
     await served.stop();
@@ -128,8 +128,8 @@ describe("with authentication on, other members are asked in the name of the cal
   });
 
   test("which kvorumctl ui does in that of its user", async () => {
-    const served = await servePage(cluster.at(2).endpoint, "--user", `root:${ROOT_PASSWORD}`);
-    const { url, cookie } = await enterPage(served.address());
+    const served = await serveConsole(cluster.at(2).endpoint, "--user", `root:${ROOT_PASSWORD}`);
+    const { url, cookie } = await enterConsole(served.address());
     const ask = async (path: string) =>
       (await fetch(`${url}ui/api/${path}`, { headers: { cookie } })).json();
     expect(await ask("host")).toMatchObject({ user: "root", isAuthEnabled: true });

@@ -2,8 +2,8 @@ import { credentials } from "@grpc/grpc-js";
 import { expect, onTestFinished, test } from "vitest";
 import { startKvorum } from "../support/processes.js";
 import { auth, Rpc } from "../support/rpc.js";
-import { enterPage } from "../support/served-page.js";
-import { servePage } from "../ui/support.js";
+import { enterConsole } from "../support/served-console.js";
+import { serveConsole } from "../ui/support.js";
 
 /** Tokens end this long after their last use, by the flag below. */
 const TOKEN_TTL_MS = 1_000;
@@ -21,11 +21,11 @@ test("kvorumctl ui watches in the name of its user, however long nobody asked", 
   await rpc.call(auth.userGrantRole, { user: "root", role: "root" });
   await rpc.call(auth.authEnable, {});
   rpc.close();
-  const served = await servePage(node.endpoint, "--user", "root:pw");
+  const served = await serveConsole(node.endpoint, "--user", "root:pw");
   onTestFinished(async () => {
     await served.stop();
   });
-  const { url, cookie } = await enterPage(served.address());
+  const { url, cookie } = await enterConsole(served.address());
   const ask = (path: string, body: unknown) =>
     fetch(`${url}v3/${path}`, { method: "POST", headers: { cookie }, body: JSON.stringify(body) });
   expect((await ask("kv/range", { key: "YQ==" })).status).toBe(200);

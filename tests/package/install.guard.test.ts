@@ -17,7 +17,7 @@ import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import { startEtcd } from "../support/processes.js";
 import { sampleOf } from "../support/sample.js";
 import { removeScratch } from "../support/scratch.js";
-import { enterPage, startServedPage } from "../support/served-page.js";
+import { enterConsole, startServedConsole } from "../support/served-console.js";
 import {
   expectBuildNamed,
   expectManual,
@@ -81,8 +81,12 @@ async function expectPage(folder: string): Promise<void> {
   const bin = (name: string) => join(folder, "node_modules", ".bin", name);
   const empty = mkdtempSync(join(place, "empty-"));
   const member = await startEtcd(bin("kvorum"), { args: ["--backend=memory"] });
-  const served = await startServedPage([bin("kvorumctl")], ["--endpoints", member.endpoint], empty);
-  const { url, cookie } = await enterPage(served.address());
+  const served = await startServedConsole(
+    [bin("kvorumctl")],
+    ["--endpoints", member.endpoint],
+    empty,
+  );
+  const { url, cookie } = await enterConsole(served.address());
   const [atMember, byTool] = await Promise.all([
     fetch(`http://${member.endpoint}/ui/`).then((response) => response.text()),
     fetch(`${url}ui/`, { headers: { cookie } }).then((response) => response.text()),

@@ -15,7 +15,7 @@ import { promisify } from "node:util";
 import { beforeAll, describe, expect, onTestFinished, test } from "vitest";
 import { lastingPort } from "../support/cluster-ports.js";
 import { scratchDirectory } from "../support/processes.js";
-import { enterPage, startServedPage } from "../support/served-page.js";
+import { enterConsole, startServedConsole } from "../support/served-console.js";
 import {
   expectBuildNamed,
   expectManual,
@@ -84,12 +84,12 @@ describe.skipIf(!isForHere)("the archive", () => {
       expect((await ask("get", "key")).stdout).toBe("key\nvalue\n");
       expect(readFileSync(`/proc/${server.pid}/comm`, "utf8")).toBe("etcd\n");
       const tool = [join(folder, "kvorumctl")];
-      const served = await startServedPage(
+      const served = await startServedConsole(
         tool,
         ["--endpoints", client!],
         scratchDirectory("empty"),
       );
-      const { url, cookie } = await enterPage(served.address());
+      const { url, cookie } = await enterConsole(served.address());
       const page = await fetch(`${url}ui/`, { headers: { cookie } });
       expect(await page.text()).toContain('<div id="page">');
       await served.stop();

@@ -4,7 +4,7 @@ import { kvorumOn, TestCluster } from "../support/cluster.js";
 import { DEADLINE_MS } from "../support/deadline.js";
 import { findEtcd } from "../support/processes.js";
 import { testUnless } from "../support/skip.js";
-import { base64, callOf, type PageCluster, startRealEtcd } from "./page-clusters.js";
+import { base64, type ConsoleCluster, callOf, startRealEtcd } from "./console-clusters.js";
 import { launchBrowser, noBrowser } from "./support.js";
 
 /** Authentication where one server's verdict is not enough: on three members, and with etcd. */
@@ -21,7 +21,7 @@ beforeAll(async () => {
 afterAll(() => browser?.close());
 
 /** Turns authentication on. The user ann may read these ranges. @returns calls as root */
-async function withUsers(call: PageCluster["call"], ranges: readonly (readonly string[])[]) {
+async function withUsers(call: ConsoleCluster["call"], ranges: readonly (readonly string[])[]) {
   for (const name of ["root", "ann"]) {
     await call("auth/user/add", { name, password: "pw" });
     await call("auth/role/add", { name });
@@ -34,7 +34,7 @@ async function withUsers(call: PageCluster["call"], ranges: readonly (readonly s
   return async (path: string, request: object) => call(path, request, await tokenOf(call, "root"));
 }
 
-async function tokenOf(call: PageCluster["call"], name: string): Promise<string> {
+async function tokenOf(call: ConsoleCluster["call"], name: string): Promise<string> {
   return (await call<{ token: string }>("auth/authenticate", { name, password: "pw" })).token;
 }
 

@@ -1,14 +1,14 @@
 import type { Browser, Locator, Page, Route } from "playwright-core";
 import { afterAll, afterEach, beforeAll, expect } from "vitest";
 import { testUnless } from "../support/skip.js";
-import { base64, type PageCluster, put, startEngines, textAt } from "./page-clusters.js";
+import { base64, type ConsoleCluster, put, startEngines, textAt } from "./console-clusters.js";
 import { launchBrowser, noBrowser } from "./support.js";
 
 /** What is typed, and the focus, while answers are slow or lost and the user goes on. */
 
 const inBrowser = testUnless(noBrowser);
 let browser: Browser;
-let cluster: PageCluster;
+let cluster: ConsoleCluster;
 let page: Page;
 
 beforeAll(async () => {

@@ -3,9 +3,9 @@ import type { AddressInfo } from "node:net";
 import type { Browser } from "playwright-core";
 import { afterAll, beforeAll, describe, expect, onTestFinished } from "vitest";
 import { findEtcd, type ServerProcess, startEtcd, startKvorum } from "../support/processes.js";
-import type { ServedPage } from "../support/served-page.js";
+import type { ServedConsole } from "../support/served-console.js";
 import { testUnless } from "../support/skip.js";
-import { complaintsOf, launchBrowser, noBrowser, servePage } from "./support.js";
+import { complaintsOf, launchBrowser, noBrowser, serveConsole } from "./support.js";
 
 /** The page at a member and by `kvorumctl ui`, in a real browser, beside pages of other sites. */
 
@@ -15,14 +15,14 @@ const besideEtcd = testUnless(noBrowser ?? (etcd === undefined ? "no etcd" : und
 
 let browser: Browser;
 let member: ServerProcess;
-let served: ServedPage;
+let served: ServedConsole;
 let site: Server;
 let siteUrl: string;
 
 beforeAll(async () => {
   if (noBrowser !== undefined) return;
   [browser, member] = await Promise.all([launchBrowser(["evil.example"]), startKvorum("memory")]);
-  served = await servePage(member.endpoint);
+  served = await serveConsole(member.endpoint);
   site = createServer((_, response) => {
     response.writeHead(200, { "Content-Type": "text/html" });
     response.end("<!doctype html><title>another site</title>");
@@ -74,7 +74,7 @@ describe("the page", () => {
     onTestFinished(() => real.stop());
     const page = await browser.newPage();
     const complaints = complaintsOf(page);
-    const forEtcd = await servePage(real.endpoint);
+    const forEtcd = await serveConsole(real.endpoint);
     onTestFinished(async () => {
       await forEtcd.stop();
     });

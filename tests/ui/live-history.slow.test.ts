@@ -7,7 +7,7 @@ import { findEtcd } from "../support/processes.js";
 import { kv, put } from "../support/rpc.js";
 import { testUnless } from "../support/skip.js";
 import { Relay } from "./relay.js";
-import { launchBrowser, noBrowser, servePage } from "./support.js";
+import { launchBrowser, noBrowser, serveConsole } from "./support.js";
 
 /** Live resumes after a restart, and stops when the cluster has another history. */
 
@@ -41,7 +41,7 @@ async function replaceUnderLive({ program, host, later }: Setting): Promise<void
   const member = cluster.at(0);
   const relay = await Relay.before(member.endpoint);
   onTestFinished(() => relay.stop());
-  const served = host === "kvorumctl" ? await servePage(relay.endpoint) : undefined;
+  const served = host === "kvorumctl" ? await serveConsole(relay.endpoint) : undefined;
   onTestFinished(async () => void (await served?.stop()));
   const page = await browser.newPage();
   onTestFinished(() => page.close());

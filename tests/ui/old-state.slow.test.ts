@@ -2,14 +2,14 @@ import type { Browser, Page } from "playwright-core";
 import { afterAll, afterEach, beforeAll, beforeEach, expect, onTestFinished } from "vitest";
 import { kvorumOn, TestCluster } from "../support/cluster.js";
 import { testUnless } from "../support/skip.js";
-import { base64, type PageCluster, put, startEngines, textAt } from "./page-clusters.js";
+import { base64, type ConsoleCluster, put, startEngines, textAt } from "./console-clusters.js";
 import { launchBrowser, noBrowser } from "./support.js";
 
 /** The cluster changes or stops behind an open page, which must not show old state as current. */
 
 const inBrowser = testUnless(noBrowser);
 let browser: Browser;
-let cluster: PageCluster;
+let cluster: ConsoleCluster;
 let page: Page;
 
 beforeAll(async () => {

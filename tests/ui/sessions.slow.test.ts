@@ -2,8 +2,8 @@ import type { Browser, Page, Route } from "playwright-core";
 import { afterAll, beforeAll, describe, expect, onTestFinished } from "vitest";
 import { findEtcd, type ServerProcess, startEtcd, startKvorum } from "../support/processes.js";
 import { testUnless } from "../support/skip.js";
-import { base64, callOf } from "./page-clusters.js";
-import { launchBrowser, noBrowser, servePage } from "./support.js";
+import { base64, callOf } from "./console-clusters.js";
+import { launchBrowser, noBrowser, serveConsole } from "./support.js";
 
 /** Two users of one tab: root, and ann, who may read only /app/. Root's data all say "secret". */
 
@@ -214,7 +214,7 @@ describe("the next user of a tab", () => {
     const etcd = await startEtcd(findEtcd()!, { args });
     onTestFinished(() => etcd.stop());
     const real = await withUsers(etcd);
-    const served = await servePage(etcd.endpoint, "--user=root:pw");
+    const served = await serveConsole(etcd.endpoint, "--user=root:pw");
     onTestFinished(async () => void (await served.stop()));
     const { page } = await newTab();
     await page.goto(served.address());
@@ -233,7 +233,7 @@ inBrowser.each(["a member", "kvorumctl ui"])(
     const hasty = await startKvorum("memory", { args: [...args, "--auth-token-ttl=5"] });
     onTestFinished(() => hasty.stop());
     const { url } = await withUsers(hasty);
-    const served = host === "a member" ? undefined : await servePage(hasty.endpoint);
+    const served = host === "a member" ? undefined : await serveConsole(hasty.endpoint);
     onTestFinished(async () => void (await served?.stop()));
     const { page } = await newTab();
     await page.goto(served?.address() ?? url);

@@ -1,7 +1,7 @@
 import { fileURLToPath } from "node:url";
 import { type Browser, chromium, type Page } from "playwright-core";
 import { findOnPath } from "../support/processes.js";
-import { type ServedPage, startServedPage } from "../support/served-page.js";
+import { type ServedConsole, startServedConsole } from "../support/served-console.js";
 
 const NAMES = ["chromium", "chromium-browser", "google-chrome", "google-chrome-stable"];
 
@@ -43,6 +43,6 @@ const KVORUMCTL = fileURLToPath(new URL("../../packages/ctl/bin/kvorumctl.js", i
 const PATIENCE = "--dial-timeout=30s";
 
 /** `kvorumctl ui` for these endpoints. */
-export function servePage(endpoint: string, ...args: readonly string[]): Promise<ServedPage> {
-  return startServedPage([KVORUMCTL], ["--endpoints", endpoint, PATIENCE, ...args]);
+export function serveConsole(endpoint: string, ...args: readonly string[]): Promise<ServedConsole> {
+  return startServedConsole([KVORUMCTL], ["--endpoints", endpoint, PATIENCE, ...args]);
 }

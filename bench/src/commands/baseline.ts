@@ -2,7 +2,7 @@ import { BenchError } from "../bench-error.js";
 import type { Comparison } from "../compare/run-record.js";
 import { baselineOf } from "../report/baseline.js";
 import { roundsRun } from "../report/conditions.js";
-import { words } from "../report/page/words.js";
+import { words } from "../report/html/words.js";
 import { readReport } from "../report/read-report.js";
 import { numberOf } from "./flag-values.js";
 import type { Flags } from "./flags.js";

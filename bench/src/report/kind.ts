@@ -1,6 +1,6 @@
 import type { Comparison } from "../compare/run-record.js";
 import type { Figure } from "./figure-cells.js";
-import type { Part } from "./page/parts.js";
+import type { Part } from "./html/parts.js";
 
 /** How one kind of report is shown. Warnings and errors are added for every kind alike. */
 export interface Kind {

@@ -3,10 +3,10 @@ import type { Ratio } from "../statistics/paired-ratio.js";
 import { baselineTable } from "./baseline.js";
 import { faultsOf, provenance, warningsOf } from "./conditions.js";
 import { formatBrief, formatRatio } from "./format.js";
+import { htmlReport } from "./html/html-report.js";
 import { joinReports } from "./join-reports.js";
 import { kindOf } from "./kinds.js";
 import { faultText, markdownRows } from "./markdown.js";
-import { htmlPage } from "./page/html-page.js";
 import { tableLines, wrap } from "./terminal.js";
 
 /**
@@ -51,5 +51,5 @@ export function renderFullMarkdown(report: Comparison): string {
 
 /** A report as one page that needs no other file. */
 export function renderHtml(report: Comparison): string {
-  return htmlPage(report, kindOf(report));
+  return htmlReport(report, kindOf(report));
 }

@@ -10,8 +10,8 @@ import {
   shortName,
   UNCLEAR_LEGEND,
 } from "./format.js";
+import { words } from "./html/words.js";
 import { markdownRows } from "./markdown.js";
-import { words } from "./page/words.js";
 import * as q from "./quantities.js";
 import { type Column, failuresOf, type Summary, shown, summariesOf, summarize } from "./summary.js";
 import { tableLines } from "./terminal.js";

@@ -3,9 +3,9 @@ import { Session, type TabStorage } from "./api/session.js";
 import { clockUntil } from "./browser/browser-clock.js";
 import { ignoreRepeatedInput } from "./browser/repeated-input.js";
 import { tabStorage } from "./browser/tab-storage.js";
-import { Page } from "./page.js";
 import { followPlace } from "./place.js";
 import { Shell, ShellContext } from "./shell.js";
+import { Page } from "./web-console.js";
 
 const INPUT_EVENTS = ["pointerdown", "pointermove", "keydown", "input", "wheel"];
 

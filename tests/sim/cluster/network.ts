@@ -1,7 +1,7 @@
 import type { IncomingMessage } from "node:http";
 import { type Clock, pause } from "@kvorum/base";
-import type { DonationInbox } from "../../../packages/server/src/replication/peer/http/pages/repair-pages.js";
-import { SnapshotBody } from "../../../packages/server/src/replication/peer/http/pages/snapshot-body.js";
+import type { DonationInbox } from "../../../packages/server/src/replication/peer/http/handlers/repair-handlers.js";
+import { SnapshotBody } from "../../../packages/server/src/replication/peer/http/handlers/snapshot-body.js";
 import { PeerError } from "../../../packages/server/src/replication/peer/peer-error.js";
 import type { World } from "./world.js";
 

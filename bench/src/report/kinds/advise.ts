@@ -2,11 +2,11 @@ import { type Advice, adviceOf } from "../../advise/advice.js";
 import { adviceHeading, adviceText } from "../../advise/advice-text.js";
 import { provenance, ratioNote } from "../conditions.js";
 import { figureScreen, withDetails } from "../figure-screen.js";
+import { figureTable } from "../html/figure-table.js";
+import type { Part } from "../html/parts.js";
+import { workloadSections } from "../html/workload-section.js";
 import type { Kind } from "../kind.js";
 import { markdownTable } from "../markdown.js";
-import { figureTable } from "../page/figure-table.js";
-import type { Part } from "../page/parts.js";
-import { workloadSections } from "../page/workload-section.js";
 import { paragraphsAsHtml, paragraphsAsMarkdown, paragraphsOnScreen } from "../paragraphs.js";
 import { wrap } from "../terminal.js";
 

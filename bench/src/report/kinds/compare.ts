@@ -3,12 +3,12 @@ import { isOpenLoop, provenance, ratioNote, referenceName, roundsRun } from "../
 import { engineSummary } from "../engine-summary.js";
 import { type Figure, type FigureRow, figureLine, figuresOf, hasValues } from "../figure-cells.js";
 import { formatPercent, formatWhole } from "../format.js";
+import { glance } from "../html/glance.js";
+import { settingPlots } from "../html/setting-plots.js";
+import { sweepPlots } from "../html/sweep-plots.js";
+import { workloadSections } from "../html/workload-section.js";
 import type { Kind } from "../kind.js";
 import { behindText, markdownTable, roundsText } from "../markdown.js";
-import { glance } from "../page/glance.js";
-import { settingPlots } from "../page/setting-plots.js";
-import { sweepPlots } from "../page/sweep-plots.js";
-import { workloadSections } from "../page/workload-section.js";
 import { CPU, P50, P99, RATE as PER_SECOND, BARE_RATE as RATE, RSS } from "../quantities.js";
 import { hitRatios } from "../summary.js";
 import { fullTable, renderTable } from "../table.js";

@@ -6,10 +6,10 @@ import { provenance, ratioNote } from "../conditions.js";
 import { figureLine, figuresOf, hasValues } from "../figure-cells.js";
 import { figureScreen, withDetails } from "../figure-screen.js";
 import { formatNumber } from "../format.js";
+import { figureTable } from "../html/figure-table.js";
+import { workloadSections } from "../html/workload-section.js";
 import type { Kind } from "../kind.js";
 import { behindText, markdownTable, roundsText } from "../markdown.js";
-import { figureTable } from "../page/figure-table.js";
-import { workloadSections } from "../page/workload-section.js";
 import {
   type Paragraph,
   paragraphsAsHtml,

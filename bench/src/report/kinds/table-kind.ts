@@ -3,10 +3,10 @@ import { ratioNote } from "../conditions.js";
 import { type Figure, figureLine } from "../figure-cells.js";
 import { figureScreen } from "../figure-screen.js";
 import { formatWhole } from "../format.js";
+import { figureTable } from "../html/figure-table.js";
+import { workloadSections } from "../html/workload-section.js";
 import type { Kind } from "../kind.js";
 import { behindText, markdownTable } from "../markdown.js";
-import { figureTable } from "../page/figure-table.js";
-import { workloadSections } from "../page/workload-section.js";
 
 interface TableKind extends Omit<Kind, "screen" | "markdown" | "page"> {
   /** Those of workloads that did not run are left out. */

@@ -24,11 +24,11 @@ export const ui = ctlVerb({
     if (args.length > 0) throw badArguments("ui takes no arguments");
     if (flags.port > 65_535) throw badArguments(`--port ${flags.port} is above 65535`);
     // Much of the server's code, which no other verb needs.
-    const { servePage } = await import("../ui/serve-page.js");
+    const { serveConsole } = await import("../ui/serve-console.js");
     // Wrong credentials are told here, and not by a page that does not work.
     await context.client();
     const client = await context.clientOptions();
-    await servePage({
+    await serveConsole({
       io: context.io,
       client,
       port: flags.port,

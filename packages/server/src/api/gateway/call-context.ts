@@ -1,6 +1,6 @@
 import type { Clock } from "@kvorum/base";
 import type { Metadata, Peer } from "@kvorum/grpc";
-import type { PageResponse } from "../../shared/http/page.js";
+import type { HttpResponse } from "../../shared/http/handler.js";
 import type { GatewayLimits } from "./limits.js";
 import type { LongJson } from "./long-json.js";
 import type { Route } from "./routes.js";
@@ -17,7 +17,7 @@ export interface CallContext {
   readonly route: Route;
   readonly metadata: Metadata;
   readonly peer: Peer;
-  readonly response: PageResponse;
+  readonly response: HttpResponse;
   readonly clock: Clock;
   /** On `clock.nowMs`, or Infinity. */
   readonly deadlineMs: number;

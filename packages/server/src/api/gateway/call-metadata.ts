@@ -1,5 +1,5 @@
 import type { Metadata } from "@kvorum/grpc";
-import type { PageRequest } from "../../shared/http/page.js";
+import type { HttpRequest } from "../../shared/http/handler.js";
 
 const PREFIX = "grpc-metadata-";
 const PRINTABLE = /^[\x20-\x7e]*$/;
@@ -14,7 +14,7 @@ const NONE: readonly string[] = [];
 export class CallMetadata implements Metadata {
   readonly #values = new Map<string, readonly string[]>();
 
-  constructor(headers: PageRequest["headers"]) {
+  constructor(headers: HttpRequest["headers"]) {
     this.#values.set("grpcgateway-accept", [headers.accept ?? ""]);
     for (const [name, value] of Object.entries(headers)) {
       const key = keyOf(name.toLowerCase());

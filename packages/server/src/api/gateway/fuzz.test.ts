@@ -15,7 +15,7 @@ import { FUZZ_TIMEOUT_MS, fuzz, type Mutator, varint } from "@kvorum/base/testin
 import { type Method, type MethodTable, Status } from "@kvorum/grpc";
 import fc from "fast-check";
 import { expect, test } from "vitest";
-import type { PageRequest, PageResponse } from "../../shared/http/page.js";
+import type { HttpRequest, HttpResponse } from "../../shared/http/handler.js";
 import { JsonGateway } from "./json-gateway.js";
 import { createRoutes } from "./routes.js";
 
@@ -99,7 +99,7 @@ async function run(mutator: Mutator, count: (outcome: string) => void): Promise<
   const request = new MemoryRequest(mutator.oneIn(50) ? changed(`${url}%2f?a`) : url, headers);
   const response = new MemoryResponse();
   const gateway = mutator.pick(gateways);
-  gateway.pages(request as unknown as PageRequest, response);
+  gateway.pages(request as unknown as HttpRequest, response);
   const chunks = mutator.chunks(body);
   for (let hasEnded = false; !response.isOver; ) {
     while (!request.isPaused && chunks.length > 0) request.emit("data", chunks.shift());
@@ -227,7 +227,7 @@ class MemoryRequest extends EventEmitter {
 
   constructor(
     readonly url: string,
-    readonly headers: PageRequest["headers"],
+    readonly headers: HttpRequest["headers"],
   ) {
     super();
   }
@@ -241,7 +241,7 @@ class MemoryRequest extends EventEmitter {
   }
 }
 
-class MemoryResponse extends EventEmitter implements PageResponse {
+class MemoryResponse extends EventEmitter implements HttpResponse {
   readonly parts: Buffer[] = [];
   readonly writableLength = 0;
   status = 0;

@@ -3,7 +3,7 @@ import { apiError } from "@kvorum/api";
 import { type Clock, messageOf, startLivenessTimer } from "@kvorum/base";
 import { type MethodTable, type Peer, Status, UploadBudget } from "@kvorum/grpc";
 import { type Waiter, WorkQueue } from "../../shared/admission/work-queue.js";
-import type { PageRequest, PageResponse, Pages } from "../../shared/http/page.js";
+import type { HttpHandler, HttpRequest, HttpResponse } from "../../shared/http/handler.js";
 import type { CallContext, Traffic } from "./call-context.js";
 import { CallMetadata, readTimeoutMs } from "./call-metadata.js";
 import { type GatewayLimits, gatewayLimits } from "./limits.js";
@@ -82,7 +82,7 @@ export class JsonGateway {
   }
 
   /** Serves a request whose path begins with /v3/. */
-  readonly pages: Pages = (request, response) => {
+  readonly pages: HttpHandler = (request, response) => {
     if (request.upgrade) {
       this.#upgrade(request as IncomingMessage, response);
       return;
@@ -122,7 +122,7 @@ export class JsonGateway {
     });
   }
 
-  #upgrade(handshake: IncomingMessage, response: PageResponse): void {
+  #upgrade(handshake: IncomingMessage, response: HttpResponse): void {
     this.#webSockets ??= this.#loadWebSockets();
     this.#webSockets.then(
       (server) => server.accept(handshake),
@@ -145,7 +145,7 @@ export class JsonGateway {
     });
   }
 
-  #call(route: Route, request: PageRequest, response: PageResponse): void {
+  #call(route: Route, request: HttpRequest, response: HttpResponse): void {
     // The client may have gone while the web console's host waited for a member.
     if (response.destroyed) return;
     const timeout = request.headers["grpc-timeout"]?.toString();
@@ -182,7 +182,7 @@ export class JsonGateway {
   }
 
   /** Calls a method that takes one message, whether it returns one or a stream. */
-  #callOnce(context: Omit<CallContext, "onOver">, request: PageRequest): void {
+  #callOnce(context: Omit<CallContext, "onOver">, request: HttpRequest): void {
     const { route, response, clock } = context;
     let message: Buffer = NO_MESSAGE;
     const onOver = () => {
@@ -229,7 +229,7 @@ export class JsonGateway {
   }
 
   /** As in etcd, a body that is not valid JSON half-closes the stream and gets no error. */
-  #openStream(context: Omit<CallContext, "onOver">, request: PageRequest): void {
+  #openStream(context: Omit<CallContext, "onOver">, request: HttpRequest): void {
     const { route, response } = context;
     const onOver = () => {
       stopReading();
@@ -290,7 +290,7 @@ function isLongLived({ json }: Route): boolean {
 const NO_MESSAGE = Buffer.alloc(0);
 
 /** The request's path, unescaped and without the query. */
-function pathOf(request: PageRequest): string {
+function pathOf(request: HttpRequest): string {
   const raw = (request.url ?? "").split("?", 1)[0]!;
   try {
     return decodeURIComponent(raw);
@@ -300,7 +300,7 @@ function pathOf(request: PageRequest): string {
 }
 
 /** The client of an HTTP request, as a `Peer` for the services. */
-export function peerOf({ socket }: PageRequest): Peer {
+export function peerOf({ socket }: HttpRequest): Peer {
   const { remoteAddress = "", remotePort = 0 } = socket;
   return { socket, address: `${remoteAddress}:${remotePort}`, state: undefined };
 }

@@ -1,7 +1,7 @@
 import type { Clock } from "@kvorum/base";
 import type { Upload, UploadBudget, Uploader } from "@kvorum/grpc";
 import type { Waiter, WorkQueue } from "../../shared/admission/work-queue.js";
-import type { PageRequest } from "../../shared/http/page.js";
+import type { HttpRequest } from "../../shared/http/handler.js";
 import type { GatewayLimits } from "./limits.js";
 
 /** What a body waits for. All requests of a gateway share the work queue and the upload budget. */
@@ -28,7 +28,7 @@ export interface BodySink {
  * upload budget. The request is paused meanwhile, so the remainder stays with the client.
  */
 export class PacedBody implements Uploader {
-  readonly #request: PageRequest;
+  readonly #request: HttpRequest;
   readonly #pace: BodyPace;
   readonly #sink: BodySink;
   /** The chunk that waits. A paused request delivers no other, but may still end. */
@@ -39,7 +39,7 @@ export class PacedBody implements Uploader {
   #hasEnded = false;
   #hasWaited = false;
 
-  constructor(request: PageRequest, pace: BodyPace, sink: BodySink) {
+  constructor(request: HttpRequest, pace: BodyPace, sink: BodySink) {
     this.#request = request;
     this.#pace = pace;
     this.#sink = sink;

@@ -1,6 +1,6 @@
 import { JsonError, type JsonMethod, JsonValues, jsonToMessage } from "@kvorum/api";
 import { Status } from "@kvorum/grpc";
-import type { PageRequest } from "../../shared/http/page.js";
+import type { HttpRequest } from "../../shared/http/handler.js";
 import type { GatewayLimits } from "./limits.js";
 import { type BodyPace, PacedBody } from "./paced-body.js";
 import { type Refusal, refusalOf } from "./refusal.js";
@@ -28,7 +28,7 @@ export interface RequestMessagesOptions extends BodyPace {
  * @returns a function to call when the call is over; it drops what is still buffered
  */
 export function readMessages(
-  request: PageRequest,
+  request: HttpRequest,
   method: JsonMethod,
   options: RequestMessagesOptions,
 ): () => void {

@@ -1,5 +1,5 @@
 import { Status } from "@kvorum/grpc";
-import type { PageResponse } from "../../shared/http/page.js";
+import type { HttpResponse } from "../../shared/http/handler.js";
 import { httpStatusOf, type Refusal, refusalJson } from "./refusal.js";
 
 /** The gRPC metadata that the response to a successful call carries as headers. */
@@ -10,7 +10,7 @@ export const JSON_TYPE = { "Content-Type": "application/json" } as const;
 /** Characters that a header can't carry, but a message from another server may contain. */
 const NO_HEADER_TEXT = /[^\x20-\x7e]/g;
 
-export function respondJson(response: PageResponse, pieces: readonly (string | Buffer)[]): void {
+export function respondJson(response: HttpResponse, pieces: readonly (string | Buffer)[]): void {
   response.writeHead(200, {
     ...JSON_TYPE,
     ...CALL_HEADERS,
@@ -20,7 +20,7 @@ export function respondJson(response: PageResponse, pieces: readonly (string | B
   response.end(pieces.at(-1));
 }
 
-export function respondRefusal(response: PageResponse, refusal: Refusal): void {
+export function respondRefusal(response: HttpResponse, refusal: Refusal): void {
   const json = refusalJson(refusal);
   response.writeHead(httpStatusOf(refusal.code), {
     ...JSON_TYPE,

@@ -1,11 +1,11 @@
 import type { Clock } from "@kvorum/base";
 import { StalledReaders, type UnreadResponse } from "@kvorum/grpc";
-import type { PageResponse } from "../../shared/http/page.js";
+import type { HttpResponse } from "../../shared/http/handler.js";
 
 /** The memory that long JSON responses hold until their clients read them. */
 export class UnreadJson {
   readonly #bytesMax: number;
-  readonly #responses = new Map<PageResponse, Unread>();
+  readonly #responses = new Map<HttpResponse, Unread>();
   readonly #stalled: StalledReaders;
   /** At least what they hold. It is counted anew only when it is above the limit. */
   #bytes = 0;
@@ -36,19 +36,19 @@ export class UnreadJson {
   }
 
   /** Notes that `bytes` are about to be written to the response. */
-  written(response: PageResponse, bytes: number): void {
+  written(response: HttpResponse, bytes: number): void {
     if (this.#track(response) !== undefined) this.#bytes += bytes;
   }
 
   /** Counts memory that the response holds until it is over. */
-  hold(response: PageResponse, bytes: number): void {
+  hold(response: HttpResponse, bytes: number): void {
     const unread = this.#track(response);
     if (unread === undefined) return;
     unread.heldBytes += bytes;
     this.#bytes += bytes;
   }
 
-  #track(response: PageResponse): Unread | undefined {
+  #track(response: HttpResponse): Unread | undefined {
     if (response.destroyed) return undefined;
     let unread = this.#responses.get(response);
     if (unread === undefined) {
@@ -73,11 +73,11 @@ export class UnreadJson {
 }
 
 class Unread implements UnreadResponse {
-  readonly #response: PageResponse;
+  readonly #response: HttpResponse;
   #drains = 0;
   heldBytes = 0;
 
-  constructor(response: PageResponse) {
+  constructor(response: HttpResponse) {
     this.#response = response;
     response.on("drain", () => this.#drains++);
   }

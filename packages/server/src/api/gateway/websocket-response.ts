@@ -1,7 +1,7 @@
 import type { Socket } from "node:net";
 import { asBuffer } from "@kvorum/base";
 import type { WebSocket } from "ws";
-import type { PageResponse } from "../../shared/http/page.js";
+import type { HttpResponse } from "../../shared/http/handler.js";
 
 const NEWLINE = 0x0a;
 const NORMAL_CLOSURE = 1000;
@@ -10,7 +10,7 @@ const NORMAL_CLOSURE = 1000;
  * Sends each line of a response as one text message; a line that is written in parts becomes a
  * fragmented message. Status and headers are dropped, since the JSON of an error has its code.
  */
-export class WebSocketResponse implements PageResponse {
+export class WebSocketResponse implements HttpResponse {
   readonly #webSocket: WebSocket;
   readonly #socket: Socket;
   #isMidLine = false;

@@ -2,13 +2,13 @@ import type { IncomingMessage } from "node:http";
 import { Readable } from "node:stream";
 import { WebSocketServer as Handshakes, type WebSocket } from "ws";
 import { isOfOtherSite } from "../../shared/http/browser-request.js";
-import type { PageRequest, Pages } from "../../shared/http/page.js";
+import type { HttpHandler, HttpRequest } from "../../shared/http/handler.js";
 import type { HeldBodies } from "./request-messages.js";
 import { WebSocketResponse } from "./websocket-response.js";
 
 export interface WebSocketServerOptions {
   /** Serves each WebSocket as one POST request. */
-  readonly pages: Pages;
+  readonly pages: HttpHandler;
   /** Bytes of one message of a client; a longer one closes its connection. */
   readonly messageBytesMax: number;
   /** Incomplete messages count against this budget, as incomplete bodies do. */
@@ -75,7 +75,7 @@ export class WebSocketServer {
   }
 }
 
-function requestOf(webSocket: WebSocket, handshake: IncomingMessage): PageRequest {
+function requestOf(webSocket: WebSocket, handshake: IncomingMessage): HttpRequest {
   const body = new Readable({ read: () => webSocket.resume() });
   // A message is a Buffer, since `binaryType` has its default.
   webSocket.on("message", (message: Buffer) => {

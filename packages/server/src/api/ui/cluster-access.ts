@@ -1,7 +1,7 @@
 import type { DecodableType, etcdserverpb } from "@kvorum/api";
 import type { Metadata, Peer } from "@kvorum/grpc";
 import type { HostResponse } from "@kvorum/ui/host-api";
-import type { Pages } from "../../shared/http/page.js";
+import type { HttpHandler } from "../../shared/http/handler.js";
 
 /** Who asks: the page's request. */
 export interface Asker {
@@ -19,7 +19,7 @@ export interface ApiAccess {
     responseType: DecodableType<Response>,
   ): Promise<Response>;
   /** Its API in JSON, under /v3/. */
-  readonly gateway: Pages;
+  readonly gateway: HttpHandler;
 }
 
 /** One member, and no other. */

@@ -3,7 +3,7 @@ import type { Clock } from "@kvorum/base";
 import { ClientError } from "@kvorum/client";
 import type { Relay } from "@kvorum/client/relay";
 import type { Metadata } from "@kvorum/grpc";
-import type { Pages } from "../../shared/http/page.js";
+import type { HttpHandler } from "../../shared/http/handler.js";
 import { IDLE } from "../../state-machine/auth/tokens/tokens.js";
 import { JsonGateway } from "../gateway/json-gateway.js";
 import { HISTORY } from "../rpc/watch/watch-history.js";
@@ -27,7 +27,7 @@ const UNCONNECTED = "No connection established. Last error: ";
 
 /** The web console's access to other servers, over gRPC, which every etcd speaks. */
 export class RemoteApi implements MemberAccess {
-  readonly gateway: Pages;
+  readonly gateway: HttpHandler;
   readonly #options: RemoteApiOptions;
 
   constructor(options: RemoteApiOptions) {

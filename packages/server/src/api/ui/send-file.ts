@@ -1,6 +1,6 @@
-import type { PageRequest, PageResponse } from "../../shared/http/page.js";
+import type { HttpRequest, HttpResponse } from "../../shared/http/handler.js";
 import { acceptsGzip } from "../../shared/http/respond.js";
-import type { PageFile } from "./page-files.js";
+import type { ConsoleFile } from "./console-files.js";
 
 /**
  * The page may run and show only its own files. No other site can see it through a frame, a link's
@@ -27,7 +27,7 @@ export const SAFE_HEADERS: Readonly<Record<string, string>> = {
 };
 
 /** Answers with the file, or with 304 Not Modified if the client already has it. */
-export function sendFile(request: PageRequest, response: PageResponse, file: PageFile): void {
+export function sendFile(request: HttpRequest, response: HttpResponse, file: ConsoleFile): void {
   for (const [name, value] of Object.entries(SAFE_HEADERS)) response.setHeader(name, value);
   response.setHeader("ETag", file.tag);
   response.setHeader("Vary", "Accept-Encoding");

@@ -2,7 +2,7 @@ import { createServer, type Server } from "node:http";
 import type { AddressInfo } from "node:net";
 import { MemoryFileSystem, SimulatedClock } from "@kvorum/base";
 import { afterEach, beforeEach, describe, expect, it } from "vitest";
-import { PageFiles } from "./page-files.js";
+import { ConsoleFiles } from "./console-files.js";
 import { fakeCluster } from "./testing/fake-cluster.js";
 import { UiHost } from "./ui-host.js";
 
@@ -20,7 +20,7 @@ beforeEach(async () => {
     cluster: fakeCluster([
       { id: 1n, name: "a", status: { errors: ["memberID:1 alarm:NOSPACE "] } },
     ]),
-    files: new PageFiles(fs, "/page"),
+    files: new ConsoleFiles(fs, "/page"),
     clock: new SimulatedClock(),
     onError: () => {},
   });

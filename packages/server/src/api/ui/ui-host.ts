@@ -3,7 +3,7 @@ import { type Clock, messageOf, rethrowInvariant } from "@kvorum/base";
 import { thisBuild } from "@kvorum/base/node";
 import { Status } from "@kvorum/grpc";
 import type { HostResponse } from "@kvorum/ui/host-api";
-import type { PageRequest, PageResponse, Pages } from "../../shared/http/page.js";
+import type { HttpHandler, HttpRequest, HttpResponse } from "../../shared/http/handler.js";
 import { respond, respondError, respondNotFound } from "../../shared/http/respond.js";
 import { CallMetadata } from "../gateway/call-metadata.js";
 import { peerOf } from "../gateway/json-gateway.js";
@@ -11,11 +11,11 @@ import { refusalOf } from "../gateway/refusal.js";
 import { respondRefusal } from "../gateway/respond-json.js";
 import { readAuthState } from "./auth-state.js";
 import type { Asker, ClusterAccess } from "./cluster-access.js";
+import type { ConsoleFiles } from "./console-files.js";
 import { findDiagnostics } from "./diagnostics-response.js";
 import { uiLimits } from "./limits.js";
 import { listMembers, type MemberList } from "./member-list.js";
 import { readMembers } from "./members-response.js";
-import type { PageFiles } from "./page-files.js";
 import { markAsPolling } from "./polling.js";
 import { Sampler } from "./sampler.js";
 import { SAFE_HEADERS, sendFile } from "./send-file.js";
@@ -24,15 +24,15 @@ import { readSummary } from "./summary-response.js";
 
 export interface UiHostOptions {
   readonly cluster: ClusterAccess;
-  readonly files: PageFiles;
+  readonly files: ConsoleFiles;
   readonly clock: Clock;
   /** Called with any error that is not an ApiError. */
   readonly onError: (error: unknown) => void;
 }
 
 interface Exchange {
-  readonly request: PageRequest;
-  readonly response: PageResponse;
+  readonly request: HttpRequest;
+  readonly response: HttpResponse;
   /** Below /ui/, without the query. */
   readonly path: string;
   readonly query: URLSearchParams;
@@ -62,7 +62,7 @@ export class UiHost {
   }
 
   /** Serves a request whose path is /ui or begins with /ui/. */
-  readonly pages: Pages = (request, response) => {
+  readonly pages: HttpHandler = (request, response) => {
     const [path = "", query = ""] = (request.url ?? "").split("?", 2);
     // This marks the host's own calls. A relayed call keeps the headers that the page gave it.
     const metadata = markAsPolling(new CallMetadata(request.headers));
@@ -176,7 +176,7 @@ export class UiHost {
   }
 }
 
-function answer(response: PageResponse, body: unknown): void {
+function answer(response: HttpResponse, body: unknown): void {
   for (const [name, value] of Object.entries(SAFE_HEADERS)) response.setHeader(name, value);
   response.setHeader("Cache-Control", "no-store");
   respond(response, "application/json", JSON.stringify(body));

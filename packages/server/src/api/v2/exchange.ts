@@ -1,5 +1,5 @@
 import { GatheredBytes } from "@kvorum/base";
-import type { PageRequest, PageResponse } from "../../shared/http/page.js";
+import type { HttpRequest, HttpResponse } from "../../shared/http/handler.js";
 import { respondError } from "../../shared/http/respond.js";
 import type { V2Call } from "./access.js";
 import { v2Limits } from "./limits.js";
@@ -7,8 +7,8 @@ import { V2Error } from "./v2-error.js";
 
 /** A request under /v2/ and where its answer goes. */
 export interface Exchange {
-  readonly request: PageRequest;
-  readonly response: PageResponse;
+  readonly request: HttpRequest;
+  readonly response: HttpResponse;
   readonly method: string;
   /** Without query and escapes. */
   readonly path: string;

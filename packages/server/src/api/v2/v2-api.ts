@@ -1,17 +1,17 @@
 import { posix } from "node:path";
 import { apiErrorText } from "@kvorum/api";
 import { type Clock, rethrowInvariant } from "@kvorum/base";
-import type { Pages } from "../../shared/http/page.js";
+import type { HttpHandler } from "../../shared/http/handler.js";
 import { respondError, respondNotFound } from "../../shared/http/respond.js";
 import type { Logger } from "../../shared/observe/logger.js";
 import type { V2Access } from "./access.js";
 import { Changes } from "./changes.js";
 import { admitMethods, type Exchange, respondMessage } from "./exchange.js";
 import { unescapeBytes } from "./form.js";
-import { KEYS_PATH, KeysPage } from "./keys-page.js";
-import { MEMBERS_PATH, serveMembers } from "./members-page.js";
+import { KEYS_PATH, KeysHandler } from "./keys-handler.js";
+import { MEMBERS_PATH, serveMembers } from "./members-handler.js";
 import { Replica } from "./replica.js";
-import { STATS_PATH, StatsPage } from "./stats-page.js";
+import { STATS_PATH, StatsHandler } from "./stats-handler.js";
 import { StoreStats } from "./store-stats.js";
 
 export interface V2Options {
@@ -36,8 +36,8 @@ export class V2Api {
   readonly #options: V2Options;
   readonly #replica: Replica;
   readonly #changes: Changes;
-  readonly #keys: KeysPage;
-  readonly #stats: StatsPage;
+  readonly #keys: KeysHandler;
+  readonly #stats: StatsHandler;
   #isStopped = false;
 
   constructor(options: V2Options) {
@@ -48,13 +48,13 @@ export class V2Api {
     const stats = new StoreStats();
     this.#replica = replica;
     this.#changes = changes;
-    this.#keys = new KeysPage({ access, replica, changes, stats, clock });
+    this.#keys = new KeysHandler({ access, replica, changes, stats, clock });
     const store = () => stats.json({ expired: changes.expired, watchers: replica.watchers.count });
-    this.#stats = new StatsPage({ access, clock, store });
+    this.#stats = new StatsHandler({ access, clock, store });
   }
 
   /** Serves a request whose path begins with /v2/. */
-  readonly pages: Pages = (request, response) => {
+  readonly pages: HttpHandler = (request, response) => {
     const [raw, query = ""] = splitTarget(request.url ?? "");
     const path = /%(?![0-9a-fA-F]{2})/.test(raw) ? undefined : unescapeBytes(raw);
     if (path === undefined) {
@@ -118,7 +118,7 @@ export class V2Api {
   }
 }
 
-/** Pages besides /v2/members that need the member list, which authentication restricts to users. */
+/** Paths besides /v2/members that need the member list, which authentication restricts to users. */
 const NAMING_MEMBERS = /^\/v2\/(machines|stats\/(self|leader))$/;
 
 /** Sent with status 403: etcd's client shows the message of a refusal, not of a server error. */

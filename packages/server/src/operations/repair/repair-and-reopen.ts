@@ -9,7 +9,7 @@ import type { DataDir } from "../../data-dir/data-dir.js";
 import { dataDirPaths } from "../../data-dir/data-dir-paths.js";
 import { listOldStores } from "../../data-dir/old-stores.js";
 import { StorageError } from "../../data-dir/storage-error.js";
-import type { DonationInbox } from "../../replication/peer/http/pages/repair-pages.js";
+import type { DonationInbox } from "../../replication/peer/http/handlers/repair-handlers.js";
 import { installContext } from "../../state-machine/store/install-snapshot.js";
 import { repairLimits } from "./limits.js";
 import { openWalForRepair } from "./open-wal.js";

@@ -5,7 +5,7 @@ import { connect as connectTls } from "node:tls";
 import { nodeClock } from "@kvorum/base/node";
 import { GrpcServer } from "@kvorum/grpc";
 import { afterEach, describe, expect, it } from "vitest";
-import type { PageResponse, Pages } from "../../shared/http/page.js";
+import type { HttpHandler, HttpResponse } from "../../shared/http/handler.js";
 import { createSocketHttp } from "../../shared/http/socket-http.js";
 import { serverLimits } from "../../shared/limits.js";
 import { recordingLogger } from "../../shared/observe/testing/recording-logger.js";
@@ -100,7 +100,7 @@ it("ends a connection whose request has no end", async () => {
 });
 
 describe("HTTP/2 on a port for clients", () => {
-  const pages: Pages = (request, response) => {
+  const pages: HttpHandler = (request, response) => {
     response.setHeader("Access-Control-Allow-Origin", request.headers.origin ?? "none");
     const body = `${request.method} ${request.url} at ${request.headers.host}`;
     response.writeHead(203, { "Content-Type": "text/plain", "Content-Length": body.length });
@@ -169,7 +169,7 @@ describe("HTTP/2 on a port for clients", () => {
     const isClosed = new Promise<void>((resolve) => {
       closed = resolve;
     });
-    const echo: Pages = (request, response) => {
+    const echo: HttpHandler = (request, response) => {
       if (request.url === "/endless") {
         response.on("close", closed);
         response.writeHead(200, {});
@@ -234,7 +234,7 @@ describe("HTTP/2 on a port for clients", () => {
 
   it("is not drained while a page is still to be answered", async () => {
     const { listener, port } = await listenerOf(testTls());
-    const asked: PageResponse[] = [];
+    const asked: HttpResponse[] = [];
     listener.serve({ grpc: undefined, http: (_request, response) => void asked.push(response) });
     const answer = ask(`https://127.0.0.1:${port}`, { ":path": "/" });
     await expect.poll(() => asked.length).toBe(1);

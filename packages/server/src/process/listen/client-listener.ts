@@ -3,9 +3,9 @@ import type { Socket } from "node:net";
 import { TLSSocket, type Server as TlsServer } from "node:tls";
 import type { Clock } from "@kvorum/base";
 import { GrpcServer, type Http2Handler, sniffProtocol } from "@kvorum/grpc";
-import { createHttp2Pages } from "../../shared/http/http2-pages.js";
+import type { HttpHandler } from "../../shared/http/handler.js";
+import { createHttp2Handler } from "../../shared/http/http2-handler.js";
 import { OpenResponses } from "../../shared/http/open-responses.js";
-import type { Pages } from "../../shared/http/page.js";
 import { createSocketHttp } from "../../shared/http/socket-http.js";
 import { routeWebSocketUpgrades, UpgradableRequest } from "../../shared/http/websocket-upgrades.js";
 import { serverLimits } from "../../shared/limits.js";
@@ -21,7 +21,7 @@ export interface ClientListenerOptions extends HeldPortOptions {
 /** What a listener's connections are given to; undefined: such connections are closed. */
 export interface ClientServers {
   readonly grpc: GrpcServer | undefined;
-  readonly http: Pages | undefined;
+  readonly http: HttpHandler | undefined;
 }
 
 /**
@@ -41,7 +41,7 @@ export class ClientListener {
   #http2Pages: Http2Handler | undefined;
   /** Serves HTTP/2 where no gRPC is served. */
   #pagesOnly: GrpcServer | undefined;
-  #pages: Pages | undefined;
+  #pages: HttpHandler | undefined;
   /** The HTTP/2 connections that wait for `serve`, with their first bytes, after `serveEarly`. */
   #waiting: Map<Socket, Buffer> | undefined;
 
@@ -68,7 +68,7 @@ export class ClientListener {
   }
 
   /** Until `serve`, HTTP/1.1 gets these pages. HTTP/2 goes on waiting, since it may carry gRPC. */
-  serveEarly(pages: Pages): void {
+  serveEarly(pages: HttpHandler): void {
     this.#waiting = new Map();
     this.#serveHttp1(pages);
     this.#accept();
@@ -81,7 +81,7 @@ export class ClientListener {
     this.#grpc = servers.grpc;
     if (servers.http !== undefined) {
       this.#serveHttp1(servers.http);
-      this.#http2Pages = createHttp2Pages(servers.http, this.#clock);
+      this.#http2Pages = createHttp2Handler(servers.http, this.#clock);
       if (servers.grpc === undefined) this.#pagesOnly = createPagesServer(this.#clock);
     }
     if (waiting === undefined) this.#accept();
@@ -110,7 +110,7 @@ export class ClientListener {
     this.#port.serve((socket) => this.#hand(socket), closeIdle);
   }
 
-  #serveHttp1(pages: Pages): void {
+  #serveHttp1(pages: HttpHandler): void {
     this.#pages = pages;
     if (this.#http !== undefined) return;
     this.#http = createSocketHttp((request, response) => this.#pages?.(request, response), {

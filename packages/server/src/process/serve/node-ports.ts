@@ -10,9 +10,9 @@ import {
   createClientHttp,
   createMetricsHttp,
 } from "../../shared/http/client-http.js";
+import type { HttpHandler } from "../../shared/http/handler.js";
 import type { HealthOptions } from "../../shared/http/health.js";
 import type { NodeHealth } from "../../shared/http/node-health.js";
-import type { Pages } from "../../shared/http/page.js";
 import type { Logger } from "../../shared/observe/logger.js";
 import type { Metrics } from "../../shared/observe/metrics.js";
 import { bindClients, bindPeers, type Listening, tlsFields } from "../listen/bind-listeners.js";
@@ -68,7 +68,7 @@ export class NodePorts {
   readonly #connectionLimit: ConnectionLimit;
   readonly #starting: StartingHandler;
   #servesPeers = false;
-  #metricsPages: Pages | undefined;
+  #metricsPages: HttpHandler | undefined;
 
   /** @throws StartError naming the address; no port stays bound then */
   static async bind(options: NodePortsOptions): Promise<NodePorts> {
@@ -128,7 +128,7 @@ export class NodePorts {
   serveMetrics(node: NodeHealth, metrics: Metrics): void {
     const isFirst = this.#metricsPages === undefined;
     this.#metricsPages = createMetricsHttp(this.#healthOptions(node, metrics));
-    const http: Pages = (request, response) => this.#metricsPages?.(request, response);
+    const http: HttpHandler = (request, response) => this.#metricsPages?.(request, response);
     for (const { listener, serves } of this.listening) {
       if (isFirst && serves === "metrics") listener.serve({ grpc: undefined, http });
     }
@@ -205,7 +205,7 @@ export class NodePorts {
       ClientHttpOptions,
       "gateway" | "v2" | "ui" | "refusesCommonNames" | "largeRequestsBytesMax"
     >,
-  ): Pages {
+  ): HttpHandler {
     const { http, listen, clustering } = this.#options.config;
     const { corsOrigins, hostWhitelist } = http;
     const urls = [...listen.clientUrls, ...clustering.advertiseClientUrls];

@@ -4,8 +4,8 @@ import type { RepairHost, RunningRepair } from "../../operations/repair/repair-a
 import type { Config } from "../../shared/config/config.js";
 import { parseInitialCluster } from "../../shared/config/initial-cluster.js";
 import { hrefsOf } from "../../shared/config/listen-url.js";
+import type { HttpHandler, HttpRequest, HttpResponse } from "../../shared/http/handler.js";
 import type { NodeHealth } from "../../shared/http/node-health.js";
-import type { PageRequest, PageResponse, Pages } from "../../shared/http/page.js";
 import { respondError } from "../../shared/http/respond.js";
 import { serverLimits } from "../../shared/limits.js";
 import { publicReason } from "../../shared/observe/repair-metrics.js";
@@ -24,7 +24,7 @@ export class NodeRepair implements RepairHost {
   readonly peerUrls: readonly string[];
   readonly archive: RepairHost["archive"];
   readonly #options: NodeRepairOptions;
-  readonly #waiting = new Map<PageRequest, PageResponse>();
+  readonly #waiting = new Map<HttpRequest, HttpResponse>();
   #running: RunningRepair | undefined;
   #hasBegun = false;
 
@@ -66,7 +66,7 @@ export class NodeRepair implements RepairHost {
   }
 
   /** For the requests that need the member. They wait, as connections do at any start. */
-  readonly defer: Pages = (request, response) => {
+  readonly defer: HttpHandler = (request, response) => {
     if (this.#waiting.size >= serverLimits.earlyConnectionsMax) {
       respondError(response, 503, "this member is repairing its store");
       return;
@@ -76,7 +76,7 @@ export class NodeRepair implements RepairHost {
   };
 
   /** Passes the deferred requests on. */
-  resume(pages: Pages): void {
+  resume(pages: HttpHandler): void {
     for (const [request, response] of this.#waiting) pages(request, response);
     this.#waiting.clear();
   }

@@ -5,7 +5,7 @@ import type { MemberConnections } from "../../api/ui/member-connections.js";
 import type { UiHost } from "../../api/ui/ui-host.js";
 import type { Config, TlsConfig } from "../../shared/config/config.js";
 import { hrefsOf } from "../../shared/config/listen-url.js";
-import type { Pages } from "../../shared/http/page.js";
+import type { HttpHandler } from "../../shared/http/handler.js";
 import { respondError } from "../../shared/http/respond.js";
 import type { Logger } from "../../shared/observe/logger.js";
 import { readPemFile, WatchedFiles } from "../../shared/tls/watched-files.js";
@@ -20,7 +20,7 @@ export interface UiOfMemberOptions {
 
 /** What a member serves under /ui/. */
 export interface MemberUi {
-  readonly pages: Pages;
+  readonly pages: HttpHandler;
   stop(): void;
 }
 
@@ -54,7 +54,7 @@ export function uiOfMember(options: UiOfMemberOptions): MemberUi {
 }
 
 async function openHost(options: UiOfMemberOptions): Promise<UiHost> {
-  const { UiHost, PageFiles, MemberConnections } = await import("../../api/ui/index.js");
+  const { UiHost, ConsoleFiles, MemberConnections } = await import("../../api/ui/index.js");
   const { member, config, metricsText, logger } = options;
   const files = new WatchedFiles(Object.values(filesOf(config.clientTls)));
   let others: MemberConnections | undefined;
@@ -86,7 +86,7 @@ async function openHost(options: UiOfMemberOptions): Promise<UiHost> {
   };
   return new UiHost({
     cluster,
-    files: new PageFiles(nodeFileSystem),
+    files: new ConsoleFiles(nodeFileSystem),
     clock: nodeClock,
     onError: (error) => logger.error("failed to serve the page", { error }),
   });

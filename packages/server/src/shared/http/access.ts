@@ -2,7 +2,7 @@ import type { Socket } from "node:net";
 import { TLSSocket } from "node:tls";
 import type { Logger } from "../observe/logger.js";
 import { hostName, isOfBrowser, isOfOtherSite, namesThisMachine } from "./browser-request.js";
-import type { PageRequest, PageResponse } from "./page.js";
+import type { HttpRequest, HttpResponse } from "./handler.js";
 import { respondError } from "./respond.js";
 
 export interface AccessOptions {
@@ -46,7 +46,7 @@ export class AccessControl {
   }
 
   /** True when the request may go on; otherwise it was answered. @param path without the query */
-  admits(request: PageRequest, response: PageResponse, path: string): boolean {
+  admits(request: HttpRequest, response: HttpResponse, path: string): boolean {
     if (!(request.socket instanceof TLSSocket)) {
       if (!this.#admitsHost(request, response)) return false;
     } else if (path.startsWith("/v3/") && this.#hasCommonName(request.socket)) {
@@ -64,7 +64,7 @@ export class AccessControl {
     return false;
   }
 
-  #admitsHost(request: PageRequest, response: PageResponse): boolean {
+  #admitsHost(request: HttpRequest, response: HttpResponse): boolean {
     if (this.#allowsAllHosts) return true;
     const { hostWhitelist, ownHosts } = this.#options;
     const host = hostName(request.headers.host ?? "");
@@ -83,7 +83,7 @@ export class AccessControl {
     return Boolean(socket.getPeerCertificate()?.subject?.CN);
   }
 
-  #refuseSite(request: PageRequest, response: PageResponse): void {
+  #refuseSite(request: HttpRequest, response: HttpResponse): void {
     const { origin } = request.headers;
     this.#options.logger.warn("rejecting a request of another site's page", { origin });
     const remedy = `If it should, add its origin to --cors: ${origin}`;
@@ -91,7 +91,7 @@ export class AccessControl {
   }
 
   /** @returns whether pages of the request's origin may call this server */
-  #addCorsHeaders(request: PageRequest, response: PageResponse): boolean {
+  #addCorsHeaders(request: HttpRequest, response: HttpResponse): boolean {
     const { origin } = request.headers;
     const listed = origin !== undefined && this.#options.corsOrigins?.includes(origin);
     const allowed = this.#allowsAllOrigins ? "*" : listed ? origin : undefined;
@@ -111,7 +111,7 @@ function allowsAll(list: readonly string[] | undefined): boolean {
  * These methods change nothing, and the browser hides the answer from other sites. Neither holds
  * for a WebSocket, although its handshake is a GET.
  */
-function isReading({ method = "", upgrade }: PageRequest): boolean {
+function isReading({ method = "", upgrade }: HttpRequest): boolean {
   return !upgrade && ["GET", "HEAD", "OPTIONS"].includes(method);
 }
 

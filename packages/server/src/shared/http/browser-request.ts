@@ -1,11 +1,11 @@
 import { isIP } from "node:net";
-import type { PageRequest } from "./page.js";
+import type { HttpRequest } from "./handler.js";
 
 /**
  * Whether a browser sent this for a page of another site. Browsers send the page's origin with
  * everything but plain reads, and no script can remove or change it. Other programs send no origin.
  */
-export function isOfOtherSite({ headers }: PageRequest): boolean {
+export function isOfOtherSite({ headers }: HttpRequest): boolean {
   // Behind a proxy that changed `Host`, the browser's own word still stands.
   const site = headers["sec-fetch-site"];
   if (site === "same-origin" || site === "none") return false;
@@ -15,7 +15,7 @@ export function isOfOtherSite({ headers }: PageRequest): boolean {
 }
 
 /** Whether a browser sent this; a few other programs call themselves one. */
-export function isOfBrowser({ headers }: PageRequest): boolean {
+export function isOfBrowser({ headers }: HttpRequest): boolean {
   // Not its other Sec-Fetch headers: scripts in Node send some of those.
   if (headers.origin !== undefined || headers["sec-fetch-site"] !== undefined) return true;
   const agent = String(headers["user-agent"] ?? "");

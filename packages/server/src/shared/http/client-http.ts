@@ -2,9 +2,9 @@ import { rethrowInvariant } from "@kvorum/base";
 import { METRICS_CONTENT_TYPE } from "../observe/metrics.js";
 import { AccessControl, type AccessOptions } from "./access.js";
 import { formatDebugVars } from "./debug-vars.js";
+import type { HttpHandler, HttpRequest, HttpResponse } from "./handler.js";
 import { type HealthOptions, serveHealth } from "./health.js";
 import { LargeRequests } from "./large-requests.js";
-import type { PageRequest, PageResponse, Pages } from "./page.js";
 import { findProbe, serveProbe } from "./probes.js";
 import {
   refuseUnlessGet,
@@ -19,11 +19,11 @@ export interface ClientHttpOptions extends HealthOptions, AccessOptions {
    * Serves what stands under /v3/ (the request's url is already the one under /v3/ where /v3beta/
    * was asked for). Undefined: 404.
    */
-  readonly gateway?: Pages | undefined;
+  readonly gateway?: HttpHandler | undefined;
   /** Serves what stands under /v2/. Undefined: 404. */
-  readonly v2?: Pages | undefined;
+  readonly v2?: HttpHandler | undefined;
   /** Serves what stands under /ui/. Undefined: 404. */
-  readonly ui?: Pages | undefined;
+  readonly ui?: HttpHandler | undefined;
   /** See `LargeRequests`. Undefined: no limit. */
   readonly largeRequestsBytesMax?: number;
 }
@@ -35,9 +35,9 @@ const UI = "/ui/";
 
 /**
  * The HTTP endpoints of the client port: use the result with node:http's createServer for HTTP/1.1,
- * and with `createHttp2Pages` for HTTP/2.
+ * and with `createHttp2Handler` for HTTP/2.
  */
-export function createClientHttp(options: ClientHttpOptions): Pages {
+export function createClientHttp(options: ClientHttpOptions): HttpHandler {
   const access = new AccessControl(options);
   const large = new LargeRequests(options.largeRequestsBytesMax ?? Number.POSITIVE_INFINITY);
   return (request, response) => {
@@ -65,7 +65,7 @@ export function createClientHttp(options: ClientHttpOptions): Pages {
 }
 
 /** The pages of --listen-metrics-urls: metrics and health alone, without CORS and host check. */
-export function createMetricsHttp(options: HealthOptions): Pages {
+export function createMetricsHttp(options: HealthOptions): HttpHandler {
   return (request, response) => {
     dropOrigin(request);
     const exchange = { request, response, ...readTarget(request) };
@@ -74,8 +74,8 @@ export function createMetricsHttp(options: HealthOptions): Pages {
 }
 
 interface Exchange {
-  readonly request: PageRequest;
-  readonly response: PageResponse;
+  readonly request: HttpRequest;
+  readonly response: HttpResponse;
   readonly path: string;
   readonly query: URLSearchParams;
 }
@@ -114,12 +114,12 @@ async function serveObserved(options: HealthOptions, exchange: Exchange): Promis
 }
 
 /** A target may be a whole URL, as in some probes of proxies (RFC 9112 3.2.2). */
-function dropOrigin(request: PageRequest): void {
+function dropOrigin(request: HttpRequest): void {
   request.url = request.url?.replace(/^https?:\/\/[^/?]*\/?/i, "/");
 }
 
 /** Path without escapes, and query. */
-function readTarget(request: PageRequest): Pick<Exchange, "path" | "query"> {
+function readTarget(request: HttpRequest): Pick<Exchange, "path" | "query"> {
   const target = request.url ?? "/";
   const mark = target.indexOf("?");
   const raw = mark < 0 ? target : target.slice(0, mark);
@@ -132,7 +132,7 @@ function readTarget(request: PageRequest): Pick<Exchange, "path" | "query"> {
 }
 
 // The pages catch what they expect; anything else is a fault of this server, and is shown as one.
-function settle(options: HealthOptions, response: PageResponse, page: Promise<void>): void {
+function settle(options: HealthOptions, response: HttpResponse, page: Promise<void>): void {
   page.catch((error: unknown) => {
     rethrowInvariant(error);
     options.logger.error("failed to serve an HTTP request", { error });

@@ -1,5 +1,5 @@
 import { REQUEST_BUDGET_TEXT } from "@kvorum/grpc";
-import type { PageRequest, PageResponse } from "./page.js";
+import type { HttpRequest, HttpResponse } from "./handler.js";
 import { respondError } from "./respond.js";
 
 /** A smaller request is covered by the limit on connections. */
@@ -23,8 +23,8 @@ export class LargeRequests {
    * @param options.countsBody false if its handler has a budget for bodies
    */
   admits(
-    request: PageRequest,
-    response: PageResponse,
+    request: HttpRequest,
+    response: HttpResponse,
     { countsBody }: { readonly countsBody: boolean },
   ): boolean {
     const length = headBytesOf(request) + (countsBody ? bodyBytesOf(request) : 0);
@@ -45,13 +45,13 @@ export class LargeRequests {
   }
 }
 
-function headBytesOf({ url = "", headers }: PageRequest): number {
+function headBytesOf({ url = "", headers }: HttpRequest): number {
   let bytes = url.length;
   for (const name in headers) bytes += name.length + String(headers[name]).length;
   return bytes;
 }
 
-function bodyBytesOf({ headers }: PageRequest): number {
+function bodyBytesOf({ headers }: HttpRequest): number {
   if (headers["transfer-encoding"] !== undefined) return UNKNOWN_BODY_BYTES;
   return Number(headers["content-length"]) || 0;
 }

@@ -1,6 +1,6 @@
 import { messageOf, rethrowInvariant } from "@kvorum/base";
+import type { HttpRequest, HttpResponse } from "./handler.js";
 import type { HealthOptions } from "./health.js";
-import type { PageRequest, PageResponse } from "./page.js";
 import { refuseUnlessGet, respondError } from "./respond.js";
 
 type Check = (options: HealthOptions) => Promise<void>;
@@ -51,8 +51,8 @@ export async function serveProbe(
   options: HealthOptions,
   probe: Probe,
   exchange: {
-    readonly request: PageRequest;
-    readonly response: PageResponse;
+    readonly request: HttpRequest;
+    readonly response: HttpResponse;
     readonly query: URLSearchParams;
     readonly path: string;
   },

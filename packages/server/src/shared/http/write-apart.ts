@@ -1,4 +1,4 @@
-import type { PageResponse } from "./page.js";
+import type { HttpResponse } from "./handler.js";
 
 /**
  * Writes a part of the body as one chunk of HTTP/1.1, as etcd does with each message of a stream. Clients
@@ -8,7 +8,7 @@ import type { PageResponse } from "./page.js";
  * them in one call either way. Source: write_ in its lib/_http_outgoing.js.
  * @returns as `write`
  */
-export function writeApart(response: PageResponse, part: string | Uint8Array): boolean {
+export function writeApart(response: HttpResponse, part: string | Uint8Array): boolean {
   const { socket } = response;
   if (socket?.writableCorked === 0) {
     socket.cork();

@@ -5,7 +5,10 @@ import { decodeMembership } from "../../../data-dir/snap-files/membership-json.j
 import { DiskReserve } from "../../../data-dir/snapshot/disk-reserve.js";
 import { StorageError } from "../../../data-dir/storage-error.js";
 import { BEING_REPAIRED, type DonorOffer } from "../../../replication/peer/codec/repair-codec.js";
-import type { Donation, DonationInbox } from "../../../replication/peer/http/pages/repair-pages.js";
+import type {
+  Donation,
+  DonationInbox,
+} from "../../../replication/peer/http/handlers/repair-handlers.js";
 import { openerOfRecords, StoppableSource } from "../../../state-machine/store/received-stores.js";
 import { repairLimits } from "../limits.js";
 import type { MemberWal } from "../member-wal.js";

@@ -1,14 +1,14 @@
 import type { RequestListener } from "node:http";
 import { respondNotFound } from "../../../shared/http/respond.js";
 import { SNAPSHOT_PATHS } from "../snapshot/snapshot-form.js";
-import type { Exchange, PeerPages } from "./pages/exchange.js";
-import { serveMessage } from "./pages/message-page.js";
-import { serveQuery } from "./pages/query-pages.js";
-import { serveSnapshot } from "./pages/snapshot-page.js";
-import { serveStream } from "./pages/stream-page.js";
+import type { Exchange, HandlerParts } from "./handlers/exchange.js";
+import { serveMessage } from "./handlers/message-handler.js";
+import { serveQuery } from "./handlers/query-handlers.js";
+import { serveSnapshot } from "./handlers/snapshot-handler.js";
+import { serveStream } from "./handlers/stream-handler.js";
 
 /** Everything that the peer port answers. Source: etcd's newPeerHandler and rafthttp's Handler. */
-export function createPeerHandler(pages: PeerPages): RequestListener {
+export function createPeerHandler(pages: HandlerParts): RequestListener {
   return (request, response) => {
     // A caller that goes away is noticed where its bytes are read or written.
     request.on("error", () => {});
@@ -18,7 +18,7 @@ export function createPeerHandler(pages: PeerPages): RequestListener {
   };
 }
 
-function route(pages: PeerPages, path: string, exchange: Exchange): void {
+function route(pages: HandlerParts, path: string, exchange: Exchange): void {
   if (path === "/raft") {
     void serveMessage(pages, exchange);
   } else if (path.startsWith("/raft/stream/")) {

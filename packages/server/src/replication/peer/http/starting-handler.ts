@@ -2,7 +2,7 @@ import type { IncomingMessage, RequestListener, ServerResponse } from "node:http
 import { respondError } from "../../../shared/http/respond.js";
 import { serverLimits } from "../../../shared/limits.js";
 import { BEING_REPAIRED, REPAIR_PATH, REPAIR_STORE_PATH } from "../codec/repair-codec.js";
-import { type DonationInbox, serveDonation } from "./pages/repair-pages.js";
+import { type DonationInbox, serveDonation } from "./handlers/repair-handlers.js";
 
 /**
  * Serves the peer port while the member starts. Requests for a hash or a store are refused at once,

@@ -1,0 +1,13 @@
+import { MemoryFileSystem } from "@kvorum/base";
+import { expect, test, vi } from "vitest";
+import { ConsoleFiles } from "./console-files.js";
+
+test.each(["list", "readFile"] as const)("a failure of %s is not remembered", async (call) => {
+  const fs = new MemoryFileSystem();
+  await fs.makeDirectory("/page");
+  await fs.writeFile("/page/index.html", Buffer.from("page"));
+  vi.spyOn(fs, call).mockRejectedValueOnce(Object.assign(new Error("EMFILE"), { code: "EMFILE" }));
+  const files = new ConsoleFiles(fs, "/page");
+  await expect(files.find("index.html")).rejects.toThrow("EMFILE");
+  expect(`${(await files.find("index.html"))?.bytes}`).toBe("page");
+});

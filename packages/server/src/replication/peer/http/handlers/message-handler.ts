@@ -1,0 +1,66 @@
+import { hexId, messageOf } from "@kvorum/base";
+import { isLocalType, type Message } from "@kvorum/raft";
+import { respondError } from "../../../../shared/http/respond.js";
+import { decodeMessage } from "../../codec/message-codec.js";
+import { peerLimits } from "../../limits.js";
+import { readBody } from "../http-call.js";
+import { headerOf, parseHexId } from "../peer-headers.js";
+import type { Exchange, HandlerParts } from "./exchange.js";
+import {
+  findMessageRefusal,
+  refuseMethod,
+  refuseStranger,
+  rememberForm,
+  rememberSender,
+} from "./raft-checks.js";
+
+/** POST /raft: one message, from a member that has no stream to send on. */
+export async function serveMessage(pages: HandlerParts, exchange: Exchange): Promise<void> {
+  const { response } = exchange;
+  const { local, metrics, logger } = pages;
+  if (refuseMethod(exchange, "POST")) return;
+  response.setHeader("X-Etcd-Cluster-ID", hexId(local.clusterId));
+  if (refuseStranger(pages, exchange)) return;
+  rememberSender(pages, exchange);
+  rememberForm(pages, exchange);
+  const received = await readMessage(pages, exchange);
+  if (received === undefined) return;
+  const { message, bytes } = received;
+  metrics.labelled.peerReceivedBytes.cell(hexId(message.from)).value += bytes;
+  const refusal = findMessageRefusal(pages, message);
+  if (refusal !== undefined) {
+    const ids = { "local-member-id": hexId(local.memberId) };
+    logger.warn("failed to process Raft message", { ...ids, error: refusal });
+    response.setHeader("Connection", "close");
+    respondError(response, 500, "error processing raft message");
+    return;
+  }
+  if (!isLocalType(message.type)) pages.step(message);
+  response.writeHead(204);
+  response.end();
+}
+
+async function readMessage(
+  { local, logger, metrics }: HandlerParts,
+  { request, response }: Exchange,
+): Promise<{ readonly message: Message; readonly bytes: number } | undefined> {
+  const refuse = (failure: string, answer: string, error: unknown) => {
+    const from = parseHexId(headerOf(request.headers, "x-server-from"));
+    metrics.labelled.peerReceiveFailures.cell(from === undefined ? "" : hexId(from)).value++;
+    logger.warn(failure, { "local-member-id": hexId(local.memberId), error: messageOf(error) });
+    respondError(response, 400, answer);
+  };
+  let body: Buffer;
+  try {
+    body = await readBody(request, peerLimits.messageBytesMax);
+  } catch (error) {
+    refuse("failed to read Raft message", "error reading raft message", error);
+    return undefined;
+  }
+  try {
+    return { message: decodeMessage(body), bytes: body.length };
+  } catch (error) {
+    refuse("failed to unmarshal Raft message", "error unmarshalling raft message", error);
+    return undefined;
+  }
+}

@@ -1,0 +1,63 @@
+import { useSignal } from "@preact/signals";
+import { useCallback } from "preact/hooks";
+import { type CallError, callErrorOf } from "../api/call-error.js";
+import { Failure } from "../parts/failure.js";
+import { ReadAt } from "../parts/read-at.js";
+import { useResponse } from "../parts/use-response.js";
+import { useShell } from "../shell.js";
+import { AuthSwitch } from "./auth-switch.js";
+import type { Change } from "./change.js";
+import { RoleList } from "./role-list.js";
+import { UserList } from "./user-list.js";
+
+/** Users and permissions: root can manage them, and others can view them. */
+export function UsersScreen() {
+  const shell = useShell();
+  const { access } = shell;
+  const me = shell.userName.value;
+  const ask = useCallback(
+    // The host's answer says whether authentication is on, which anybody may have changed.
+    async (signal: AbortSignal) =>
+      (await Promise.all([access.read(me, signal), shell.meetHost()]))[0],
+    [shell, access, me],
+  );
+  const [answer, askAgain] = useResponse(ask);
+  const refusal = useSignal<CallError | undefined>(undefined);
+  const change: Change = async (path, request) => {
+    refusal.value = undefined;
+    try {
+      await access.change(path, request);
+      return true;
+    } catch (error) {
+      refusal.value = callErrorOf(error);
+      return false;
+    } finally {
+      void askAgain();
+    }
+  };
+  const { value: directory, error, isLoading } = answer.value;
+  return (
+    <div class="users">
+      <header>
+        <AuthSwitch change={change} />
+        <button type="button" onClick={() => void askAgain()}>
+          Refresh
+        </button>
+      </header>
+      {refusal.value === undefined ? null : <Failure error={refusal.value} />}
+      {error === undefined ? null : <Failure error={error} />}
+      <ReadAt {...answer.value} />
+      {directory === undefined ? (
+        isLoading && <p class="empty">Reading …</p>
+      ) : (
+        <>
+          {directory.isWhole ? null : (
+            <p class="note">You see yourself and your roles. Only root sees and changes others.</p>
+          )}
+          <UserList directory={directory} change={change} />
+          <RoleList directory={directory} change={change} />
+        </>
+      )}
+    </div>
+  );
+}

@@ -1,0 +1,136 @@
+import { useCallback } from "preact/hooks";
+import type { MemberReport, MembersResponse, RaisedAlarm } from "../host-api.js";
+import { Failure } from "../parts/failure.js";
+import { OldMark } from "../parts/read-at.js";
+import { usePolledResponse } from "../parts/use-response.js";
+import { useShell } from "../shell.js";
+import { memberText } from "./alarms.js";
+import { BackupStatus } from "./backup-status.js";
+import { Compaction } from "./compaction.js";
+import { MemberCard } from "./member-card.js";
+import { Plots } from "./plots.js";
+
+const EVERY_MS = 2_000;
+
+/** The members side by side: their status, maintenance actions and recent metrics. */
+export function ClusterScreen() {
+  const { gateway } = useShell();
+  const ask = useCallback(
+    (signal: AbortSignal) => gateway.host<MembersResponse>("members", { signal, isPolling: true }),
+    [gateway],
+  );
+  const [answer, askAgain] = usePolledResponse(ask, { everyMs: EVERY_MS });
+  const { value, error, isOld } = answer.value;
+  const refresh = () => void askAgain();
+  return (
+    <div class="cluster">
+      {error === undefined ? null : (
+        <Failure error={error}>
+          <button type="button" onClick={refresh}>
+            Try again
+          </button>
+        </Failure>
+      )}
+      <OldMark {...answer.value} />
+      {value === undefined ? (
+        error === undefined && <p class="empty">Reading …</p>
+      ) : (
+        <Members answer={value} isOld={isOld} refresh={refresh} />
+      )}
+      <h2>The last minutes</h2>
+      {value === undefined ? null : <Plots />}
+      <h2>History</h2>
+      <Compaction />
+      <HostBuild />
+    </div>
+  );
+}
+
+/** The build that serves the console. Other members may run another one. */
+function HostBuild() {
+  const host = useShell().host.value;
+  if (host === undefined) return null;
+  return (
+    <p class="quiet">
+      This console is served by Kvorum {host.version} (commit {host.commit}).
+    </p>
+  );
+}
+
+interface MembersProps {
+  readonly answer: MembersResponse;
+  readonly isOld: boolean;
+  readonly refresh: () => void;
+}
+
+function Members({ answer, isOld, refresh }: MembersProps) {
+  const { tasks, gateway } = useShell();
+  const { members, alarms } = answer;
+  const leader = members.find(({ isLeader }) => isLeader);
+  const committed = members.map(({ status }) => status?.committedIndex ?? 0);
+  const sizeOf = async ({ id }: MemberReport) => {
+    const options = { member: id };
+    const status = await gateway.call<{ dbSize?: string }>("maintenance/status", {}, options);
+    return Number(status.dbSize ?? 0);
+  };
+  return (
+    <>
+      {alarms.map((alarm) => (
+        <Alarm
+          key={`${alarm.memberId} ${alarm.alarm}`}
+          alarm={alarm}
+          name={memberText(alarm.memberId, members.find(({ id }) => id === alarm.memberId)?.name)}
+          onDisarm={() => void tasks.disarm(alarm).then(refresh)}
+        />
+      ))}
+      <div class="members">
+        {members.map((member) => (
+          <MemberCard
+            key={member.id}
+            member={member}
+            isOld={isOld}
+            alarms={alarms}
+            committedIndex={Math.max(...committed)}
+            task={tasks.byMember.value.get(member.id)}
+            onDefragment={() =>
+              void tasks.defragment(member.id, () => sizeOf(member)).then(refresh)
+            }
+            onSnapshot={() => void tasks.snapshot(member.id, member.name || member.id)}
+            onMakeLeader={
+              leader === undefined || member === leader || member.isLearner
+                ? undefined
+                : () => void tasks.makeLeader(member.id, leader.id).then(refresh)
+            }
+          />
+        ))}
+      </div>
+      {isOld ? null : <BackupStatus members={members} />}
+    </>
+  );
+}
+
+const MEANINGS: Readonly<Record<RaisedAlarm["alarm"], string>> = {
+  NOSPACE:
+    "has reached its quota, so the cluster takes no writes. Delete what is not needed, compact, defragment each member, then disarm the alarm.",
+  CORRUPT:
+    "has data that differs from the other members', so the cluster refuses reads and writes. Replace this member, then disarm the alarm.",
+};
+
+function Alarm(props: {
+  readonly alarm: RaisedAlarm;
+  readonly name: string;
+  readonly onDisarm: () => void;
+}) {
+  return (
+    <div class="conflict" role="alert">
+      <p>
+        <strong>{props.alarm.alarm}</strong>: {props.name} {MEANINGS[props.alarm.alarm]}
+      </p>
+      <p class="actions">
+        <button type="button" onClick={props.onDisarm}>
+          Disarm
+        </button>
+      </p>
+    </div>
+  );
+}

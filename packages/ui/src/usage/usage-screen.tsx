@@ -1,0 +1,153 @@
+import { useCallback } from "preact/hooks";
+import type { Bytes } from "../api/bytes.js";
+import type { PrefixUsage, Usage } from "../api/diagnostics.js";
+import { keyText } from "../api/key-text.js";
+import { Failure } from "../parts/failure.js";
+import { KeyLink } from "../parts/key-link.js";
+import { bytesText, countText, integerText } from "../parts/number-text.js";
+import { ReadAt } from "../parts/read-at.js";
+import { type Column, Share, Table } from "../parts/table.js";
+import { useResponse } from "../parts/use-response.js";
+import { fragmentOfPlace } from "../place.js";
+import { useShell } from "../shell.js";
+
+const PREFIXES_MAX = 50;
+const KEYS_MAX = 10;
+
+/** What fills the store, one level of prefixes at a time: the view of `kvorumctl du`. */
+export function UsageScreen() {
+  const { diagnostics, place } = useShell();
+  const prefix = place.value.key ?? "";
+  const ask = useCallback(
+    async (signal: AbortSignal) =>
+      (await diagnostics.isAvailable())
+        ? diagnostics.usage(prefix, PREFIXES_MAX, { signal })
+        : null,
+    [diagnostics, prefix],
+  );
+  const [answer, askAgain] = useResponse(ask);
+  const { value: usage, error, isLoading } = answer.value;
+  return (
+    <div class="report">
+      <header>
+        <Path prefix={prefix} />
+        <button
+          type="button"
+          aria-disabled={isLoading}
+          onClick={() => isLoading || void askAgain()}
+        >
+          {isLoading ? "Reading …" : "Refresh"}
+        </button>
+      </header>
+      {error === undefined ? null : <Failure error={error} />}
+      <ReadAt {...answer.value} />
+      {usage === null ? (
+        <p class="note">
+          No member of this cluster reports sizes; etcd doesn't. <code>kvorumctl du</code> adds up
+          the live sizes by reading the keys.
+        </p>
+      ) : (
+        usage && <Report usage={usage} />
+      )}
+    </div>
+  );
+}
+
+/** The prefix, with a link to each level above it. */
+function Path({ prefix }: { readonly prefix: Bytes }) {
+  const segments = [...prefix.matchAll(/\/*[^/]+\/?|\/+/g)];
+  return (
+    <h1>
+      <a href={fragmentOfPlace({ page: "usage", key: undefined })}>Whole store</a>{" "}
+      {segments.map(({ 0: segment, index }) => (
+        <a
+          key={index}
+          class="key-name"
+          href={fragmentOfPlace({ page: "usage", key: prefix.slice(0, index + segment.length) })}
+        >
+          {keyText(segment)}
+        </a>
+      ))}
+    </h1>
+  );
+}
+
+const sizeOf = ({ liveBytes, historyBytes }: PrefixUsage) => liveBytes + historyBytes;
+
+/** A truncated name is not a key, so it gets no link. */
+function linkTo({ prefix, isTruncated }: PrefixUsage, page: "usage" | "keys") {
+  return isTruncated ? (
+    <span class="key-name">{keyText(prefix)} …</span>
+  ) : (
+    <KeyLink name={prefix} page={page} />
+  );
+}
+
+const KEY: Column<PrefixUsage> = { title: "Key", isText: true, cell: (row) => linkTo(row, "keys") };
+const LIVE: Column<PrefixUsage> = { title: "Live", cell: (row) => bytesText(row.liveBytes) };
+const OLD: Column<PrefixUsage> = { title: "History", cell: (row) => bytesText(row.historyBytes) };
+const REVISIONS: Column<PrefixUsage> = {
+  title: "Revisions",
+  cell: (row) => integerText(row.revisions),
+};
+
+function Compaction({ usage }: { readonly usage: Usage }) {
+  const { total, retainedBytes, isCompacted } = usage;
+  return (
+    <>
+      {isCompacted ? (
+        "The store is already compacted at this revision."
+      ) : (
+        <>
+          A compaction would free <strong>{bytesText(total.historyBytes - retainedBytes)}</strong>{" "}
+          of history.
+        </>
+      )}
+      {retainedBytes === 0
+        ? null
+        : ` Only a compaction after the next write frees this revision's ${bytesText(retainedBytes)} of tombstones.`}
+    </>
+  );
+}
+
+function Report({ usage }: { readonly usage: Usage }) {
+  const { total, others } = usage;
+  const nameOf = (row: PrefixUsage) => {
+    if (row === others) return <span class="quiet">all others</span>;
+    const isFolder = row.prefix.endsWith("/") && row.prefix !== total.prefix;
+    return linkTo(row, isFolder ? "usage" : "keys");
+  };
+  return (
+    <>
+      <p>
+        <strong>{bytesText(total.liveBytes)}</strong> in {countText(total.keys, "key")} at revision{" "}
+        {integerText(usage.revision)}. <Compaction usage={usage} />
+      </p>
+      {usage.isPartial ? <p class="note">Only the keys that you may read are counted.</p> : null}
+      <Table
+        title="By prefix"
+        rows={others.revisions === 0 ? usage.prefixes : [...usage.prefixes, others]}
+        columns={[
+          { title: "Prefix", isText: true, cell: nameOf },
+          { title: "Share", cell: (row) => <Share part={sizeOf(row)} whole={sizeOf(total)} /> },
+          LIVE,
+          OLD,
+          { title: "Keys", cell: (row) => integerText(row.keys) },
+          REVISIONS,
+        ]}
+      />
+      <div class="side-by-side">
+        <Table
+          title="Largest keys"
+          rows={usage.largestKeys.slice(0, KEYS_MAX)}
+          columns={[KEY, LIVE, OLD]}
+        />
+        <Table
+          title="Most rewritten keys"
+          rows={usage.mostRewrittenKeys.slice(0, KEYS_MAX)}
+          columns={[KEY, REVISIONS, OLD]}
+        />
+      </div>
+    </>
+  );
+}

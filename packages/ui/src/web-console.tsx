@@ -1,0 +1,158 @@
+import { useEffect } from "preact/hooks";
+import { SignIn } from "./access/sign-in.js";
+import { UsersScreen } from "./access/users-screen.js";
+import { AlarmBanner } from "./cluster/alarms.js";
+import { ClusterScreen } from "./cluster/cluster-screen.js";
+import { useSummary } from "./cluster/use-summary.js";
+import type { SummaryResponse } from "./host-api.js";
+import { KeysScreen } from "./keys/keys-screen.js";
+import { LeasesScreen } from "./leases/leases-screen.js";
+import { LiveScreen } from "./live/live-screen.js";
+import { integerText } from "./parts/number-text.js";
+import type { Answer } from "./parts/question.js";
+import { Time } from "./parts/time.js";
+import { fragmentOfPlace, type PageName } from "./place.js";
+import { RevertScreen } from "./revert/revert-screen.js";
+import { useShell } from "./shell.js";
+import { TrafficScreen } from "./traffic/traffic-screen.js";
+import { UsageScreen } from "./usage/usage-screen.js";
+
+const TITLES: Readonly<Record<PageName, string>> = {
+  keys: "Keys",
+  live: "Live",
+  usage: "Usage",
+  traffic: "Traffic",
+  leases: "Leases",
+  revert: "Revert",
+  cluster: "Cluster",
+  users: "Users",
+};
+
+/** The frame around all views. */
+export function Page() {
+  const { place, keys, live, revert, session } = useShell();
+  const { page } = place.value;
+  const summary = useSummary();
+  useEffect(() => {
+    const keep = (event: BeforeUnloadEvent) => {
+      if (keys.drafts.hasChanges.peek() || revert.isWriting) event.preventDefault();
+    };
+    window.addEventListener("beforeunload", keep);
+    return () => window.removeEventListener("beforeunload", keep);
+  }, [keys, revert]);
+  useEffect(() => {
+    document.title = `${TITLES[page]} · Kvorum`;
+  }, [page]);
+  return (
+    <>
+      <header class="bar">
+        <a class="brand" href={fragmentOfPlace({ page: "keys", key: undefined })}>
+          <Mark />
+          Kvorum
+        </a>
+        <nav aria-label="Pages">
+          {(Object.keys(TITLES) as PageName[]).map((name) => (
+            <a
+              key={name}
+              href={fragmentOfPlace({
+                page: name,
+                key: (name === "live" && live.watched.value) || undefined,
+              })}
+              aria-current={name === page ? "page" : undefined}
+            >
+              {TITLES[name]}
+            </a>
+          ))}
+        </nav>
+        <Connection revision={summary.isOld ? undefined : summary.value?.revision} />
+      </header>
+      <div>
+        <ContactWarning summary={summary} />
+        {/* The Cluster view shows the alarms itself, with a button to disarm them. */}
+        <AlarmBanner alarms={page === "cluster" ? [] : (summary.value?.alarms ?? [])} />
+      </div>
+      <main class={session.isLocked ? "locked" : undefined}>
+        <PageBody page={page} />
+      </main>
+      <SignIn />
+    </>
+  );
+}
+
+function PageBody({ page }: { readonly page: PageName }) {
+  switch (page) {
+    case "keys":
+      return <KeysScreen />;
+    case "live":
+      return <LiveScreen />;
+    case "usage":
+      return <UsageScreen />;
+    case "traffic":
+      return <TrafficScreen />;
+    case "leases":
+      return <LeasesScreen />;
+    case "revert":
+      return <RevertScreen />;
+    case "cluster":
+      return <ClusterScreen />;
+    case "users":
+      return <UsersScreen />;
+  }
+}
+
+/** A silent or cut-off member looks like a quiet cluster, above all in Live. */
+function ContactWarning({ summary }: { readonly summary: Answer<SummaryResponse> }) {
+  const { clock } = useShell();
+  if (!summary.isOld && summary.value?.hasLeader !== false) return null;
+  return (
+    <p class="warning" role="status">
+      <strong>Not current.</strong>{" "}
+      {summary.isOld ? (
+        <>
+          The console last heard from the cluster at{" "}
+          <Time timeMs={summary.readAtMs} nowMs={clock.wallMs()} />.
+        </>
+      ) : (
+        "The member that answers has no leader, so it may not know the latest changes."
+      )}
+    </p>
+  );
+}
+
+/** What the page is connected to, and who is signed in. */
+function Connection({ revision }: { readonly revision: number | undefined }) {
+  const { host, session, userName, activity } = useShell();
+  const user = userName.value;
+  const isAuthEnabled = host.value?.isAuthEnabled === true;
+  return (
+    <div class="connection">
+      <span class="quiet">{host.value?.endpoints.join(", ")}</span>
+      {activity.isPaused.value ? <strong>Updates paused while you are away</strong> : null}
+      {revision === undefined ? null : (
+        <span class="revision">revision {integerText(revision)}</span>
+      )}
+      {user === undefined ? null : <span>{user}</span>}
+      {session.token.value !== undefined ? (
+        <button type="button" class="plain" onClick={() => session.signOut()}>
+          Sign out
+        </button>
+      ) : isAuthEnabled ? (
+        <button type="button" class="plain" onClick={() => session.ask()}>
+          Sign in
+        </button>
+      ) : null}
+    </div>
+  );
+}
+
+/** Three members that reach each other. */
+function Mark() {
+  return (
+    <svg viewBox="0 0 24 24" width="22" height="22" aria-hidden="true">
+      <path d="M12 6 5 18h14z" />
+      <circle cx="12" cy="5.5" r="3.2" />
+      <circle cx="5" cy="18.5" r="3.2" />
+      <circle cx="19" cy="18.5" r="3.2" />
+    </svg>
+  );
+}
