@@ -113,7 +113,7 @@ class LogBackend {
     if (this.#error) throw this.#error;
   }
 
-  /** Runs `work` after all that was asked before; the first failure is the answer to the rest. */
+  /** Runs `work` after all that was asked before; the first failure is the result of the rest. */
   #inTurn(work) {
     const run = this.#queue.then(async () => {
       this.#check();

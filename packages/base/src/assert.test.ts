@@ -17,6 +17,6 @@ test("a broken invariant is thrown on by whoever catches all that may go wrong",
     };
     expect(handled).toThrow(InvariantError);
   }
-  expect(() => rethrowInvariant(new Error("no answer"))).not.toThrow();
+  expect(() => rethrowInvariant(new Error("no response"))).not.toThrow();
   expect(() => assert(true, "never")).not.toThrow();
 });

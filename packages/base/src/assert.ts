@@ -21,7 +21,7 @@ export function violated(message: string): never {
 }
 
 /**
- * For catch-all handlers that log an error or answer with it: rethrows a broken invariant, which
+ * For catch-all handlers that log an error or respond with it: rethrows a broken invariant, which
  * nobody may handle.
  */
 export function rethrowInvariant(error: unknown): void {

@@ -130,7 +130,7 @@ export const limits = {
   /** Gets may wait this long for the engine in one turn. Source: a tenth of a heartbeat interval. */
   keyReadsTurnMs: 10,
   /**
-   * Bytes of records that a reply or watch response reads up front. The remainder is read while it
+   * Bytes of records that a unary or watch response reads up front. The remainder is read while it
    * is sent. In a plain range cached records don't count: deferring them made a range of 100,000
    * small keys take 1.6 times the CPU time. Source: a page of 500 pods is smaller.
    */
@@ -158,11 +158,11 @@ export const limits = {
    */
   largeReadShare: 1 / 16,
   /**
-   * The fraction of `txnListsBytesMax` that the record objects of one reply may take. Source:
+   * The fraction of `txnListsBytesMax` that the record objects of one response may take. Source:
    * sixteen long reads then take a sixteenth of the memory, which may be a quarter of the heap.
    */
   responseObjectsShare: 1 / 32,
-  /** Bytes above which no reply is sent. Source: etcd's maxSendBytes. */
+  /** Bytes above which no response is sent. Source: etcd's maxSendBytes. */
   responseBytesMax: 2 ** 31 - 1,
   /**
    * Cached counts of remaining keys. A page takes two, so half as many clients can list at once.
@@ -193,7 +193,7 @@ export const limits = {
   rangeStreamKeysMax: 5_120,
   /**
    * How long a compaction or a leader's snapshot waits before it revokes the pin of a RangeStream
-   * or long reply. Source: a client that keeps reading gets a gigabyte in this time.
+   * or long response. Source: a client that keeps reading gets a gigabyte in this time.
    */
   revocablePinMs: 5_000,
   /**

@@ -14,7 +14,7 @@ export interface StoreOptions {
   readonly leases: LeaseAttachments;
   readonly watchSink?: WatchSink | undefined;
   readonly valueCacheBytes?: number;
-  /** See `TxnLists`; absent: only the length of the reply is bounded. */
+  /** See `TxnLists`; absent: only the length of the response is bounded. */
   readonly txnListsBytesMax?: number | undefined;
   /** Records that a compaction deletes between two pauses. */
   readonly compactionBatchLimit?: number;

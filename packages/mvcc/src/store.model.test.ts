@@ -83,7 +83,7 @@ function bufferOf(random: RandomRequests) {
   };
 }
 
-/** A client whose replies are often put off. */
+/** A client whose responses are often put off. */
 function consumerOf(random: RandomRequests) {
   return {
     cancelled: false,
@@ -110,26 +110,26 @@ function write(opened: OpenedStore, model: Model, random: RandomRequests): void 
   sink.reset();
   const before = model.changes.length;
   const kind = random.below(10);
-  const isAnswered = random.chance(80);
-  const options = { comparesResults: isAnswered };
+  const isAwaited = random.chance(80);
+  const options = { comparesResults: isAwaited };
   if (kind < 4) {
     const request = random.put();
     same(
-      () => simplify(store.put(request, isAnswered && consumerOf(random))),
+      () => simplify(store.put(request, isAwaited && consumerOf(random))),
       () => inTransaction(model, (transaction) => modelPut(model, transaction, request)),
       options,
     );
   } else if (kind < 6) {
     const request = random.deleteRange();
     same(
-      () => simplify(store.deleteRange(request, isAnswered && consumerOf(random))),
+      () => simplify(store.deleteRange(request, isAwaited && consumerOf(random))),
       () => inTransaction(model, (transaction) => transaction.deleteRange(request)),
       options,
     );
   } else {
     const request = random.txn(model.revision);
     same(
-      () => simplify(store.txn(request, isAnswered && consumerOf(random))),
+      () => simplify(store.txn(request, isAwaited && consumerOf(random))),
       () => {
         const chosen = choose(model, request);
         check(model, chosen);
@@ -331,7 +331,7 @@ function apply(model: Model, { succeeded, steps }: Chosen, transaction: ModelTra
   return { succeeded, responses, revision: transaction.revision };
 }
 
-/** A reply with its KeyValues decoded and without its kind. */
+/** A response with its KeyValues decoded and without its kind. */
 function simplify(response: RawResponse): unknown {
   const { kind, unread, ...rest } = { unread: undefined, ...response };
   const later = [...(unread?.batches() ?? [])].flat().map(plain);
@@ -345,6 +345,6 @@ function simplify(response: RawResponse): unknown {
     case "txn":
       return { ...rest, responses: response.responses.map(simplify) };
     default:
-      throw new Error(`a reply of kind ${kind}`);
+      throw new Error(`a response of kind ${kind}`);
   }
 }

@@ -48,7 +48,7 @@ describe("put", () => {
     expect(store.stat().keys).toBe(1);
   });
 
-  test("answers with the previous KeyValue only if there was one", () => {
+  test("responds with the previous KeyValue only if there was one", () => {
     const { store } = opened;
     expect(store.put(putOf("a", "1", { prevKv: true })).prevKv).toBeUndefined();
     expect(plain(store.put(putOf("a", "2", { prevKv: true })).prevKv!).value).toBe("1");

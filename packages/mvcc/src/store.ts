@@ -57,9 +57,10 @@ export interface StoreStat extends Readonly<StoreCounters> {
  * serial; each write that changes anything creates one main revision. A write that can be long has a
  * second method, which begins a `SlicedWrite`.
  *
- * Request objects and their bytes are borrowed for the call. Replies hold stored bytes, which must
- * not be modified, and long replies leave their later records `unread`. If `consumer` is false, a
- * write's reply omits ranges and old values: most members apply a write with no client waiting.
+ * Request objects and their bytes are borrowed for the call. Responses hold stored bytes, which
+ * must not be modified, and long responses leave their later records `unread`. If `consumer` is
+ * false, a write's response omits ranges and old values: most members apply a write with no client
+ * waiting.
  */
 export class Store implements WatchSource {
   readonly #state: StoreState;

@@ -84,7 +84,7 @@ test("a store is copied only for who asks, and the copy goes with the view or th
 test.each([
   ["has no check", undefined],
   ["doubts the last file", (path: string) => !path.endsWith("02")],
-  ["answers nothing", (() => {}) as () => never],
+  ["returns nothing", (() => {}) as () => never],
 ])("files with a damaged record don't end in order, if the store %s", async (_, check) => {
   isWhole = check;
   const store = await open();
@@ -94,13 +94,13 @@ test.each([
   await store.close();
 });
 
-test.each([true, false])("records are scanned only after a doubt: whole is %s", async (answer) => {
+test.each([true, false])("records are scanned only after a doubt: whole is %s", async (verdict) => {
   const asked: string[] = [];
-  isWhole = (path) => asked.push(path) > 0 && answer;
+  isWhole = (path) => asked.push(path) > 0 && verdict;
   const store = await open();
   expect(await bytesOf(await store.view({ files: true }))).toBeGreaterThan(2 * VALUE.length);
-  expect(scans > 0).toBe(!answer);
-  const names = answer ? ["01", "02"] : ["01"];
+  expect(scans > 0).toBe(!verdict);
+  const names = verdict ? ["01", "02"] : ["01"];
   expect(asked).toEqual(names.map((name) => join(directory, "kvorum-copy-1", name)));
   await store.close();
 });

@@ -61,7 +61,7 @@ export interface SentFile {
   /** What the receiver calls it: letters, digits, dots and dashes. */
   readonly name: string;
   readonly sizeBytes: number;
-  /** Fills `into` from `position` on, and answers with the count; less only at the file's end. */
+  /** Fills `into` from `position` on, and returns the count; less only at the file's end. */
   read(into: Buffer, position: number): number | Promise<number>;
 }
 

@@ -114,7 +114,7 @@ describe.each(["first", "second"])("a listing fails if its %s page", (page) => {
       const isFaulty = page === "first" || request.url!.includes("continuation-token");
       response.end(isFaulty ? body : `<ListBucketResult>${more}${OBJECT}</ListBucketResult>`);
     });
-    // A server that has never answered well may be the wrong one, so a retry need not help.
+    // A server that has never responded well may be the wrong one, so a retry need not help.
     const retry = page === "second" && { isTransient: true };
     const failure = { code: "UNAVAILABLE", ...retry };
     await expect(namesIn(target, { prefix: "" })).rejects.toMatchObject(failure);

@@ -19,8 +19,8 @@ export interface KeyPage<Key> {
 }
 
 /**
- * One range request. If the reply is larger than the caller accepts, it may resolve to "too-large",
- * unless `limit` is 1.
+ * One range request. If the response is larger than the caller accepts, it may resolve to
+ * "too-large", unless `limit` is 1.
  */
 export type PageReader<Key extends StoredKey = StoredKey> = (
   request: KeySpan & { readonly revision: number; readonly limit: number },

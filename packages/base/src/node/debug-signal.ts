@@ -1,9 +1,9 @@
 import { createRequire } from "node:module";
 
 /**
- * Ignores SIGUSR1, as etcd does. By default Node answers it by opening its debugger, through which
- * any local user can read this process's memory and run code in it. For executables only: a program
- * that embeds a member owns its signals. `--inspect` still works.
+ * Ignores SIGUSR1, as etcd does. By default Node reacts to it by opening its debugger, through
+ * which any local user can read this process's memory and run code in it. For executables only: a
+ * program that embeds a member owns its signals. `--inspect` still works.
  */
 export function ignoreDebugSignal(): void {
   process.on("SIGUSR1", () => {});

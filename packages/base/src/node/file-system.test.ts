@@ -75,7 +75,7 @@ test("files and directories are the owner's alone", async () => {
 });
 
 test("a directory that the system doesn't let anyone make is an error, not a wait without end", async () => {
-  // Linux answers ENOENT here although /proc is there; elsewhere there is no /proc, or it is full.
+  // Linux returns ENOENT here although /proc is there; elsewhere there is no /proc, or it is full.
   const path = "/proc/kvorum/deep";
   await expect(nodeFileSystem.makeDirectory(path)).rejects.toThrow(/ENOENT|EACCES|EROFS|EPERM/);
 });

@@ -8,8 +8,8 @@ const PARTS = 4;
  * it does.
  *
  * Use it for liveness timeouts. A process may be suspended, as in a paused virtual machine. Overdue
- * timers then fire before the sockets are read, where the reply may have long been waiting. So time
- * counts only while the process runs, and pending input is read before the timeout fires.
+ * timers then fire before the sockets are read, where the response may have long been waiting. So
+ * time counts only while the process runs, and pending input is read before the timeout fires.
  */
 export function startLivenessTimer(
   clock: Pick<Clock, "after" | "soon">,

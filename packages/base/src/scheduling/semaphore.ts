@@ -1,7 +1,7 @@
 import type { Clock } from "../clock.js";
 import { QueueMeter, type QueueName } from "./meters.js";
 
-/** A caller that waits. It is `cancelled` once it no longer wants the answer. */
+/** A caller that waits. It is `cancelled` once it no longer wants the result. */
 export interface Waiter {
   readonly cancelled: boolean;
 }
@@ -27,7 +27,7 @@ interface Waiting {
 /**
  * A counting semaphore. Waiters are served in FIFO order, normally. Once one is found cancelled,
  * every second slot goes to the newest until the queue is empty (adaptive LIFO). The oldest is then
- * about to time out, so clients that retry would otherwise never get an answer in time.
+ * about to time out, so clients that retry would otherwise never get a response in time.
  */
 export class Semaphore {
   /** If changed, held slots stay held, and new ones fill at the next release. */

@@ -2,7 +2,9 @@ import type { Clock } from "../clock.js";
 
 /** The shortest time slice. Source: about what a write takes on a fast disk. */
 const LEAST_MS = 0.4;
-/** Turns kept free after a slice. Source: a write is applied in one turn, answered in the next. */
+/**
+ * Turns kept free after a slice. Source: a write is applied in one turn, acknowledged in the next.
+ */
 const FREE_TURNS = 2;
 /** No further turn is kept free once other work has had this long. */
 const FREE_MS = 2 * LEAST_MS;

@@ -92,7 +92,7 @@ export function killGroup(pid: number): void {
   try {
     process.kill(process.platform === "win32" ? pid : -pid, "SIGKILL");
   } catch (error) {
-    // macOS answers EPERM for a group of zombies.
+    // macOS returns EPERM for a group of zombies.
     if (systemCode(error) !== "ESRCH" && systemCode(error) !== "EPERM") throw error;
   }
 }

@@ -24,9 +24,9 @@ afterEach(async () => {
 });
 
 test("a page of a list gives others a turn while it waits for the disk", async () => {
-  const reply = opened.store.range(ALL);
+  const pending = opened.store.range(ALL);
   expect(reads()).toBe(50);
-  expect((await reply).kvs.map((kv) => plain(kv).key)).toEqual(KEYS);
+  expect((await pending).kvs.map((kv) => plain(kv).key)).toEqual(KEYS);
 });
 
 test("the chunks of a stream stay short", () => {

@@ -179,13 +179,13 @@ test("a long range keeps its revision while it is compacted away", async () => {
   const { store } = opened;
   const keys = limits.rangeChunkUnits / limits.rangeFetchUnits + 500;
   for (let i = 0; i < keys; i++) store.put(putOf(`k${i}`, "old"));
-  const reply = store.range(rangeOf({ key: "k", rangeEnd: "l" }));
-  expect(reply).toBeInstanceOf(Promise);
+  const pending = store.range(rangeOf({ key: "k", rangeEnd: "l" }));
+  expect(pending).toBeInstanceOf(Promise);
   for (let i = 0; i < keys; i++) store.put(putOf(`k${i}`, "new"));
   store.deleteRange(deleteOf({ key: "k0", rangeEnd: "k5" }));
   store.put(putOf("kk", "new"));
   const { done } = store.compact(store.currentRevision);
-  const { kvs, count, revision } = await reply;
+  const { kvs, count, revision } = await pending;
   expect([count, kvs.length, revision]).toEqual([keys, keys, keys + 1]);
   expect(new Set(kvs.map((kv) => plain(kv).value))).toEqual(new Set(["old"]));
   await done;

@@ -152,7 +152,7 @@ describe("HashKV", () => {
     ]);
   });
 
-  test("answers a compacted revision from the hashes of the newest ten compactions", async () => {
+  test("serves a compacted revision from the hashes of the newest ten compactions", async () => {
     const { store } = opened;
     const before = new Map<number, unknown>();
     for (let i = 0; i < 12; i++) {

@@ -14,7 +14,7 @@ export interface RevisionHash {
   readonly compactRevision: MainRevision;
 }
 
-/** The answer of HashKV. */
+/** The result of HashKV. */
 export interface Hashes {
   readonly hash: number;
   readonly compactRevision: MainRevision;

@@ -11,7 +11,7 @@ interface Block {
 }
 
 /**
- * KeyValues of a long keys_only reply, packed into blocks: a Buffer each would take
+ * KeyValues of a long keys_only response, packed into blocks: a Buffer each would take
  * several times the size of the data. They no longer depend on the store.
  */
 export class BareRecords implements UnreadList {

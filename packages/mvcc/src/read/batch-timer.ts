@@ -1,7 +1,7 @@
 import { limits } from "../limits.js";
 import type { StoreState } from "../store-state.js";
 
-/** Ends a batch of a long reply, or a chunk of a RangeStream, when it is time to yield. */
+/** Ends a batch of a long response, or a chunk of a RangeStream, when it is time to yield. */
 export class BatchTimer {
   readonly #state: StoreState;
   readonly #startMs: number;

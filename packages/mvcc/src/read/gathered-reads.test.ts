@@ -40,7 +40,7 @@ afterEach(() => opened.close());
 function read(key: string): Promise<boolean> {
   const bytes = Buffer.from(key);
   return new Promise((resolve) => {
-    const answer = (wasPutOff: boolean): void => {
+    const respond = (wasPutOff: boolean): void => {
       opened.store.readLatest(gathered, { bytes, start: 0, end: 0 });
       resolve(wasPutOff);
     };
@@ -48,9 +48,9 @@ function read(key: string): Promise<boolean> {
       bytes,
       start: 0,
       end: bytes.length,
-      fetched: () => answer(true),
+      fetched: () => respond(true),
     };
-    if (!opened.store.gather(gathered)) answer(false);
+    if (!opened.store.gather(gathered)) respond(false);
   });
 }
 
@@ -165,7 +165,7 @@ test("so does a compare of many values", () => {
   expect([fetched.flat().length, readUnfetched]).toEqual([KEYS, []]);
 });
 
-test("a reply in portions fetches each portion when it is taken", async () => {
+test("a response in portions fetches each portion when it is taken", async () => {
   const reader = { cancelled: false, allowanceBytes: 200 };
   const { unread } = await opened.store.range(rangeOf({ key: "k", rangeEnd: "l" }), reader);
   fetched = [];
@@ -181,7 +181,7 @@ test("nothing is fetched of a store that is in memory", async () => {
   expect(readUnfetched).toEqual([500, 0, 1]);
 });
 
-test("a deletion fetches the old values that it answers with, and only then", () => {
+test("a deletion fetches the old values that it responds with, and only then", () => {
   opened.store.deleteRange(deleteOf({ key: keyOf(0), rangeEnd: keyOf(10) }));
   opened.store.put(putOf(keyOf(10), "in the write buffer"));
   const rest = deleteOf({ key: keyOf(0), rangeEnd: "l" }, { prevKv: true });

@@ -17,7 +17,7 @@ const { RangeRequest_SortOrder: SortOrder, RangeRequest_SortTarget: SortTarget }
  * The keys of a sorted or filtered range, until their records are listed. Each is a row of numbers
  * outside the heap, which objects for all keys of a store would exhaust.
  *
- *     add (in key order) ... --> sort ... --> count, revisionAt, bareAt (in the reply's order)
+ *     add (in key order) ... --> sort ... --> count, revisionAt, bareAt (in the response's order)
  *
  * Keys of equal rank stay in key order, which etcd leaves open. The order NONE means ASCEND.
  */

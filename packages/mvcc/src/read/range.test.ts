@@ -140,9 +140,9 @@ describe("a long range", () => {
     { minModRevision: 100 },
   ])("takes several turns and is whole: %j", async (options) => {
     const request = rangeOf({ key: "k", rangeEnd: "l" }, options);
-    const reply = long.store.range(request);
-    expect(reply).toBeInstanceOf(Promise);
-    const { kvs, count } = await reply;
+    const pending = long.store.range(request);
+    expect(pending).toBeInstanceOf(Promise);
+    const { kvs, count } = await pending;
     const wanted = options.limit ?? (options.minModRevision === undefined ? total : total - 98);
     expect([kvs.length, count]).toEqual([wanted, total]);
     const decoded = kvs.map(plain);

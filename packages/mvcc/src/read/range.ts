@@ -35,7 +35,7 @@ const { RangeRequest_SortTarget: SortTarget } = etcdserverpb;
 export interface RangeAt {
   /** The readable revision that is read. */
   readonly at: number;
-  /** The revision for the reply's header. */
+  /** The revision for the response's header. */
   readonly headerRevision: number;
 }
 
@@ -108,9 +108,9 @@ const found = emptyRevision();
 
 /**
  * A range read in progress. The walk covers the whole range, because the count is exact. If the
- * reply is in key order and unfiltered, the walk reads the records of the first keys as it passes
- * them. Otherwise it collects items, which are filtered by the index's own data, sorted, cut to the
- * limit and only then read.
+ * response is in key order and unfiltered, the walk reads the records of the first keys as it
+ * passes them. Otherwise it collects items, which are filtered by the index's own data, sorted, cut
+ * to the limit and only then read.
  */
 export class RangeRead implements SteppedRead<RawRangeResponse> {
   readonly #state: StoreState;
@@ -132,14 +132,14 @@ export class RangeRead implements SteppedRead<RawRangeResponse> {
   readonly #sparesCached: boolean;
   /** Each record's charge to the budget beyond its bytes: many tiny ones also fill the heap. */
   readonly #objectBytes: number;
-  /** The reply's records after `#kvs`: `#bare` with keys_only, otherwise `#unread`. */
+  /** The response's records after `#kvs`: `#bare` with keys_only, otherwise `#unread`. */
   #unread: UnreadRecords | undefined;
   #bare: BareRecords | undefined;
   #count = 0;
   #more = false;
   /** The key at which the walk continues; undefined once it is over. */
   #next: string | undefined;
-  /** The part of the range after the reply's last record. */
+  /** The part of the range after the response's last record. */
   #remainder: KeyRange | undefined;
 
   constructor(state: StoreState, request: RangeRequest, when: RangeAt, options: RangeReadOptions) {
@@ -198,7 +198,7 @@ export class RangeRead implements SteppedRead<RawRangeResponse> {
     return this.#items === undefined;
   }
 
-  /** Records of the reply so far. */
+  /** Records of the response so far. */
   get #listed(): number {
     return this.#kvs.length + ((this.#unread ?? this.#bare)?.count ?? 0);
   }
@@ -292,7 +292,7 @@ export class RangeRead implements SteppedRead<RawRangeResponse> {
     return this.#items.add(found, leaf, index);
   }
 
-  /** Walks, then sorts. @returns whether the keys of the reply and their order are known */
+  /** Walks, then sorts. @returns whether the keys of the response and their order are known */
   #arrange(units: number): boolean {
     if (this.#next !== undefined) this.#walk(units);
     if (this.#next !== undefined) return false;

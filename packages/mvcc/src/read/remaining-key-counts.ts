@@ -9,7 +9,7 @@ interface Remainder {
 }
 
 /**
- * Caches how many keys remain after recently read pages. Each reply counts the keys of its whole
+ * Caches how many keys remain after recently read pages. Each response counts the keys of its whole
  * range, so listing 150,000 keys in pages of 500 would count 22 million. But the next page begins
  * where the last one ended, and at the same revision, whose keys never change. A client with
  * several endpoints reads the pages between from other members; then only their keys are counted.

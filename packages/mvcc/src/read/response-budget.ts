@@ -2,7 +2,7 @@ import type { ResponseConsumer } from "@kvorum/api";
 import { limits } from "../limits.js";
 import type { StoreState } from "../store-state.js";
 
-/** The byte budget for records that one reply reads up front. Later records stay unread. */
+/** The byte budget for records that one response reads up front. Later records stay unread. */
 export interface ResponseBudget {
   bytesLeft: number;
   /** The consumer's remaining byte allowance; undefined means the whole budget. */
@@ -13,7 +13,7 @@ export interface ResponseBudget {
   readonly defersLarge?: boolean | undefined;
 }
 
-/** The budget of a new reply, with the consumer's current allowance. */
+/** The budget of a new response, with the consumer's current allowance. */
 export function responseBudget(consumer: ResponseConsumer | undefined): ResponseBudget {
   return {
     bytesLeft: limits.responseReadBytes,

@@ -62,7 +62,7 @@ test("a page that began in pieces goes on so when more reads arrive", async () =
   expect(Math.max(...turns)).toBe(10);
 });
 
-test.each([0, 1, 2, 3, 4])("pieces change no answer with sort target %i", async (sortTarget) => {
+test.each([0, 1, 2, 3, 4])("pieces change no response with sort target %i", async (sortTarget) => {
   const { store } = await slowStore();
   for (const sortOrder of [0, 1, 2]) {
     for (const more of [

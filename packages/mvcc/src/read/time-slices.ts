@@ -7,7 +7,7 @@ import type { GrowingRead } from "./large-reads.js";
 /** A read that can be interrupted between any two steps. */
 export interface SteppedRead<Response> extends GrowingRead {
   /**
-   * Works for about `units`; see `limits.rangeChunkUnits`. @returns true when the reply is ready
+   * Works for about `units`; see `limits.rangeChunkUnits`. @returns true when the response is ready
    */
   step(units: number): boolean;
   response(): Response;
@@ -15,7 +15,7 @@ export interface SteppedRead<Response> extends GrowingRead {
 
 /** The consumer of a read. */
 export interface RangeReader extends ResponseConsumer {
-  /** Once true, the read stops and its reply is incomplete. */
+  /** Once true, the read stops and its response is incomplete. */
   readonly cancelled: boolean;
   /** Limits the read to the `TimeBudget` time slice, even if it is as short as a list page. */
   readonly sharesTurns?: boolean;
@@ -62,7 +62,7 @@ export function readInTimeSlices<Response>(
 /**
  * Runs a read for one time slice of a few milliseconds. The bound is time, since a record costs 0.1
  * us from a cache and far more from a disk, and a turn can be long on a busy server.
- * @returns true when the reply is ready
+ * @returns true when the response is ready
  */
 export function runTimeSlice(clock: Clock, read: SteppedRead<unknown>): boolean {
   const startMs = clock.nowMs();
@@ -101,7 +101,7 @@ class TimeSlicer {
     this.#reader = reader;
   }
 
-  /** @returns true when the reply is ready */
+  /** @returns true when the response is ready */
   work(): boolean {
     const { clock, timeBudget } = this.#state;
     const startMs = clock.nowMs();

@@ -77,7 +77,7 @@ test("where memory is scarce, tiny records are put off by their number", async (
   expect((await store.range(requestOf())).kvs).toHaveLength(110);
 });
 
-test("a compaction that takes none of its records lets a reply end", async () => {
+test("a compaction that takes none of its records lets a response end", async () => {
   const { store } = opened;
   const whole = await store.range(requestOf());
   const { kvs, unread } = await begin();
@@ -98,7 +98,7 @@ test("one that takes a record of it fails it", async () => {
   expect(() => [...batches]).toThrow("required revision has been compacted");
 });
 
-test("a reply that is put off only for its portion outlasts compactions of all its records", async () => {
+test("a response that is put off only for its portion outlasts compactions of all its records", async () => {
   const { store } = opened;
   const [request, reader] = [
     requestOf({ limit: 180 }),
@@ -155,23 +155,27 @@ test("a large value that was put off outlasts its compaction", async () => {
   ).toBe(true);
 });
 
-test.each([false, true])("replies for one large value share it; compacted: %s", async (isGone) => {
-  const { store, buffered, close } = await openStore({ store: { clock, valueCacheBytes: 8e6 } });
-  onTestFinished(close);
-  for (let i = 100; i < 200; i++) store.put(putOf(`k${i}`, "x".repeat(100_000)));
-  store.put(putOf("large", "x".repeat(100_000)));
-  await buffered.flush();
-  // That fills the cache with the others.
-  await store.range(requestOf());
-  const reads = vi.spyOn(buffered, "engineRecord");
-  const ask = () => store.range(rangeOf({ key: "large" }), { cancelled: false, defersLarge: true });
-  const replies = await Promise.all([ask(), ask(), ask()]);
-  for (const { unread } of replies) unread!.keep();
-  if (isGone) await store.compact(store.put(putOf("large", "")).revision).done;
-  expect(replies.flatMap(({ unread }) => [...unread!.batches()].flat())).toHaveLength(3);
-  // A full cache takes a large record at its second read.
-  expect(reads).toHaveBeenCalledTimes(2);
-});
+test.each([false, true])(
+  "responses for one large value share it; compacted: %s",
+  async (isGone) => {
+    const { store, buffered, close } = await openStore({ store: { clock, valueCacheBytes: 8e6 } });
+    onTestFinished(close);
+    for (let i = 100; i < 200; i++) store.put(putOf(`k${i}`, "x".repeat(100_000)));
+    store.put(putOf("large", "x".repeat(100_000)));
+    await buffered.flush();
+    // That fills the cache with the others.
+    await store.range(requestOf());
+    const reads = vi.spyOn(buffered, "engineRecord");
+    const ask = () =>
+      store.range(rangeOf({ key: "large" }), { cancelled: false, defersLarge: true });
+    const responses = await Promise.all([ask(), ask(), ask()]);
+    for (const { unread } of responses) unread!.keep();
+    if (isGone) await store.compact(store.put(putOf("large", "")).revision).done;
+    expect(responses.flatMap(({ unread }) => [...unread!.batches()].flat())).toHaveLength(3);
+    // A full cache takes a large record at its second read.
+    expect(reads).toHaveBeenCalledTimes(2);
+  },
+);
 
 test("nothing is read of a store that was closed", async () => {
   const [begun, waiting] = [(await begin()).unread!.batches(), (await begin()).unread!.batches()];
@@ -180,7 +184,7 @@ test("nothing is read of a store that was closed", async () => {
   for (const batches of [begun, waiting]) expect(() => batches.next()).toThrow("timed out");
 });
 
-/** The lists of a reply in their order, as they were read at once and as a whole. */
+/** The lists of a response in their order, as they were read at once and as a whole. */
 function listsOf(response: RawResponse): { read: RawKeyValue[]; whole: RawKeyValue[] }[] {
   if (response.kind === "txn") return response.responses.flatMap(listsOf);
   const one = response.kind === "put" && response.prevKv ? [response.prevKv] : [];

@@ -13,8 +13,8 @@ import { RecordList } from "./record-list.js";
 import { endsBatch, portionOf, type ResponseBudget } from "./response-budget.js";
 
 /**
- * The later records of a long reply, known only by revision and length. They are read as the client
- * consumes them, so a reply needs memory for its keys but not for its values.
+ * The later records of a long response, known only by revision and length. They are read as the
+ * client consumes them, so a response needs memory for its keys but not for its values.
  */
 export class UnreadRecords implements UnreadKeyValues {
   readonly #state: StoreState;
@@ -30,7 +30,7 @@ export class UnreadRecords implements UnreadKeyValues {
 
   /**
    * @param at the revision that is read
-   * @param budget the budget of a reply that consumes the records once
+   * @param budget the budget of a response that consumes the records once
    */
   constructor(state: StoreState, at: number, budget?: ResponseBudget) {
     this.#budget = budget;
@@ -91,7 +91,7 @@ export class UnreadRecords implements UnreadKeyValues {
     }
   }
 
-  /** A single record is cached, since many replies may wait for the same one. */
+  /** A single record is cached, since many responses may wait for the same one. */
   get #isScan(): boolean {
     return this.count > 1;
   }
@@ -120,7 +120,9 @@ export class UnreadRecords implements UnreadKeyValues {
     return complete;
   }
 
-  /** Saves dead records, so that a small allowance doesn't break a reply that fits the budget. */
+  /**
+   * Saves dead records, so that a small allowance doesn't break a response that fits the budget.
+   */
   *#save(dead: RevisionSet): Generator<void, void, void> {
     const budget = this.#budget;
     if (budget?.sparedBytes === undefined || this.#at >= this.#state.compactRevision) return;
@@ -139,7 +141,7 @@ export class UnreadRecords implements UnreadKeyValues {
   }
 
   /**
-   * Prefetches only what the batch needs: with many replies, more would be evicted unread.
+   * Prefetches only what the batch needs: with many responses, more would be evicted unread.
    * @returns the index of the first record that was not prefetched
    */
   #prefetchFrom(from: number, bytesMax: number): number {

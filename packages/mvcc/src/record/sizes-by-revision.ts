@@ -2,8 +2,8 @@ import type { Revision } from "../types.js";
 
 /**
  * The size of each stored record, by revision. It is needed when a compaction deletes the record or
- * a long reply announces its length; reading the record just for that would cost more than all the
- * other work. Takes about 8 bytes per record, in blocks:
+ * a long response announces its length; reading the record just for that would cost more than all
+ * the other work. Takes about 8 bytes per record, in blocks:
  *
  *   firstMain 1000   offsets [0 1 1 2 5]   subs [0 0 1 0 0]   sizes [310 95 0 1200 88]
  *

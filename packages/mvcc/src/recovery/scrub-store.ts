@@ -71,7 +71,7 @@ export async function* pacedScan(options: PacedScanOptions): AsyncGenerator<Batc
 }
 
 /**
- * @param betweenBatches answers whether this view may serve another
+ * @param betweenBatches returns whether this view may serve another
  * @returns where to go on; undefined at the end
  */
 async function* scanSome(

@@ -22,7 +22,7 @@ const { RangeRequest_SortOrder: Order, RangeRequest_SortTarget: By } = etcdserve
 const { Compare_CompareResult: Result, Compare_CompareTarget: Target } = etcdserverpb;
 
 /**
- * The store written down as plainly as its rules: one list of changes, every question answered by
+ * The store written down as plainly as its rules: one list of changes, every result computed by
  * going through it. Keys and values are latin1 texts.
  */
 export class ModelStore {

@@ -27,7 +27,7 @@ export class RangeDeletion implements SteppedWrite<RawDeleteRangeResponse> {
     this.#transaction = transaction;
     this.#request = request;
     this.#changesBefore = transaction.changes;
-    if (request.prevKv && transaction.isAnswered) {
+    if (request.prevKv && transaction.isAwaited) {
       this.#previous = new PreviousRecords(state, transaction.budget);
     }
   }

@@ -20,7 +20,7 @@ export class PreviousRecords {
   }
 
   /**
-   * Reads as many records as the reply's budget allows, in groups and without caching them. The
+   * Reads as many records as the response's budget allows, in groups and without caching them. The
    * remainder is listed as unread.
    * @throws as `RecordReader.read`
    */

@@ -29,8 +29,8 @@ interface Branch {
 /**
  * A write transaction in progress. It walks the tree twice: first it chooses all branches by the
  * state before any of its writes, and after `checkTxn` it runs the chosen operations. Later
- * operations see earlier ones. Ranges are skipped if no client awaits the reply, as in etcd, or if
- * `TxnLists` does not admit them.
+ * operations see earlier ones. Ranges are skipped if no client awaits the response, as in etcd, or
+ * if `TxnLists` does not admit them.
  *
  * A step throws what `checkTxn` throws. The request is borrowed until the last step.
  */
@@ -109,7 +109,7 @@ export class TxnApply implements SteppedWrite<RawTxnResponse> {
   #enter(request: etcdserverpb.TxnRequest): void {
     const state = this.#state;
     this.#branch = branchOf(request, this.#outcomes[this.#entered++]!, this.#branch);
-    if (state.records.isCold && this.#transaction.isAnswered) {
+    if (state.records.isCold && this.#transaction.isAwaited) {
       prefetchKeys(state, keysReadBy(state, [], this.#branch.operations));
     }
   }
@@ -132,7 +132,7 @@ export class TxnApply implements SteppedWrite<RawTxnResponse> {
     this.#unitsLeft -= limits.rangeFetchUnits;
     switch (request?.$case) {
       case "requestRange":
-        if (transaction.isAnswered && this.#lists.admit(request.value)) this.#range(request.value);
+        if (transaction.isAwaited && this.#lists.admit(request.value)) this.#range(request.value);
         break;
       case "requestPut":
         this.#add(transaction.put(request.value));

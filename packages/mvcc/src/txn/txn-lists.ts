@@ -7,7 +7,7 @@ import type {
 } from "@kvorum/api";
 import { limits } from "../limits.js";
 
-/** A reply may have one unread list for each this many bytes of its budget. Source: a choice. */
+/** A response may have one unread list for each this many bytes of its budget. Source: a choice. */
 const BUDGET_BYTES_OF_LIST = 2 * limits.unreadListBytes;
 /** It may always have this many. Source: several times the default of --max-txn-ops. */
 const LISTS_MIN = 1_024;
@@ -18,7 +18,7 @@ const LISTS_MIN = 1_024;
  * always read.
  */
 export class TxnLists {
-  /** A range was left out, so the reply must not be sent. */
+  /** A range was left out, so the response must not be sent. */
   isCut = false;
   #responseBytesLeft: number = limits.responseBytesMax;
   /** Memory of the ranges so far, beyond `limits.responseReadBytes`. */

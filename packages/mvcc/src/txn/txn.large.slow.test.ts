@@ -38,7 +38,7 @@ function hasValue(keys: { key: string; rangeEnd?: string }, value = VALUE): etcd
 const rangesOf = ({ responses }: RawTxnResponse) => responses as RawRangeResponse[];
 
 describe("a transaction that only reads", () => {
-  test("answers at once when it is short", () => {
+  test("responds at once when it is short", () => {
     const request = txnOf(Array(128).fill(op.range(rangeOf({ key: LAST }))), {
       compare: Array(128).fill(hasValue({ key: LAST })),
     });
@@ -58,14 +58,14 @@ describe("a transaction that only reads", () => {
       const clock = UNTIMED.store!.clock!;
       const waits = vi.spyOn(clock, "every");
       const soon = vi.spyOn(clock, "soon").mockImplementationOnce(() => {});
-      const answer = store.readTxn(txnOf([...first, ...ranges], tests), WAITING);
-      expect(answer).toBeInstanceOf(Promise);
+      const pending = store.readTxn(txnOf([...first, ...ranges], tests), WAITING);
+      expect(pending).toBeInstanceOf(Promise);
       store.put(putOf(LAST, "other"));
       store.deleteRange(deleteOf({ key: keyOf(KEYS - 10), rangeEnd: "l" }));
       const { done } = store.compact(3);
       await expect.poll(() => waits).toHaveBeenCalledWith(limits.revocablePinMs, expect.anything());
       soon.mock.calls[0]![0]();
-      const response = await answer;
+      const response = await pending;
       const [last, ofOld, all] = rangesOf(response).slice(-3);
       expect(response).toMatchObject({ succeeded: true, revision: 3 });
       expect([...last!.kvs, ...ofOld!.kvs].map(plain)).toMatchObject([
@@ -134,7 +134,7 @@ describe("the lists of one transaction", () => {
     expect(store.stat()).toMatchObject({ ranges: 4, keys: KEYS + 2 });
   });
 
-  test("end where no reply can be that long, with any memory", () => {
+  test("end where no response can be that long, with any memory", () => {
     const bound = new TxnLists(Number.POSITIVE_INFINITY);
     const add = (listBytes: number) =>
       bound.add({ unread: { listBytes, count: 1 } } as RawRangeResponse);
@@ -145,7 +145,7 @@ describe("the lists of one transaction", () => {
   });
 });
 
-test("a write that is answered to nobody reads no range and no old value", () => {
+test("a write that nobody waits for reads no range and no old value", () => {
   const { store } = opened;
   const reads = (["read", "readOnce"] as const).map((name) =>
     vi.spyOn(RecordReader.prototype, name),

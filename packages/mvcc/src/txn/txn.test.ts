@@ -157,7 +157,7 @@ test("ranges only are read without a revision", () => {
   const request = txnOf([op.range(rangeOf({ key: "a" })), op.range(rangeOf({ key: "b" }))]);
   const response = store.readTxn(request);
   expect(response).toMatchObject({ revision: 4, succeeded: true });
-  expect(response.responses.map((reply) => (reply as { count: number }).count)).toEqual([1, 1]);
+  expect(response.responses.map((each) => (each as { count: number }).count)).toEqual([1, 1]);
   const old = txnOf([op.range(rangeOf({ key: "a" }, { revision: -1 }))]);
   expect(store.readTxn(old).responses[0]).toMatchObject({ count: 1 });
 });

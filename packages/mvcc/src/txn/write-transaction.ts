@@ -56,12 +56,12 @@ export class WriteTransaction {
     return this.#sub;
   }
 
-  /** If false, nobody waits for the reply, so no records are read for it. */
-  get isAnswered(): boolean {
+  /** If false, nobody waits for the response, so no records are read for it. */
+  get isAwaited(): boolean {
     return this.#consumer !== false;
   }
 
-  /** The budget for the reply's records. Created on demand, since most replies have none. */
+  /** The budget for the response's records. Created on demand, since most responses have none. */
   get budget(): ResponseBudget {
     this.#budget ??= responseBudget(this.#consumer || undefined);
     return this.#budget;
@@ -76,7 +76,7 @@ export class WriteTransaction {
   put(request: etcdserverpb.PutRequest): RawPutResponse {
     let { value, lease } = request;
     const old =
-      request.prevKv && this.isAnswered
+      request.prevKv && this.isAwaited
         ? new PreviousRecords(this.#state, this.budget).add(this.#find(request.key))
         : undefined;
     const prevKv = old?.prevKvs[0];

@@ -15,7 +15,7 @@ export const watchLimits = {
   scannedRevisionsMin: 20_000,
   /** Wait before a failed history read is tried again. etcd: watchResyncPeriod */
   resyncPeriodMs: 100,
-  /** A catch-up response ends at the first revision past this, so that one reply stays bounded. */
+  /** A catch-up response ends at the first revision past this, so that its size stays bounded. */
   catchUpResponseBytesMax: 1 << 20,
   /** The same on a congested connection, where each of thousands of streams may hold one. */
   congestedResponseBytesMax: 32 * 1024,
@@ -109,7 +109,7 @@ export const watchLimits = {
   /** Above this a response's events are handed over as they are, not copied for each watcher. */
   copiedBodyBytesMax: 8 * 1024,
   /**
-   * Bytes of responses after which a turn ends, so that calls are read and answered in between: a
+   * Bytes of responses after which a turn ends, so that calls are read and served in between: a
    * fraction of a millisecond. What one output takes at a time may come on top.
    */
   turnBytesMax: 512 * 1024,

@@ -28,7 +28,7 @@ describe("create", () => {
     expect(create("a", { watchId: -7n })?.watchId).toBe(-7n);
   });
 
-  it("answers with the whole header at the current revision", () => {
+  it("responds with the whole header at the current revision", () => {
     store.put("a", "1");
     const header = { clusterId: 1n, memberId: 2n, revision: 2, raftTerm: 3 };
     expect(create("a")?.header).toEqual(header);
@@ -273,7 +273,7 @@ describe("a stream that is blocked for a burst of large values", () => {
 });
 
 describe("cancel", () => {
-  it("answers once with the current revision and ends the events", async () => {
+  it("responds once with the current revision and ends the events", async () => {
     create("a");
     store.put("a", "1");
     stream.cancel(0n);

@@ -32,7 +32,7 @@ export interface WatchStreamOptions {
 
 /**
  * The state of one watch stream: its watchers by id, their queued events, and backpressure from the
- * output. Made by `WatchHub.openStream`. Requests are answered before the call returns.
+ * output. Made by `WatchHub.openStream`. It responds to a request before the call returns.
  *
  * A blocked stream keeps a bounded queue. Past the bound its watchers fall behind: the queue is
  * dropped, each watcher records its next revision, and they read the history once the output has
@@ -68,7 +68,7 @@ export class WatchStream implements HubStream {
   }
 
   /**
-   * Answers with a created response. A refusal is also marked canceled, and has id -1.
+   * Sends a created response. A refusal is also marked canceled, and has id -1.
    * @param options.denied why the client may not watch these keys: the refusal's cancel_reason
    */
   create(
@@ -91,7 +91,7 @@ export class WatchStream implements HubStream {
   }
 
   /**
-   * Answers with a canceled response; a no-op for an unknown id.
+   * Sends a canceled response; a no-op for an unknown id.
    * @param options.denied why the client may no longer watch these keys: the cancel_reason
    */
   cancel(id: bigint, options?: { readonly denied: string }): void {

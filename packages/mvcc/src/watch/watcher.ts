@@ -60,7 +60,7 @@ export interface Selector {
   readonly end: string | undefined;
   /** Watchers of any state; at 0 the index no longer matches the selector. */
   watchers: number;
-  /** One for each kind of answer wanted. */
+  /** One for each kind of response wanted. */
   readonly kinds: ResponseKind[];
   /** Scratch of a dispatch: the events of one revision that match. */
   readonly matched: LoggedEvent[];

@@ -45,8 +45,8 @@ async function filesOf(compression: string, records: number, bucket = "key"): Pr
 }
 
 async function doubted(check: FileCheck, paths: readonly string[]): Promise<string[]> {
-  const answers = await Promise.all(paths.map((path) => check.isWhole(path)));
-  return paths.filter((_, i) => !answers[i]);
+  const verdicts = await Promise.all(paths.map((path) => check.isWhole(path)));
+  return paths.filter((_, i) => !verdicts[i]);
 }
 
 describe.skipIf(missing !== undefined)("the files that this release of RocksDB writes", () => {

@@ -32,7 +32,7 @@ await store.open();
 /** The bounds of what was compacted, and whether commits spanned all keys. */
 let compacted: { readonly start: string; readonly end: string; readonly isSpanned: boolean }[] = [];
 let isSpanned = false;
-/** What the host answers when it is asked for a backlog, from the end; then none. */
+/** What the host returns when it is asked for a backlog, from the end; then none. */
 let backlogs: Backlog[] = [];
 const compactRange = store.compactRange.bind(store);
 store.compactRange = async (start: Buffer, end: Buffer) => {

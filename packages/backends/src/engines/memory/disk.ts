@@ -33,7 +33,7 @@ export class MemoryDisk {
 
   /**
    * Power loss: commits that have not settled are gone, settled ones stay. Stores that are open
-   * answer "IO" from now on; open them again.
+   * fail with "IO" from now on; open them again.
    */
   crash(): void {
     for (const volume of this.#volumes.values()) volume.epoch++;

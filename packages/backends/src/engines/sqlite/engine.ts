@@ -57,7 +57,7 @@ async function open({ directory, warn }: OpenOptions, settings: SqliteSettings):
     committer = new CommitThread(thread);
     // An existing store is scanned right after opening, so start the thread now.
     if (!isNew) scans.get();
-    // The worker creates the tables before it answers.
+    // The worker creates the tables before it responds.
     const stat = await committer.ask("open");
     await syncDirectory(directory);
     descriptor = openSync(file, "r");

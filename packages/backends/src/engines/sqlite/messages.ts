@@ -9,14 +9,14 @@ export interface WriterData extends SqliteSettings {
 
 /** The store's requests to its commit thread, other than commits. */
 export type Work =
-  /** Answered when the store is open. */
+  /** The worker responds when the store is open. */
   | "open"
   /** Gives one step of free pages back. */
   | "vacuum"
   /** Checkpoints the WAL, and truncates both it and the file. */
   | "checkpoint";
 
-/** Every answer is the size of the store after it. */
+/** Every response is the size of the store after it. */
 export type Committer = CommitThread<Work, BackendStat>;
 
 /** What a view in the scanning thread needs from the store. */

@@ -6,7 +6,7 @@ import { BackendError } from "../../port/port.js";
  *     open --fail--> failed --close--> closed
  *       \-------------close------------/
  *
- * A failed store answers every call with its first error until it is reopened, because the engine's
+ * A failed store rejects every call with its first error until it is reopened, because the engine's
  * in-memory state is unknown after a failed commit.
  */
 export class Health {

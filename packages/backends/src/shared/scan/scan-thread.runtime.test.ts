@@ -3,7 +3,10 @@ import { SCAN_PREFETCH_BATCHES } from "../limits.js";
 import { EngineThread } from "../thread/engine-thread.js";
 import { ScanThread } from "./scan-thread.js";
 
-/** Answers as `serveScans` does, from a store that `workerData` describes, and tells how many it made. */
+/**
+ * Responds as `serveScans` does, from a store that `workerData` describes, and tells how many it
+ * made.
+ */
 const SCRIPT = `
   import { parentPort, workerData } from "node:worker_threads";
   let made = 0;

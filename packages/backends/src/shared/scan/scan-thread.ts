@@ -124,11 +124,11 @@ export class ScanThread {
     return this.thread.ask(request);
   }
 
-  #receive(answer: ScanResponse): void {
-    switch (answer.kind) {
+  #receive(response: ScanResponse): void {
+    switch (response.kind) {
       case "batch": {
-        const { count, bytes, bounds } = answer;
-        const scan = this.#scans.get(answer.scan);
+        const { count, bytes, bounds } = response;
+        const scan = this.#scans.get(response.scan);
         scan?.add(
           new PackedBatch({
             count,
@@ -140,10 +140,10 @@ export class ScanThread {
         break;
       }
       case "chunk":
-        this.#scans.get(answer.scan)?.add(Buffer.from(answer.bytes, 0, answer.length));
+        this.#scans.get(response.scan)?.add(Buffer.from(response.bytes, 0, response.length));
         break;
       case "end":
-        this.#scans.get(answer.scan)?.end(answer.error, answer.layout);
+        this.#scans.get(response.scan)?.end(response.error, response.layout);
         break;
     }
   }

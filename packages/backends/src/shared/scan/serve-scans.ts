@@ -35,7 +35,7 @@ export interface ScanServerOptions {
   readonly chunksOf: (from: ServedView, request: ChunksRequest) => ServedScan;
 }
 
-/** The thread's side of `ScanThread`: answers its requests from the views that `open` makes. */
+/** The thread's side of `ScanThread`: serves its requests from the views that `open` makes. */
 export function serveScans(port: MessagePort, options: ScanServerOptions, open: OpenView): void {
   const server = new ScanServer(port, options, open);
   port.on("message", (request: ScanRequest | Request<ViewRequest>) => server.take(request));
@@ -108,7 +108,7 @@ class ScanServer {
     void this.#produce(scan);
   }
 
-  /** Calls may overlap; an asynchronous generator then answers them in their order. */
+  /** Calls may overlap; an asynchronous generator then serves them in their order. */
   async #produce(scan: number): Promise<void> {
     const served = this.#scans.get(scan);
     if (served === undefined) return;
@@ -139,8 +139,8 @@ class ScanServer {
     this.#send({ kind: "batch", scan, count: part.count, bytes, bounds }, [bytes, bounds]);
   }
 
-  #send(answer: ScanResponse, transfer: ArrayBuffer[] = []): void {
-    this.#port.postMessage(answer, transfer);
+  #send(response: ScanResponse, transfer: ArrayBuffer[] = []): void {
+    this.#port.postMessage(response, transfer);
   }
 }
 

@@ -23,7 +23,7 @@ export interface VerificationSteps {
 
 /**
  * The worker's side of `Verification`. Runs `steps` one at a time, so that other requests are
- * answered in between. A step yields a bucket's name once that bucket is verified.
+ * served in between. A step yields a bucket's name once that bucket is verified.
  */
 export function serveVerification(
   port: MessagePort,

@@ -181,10 +181,10 @@ describe.skipIf(tools === undefined)("with a real etcd", () => {
   });
 
   test("etcd boots from a written snapshot and computes the same HashKV", () => {
-    const [answer] = JSON.parse(etcdctl("endpoint", "hashkv", "-w", "json"));
+    const [response] = JSON.parse(etcdctl("endpoint", "hashkv", "-w", "json"));
     const all = Buffer.concat([Buffer.from("key"), ...history.records.flat()]);
-    expect(answer.HashKV.hash).toBe(crc32c(all));
-    expect(answer.HashKV.header.revision).toBe(history.revision);
+    expect(response.HashKV.hash).toBe(crc32c(all));
+    expect(response.HashKV.header.revision).toBe(history.revision);
   });
 
   test("a snapshot that etcd saved after more writes is read", async () => {

@@ -28,7 +28,7 @@ test("only the disk of that very directory gets a power switch", ({ skip }) => {
     return skip();
   }
   try {
-    // Everything here is on the test's own disk, so a wrong answer could harm nothing else.
+    // Everything here is on the test's own disk, so a wrong result could harm nothing else.
     const plain = join(outer, "plain");
     mkdirSync(plain);
     writeFileSync(`${plain}.image`, "");

@@ -10,9 +10,9 @@ export interface CountRequest {
 }
 
 /**
- * Counts the keys of a range that existed at a revision, as every range reply must. A leaf in which
- * no key has been created or deleted since then is counted once and caches the result: most changes
- * are updates.
+ * Counts the keys of a range that existed at a revision, as every range response must. A leaf in
+ * which no key has been created or deleted since then is counted once and caches the result: most
+ * changes are updates.
  * @returns the count, and where to go on, or undefined at the end
  */
 export function countKeys(

@@ -22,7 +22,7 @@ export class FakeOutput implements WatchOutput {
     if (form === "single") return;
     this.writeFramed = (bytes, length, responses) => {
       this.#takeFramed(bytes, 0, length, responses);
-      return this.#answer();
+      return this.#acceptsMore();
     };
     if (form === "framed") return;
     // The room lies within other memory, as that of a transport does.
@@ -36,13 +36,13 @@ export class FakeOutput implements WatchOutput {
     this.closeFrame = (length, responses) => {
       this.#takeFramed(memory, start, start + length, responses);
       memory.fill(0xff);
-      return this.#answer();
+      return this.#acceptsMore();
     };
   }
 
   write(parts: readonly Uint8Array[]): boolean {
     this.#take(Uint8Array.from(Buffer.concat(parts)));
-    return this.#answer();
+    return this.#acceptsMore();
   }
 
   /** What was sent since the last call. */
@@ -67,7 +67,7 @@ export class FakeOutput implements WatchOutput {
     this.onResponse(response, bytes.length);
   }
 
-  #answer(): boolean {
+  #acceptsMore(): boolean {
     this.calls++;
     if (!this.accepts()) this.isBlocked = true;
     return !this.isBlocked;

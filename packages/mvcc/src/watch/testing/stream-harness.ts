@@ -38,7 +38,7 @@ export class StreamHarness {
     return this.hub.openStream(group === undefined ? options : { ...options, group });
   }
 
-  /** @returns the answer */
+  /** @returns the response */
   create(
     ...[key, options]: Parameters<typeof createRequest>
   ): etcdserverpb.WatchResponse | undefined {

@@ -19,7 +19,7 @@ import type { LinkedTables } from "./table-links.js";
  *     unverified-live-x/000012.ldb  the same file; unlinked once it is verified
  *
  * Until then, readers check what they read. If every block of these tables that can hold a key is
- * intact, LevelDB's answer for that key is right, however it has compacted them since.
+ * intact, LevelDB's result for that key is right, however it has compacted them since.
  *
  * The digest can't replace this check. A store of Kvorum 0.2.0 has none at its first start, and would
  * get one that accepts the loss.

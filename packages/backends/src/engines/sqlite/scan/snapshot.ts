@@ -34,11 +34,11 @@ export interface Snapshot {
  * SQLite checkpoints no later frame until the transaction ends.
  *
  * The number of checkpointed frames is read twice. A restart resets it to 0 after the frame count,
- * so one answer could come from between the two resets. That can't happen to both answers without a
+ * so one result could come from between the two resets. That can't happen to both results without a
  * change in the frame count.
  *
  * @param reader the connection of the transaction
- * @param asker another connection: SQLite does not answer within a transaction
+ * @param asker another connection: SQLite does not report the counts within a transaction
  * @throws BackendError "IO" if commits keep interfering
  */
 export function beginSnapshot(reader: Connection, asker: Asker, wal: WalFrames): Snapshot {
@@ -50,7 +50,7 @@ export function beginSnapshot(reader: Connection, asker: Asker, wal: WalFrames):
     const tables = reader.prepare(TABLES).raw().all() as [string, number][];
     const after = framesOf(asker);
     const again = framesOf(asker);
-    // SQLite answers -1 while another connection writes or rebuilds the index.
+    // SQLite returns -1 while another connection writes or rebuilds the index.
     const isStill = before.all >= 0 && before.all === after.all && before.all === again.all;
     if (isStill && wal.header().equals(header)) {
       const isInFile = Math.max(after.inFile, again.inFile) >= before.all;
@@ -84,7 +84,8 @@ function rootsOf(file: string, tables: readonly [string, number][]): Map<string,
 
 /**
  * The WAL's frame count, and how many frames are checkpointed. NOOP checkpoints nothing. SQLite
- * before 3.51 does not know it, and would checkpoint some frames but answer alike.
+ * before 3.51 does not know it, and would checkpoint some frames but return the same kind of
+ * result.
  */
 function framesOf(asker: Asker): { readonly all: number; readonly inFile: number } {
   const [row] = asker.pragma("wal_checkpoint(NOOP)") as [{ log: number; checkpointed: number }];
