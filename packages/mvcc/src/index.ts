@@ -46,7 +46,7 @@ export type { StoreOptions } from "./store-options.js";
 export type { StoreCounters, StoreTimings } from "./store-state.js";
 export { RecordSum } from "./txn/record-sum.js";
 export type { SlicedWrite } from "./txn/sliced-write.js";
-export type { History, Revision, WatchSink } from "./types.js";
+export type { PastEvents, Revision, WatchSink } from "./types.js";
 export { type Interval, IntervalTree } from "./watch/interval-tree.js";
 export type { ResponsePiece, WatchOutput } from "./watch/output.js";
 export { WatchHub } from "./watch/watch-hub.js";

@@ -197,13 +197,13 @@ export const limits = {
    */
   revocablePinMs: 5_000,
   /**
-   * One read of the history takes no further revision after this many bytes of events. Source: with
+   * One read of past events takes no further revision after this many bytes of events. Source: with
    * their old values they are what a watch's stream takes in a turn.
    */
   eventReadBytesMax: 2 * 1024 ** 2,
   /** What such an event takes beside its record. Source: an estimate of its objects. */
   eventOverheadBytes: 400,
-  /** A history scan that is followed prefetches this many reads' worth from one view. */
+  /** A scan of past events that is followed prefetches this many reads' worth from one view. */
   eventAheadReads: 4,
   /** Such scans that are kept; each holds two loads at most. Source: three API servers. */
   eventScansMax: 3,
@@ -226,7 +226,7 @@ export const limits = {
   unpackedEventsMin: 1_024,
   /** Consecutive changes whose deletions are packed together: some 20 KiB of keys. */
   packedDeletionsMax: 256,
-  /** Events of one read of a range's history by the index. Source: etcd's watchBatchMaxRevs. */
+  /** Events of one read of a range's past events by the index. Source: etcd's watchBatchMaxRevs. */
   indexedEventsMax: 1_000,
   /** Such a read takes no further revision after this many bytes. Source: one watch response. */
   indexedBytesMax: 1024 ** 2,
@@ -282,17 +282,17 @@ export const limits = {
   compactionBytesPerMs: 100_000,
   /**
    * What may be written before a compaction ignores the CPU limit: `bytes`, or this fraction of the
-   * store if larger. History that awaits compaction counts against the quota.
+   * store if larger. Revisions that await compaction count against the quota.
    */
   limitedCompaction: { bytes: 64 * 1024 ** 2, storeShare: 0.02 },
   /**
    * The least patience, in revisions; the number of keys counts if larger. A compaction speeds up
    * once the store is that far past its revision, but not before it is requested. After as many
-   * revisions again it stops pausing, so the history of a busy store levels off. Records count
+   * revisions again it stops pausing, so a busy store's past revisions level off. Records count
    * likewise.
    */
   compactionPatienceMin: 100_000,
-  /** Patience is at least this share of the revisions covered: an hour's history takes minutes. */
+  /** Patience is at least this share of the revisions covered: an hour's revisions take minutes. */
   compactionPatienceShare: 1 / 8,
   /**
    * Deletions that an urgent compaction may queue ahead of later writes: this many full commits, or

@@ -26,8 +26,8 @@ const STEPS = 400;
 
 /**
  * The store against a list of changes: random puts, deletes, nested transactions, ranges at any
- * revision, compactions, hashes, histories, emptied caches, and restarts. A failure names its seed; KVORUM_SEED
- * repeats it.
+ * revision, compactions, hashes, past events, emptied caches, and restarts. A failure names its
+ * seed; KVORUM_SEED repeats it.
  */
 test("agrees with the model", async () => {
   // Some of the tiny records count as large.
@@ -57,7 +57,7 @@ async function run(seed: number): Promise<void> {
     if (kind < 3) opened = await reopen(opened, random);
     else if (kind < 7) await compact(opened, model, random);
     else if (kind < 9) await compareHash(opened, model, random);
-    else if (kind < 12) await compareHistory(opened, model, random);
+    else if (kind < 12) await comparePastEvents(opened, model, random);
     else if (kind < 14) await opened.buffered.flush();
     else if (kind < 16) await compareStream(opened, model, random);
     else if (kind < 18) revoke(opened, model, random);
@@ -238,18 +238,18 @@ async function compareHash(opened: OpenedStore, model: Model, random: RandomRequ
   expect({ revision, hash }).toEqual({ revision, hash: model.hashKv(revision) });
 }
 
-async function compareHistory(opened: OpenedStore, model: Model, random: RandomRequests) {
+async function comparePastEvents(opened: OpenedStore, model: Model, random: RandomRequests) {
   const oldest = Math.max(2, model.compactRevision + 1);
   const from = oldest + random.below(Math.max(1, model.revision - oldest + 1));
   const revisionsMax = 1 + random.below(10);
   const seen = [];
   let next = from;
   while (next <= model.revision) {
-    const history = await opened.store.history(next, revisionsMax);
-    expect(history.next).toBeGreaterThan(next);
-    expect(history.revisions.length).toBeLessThanOrEqual(revisionsMax);
-    seen.push(...history.revisions.flatMap(({ events }) => events));
-    next = history.next;
+    const past = await opened.store.pastEvents(next, revisionsMax);
+    expect(past.next).toBeGreaterThan(next);
+    expect(past.revisions.length).toBeLessThanOrEqual(revisionsMax);
+    seen.push(...past.revisions.flatMap(({ events }) => events));
+    next = past.next;
   }
   const expected = model.changes.filter((change) => change.mod >= from).map(eventOf);
   expect(seen.map(plainEvent)).toEqual(expected);

@@ -40,7 +40,7 @@ import { SlicedWrite } from "./txn/sliced-write.js";
 import { TxnApply } from "./txn/txn-apply.js";
 import { TxnRead } from "./txn/txn-read.js";
 import { checkPut, WriteTransaction } from "./txn/write-transaction.js";
-import type { History, KeyAt, UnreadKeyValues, WatchSource } from "./types.js";
+import type { KeyAt, PastEvents, UnreadKeyValues, WatchSource } from "./types.js";
 
 export interface StoreStat extends Readonly<StoreCounters> {
   /** Keys that exist at the current revision. */
@@ -67,7 +67,7 @@ export class Store implements WatchSource {
   readonly #compactor: Compactor;
   readonly #hasher: Hasher;
   readonly #gathered: GatheredReads;
-  readonly #history: EventReader;
+  readonly #eventReader: EventReader;
   readonly #checkpointer: Checkpointer | undefined;
   readonly #onScanError: StoreOptions["onScanError"];
 
@@ -130,7 +130,7 @@ export class Store implements WatchSource {
           });
     this.#hasher = new Hasher(state);
     this.#gathered = new GatheredReads(state);
-    this.#history = new EventReader(state);
+    this.#eventReader = new EventReader(state);
     this.#compactor = new Compactor(state, {
       batchLimit: options.compactionBatchLimit ?? limits.compactionBatchLimit,
       sleepMs: options.compactionSleepMs ?? limits.compactionSleepMs,
@@ -380,11 +380,11 @@ export class Store implements WatchSource {
     return this.#hasher.compactionHashes();
   }
 
-  history(from: MainRevision, revisionsMax: number): Promise<History> {
-    return this.#history.read(from, revisionsMax);
+  pastEvents(from: MainRevision, revisionsMax: number): Promise<PastEvents> {
+    return this.#eventReader.read(from, revisionsMax);
   }
 
-  historyOf(range: KeyRange, from: MainRevision): History | undefined {
+  pastEventsOf(range: KeyRange, from: MainRevision): PastEvents | undefined {
     return readIndexedEvents(this.#state, range, from);
   }
 
@@ -474,7 +474,7 @@ export class Store implements WatchSource {
   async close(): Promise<void> {
     // First: a compaction may wait for a hash.
     this.#state.pins.beginClosing();
-    this.#history.clear();
+    this.#eventReader.clear();
     await this.#checkpointer?.stop();
     await this.#compactor.stop();
     await this.#checkpointer?.close();

@@ -40,8 +40,8 @@ export interface RevisionEvents {
   readonly isPartial?: true;
 }
 
-/** A part of the history, in order, without the revisions that have no events. */
-export interface History {
+/** A part of the past events, in order, without the revisions that have no events. */
+export interface PastEvents {
   readonly revisions: readonly RevisionEvents[];
   /** The first revision not looked at. */
   readonly next: MainRevision;
@@ -69,15 +69,15 @@ export interface WatchSource {
   /** -1 when never compacted. */
   readonly compactRevision: MainRevision;
   /**
-   * The history from `from` on: at most `revisionsMax` revisions (a revision is never split). Reads
+   * The events from `from` on: at most `revisionsMax` revisions (a revision is never split). Reads
    * the write buffers and the engine; resolves in a later turn.
    */
-  history(from: MainRevision, revisionsMax: number): Promise<History>;
+  pastEvents(from: MainRevision, revisionsMax: number): Promise<PastEvents>;
   /**
-   * Like `history`, but synchronous, for one range, and bounded to about one response.
-   * @returns undefined if the events are so dense that `history` is about as quick
+   * Like `pastEvents`, but synchronous, for one range, and bounded to about one response.
+   * @returns undefined if the events are so dense that `pastEvents` is about as quick
    */
-  historyOf(range: KeyRange, from: MainRevision): History | undefined;
+  pastEventsOf(range: KeyRange, from: MainRevision): PastEvents | undefined;
   /** The KeyValue of `key` as of `main`; undefined when absent or compacted. Synchronous. */
   keyValueAt(key: string, main: MainRevision): RawKeyValue | undefined;
   /** An empty list of KeyValues as of `main`. */
@@ -100,7 +100,7 @@ export interface WatchSink {
   readonly isWatched: boolean;
   /** How many watchers were ever created. While it stays the same, no more keys become wanted. */
   readonly createdWatchers: number;
-  /** Whether any watcher selects the key, wherever it stands in the history. */
+  /** Whether any watcher selects the key, wherever it stands among the revisions. */
   wants(key: string): boolean;
   /**
    * Optional before `notify` of the same events: does most of its work, and yields after about
@@ -110,7 +110,7 @@ export interface WatchSink {
   notify(events: RevisionEvents): void;
   /** A revision whose events nobody asked for. */
   passed(main: MainRevision): void;
-  /** A snapshot replaced the store's content: every watcher must catch up from history. */
+  /** A snapshot replaced the store's content: every watcher must catch up from past events. */
   reset(): void;
 }
 

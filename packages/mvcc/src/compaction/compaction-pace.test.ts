@@ -94,13 +94,13 @@ test("far behind the writes it takes whole slices, and pauses no more", async ()
   expect(share).toBe(longestMs / (longestMs + 1));
 });
 
-test("the compaction of a long history has more time", async () => {
+test("the compaction of many revisions has more time", async () => {
   const load = { turnMs: 1, requestsOfMs: 10, revisions: 2 * limits.compactionPatienceMin };
   expect((await workBeside(load)).share).toBeGreaterThan(0.5);
   expect((await workBeside({ ...load, covered: 3_600_000 })).share).toBeLessThan(0.2);
 });
 
-test("many records in few revisions hurry it, too, unless its history is long", async () => {
+test("many records in few revisions hurry it, too, unless it covers many older ones", async () => {
   const load = { turnMs: 1, requestsOfMs: 10, put: 2 * limits.compactionPatienceMin };
   expect((await workBeside(load)).share).toBeGreaterThan(0.5);
   expect((await workBeside({ ...load, held: 3_600_000 })).share).toBeLessThan(0.2);

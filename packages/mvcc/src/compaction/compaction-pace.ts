@@ -143,9 +143,12 @@ export class CompactionPace {
     return Math.min(1, 2 - Math.max(byRevisions, put / this.#patienceFor(this.#olderRecords)));
   }
 
-  /** How many revisions or records may be written before compacting `history` has to speed up. */
-  #patienceFor(history: number): number {
-    const ofSize = history * limits.compactionPatienceShare;
+  /**
+   * How many revisions or records may be written before a compaction of `count` of them has to
+   * speed up.
+   */
+  #patienceFor(count: number): number {
+    const ofSize = count * limits.compactionPatienceShare;
     return Math.max(limits.compactionPatienceMin, this.#state.index.liveKeys, ofSize);
   }
 }

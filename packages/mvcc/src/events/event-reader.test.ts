@@ -28,7 +28,7 @@ const names = (revisions: readonly RevisionEvents[]): string[] =>
   );
 const ALL = ["2.0 put a new", "3.0 put a", "3.1 put b new", "4.0 delete a", "5.0 put c new"];
 
-/** The layers that hold the history: everything is in memory, or everything is in the engine. */
+/** The layers that hold past events: everything is in memory, or everything is in the engine. */
 const layers = {
   memory: async (): Promise<void> => write(),
   "value cache": async (): Promise<void> => {
@@ -46,24 +46,24 @@ describe.each(Object.keys(layers) as (keyof typeof layers)[])("from %s", (layer)
   beforeEach(() => layers[layer]());
 
   test("is whole and in order", async () => {
-    const { revisions, next } = await opened.store.history(2, 100);
+    const { revisions, next } = await opened.store.pastEvents(2, 100);
     expect([names(revisions), next]).toEqual([ALL, 6]);
   });
 
   test("is bounded in revisions and never splits one", async () => {
-    const first = await opened.store.history(2, 2);
+    const first = await opened.store.pastEvents(2, 2);
     expect([names(first.revisions), first.next]).toEqual([ALL.slice(0, 3), 4]);
-    const second = await opened.store.history(first.next, 2);
+    const second = await opened.store.pastEvents(first.next, 2);
     expect([names(second.revisions), second.next]).toEqual([ALL.slice(3), 6]);
-    expect(await opened.store.history(6, 2)).toEqual({ revisions: [], next: 6 });
-    expect(await opened.store.history(9, 2)).toEqual({ revisions: [], next: 9 });
+    expect(await opened.store.pastEvents(6, 2)).toEqual({ revisions: [], next: 6 });
+    expect(await opened.store.pastEvents(9, 2)).toEqual({ revisions: [], next: 9 });
   });
 
   test("goes on with what is written since", async () => {
     opened.store.put(putOf("d", "1"));
     const seen: string[] = [];
     for (let from = 3; from <= opened.store.currentRevision; ) {
-      const { revisions, next } = await opened.store.history(from, 100);
+      const { revisions, next } = await opened.store.pastEvents(from, 100);
       seen.push(...names(revisions));
       from = next;
     }
@@ -81,7 +81,7 @@ test.each(["memory", "engine"])(
     }
     const counts: number[] = [];
     for (let from = 2; from <= opened.store.currentRevision; ) {
-      const { revisions, next } = await opened.store.history(from, 1_000);
+      const { revisions, next } = await opened.store.pastEvents(from, 1_000);
       expect(revisions[0]!.main).toBe(from);
       counts.push(revisions.length);
       from = next;
@@ -100,7 +100,7 @@ test.each(["memory", "engine"])("a read from %s counts what tiny events take", a
     await opened.close();
     opened = await openStore({ disk: opened.disk });
   }
-  const { revisions } = await opened.store.history(2, 100);
+  const { revisions } = await opened.store.pastEvents(2, 100);
   expect(revisions.length * 1_000).toBeLessThanOrEqual(eventsMax + 1_000);
   expect(revisions.length).toBeLessThan(opened.store.currentRevision - 1);
 });

@@ -2,15 +2,15 @@ import type { MainRevision, Timer } from "@kvorum/base";
 import type { WriteGeneration } from "../buffer/write-generation.js";
 import { limits } from "../limits.js";
 import type { StoreState } from "../store-state.js";
-import type { History, RevisionEvents, StoreEvent } from "../types.js";
+import type { PastEvents, RevisionEvents, StoreEvent } from "../types.js";
 import { EventScan } from "./event-scan.js";
 import { appendEvent, kvBytesOf } from "./packed-deletions.js";
 import { storedEvent } from "./stored-event.js";
 
 /**
- * Reads the whole history for watchers that are behind: from memory where the buffers and the value
- * cache still hold a revision, else from the engine. A few scans of the engine are kept for a
- * moment, since their watchers usually ask for what follows.
+ * Reads the past events of all keys for watchers that are behind: from memory where the buffers and
+ * the value cache still hold a revision, else from the engine. A few scans of the engine are kept
+ * for a moment, since their watchers usually ask for what follows.
  */
 export class EventReader {
   readonly #state: StoreState;
@@ -26,13 +26,13 @@ export class EventReader {
    * revisions returned; one is never split.
    * @throws as `EventScan.read`
    */
-  async read(from: MainRevision, revisionsMax: number): Promise<History> {
+  async read(from: MainRevision, revisionsMax: number): Promise<PastEvents> {
     const recent = fromMemory(this.#state, from, revisionsMax);
     if (recent !== undefined) return recent;
     const scan = this.#take((kept) => kept.next === from) ?? this.#begin(from);
-    const history = await scan.read(revisionsMax);
+    const past = await scan.read(revisionsMax);
     if (!scan.isDone) this.#keep(scan);
-    return history;
+    return past;
   }
 
   /** Drops the scans that are kept. */
@@ -71,7 +71,7 @@ export class EventReader {
 }
 
 /** @returns undefined when `from` is older than what memory holds */
-function fromMemory(state: StoreState, from: number, revisionsMax: number): History | undefined {
+function fromMemory(state: StoreState, from: number, revisionsMax: number): PastEvents | undefined {
   const end = state.currentRevision + 1;
   if (from >= end) return { revisions: [], next: from };
   const generations = [...state.reader.cache.recentFor(from), ...state.records.unsettled()];

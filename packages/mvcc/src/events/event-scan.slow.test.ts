@@ -11,12 +11,12 @@ const VALUE = "v".repeat(limits.eventReadBytesMax / 16);
 const READS = 1 + 3 * limits.eventAheadReads;
 const END = 2 + 16 * READS;
 
-function writeLongHistory({ store }: OpenedStore): void {
+function writeManyRevisions({ store }: OpenedStore): void {
   while (store.currentRevision + 1 < END) store.put(putOf(`${store.currentRevision % 7}`, VALUE));
 }
 
-/** A store whose history is in the engine alone; counts what is asked of that. */
-async function restarted(write = writeLongHistory) {
+/** A store whose past events are in the engine alone; counts what is asked of that. */
+async function restarted(write = writeManyRevisions) {
   const before = await openStore();
   write(before);
   await before.close();
@@ -45,7 +45,7 @@ async function restarted(write = writeLongHistory) {
     };
   });
   const read = async (from: number, revisionsMax = 1_000) => {
-    const { revisions, next } = await opened.store.history(from, revisionsMax);
+    const { revisions, next } = await opened.store.pastEvents(from, revisionsMax);
     expect(revisions.map(({ events }) => plain(events[0]!.kv).mod)).toEqual(
       Array.from({ length: next - from }, (_, i) => from + i),
     );
@@ -104,7 +104,7 @@ test("a revision with more batches than a view gives comes whole", async () => {
     store.txn(txnOf(Array.from({ length: count }, (_, i) => op.put(putOf(`${i}`, value)))));
     store.put(putOf("after", ""));
   });
-  const { revisions, next } = await opened.store.history(2, 1_000);
+  const { revisions, next } = await opened.store.pastEvents(2, 1_000);
   expect(revisions.map(({ events }) => events.map(({ revision }) => revision.sub))).toEqual([
     Array.from({ length: count }, (_, sub) => sub),
   ]);

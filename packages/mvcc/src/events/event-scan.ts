@@ -5,13 +5,13 @@ import { limits } from "../limits.js";
 import type { BatchCursor } from "../record/batch-cursor.js";
 import { nextBatches } from "../record/next-batches.js";
 import { encodeRevisionKey } from "../record/revision-key.js";
-import type { History, Revision } from "../types.js";
+import type { PastEvents, Revision } from "../types.js";
 import { appendEvent } from "./packed-deletions.js";
 import { StoredRevision, storedEvent } from "./stored-event.js";
 
 /**
- * Reads the history in the engine part by part. The first part takes no more from the engine than
- * it needs. From the second on, the engine's thread scans ahead while the event loop sends:
+ * Reads the past events in the engine part by part. The first part takes no more from the engine
+ * than it needs. From the second on, the engine's thread scans ahead while the event loop sends:
  *
  *     engine --scan--> batches, each freed once it is read --read--> events of one part
  *
@@ -63,7 +63,7 @@ export class EventScan {
    * The next part, as `EventReader.read` bounds it. One call at a time, and none after an error.
    * @throws as `checkedView`, and what the engine's view throws
    */
-  async read(revisionsMax: number): Promise<History> {
+  async read(revisionsMax: number): Promise<PastEvents> {
     this.#reads++;
     const collector = new EventCollector(revisionsMax);
     let next = this.#fill(collector);

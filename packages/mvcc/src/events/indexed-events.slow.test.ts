@@ -10,7 +10,7 @@ import { toKeyRange } from "../store-state.js";
 import { type OpenedStore, openStore, UNTIMED } from "../testing/open-store.js";
 import { RandomRequests } from "../testing/random-requests.js";
 import { deleteOf, op, plainEvent, putOf, txnOf } from "../testing/requests.js";
-import type { History, StoreEvent } from "../types.js";
+import type { PastEvents, StoreEvent } from "../types.js";
 
 const RARE = { start: "rare/", end: "rare0" };
 let opened: OpenedStore;
@@ -22,7 +22,7 @@ function pass(revisions: number): void {
   for (let i = 0; i < revisions; i++) opened.store.put(putOf("!", ""));
 }
 
-function eventsOf({ revisions }: History): StoreEvent[] {
+function eventsOf({ revisions }: PastEvents): StoreEvent[] {
   return revisions.flatMap(({ events }) => events);
 }
 
@@ -30,9 +30,9 @@ function eventsOf({ revisions }: History): StoreEvent[] {
 async function scanned(store: Store, { start, end }: KeyRange, from: number, to: number) {
   const events: StoreEvent[] = [];
   for (let next = from; next < to; ) {
-    const history = await store.history(next, to - next);
-    events.push(...eventsOf(history));
-    next = history.next;
+    const past = await store.pastEvents(next, to - next);
+    events.push(...eventsOf(past));
+    next = past.next;
   }
   return events
     .filter(({ key, revision }) => revision.main < to && key >= start && !(key >= end!))
@@ -44,12 +44,10 @@ async function readAll(range: KeyRange, from: number): Promise<number[]> {
   const { store } = opened;
   const counts: number[] = [];
   for (let next = from; next <= store.currentRevision; ) {
-    const history = store.historyOf(range, next)!;
-    expect(eventsOf(history).map(plainEvent)).toEqual(
-      await scanned(store, range, next, history.next),
-    );
-    counts.push(eventsOf(history).length);
-    next = history.next;
+    const past = store.pastEventsOf(range, next)!;
+    expect(eventsOf(past).map(plainEvent)).toEqual(await scanned(store, range, next, past.next));
+    counts.push(eventsOf(past).length);
+    next = past.next;
   }
   return counts;
 }
@@ -78,11 +76,11 @@ test.each([1, 2, 3, 4])("finds what a scan finds, seed %i", async (seed) => {
       const one = { start: bytesToLatin1(key), end: keyAfter(bytesToLatin1(key)) };
       const range = rangeEnd.length === 0 ? one : toKeyRange(key, rangeEnd);
       const from = revisionBehind();
-      const history = opened.store.historyOf(range, from);
-      if (history === undefined) continue;
-      const events = eventsOf(history).map(plainEvent);
-      expect(history.next).toBe(opened.store.currentRevision + 1);
-      expect(events).toEqual(await scanned(opened.store, range, from, history.next));
+      const past = opened.store.pastEventsOf(range, from);
+      if (past === undefined) continue;
+      const events = eventsOf(past).map(plainEvent);
+      expect(past.next).toBe(opened.store.currentRevision + 1);
+      expect(events).toEqual(await scanned(opened.store, range, from, past.next));
       found += events.length;
     }
   }
@@ -98,8 +96,8 @@ test("reads the records of the range and no others", async () => {
   await opened.buffered.flush();
   opened.store.releaseCaches();
   const get = vi.spyOn(opened.backend, "get");
-  const history = opened.store.historyOf(RARE, 1)!;
-  expect(eventsOf(history).map(({ key }) => key)).toEqual(["rare/b", "rare/a", "rare/b"]);
+  const past = opened.store.pastEventsOf(RARE, 1)!;
+  expect(eventsOf(past).map(({ key }) => key)).toEqual(["rare/b", "rare/a", "rare/b"]);
   expect(get).toHaveBeenCalledTimes(3);
 });
 
@@ -147,8 +145,8 @@ test("goes up to a revision of many events, and leaves that to a scan", async ()
   pass(500);
   const { revision } = store.deleteRange(deleteOf({ key: RARE.start, rangeEnd: RARE.end }));
   pass(20_000);
-  expect(store.historyOf(RARE, from)).toEqual({ revisions: [], next: revision });
-  expect(store.historyOf(RARE, revision)).toBeUndefined();
+  expect(store.pastEventsOf(RARE, from)).toEqual({ revisions: [], next: revision });
+  expect(store.pastEventsOf(RARE, revision)).toBeUndefined();
   expect(await readAll(RARE, revision + 1)).toEqual([0]);
 });
 
@@ -157,9 +155,9 @@ test("leaves to a scan what has most of the changes, or many keys for a few revi
   const { store } = opened;
   for (let i = 0; i < 1_000; i++) store.put(putOf(`rare/${i}`, ""));
   pass(1_000);
-  expect(store.historyOf(RARE, 2)).toBeUndefined();
-  expect(store.historyOf(RARE, store.currentRevision - 10)).toBeUndefined();
-  expect(store.historyOf(RARE, store.currentRevision - 100)?.revisions).toEqual([]);
+  expect(store.pastEventsOf(RARE, 2)).toBeUndefined();
+  expect(store.pastEventsOf(RARE, store.currentRevision - 10)).toBeUndefined();
+  expect(store.pastEventsOf(RARE, store.currentRevision - 100)?.revisions).toEqual([]);
 });
 
 test("leaves the compacted revision to a scan", async () => {
@@ -169,6 +167,6 @@ test("leaves the compacted revision to a scan", async () => {
   const { revision } = store.txn(txnOf([op.put(putOf(key, "v")), op.delete(deleteOf({ key }))]));
   pass(100);
   await store.compact(revision).done;
-  expect(store.historyOf(RARE, revision)).toBeUndefined();
+  expect(store.pastEventsOf(RARE, revision)).toBeUndefined();
   expect(await readAll(RARE, revision + 1)).toEqual([0]);
 });

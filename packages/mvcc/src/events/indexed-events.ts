@@ -4,7 +4,7 @@ import type { ChangeSink } from "../key-index/revision-sinks.js";
 import { limits } from "../limits.js";
 import { prefetchRevisions } from "../read/prefetch.js";
 import type { StoreState } from "../store-state.js";
-import type { History, Revision, StoreEvent } from "../types.js";
+import type { PastEvents, Revision, StoreEvent } from "../types.js";
 import { DeleteEvent } from "./delete-event.js";
 import { storedEvent } from "./stored-event.js";
 
@@ -19,7 +19,7 @@ export function readIndexedEvents(
   state: StoreState,
   range: KeyRange,
   from: MainRevision,
-): History | undefined {
+): PastEvents | undefined {
   const { index, strays, compactRevision, currentRevision, records } = state;
   // At the compacted revision the index may name a put that is already deleted.
   if (from <= compactRevision || strays.length > 0) return undefined;
@@ -90,7 +90,7 @@ class FirstChanges implements ChangeSink {
 }
 
 /** Ends early at a revision when the disk is slow, as a range does. */
-function readChanges(state: StoreState, { list, to }: FirstChanges): History {
+function readChanges(state: StoreState, { list, to }: FirstChanges): PastEvents {
   const { clock, records, reader } = state;
   const stallsAtMs = clock.nowMs() + limits.rangeStallMs;
   const revisions: { readonly main: MainRevision; readonly events: StoreEvent[] }[] = [];

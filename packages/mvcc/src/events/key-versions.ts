@@ -66,8 +66,8 @@ export function readKeyVersions(
 }
 
 /**
- * More than `versionsMax` changes if there are that many, newest first. A history can only be read
- * forwards, so this bisects for the latest start that yields enough.
+ * More than `versionsMax` changes if there are that many, newest first. A revision list can only be
+ * read forwards, so this bisects for the latest start that yields enough.
  */
 function newestChanges(state: StoreState, query: KeyVersionsQuery): Change[] {
   const { key, versionsMax } = query;

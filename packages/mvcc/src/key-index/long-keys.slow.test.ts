@@ -20,7 +20,9 @@ import { KeyTree } from "./packed/key-tree.js";
 import { TreeFiller } from "./packed/tree-filler.js";
 import { TreeIndex } from "./tree-index.js";
 
-/** Work that is bounded in keys must also be bounded where keys, or their histories, are long. */
+/**
+ * Work that is bounded in keys must also be bounded where keys, or their revision lists, are long.
+ */
 
 afterEach(() => vi.restoreAllMocks());
 
@@ -53,7 +55,7 @@ test("a start does not hold a long key once for each of its records", async () =
   await close();
 });
 
-test("a slice of a checkpoint ends early among long histories", async () => {
+test("a slice of a checkpoint ends early among long revision lists", async () => {
   const { index, revision } = churned({ keys: 100, lives: 1_000 });
   const write = vi.spyOn(EntryWriter.prototype, "write");
   const keysOfSlices: number[] = [];

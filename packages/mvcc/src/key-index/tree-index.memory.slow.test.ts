@@ -27,7 +27,7 @@ function growthBy(changes: string): { heap: number; outside: number } {
 test.each([
   ["keys that were put again", "each(put), each(put)", 70],
   ["keys that came back", "each(remove), each(put)", 70],
-  ["keys whose history was compacted", "each(put), compact()", 35],
+  ["keys whose past revisions were compacted", "each(put), compact()", 35],
   ["keys that were deleted and compacted", "each(put), each(remove), compact()", 0],
   ["the puts of one key", "each(() => put('a'))", 6],
   ["the lives of one key", "each(() => (put('a'), remove('a')))", 15],

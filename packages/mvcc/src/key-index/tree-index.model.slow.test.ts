@@ -22,7 +22,7 @@ function expectSame(index: TreeIndex, [key, model]: [string, ModelKey], at: numb
 }
 
 test.each([1, 2 ** 31 - 1e6, 2 ** 32 - 1e6, 2 ** 52])(
-  "long histories from revision %d",
+  "long revision lists from revision %d",
   (first) => {
     const seed = Number(process.env.KVORUM_SEED ?? Date.now() % 1_000_000);
     console.log(`KVORUM_SEED=${seed}`);

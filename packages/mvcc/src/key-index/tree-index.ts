@@ -247,7 +247,7 @@ export class TreeIndex {
 
   /**
    * Forgets what a compaction drops; see `RevisionLists.compact`. It passes every leaf, but reads
-   * only keys with a history or a tombstone. The index may be used between its steps.
+   * only keys with a revision list or a tombstone. The index may be used between its steps.
    */
   *compact(compaction: IndexCompaction): Generator<void, void, void> {
     yield* compactDeletedKeys({ tree: this.#tree, entries: this.#entries }, compaction);

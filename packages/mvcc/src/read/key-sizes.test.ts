@@ -17,7 +17,7 @@ async function open() {
   return { ...opened, scan };
 }
 
-test("history is what a compaction frees, and no record is read", async () => {
+test("past revisions are what a compaction frees, and no record is read", async () => {
   const { store, buffered, scan } = await open();
   for (const key of ["a", "b", "b", "c", "d"]) store.put(putOf(key, "x".repeat(100)));
   store.deleteRange(deleteOf({ key: "c" }));
@@ -37,7 +37,7 @@ test("history is what a compaction frees, and no record is read", async () => {
   expect((await scan(ranges)).map(([key]) => key)).toEqual(["a", "d"]);
 });
 
-test("a scan yields inside a long history, sees one revision, and ends with its reader", async () => {
+test("a scan yields inside a long revision list, sees one revision, and ends with its reader", async () => {
   const { store, scan } = await open();
   for (let i = 0; i < 20_000; i++) store.put(putOf("hot", "v"), false);
   for (let i = 0; i < 1_000; i++) store.put(putOf(`k${i}`, "v"), false);

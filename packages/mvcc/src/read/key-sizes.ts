@@ -17,7 +17,8 @@ export interface KeySizes {
 /**
  * Gets the keys in order, as latin1 strings. `sizes` is reused.
  * @param retainedBytes the size of the key's tombstone if the scanned revision wrote it, else 0.
- * It counts as history, but as in etcd a compaction keeps the tombstones of its own revision.
+ * It counts in `historyBytes`, but as in etcd a compaction keeps the tombstones of its own
+ * revision.
  */
 export type KeySizesVisitor = (key: string, sizes: KeySizes, retainedBytes: number) => void;
 

@@ -49,13 +49,13 @@ async function observed(disk: MemoryDisk, isPacked: boolean): Promise<unknown> {
   await opened.close();
   opened = await open();
   const { store, buffered } = opened;
-  const history = await store.history(2, 1_000);
+  const past = await store.pastEvents(2, 1_000);
   const before = [await store.hashKv(0), await store.hash(), await buffered.entries("lease")];
   await store.compact(60).done;
   const after = [await store.hashKv(0), await store.hash(), store.compactionHashes()];
   const kvs = (await store.range(rangeOf({ key: "\0", rangeEnd: "\0" }))).kvs.map(plain);
   await opened.close();
-  return { history, before, after, kvs };
+  return { past, before, after, kvs };
 }
 
 test("a store over packed batches is that over others, and keeps no bytes of a batch", async () => {

@@ -177,11 +177,11 @@ export class Restorer {
       this.strays.push({ main, sub, isTombstone });
       return handle;
     }
-    const isOnePut = !entries.hasHistory(handle) && entries.isLive(handle);
+    const isOnePut = !entries.hasRevisionList(handle) && entries.isLive(handle);
     if (isTombstone || main > this.#compactRevision || !isOnePut) {
       return entries.add(handle, record, lease);
     }
-    // Most changes after a checkpoint are compacted, so their keys need no history.
+    // Most changes after a checkpoint are compacted, so their keys need no revision list.
     const replaced = entries.newest(handle);
     this.#sizes.remove(replaced.main, replaced.sub);
     entries.free(handle);

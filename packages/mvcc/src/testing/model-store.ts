@@ -2,7 +2,7 @@ import { etcdserverpb, mvccpb } from "@kvorum/api";
 import { crc32c } from "@kvorum/base/checksum";
 import type { PlainKeyValue } from "./requests.js";
 
-/** A change of one key in the model's history, which is never shortened. */
+/** A change of one key in the model's list of changes, which is never shortened. */
 interface Change extends PlainKeyValue {
   readonly sub: number;
   readonly isTombstone: boolean;

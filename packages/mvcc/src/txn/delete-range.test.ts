@@ -97,7 +97,7 @@ test("deletions of one transaction share its subs, and see each other", async ()
   const deleted = responses.map((part) => (part.kind === "deleteRange" ? part.deleted : -1));
   // The second one deletes what was put first, too.
   expect(deleted).toEqual([-1, first, values.size - first + 1, 0]);
-  const { revisions } = await store.history(before + 1, 10);
+  const { revisions } = await store.pastEvents(before + 1, 10);
   const subs = [...unpacked(revisions[0]!.events)].map(({ revision }) => revision.sub);
   expect(subs).toEqual(Array.from({ length: values.size + 2 }, (_, sub) => sub));
   await store.compact(store.currentRevision).done;

@@ -4,7 +4,7 @@ export const watchLimits = {
   watcherBytes: 1_500,
   /** Watchers served in one turn of a catch-up. etcd: maxWatchersPerSync */
   watchersPerRoundMax: 512,
-  /** Revisions of one catch-up response, and of one history read. etcd: watchBatchMaxRevs */
+  /** Revisions of one catch-up response, and of one read of past events. etcd: watchBatchMaxRevs */
   revisionsPerBatchMax: 1_000,
   /** The time slice for index lookups in one turn, across all selectors. */
   indexedTurnMs: 3,
@@ -13,7 +13,7 @@ export const watchLimits = {
    * estimate of ten times the cost of a lookup.
    */
   scannedRevisionsMin: 20_000,
-  /** Wait before a failed history read is tried again. etcd: watchResyncPeriod */
+  /** Wait before a failed read of past events is tried again. etcd: watchResyncPeriod */
   resyncPeriodMs: 100,
   /** A catch-up response ends at the first revision past this, so that its size stays bounded. */
   catchUpResponseBytesMax: 1 << 20,
@@ -77,7 +77,7 @@ export const watchLimits = {
   backlog: { events: 1_024, bytes: 2 << 20 },
   /**
    * An event with a longer old value is kept encoded only while a response has it. The bounds of
-   * recent revisions and of reads of the history don't count old values, which is all that makes a
+   * recent revisions and of reads of past events don't count old values, which is all that makes a
    * deletion long.
    */
   keptPreviousBytesMax: 16 * 1024,
@@ -86,7 +86,9 @@ export const watchLimits = {
    * Source: a long revision of 8 MiB, encoded with and without old values of the same size.
    */
   keptWireBytesMax: 24 << 20,
-  /** Cached history reads, for watchers at different revisions; up to 2 MiB of records each. */
+  /**
+   * Cached reads of past events, for watchers at different revisions; up to 2 MiB of records each.
+   */
   slicesMax: 3,
   /**
    * More are kept while they are short: this many, with this many bytes in all, encodings included.

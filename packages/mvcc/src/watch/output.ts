@@ -20,7 +20,7 @@ export interface ResponsePiece {
  * except to close it.
  */
 export interface WatchOutput {
-  /** The shared connection is congested, so history is sent in short responses. */
+  /** The shared connection is congested, so past events are sent in short responses. */
   readonly isCongested?: boolean;
   /** Writes one response in several parts. Other streams share the bytes: never change them. */
   write(parts: readonly Uint8Array[]): boolean;

@@ -66,7 +66,7 @@ function print(response: etcdserverpb.WatchResponse): string {
   return `${response.watchId}@${response.header!.revision}: ${flag}`;
 }
 
-it("tells of puts, transactions, deletes and revoked leases, live and from the history", async () => {
+it("tells of puts, transactions, deletes and revoked leases, live and as past events", async () => {
   const { store } = opened;
   const watch = { rangeEnd: "z", prevKv: true };
   stream.create(createRequest("a", watch));
@@ -184,7 +184,7 @@ describe("a deletion of very many keys", () => {
       while (!write.runSlice());
       write.end();
       if (isLater) watch();
-      const { revisions } = await opened.store.history(main, 1);
+      const { revisions } = await opened.store.pastEvents(main, 1);
       expect(revisions[0]!.events.length).toBeLessThan(keys.length / 8);
       const changes = keys.map((key) => [key, key]).toSpliced(11_000, 0, ["k-new", ""]);
       const text = (bytes: Uint8Array = Buffer.of()) => Buffer.from(bytes).toString();
@@ -226,13 +226,13 @@ describe("watchers that resume one after the other", () => {
     output.take();
   }
 
-  it("share a read of the history", async () => {
+  it("share a read of past events", async () => {
     write(100);
-    vi.spyOn(opened.store, "historyOf").mockReturnValue(undefined);
+    vi.spyOn(opened.store, "pastEventsOf").mockReturnValue(undefined);
     // On a slow machine the read would be dropped as idle.
     const after = vi.spyOn(nodeClock, "after").mockReturnValue({ clear() {} } as never);
     onTestFinished(() => after.mockRestore());
-    const reads = vi.spyOn(opened.store, "history");
+    const reads = vi.spyOn(opened.store, "pastEvents");
     await resume("a", { events: 2 });
     await resume("other", { events: 100 });
     expect(reads).toHaveBeenCalledTimes(1);
@@ -241,18 +241,18 @@ describe("watchers that resume one after the other", () => {
   it("leave only the last reads behind", async () => {
     const reads = watchLimits.slicesMax + 2;
     write((reads - 0.5) * watchLimits.revisionsPerBatchMax);
-    vi.spyOn(opened.store, "historyOf").mockReturnValue(undefined);
-    const history = vi.spyOn(opened.store, "history");
+    vi.spyOn(opened.store, "pastEventsOf").mockReturnValue(undefined);
+    const spy = vi.spyOn(opened.store, "pastEvents");
     await resume("a", { events: 2 });
-    expect(history).toHaveBeenCalledTimes(reads);
+    expect(spy).toHaveBeenCalledTimes(reads);
     await resume("a", { events: 2 });
-    expect(history.mock.calls.length).toBeGreaterThanOrEqual(reads + 2);
+    expect(spy.mock.calls.length).toBeGreaterThanOrEqual(reads + 2);
   });
 
   it("use the index once they are past the compacted revision", async () => {
     write(5 * watchLimits.revisionsPerBatchMax);
     await opened.store.compact(2);
-    const reads = vi.spyOn(opened.store, "history");
+    const reads = vi.spyOn(opened.store, "pastEvents");
     await resume("a", { events: 2 });
     expect(reads).toHaveBeenCalledTimes(1);
   });

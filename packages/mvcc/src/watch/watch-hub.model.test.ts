@@ -13,14 +13,14 @@ const KEYS = ["a", "ab", "b", "ba", "c", "d\x00", "e\xff", "f"];
 const FRAGMENT_BYTES = 120;
 const STEPS = 1_500;
 
-/** What the model knows of one watcher: it follows the store's full history, event by event. */
+/** What the model knows of one watcher: it follows all of the store's events, one by one. */
 interface Expected {
   readonly id: bigint;
   readonly key: string;
   readonly end: string;
   readonly request: etcdserverpb.WatchCreateRequest;
   readonly start: MainRevision;
-  /** Index of the next revision in the store's history, and of the event within it. */
+  /** Index of the next revision among the store's revisions, and of the event within it. */
   revisionIndex: number;
   eventIndex: number;
   state: "open" | "compacted";
@@ -46,7 +46,7 @@ class Run {
     this.#prng = createPrng(seed);
     this.#hub = new WatchHub({ source: this.#store, clock: this.#clock, header: testHeader });
     this.#store.sink = this.#hub;
-    // Once the index has refused, a watcher doesn't ask it again in so short a history.
+    // Once the index has refused, a watcher doesn't ask it again within so few revisions.
     const refusals = [0, 1, 10][seed % 3]!;
     this.#store.indexedRevisions = () =>
       this.#prng.below(10) < refusals ? undefined : 1 + this.#prng.below(200);

@@ -20,7 +20,7 @@ export interface WatchHubOptions {
   readonly clock: Clock;
   /** An encoded ResponseHeader of this member; revision 0 is left out, as proto3 does. */
   readonly header: (revision: MainRevision) => Uint8Array;
-  /** A history read failed; it is tried again. */
+  /** A read of past events failed; it is tried again. */
   readonly onError?: (error: unknown) => void;
 }
 
@@ -196,7 +196,7 @@ export class WatchHub implements WatchSink {
     if (wanted.length > 0) this.#source.readAhead(wanted);
   }
 
-  /** Makes every watcher catch up from the history, after the last revision it was notified of. */
+  /** Makes every watcher catch up from past events, after the last revision it was notified of. */
   reset(): void {
     const next = this.#revision + 1;
     this.#revision = this.#source.currentRevision;

@@ -385,7 +385,7 @@ it("counts streams and watchers, and forgets them when closed", () => {
   expect(output.take()).toEqual([]);
 });
 
-it("takes nothing from a history that was being read when the store was replaced", async () => {
+it("takes nothing from past events that were being read when the store was replaced", async () => {
   store.put("a", "1");
   create("a", { startRevision: 2 });
   clock.runSoon();

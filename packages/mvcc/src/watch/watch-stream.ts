@@ -35,7 +35,7 @@ export interface WatchStreamOptions {
  * output. Made by `WatchHub.openStream`. It responds to a request before the call returns.
  *
  * A blocked stream keeps a bounded queue. Past the bound its watchers fall behind: the queue is
- * dropped, each watcher records its next revision, and they read the history once the output has
+ * dropped, each watcher records its next revision, and they read past events once the output has
  * drained.
  */
 export class WatchStream implements HubStream {
@@ -345,7 +345,7 @@ export class WatchStream implements HubStream {
     this.#core.counters.watchers--;
   }
 
-  /** Drops the queue. Watchers that miss events have to read them from the history. */
+  /** Drops the queue. Watchers that miss events have to read them from the store. */
   #fallBehind(): void {
     const missing = new Map<Watcher, MainRevision>();
     for (const { recipients, sent, batch } of this.#queue.takeAll()) {

@@ -15,7 +15,7 @@ import type { Batch } from "./delivery/batch.js";
 
 /**
  * ```
- *            start <= current                    history or the log reaches the present
+ *            start <= current                    a read or the log reaches the present
  *  create ----------------------> lagging <----------------------------------.
  *    |  \                          |   ^  \______________________________     |
  *    |   \ start > current + 1     |   |  the stream keeps too much        \  v
@@ -138,13 +138,13 @@ export interface HubStream {
   flush(): void;
   /** Gives a lagging watcher its next batch. After the last one it is synced. */
   advance(watcher: Watcher, batch: Batch | undefined, next: MainRevision): void;
-  /** The history of a lagging watcher is gone: it ends, but its id stays taken. */
+  /** The events that a lagging watcher needs are compacted: it ends, but its id stays taken. */
   compact(watcher: Watcher, compactRevision: MainRevision): void;
   /** Makes a watcher synced, future or lagging, according to its `next`. */
   place(watcher: Watcher): void;
   /** A future watcher's revision is there, or a lagging one has reached the present. */
   join(watcher: Watcher): void;
-  /** All synced watchers go back to reading the history from `next` on. */
+  /** All synced watchers go back to reading past events from `next` on. */
   desync(next: MainRevision): void;
   /** Ends all watchers without a response; idempotent. */
   close(): void;

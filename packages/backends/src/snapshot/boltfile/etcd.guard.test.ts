@@ -44,7 +44,7 @@ function toolEnvironment(): NodeJS.ProcessEnv {
 }
 
 /** Revisions of a few thousand keys: transactions, tombstones, empty and large values. */
-function randomHistory(seed: number): { records: Records; liveKeys: number; revision: number } {
+function randomWorkload(seed: number): { records: Records; liveKeys: number; revision: number } {
   const prng = createPrng(seed);
   const records: Records = [];
   const live = new Map<string, { created: number; version: number }>();
@@ -99,7 +99,7 @@ function field(id: number, bytes: Buffer): Buffer {
 const VALUE = Buffer.alloc(256, 118);
 
 describe.skipIf(tools === undefined)("with a real etcd", () => {
-  const history = randomHistory(testSeed());
+  const workload = randomWorkload(testSeed());
   const directory = mkdtempSync(join(tmpdir(), "kvorum-boltfile-"));
   const written = join(directory, "written.snap");
   const saved = join(directory, "saved.snap");
@@ -117,7 +117,7 @@ describe.skipIf(tools === undefined)("with a real etcd", () => {
     });
 
   beforeAll(async () => {
-    const source = sourceOf({ key: history.records });
+    const source = sourceOf({ key: workload.records });
     writeFileSync(written, await collectBytes(await snapshotStream(source)));
     run(tools!.restorer, ["snapshot", "restore", written, "--data-dir", dataDir]);
     endpoint = await reserveUrl();
@@ -149,7 +149,7 @@ describe.skipIf(tools === undefined)("with a real etcd", () => {
     const file = await nodeFileSystem.open(written, "read");
     const status = await snapshotStatus(file);
     await file.close();
-    expect(status).toMatchObject({ revision: history.revision, totalKey: history.liveKeys });
+    expect(status).toMatchObject({ revision: workload.revision, totalKey: workload.liveKeys });
     expect([told.revision, told.totalSize]).toEqual([status.revision, status.totalSize]);
     // Before 3.6 the hash was taken alike, but records and not live keys were counted.
     expect(told.hash).toBe(status.hash);
@@ -182,9 +182,9 @@ describe.skipIf(tools === undefined)("with a real etcd", () => {
 
   test("etcd boots from a written snapshot and computes the same HashKV", () => {
     const [response] = JSON.parse(etcdctl("endpoint", "hashkv", "-w", "json"));
-    const all = Buffer.concat([Buffer.from("key"), ...history.records.flat()]);
+    const all = Buffer.concat([Buffer.from("key"), ...workload.records.flat()]);
     expect(response.HashKV.hash).toBe(crc32c(all));
-    expect(response.HashKV.header.revision).toBe(history.revision);
+    expect(response.HashKV.header.revision).toBe(workload.revision);
   });
 
   test("a snapshot that etcd saved after more writes is read", async () => {
@@ -194,12 +194,12 @@ describe.skipIf(tools === undefined)("with a real etcd", () => {
     expect((await checkBoltFile(file)).problems).toEqual([]);
     const bolt = await readBoltFile(file);
     const records = await collectRecords(bolt.scan("key"));
-    expect(records.slice(0, history.records.length)).toEqual(history.records);
-    expect(records.length).toBe(history.records.length + 3);
+    expect(records.slice(0, workload.records.length)).toEqual(workload.records);
+    expect(records.length).toBe(workload.records.length + 3);
     const status = await snapshotStatus(file);
     await file.close();
     const told = JSON.parse(run(tools!.restorer, ["snapshot", "status", saved, "-w", "json"]));
     expect(told.hash).toBe(status.hash);
-    expect(status.totalKey).toBe(history.liveKeys + 3);
+    expect(status.totalKey).toBe(workload.liveKeys + 3);
   });
 });

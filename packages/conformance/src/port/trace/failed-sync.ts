@@ -5,7 +5,7 @@ import { withoutNumbers } from "../assertions.js";
 import type { Loss } from "./crash-images.js";
 import { type Call, pathOf, SYNC_CALLS } from "./strace.js";
 import { TracedWriter, testTraced } from "./traced-writer.js";
-import { SHORT_HISTORY, STEPS_AFTER_ERROR } from "./workload.js";
+import { SHORT_WORKLOAD, STEPS_AFTER_ERROR } from "./workload.js";
 
 /** Each trial starts a process, so their number is limited. */
 const TRIALS_MAX = 8;
@@ -67,8 +67,8 @@ async function rehearse(context: ConformanceContext, engine: Engine, directory: 
     stepsOf.set(kind, (stepsOf.get(kind) ?? new Set()).add(step));
     if (isFirst && !targets.has(kind)) targets.set(kind, { name, number, kind, step });
   };
-  await writer.run({ steps: SHORT_HISTORY, onResult });
-  const commits = SHORT_HISTORY.filter((step) => typeof step === "object").length;
+  await writer.run({ steps: SHORT_WORKLOAD, onResult });
+  const commits = SHORT_WORKLOAD.filter((step) => typeof step === "object").length;
   const ofEachCommit = [...stepsOf].filter(([, { size }]) => size >= commits).map(([kind]) => kind);
   const prng = createPrng(context.seed);
   // The kinds of sync that occur in every commit are tried first. A member seldom opens its store,
@@ -95,7 +95,7 @@ async function failSync(writer: TracedWriter, target: Target, ofEachCommit: read
     throw new Violation(`${failed!.text}. After ${crash}:\n${wrong}`, { likelyCause });
   };
   await writer.run({
-    steps: SHORT_HISTORY.slice(0, target.step + STEPS_AFTER_ERROR),
+    steps: SHORT_WORKLOAD.slice(0, target.step + STEPS_AFTER_ERROR),
     fails: target,
     onResult(call, { isInjected }) {
       if (!isInjected || failed !== undefined) return;

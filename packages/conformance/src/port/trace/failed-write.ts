@@ -4,7 +4,7 @@ import { type ConformanceContext, Violation } from "../../context.js";
 import { withoutNumbers } from "../assertions.js";
 import { type Call, pathOf } from "./strace.js";
 import { TracedWriter, testTraced } from "./traced-writer.js";
-import { SHORT_HISTORY, STEPS_AFTER_ERROR } from "./workload.js";
+import { SHORT_WORKLOAD, STEPS_AFTER_ERROR } from "./workload.js";
 
 /** Each trial starts a process, so their number is limited. */
 const TRIALS_MAX = 4;
@@ -21,7 +21,7 @@ export function testFailedWrite(context: ConformanceContext): void {
     for (const [i, { name, step }] of targets.slice(0, TRIALS_MAX).entries()) {
       const directory = `${path}-${i}`;
       const writer = new TracedWriter(context, engine, directory);
-      const steps = SHORT_HISTORY.slice(0, step.number + STEPS_AFTER_ERROR);
+      const steps = SHORT_WORKLOAD.slice(0, step.number + STEPS_AFTER_ERROR);
       await writer.run({ steps: [...steps, "close"], fullAt: join(directory, name) });
       const wrong = await writer.crash("nothing");
       if (wrong === undefined) continue;
@@ -49,6 +49,6 @@ async function rehearse(context: ConformanceContext, engine: Engine, directory: 
     const kind = `${step.name} ${withoutNumbers(name)}`;
     if (step.number > 0 && !targets.has(kind)) targets.set(kind, { name, step });
   };
-  await writer.run({ steps: SHORT_HISTORY.slice(0, SHORT_HISTORY.indexOf("reopen")), onResult });
+  await writer.run({ steps: SHORT_WORKLOAD.slice(0, SHORT_WORKLOAD.indexOf("reopen")), onResult });
   return [...targets.values()];
 }

@@ -6,7 +6,7 @@ import { BALLAST, USUAL } from "../crash/kills.js";
 import type { Step } from "../crash/round.js";
 import { NAME_CALLS, PLAIN_WRITE_CALLS } from "./strace.js";
 import { TracedWriter, testTraced } from "./traced-writer.js";
-import { HISTORY } from "./workload.js";
+import { WORKLOAD } from "./workload.js";
 
 /**
  * The writer is killed during these steps, and the recovery that follows is traced. These kills
@@ -45,7 +45,7 @@ export function testKilledOpen(context: ConformanceContext): void {
 export function testKilledMerges(context: ConformanceContext): void {
   testTraced(context, "a trace of 42 MB of commits: no kill loses one", (engine, directory) => {
     const writer = new TracedWriter(context, engine, directory);
-    const steps = HISTORY.slice(0, HISTORY.indexOf("reopen"));
+    const steps = WORKLOAD.slice(0, WORKLOAD.indexOf("reopen"));
     return killAtEachChange(writer, { steps, stopsAfter: NAME_CALLS, commitsAfterCrash: false });
   });
 }

@@ -3,7 +3,7 @@ import type { Step } from "../crash/round.js";
 import type { Loss } from "./crash-images.js";
 import { NAME_CALLS, SYNC_CALLS } from "./strace.js";
 import { type TracedRun, TracedWriter, testTraced, UNSEEN } from "./traced-writer.js";
-import { HISTORY, KEPT, repeated, replacing } from "./workload.js";
+import { KEPT, repeated, replacing, WORKLOAD } from "./workload.js";
 
 const ONE_PUT: Step = { puts: 0, valueBytes: 0, setsIndex: true };
 
@@ -88,7 +88,7 @@ async function cutPower(context: ConformanceContext, writer: TracedWriter, cuts:
       throw new Violation(`${what}, and then:\n${wrong}`, cuts);
     }
   };
-  await writer.run({ ...cuts, steps: HISTORY, stopsAfter: `${NAME_CALLS}|${SYNC_CALLS}`, onStop });
+  await writer.run({ ...cuts, steps: WORKLOAD, stopsAfter: `${NAME_CALLS}|${SYNC_CALLS}`, onStop });
   if (model.writtenAt === 0 && model.syncedWriteAt === 0) context.cannotCheck(UNSEEN);
   writer.requireExplained();
 }

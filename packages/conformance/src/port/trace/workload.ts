@@ -18,7 +18,7 @@ export const KEPT: Commits = { puts: 20, valueBytes: 500, setsIndex: true };
  * opens, so that an engine rotates and merges its files by itself: LevelDB does so after 4 MiB, and
  * Kvorum's RocksDB after 32 MiB.
  */
-export const HISTORY: readonly Step[] = [
+export const WORKLOAD: readonly Step[] = [
   ...repeated(2, KEPT, replacing(1), replacing(1)),
   "defragment",
   ...repeated(4, KEPT, KEPT, ...repeated(4, replacing(30))),
@@ -33,7 +33,7 @@ export const HISTORY: readonly Step[] = [
 ];
 
 /** A workload of 13 MB, for the checks that run it again for each call that they make fail. */
-export const SHORT_HISTORY: readonly Step[] = [
+export const SHORT_WORKLOAD: readonly Step[] = [
   ...repeated(12, KEPT),
   "defragment",
   KEPT,

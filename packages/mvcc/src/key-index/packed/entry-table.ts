@@ -15,14 +15,14 @@ import { NO_SLOT } from "./slot-pool.js";
  * The index entry of each key, found by a handle, which is the key's value in the tree:
  *
  *     0 and above   the main revision of a key that was put once, at sub 0 and without a lease
- *     ~(2n)         row n of `KeyRows`, which names a history if the key has several revisions
+ *     ~(2n)         row n of `KeyRows`, which names a list if the key has several revisions
  *     ~(2n + 1)     the same, and one of the revisions is a tombstone
  *
  * A key keeps its row until a compaction removes the key. No key has an object on the heap.
  */
 export class EntryTable {
   readonly #rows = new KeyRows();
-  readonly #histories = new RevisionLists();
+  readonly #lists = new RevisionLists();
   /** A key that has a row and no tombstone exists from this revision on, at the latest. */
   #rowsExistFrom = 0;
   readonly #cursor = new RevisionCursor();
@@ -45,9 +45,9 @@ export class EntryTable {
     if (isNewRow) this.#noteFirst(handle ?? revision.main);
     if (handle !== undefined) {
       const before = this.newest(handle);
-      const history = rows.historyOf(row);
-      const grown = this.#histories.add(history || this.#histories.begin(before), before, revision);
-      if (grown !== history) rows.setHistory(row, grown);
+      const list = rows.listOf(row);
+      const grown = this.#lists.add(list || this.#lists.begin(before), before, revision);
+      if (grown !== list) rows.setList(row, grown);
     }
     rows.write(row, revision);
     rows.setLease(row, lease);
@@ -55,7 +55,7 @@ export class EntryTable {
     return isNewRow ? ~(2 * row) : handle;
   }
 
-  /** Forgets a key that has no history. Its handle may stand for another key afterwards. */
+  /** Forgets a key that has no revision list. Its handle may stand for another key afterwards. */
   free(handle: number): void {
     if (handle >= 0) return;
     this.setLease(handle, 0n);
@@ -77,13 +77,13 @@ export class EntryTable {
 
   /** All revisions of the key. The cursor is reused by the next use of the table. */
   revisions(handle: number): RevisionCursor {
-    if (!this.hasHistory(handle)) return this.#cursor.openAlone(this.newest(handle));
-    return this.#histories.open(this.#rows.historyOf(rowOf(handle)), this.#cursor);
+    if (!this.hasRevisionList(handle)) return this.#cursor.openAlone(this.newest(handle));
+    return this.#lists.open(this.#rows.listOf(rowOf(handle)), this.#cursor);
   }
 
   /** Whether the key has more than one revision. */
-  hasHistory(handle: number): boolean {
-    return handle < 0 && this.#rows.historyOf(rowOf(handle)) !== NO_SLOT;
+  hasRevisionList(handle: number): boolean {
+    return handle < 0 && this.#rows.listOf(rowOf(handle)) !== NO_SLOT;
   }
 
   hasTombstone(handle: number): boolean {
@@ -148,9 +148,9 @@ export class EntryTable {
    */
   compactDeleted(handle: number, { at, dead }: IndexCompaction): number | undefined {
     const row = rowOf(handle);
-    if (this.hasHistory(handle)) this.#compactRow(row, at, dead);
-    const history = this.#rows.historyOf(row);
-    if (history !== NO_SLOT && this.#histories.tombstones(history) > 0) return handle;
+    if (this.hasRevisionList(handle)) this.#compactRow(row, at, dead);
+    const list = this.#rows.listOf(row);
+    if (list !== NO_SLOT && this.#lists.tombstones(list) > 0) return handle;
     const first = this.revisions(handle);
     first.next();
     if (!first.isTombstone) {
@@ -164,15 +164,15 @@ export class EntryTable {
   }
 
   /**
-   * Compacts all histories, in steps between which the table may be used. No handle changes, so
-   * `compactDeleted` must have seen the keys with a tombstone up to `at`.
+   * Compacts all revision lists, in steps between which the table may be used. No handle changes,
+   * so `compactDeleted` must have seen the keys with a tombstone up to `at`.
    */
   *compact({ at, unitsMax, dead }: IndexCompaction): Generator<void, void, void> {
     const rows = this.#rows;
     const { end } = rows;
     let keys = 0;
     let stepEnd = dead.count + unitsMax;
-    for (let row = rows.nextWithHistory(0); row < end; row = rows.nextWithHistory(row + 1)) {
+    for (let row = rows.nextWithList(0); row < end; row = rows.nextWithList(row + 1)) {
       this.#compactRow(row, at, dead);
       if (++keys + dead.count < stepEnd) continue;
       yield;
@@ -181,7 +181,7 @@ export class EntryTable {
   }
 
   #compactRow(row: number, at: number, dead: DeadRevisionSink): void {
-    this.#rows.setHistory(row, this.#histories.compact(this.#rows.historyOf(row), at, dead));
+    this.#rows.setList(row, this.#lists.compact(this.#rows.listOf(row), at, dead));
   }
 
   /** The key's last revision up to `at`. Looks like a tombstone if there is none. */

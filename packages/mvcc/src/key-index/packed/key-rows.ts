@@ -12,26 +12,27 @@ export class KeyRows {
   /** By the number of the rows' block; made with its first lease. */
   readonly #leases: (BigInt64Array | undefined)[] = [];
   /**
-   * One bit a row, set if it has a history: a compaction finds those without reading the others.
+   * One bit a row, set if it has a revision list: a compaction finds those without reading the
+   * others.
    */
-  #withHistory = new Int32Array(0);
+  #withList = new Int32Array(0);
 
   /** Every row is below this. */
   get end(): number {
     return this.#pool.end;
   }
 
-  /** A row without a history or a lease, for the caller to `write`. */
+  /** A row without a revision list or a lease, for the caller to `write`. */
   add(): number {
     const row = this.#pool.take(ROW_BYTES);
-    if (row >> 5 < this.#withHistory.length) return row;
+    if (row >> 5 < this.#withList.length) return row;
     const bits = new Int32Array((2 * this.end) / 32);
-    bits.set(this.#withHistory);
-    this.#withHistory = bits;
+    bits.set(this.#withList);
+    this.#withList = bits;
     return row;
   }
 
-  /** The row must have no history and no lease. */
+  /** The row must have no revision list and no lease. */
   free(row: number): void {
     if (this.#pool.free(row)) this.#leases[blockNumberOf(row)] = undefined;
   }
@@ -55,19 +56,19 @@ export class KeyRows {
   }
 
   /** `NO_SLOT` is "none". */
-  historyOf(row: number): number {
-    return this.#pool.memoryOf(row).words[(offsetOf(row) >> 2) + HISTORY_WORD]!;
+  listOf(row: number): number {
+    return this.#pool.memoryOf(row).words[(offsetOf(row) >> 2) + LIST_WORD]!;
   }
 
-  setHistory(row: number, history: number): void {
-    if (history === NO_SLOT) this.#withHistory[row >> 5]! &= ~(1 << (row & 31));
-    else this.#withHistory[row >> 5]! |= 1 << (row & 31);
-    this.#pool.memoryOf(row).words[(offsetOf(row) >> 2) + HISTORY_WORD] = history;
+  setList(row: number, list: number): void {
+    if (list === NO_SLOT) this.#withList[row >> 5]! &= ~(1 << (row & 31));
+    else this.#withList[row >> 5]! |= 1 << (row & 31);
+    this.#pool.memoryOf(row).words[(offsetOf(row) >> 2) + LIST_WORD] = list;
   }
 
-  /** The first row from `from` on that has a history, or else `end`. */
-  nextWithHistory(from: number): number {
-    const words = this.#withHistory;
+  /** The first row from `from` on that has a revision list, or else `end`. */
+  nextWithList(from: number): number {
+    const words = this.#withList;
     for (let at = from >> 5, mask = -1 << (from & 31); at < words.length; at++, mask = -1) {
       const bits = words[at]! & mask;
       // `bits & -bits` is the lowest one that is set.
@@ -93,4 +94,4 @@ export const SUB_MAX = 2 ** 31 - 1;
 /** The smallest slot, so that rows have consecutive numbers. */
 const ROW_BYTES = 32;
 const SUB_WORD = 6;
-const HISTORY_WORD = 7;
+const LIST_WORD = 7;

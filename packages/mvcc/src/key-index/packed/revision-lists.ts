@@ -10,8 +10,8 @@ import {
 import { NO_SLOT, offsetOf, SlotPool } from "./slot-pool.js";
 
 /**
- * All revisions of each key that has more than one (etcd's keyIndex), outside the heap. A history
- * is named by its slot, which changes when it grows or is compacted:
+ * All revisions of each key that has more than one (etcd's keyIndex), outside the heap. A list is
+ * named by its slot, which changes when it grows or is compacted:
  *
  *     | bytes used (4) | tombstones (4) | revisions, as `RevisionCursor` reads them | unused |
  *
@@ -24,65 +24,65 @@ export class RevisionLists {
   readonly #encoded = new Uint8Array(PAGE_BYTES);
   readonly #kept = emptyRevision();
 
-  /** A history of this revision, to which the caller adds another. */
+  /** A list of this revision, to which the caller adds another. */
   begin(revision: Readonly<FoundRevision>): number {
-    const history = this.#pool.take(HEAD_BYTES);
-    this.#setWord(history, LENGTH, HEAD_BYTES);
-    this.#setWord(history, TOMBSTONES, 0);
-    return this.add(history, undefined, revision);
+    const list = this.#pool.take(HEAD_BYTES);
+    this.#setWord(list, LENGTH, HEAD_BYTES);
+    this.#setWord(list, TOMBSTONES, 0);
+    return this.add(list, undefined, revision);
   }
 
   /**
    * @param before its last revision so far
-   * @returns the history from now on
+   * @returns the list from now on
    */
   add(
-    history: number,
+    list: number,
     before: Readonly<FoundRevision> | undefined,
     revision: Readonly<FoundRevision>,
   ): number {
     const encoded = this.#encoded;
-    let start = this.#word(history, LENGTH);
+    let start = this.#word(list, LENGTH);
     let length = writeRevision(encoded, before, revision);
     if (start + length > pageEndFrom(start)) {
       start = pageEndFrom(start);
       length = writeRevision(encoded, undefined, revision);
     }
-    const grown = this.#extend(history, start + length);
+    const grown = this.#extend(list, start + length);
     const { bytes } = this.#pool.memoryOf(grown);
     for (let i = 0, to = offsetOf(grown) + start; i < length; i++) bytes[to++] = encoded[i]!;
     if (revision.created === DELETED) this.#setWord(grown, TOMBSTONES, this.tombstones(grown) + 1);
     return grown;
   }
 
-  tombstones(history: number): number {
-    return this.#word(history, TOMBSTONES);
+  tombstones(list: number): number {
+    return this.#word(list, TOMBSTONES);
   }
 
-  /** Sets `cursor` before the first revision. It is valid until the history changes. */
-  open(history: number, cursor: RevisionCursor): RevisionCursor {
-    const start = offsetOf(history);
-    const end = start + this.#word(history, LENGTH);
-    return cursor.open(this.#pool.memoryOf(history).bytes, start + HEAD_BYTES, end);
+  /** Sets `cursor` before the first revision. It is valid until the list changes. */
+  open(list: number, cursor: RevisionCursor): RevisionCursor {
+    const start = offsetOf(list);
+    const end = start + this.#word(list, LENGTH);
+    return cursor.open(this.#pool.memoryOf(list).bytes, start + HEAD_BYTES, end);
   }
 
   /**
    * Forgets the oldest revisions as long as they are dead, and tells `dead`: a put that was
    * replaced by `at`, and a tombstone below `at`. The newest revision is left to the caller.
-   * @returns the history from now on; `NO_SLOT` if only the newest is left
+   * @returns the list from now on; `NO_SLOT` if only the newest is left
    */
-  compact(history: number, at: number, dead: DeadRevisionSink): number {
-    const cursor = this.open(history, this.#cursor);
+  compact(list: number, at: number, dead: DeadRevisionSink): number {
+    const cursor = this.open(list, this.#cursor);
     const kept = this.#kept;
-    let tombstones = this.tombstones(history);
+    let tombstones = this.tombstones(list);
     let rest = NO_SLOT;
     cursor.next();
     copyRevision(cursor, kept);
     for (let isFirst = true; cursor.next(); isFirst = false) {
       const isTombstone = kept.created === DELETED;
       if (isTombstone ? kept.main >= at : cursor.main > at) {
-        if (isFirst) return history;
-        rest = this.#copyRest(history);
+        if (isFirst) return list;
+        rest = this.#copyRest(list);
         this.#setWord(rest, TOMBSTONES, tombstones);
         break;
       }
@@ -90,14 +90,14 @@ export class RevisionLists {
       if (isTombstone) tombstones--;
       copyRevision(cursor, kept);
     }
-    this.#pool.free(history);
+    this.#pool.free(list);
     // The cursor must not retain a large block that was freed.
     cursor.openAlone(kept);
     return rest;
   }
 
-  /** A new history of `#kept` and all from the cursor on. Later pages are copied as they are. */
-  #copyRest(history: number): number {
+  /** A new list of `#kept` and all from the cursor on. Later pages are copied as they are. */
+  #copyRest(list: number): number {
     const cursor = this.#cursor;
     const pageEnd = pageEndFrom(cursor.position);
     let rest = this.begin(this.#kept);
@@ -105,9 +105,9 @@ export class RevisionLists {
       rest = this.add(rest, this.#kept, cursor);
       copyRevision(cursor, this.#kept);
     } while (cursor.next() && cursor.position <= pageEnd);
-    const end = offsetOf(history) + this.#word(history, LENGTH);
+    const end = offsetOf(list) + this.#word(list, LENGTH);
     if (end <= pageEnd) return rest;
-    const pages = this.#pool.memoryOf(history).bytes.subarray(pageEnd, end);
+    const pages = this.#pool.memoryOf(list).bytes.subarray(pageEnd, end);
     const start = pageEndFrom(this.#word(rest, LENGTH));
     rest = this.#extend(rest, start + pages.length);
     this.#pool.memoryOf(rest).bytes.set(pages, offsetOf(rest) + start);
@@ -116,30 +116,30 @@ export class RevisionLists {
 
   /**
    * Makes it `length` bytes long. Its last page ends where it did, unless the caller writes there.
-   * @returns the history from now on
+   * @returns the list from now on
    */
-  #extend(history: number, length: number): number {
+  #extend(list: number, length: number): number {
     const pool = this.#pool;
-    const used = this.#word(history, LENGTH);
-    const { slotBytes, bytes } = pool.memoryOf(history);
-    let grown = history;
+    const used = this.#word(list, LENGTH);
+    const { slotBytes, bytes } = pool.memoryOf(list);
+    let grown = list;
     if (length > slotBytes) {
       grown = pool.take(length);
-      const start = offsetOf(history);
+      const start = offsetOf(list);
       pool.memoryOf(grown).bytes.set(bytes.subarray(start, start + used), offsetOf(grown));
-      pool.free(history);
+      pool.free(list);
     }
     pool.memoryOf(grown).bytes[offsetOf(grown) + used] = PAGE_END;
     this.#setWord(grown, LENGTH, length);
     return grown;
   }
 
-  #word(history: number, word: Word): number {
-    return this.#pool.memoryOf(history).words[(offsetOf(history) >> 2) + word]!;
+  #word(list: number, word: Word): number {
+    return this.#pool.memoryOf(list).words[(offsetOf(list) >> 2) + word]!;
   }
 
-  #setWord(history: number, word: Word, value: number): void {
-    this.#pool.memoryOf(history).words[(offsetOf(history) >> 2) + word] = value;
+  #setWord(list: number, word: Word, value: number): void {
+    this.#pool.memoryOf(list).words[(offsetOf(list) >> 2) + word] = value;
   }
 }
 

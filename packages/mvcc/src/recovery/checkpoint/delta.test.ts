@@ -227,7 +227,7 @@ test("of a frame that begins before its checkpoint only the rest counts", async 
   await opened.close();
   const frame = (await fs.readFile(INDEX)).subarray(checkpointBytes);
   await fs.remove(INDEX);
-  // The same history once more, with a checkpoint between the two puts.
+  // The same workload once more, with a checkpoint between the two puts.
   const twin = await open(new MemoryDisk(), { sinceBytesMin: 1 });
   for (let i = 0; i < 20; i++) twin.store.put(putOf(`k${i}`, "1"));
   twin.store.put(putOf("a", LARGE));

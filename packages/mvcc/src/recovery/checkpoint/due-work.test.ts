@@ -29,6 +29,6 @@ test("a stop writes a checkpoint of many small keys, and none of few", () => {
   expect(isDueBeforeStop(standingOf({ count: 50_000, bytesEach: 70 }), 50_000)).toBe(false);
 });
 
-test("a stop begins no checkpoint whose history alone would outlast it", () => {
+test("a stop begins no checkpoint whose past revisions alone would outlast it", () => {
   expect(isDueBeforeStop(standingOf({ count: 80_000_000, bytesEach: 70 }), 1_000)).toBe(false);
 });

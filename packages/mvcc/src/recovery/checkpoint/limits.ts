@@ -77,7 +77,9 @@ export const limits = {
   lookIntervalMs: 1_000,
   /** Keys written in one time slice: about 2 ms. */
   sliceKeys: 4_000,
-  /** A time slice also ends at this many bytes (long keys or histories). A key is never split. */
+  /**
+   * A time slice also ends at this many bytes (long keys or revision lists). A key is never split.
+   */
   sliceBytes: 128 * 1024,
   /** Blocks of record sizes written in one time slice; each holds up to 4,096 records. */
   sliceSizeBlocks: 4,

@@ -11,7 +11,7 @@ import { type LogSlice, lowerBound } from "./event-log.js";
 export class CatchUpPace {
   readonly #ownBudget: TimeBudget;
   readonly #core: WatchCore;
-  /** The store's revision in the last turn, and that turn's time per byte of history. */
+  /** The store's revision in the last turn, and that turn's time per byte of past events. */
   #lastRevision: MainRevision = 0;
   #msPerByte = 0;
 

@@ -18,7 +18,7 @@ beforeEach(() => {
   ({ store, clock, hub, output, stream } = harness);
 });
 
-describe("history", () => {
+describe("past events", () => {
   it("comes in one response with the current revision, then live events", async () => {
     for (const value of ["1", "2", "3"]) store.put("a", value);
     create("a", { startRevision: 3 });
@@ -137,7 +137,7 @@ describe("history", () => {
   });
 });
 
-describe("watchers at many places of a long history", () => {
+describe("watchers at many places among many past revisions", () => {
   const REVISIONS = 30_000;
   const OTHER = 100;
 
@@ -190,10 +190,10 @@ describe("watchers at many places of a long history", () => {
     const near = new FakeOutput();
     create("a", { startRevision: 2 });
     harness.open(near).create(createRequest("a", { startRevision: REVISIONS - 1_500 }));
-    const history = vi.spyOn(store, "history");
+    const spy = vi.spyOn(store, "pastEvents");
     let reads = 0;
     near.onResponse = () => {
-      reads = history.mock.calls.length;
+      reads = spy.mock.calls.length;
     };
     await settle();
     expect(near.take().flatMap(({ events }) => events)).toHaveLength(1);
@@ -304,7 +304,7 @@ describe("a slow output", () => {
 });
 
 describe("reset", () => {
-  it("sends synced watchers to the history of the new content", async () => {
+  it("sends synced watchers to the past events of the new content", async () => {
     create("a");
     create("a", { startRevision: 5 });
     store.put("a", "2");
@@ -342,7 +342,7 @@ describe("a client that takes one response at a time", () => {
     output.accepts = () => false;
   });
 
-  /** @returns how often the history was read for them */
+  /** @returns how often past events were read for them */
   async function take(responses: number): Promise<number> {
     let reads = 0;
     for (let i = 0; i < responses; i++) {
@@ -352,7 +352,7 @@ describe("a client that takes one response at a time", () => {
     return reads;
   }
 
-  it("has the history read once, and each event encoded once", async () => {
+  it("has past events read once, and each event encoded once", async () => {
     const write = vi.spyOn(output, "write");
     expect(await take(12)).toBe(1);
     expect(output.take().flatMap(({ events }) => events)).toHaveLength(24);

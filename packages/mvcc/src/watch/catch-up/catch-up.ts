@@ -14,7 +14,7 @@ import { SliceReader } from "./slice-reader.js";
  * choose watchers of streams that take events, in rotation; end those that compaction overtook
  *   -> those that the log reaches back to: served from it, synced in the same turn
  *   -> those whose keys have few of the changes: served from the index, selector by selector
- *   -> the others: one read of the whole history; each watcher within it gets its part;
+ *   -> the others: one read of all keys' events; each watcher within it gets its part;
  *      where the read meets the log, the log completes it
  * ```
  * A read is kept for later turns, so thousands of watchers at the same revision share it. Reads
@@ -89,12 +89,12 @@ export class CatchUp {
     const from = this.#revisionToRead(scanning);
     const slice = this.#slices.find(from, this.#core.source);
     if (slice !== undefined) {
-      this.#serveFromHistory(chosen, slice, from);
+      this.#serveFromSlice(chosen, slice, from);
       this.#pace.timeBudget.soon(this.#turn);
       return;
     }
     this.#dropPassedSlices();
-    void this.#readHistory(from, chosen);
+    void this.#readPastEvents(from, chosen);
   };
 
   /**
@@ -153,7 +153,10 @@ export class CatchUp {
     return behind;
   }
 
-  /** @returns the watchers that need the whole history; some others may have to wait for a turn */
+  /**
+   * @returns the watchers that need a read of all keys' events; some others may have to wait for a
+   * turn
+   */
   #serveFromIndex(behind: readonly Watcher[]): readonly Watcher[] {
     const { clock, source } = this.#core;
     const endMs = clock.nowMs() + watchLimits.indexedTurnMs;
@@ -184,7 +187,7 @@ export class CatchUp {
     const kept = this.#indexedSlices.find(from, source, selector);
     if (kept !== undefined) return kept;
     try {
-      const read = source.historyOf(rangeOf(selector), from);
+      const read = source.pastEventsOf(rangeOf(selector), from);
       return read && this.#indexedSlices.add({ ...read, from }, selector);
     } catch (error) {
       rethrowInvariant(error);
@@ -198,12 +201,12 @@ export class CatchUp {
     return this.#isTurnOfNearest ? Math.max(...positions) : Math.min(...positions);
   }
 
-  async #readHistory(from: MainRevision, chosen: readonly Watcher[]): Promise<void> {
+  async #readPastEvents(from: MainRevision, chosen: readonly Watcher[]): Promise<void> {
     const epoch = this.#epoch;
     const { source } = this.#core;
-    let read: Awaited<ReturnType<typeof source.history>>;
+    let read: Awaited<ReturnType<typeof source.pastEvents>>;
     try {
-      read = await source.history(from, watchLimits.revisionsPerBatchMax);
+      read = await source.pastEvents(from, watchLimits.revisionsPerBatchMax);
     } catch (error) {
       this.#onError(error);
       this.#retry();
@@ -215,12 +218,12 @@ export class CatchUp {
         this.#retry();
         return;
       }
-      this.#serveFromHistory(chosen, this.#slices.add({ ...read, from }), from);
+      this.#serveFromSlice(chosen, this.#slices.add({ ...read, from }), from);
     }
     this.#pace.timeBudget.soon(this.#turn);
   }
 
-  #serveFromHistory(chosen: readonly Watcher[], slice: LogSlice, from: MainRevision): void {
+  #serveFromSlice(chosen: readonly Watcher[], slice: LogSlice, from: MainRevision): void {
     this.#pace.take(this.#completed(slice), from, (part) => this.#serve(chosen, part));
   }
 

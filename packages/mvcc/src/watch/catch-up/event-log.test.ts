@@ -29,27 +29,24 @@ test.each([
 test.each([
   [1, true],
   [200, false],
-])(
-  "after a calm, %i blocked watchers miss nothing; from the history: %s",
-  async (count, isRead) => {
-    const harness = new StreamHarness();
-    const { store, hub, output, stream } = harness;
-    const reads = vi.spyOn(store, "historyOf");
-    for (let i = 0; i < count; i++) harness.create("a");
-    for (let i = 0; i < unasked.revisions; i++) store.put("other", "");
-    output.isBlocked = true;
-    const first = store.currentRevision + 1;
-    for (let i = 0; i < 400; i++) {
-      store.put("a", "v".repeat(3_000));
-      await harness.settle();
-    }
-    expect(hub.counters.slowWatchers).toBe(count);
-    for (let id = 1; id < count; id++) stream.cancel(BigInt(id));
-    output.isBlocked = false;
-    stream.drained();
+])("after a calm, %i blocked watchers miss nothing; from the store: %s", async (count, isRead) => {
+  const harness = new StreamHarness();
+  const { store, hub, output, stream } = harness;
+  const reads = vi.spyOn(store, "pastEventsOf");
+  for (let i = 0; i < count; i++) harness.create("a");
+  for (let i = 0; i < unasked.revisions; i++) store.put("other", "");
+  output.isBlocked = true;
+  const first = store.currentRevision + 1;
+  for (let i = 0; i < 400; i++) {
+    store.put("a", "v".repeat(3_000));
     await harness.settle();
-    const events = output.take().flatMap(({ watchId, events }) => (watchId === 0n ? events : []));
-    expect(events.map(({ kv }) => kv!.modRevision - first)).toEqual([...Array(400).keys()]);
-    expect(reads.mock.calls.length > 0).toBe(isRead);
-  },
-);
+  }
+  expect(hub.counters.slowWatchers).toBe(count);
+  for (let id = 1; id < count; id++) stream.cancel(BigInt(id));
+  output.isBlocked = false;
+  stream.drained();
+  await harness.settle();
+  const events = output.take().flatMap(({ watchId, events }) => (watchId === 0n ? events : []));
+  expect(events.map(({ kv }) => kv!.modRevision - first)).toEqual([...Array(400).keys()]);
+  expect(reads.mock.calls.length > 0).toBe(isRead);
+});

@@ -104,9 +104,9 @@ export interface LogSlice {
 
 /**
  * A fixed-size ring of the latest revisions, without gaps and bounded in number and bytes. A
- * watcher that fell behind briefly continues from here, and a slow history read is completed from
- * here. While nobody is behind it keeps very few, so that events die young; the first watcher to
- * fall behind then gets them from the history, whose end is usually in memory too.
+ * watcher that fell behind briefly continues from here, and a slow read of past events is completed
+ * from here. While nobody is behind it keeps very few, so that events die young; the first watcher
+ * to fall behind then gets them from the store, whose newest events are usually in memory too.
  *
  * The wire bytes of live events are not kept: few are needed again, and objects that die young are
  * cheap to collect. Those made for lagging watchers are kept, because a client that is slower than

@@ -81,8 +81,8 @@ test.each([
   stalled.accepts = () => false;
   harness.open(stalled).create(createRequest("a", { startRevision: stalledAt }));
   harness.create("a", { startRevision: 2 });
-  const history = vi.spyOn(store, "history");
-  const readsAt = () => history.mock.calls.filter(([from]) => from === at).length;
+  const reads = vi.spyOn(store, "pastEvents");
+  const readsAt = () => reads.mock.calls.filter(([from]) => from === at).length;
   await harness.settle();
   harness.create("a", { startRevision: at });
   await harness.settle();

@@ -5,7 +5,7 @@ import { watchLimits } from "../limits.js";
 import { type KeptBytes, LoggedRevision, type LogSlice, revisionBytes } from "./event-log.js";
 
 /** All revisions with events in [from, next), as the store has read them. */
-export interface HistoryRead {
+export interface PastEventsRead {
   readonly from: MainRevision;
   readonly next: MainRevision;
   readonly revisions: readonly RevisionEvents[];
@@ -20,9 +20,9 @@ interface CachedSlice extends LogSlice {
 }
 
 /**
- * Caches recent history reads with their wire bytes. A read holds several responses, and a slow
- * client takes one at a time. So reads are kept while their watchers wait for their streams, and
- * dropped after an idle period.
+ * Caches recent reads of past events with their wire bytes. A read holds several responses, and a
+ * slow client takes one at a time. So reads are kept while their watchers wait for their streams,
+ * and dropped after an idle period.
  */
 export class SliceCache {
   readonly #clock: Clock;
@@ -55,7 +55,7 @@ export class SliceCache {
   }
 
   /** @param keys what `find` must be given, if the read has the events of some keys alone */
-  add({ from, next, revisions }: HistoryRead, keys?: object): LogSlice {
+  add({ from, next, revisions }: PastEventsRead, keys?: object): LogSlice {
     let readBytes = 0;
     for (const revision of revisions) {
       readBytes += revisionBytes(revision) + revision.events.length * limits.eventOverheadBytes;

@@ -29,7 +29,7 @@ test.each([false, true])(
   },
 );
 
-test("another gets them in pieces, also from the history", async () => {
+test("another gets them in pieces, also as past events", async () => {
   const harness = new StreamHarness();
   harness.store.put("k", "before");
   harness.store.apply(CHANGES);

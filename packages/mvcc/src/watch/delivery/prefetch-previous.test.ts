@@ -66,7 +66,7 @@ it("those of a long revision are fetched in groups, once for all kinds of watche
   expect(events.filter(({ prevKv }) => prevKv?.value.length === 10_000)).toHaveLength(2 * KEYS);
 });
 
-it("those of the history are fetched once, whichever response has them", async () => {
+it("those of past events are fetched once, whichever response has them", async () => {
   for (const key of keys) harness.store.put(key, "new");
   harness.create("k", { ...ALL, startRevision: 2 });
   expect((await harness.sent()).length).toBeGreaterThan(5);

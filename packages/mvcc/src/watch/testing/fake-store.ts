@@ -2,8 +2,8 @@ import { mvccpb, type RawKeyValue } from "@kvorum/api";
 import { latin1ToBytes, type MainRevision } from "@kvorum/base";
 import type { KeyRange } from "../../key-index/packed/key-tree.js";
 import type {
-  History,
   KeyAt,
+  PastEvents,
   RevisionEvents,
   StoreEvent,
   UnreadKeyValues,
@@ -29,7 +29,7 @@ interface PendingRead {
 
 /**
  * A store in memory whose past below the compacted revision is thrown away at once, and whose
- * history reads settle when the test says so, with the content of that moment.
+ * reads of past events settle when the test says so, with the content of that moment.
  */
 export class FakeStore implements WatchSource {
   currentRevision: MainRevision = 1;
@@ -41,7 +41,7 @@ export class FakeStore implements WatchSource {
   /** What `readAhead` was told. */
   readonly fetched: (readonly KeyAt[])[] = [];
   readonly reads: PendingRead[] = [];
-  /** Asked by each `historyOf`: how many revisions it covers; undefined refuses. */
+  /** Asked by each `pastEventsOf`: how many revisions it covers; undefined refuses. */
   indexedRevisions: () => number | undefined = () => undefined;
   readonly #versions = new Map<string, Version[]>();
 
@@ -72,7 +72,7 @@ export class FakeStore implements WatchSource {
     this.compactRevision = revision;
   }
 
-  history(from: MainRevision, revisionsMax: number): Promise<History> {
+  pastEvents(from: MainRevision, revisionsMax: number): Promise<PastEvents> {
     return new Promise((resolve, reject) => {
       const run = () => {
         const end = Math.min(from + revisionsMax, this.currentRevision + 1);
@@ -85,7 +85,7 @@ export class FakeStore implements WatchSource {
     });
   }
 
-  historyOf({ start, end }: KeyRange, from: MainRevision): History | undefined {
+  pastEventsOf({ start, end }: KeyRange, from: MainRevision): PastEvents | undefined {
     const count = this.indexedRevisions();
     if (count === undefined) return undefined;
     const next = Math.min(from + count, this.currentRevision + 1);

@@ -46,7 +46,7 @@ export class StreamHarness {
     return this.output.take().at(-1);
   }
 
-  /** Lets the hub work until nothing is left to do. @returns how often it read the history */
+  /** Lets the hub work until nothing is left to do. @returns how often it read past events */
   async settle(): Promise<number> {
     const { clock, store } = this;
     let reads = 0;

@@ -120,8 +120,8 @@ export async function openStore(opening: OpenStoreOptions): Promise<OpenedStore>
       get isCold() {
         return opened.store.isCold;
       },
-      history: (from, revisionsMax) => opened.store.history(from, revisionsMax),
-      historyOf: (range, from) => opened.store.historyOf(range, from),
+      pastEvents: (from, revisionsMax) => opened.store.pastEvents(from, revisionsMax),
+      pastEventsOf: (range, from) => opened.store.pastEventsOf(range, from),
       keyValueAt: (key, main) => opened.store.keyValueAt(key, main),
       unreadAt: (main) => opened.store.unreadAt(main),
       readAhead: (wanted) => opened.store.readAhead(wanted),

@@ -44,7 +44,7 @@ beforeEach(async () => {
 afterEach(closeStore);
 afterAll(() => rmSync(parent, { recursive: true }));
 
-test("a scan of the files agrees with a model after any history", async () => {
+test("a scan of the files agrees with a model after any workload", async () => {
   for (let round = 0; round < 20; round++) {
     await change(120);
     if (round % 6 === 5) await store.compactRange(Buffer.of(6), storedKey("key", key()));

@@ -74,7 +74,7 @@ test("a journal that begins anew under a view that needs none of it", () => {
   expect(store.scan("key")).toBe(store.select("key"));
 });
 
-test("views stay as they are through any history", () => {
+test("views stay as they are through any workload", () => {
   const views: { readonly view: FileView; readonly expected: Records }[] = [];
   for (let step = 0; step < 250; step++) {
     const from = random.below(400);
