@@ -26,11 +26,11 @@ import { TreeIndex } from "./tree-index.js";
 
 afterEach(() => vi.restoreAllMocks());
 
-/** Each key is created and deleted `lives` times. */
-function churned({ keys, lives }: Record<"keys" | "lives", number>) {
+/** Each key is created and deleted `generations` times. */
+function churned({ keys, generations }: Record<"keys" | "generations", number>) {
   const index = new TreeIndex();
   let revision = 1;
-  for (let life = 0; life < lives; life++) {
+  for (let generation = 0; generation < generations; generation++) {
     for (let i = 0; i < keys; i++) {
       index.put(`k${i}`, ++revision, 0, 0n);
       index.tombstone(`k${i}`, ++revision, 0);
@@ -56,7 +56,7 @@ test("a start does not hold a long key once for each of its records", async () =
 });
 
 test("a slice of a checkpoint ends early among long revision lists", async () => {
-  const { index, revision } = churned({ keys: 100, lives: 1_000 });
+  const { index, revision } = churned({ keys: 100, generations: 1_000 });
   const write = vi.spyOn(EntryWriter.prototype, "write");
   const keysOfSlices: number[] = [];
   const slice = async (work: () => void) => {
@@ -68,13 +68,13 @@ test("a slice of a checkpoint ends early among long revision lists", async () =>
   const place = { fs: new MemoryFileSystem(), path: "/checkpoint-db" };
   const header = { version: 1, revision, compactRevision: -1 } as const;
   await writeCheckpoint(place, { index, sizes: new RecordSizes(), header, slice });
-  // A life takes at least eight bytes.
+  // A generation takes at least eight bytes.
   expect(Math.max(...keysOfSlices)).toBeLessThanOrEqual(checkpointLimits.sliceBytes / 8_000 + 1);
   expect(keysOfSlices.reduce((sum, keys) => sum + keys)).toBe(100);
 });
 
 test("so does a step through the tombstones that a compaction will forget", () => {
-  const { index, revision } = churned({ keys: 100, lives: 1_000 });
+  const { index, revision } = churned({ keys: 100, generations: 1_000 });
   const steps = [...index.deadTombstones({ above: 0, at: revision + 1 })];
   expect(Math.max(...steps.map((some) => some.length))).toBeLessThanOrEqual(5_000);
   expect(new Set(steps.flat().map(({ main }) => main)).size).toBe(100_000);

@@ -146,7 +146,7 @@ test("a hash keeps what a compaction would, but no tombstone", () => {
   ]);
 });
 
-test("a life of many versions ends like one of few", () => {
+test("a generation of many versions ends like one of few", () => {
   const index = createdAt(1);
   const versions = 200_000;
   for (let main = 2; main <= versions; main++) index.put("a", main, 0, 0n);

@@ -30,7 +30,7 @@ test.each([
   ["keys whose past revisions were compacted", "each(put), compact()", 35],
   ["keys that were deleted and compacted", "each(put), each(remove), compact()", 0],
   ["the puts of one key", "each(() => put('a'))", 6],
-  ["the lives of one key", "each(() => (put('a'), remove('a')))", 15],
+  ["the generations of one key", "each(() => (put('a'), remove('a')))", 15],
 ])("%s take next to no heap, and little beside it", (_, changes, bytesMax) => {
   const { heap, outside } = growthBy(changes);
   expect(heap).toBeLessThan(5);

@@ -1,27 +1,30 @@
 import { DELETED, type FoundRevision } from "../key-index/found-revision.js";
 
-/** The revisions of one key as plain lists, one for each life, the way etcd's keyIndex has them. */
+/**
+ * The revisions of one key as plain lists, one for each generation, the way etcd's keyIndex has
+ * them.
+ */
 export class ModelKey {
   /** All but the last end with a tombstone; the last is empty while the key is deleted. */
-  readonly #lives: FoundRevision[][] = [[]];
+  readonly #generations: FoundRevision[][] = [[]];
 
   get revisions(): FoundRevision[] {
-    return this.#lives.flat();
+    return this.#generations.flat();
   }
 
   get isLive(): boolean {
-    return this.#lives.at(-1)!.length > 0;
+    return this.#generations.at(-1)!.length > 0;
   }
 
   put(main: number, sub: number): void {
-    const life = this.#lives.at(-1)!;
-    const { created, version } = life.at(-1) ?? { created: main, version: 0 };
-    life.push({ main, sub, created, version: version + 1 });
+    const generation = this.#generations.at(-1)!;
+    const { created, version } = generation.at(-1) ?? { created: main, version: 0 };
+    generation.push({ main, sub, created, version: version + 1 });
   }
 
   tombstone(main: number, sub: number): void {
-    this.#lives.at(-1)!.push({ main, sub, created: DELETED, version: 0 });
-    this.#lives.push([]);
+    this.#generations.at(-1)!.push({ main, sub, created: DELETED, version: 0 });
+    this.#generations.push([]);
   }
 
   find(at: number): FoundRevision | undefined {
@@ -29,20 +32,22 @@ export class ModelKey {
   }
 
   keep(at: number): FoundRevision | undefined {
-    return putUpTo(this.#lives[this.#firstKept(at)]!, at);
+    return putUpTo(this.#generations[this.#firstKept(at)]!, at);
   }
 
   /** @returns what is forgotten */
   compact(at: number): FoundRevision[] {
-    const ended = this.#lives.splice(0, this.#firstKept(at)).flat();
-    const life = this.#lives[0]!;
-    const newest = life.findLastIndex(({ main }) => main <= at);
-    return [...ended, ...life.splice(0, Math.max(0, newest))];
+    const ended = this.#generations.splice(0, this.#firstKept(at)).flat();
+    const generation = this.#generations[0]!;
+    const newest = generation.findLastIndex(({ main }) => main <= at);
+    return [...ended, ...generation.splice(0, Math.max(0, newest))];
   }
 
   #firstKept(at: number): number {
-    const lives = this.#lives;
-    return lives.findIndex((life) => life === lives.at(-1) || life.at(-1)!.main >= at);
+    const generations = this.#generations;
+    return generations.findIndex(
+      (generation) => generation === generations.at(-1) || generation.at(-1)!.main >= at,
+    );
   }
 }
 

@@ -10,17 +10,19 @@ import { PayloadReader, type PayloadWriter } from "./payload.js";
  * Entries of the index as they were at one revision, in key order:
  *
  *     characters shared with the key before | the other ones
- *     number of lives; 0 for a key that was put once, of which only the revision follows
- *     of each life: creation, version, 2 * revisions + whether it is over, main and sub of each
+ *     number of generations; 0 for a key that was put once, of which only the revision follows
+ *     of each generation: creation, version, 2 * revisions + whether it is over,
+ *       main and sub of each revision
  *     lease
  *
- * The version is that of the life's last revision, a tombstone included. Within a life, a main
- * revision is stored as its distance from the one before.
+ * As in etcd, a generation of a key lasts from its creation to its tombstone. The version is that
+ * of the generation's last revision, a tombstone included. Within a generation, a main revision is
+ * stored as its distance from the one before.
  */
 export class EntryWriter {
   readonly #into: PayloadWriter;
   readonly #at: number;
-  /** The three numbers that begin each life of the key that is being written. */
+  /** The three numbers that begin each generation of the key that is being written. */
   readonly #heads: number[] = [];
   /** The position of the key written last. */
   #leaf: KeyLeaf | undefined;
@@ -45,18 +47,19 @@ export class EntryWriter {
       into.number(handle);
       return;
     }
-    const lives = this.#gatherLives(entries.revisions(handle));
-    if (lives === 0) return;
+    const generations = this.#gatherGenerations(entries.revisions(handle));
+    if (generations === 0) return;
     this.#key(leaf, i);
-    into.number(lives);
+    into.number(generations);
     const cursor = entries.revisions(handle);
-    for (let life = 0; life < lives; life++) this.#writeLife(cursor, life);
+    for (let generation = 0; generation < generations; generation++)
+      this.#writeGeneration(cursor, generation);
     // The index has forgotten the lease of a key that has changed since; a start finds that change.
     into.number64(cursor.next() ? 0n : entries.leaseOf(handle));
   }
 
-  /** Fills `#heads`. @returns the number of lives */
-  #gatherLives(cursor: RevisionCursor): number {
+  /** Fills `#heads`. @returns the number of generations */
+  #gatherGenerations(cursor: RevisionCursor): number {
     const heads = this.#heads;
     let at = -HEAD_NUMBERS;
     for (let count = 1; cursor.next() && cursor.main <= this.#at; count++) {
@@ -73,9 +76,9 @@ export class EntryWriter {
     return at / HEAD_NUMBERS + 1;
   }
 
-  #writeLife(cursor: RevisionCursor, life: number): void {
+  #writeGeneration(cursor: RevisionCursor, generation: number): void {
     const into = this.#into;
-    const at = HEAD_NUMBERS * life;
+    const at = HEAD_NUMBERS * generation;
     for (let i = 0; i < HEAD_NUMBERS; i++) into.number(this.#heads[at + i]!);
     let previous = 0;
     for (let left = Math.floor(this.#heads[at + 2]! / 2); left > 0; left--) {
@@ -110,9 +113,9 @@ export class EntryReader {
     for (const from = new PayloadReader(payload); !from.isAtEnd; ) {
       filler.keys.beginKey(from.number());
       from.copyText(filler.keys.characters);
-      const lives = from.number();
-      const handle = lives === 0 ? from.number() : this.#readLives(from, lives);
-      this.sample.add(lives === 0 ? handle : this.#revision.main);
+      const generations = from.number();
+      const handle = generations === 0 ? from.number() : this.#readGenerations(from, generations);
+      this.sample.add(generations === 0 ? handle : this.#revision.main);
       filler.endKey(handle);
     }
   }
@@ -123,10 +126,10 @@ export class EntryReader {
   }
 
   /** @returns the key's handle */
-  #readLives(from: PayloadReader, lives: number): number {
+  #readGenerations(from: PayloadReader, generations: number): number {
     const revision = this.#revision;
     let handle: number | undefined;
-    for (let life = 1; life <= lives; life++) {
+    for (let generation = 1; generation <= generations; generation++) {
       const created = from.number();
       const version = from.number();
       const countAndEnd = from.number();
@@ -136,9 +139,9 @@ export class EntryReader {
         revision.main += from.number();
         revision.sub = from.number();
         revision.created = isTombstone ? DELETED : created;
-        // A store that has lost a tombstone has more puts in a life than versions.
+        // A store that has lost a tombstone has more puts in a generation than versions.
         revision.version = isTombstone ? 0 : Math.max(0, version - later);
-        const lease = later === 0 && life === lives ? from.number64() : 0n;
+        const lease = later === 0 && generation === generations ? from.number64() : 0n;
         handle = this.#filler.entries.add(handle, revision, lease);
       }
     }
