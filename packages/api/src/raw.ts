@@ -1,7 +1,7 @@
 import type { MainRevision } from "@kvorum/base";
 
 /**
- * Replies of the key-value store whose KeyValues are still the stored wire bytes of
+ * Responses of the key-value store whose KeyValues are still the stored wire bytes of
  * `mvccpb.KeyValue`. They are spliced into the response without being decoded. The store owns the
  * bytes, and they never change.
  */
@@ -9,7 +9,7 @@ import type { MainRevision } from "@kvorum/base";
 /** An encoded `mvccpb.KeyValue`. */
 export type RawKeyValue = Uint8Array;
 
-/** The later records of a long reply, which are still in the store and read while it is sent. */
+/** The later records of a long response, which are still in the store and read while it is sent. */
 export interface UnreadList {
   readonly count: number;
   /** Their total size in a message, including each one's one-byte tag and length. */
@@ -30,7 +30,7 @@ export interface UnreadList {
   batches(consumer?: ResponseConsumer): Generator<RawKeyValue[], void, void>;
 }
 
-/** The consumer of a long reply. */
+/** The consumer of a long response. */
 export interface ResponseConsumer {
   /** Its byte allowance: how much to read for it now, if less than usual. Above 0. */
   readonly allowanceBytes?: number | undefined;
@@ -40,7 +40,7 @@ export interface ResponseConsumer {
   admitsLarge?(bytes: number): boolean;
 }
 
-/** The consumer of a write's reply; false if nobody waits for it on this member. */
+/** The consumer of a write's response; false if nobody waits for it on this member. */
 export type WriteConsumer = ResponseConsumer | false;
 
 export interface RawRangeResponse {
@@ -58,7 +58,7 @@ export interface RawPutResponse {
   readonly kind: "put";
   readonly revision: MainRevision;
   readonly prevKv: RawKeyValue | undefined;
-  /** Replaces `prevKv` if that did not fit the reply's budget. */
+  /** Replaces `prevKv` if that did not fit the response's budget. */
   readonly unread?: UnreadList;
 }
 
@@ -76,9 +76,11 @@ export interface RawTxnResponse {
   /** For the outer header; a nested transaction's header is an empty message. */
   readonly revision: MainRevision;
   readonly succeeded: boolean;
-  /** Parallel to the requests of the branch taken, unless the reply is cut or has no recipient. */
+  /**
+   * Parallel to the requests of the branch taken, unless the response is cut or has no recipient.
+   */
   readonly responses: readonly RawResponse[];
-  /** The reply is too large, lacks ranges and must not be sent. Its writes still apply. */
+  /** The response is too large, lacks ranges and must not be sent. Its writes still apply. */
   readonly isCut?: true;
 }
 

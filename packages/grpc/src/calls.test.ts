@@ -238,7 +238,7 @@ describe("deadline and cancellation", () => {
     return { methods, calls, streams };
   }
 
-  it("a deadline cancels the call and answers DEADLINE_EXCEEDED", async () => {
+  it("a deadline cancels the call and responds with DEADLINE_EXCEEDED", async () => {
     const { methods, calls } = keeping();
     const clock = new FakeClock();
     const own = await startHarness({ methods, clock });
@@ -267,7 +267,7 @@ describe("deadline and cancellation", () => {
     await own.close();
   });
 
-  it("an answer that nobody took before the deadline is dropped", async () => {
+  it("a response that nobody took before the deadline is dropped", async () => {
     const clock = new FakeClock();
     const own = await startHarness({ clock });
     const raw = await RawClient.handshake(own.port, [Setting.INITIAL_WINDOW_SIZE, 100]);

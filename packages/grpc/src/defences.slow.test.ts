@@ -54,7 +54,7 @@ describe("a flood ends its connection with ENHANCE_YOUR_CALM", () => {
   it.each<[name: string, flood: Buffer]>([
     ["rapid reset (CVE-2023-44487)", repeat(60, openAndReset)],
     [
-      "rapid reset of streams that are answered at once",
+      "rapid reset of streams that get a response at once",
       repeat(60, (i) => Buffer.concat([openEcho(2 * i + 1), cancel(2 * i + 1)])),
     ],
     [
@@ -137,7 +137,7 @@ describe("a flood ends its connection with ENHANCE_YOUR_CALM", () => {
     client.close();
   });
 
-  it("but streams that were answered may be closed at once", async () => {
+  it("but streams that were served may be closed at once", async () => {
     const { client } = await start(BURST);
     for (let id = 1; id < 400; id += 2) {
       client.send(openEcho(id));
@@ -234,7 +234,7 @@ describe("bounds", () => {
     },
   );
 
-  it("a client that provokes replies and reads none is closed, its memory bounded", async () => {
+  it("a client that provokes responses and reads none is closed, its memory bounded", async () => {
     harness = await startHarness({
       limits: { unreadResponseBytesMax: 100_000, outputHighBytes: 10_000 },
     });
@@ -286,7 +286,7 @@ describe("keepalive", () => {
     expect((await client.goAway()).reason).toBe("too_many_pings");
   });
 
-  it("pings after each reply are fine: clients measure bandwidth so", async () => {
+  it("pings after each response are fine: clients measure bandwidth so", async () => {
     const { client } = await start();
     for (let i = 0; i < 20; i++) {
       client.send(unaryRequest(2 * i + 1, UNARY, Buffer.alloc(1)), PING);
@@ -332,15 +332,15 @@ describe("keepalive", () => {
     const clock = new FakeClock();
     harness = await startHarness({ clock, keepalive: { intervalMs: 0, minTimeMs: 0 } });
     const client = await RawClient.handshake(harness.port);
-    const isAnswered = async (id: number) => {
+    const hasResponse = async (id: number) => {
       client.send(unaryRequest(id, UNARY, Buffer.alloc(1)));
       await client.trailers(id);
     };
     client.send(headersFrame(1, requestFields(HANG)));
     client.send(repeat(20, () => PING));
-    await isAnswered(3);
+    await hasResponse(3);
     clock.advance(24 * 60 * 60 * 1000);
-    await isAnswered(5);
+    await hasResponse(5);
     const pings = client.frames.filter((f) => f.type === FrameType.PING);
     expect(pings.map(({ flags }) => flags)).toEqual(new Array(20).fill(Flag.ACK));
     client.close();
@@ -380,7 +380,7 @@ describe("a process that stood still reads what has arrived before it judges", (
     client.close();
   });
 
-  it("the answer to its ping", async () => {
+  it("the ack of its ping", async () => {
     const { client, clock } = await start();
     client.send(unaryRequest(1, UNARY, Buffer.alloc(1)));
     await client.trailers(1);
@@ -422,7 +422,7 @@ describe("what a connection may make the server hold", () => {
     const end = (id: number): void => client.send(dataFrame(id, Buffer.alloc(0), Flag.END_STREAM));
     for (const id of [1, 3, 5]) open(id);
     expect((await client.trailers(5)).get("grpc-status")).toBe("8");
-    // Those that fit are answered once they end, and free what they held.
+    // Those that fit are served once they end, and free what they held.
     end(1);
     expect((await client.trailers(1)).get("grpc-status")).toBe("0");
     open(7);

@@ -100,7 +100,7 @@ it("survives what a hostile client sends, and serves the others meanwhile", asyn
   await harness.close();
 });
 
-it("answers or ends a mutated session, and keeps nothing of it", {
+it("serves or ends a mutated session, and keeps nothing of it", {
   timeout: FUZZ_TIMEOUT_MS,
 }, async () => {
   const outcomes = await fuzz({ name: "HTTP/2", inputs: 700, run: runSession });

@@ -43,7 +43,7 @@ async function startKeeping(): Promise<{ client: RawClient; calls: UnaryCall[] }
 }
 
 describe("drain", () => {
-  it("lets open calls finish, refuses later ones, and ends when the last is answered", async () => {
+  it("lets open calls finish, refuses later ones, and ends when the last is served", async () => {
     const { client, calls } = await startKeeping();
     let isDrained = false;
     const drained = harness!.server.drain().then(() => {
@@ -69,7 +69,7 @@ describe("drain", () => {
     expect(client.frames.some((f) => f.streamId === 7)).toBe(false);
   });
 
-  it("does not wait for ever for the ping's answer, and drains late connections too", async () => {
+  it("does not wait for ever for the ping's ack, and drains late connections too", async () => {
     const clock = new FakeClock();
     harness = await startHarness({ clock });
     const client = await RawClient.handshake(harness.port);
@@ -84,7 +84,7 @@ describe("drain", () => {
     late.close();
   });
 
-  it("waits longer for the ping's answer behind a long reply", async () => {
+  it("waits longer for the ping's ack behind a long response", async () => {
     const clock = new FakeClock();
     const handle = (call: UnaryCall) => call.respond(Buffer.alloc(200_000));
     const methods = echoMethods().set("/test.Echo/Long", { kind: "unary", handle });
@@ -102,7 +102,7 @@ describe("drain", () => {
     await drained;
   });
 
-  it("gives the end of a long reply some seconds to arrive", async () => {
+  it("gives the end of a long response some seconds to arrive", async () => {
     const clock = new FakeClock();
     const handle = (call: UnaryCall) => call.respond(Buffer.alloc(200_000));
     const methods = echoMethods().set("/test.Echo/Long", { kind: "unary", handle });
@@ -210,7 +210,7 @@ describe("sniffProtocol", () => {
       });
     });
     const port = await listen(listener);
-    const answer = await new Promise<string>((resolve, reject) => {
+    const body = await new Promise<string>((resolve, reject) => {
       const call = request({ port, host: "127.0.0.1", path: "/health", method: "POST" });
       call.on("error", reject);
       call.on("response", (response) => {
@@ -219,7 +219,7 @@ describe("sniffProtocol", () => {
       });
       call.end("body");
     });
-    expect(answer).toBe("http POST /health");
+    expect(body).toBe("http POST /health");
     const client = await RawClient.open(port);
     for (const byte of Buffer.from(CLIENT_PREFACE)) {
       client.send(Buffer.from([byte]));

@@ -96,7 +96,7 @@ export class GrpcServer {
   /**
    * Takes over a connection. Calls begin after this returns, so the peer's `state` may be set first.
    * @param head bytes that were read from the socket already
-   * @param onHttp2Request answers this connection's requests that are not gRPC; without it they
+   * @param onHttp2Request serves this connection's requests that are not gRPC; without it they
    *   get 415
    */
   handle(socket: Socket, head?: Buffer, onHttp2Request?: Http2Handler): Peer {
@@ -147,7 +147,7 @@ export class GrpcServer {
   }
 
   /**
-   * Flushes this turn's replies on every connection. Queued data is written up to a budget of
+   * Flushes this turn's responses on every connection. Queued data is written up to a budget of
    * `turnBytesMax`; connections that miss out go first in the next turn.
    */
   #flushAll(): void {

@@ -6,7 +6,7 @@ import type { Method } from "./types.js";
 
 /**
  * etcd's own client, written in Go: `etcdctl` on PATH or named by KVORUM_TEST_ETCDCTL. It gets a
- * canned answer, since only the transport is at stake here.
+ * canned response, since only the transport is at stake here.
  */
 const run = promisify(execFile);
 const command = process.env.KVORUM_TEST_ETCDCTL || "etcdctl";

@@ -39,8 +39,8 @@ function unary(method: string, message: Buffer, options: UnaryOptions = {}): Pro
       message,
       metadata,
       { deadline: Date.now() + deadlineMs },
-      (error: ServiceError | null, reply?: Buffer) => {
-        if (error === null) resolve(reply!);
+      (error: ServiceError | null, response?: Buffer) => {
+        if (error === null) resolve(response!);
         else reject(error);
       },
     );
@@ -50,20 +50,20 @@ function unary(method: string, message: Buffer, options: UnaryOptions = {}): Pro
 describe("grpc-js", () => {
   it.each(["Unary", "Copy"])("%s calls of many sizes, many at a time", async (method) => {
     const sizes = [0, 1, 300, 8_192, 16_379, 16_380, 65_536, MIB, 4 * MIB];
-    const replies = await Promise.all(
+    const responses = await Promise.all(
       sizes.map((size, i) => unary(method, Buffer.alloc(size, i + 1))),
     );
-    replies.forEach((reply, i) => {
-      expect(reply.equals(Buffer.alloc(sizes[i]!, i + 1))).toBe(true);
+    responses.forEach((response, i) => {
+      expect(response.equals(Buffer.alloc(sizes[i]!, i + 1))).toBe(true);
     });
   });
 
   it("many calls at once, twice over", async () => {
     for (let round = 0; round < 2; round++) {
-      const replies = await Promise.all(
+      const responses = await Promise.all(
         Array.from({ length: 300 }, (_, i) => unary("Copy", Buffer.from(`message ${i}`))),
       );
-      expect(replies.map(String)).toEqual(Array.from({ length: 300 }, (_, i) => `message ${i}`));
+      expect(responses.map(String)).toEqual(Array.from({ length: 300 }, (_, i) => `message ${i}`));
     }
   });
 
@@ -107,12 +107,12 @@ describe("grpc-js", () => {
     });
     const message = Buffer.alloc(100_000, "compressible ");
     const receivedBefore = harness.server.stat().receivedBytes;
-    const reply = await new Promise<Buffer | undefined>((resolve, reject) => {
+    const response = await new Promise<Buffer | undefined>((resolve, reject) => {
       zipping.makeUnaryRequest("/test.Echo/Unary", identity, identity, message, (error, found) =>
         error === null ? resolve(found) : reject(error),
       );
     });
-    expect(reply?.equals(message)).toBe(true);
+    expect(response?.equals(message)).toBe(true);
     expect(harness.server.stat().receivedBytes - receivedBefore).toBe(message.length);
     zipping.close();
   });

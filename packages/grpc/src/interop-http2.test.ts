@@ -14,12 +14,12 @@ import { grpcMessage } from "./testing/raw-client.js";
 
 const HEADERS = { ":method": "POST", "content-type": "application/grpc", te: "trailers" };
 
-interface Reply {
+interface CallResult {
   readonly body: Buffer;
   readonly status: string | undefined;
 }
 
-function finish(stream: ClientHttp2Stream): Promise<Reply> {
+function finish(stream: ClientHttp2Stream): Promise<CallResult> {
   return new Promise((resolve, reject) => {
     const parts: Buffer[] = [];
     let status: string | undefined;
@@ -34,7 +34,7 @@ function finish(stream: ClientHttp2Stream): Promise<Reply> {
   });
 }
 
-function call(session: ClientHttp2Session, method: string, message: Buffer): Promise<Reply> {
+function call(session: ClientHttp2Session, method: string, message: Buffer): Promise<CallResult> {
   const stream = session.request({ ...HEADERS, ":path": `/test.Echo/${method}` });
   stream.end(grpcMessage(message));
   return finish(stream);
@@ -59,15 +59,15 @@ describe("node:http2", () => {
     const session = connect(`http://127.0.0.1:${harness.port}`, { settings });
     for (const size of [0, 10, 1_000, 100_000]) {
       const message = Buffer.alloc(size, 5);
-      const reply = await call(session, "Unary", message);
-      expect(reply.status).toBe("0");
-      expect(reply.body.equals(grpcMessage(message))).toBe(true);
+      const response = await call(session, "Unary", message);
+      expect(response.status).toBe("0");
+      expect(response.body.equals(grpcMessage(message))).toBe(true);
       expect((await call(session, "Fail", Buffer.from("no"))).status).toBe("11");
     }
-    const replies = await Promise.all(
+    const responses = await Promise.all(
       Array.from({ length: 50 }, (_, i) => call(session, "Copy", Buffer.from(`${i}`))),
     );
-    expect(replies.map((reply) => reply.body.toString("utf8", 5))).toEqual(
+    expect(responses.map((response) => response.body.toString("utf8", 5))).toEqual(
       Array.from({ length: 50 }, (_, i) => `${i}`),
     );
     session.close();
@@ -83,9 +83,9 @@ describe("node:http2", () => {
         session.settings({ initialWindowSize, headerTableSize: 200 }, () => resolve()),
       );
     }
-    for (const reply of await running) {
-      expect(reply.status).toBe("0");
-      expect(reply.body.length).toBe(20 * 10_005);
+    for (const response of await running) {
+      expect(response.status).toBe("0");
+      expect(response.body.length).toBe(20 * 10_005);
     }
     session.close();
   });
@@ -124,8 +124,8 @@ describe("TLS with ALPN", () => {
     });
     for (const size of [10, 100_000, 4 << 20]) {
       const message = Buffer.alloc(size, 7);
-      const reply = await call(session, "Unary", message);
-      expect([reply.status, reply.body.equals(grpcMessage(message))]).toEqual(["0", true]);
+      const response = await call(session, "Unary", message);
+      expect([response.status, response.body.equals(grpcMessage(message))]).toEqual(["0", true]);
     }
     const download = await call(session, "Download", Buffer.from("100,32768"));
     expect(download.body.length).toBe(100 * (32_768 + 5));

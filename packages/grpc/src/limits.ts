@@ -8,7 +8,7 @@ export interface TransportLimits {
   /** Receive window of a stream once it is open, see `StreamWindows`. */
   readonly streamWindowBytes: number;
   /**
-   * Budget for all large requests that are arriving or await a reply, see `UploadBudget`.
+   * Budget for all large requests that are arriving or await a response, see `UploadBudget`.
    * Source: twice what a member has in flight of such writes.
    */
   readonly uploadsBytesMax: number;
@@ -57,31 +57,34 @@ export interface TransportLimits {
   /** Memory of the open requests of all connections, see `RequestBudget`. More fail. */
   readonly requestsBytesMax: number;
   /**
-   * Queued reply bytes of one connection above which `SendBufferState.isShort` holds and new streams
-   * get REFUSED_STREAM. Methods with `isRefusedLast` are accepted until halfway to the hard limit:
-   * behind a proxy many clients share a connection, and some must not fail the others.
+   * Queued response bytes of one connection above which `SendBufferState.isShort` holds and new
+   * streams get REFUSED_STREAM. Methods with `isRefusedLast` are accepted until halfway to the hard
+   * limit: behind a proxy many clients share a connection, and some must not fail the others.
    */
   readonly queuedResponseSoftBytesMax: number;
-  /** Reply bytes queued for one connection above which a unary call with a long reply is failed. */
+  /**
+   * Response bytes queued for one connection above which a unary call with a long response is
+   * failed.
+   */
   readonly queuedResponseHardBytesMax: number;
   /** A connection above that limit is closed if its client reads nothing for this long. */
   readonly stuckReaderMs: number;
   /**
-   * Budget for the queued replies of all connections. From half of it on, `allowanceBytes` is
+   * Budget for the queued responses of all connections. From half of it on, `allowanceBytes` is
    * smallest; beyond it, busy connections count as congested. Nothing blocks on this budget, or one
    * client could stop all others.
    */
   readonly sharedQueueBytes: number;
   /**
-   * Memory of the unread replies of all connections above which reads wait, and streams that are not
-   * read are reset; see `StalledReaders`.
+   * Memory of the unread responses of all connections above which reads wait, and streams that are
+   * not read are reset; see `StalledReaders`.
    */
   readonly unreadBytesMax: number;
   /** The least `allowanceBytes`. Source: `streamHighBytes`, so that its handler waits after each. */
   readonly allowanceBytesMin: number;
   /** What a connection may have queued at full speed, whatever the others have. */
   readonly ownQueueBytes: number;
-  /** A client that resets a stream within this time has not waited for an answer. */
+  /** A client that resets a stream within this time has not waited for a response. */
   readonly rapidResetMs: number;
   /** Rapid resets and those for client errors: burst and refill. CVE-2023-44487, CVE-2025-8671. */
   readonly resetBurst: number;
@@ -121,20 +124,20 @@ export interface TransportLimits {
   /** How long `drain` waits for the PING that proves the first GOAWAY arrived (RFC 9113 6.8). */
   readonly drainPingTimeoutMs: number;
   /**
-   * Replaces `drainPingTimeoutMs` and `lingerMs` if a long reply may still be in the kernel.
+   * Replaces `drainPingTimeoutMs` and `lingerMs` if a long response may still be in the kernel.
    * Source: grpc-go.
    */
   readonly drainBehindResponsesMs: number;
   /** Width of one slot of the deadline wheel. */
   readonly deadlineSlotMs: number;
-  /** Replies up to this size are copied into the pooled output; larger ones go by reference. */
+  /** Responses up to this size are copied into the pooled output; larger ones go by reference. */
   readonly copyResponseBytesMax: number;
   /** Size of one pooled output chunk. */
   readonly outputChunkBytes: number;
   /** Output handed to the socket at one time before the queues wait for the next turn. */
   readonly outputHighBytes: number;
   /**
-   * Budget of queued bytes written per turn over all connections, so that calls are answered in
+   * Budget of queued bytes written per turn over all connections, so that calls are served in
    * between: about 2 ms of copying and system calls. One connection's flush may overshoot it. With
    * a smaller budget, a 1 MB list would wait for many busy turns.
    */
@@ -150,7 +153,7 @@ export interface TransportLimits {
   readonly requestBodyBytesMax: number;
 }
 
-/** The longest reply. Source: etcd's maxSendBytes. */
+/** The longest response. Source: etcd's maxSendBytes. */
 export const RESPONSE_BYTES_MAX = 2 ** 31 - 1;
 
 /**
@@ -307,14 +310,16 @@ export const backedUp = {
   ownBytes: 16_384,
 } as const;
 
-/** How much of a long reply is made at a time. */
+/** How much of a long response is made at a time. */
 export const portions = {
-  /** The fraction of `sharedQueueBytes` for long replies, so that lists don't crowd out watches. */
+  /**
+   * The fraction of `sharedQueueBytes` for long responses, so that lists don't crowd out watches.
+   */
   queueShare: 1 / 2,
   /** A chunk takes this fraction of what is free. Source: a member runs 16 long reads at once. */
   freeShare: 1 / 16,
   /**
-   * A chunked reply reserves up to this much of the connection's send budget when it begins.
+   * A chunked response reserves up to this much of the connection's send budget when it begins.
    * Otherwise all waiting reads would begin at once, share the link, and miss their deadlines
    * together.
    */

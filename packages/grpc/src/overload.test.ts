@@ -78,7 +78,7 @@ test("a client with one call is served while another one's thousands wait", asyn
   for (const client of [busy, calm]) client.close();
 });
 
-test("calls whose deadline passed before their turn came are answered without work", async () => {
+test("calls whose deadline passed before their turn came get a response without work", async () => {
   const { served, endedCalls } = await start();
   const client = await RawClient.handshake(harness.port);
   client.send(flood("100m"));

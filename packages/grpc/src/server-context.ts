@@ -30,7 +30,7 @@ export interface ServerContext {
   readonly windowGrants: WindowGrants;
   readonly counters: TransportCounters;
   readonly requestBudget: RequestBudget;
-  /** The bytes in the send queues of all connections, with the `heldBytes` of their replies. */
+  /** The bytes in the send queues of all connections, with the `heldBytes` of their responses. */
   readonly queued: { bytes: number; heldBytes: number };
   readonly stalledReaders: Pick<StalledReaders, "check">;
   readonly keepalive: KeepaliveOptions;

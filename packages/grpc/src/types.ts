@@ -2,7 +2,7 @@ import type { Socket } from "node:net";
 
 /**
  * The gRPC server's public interface. Rules for the hot path: no promise or closure per request; a
- * call is one object whose callback properties the handler may set; a reply is bytes.
+ * call is one object whose callback properties the handler may set; a response is bytes.
  */
 
 /** gRPC status codes, https://grpc.github.io/grpc/core/md_doc_statuscodes.html */
@@ -44,14 +44,16 @@ export interface Peer {
   readonly socket: Socket;
   /** "address:port" for logs. */
   readonly address: string;
-  /** Absent where replies share no queue. */
+  /** Absent where responses share no queue. */
   readonly sendBuffer?: SendBufferState;
   state: unknown;
 }
 
-/** A connection's send budget. Lets a handler defer a long reply while much is already queued. */
+/**
+ * A connection's send budget. Lets a handler defer a long response while much is already queued.
+ */
 export interface SendBufferState {
-  /** More than `queuedResponseSoftBytesMax` is queued or reserved by chunked replies. */
+  /** More than `queuedResponseSoftBytesMax` is queued or reserved by chunked responses. */
   readonly isShort: boolean;
   /** Like `isShort`, but ignores reservations. If absent, use `isShort`. */
   readonly isFull?: boolean;
@@ -68,11 +70,13 @@ interface Call {
   readonly metadata: Metadata;
   readonly peer: Peer;
   /**
-   * How much of a long reply to make now. It shrinks while the replies of all connections take much
-   * memory. Absent where replies share no queue.
+   * How much of a long response to make now. It shrinks while the responses of all connections take
+   * much memory. Absent where responses share no queue.
    */
   readonly allowanceBytes?: number;
-  /** Memory for replies is short: ask `admitsLarge` before making a large part that can't be cut. */
+  /**
+   * Memory for responses is short: ask `admitsLarge` before making a large part that can't be cut.
+   */
   readonly defersLarge?: boolean;
   /** True: queue that part at once. False: ask again after `onDrain`. */
   admitsLarge?(bytes: number): boolean;
@@ -131,20 +135,20 @@ export interface UnaryCall extends Call {
   /** Same, for a message in three parts, which are copied before the call returns. */
   respondSpliced(message: SplicedMessage): void;
   /**
-   * Call before building a reply: fails the call if this length can't be sent. If the method is
+   * Call before building a response: fails the call if this length can't be sent. If the method is
    * absent, any length can.
    * @returns whether the call was failed
    */
   refusesResponse?(length: number): boolean;
-  /** Begins a reply that is produced as the client reads. Absent if the call needs it whole. */
+  /** Begins a response that is produced as the client reads. Absent if the call needs it whole. */
   respondInPieces?(length: number): ResponsePieces;
-  /** Replies up to this length should not be chunked. If absent, there is no such preference. */
+  /** Responses up to this length should not be chunked. If absent, there is no such preference. */
   readonly wholeResponseBytesMax?: number;
-  /** Declares the memory that the reply holds beside its queued bytes, until it is sent. */
+  /** Declares the memory that the response holds beside its queued bytes, until it is sent. */
   hold?(bytes: number): void;
 }
 
-/** A chunked reply in flight. The call's `fail` ends it mid-message. */
+/** A chunked response in flight. The call's `fail` ends it mid-message. */
 export interface ResponsePieces extends Pick<StreamCall, "cancelled" | "onCancel" | "onDrain"> {
   /** The next bytes of the message. @returns false asks the sender to wait for `onDrain` */
   writePieces(parts: readonly MessagePart[]): boolean;
@@ -250,7 +254,7 @@ export interface CallObserver {
   sentBytes?(call: UnaryCall | StreamCall, bytes: number): void;
 }
 
-/** Full method path -> method. A path that is absent answers UNIMPLEMENTED. */
+/** Full method path -> method. A path that is absent gets UNIMPLEMENTED. */
 export type MethodTable = ReadonlyMap<string, Method>;
 
 /** Counters of the transport, read by the metrics endpoint. Bytes are those of gRPC messages. */

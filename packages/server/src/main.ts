@@ -67,14 +67,14 @@ async function main(): Promise<void> {
       architecture: process.arch,
     },
   });
-  if (parsed.kind !== "run") return answer(parsed);
+  if (parsed.kind !== "run") return printInsteadOfRunning(parsed);
   // As lines of the log are, a warning of Node's is lost where nobody reads; it must not end a member.
   for (const stream of [process.stdout, process.stderr]) stream.on("error", () => {});
   leaveRemovedDirectory(parsed.config);
   await run(parsed);
 }
 
-function answer(parsed: Exclude<ParseResult, { kind: "run" }>): void {
+function printInsteadOfRunning(parsed: Exclude<ParseResult, { kind: "run" }>): void {
   switch (parsed.kind) {
     case "help":
       process.stderr.write(parsed.usage);

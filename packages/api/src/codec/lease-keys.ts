@@ -13,7 +13,7 @@ const CHUNK_BYTES = 8 * 1024;
 
 type WithoutKeys = Omit<LeaseTimeToLiveResponse, "keys">;
 
-/** The parts of the LeaseInternalResponse with which a leader answers a follower. */
+/** The parts of the LeaseInternalResponse with which a leader responds to a follower. */
 export function encodeInternalTimeToLive(
   response: WithoutKeys,
   keyChunks: readonly Uint8Array[],

@@ -16,7 +16,7 @@ import type {
 import { WireWriter } from "./wire-writer.js";
 
 /**
- * Encodes the key-value replies, splicing in the stored KeyValue bytes. Sizes are computed first,
+ * Encodes the key-value responses, splicing in the stored KeyValue bytes. Sizes are computed first,
  * so each length is written before its content and nothing is moved.
  */
 
@@ -54,27 +54,30 @@ export class HeaderEncoder {
   }
 }
 
-/** The position of unread records in an encoded reply. The reply's lengths already include them. */
+/**
+ * The position of unread records in an encoded response. The response's lengths already include
+ * them.
+ */
 export interface Gap {
-  /** Their offset in the encoded reply. */
+  /** Their offset in the encoded response. */
   readonly at: number;
   /** The tag that precedes each record and its length. */
   readonly tag: number;
   readonly unread: UnreadList;
 }
 
-/** The gaps in the reply being written; there are nearly always none. */
+/** The gaps in the response being written; there are nearly always none. */
 let gaps: Gap[] | undefined;
 
 /**
- * The most bytes reserved up front for a reply. Unread records need none, and the writer grows on
- * demand.
+ * The most bytes reserved up front for a response. Unread records need none, and the writer grows
+ * on demand.
  */
 const RESERVED_BYTES_MAX = 1024 ** 2;
 
 /**
- * Writes a reply with its full header (field 1) into `writer`.
- * @returns its gaps in order; undefined if the reply is complete
+ * Writes a response with its full header (field 1) into `writer`.
+ * @returns its gaps in order; undefined if the response is complete
  */
 export function writeResponse(
   writer: WireWriter,
@@ -94,8 +97,8 @@ export function writeResponse(
 }
 
 /**
- * One message of a RangeStream, left in `writer`: the reply in field 1, with its header only when
- * `header` is given.
+ * One message of a RangeStream, left in `writer`: the response in field 1, with its header only
+ * when `header` is given.
  */
 export function writeRangeChunk(
   writer: WireWriter,

@@ -16,7 +16,10 @@ test.each([
   expect([...messageToJsonPieces(desc, bytes, 2)].join("")).toBe(json);
 });
 
-test.each(Object.values(DiagnosticsDefinition.methods))("$name has a reply in JSON", ({ name }) => {
-  const { output } = schema.method(`/kvorumpb.Diagnostics/${name}`);
-  expect(messageToJson(output, new Uint8Array(0))).toBe("{}");
-});
+test.each(Object.values(DiagnosticsDefinition.methods))(
+  "$name has a response in JSON",
+  ({ name }) => {
+    const { output } = schema.method(`/kvorumpb.Diagnostics/${name}`);
+    expect(messageToJson(output, new Uint8Array(0))).toBe("{}");
+  },
+);

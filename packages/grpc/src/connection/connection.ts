@@ -140,7 +140,7 @@ export class Connection implements Reader {
     if (this.#isBlocked || this.#phase === "lingering" || this.#phase === "closed") return 0;
     if (this.#isDelayed()) return 0;
     const { sender } = this;
-    // Resume these first, or queued replies that keep blocking the socket would starve them.
+    // Resume these first, or queued responses that keep blocking the socket would starve them.
     if (mayPump && sender.queuedBytes > 0) sender.resumeWaiting();
     const bytes = mayPump ? sender.pump() : 0;
     this.sendBudget.look(bytes);
@@ -211,7 +211,7 @@ export class Connection implements Reader {
 
   onSent(stream: Stream): void {
     if (!stream.remoteDone) {
-      // The answer is complete, so the rest of the request is not wanted (RFC 9113 8.1).
+      // The response is complete, so the rest of the request is not wanted (RFC 9113 8.1).
       writeResetStream(this.sender.output, stream.id, ErrorCode.NO_ERROR);
     }
     this.forget(stream, stream.remoteDone ? "end" : "reset");
@@ -368,7 +368,7 @@ export class Connection implements Reader {
     this.#setTimer(this.#mayLag ? drainBehindResponsesMs : lingerMs, () => this.destroy());
   }
 
-  /** Whether replies may still be in transit for several seconds. */
+  /** Whether responses may still be in transit for several seconds. */
   get #mayLag(): boolean {
     return this.#socket.bytesWritten > this.context.limits.outputChunkBytes;
   }

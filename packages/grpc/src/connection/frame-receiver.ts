@@ -152,7 +152,7 @@ export class FrameReceiver implements FrameSink {
     const { sender } = host;
     const hasSent = sender.hasSentSincePing;
     sender.hasSentSincePing = false;
-    host.pings.answer(data, host.nowMs);
+    host.pings.acknowledge(data, host.nowMs);
     if (sender.queuedBytes > 0) host.wake();
     // etcd serves such a connection by Go's HTTP server, which has no policy for pings.
     if (host.isShared && !hasSent) host.guard.onIdleFrame(host.nowMs);
@@ -200,12 +200,12 @@ export class FrameReceiver implements FrameSink {
       return;
     }
     // A client that has had a response may close the stream at once, as after opening a watch.
-    const isAnswered = stream.headSent && streamId <= host.lastFlushedStreamId;
+    const hasResponded = stream.headSent && streamId <= host.lastFlushedStreamId;
     stream.cancel();
     host.forget(stream, "reset");
     // Only rapid resets count: under overload, tens of thousands of deadlines pass together.
     const isRapid = ((host.nowMs - stream.openedMs) | 0) < host.context.limits.rapidResetMs;
-    if (isRapid && !isAnswered) host.guard.onReset(host.nowMs);
+    if (isRapid && !hasResponded) host.guard.onReset(host.nowMs);
   }
 
   #requireNotIdle(streamId: number, name: string): void {

@@ -9,56 +9,56 @@ const MEASURING_PING = Buffer.from([2, 4, 16, 16, 9, 14, 7, 7]);
 export interface PingAcksOptions {
   readonly output: Output;
   readonly clock: Clock;
-  /** The least time between two answers to measuring pings, while no reply waits. */
+  /** The least time between two acks of measuring pings, while no response waits. */
   readonly intervalMs: number;
   /** Schedules a flush of the output. */
   readonly wake: () => void;
 }
 
 /**
- * Answers a client's pings at once, except for those that grpc-go uses to measure bandwidth.
+ * Acknowledges a client's pings at once, except for those that grpc-go uses to measure bandwidth.
  *
- * grpc-go sends such a ping for every reply it gets, unless one is outstanding. If answered at
- * once, they make up half of all socket reads and writes at both ends, so these answers are spaced
- * `intervalMs` apart. The client needs the answer only to widen its windows, so it is sent early as
- * soon as a reply has to wait (`release`).
+ * grpc-go sends such a ping for every response it gets, unless one is outstanding. If acknowledged
+ * at once, they make up half of all socket reads and writes at both ends, so these acks are spaced
+ * `intervalMs` apart. The client needs the ack only to widen its windows, so it is sent early as
+ * soon as a response has to wait (`release`).
  */
 export class PingAcks {
   readonly #options: PingAcksOptions;
-  #answeredMs = Number.NEGATIVE_INFINITY;
-  /** Runs while an answer is owed. */
+  #acknowledgedMs = Number.NEGATIVE_INFINITY;
+  /** Runs while an ack is owed. */
   #timer: Timer | undefined;
 
   constructor(options: PingAcksOptions) {
     this.#options = options;
   }
 
-  answer(data: Buffer, nowMs: number): void {
+  acknowledge(data: Buffer, nowMs: number): void {
     const { output, clock, intervalMs, wake } = this.#options;
-    // Answers keep the order of their pings.
+    // Acks keep the order of their pings.
     const wasOwed = this.release();
     if (data.equals(MEASURING_PING)) {
-      const waitMs = this.#answeredMs + intervalMs - nowMs;
+      const waitMs = this.#acknowledgedMs + intervalMs - nowMs;
       if (waitMs > 0 && !wasOwed) {
         this.#timer = clock.after(waitMs, this.#onTime);
         return;
       }
-      this.#answeredMs = nowMs;
+      this.#acknowledgedMs = nowMs;
     }
     writePing(output, data, Flag.ACK);
     wake();
   }
 
-  /** Writes the pending answer to the output; the caller flushes. @returns whether there was one */
+  /** Writes the pending ack to the output; the caller flushes. @returns whether there was one */
   release(): boolean {
     if (this.#timer === undefined) return false;
     this.close();
-    this.#answeredMs = this.#options.clock.nowMs();
+    this.#acknowledgedMs = this.#options.clock.nowMs();
     writePing(this.#options.output, MEASURING_PING, Flag.ACK);
     return true;
   }
 
-  /** Cancels the pending answer. */
+  /** Cancels the pending ack. */
   close(): void {
     this.#timer?.clear();
     this.#timer = undefined;

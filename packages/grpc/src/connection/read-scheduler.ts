@@ -37,7 +37,7 @@ export interface ReadFrom {
  *       `--> its connection waits in a ring            --> a time slice each, round-robin
  * ```
  * A waiting connection's socket is still read, within bounds. So calls whose deadline passes
- * meanwhile are answered without being run, and the calls of a closed connection are dropped.
+ * meanwhile get a response without being run, and the calls of a closed connection are dropped.
  */
 export class ReadScheduler {
   readonly #clock: Clock;

@@ -28,17 +28,17 @@ test("the window is widened once, for a client that sends large messages", async
     client.frames
       .filter((f) => f.type === FrameType.WINDOW_UPDATE && f.streamId === 0)
       .reduce((total, f) => total + f.payload.readUInt32BE(0), 65_535);
-  const isAnswered = async (id: number) => {
+  const hasResponse = async (id: number) => {
     client.send(unaryRequest(id, "/test.Echo/Unary", Buffer.alloc(1_000)));
     await client.trailers(id);
   };
-  await isAnswered(1);
+  await hasResponse(1);
   expect(granted()).toBe(100_000);
   for (const id of [3, 5]) {
     const beginning = Buffer.concat([grpcMessage(Buffer.alloc(0)).subarray(0, 1), uint32(500_000)]);
     client.send(headersFrame(id, requestFields("/test.Echo/Unary")), dataFrame(id, beginning));
   }
-  await isAnswered(7);
+  await hasResponse(7);
   expect(granted()).toBe(1_000_000);
   client.send(dataFrame(3, Buffer.alloc(0), Flag.END_STREAM));
   client.close();

@@ -38,8 +38,8 @@ function download(streamId: number, count: number, size: number): Buffer {
 }
 
 /**
- * Resolves when everything sent before was carried out and its output has come: the first answer may
- * overtake DATA that is queued in the same turn, the second can't.
+ * Resolves when everything sent before was carried out and its output has come: the first response
+ * may overtake DATA that is queued in the same turn, the second can't.
  */
 async function roundTrip(data: string): Promise<void> {
   for (const name of [data, data.toUpperCase()]) {
@@ -48,8 +48,8 @@ async function roundTrip(data: string): Promise<void> {
   }
 }
 
-/** Answers with as many bytes as asked for, counted up from 0, made when they are sent. */
-function answerCounting(bytes: number): Method {
+/** Responds with as many bytes as asked for, counted up from 0, made when they are sent. */
+function respondCounting(bytes: number): Method {
   const source: MessageSource = {
     length: bytes,
     copyNext: (into, at, count) => {
@@ -62,8 +62,8 @@ function answerCounting(bytes: number): Method {
 }
 
 describe("sending", () => {
-  it.each([20, 300_000])("makes %i bytes of a reply as they go out", async (bytes) => {
-    const methods = new Map([["/a.B/C", answerCounting(bytes)]]);
+  it.each([20, 300_000])("makes %i bytes of a response as they go out", async (bytes) => {
+    const methods = new Map([["/a.B/C", respondCounting(bytes)]]);
     await start({ methods }, [Setting.INITIAL_WINDOW_SIZE, 1 << 24]);
     client.send(windowUpdate(0, 1 << 24), unaryRequest(1, "/a.B/C", Buffer.alloc(0)));
     await client.trailers(1);
@@ -113,10 +113,10 @@ describe("sending", () => {
     expect(client.body(1).length + client.body(3).length).toBe(2 * 65_005);
   });
 
-  it("serves streams in turn, so that a large reply delays no small one", async () => {
+  it("serves streams in turn, so that a large response delays no small one", async () => {
     await start({}, [Setting.INITIAL_WINDOW_SIZE, 1 << 20]);
     client.send(download(1, 8, 100_000), unaryRequest(3, "/test.Echo/Unary", Buffer.alloc(10)));
-    // The large reply has used up the window before; the small one must be next all the same.
+    // The large response has used up the window before; the small one must be next all the same.
     await roundTrip("ping---1");
     client.send(windowUpdate(0, 2 * 16_384));
     expect((await client.trailers(3)).get("grpc-status")).toBe("0");
@@ -262,7 +262,7 @@ describe("sending", () => {
     for (const each of others) each.close();
   });
 
-  it("refuses new streams while too many replies wait, and ends a client that goes on", async () => {
+  it("refuses new streams while too many responses wait, and ends a client that goes on", async () => {
     const methods = echoMethods();
     methods.set("/test.Echo/Write", {
       kind: "unary",

@@ -20,12 +20,12 @@ export function percentEncode(message: string): string {
   return encoded;
 }
 
-/** A status that the transport itself answers a call with. */
+/** A status with which the transport itself responds to a call. */
 export interface Refusal {
   readonly code: StatusCode;
   readonly message: string;
   /** The HTTP status: 200, except for requests that are not gRPC. */
   readonly httpStatus: number;
-  /** Further fields of the reply. */
+  /** Further fields of the response. */
   readonly fields?: readonly Field[];
 }

@@ -13,9 +13,9 @@ import { percentEncode } from "./grpc-status.js";
 const TABLE_BYTES_MIN = 4096;
 
 /**
- * Writes the header blocks of one connection's replies. The head and trailers of a successful call
- * are encoded in advance. Two of their fields are not in the static table; the first replies add
- * them to the client's dynamic table, so in later replies they cost one byte each:
+ * Writes the header blocks of one connection's responses. The head and trailers of a successful
+ * call are encoded in advance. Two of their fields are not in the static table; the first responses
+ * add them to the client's dynamic table, so in later responses they cost one byte each:
  *
  *     state  content-type  grpc-status: 0    next head adds    next OK trailers add
  *     0      -             -                 content-type      (a head comes first)
@@ -82,7 +82,7 @@ const MESSAGE_CHARS_MAX = 8192;
 export interface StatusFields {
   readonly code: number;
   readonly message: string;
-  /** Undefined when the head was sent already, else the HTTP status of a trailers-only reply. */
+  /** Undefined when the head was sent already, else the HTTP status of a trailers-only response. */
   readonly httpStatus: number | undefined;
 }
 

@@ -12,13 +12,13 @@ export interface PartMaker {
 
 type Context = Pick<ServerContext, "clock" | "limits" | "queued">;
 
-/** Whether the replies of all connections have used up the shared prefetch budget. */
+/** Whether the responses of all connections have used up the shared prefetch budget. */
 export function isSharedBudgetSpent({ limits, queued }: Context): boolean {
   return queued.bytes >= limits.sharedQueueBytes * portions.queueShare;
 }
 
 /**
- * One connection's admission queue for reply parts that can't be split, such as a large value.
+ * One connection's admission queue for response parts that can't be split, such as a large value.
  * While the shared budget is spent, a part is built only when earlier ones are nearly sent. So a
  * connection waits for its own client, never for another.
  *
@@ -88,7 +88,7 @@ export class LargeParts {
   #hasBudget(): boolean {
     if (!isSharedBudgetSpent(this.#context)) return true;
     const { limits, queued } = this.#context;
-    // What replies only hold doesn't count here, since only their further parts free it.
+    // What responses only hold doesn't count here, since only their further parts free it.
     if (queued.bytes - queued.heldBytes > limits.unreadBytesMax) return false;
     let left = limits.ownQueueBytes + this.#extraBytes - this.#invitedBytes;
     for (const { queuedBytes } of this.#sending.keys()) {
@@ -98,7 +98,9 @@ export class LargeParts {
     return left > 0;
   }
 
-  /** A part counts as sent at the threshold of `onDrain`: a long reply's queue is never empty. */
+  /**
+   * A part counts as sent at the threshold of `onDrain`: a long response's queue is never empty.
+   */
   #forgetSent(): void {
     const drainedBytes = this.#context.limits.streamHighBytes / 2;
     for (const stream of this.#sending.keys()) {

@@ -24,25 +24,25 @@ async function ask(handle: (call: UnaryCall) => void) {
   return { body: Buffer.concat(parts), status: told["grpc-status"], text: told["grpc-message"] };
 }
 
-test("a reply in pieces is one message, made at the pace of its client", async () => {
+test("a response in pieces is one message, made at the pace of its client", async () => {
   const pieces = Array.from({ length: 20 }, (_, i) => Buffer.alloc(100_000 + i, i));
   const whole = Buffer.concat(pieces);
   let waits = 0;
   const { body, status } = await ask(async (call) => {
-    const reply = call.respondInPieces!(whole.length);
+    const response = call.respondInPieces!(whole.length);
     for (const piece of pieces) {
-      if (reply.writePieces([piece])) continue;
+      if (response.writePieces([piece])) continue;
       waits++;
       await new Promise<void>((resolve) => {
-        reply.onDrain = resolve;
+        response.onDrain = resolve;
       });
     }
-    reply.end();
+    response.end();
   });
   expect([body.equals(grpcMessage(whole)), status, waits]).toEqual([true, "0", pieces.length]);
 });
 
-test("a reply that no client would take is refused by its length", async () => {
+test("a response that no client would take is refused by its length", async () => {
   const refused: boolean[] = [];
   const { status, text } = await ask((call) => {
     refused.push(

@@ -12,7 +12,10 @@ let harness: Harness;
 let client: RawClient;
 let clock: FakeClock;
 
-/** Streams 1 to 7 are answered together: three long replies pass the hard limit. Then a short one. */
+/**
+ * Streams 1 to 7 get their responses together: three long ones pass the hard limit. Then a short
+ * one.
+ */
 beforeEach(async () => {
   const calls: UnaryCall[] = [];
   const handle = (call: UnaryCall): void => {
@@ -38,7 +41,7 @@ async function outwait(): Promise<void> {
   await setImmediate();
 }
 
-test("beyond the hard limit a long reply fails alone, and a client that reads stays", async () => {
+test("beyond the hard limit a long response fails alone, and a client that reads stays", async () => {
   expect((await client.trailers(7)).get("grpc-message")).toContain("any writes were committed");
   client.send(windowUpdate(1, 1_000));
   await client.waitFor(({ type }) => type === FrameType.DATA);

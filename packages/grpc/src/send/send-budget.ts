@@ -17,7 +17,7 @@ interface SendBudgetHost {
  * harmless as long as the client keeps reading.
  */
 export class SendBudget implements SendBufferState {
-  /** Bytes reserved by all streams' chunked replies; see `portions.promisedBytesMax`. */
+  /** Bytes reserved by all streams' chunked responses; see `portions.promisedBytesMax`. */
   promisedBytes = 0;
   readonly #host: SendBudgetHost;
   readonly #waiting: (() => void)[] = [];

@@ -33,7 +33,7 @@ export interface SenderHost {
 }
 
 /**
- * The sending side of a connection. A reply that fits the windows is written straight into the
+ * The sending side of a connection. A response that fits the windows is written straight into the
  * output; anything else waits in its stream's queue. Streams that have both data and an open window
  * take turns, one frame each, until the connection's window or the output's limit is reached.
  */
@@ -170,7 +170,7 @@ export class Sender implements StreamSender {
   /**
    * Sends what was written into the space from `openFrame`. Once the output is partly full, the
    * stream gets backpressure before it has to queue anything. This keeps turns short, so that other
-   * calls are answered in between, and keeps the output in the CPU cache.
+   * calls are served in between, and keeps the output in the CPU cache.
    */
   closeFrame(stream: Stream, length: number): void {
     writeFrameHeader(this.output, length, FrameType.DATA, Flag.NONE, stream.id);
@@ -185,7 +185,7 @@ export class Sender implements StreamSender {
     this.#host.wake();
   }
 
-  /** The head of a plain HTTP/2 reply, or of a gRPC response with metadata. */
+  /** The head of a plain HTTP/2 response, or of a gRPC response with metadata. */
   begin(stream: Stream, fields: readonly Field[]): void {
     if (stream.closed || stream.headSent) return;
     stream.headSent = true;

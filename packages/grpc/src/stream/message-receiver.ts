@@ -18,7 +18,7 @@ export interface MessageHost {
   readonly wake: () => void;
   readonly window: ConnectionWindow;
   readonly streamWindows: StreamWindows;
-  /** Answers the connection's requests that are not gRPC. */
+  /** Serves the connection's requests that are not gRPC. */
   readonly onHttp2Request: Http2Handler | undefined;
 }
 

@@ -20,7 +20,7 @@ export interface RequestHost extends StreamHost {
   readonly nowMs: number;
   /** New streams above this id are ignored: the final GOAWAY named it. */
   readonly lastAcceptedStreamId: number;
-  /** Whether too many reply bytes are queued for this client to accept a new call. */
+  /** Whether too many response bytes are queued for this client to accept a new call. */
   isOverloadedFor(method: RequestHead["method"]): boolean;
   /** Resets a stream after a client error. @throws Http2Error when it does so too often */
   resetStream(streamId: number, errorCode: ErrorCode): void;

@@ -64,7 +64,7 @@ export interface StreamHost {
     "allowanceBytes" | "promisedBytes" | "defersLarge" | "admitsLarge"
   >;
   readonly context: ServerContext;
-  /** Ends a stream whose answer nobody takes any more. */
+  /** Ends a stream whose response nobody takes any more. */
   abandon(stream: Stream, errorCode?: ErrorCode): void;
   /** The handler wants messages again. */
   resumed(stream: Stream): void;
@@ -345,7 +345,7 @@ export class Stream
     return this.receiveWindow;
   }
 
-  /** Handles the deadline: tells the handler, then the client. A reply in flight is cut off. */
+  /** Handles the deadline: tells the handler, then the client. A response in flight is cut off. */
   expire(): void {
     if (this.closed) return;
     if (this.ended) {
@@ -381,7 +381,7 @@ export class Stream
     this.#tellCancelled();
   }
 
-  /** Tells the handler, once, that nobody waits for its answer any more. */
+  /** Tells the handler, once, that nobody waits for its response any more. */
   cancel(code: StatusCode = Status.CANCELLED): void {
     if (this.ended || this.cancelled) return;
     this.#tellCancelled();
@@ -400,8 +400,8 @@ export class Stream
   }
 
   /**
-   * Fails a long reply while the connection is above its hard limit. Unlike reads, writes don't
-   * wait for send budget, so the replies of one batch could otherwise use up all memory.
+   * Fails a long response while the connection is above its hard limit. Unlike reads, writes don't
+   * wait for send budget, so the responses of one batch could otherwise use up all memory.
    */
   #failsOverBudget(length: number): boolean {
     const { sender, context } = this.#host;

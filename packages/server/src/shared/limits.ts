@@ -154,17 +154,21 @@ export const serverLimits = {
    */
   leaseQuestionsMax: 64,
   /**
-   * The same limit once that leader has kept answering, since an etcd leader gets each renewal as a
-   * separate request. Source: the free sockets that Node's agent keeps.
+   * The same limit once that leader has kept responding, since an etcd leader gets each renewal as
+   * a separate request. Source: the free sockets that Node's agent keeps.
    */
   leaseQuestionsGrownMax: 256,
-  /** Unanswered requests on one LeaseKeepAlive stream. At this limit the stream is paused. */
+  /**
+   * Requests without a response on one LeaseKeepAlive stream. At this limit the stream is paused.
+   */
   keepAlivesOpenMax: 256,
   /** Renewals in one request to a Kvorum leader: half of what a body may hold. */
   leaseBatchRenewalsMax: 4_096,
   /** Limit on such requests in flight. */
   leaseBatchesMax: 16,
-  /** An unanswered batch is resent once after this time: half of the shortest default TTL. */
+  /**
+   * A batch without a response is resent once after this time: half of the shortest default TTL.
+   */
   leaseBatchRepeatMs: 1_000,
   /**
    * How often a long lease's remaining TTL is checkpointed. Source: etcd lessor CheckpointInterval.

@@ -21,8 +21,8 @@ async function echoOf() {
   });
   return (request: Buffer) =>
     new Promise((resolve) =>
-      client.makeUnaryRequest("/test.Echo/Unary", same, same, request, (error, reply) =>
-        resolve(error?.message ?? reply?.equals(request)),
+      client.makeUnaryRequest("/test.Echo/Unary", same, same, request, (error, response) =>
+        resolve(error?.message ?? response?.equals(request)),
       ),
     );
 }

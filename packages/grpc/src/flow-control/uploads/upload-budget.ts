@@ -22,10 +22,10 @@ export interface Upload {
 }
 
 /**
- * The byte budget for all large requests that are arriving or await a reply. Further requests stay
- * with their clients, and connections are admitted round-robin. Slow clients can't block others: an
- * upload counts only while it makes progress, and for at most `uploads.claimMs`. The queue also
- * advances every `uploads.stepMs`.
+ * The byte budget for all large requests that are arriving or await a response. Further requests
+ * stay with their clients, and connections are admitted round-robin. Slow clients can't block
+ * others: an upload counts only while it makes progress, and for at most `uploads.claimMs`. The
+ * queue also advances every `uploads.stepMs`.
  */
 export class UploadBudget {
   readonly #clock: Clock;

@@ -25,7 +25,7 @@ export interface CallContext {
   readonly traffic: Traffic;
   readonly longJson: LongJson;
   readonly unread: UnreadJson;
-  /** The unary calls whose replies are being streamed. A call is removed when it is over. */
+  /** The unary calls whose responses are being streamed. A call is removed when it is over. */
   readonly streamedResponses: Set<object>;
   /** Called when the call ends, for any reason. */
   readonly onOver: () => void;

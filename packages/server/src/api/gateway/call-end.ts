@@ -11,7 +11,7 @@ const DEADLINE: Refusal = {
 /** The call that ends, and what its deadline does. */
 export interface CallEndOptions {
   readonly call: UnaryCall | StreamCall;
-  /** Answers a call whose deadline passed. */
+  /** Responds to a call whose deadline passed. */
   readonly onDeadline: (refusal: Refusal) => void;
 }
 
@@ -54,7 +54,7 @@ export class CallEnd {
     return this.#hasBegun;
   }
 
-  /** @returns false when the call is over already, and must not be answered */
+  /** @returns false when the call is over already, and must get no response */
   finish(code: StatusCode, message = ""): boolean {
     if (this.#isOver) return false;
     this.#isOver = true;

@@ -35,7 +35,7 @@ const DECODERS: Readonly<Record<string, (message: Buffer) => unknown>> = {
 /** Belongs to the input that is being tried. */
 let current: Mutator;
 
-/** Has every method, and answers with a message that may be malformed, as a relayed one may be. */
+/** Has every method, and responds with a message that may be malformed, as a relayed one may be. */
 const methods = {
   get(path: string): Method {
     const method = schema.method(path);
@@ -43,7 +43,7 @@ const methods = {
       return {
         kind: "unary",
         handle(call, message) {
-          if (isDecodable(path, message)) call.respond(answerOf(current, method));
+          if (isDecodable(path, message)) call.respond(responseOf(current, method));
           else call.fail(Status.INTERNAL, "refused by the request's decoder");
         },
       };
@@ -51,7 +51,7 @@ const methods = {
     return {
       kind: "stream",
       open(call) {
-        call.onMessage = () => void call.write(answerOf(current, method));
+        call.onMessage = () => void call.write(responseOf(current, method));
         call.onHalfClose = () => call.end();
       },
     };
@@ -139,7 +139,7 @@ function bodyOf(mutator: Mutator, { path, input, takesStream }: JsonMethod): Buf
   return mutator.oneIn(4) ? mutator.bytes(Buffer.from(text)) : Buffer.from(text);
 }
 
-function answerOf(mutator: Mutator, { path, output }: JsonMethod): Uint8Array {
+function responseOf(mutator: Mutator, { path, output }: JsonMethod): Uint8Array {
   const text = messageText(mutator, output, { depth: 0, rarity: undefined });
   const valid = jsonToMessage(output, Buffer.from(text));
   if (path !== TXN || !mutator.oneIn(10)) return mutator.oneIn(3) ? mutator.protobuf(valid) : valid;

@@ -29,7 +29,7 @@ export interface JsonGatewayOptions {
 
 /**
  * Serves the API as JSON under /v3/, like etcd's grpc-gateway. A request becomes an in-process call
- * of the same method that gRPC clients call, and the method's reply becomes the response.
+ * of the same method that gRPC clients call, and the method's response becomes the HTTP response.
  *
  * ```
  *  body -> JSON values -> message -> Method (guard, service) -> message -> JSON -> response

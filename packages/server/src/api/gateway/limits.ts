@@ -34,18 +34,20 @@ export interface GatewayLimits {
   readonly jsonPieceBytes: number;
   /** The time slice for converting such chunks in one turn of the event loop. */
   readonly jsonTurnMs: number;
-  /** Bytes of unary replies waiting for conversion to JSON; above this, long reads wait too. */
+  /** Bytes of unary responses waiting for conversion to JSON; above this, long reads wait too. */
   readonly jsonWaitingBytesMax: number;
   /**
-   * An encoded unary reply up to this length is converted whole, so that it has a Content-Length and
-   * can't break off. A longer one is streamed. JSON takes up to eight times as many bytes.
+   * An encoded unary response up to this length is converted whole, so that it has a Content-Length
+   * and can't break off. A longer one is streamed. JSON takes up to eight times as many bytes.
    */
   readonly wholeResponseBytesMax: number;
   /** The same for a message of a stream, which clients expect in one HTTP/1.1 chunk. */
   readonly wholeMessageBytesMax: number;
   /** Encoded bytes of a streamed message that are converted before the next write to the client. */
   readonly jsonStepBytes: number;
-  /** With more streamed replies in flight, new reads start with one step's bytes, not megabytes. */
+  /**
+   * With more streamed responses in flight, new reads start with one step's bytes, not megabytes.
+   */
   readonly slackStreamedResponsesMax: number;
   /** With fewer, they start with at most this. */
   readonly firstChunkBytesMax: number;

@@ -16,38 +16,38 @@ const keys = kvs.map(({ key }) => ({ key: key.toString("base64") }));
 const longRange = () => RangeResponse.encode(RangeResponse.fromPartial({ kvs })).finish();
 const turn = () => new Promise((resolve) => setImmediate(resolve));
 
-/** Resolves to a call that the test answers. */
+/** Resolves to a call to which the test responds. */
 async function held(more = {}) {
   let call: UnaryCall | undefined;
   const unary = (given: UnaryCall) => {
     call = given;
   };
   await serve({ [RANGE]: { unary } }, { limits: { ...limits, ...more } });
-  const { sent, answer } = begin("/v3/kv/range");
+  const { sent, response } = begin("/v3/kv/range");
   sent.end("{}");
   await expect.poll(() => call).toBeDefined();
-  return { call: call!, sent, answer };
+  return { call: call!, sent, response };
 }
 
-test("a long answer becomes JSON over many turns, from a copy", async () => {
-  const { call, answer } = await held();
+test("a long response becomes JSON over many turns, from a copy", async () => {
+  const { call, response } = await held();
   const message = longRange();
   call.respond(message);
   message.fill(0xff);
   for (let i = 0; i < 10; i++) await turn();
   expect(ended).toEqual([]);
-  const { body, headers } = await answer;
+  const { body, headers } = await response;
   expect([JSON.parse(body), headers["content-length"]]).toEqual([{ kvs: keys }, `${body.length}`]);
   expect(ended).toEqual([[RANGE, Status.OK]]);
 });
 
 test.each([false, true])("reads lack room until it is done or given up (%s)", async (givesUp) => {
-  const { call, sent, answer } = await held({ jsonWaitingBytesMax: 1_000 });
+  const { call, sent, response } = await held({ jsonWaitingBytesMax: 1_000 });
   const sendBuffer = call.peer.sendBuffer!;
   expect(sendBuffer.isShort).toBe(false);
   call.respond(longRange());
   expect(sendBuffer.isShort).toBe(true);
-  answer.catch(() => {});
+  response.catch(() => {});
   if (givesUp) sent.destroy();
   await new Promise<void>((resolve) => sendBuffer.whenFree(resolve));
   expect([sendBuffer.isShort, ended]).toEqual([
@@ -58,10 +58,10 @@ test.each([false, true])("reads lack room until it is done or given up (%s)", as
 
 const refused = { status: 500, body: expect.stringContaining("no valid") };
 
-test.each([50, -3])("an answer that is cut at %i fails its call", async (end) => {
-  const { call, answer } = await held();
+test.each([50, -3])("a response that is cut at %i fails its call", async (end) => {
+  const { call, response } = await held();
   call.respond(longRange().subarray(0, end));
-  expect(await answer).toMatchObject(refused);
+  expect(await response).toMatchObject(refused);
 });
 
 test.each([50, -3])("a stream's message that is cut at %i cancels its handler", async (end) => {

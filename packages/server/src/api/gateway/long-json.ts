@@ -36,7 +36,7 @@ interface Job extends JsonTexts {
 
 /**
  * Converts long messages to JSON over several turns of the event loop, in order of arrival. Reads
- * are faster than this conversion and their replies would pile up, so they wait while `isShort`.
+ * are faster than this conversion and their responses would pile up, so they wait while `isShort`.
  * The conversion in turn waits while clients have too much JSON to read.
  */
 export class LongJson implements SendBufferState {

@@ -28,7 +28,7 @@ export function wholeOfParts(parts: readonly MessagePart[]): Uint8Array {
   return parts.length === 1 && first instanceof Uint8Array ? first : bytesOfParts(parts);
 }
 
-/** The error text of etcd's gateway for a reply that is too long, plus the remedy. */
+/** The error text of etcd's gateway for a response that is too long, plus the remedy. */
 export function tooLongText(length: number, lengthMax: number): string {
   return `grpc: received message larger than max (${length} vs. ${lengthMax}): the answer is too long for JSON; ask for it in parts`;
 }

@@ -14,7 +14,10 @@ function clockOf(nowMs: () => number) {
   return Object.assign(Object.create(nodeClock), { nowMs, every: () => ({ clear() {} }) });
 }
 
-/** Keeps the calls of large requests, and answers the others. Two bodies of 150 kB fill its room. */
+/**
+ * Keeps the calls of large requests, and responds to the others. Two bodies of 150 kB fill its
+ * room.
+ */
 async function serveKeeping(): Promise<UnaryCall[]> {
   const kept: UnaryCall[] = [];
   await serve(
@@ -28,43 +31,43 @@ async function serveKeeping(): Promise<UnaryCall[]> {
   return kept;
 }
 
-test("large bodies wait for the answers before them, and smaller ones pass", async () => {
+test("large bodies wait for the responses before them, and smaller ones pass", async () => {
   const kept = await serveKeeping();
-  const answers = Array.from({ length: 6 }, () => ask(PATH, bodyOf(150_000)));
+  const responses = Array.from({ length: 6 }, () => ask(PATH, bodyOf(150_000)));
   for (let round = 0; round < 3; round++) {
     await expect.poll(() => kept.length).toBeGreaterThan(1);
     expect((await ask(PATH, bodyOf(30_000))).status).toBe(200);
     expect(kept).toHaveLength(2);
     for (const call of kept.splice(0)) call.respond(EMPTY);
   }
-  expect((await Promise.all(answers)).map(({ status }) => status)).toEqual(Array(6).fill(200));
+  expect((await Promise.all(responses)).map(({ status }) => status)).toEqual(Array(6).fill(200));
 });
 
 test("a body that is refused, or whose deadline passes in the line, keeps no room", async () => {
   const kept = await serveKeeping();
   expect((await ask(PATH, bodyOf(400_000))).status).toBe(429);
   for (let round = 0; round < 2; round++) {
-    const answers = [ask(PATH, bodyOf(150_000)), ask(PATH, bodyOf(150_000))];
+    const responses = [ask(PATH, bodyOf(150_000)), ask(PATH, bodyOf(150_000))];
     await expect.poll(() => kept.length).toBe(2);
     expect((await ask(PATH, bodyOf(150_000), { "grpc-timeout": "100m" })).status).toBe(504);
     expect(kept).toHaveLength(2);
     for (const call of kept.splice(0)) call.respond(EMPTY);
-    await Promise.all(answers);
+    await Promise.all(responses);
   }
 });
 
 test("a request whose client left while it waited is not run", async () => {
   const kept = await serveKeeping();
-  const answers = [ask(PATH, bodyOf(150_000)), ask(PATH, bodyOf(150_000))];
+  const responses = [ask(PATH, bodyOf(150_000)), ask(PATH, bodyOf(150_000))];
   await expect.poll(() => kept.length).toBe(2);
   for (const bytes of [150_000, 190_000]) {
-    const { sent, answer } = begin(PATH);
+    const { sent, response } = begin(PATH);
     sent.end(bodyOf(bytes), () => sent.destroy());
-    await expect(answer).rejects.toThrow("socket hang up");
+    await expect(response).rejects.toThrow("socket hang up");
   }
   await ask(PATH, "{}");
   for (const call of kept.splice(0)) call.respond(EMPTY);
-  await Promise.all([...answers, ask(PATH, bodyOf(90_000))]);
+  await Promise.all([...responses, ask(PATH, bodyOf(90_000))]);
   for (let turn = 0; turn < 10; turn++) await ask(PATH, "{}");
   expect(kept).toHaveLength(0);
 });
@@ -91,10 +94,10 @@ test("bodies that take long to convert get a turn each, and end behind their mes
   );
   // The second round finds its connections open, so that all bodies arrive together.
   for (let round = 0; round < 2; round++) {
-    const answers = Array.from({ length: 20 }, () =>
+    const responses = Array.from({ length: 20 }, () =>
       ask("/v3/watch", `{"create_request":${bodyOf(9_000)}}`),
     );
-    for (const { body } of await Promise.all(answers)) expect(body).toContain('"result"');
+    for (const { body } of await Promise.all(responses)) expect(body).toContain('"result"');
   }
   expect(inTurnMax).toBeLessThanOrEqual(2);
 });

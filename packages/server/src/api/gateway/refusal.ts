@@ -21,7 +21,7 @@ export function refusalOf(error: unknown): Refusal {
 }
 
 /**
- * The status for an answer that can't be converted to JSON: the web console relays messages from
+ * The status for a response that can't be converted to JSON: the web console relays messages from
  * other servers, which may be malformed. Rethrows any other error.
  */
 export function malformedResponse(error: unknown): Refusal {

@@ -16,7 +16,7 @@ import {
 
 afterEach(stopServing);
 
-const answersWatch = (call: StreamCall, watchId: number) =>
+const respondToWatch = (call: StreamCall, watchId: number) =>
   call.write(
     etcdserverpb.WatchResponse.encode(etcdserverpb.WatchResponse.fromPartial({ watchId })).finish(),
   );
@@ -30,19 +30,19 @@ describe("a call of streams", () => {
       [WATCH]: {
         stream: (call) => {
           let count = 0;
-          call.onMessage = () => answersWatch(call, ++count);
+          call.onMessage = () => respondToWatch(call, ++count);
           call.onHalfClose = () => call.end();
         },
       },
     });
-    const { sent, answer, parts } = begin("/v3/watch");
+    const { sent, response, parts } = begin("/v3/watch");
     sent.write('{"create_request":{"ke');
     sent.write('y":"YQ=="}} {"progress_request":{}}');
     while (parts.join("").split("\n").length < 3) {
       await new Promise((resolve) => setTimeout(resolve, 1));
     }
     sent.end('{"progress_request":{}}');
-    expect(await answer).toMatchObject({
+    expect(await response).toMatchObject({
       status: 200,
       headers: { "transfer-encoding": "chunked", "grpc-metadata-content-type": "application/grpc" },
       body: [1, 2, 3].map((id) => `{"result":{"watch_id":"${id}"}}\n`).join(""),
@@ -53,10 +53,10 @@ describe("a call of streams", () => {
   it("sends each line as a chunk of its own: those of one turn, a long one, an error", async () => {
     const long = etcdserverpb.WatchResponse.fromPartial({ cancelReason: "x".repeat(200_000) });
     const stream: Open = (call) => {
-      for (const id of [1, 2]) answersWatch(call, id);
+      for (const id of [1, 2]) respondToWatch(call, id);
       call.write(etcdserverpb.WatchResponse.encode(long).finish());
       call.onDrain = () => {
-        answersWatch(call, 3);
+        respondToWatch(call, 3);
         call.fail(Status.ABORTED, "over");
       };
     };
@@ -95,8 +95,8 @@ describe("a call of streams", () => {
 
   it("ends what a client sends at a value that is none", async () => {
     await serve({ [WATCH]: { stream: endsWithClient } });
-    const answer = await ask("/v3/watch", '{"create_request":{"key":5}}{}');
-    expect(answer).toMatchObject({ status: 200, body: "" });
+    const response = await ask("/v3/watch", '{"create_request":{"key":5}}{}');
+    expect(response).toMatchObject({ status: 200, body: "" });
   });
 
   it("says an error behind what it said before", async () => {
@@ -147,7 +147,7 @@ describe("a call of streams", () => {
           [WATCH]: {
             stream: (call) => {
               call.onCancel = resolve;
-              answersWatch(call, 1);
+              respondToWatch(call, 1);
             },
           },
           [SNAPSHOT]: {
@@ -165,8 +165,8 @@ describe("a call of streams", () => {
         },
         { limits: { streamQueueBytesMax: 100_000 } },
       ).then(() => {
-        const { sent, answer, parts } = begin("/v3/watch");
-        answer.catch(() => {});
+        const { sent, response, parts } = begin("/v3/watch");
+        response.catch(() => {});
         sent.write("{}");
         const poll = setInterval(() => {
           if (parts.length === 0) return;
@@ -177,22 +177,22 @@ describe("a call of streams", () => {
     });
     await cancelled;
     expect(ended).toEqual([[WATCH, Status.CANCELLED]]);
-    const answer = await ask("/v3/maintenance/snapshot", "");
+    const response = await ask("/v3/maintenance/snapshot", "");
     expect([mayGoOn, isTold]).toEqual([false, true]);
-    expect(answer.body).toMatch(/\{"error":\{"code":8,"message":"too many messages wait/);
+    expect(response.body).toMatch(/\{"error":\{"code":8,"message":"too many messages wait/);
   });
 
   it("has a bound of its own, and leaves that of single calls alone", async () => {
     const limits = { openCallsMax: 1, longLivedCallsMax: 1 };
     await serve(
       {
-        [WATCH]: { stream: (call) => void answersWatch(call, 1) },
+        [WATCH]: { stream: (call) => void respondToWatch(call, 1) },
         [RANGE]: { unary: (call) => call.respond(Buffer.alloc(0)) },
       },
       { limits },
     );
-    const { sent, answer, parts } = begin("/v3/watch");
-    answer.catch(() => {});
+    const { sent, response, parts } = begin("/v3/watch");
+    response.catch(() => {});
     sent.write("{}");
     await expect.poll(() => parts.length).toBeGreaterThan(0);
     expect((await ask("/v3/kv/range", "{}")).status).toBe(200);
@@ -207,8 +207,8 @@ describe("a call of streams", () => {
       call.pause();
     };
     await serve({ [WATCH]: { stream } }, { limits: { streamWaitingBytesMax: 10_000 } });
-    const answer = await ask("/v3/watch", "{}".repeat(1_000));
-    expect(answer.body).toMatch(/"code":8,"message":"too many messages wait for the server/);
+    const response = await ask("/v3/watch", "{}".repeat(1_000));
+    expect(response.body).toMatch(/"code":8,"message":"too many messages wait for the server/);
     expect(cancels).toEqual([true]);
   });
 });

@@ -35,7 +35,7 @@ function feed(
   call.onDrain();
 }
 
-test("a reply in pieces is streamed, and its handler hears of the last one", async () => {
+test("a response in pieces is streamed, and its handler hears of the last one", async () => {
   const done = vi.fn();
   const unary = (call: UnaryCall) => feed(call.respondInPieces!(range.length), range, done);
   const gateway = await serve({ [RANGE]: { unary } }, { limits });
@@ -46,7 +46,7 @@ test("a reply in pieces is streamed, and its handler hears of the last one", asy
   expect(done).toHaveBeenCalledOnce();
 });
 
-test("above the limit a range is refused, but the reply to a write is sent", async () => {
+test("above the limit a range is refused, but the response to a write is sent", async () => {
   const deletion = DeleteRangeResponse.fromPartial({ deleted: 500, prevKvs: kvs });
   await serve(
     {
@@ -60,7 +60,7 @@ test("above the limit a range is refused, but the reply to a write is sent", asy
   expect(JSON.parse(body)).toEqual({ deleted: "500", prev_kvs: keys });
 });
 
-test("a client that stops reading stops its reply, and delays nobody else", async () => {
+test("a client that stops reading stops its response, and delays nobody else", async () => {
   const record = { kvs: [{ value: Buffer.alloc(1024 ** 2) }] };
   const piece = RangeResponse.encode(RangeResponse.fromPartial(record)).finish();
   const onCancel = vi.fn();
@@ -78,11 +78,11 @@ test("a client that stops reading stops its reply, and delays nobody else", asyn
   };
   const small = { wholeResponseBytesMax: 1_000, slackStreamedResponsesMax: 0 };
   await serve({ [RANGE]: { unary } }, { limits: small });
-  const { sent, answer } = begin("/v3/kv/range");
-  answer.catch(() => {});
+  const { sent, response: whole } = begin("/v3/kv/range");
+  whole.catch(() => {});
   const [response] = (await once(sent.end("{}"), "response")) as [IncomingMessage];
   response.pause();
-  // Replies share the conversion, so the first would advance during each of these if it could.
+  // Responses share the conversion, so the first would advance during each of these if it could.
   for (let before = -1; before !== written; ) {
     before = written;
     expect(JSON.parse((await ask("/v3/kv/range", "{}")).body).kvs).toHaveLength(2);

@@ -14,21 +14,21 @@ import {
 
 afterEach(stopServing);
 
-const reply = (key: string) =>
+const rangeResponse = (key: string) =>
   etcdserverpb.RangeResponse.encode(
     etcdserverpb.RangeResponse.fromPartial({ kvs: [{ key: Buffer.from(key) }], count: 1 }),
   ).finish();
 const echoes: Handle = (call, message) => {
   const { key } = etcdserverpb.RangeRequest.decode(message);
-  const answer = reply(Buffer.from(key).toString());
-  call.respondCopy(answer, answer.length);
+  const response = rangeResponse(Buffer.from(key).toString());
+  call.respondCopy(response, response.length);
 };
 
 describe("a unary call", () => {
-  it("answers in JSON with gRPC's metadata", async () => {
+  it("responds in JSON with gRPC's metadata", async () => {
     await serve({ [RANGE]: { unary: echoes } });
-    const answer = await ask("/v3/kv/range?x=1", '{"key":"YQ=="} what follows is passed over');
-    expect(answer).toMatchObject({
+    const response = await ask("/v3/kv/range?x=1", '{"key":"YQ=="} what follows is passed over');
+    expect(response).toMatchObject({
       status: 200,
       body: '{"kvs":[{"key":"YQ=="}],"count":"1"}',
       headers: {
@@ -41,8 +41,8 @@ describe("a unary call", () => {
     expect((await ask("/v3/kv/range", "")).body).toBe('{"kvs":[{}],"count":"1"}');
   });
 
-  it("joins the parts of an answer", async () => {
-    const whole = reply("abc");
+  it("joins the parts of a response", async () => {
+    const whole = rangeResponse("abc");
     const source = {
       length: 3,
       copyNext: (into: Uint8Array, at: number) => void into.set(whole.subarray(2, 5), at),
@@ -87,13 +87,13 @@ describe("a unary call", () => {
 
   it("has grpc-gateway's status for each code", async () => {
     await serve({ [RANGE]: { unary: (call) => call.fail(Status.UNAUTHENTICATED, "who?") } });
-    const answer = await ask("/v3/kv/range", "{}");
-    expect(answer).toMatchObject({
+    const response = await ask("/v3/kv/range", "{}");
+    expect(response).toMatchObject({
       status: 401,
       headers: { "www-authenticate": "who?", "content-type": "application/json" },
       body: '{"code":16,"message":"who?"}',
     });
-    expect(answer.headers["grpc-metadata-content-type"]).toBeUndefined();
+    expect(response.headers["grpc-metadata-content-type"]).toBeUndefined();
     expect(ended).toEqual([[RANGE, Status.UNAUTHENTICATED]]);
   });
 
@@ -105,13 +105,13 @@ describe("a unary call", () => {
     ["/v3/kv/range/", "{}", "POST", 404, '{"code":5,"message":"Not Found"}'],
   ])("is not made for %s %s %s", async (path, body, method, status, text) => {
     await serve({ [RANGE]: { unary: echoes } });
-    const answer = await ask(path, body, {}, method);
-    expect(answer.status).toBe(status);
-    expect(answer.body).toMatch(text);
+    const response = await ask(path, body, {}, method);
+    expect(response.status).toBe(status);
+    expect(response.body).toMatch(text);
     expect(ended).toEqual([]);
   });
 
-  it("is bounded in its request and its answer", async () => {
+  it("is bounded in its request and its response", async () => {
     await serve(
       { [RANGE]: { unary: echoes } },
       { limits: { responseBytesMax: 800, valueExtraBytes: 0 } },
@@ -123,9 +123,9 @@ describe("a unary call", () => {
       [1100, /received message larger than max \(1103 vs. 1000\)/],
       [5000, /received message larger than max \(\d+ vs. 1000\)/],
     ] as const) {
-      const answer = await ask("/v3/kv/range", json(bytes));
-      expect(answer.status).toBe(429);
-      expect(answer.body).toMatch(text);
+      const response = await ask("/v3/kv/range", json(bytes));
+      expect(response.status).toBe(429);
+      expect(response.body).toMatch(text);
     }
   });
 
@@ -134,7 +134,7 @@ describe("a unary call", () => {
     await serve({ [RANGE]: { unary: echoes } }, { limits });
     const half = `{"key":"${"a".repeat(60)}`;
     const first = begin("/v3/kv/range");
-    const broken = first.answer.catch((error: NodeJS.ErrnoException) => error.code);
+    const broken = first.response.catch((error: NodeJS.ErrnoException) => error.code);
     await new Promise<void>((resolve) => void first.sent.write(half, () => resolve()));
     const refused = await ask("/v3/kv/range", `${half}aaaaaa`);
     expect(refused).toMatchObject({
@@ -152,8 +152,8 @@ describe("a unary call", () => {
       call.onCancel = () => cancelled++;
     };
     await serve({ [RANGE]: { unary: hangs } });
-    const answer = await ask("/v3/kv/range", "{}", { "Grpc-Timeout": "500m" });
-    expect(answer).toMatchObject({
+    const response = await ask("/v3/kv/range", "{}", { "Grpc-Timeout": "500m" });
+    expect(response).toMatchObject({
       status: 504,
       body: '{"code":4,"message":"context deadline exceeded"}',
     });
@@ -175,7 +175,7 @@ describe("a unary call", () => {
       void serve({ [RANGE]: { unary: hangs } }).then(() => {
         const asked = begin("/v3/kv/range");
         sent = asked.sent;
-        asked.answer.catch(() => {});
+        asked.response.catch(() => {});
         asked.sent.end("{}");
       });
     });
@@ -221,15 +221,15 @@ describe("a unary call", () => {
       status: 503,
       body: '{"code":14,"message":"etcdserver: server stopped"}',
     });
-    expect((await half.answer).status).toBe(503);
+    expect((await half.response).status).toBe(503);
     expect(isDrained).toBe(false);
-    first.respond(reply("a"));
+    first.respond(rangeResponse("a"));
     expect((await waiting).status).toBe(200);
     await drained;
   });
 });
 
-it("answers at a drain the complete requests that wait for their turn", async () => {
+it("responses at a drain the complete requests that wait for their turn", async () => {
   const gateway = await serve({ [RANGE]: { unary: echoes } });
   const spy = vi.spyOn(WorkQueue.prototype, "run");
   onTestFinished(() => spy.mockRestore());

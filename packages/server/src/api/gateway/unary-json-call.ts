@@ -17,10 +17,10 @@ import { shortJson } from "./short-json.js";
 import { StreamedJson } from "./streamed-json.js";
 
 const RANGE = "/etcdserverpb.KV/Range";
-/** What a streamed reply has read and not yet converted: about one large value. */
+/** What a streamed response has read and not yet converted: about one large value. */
 const PART_BYTES = 1024 ** 2;
 
-/** A unary call whose answer becomes the JSON body of a response. */
+/** A unary call whose response becomes the JSON body of an HTTP response. */
 export class UnaryJsonCall implements UnaryCall, ResponsePieces {
   readonly path: string;
   readonly metadata: Metadata;
@@ -54,7 +54,7 @@ export class UnaryJsonCall implements UnaryCall, ResponsePieces {
   }
 
   /**
-   * Limits a reply's first chunk, which stays in memory as long as a stalled client doesn't read
+   * Limits a response's first chunk, which stays in memory as long as a stalled client doesn't read
    * it.
    */
   get allowanceBytes(): number {
@@ -115,7 +115,7 @@ export class UnaryJsonCall implements UnaryCall, ResponsePieces {
     if (this.callEnd.isOver) return this;
     const { route, response, streamedResponses } = this.#context;
     route.method.observer?.sentBytes?.(this, length);
-    // Not for a whole reply, which may wait for the memory that it would count against.
+    // Not for a whole response, which may wait for the memory that it would count against.
     this.#context.unread.hold(response, this.#heldBytes + Math.min(length, PART_BYTES));
     const streamed = new StreamedJson(this.#context, {
       call: this,

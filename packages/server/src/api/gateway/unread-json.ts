@@ -28,7 +28,7 @@ export class UnreadJson {
   }
 
   /**
-   * Whether the conversion must wait too. What replies only hold doesn't count here, since only
+   * Whether the conversion must wait too. What responses only hold doesn't count here, since only
    * their conversion frees it.
    */
   get isBackedUp(): boolean {

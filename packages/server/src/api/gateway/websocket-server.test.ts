@@ -23,7 +23,7 @@ const HANDSHAKE =
   "GET /v3/watch HTTP/1.1\r\nHost: a\r\nConnection: Upgrade\r\nUpgrade: websocket\r\n" +
   "Sec-WebSocket-Version: 13\r\nSec-WebSocket-Key: AAAAAAAAAAAAAAAAAAAAAA==\r\n\r\n";
 
-/** Answers each message with the number of messages so far. */
+/** Responds to each message with the number of messages so far. */
 function counts(call: StreamCall): void {
   let watchId = 0;
   call.onMessage = () =>
@@ -45,10 +45,10 @@ test.each([
   { what: "short", limits: {} },
   { what: "converted in pieces", limits: { jsonPieceBytes: 100 } },
   { what: "streamed", limits: { wholeResponseBytesMax: 100, jsonStepBytes: 300 } },
-])("a unary reply that is $what is one message, and then the end", async ({ limits }) => {
+])("a unary response that is $what is one message, and then the end", async ({ limits }) => {
   const kvs = Array(300).fill({ key: Buffer.from("a") });
-  const reply = RangeResponse.encode(RangeResponse.fromPartial({ kvs })).finish();
-  await serve({ [RANGE]: { unary: (call: UnaryCall) => call.respond(reply) } }, { limits });
+  const response = RangeResponse.encode(RangeResponse.fromPartial({ kvs })).finish();
+  await serve({ [RANGE]: { unary: (call: UnaryCall) => call.respond(response) } }, { limits });
   const client = await open("kv/range");
   for (const part of ['{"key":', '"YQ=="}', "{}"]) client.socket.send(part);
   expect(await client.next()).toEqual({ kvs: Array(300).fill({ key: "YQ==" }) });
@@ -119,7 +119,10 @@ test("an offer of another protocol is an ordinary request, with its body", async
     call.respond(RangeResponse.encode(RangeResponse.fromPartial({ count: length })).finish());
   await serve({ [RANGE]: { unary } });
   for (const upgrade of ["h2c", "websocket"]) {
-    const answer = await ask("/v3/kv/range", '{"key":"YQ=="}', { connection: "Upgrade", upgrade });
-    expect(answer).toMatchObject({ status: 200, body: '{"count":"3"}' });
+    const response = await ask("/v3/kv/range", '{"key":"YQ=="}', {
+      connection: "Upgrade",
+      upgrade,
+    });
+    expect(response).toMatchObject({ status: 200, body: '{"count":"3"}' });
   }
 });

@@ -165,8 +165,8 @@ describe("a call by nobody", () => {
   test("only whether authentication is on, and a login, are for everybody", async () => {
     const [status, login] = calls.filter(({ method }) => FOR_EVERYBODY.has(method.name));
     expect(await ask(status!)).toMatchObject({ enabled: true, authRevision: 3 });
-    const answer = (await ask(login!, { name: "root", password: "r" })) as { token: string };
+    const session = (await ask(login!, { name: "root", password: "r" })) as { token: string };
     const userList = calls.find(({ method }) => method.name === "UserList")!;
-    expect(await ask(userList, undefined, answer.token)).toMatchObject({ users: ["root"] });
+    expect(await ask(userList, undefined, session.token)).toMatchObject({ users: ["root"] });
   });
 });

@@ -123,7 +123,10 @@ export class AuthService {
     this.#refuseGrowth(request);
     const owner = ownerOfCall(call, {
       applied(response) {
-        assert(response.kind === "auth", `a call about users answers itself, not ${response.kind}`);
+        assert(
+          response.kind === "auth",
+          `a call about users got a response of kind ${response.kind}`,
+        );
         onApplied(response);
       },
     });
@@ -215,7 +218,7 @@ export class AuthService {
 
   /** Signing a token takes time; the header has the revision at which the login was applied. */
   #respondToken(call: UnaryCall, applied: AuthApplied): void {
-    assert(applied.answer === "token", `a login answers with a token, not ${applied.answer}`);
+    assert(applied.answer === "token", `a login responds with a token, not ${applied.answer}`);
     const { responder } = this.#options;
     const revision = responder.currentRevision();
     const respond = (token: string) => {

@@ -82,7 +82,7 @@ export class ClusterService {
     );
   }
 
-  /** Remove, update and promote answer with the members in the same field. */
+  /** Remove, update and promote respond with the members in the same field. */
   #change(call: UnaryCall, done: Promise<readonly ClusterMember[]>): void {
     done.then(
       (members) => this.#respondMembers(call, members),

@@ -13,8 +13,8 @@ test("every method of the health service is served", () => {
 
 test("the list has the whole server under the empty name, as etcd's has", () => {
   const list = methods.get("/grpc.health.v1.Health/List");
-  const answers: unknown[] = [];
-  const respond = (bytes: Uint8Array) => answers.push(healthpb.HealthListResponse.decode(bytes));
+  const responses: unknown[] = [];
+  const respond = (bytes: Uint8Array) => responses.push(healthpb.HealthListResponse.decode(bytes));
   if (list?.kind === "unary") list.handle({ respond } as unknown as UnaryCall, Buffer.alloc(0));
-  expect(answers).toEqual([{ statuses: { "": { status: 1 } } }]);
+  expect(responses).toEqual([{ statuses: { "": { status: 1 } } }]);
 });

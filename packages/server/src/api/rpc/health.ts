@@ -9,7 +9,7 @@ const { SERVING, SERVICE_UNKNOWN } = healthpb.HealthCheckResponse_ServingStatus;
 const SERVER = "";
 
 /**
- * grpc.health.v1.Health. A member that answers is always serving, even during a defragmentation.
+ * grpc.health.v1.Health. A member that responds is always serving, even during a defragmentation.
  */
 export function healthMethods(): [string, Method][] {
   return [

@@ -86,7 +86,7 @@ export class MaintenanceService {
     const { proposer, responder } = this.#options;
     const owner = ownerOfCall(call, {
       applied(response) {
-        assert(response.kind === "alarm", `an alarm answers itself, not ${response.kind}`);
+        assert(response.kind === "alarm", `an alarm got a response of kind ${response.kind}`);
         const body = { header: undefined, alarms: [...response.alarms] };
         call.respond(responder.withHeader(AlarmResponse.encode(body).finish()));
       },
@@ -139,7 +139,7 @@ export class MaintenanceService {
       );
   }
 
-  /** The answer has no header, as in etcd. */
+  /** The response has no header, as in etcd. */
   #moveLeader(call: UnaryCall, message: Buffer): void {
     const { targetID } = decodeMessage(MoveLeaderRequest, message);
     this.#options.moveLeader(targetID).then(

@@ -80,14 +80,14 @@ describe("a range", () => {
       identities,
       readQueue,
       refusals: new RequestRefusals(opened.auth, () => opened.lessor),
-      responder: { respond: () => heard.push("answered") },
+      responder: { respond: () => heard.push("responded") },
     } as unknown as KvServiceOptions);
     const method = new Map(service.methods()).get(`/etcdserverpb.KV/${name}`)!;
     ask(method, RangeRequest.encode(RANGE).finish(), token);
     return begin;
   }
 
-  test("during which the rights have changed is not answered", () => {
+  test("during which the rights have changed gets no response", () => {
     expect(queue("ann.1", () => opened.auth.changed())).toThrow("auth store is old");
   });
 
@@ -95,7 +95,7 @@ describe("a range", () => {
     const begin = queue("ann.1");
     opened.auth.changed();
     begin();
-    expect(heard).toEqual(["answered"]);
+    expect(heard).toEqual(["responded"]);
   });
 
   test("as a stream reads nothing by the rights from before its turn", () => {

@@ -13,7 +13,7 @@ const VALUES = 12;
 const directory = mkdtempSync(join(tmpdir(), "kvorum-stop-"));
 afterAll(() => rmSync(directory, { recursive: true, force: true }));
 
-/** Sends one message on a call of its own, and reads nothing of the answer. */
+/** Sends one message on a call of its own, and reads nothing of the response. */
 function ask(server: EmbeddedServer, path: string, message: Uint8Array) {
   const session = connect(`http://${server.endpoints[0]}`);
   const stream: ClientHttp2Stream = session.request({
@@ -63,7 +63,7 @@ test.each([
   ["v3electionpb.Election/Resign", "0"],
   ["v3electionpb.Election/Proclaim", "0"],
   ["v3electionpb.Election/Leader", "election: no leader"],
-])("a call of %s that has begun before the stop is answered", async (path, expected) => {
+])("a call of %s that has begun before the stop gets a response", async (path, expected) => {
   const server = await startEmbedded({ backend: "memory" });
   const session = connect(`http://${server.endpoints[0]}`);
   const stream = session.request({
@@ -72,9 +72,9 @@ test.each([
     "content-type": "application/grpc",
     te: "trailers",
   });
-  let answer = "";
+  let outcome = "";
   const note = (headers: IncomingHttpHeaders) => {
-    answer = String(headers["grpc-message"] || headers["grpc-status"]);
+    outcome = String(headers["grpc-message"] || headers["grpc-status"]);
   };
   stream.on("response", note).on("trailers", note).resume();
   await once(stream, "ready");
@@ -87,5 +87,5 @@ test.each([
   await once(stream, "close");
   session.destroy();
   await stopped;
-  expect(answer).toBe(expected);
+  expect(outcome).toBe(expected);
 });

@@ -3,7 +3,7 @@ import type { RaisedAlarm } from "@kvorum/ui/host-api";
 const ALARM = /memberID:\s*(\d+)\s+alarm:\s*(NOSPACE|CORRUPT)/;
 
 /**
- * The alarms among the errors of Status replies, each once. The Alarm method would need a quorum,
+ * The alarms among the errors of Status responses, each once. The Alarm method would need a quorum,
  * and add an entry to the Raft log with every poll.
  */
 export function alarmsOf(errors: readonly string[]): readonly RaisedAlarm[] {

@@ -36,7 +36,7 @@ export interface ClusterAccess extends ApiAccess {
   readonly about: Pick<HostResponse, "kind" | "endpoints" | "memberId" | "user">;
   /**
    * Reaches one member of the list that the cluster gave.
-   * @throws ApiError when none of its addresses answers as this member
+   * @throws ApiError when none of its addresses responds as this member
    */
   member(member: etcdserverpb.Member, asker: Asker): Promise<MemberAccess>;
   /** The page /metrics at a member's published URLs, whoever serves it there. @throws any error */

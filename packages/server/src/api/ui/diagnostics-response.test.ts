@@ -11,7 +11,7 @@ it("finds the member of a mixed cluster that has the service", async () => {
   expect(await find(etcd, down, kvorum)).toEqual({ memberId: "3" });
 });
 
-it("tells a cluster without the service from one that does not answer", async () => {
+it("tells a cluster without the service from one that does not respond", async () => {
   expect(await find(etcd, down)).toEqual({ memberId: null });
-  await expect(find(down)).rejects.toThrow("b does not answer");
+  await expect(find(down)).rejects.toThrow("b does not respond");
 });

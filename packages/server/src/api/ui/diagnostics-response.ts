@@ -6,7 +6,7 @@ import { listMembers } from "./member-list.js";
 
 /**
  * Finds a member that serves Diagnostics, which etcd and older versions of Kvorum don't.
- * @throws ApiError when no member answers at all
+ * @throws ApiError when no member responds at all
  */
 export async function findDiagnostics(
   cluster: ClusterAccess,

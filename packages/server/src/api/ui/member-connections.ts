@@ -29,7 +29,7 @@ export class MemberConnections {
     this.#options = options;
   }
 
-  /** @throws ApiError when no address answers as this member */
+  /** @throws ApiError when no address responds as this member */
   async to(member: etcdserverpb.Member, asker: Asker): Promise<RemoteApi> {
     const addresses = [...new Set([...this.#options.client.endpoints, ...member.clientURLs])];
     const known = addresses.find((address) => this.#ids.get(address) === member.ID);

@@ -2,7 +2,7 @@ import { expect, it } from "vitest";
 import { readMembers } from "./members-response.js";
 import { asker, fakeCluster } from "./testing/fake-cluster.js";
 
-it("shows each member by its own word, and why one does not answer", async () => {
+it("shows each member by its own word, and why one does not respond", async () => {
   const alarm = "memberID:3  alarm:NOSPACE ";
   const metrics = [
     'kvorum_engine_info{engine="my \\"own\\""} 1',
@@ -33,7 +33,7 @@ it("shows each member by its own word, and why one does not answer", async () =>
   expect(members.map(({ id, isLeader, problem }) => [id, isLeader, problem])).toEqual([
     ["4", false, "it has not started yet: it has published no client URL"],
     ["1", false, "etcdserver: no leader"],
-    ["2", false, "b does not answer"],
+    ["2", false, "b does not respond"],
     ["3", true, null],
   ]);
   expect(members[1]?.status).toMatchObject({ isDefragmenting: true, defragmentation: null });

@@ -98,10 +98,10 @@ function leaderOf(found: readonly Found[]): bigint {
 }
 
 function memberReport({ member, status, figures, readProblem }: Found, leader: bigint) {
-  const isAnswering = typeof status !== "string";
-  const errors = isAnswering ? status.errors.filter((error) => !isAlarm(error)) : [status];
+  const isResponding = typeof status !== "string";
+  const errors = isResponding ? status.errors.filter((error) => !isAlarm(error)) : [status];
   const problem = readProblem ?? errors[0] ?? null;
-  const answer: MemberReport = {
+  const report: MemberReport = {
     id: String(member.ID),
     name: member.name,
     peerUrls: member.peerURLs,
@@ -113,16 +113,16 @@ function memberReport({ member, status, figures, readProblem }: Found, leader: b
     integrity: typeof figures === "string" ? null : figures.integrity,
     isHealthy: problem === null,
     problem: problem ?? (typeof figures === "string" ? figures : null),
-    status: isAnswering ? memberStatus(status, figures) : null,
+    status: isResponding ? memberStatus(status, figures) : null,
   };
-  return answer;
+  return report;
 }
 
 function memberStatus(status: etcdserverpb.StatusResponse, figures: Figures | string) {
   const known = typeof figures === "string" ? undefined : figures;
   // Only etcd 3.6 and later report the quota in the status. A negative value means no quota.
   const quotaBytes = status.dbSizeQuota || (known?.quotaBytes ?? 0);
-  const answer: MemberStatus = {
+  const report: MemberStatus = {
     version: status.version,
     sizeBytes: status.dbSize,
     sizeInUseBytes: status.dbSizeInUse,
@@ -134,5 +134,5 @@ function memberStatus(status: etcdserverpb.StatusResponse, figures: Figures | st
     isDefragmenting: known?.isDefragmenting ?? null,
     defragmentation: known?.defragmentation ?? null,
   };
-  return answer;
+  return report;
 }

@@ -55,7 +55,7 @@ function relayOne(options: RelayMethodsOptions, call: UnaryCall, message: Buffer
   call.onCancel = () => gone.abort();
   const relayed = { path, metadata: options.metadata(call.metadata), signal: gone.signal };
   options.relay.unary(relayed, message, READS.test(path) ? "read" : "write").then(
-    (reply) => call.respond(reply),
+    (response) => call.respond(response),
     (error: unknown) => failWith(options, call, error),
   );
 }

@@ -28,10 +28,10 @@ it("reads the metrics as long as somebody looks", async () => {
   const clock = new SimulatedClock();
   const member = workingMember();
   const sampler = new Sampler(fakeCluster([member]), clock);
-  const first = await sampler.answer(asker, 0);
+  const first = await sampler.samplesAfter(asker, 0);
   expect(first.members).toMatchObject([{ name: "a", engine: "bbolt", samples: [] }]);
   await clock.run(2 * uiLimits.sampleIntervalMs);
-  const { members } = await sampler.answer(asker, 0);
+  const { members } = await sampler.samplesAfter(asker, 0);
   expect(members[0]!.samples).toHaveLength(2);
   expect(members[0]!.samples[1]).toEqual({
     timeMs: clock.wallMs(),
@@ -45,7 +45,7 @@ it("reads the metrics as long as somebody looks", async () => {
     sizeBytes: null,
     commits: { count: 1, meanMs: expect.closeTo(1.5), p99Ms: expect.closeTo(1.99) },
   });
-  const newer = await sampler.answer(asker, members[0]!.samples[0]!.timeMs);
+  const newer = await sampler.samplesAfter(asker, members[0]!.samples[0]!.timeMs);
   expect(newer.members[0]!.samples).toHaveLength(1);
 
   await clock.run(2 * uiLimits.unseenMs);
@@ -55,11 +55,11 @@ it("reads the metrics as long as somebody looks", async () => {
   expect(read).toBeLessThan(2 + (1.2 * uiLimits.unseenMs) / uiLimits.sampleIntervalMs);
 });
 
-it("reads the others at every interval while one member does not answer", async () => {
+it("reads the others at every interval while one member does not respond", async () => {
   const clock = new SimulatedClock();
   const [member, frozen] = [workingMember(), { ...workingMember(), id: 2n }];
   const sampler = new Sampler(fakeCluster([member, frozen]), clock);
-  await sampler.answer(asker, 0);
+  await sampler.samplesAfter(asker, 0);
   frozen.metrics = () => new Promise(() => {}) as never;
   await clock.run(3 * uiLimits.sampleIntervalMs);
   expect(member.readings()).toBe(4);

@@ -35,7 +35,7 @@ export class Sampler {
   }
 
   /** The samples later than `afterMs`. @throws ApiError for one who may not list the members */
-  async answer(asker: Asker, afterMs: number): Promise<SamplesResponse> {
+  async samplesAfter(asker: Asker, afterMs: number): Promise<SamplesResponse> {
     const { members } = await listMembers(this.#cluster, asker);
     this.#members = members;
     this.#asker = asker;

@@ -26,7 +26,7 @@ export const SAFE_HEADERS: Readonly<Record<string, string>> = {
   "Cross-Origin-Resource-Policy": "same-origin",
 };
 
-/** Answers with the file, or with 304 Not Modified if the client already has it. */
+/** Responds with the file, or with 304 Not Modified if the client already has it. */
 export function sendFile(request: HttpRequest, response: HttpResponse, file: ConsoleFile): void {
   for (const [name, value] of Object.entries(SAFE_HEADERS)) response.setHeader(name, value);
   response.setHeader("ETag", file.tag);

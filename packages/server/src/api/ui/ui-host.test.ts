@@ -63,10 +63,10 @@ describe("files", () => {
 });
 
 describe("questions", () => {
-  it("are answered in JSON that nobody keeps", async () => {
-    const answer = await fetch(`${url}/api/host`);
-    expect(await answer.json()).toMatchObject({ kind: "member", isAuthEnabled: true });
-    expect(answer.headers.get("cache-control")).toBe("no-store");
+  it("are served in JSON that nobody keeps", async () => {
+    const response = await fetch(`${url}/api/host`);
+    expect(await response.json()).toMatchObject({ kind: "member", isAuthEnabled: true });
+    expect(response.headers.get("cache-control")).toBe("no-store");
   });
 
   it("about alarms name the member", async () => {

@@ -42,7 +42,7 @@ interface Exchange {
 /** Shown in a workspace that was compiled but not fully built. */
 const NOT_BUILT = "The web console's files are missing: build them with npm run build.";
 
-/** The services in which each member answers for itself. */
+/** The services in which each member responds for itself. */
 const PER_MEMBER = /^api\/members\/([0-9]{1,20})(\/v3\/(?:maintenance|diagnostics)\/[a-z-]+)$/;
 
 /**
@@ -103,7 +103,7 @@ export class UiHost {
       }
       this.#questions++;
       const asked = this.#ask(exchange).finally(() => this.#questions--);
-      answer(response, await asked);
+      respondUncached(response, await asked);
     } else if (request.url === "/ui") {
       // Relative, because the page may be served under another site's path prefix.
       response.writeHead(308, { Location: "ui/", "Content-Length": 0 });
@@ -130,7 +130,7 @@ export class UiHost {
       case "api/members":
         return readMembers(this.#options.cluster, asker);
       case "api/samples":
-        return this.#sampler.answer(asker, Number(query.get("after") ?? 0) || 0);
+        return this.#sampler.samplesAfter(asker, Number(query.get("after") ?? 0) || 0);
       default:
         throw new ApiError(Status.NOT_FOUND, "Not Found");
     }
@@ -176,7 +176,7 @@ export class UiHost {
   }
 }
 
-function answer(response: HttpResponse, body: unknown): void {
+function respondUncached(response: HttpResponse, body: unknown): void {
   for (const [name, value] of Object.entries(SAFE_HEADERS)) response.setHeader(name, value);
   response.setHeader("Cache-Control", "no-store");
   respond(response, "application/json", JSON.stringify(body));

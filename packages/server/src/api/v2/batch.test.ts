@@ -34,7 +34,7 @@ async function sendAll(requests: KeyRequest[], flags: Parameters<FarCluster["mem
   await cluster.clock.run(0);
   const first = member.make(requestOf("/first"), CONNECTED);
   await cluster.clock.run(0);
-  const answers = requests.map((request) =>
+  const responses = requests.map((request) =>
     member.make(request, CONNECTED).then(
       ({ node }) => node.modifiedIndex,
       (error: unknown) => refusalOf(error).message,
@@ -42,7 +42,7 @@ async function sendAll(requests: KeyRequest[], flags: Parameters<FarCluster["mem
   );
   await cluster.clock.run(5_000);
   await first;
-  return { answers: await Promise.all(answers), writes: cluster.written.length - 1 };
+  return { responses: await Promise.all(responses), writes: cluster.written.length - 1 };
 }
 
 test.each([
@@ -51,8 +51,8 @@ test.each([
   [{ requestBytesMax: 8_000 }, 2],
   [{ isAudited: true }, 6],
 ])("with %o, six independent changes take %i transactions", async (flags, writes) => {
-  const answers = [2, 3, 4, 5, 6, 7];
-  expect(await sendAll(setsOf(6, "x".repeat(1_000)), flags)).toEqual({ answers, writes });
+  const responses = [2, 3, 4, 5, 6, 7];
+  expect(await sendAll(setsOf(6, "x".repeat(1_000)), flags)).toEqual({ responses, writes });
 });
 
 test("changes wait for those that they depend on, and others pass them", async () => {
@@ -63,7 +63,7 @@ test("changes wait for those that they depend on, and others pass them", async (
     requestOf("/d", { method: "DELETE", recursive: true }),
     requestOf("/e"),
   ];
-  expect(await sendAll(requests)).toEqual({ answers: [2, 4, 5, 6, 3], writes: 3 });
+  expect(await sendAll(requests)).toEqual({ responses: [2, 4, 5, 6, 3], writes: 3 });
 });
 
 test("a refused change fails no other", async () => {
@@ -71,7 +71,7 @@ test("a refused change fails no other", async () => {
   const stale = requestOf("/first", { prevValue: "y" });
   const requests = [requestOf("/a"), stale, large, stale, requestOf("/b")];
   const compareFailed = "Compare failed ([y != x])";
-  expect((await sendAll(requests, { requestBytesMax: 4_000 })).answers).toEqual([
+  expect((await sendAll(requests, { requestBytesMax: 4_000 })).responses).toEqual([
     2,
     compareFailed,
     "etcdserver: request is too large",
@@ -81,9 +81,9 @@ test("a refused change fails no other", async () => {
 });
 
 test("a batch fills the memory no further than single changes would", async () => {
-  const { answers } = await sendAll(setsOf(4), { keysBytesMax: 3 * v2Limits.nodeBytes });
+  const { responses } = await sendAll(setsOf(4), { keysBytesMax: 3 * v2Limits.nodeBytes });
   const full = expect.stringContaining("of the member's memory");
-  expect(answers).toEqual([2, 3, full, full]);
+  expect(responses).toEqual([2, 3, full, full]);
 });
 
 test("the change of a client that has gone is dropped, and the others are written", async () => {
@@ -91,14 +91,14 @@ test("the change of a client that has gone is dropped, and the others are writte
   const member = cluster.member("follower");
   await cluster.clock.run(0);
   const leaving = { cancelled: false };
-  const answers = Promise.allSettled(
+  const responses = Promise.allSettled(
     setsOf(3).map((request, at) => member.make(request, at === 1 ? leaving : CONNECTED)),
   );
   // The transaction is on its way to the leader.
   await cluster.clock.run(1);
   leaving.cancelled = true;
   await cluster.clock.run(1_000);
-  expect(await answers).toMatchObject([
+  expect(await responses).toMatchObject([
     { value: { node: { key: "/0", modifiedIndex: 1 } } },
     { reason: { message: "context canceled" } },
     { value: { node: { key: "/2", modifiedIndex: 2 } } },
@@ -126,15 +126,15 @@ test.each([1, 2, 3])("batches equal changes made one by one, seed %i", async (se
   const members = [cluster.member("leader"), cluster.member("follower")];
   await cluster.clock.run(0);
   const done: { request: KeyRequest; outcome: V2Event | V2Error; order: number }[] = [];
-  let answeredIndex = 0;
+  let acknowledgedIndex = 0;
   const client = async (member: Changes) => {
     for (let count = 0; count < 40; count++) {
-      const [request, indexBefore] = [randomRequest(), answeredIndex];
+      const [request, indexBefore] = [randomRequest(), acknowledgedIndex];
       const outcome = await member.make(request, CONNECTED).catch(refusalOf);
       if (outcome instanceof ApiError) throw outcome;
       const index = outcome instanceof V2Error ? outcome.index : outcome.node.modifiedIndex!;
       expect(index).toBeGreaterThanOrEqual(indexBefore);
-      answeredIndex = Math.max(answeredIndex, index);
+      acknowledgedIndex = Math.max(acknowledgedIndex, index);
       done.push({ request, outcome, order: outcome instanceof V2Error ? index + 0.5 : index });
     }
   };

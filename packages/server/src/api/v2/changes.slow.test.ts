@@ -18,10 +18,10 @@ async function expire(paths: string[], { value = "x", flags = {} } = {}) {
     flags: { "enable-v2": "true", ...flags },
   });
   onTestFinished(() => server.stop());
-  const ask = async <Answer>(path: string, init: RequestInit = {}) =>
-    (await (await fetch(`http://${server.endpoints[0]}${path}`, init)).json()) as Answer;
-  const askV3 = <Answer>(name: string, body: unknown) =>
-    ask<Answer>(`/v3/kv/${name}`, { method: "POST", body: JSON.stringify(body) });
+  const ask = async <Body>(path: string, init: RequestInit = {}) =>
+    (await (await fetch(`http://${server.endpoints[0]}${path}`, init)).json()) as Body;
+  const askV3 = <Body>(name: string, body: unknown) =>
+    ask<Body>(`/v3/kv/${name}`, { method: "POST", body: JSON.stringify(body) });
   const put = (key: string, text: string) =>
     askV3("put", { key: base64(key), value: base64(text) });
   const records = async (prefix: string) => {

@@ -21,7 +21,7 @@ export interface ChangesOptions {
   readonly keysBytesMax?: number | undefined;
 }
 
-/** A client's change, from its arrival until it is answered. */
+/** A client's change, from its arrival until its response. */
 interface Change {
   readonly request: KeyRequest;
   /** Writes in the client's name. */
@@ -113,7 +113,7 @@ export class Changes {
     });
   }
 
-  /** Answers `first`, which holds the mutex, and the queued changes that can go with it. */
+  /** Serves `first`, which holds the mutex, and the queued changes that can go with it. */
   async #takeTurn(first: Change): Promise<void> {
     let outcomes = new Map<Change, V2Event | V2Error>();
     try {

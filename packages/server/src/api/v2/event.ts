@@ -1,7 +1,7 @@
 export type Action =
   "get" | "create" | "set" | "update" | "delete" | "compareAndSwap" | "compareAndDelete" | "expire";
 
-/** A node as answers show it. Its fields are in etcd's order; what is empty or 0 is left out. */
+/** A node as responses show it. Its fields are in etcd's order; what is empty or 0 is left out. */
 export interface NodeView {
   /** Absent: the root. */
   readonly key?: string;
@@ -17,7 +17,7 @@ export interface NodeView {
   readonly createdIndex?: number;
 }
 
-/** What a request did or found, as it is answered, given to watches, and stored. */
+/** What a request did or found, as it is sent in the response, given to watches, and stored. */
 export interface V2Event {
   readonly action: Action;
   readonly node: NodeView;

@@ -5,7 +5,7 @@ import type { V2Call } from "./access.js";
 import { v2Limits } from "./limits.js";
 import { V2Error } from "./v2-error.js";
 
-/** A request under /v2/ and where its answer goes. */
+/** A request under /v2/ and where its response goes. */
 export interface Exchange {
   readonly request: HttpRequest;
   readonly response: HttpResponse;
@@ -48,7 +48,9 @@ export function respondMessage(exchange: Exchange, status: number, message: stri
   respondJson(exchange, status, JSON.stringify({ message }));
 }
 
-/** Answers 405 unless the method is one of those that are allowed, and tells whether it is. */
+/**
+ * Responds with 405 unless the method is one of those that are allowed, and tells whether it is.
+ */
 export function admitMethods({ response, method }: Exchange, allowed: readonly string[]): boolean {
   if (allowed.includes(method)) return true;
   response.setHeader("Allow", allowed.join(","));

@@ -58,6 +58,6 @@ export class Fairness {
 
 interface MadeChange {
   readonly index: number;
-  /** From sending the transaction that succeeded until its answer. */
+  /** From sending the transaction that succeeded until its response. */
   readonly tookMs: number;
 }

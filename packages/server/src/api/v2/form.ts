@@ -46,7 +46,7 @@ function unescapeText(text: string): string {
 const [SPACE, PERCENT, PLUS] = [0x20, 0x25, 0x2b];
 
 /**
- * Bytes that are no UTF-8 become U+FFFD, as they do in etcd's answers.
+ * Bytes that are no UTF-8 become U+FFFD, as they do in etcd's responses.
  * @param text two hexadecimal digits follow each "%"
  * @param plus the byte that "+" stands for
  */

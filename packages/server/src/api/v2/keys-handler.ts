@@ -57,7 +57,7 @@ export class KeysHandler {
       else if (READS.includes(request.method)) await this.#get(exchange, request);
       else {
         const event = await changes.make(request, waiterOf(exchange), exchange.call?.access);
-        this.#answer(exchange, request, event);
+        this.#respond(exchange, request, event);
       }
     } catch (error) {
       if (request !== undefined) stats.failed(request);
@@ -84,14 +84,14 @@ export class KeysHandler {
   async #get(exchange: Exchange, request: KeyRequest): Promise<void> {
     const { replica } = this.#options;
     if (request.method === "GET" && request.quorum) await replica.confirm(replica.basis.index);
-    const answer = () => {
+    const respond = () => {
       this.#requireAuthOff();
-      this.#answer(exchange, request, readKey(replica.basis, request));
+      this.#respond(exchange, request, readKey(replica.basis, request));
     };
-    await this.#workQueue.run(waiterOf(exchange), answer);
+    await this.#workQueue.run(waiterOf(exchange), respond);
   }
 
-  #answer(exchange: Exchange, request: KeyRequest, event: V2Event): void {
+  #respond(exchange: Exchange, request: KeyRequest, event: V2Event): void {
     const { action, node, prevNode } = event;
     const isRead = action === "get";
     this.#options.stats.done(event);

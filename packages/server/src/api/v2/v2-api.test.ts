@@ -46,10 +46,10 @@ describe("the v2 API", () => {
 
   it("takes changes that come at once one after the other", async () => {
     const before = (await ask("/v2/keys/n", "PUT", { value: "x" })).json.node.modifiedIndex;
-    const answers = await Promise.all(
+    const responses = await Promise.all(
       Array.from({ length: 20 }, () => ask("/v2/keys/n", "PUT", { value: "y" })),
     );
-    const indexes = answers.map(({ json }) => json.node.modifiedIndex);
+    const indexes = responses.map(({ json }) => json.node.modifiedIndex);
     expect(indexes.sort((a, b) => a - b)).toEqual(indexes.map((_, at) => before + at + 1));
   });
 

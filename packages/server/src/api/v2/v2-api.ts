@@ -73,7 +73,10 @@ export class V2Api {
       .finally(() => exchange.call?.served());
   };
 
-  /** Ends the watches and refuses new and queued requests; a change in flight is still answered. */
+  /**
+   * Ends the watches and refuses new and queued requests; a change in flight still gets its
+   * response.
+   */
   stop(): void {
     this.#isStopped = true;
     this.#changes.stop();

@@ -1,4 +1,4 @@
-/** The codes that are answered, with their texts and statuses. Source: etcd's v2error. */
+/** The codes that responses carry, with their texts and statuses. Source: etcd's v2error. */
 const CODES = {
   100: ["Key not found", 404],
   101: ["Compare failed", 412],
@@ -39,7 +39,7 @@ export class V2Error extends Error {
     return CODES[this.code][1];
   }
 
-  /** The fields of the answer's body, in etcd's order. */
+  /** The fields of the response's body, in etcd's order. */
   toJSON() {
     return {
       errorCode: this.code,

@@ -129,7 +129,7 @@ export class ObservedCall implements CallRecord, CountedCall, AuditedCall {
     this.#audit(error);
   }
 
-  answered(response: RawResponse): void {
+  responded(response: RawResponse): void {
     if (response.kind === "range") this.#responseCount = response.count;
     else if (response.kind === "deleteRange") this.#responseCount = response.deleted;
     else if (response.kind === "txn") this.#succeeded = response.succeeded;

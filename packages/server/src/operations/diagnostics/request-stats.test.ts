@@ -11,7 +11,7 @@ test("a slow request is a warning with etcd's fields, and a quick one is not log
   ask("KV/Range", rangeOf("quick"));
   const request = encoded(pb.RangeRequest, { key, limit: 5, sortOrder: 2, keysOnly: true });
   const { record } = begin("KV/Range", request);
-  record.answered({ kind: "range", revision: 1, kvs: [], more: true, count: 9 });
+  record.responded({ kind: "range", revision: 1, kvs: [], more: true, count: 9 });
   record.sent(70);
   record.ended(Status.OK, "", 400);
   expect(logged).toEqual([

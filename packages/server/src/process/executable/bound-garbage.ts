@@ -48,7 +48,7 @@ function collector(): () => void {
 
 /**
  * V8 knows its heap limit but not the process's memory limit, so the off-heap garbage of large
- * replies would stay until the heap has grown.
+ * responses would stay until the heap has grown.
  */
 function collectWhenScarce(clock: Clock, memoryLimitBytes: number): void {
   const collect = collector();

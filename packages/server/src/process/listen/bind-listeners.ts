@@ -12,7 +12,7 @@ import type { ConnectionLimit } from "./connection-limit.js";
 import type { HeldPortOptions } from "./held-port.js";
 import { PeerListener } from "./peer-listener.js";
 
-/** What a client port answers. */
+/** What a client port serves. */
 export type Serves = "grpc+http" | "grpc" | "http" | "metrics";
 
 /** A bound port for clients, which nobody serves yet. */

@@ -30,10 +30,10 @@ async function listenerOf(
 }
 
 /** What a connection says until it ends. */
-function converse(port: number, text: string): { socket: Socket; answer: Promise<string> } {
+function converse(port: number, text: string): { socket: Socket; response: Promise<string> } {
   const socket = connect(port, "127.0.0.1", () => socket.write(text));
   ends.push(() => socket.destroy());
-  const answer = new Promise<string>((resolve) => {
+  const response = new Promise<string>((resolve) => {
     let said = "";
     socket.on("data", (bytes) => {
       said += bytes.toString("latin1");
@@ -41,7 +41,7 @@ function converse(port: number, text: string): { socket: Socket; answer: Promise
     socket.on("error", () => {});
     socket.once("close", () => resolve(said));
   });
-  return { socket, answer };
+  return { socket, response };
 }
 
 const GET = "GET / HTTP/1.1\r\nHost: a\r\nConnection: close\r\n\r\n";
@@ -52,14 +52,17 @@ describe("a port for clients", () => {
     const early = converse(port, GET);
     await new Promise<void>((resolve) => early.socket.once("connect", () => resolve()));
     listener.serve({ grpc: undefined, http: (_request, response) => response.end("pages") });
-    expect(await early.answer).toMatch(/^HTTP\/1\.1 200 .*pages/s);
+    expect(await early.response).toMatch(/^HTTP\/1\.1 200 .*pages/s);
   });
 
   it("takes a request with the long cookies of a login proxy", async () => {
     const { listener, port } = await listenerOf();
     listener.serve({ grpc: undefined, http: (_request, response) => response.end("pages") });
-    const { answer } = converse(port, GET.replace("Host", `Cookie: ${"c".repeat(20_000)}\r\nHost`));
-    expect(await answer).toMatch(/^HTTP\/1\.1 200 /);
+    const { response } = converse(
+      port,
+      GET.replace("Host", `Cookie: ${"c".repeat(20_000)}\r\nHost`),
+    );
+    expect(await response).toMatch(/^HTTP\/1\.1 200 /);
   });
 
   it("closes connections that come early beyond the bound", async () => {
@@ -69,10 +72,12 @@ describe("a port for clients", () => {
     await Promise.all(
       early.map(({ socket }) => new Promise((resolve) => socket.once("connect", resolve))),
     );
-    expect(await converse(port, GET).answer).toBe("");
+    expect(await converse(port, GET).response).toBe("");
     listener.serve({ grpc: undefined, http: (_request, response) => response.end("pages") });
-    const answers = await Promise.all(early.map(({ answer }) => answer));
-    expect(answers.filter((answer) => answer.includes("pages"))).toHaveLength(earlyConnectionsMax);
+    const responses = await Promise.all(early.map(({ response }) => response));
+    expect(responses.filter((response) => response.includes("pages"))).toHaveLength(
+      earlyConnectionsMax,
+    );
   });
 
   it("ends idle HTTP connections when it accepts no more", async () => {
@@ -81,10 +86,10 @@ describe("a port for clients", () => {
     const kept = converse(port, "GET / HTTP/1.1\r\nHost: a\r\n\r\n");
     await new Promise((resolve) => kept.socket.once("data", resolve));
     await listener.drain();
-    const answer = await kept.answer;
-    expect(answer).toContain("Connection: keep-alive");
+    const response = await kept.response;
+    expect(response).toContain("Connection: keep-alive");
     // Where idle connections end by themselves, the server announces when.
-    expect(answer).not.toContain("Keep-Alive: timeout");
+    expect(response).not.toContain("Keep-Alive: timeout");
   });
 });
 
@@ -96,7 +101,7 @@ it("ends a connection whose request has no end", async () => {
   ends.push(() => server.close());
   await new Promise<void>((resolve) => server.listen(0, "127.0.0.1", resolve));
   const { port } = server.address() as AddressInfo;
-  expect(await converse(port, "GET / HTTP/1.1\r\nHost: a").answer).toMatch(/^HTTP\/1\.1 408 /);
+  expect(await converse(port, "GET / HTTP/1.1\r\nHost: a").response).toMatch(/^HTTP\/1\.1 408 /);
 });
 
 describe("HTTP/2 on a port for clients", () => {
@@ -151,7 +156,7 @@ describe("HTTP/2 on a port for clients", () => {
     await new Promise((resolve) => setImmediate(resolve));
     listener.serve({ grpc: noMethods(), http: pages });
     expect((await early).body).toBe(`GET /early at 127.0.0.1:${port}`);
-    expect(await converse(port, GET).answer).toMatch(/^HTTP\/1\.1 203 .*GET \/ at a/s);
+    expect(await converse(port, GET).response).toMatch(/^HTTP\/1\.1 203 .*GET \/ at a/s);
     expect((await ask(`https://127.0.0.1:${port}`, { ":path": "/" })).headers[":status"]).toBe(203);
     expect((await ask(`http://127.0.0.1:${port}`, { ":path": "/" })).headers[":status"]).toBe(415);
     const held = connectHttp2(`https://127.0.0.1:${port}`, { ca: testAuthority() });
@@ -163,7 +168,7 @@ describe("HTTP/2 on a port for clients", () => {
     await ended;
   });
 
-  it("gives pages the bodies of requests, and takes answers in parts, over HTTP/2", async () => {
+  it("gives pages the bodies of requests, and takes responses in parts, over HTTP/2", async () => {
     const { listener, port } = await listenerOf(testTls());
     let closed = () => {};
     const isClosed = new Promise<void>((resolve) => {
@@ -183,8 +188,8 @@ describe("HTTP/2 on a port for clients", () => {
     listener.serve({ grpc: noMethods(), http: echo });
     const url = `https://127.0.0.1:${port}`;
     const fields = { ":method": "POST", ":path": "/", "x-of": "1" };
-    const answer = await ask(url, fields, "body");
-    expect(answer).toMatchObject({ headers: { ":status": 200, "x-of": "1" }, body: "<body>end" });
+    const response = await ask(url, fields, "body");
+    expect(response).toMatchObject({ headers: { ":status": 200, "x-of": "1" }, body: "<body>end" });
     expect((await ask(url, fields)).body).toBe("end");
     const session = connectHttp2(url, { ca: testAuthority() });
     ends.push(() => session.destroy());
@@ -232,16 +237,16 @@ describe("HTTP/2 on a port for clients", () => {
     expect(session.closed).toBe(true);
   });
 
-  it("is not drained while a page is still to be answered", async () => {
+  it("is not drained while a page is still to be served", async () => {
     const { listener, port } = await listenerOf(testTls());
     const asked: HttpResponse[] = [];
     listener.serve({ grpc: undefined, http: (_request, response) => void asked.push(response) });
-    const answer = ask(`https://127.0.0.1:${port}`, { ":path": "/" });
+    const response = ask(`https://127.0.0.1:${port}`, { ":path": "/" });
     await expect.poll(() => asked.length).toBe(1);
     const drained = listener.drain().then(() => "drained");
     expect(await Promise.race([drained, delay(20, "open")])).toBe("open");
     asked[0]!.end("late");
-    expect([(await answer).body, await drained]).toEqual(["late", "drained"]);
+    expect([(await response).body, await drained]).toEqual(["late", "drained"]);
   });
 });
 
@@ -261,10 +266,10 @@ function ask(
     session.on("error", reject);
     const stream = session.request(headers, { endStream: requestBody === undefined });
     if (requestBody !== undefined) stream.end(requestBody);
-    let answered = {};
+    let received = {};
     let body = "";
     stream.on("response", (given) => {
-      answered = given;
+      received = given;
     });
     stream.on("data", (bytes) => {
       body += String(bytes);
@@ -272,7 +277,7 @@ function ask(
     stream.on("error", reject);
     stream.on("close", () => {
       session.close();
-      resolve({ headers: answered, body });
+      resolve({ headers: received, body });
     });
   });
 }

@@ -135,19 +135,19 @@ describe("the limit of connections", () => {
     expect(await ask()).toContain("page");
   });
 
-  it("spares a member's connection whose answer is being sent", async () => {
+  it("spares a member's connection whose response is being sent", async () => {
     const connectionLimit = new ConnectionLimit(1);
     const listener = new PeerListener(testPort({ connectionLimit }));
     ends.push(() => listener.close());
     await listener.listen();
     // More than the system takes for a client that does not read.
-    const answer = "x".repeat(32 * 1024 * 1024);
-    listener.serve((_, response) => response.end(answer));
+    const body = "x".repeat(32 * 1024 * 1024);
+    listener.serve((_, response) => response.end(body));
     const socket = connect(Number(listener.address.split(":")[1]), "127.0.0.1");
     socket.write("GET / HTTP/1.1\r\nHost: a\r\nConnection: close\r\n\r\n");
     await once(socket, "readable");
     for (let i = 0; i < 2; i++) connectionLimit.admit(new Socket(), "client", () => {});
-    expect((await text(socket)).length).toBeGreaterThan(answer.length);
+    expect((await text(socket)).length).toBeGreaterThan(body.length);
   });
 
   it("has plenty left only while connections leave it", () => {

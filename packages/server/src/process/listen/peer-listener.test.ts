@@ -14,7 +14,7 @@ async function sayAndWait(text: string, onHead = (_: Socket) => {}): Promise<str
     onHead(socket);
     request.on("error", () => {});
     request.on("data", () => {});
-    request.on("end", () => response.end("answer"));
+    request.on("end", () => response.end("served"));
   });
   const socket = connect(Number(listener.address.split(":")[1]), "127.0.0.1");
   socket.on("error", () => {});
@@ -33,9 +33,9 @@ it.each([
   ["nothing", "", /^HTTP\/1.1 408/],
   ["half a head", HEAD, /^HTTP\/1.1 408/],
   ["half a body", `${HEAD}\r\nab`, /^$/],
-  ["no second request", `${HEAD}\r\nabcd`, /^HTTP\/1.1 200.*answer$/s],
-])("a connection that brings %s is closed", async (_, text, answer) => {
-  expect(await sayAndWait(text)).toMatch(answer);
+  ["no second request", `${HEAD}\r\nabcd`, /^HTTP\/1.1 200.*served$/s],
+])("a connection that brings %s is closed", async (_, text, expected) => {
+  expect(await sayAndWait(text)).toMatch(expected);
 });
 
 it("a body that waited in the socket while the process stood still is read", async () => {
@@ -44,5 +44,5 @@ it("a body that waited in the socket while the process stood still is read", asy
     // After IO, so that timers come next.
     setImmediate(() => Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 100));
   });
-  expect(said).toMatch(/^HTTP\/1.1 200.*answer$/s);
+  expect(said).toMatch(/^HTTP\/1.1 200.*served$/s);
 });

@@ -222,7 +222,7 @@ export class Member {
   }
 
   /**
-   * Stops gracefully: requests in flight are answered or fail with "server stopped". Idempotent.
+   * Stops gracefully: requests in flight are served or fail with "server stopped". Idempotent.
    * @param drained the member stays open until this settles, for requests that its host serves
    */
   stop(drained?: Promise<unknown>): Promise<void> {
@@ -296,7 +296,7 @@ export class Member {
     await this.#scrub.scrubber.start();
   }
 
-  /** The other members no longer answer, so calls that wait for them would only delay the stop. */
+  /** The other members no longer respond, so calls that wait for them would only delay the stop. */
   #removed(): void {
     this.#log.removed();
     this.#parts.options.onRemoved();

@@ -22,7 +22,7 @@ export interface EmbeddedServer {
   onLeaderChange(listener: (isLeader: boolean) => void): () => void;
   /** The verdict of `/health`: no alarm is raised, and a linearizable read succeeds. */
   health(): Promise<Health>;
-  /** Answers pending requests, makes everything durable and closes; idempotent. */
+  /** Responds to pending requests, makes everything durable and closes; idempotent. */
   stop(): Promise<void>;
 }
 

@@ -32,7 +32,7 @@ export interface NodePortsOptions {
   readonly repair: NodeRepair;
 }
 
-/** What answers on the node's ports; undefined: switched off. */
+/** What is served on the node's ports; undefined: switched off. */
 export interface Served {
   readonly member: Member;
   readonly metrics: Metrics;
@@ -122,7 +122,7 @@ export class NodePorts {
 
   /**
    * Starts before the member serves, as in etcd. The member may wait minutes for a quorum or a large
-   * snapshot, and an unanswered liveness probe would get it killed every time. A later call
+   * snapshot, and a liveness probe without a response would get it killed every time. A later call
    * replaces the responses.
    */
   serveMetrics(node: NodeHealth, metrics: Metrics): void {

@@ -8,7 +8,7 @@ import { Fairness } from "../../api/v2/fairness.js";
 import { startEmbedded } from "../../embed.js";
 import { ReadIndexQueue } from "../../replication/consensus/read-index.js";
 
-test("a member that stops sends the rest of a JSON answer first", async () => {
+test("a member that stops sends the rest of a JSON response first", async () => {
   const node = await startEmbedded({ backend: "memory" });
   onTestFinished(() => node.stop());
   const ask = async (method: string, body: object) => {
@@ -25,7 +25,7 @@ test("a member that stops sends the rest of a JSON answer first", async () => {
   await stopped;
 });
 
-test("a member that stops answers the v2 change that it has begun", async () => {
+test("a member that stops responds to the v2 change that it has begun", async () => {
   const node = await startEmbedded({ backend: "memory", flags: { "enable-v2": "true" } });
   onTestFinished(() => node.stop());
   const { added } = Fairness.prototype;

@@ -54,9 +54,9 @@ test("changes that wait are not made once their client has gone, or their time",
   };
   const put = await writerWith({ txn, requestTimeoutMs: 30 });
   const gone = { cancelled: false };
-  const answers = Promise.allSettled([put("/key"), put("/gone", "", gone), put("/key")]);
+  const responses = Promise.allSettled([put("/key"), put("/gone", "", gone), put("/key")]);
   gone.cancelled = true;
-  expect((await answers).slice(1)).toMatchObject([
+  expect((await responses).slice(1)).toMatchObject([
     { reason: { message: "context canceled" } },
     { reason: { message: "etcdserver: request timed out" } },
   ]);

@@ -59,7 +59,7 @@ test("what a read throws reaches who waits for it", async () => {
   await expect(failing).rejects.toThrow("compacted");
 });
 
-test("a client without room for replies sits out, and then goes on in its order", () => {
+test("a client without room for responses sits out, and then goes on in its order", () => {
   const { clock, begun, ask } = serve(0);
   const frees: (() => void)[] = [];
   const sendBuffer = { isShort: true, whenFree: (free: () => void) => void frees.push(free) };

@@ -65,9 +65,9 @@ export class WorkQueue {
 
   /**
    * Runs `work` once there is a slot, time in the turn, and space in the send buffer.
-   * @param work its error is thrown here or rejects the promise. It should also queue its reply, so
-   * that the next job sees how much buffer space is left.
-   * @param sendBuffer the send buffer that takes the reply
+   * @param work its error is thrown here or rejects the promise. It should also queue its response,
+   *   so that the next job sees how much buffer space is left.
+   * @param sendBuffer the send buffer that takes the response
    */
   run<T>(call: Waiter, work: () => T | Promise<T>, sendBuffer?: SendBufferState): T | Promise<T> {
     if (sendBuffer?.isShort) this.#schedule();

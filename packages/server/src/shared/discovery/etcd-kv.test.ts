@@ -89,7 +89,7 @@ describe("the calls that discovery makes", () => {
     kv.close();
   });
 
-  test("nobody there, and somebody who never answers", async () => {
+  test("nobody there, and somebody who never responds", async () => {
     const down = await kvOf({ endpoints: ["127.0.0.1:1"], requestTimeoutMs: 300 });
     await expect(down.get("/a")).rejects.toThrow("ECONNREFUSED");
     down.close();

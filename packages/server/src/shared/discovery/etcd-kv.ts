@@ -12,7 +12,7 @@ export async function openEtcdKv(options: ClientOptions): Promise<DiscoveryKv> {
     try {
       return (await client.kv.get(key, { prefix })).kvs.map(asText);
     } catch (error) {
-      // Why no endpoint answered in time says more than that none did.
+      // Why no endpoint responded in time says more than that none did.
       const isLate = error instanceof ClientError && error.cause instanceof ClientError;
       throw isLate ? error.cause : error;
     }

@@ -69,7 +69,7 @@ async function joinedCluster(
     endpoints,
     dialTimeoutMs,
     requestTimeoutMs,
-    receiveBytesMax: discoveryLimits.answerBytesMax,
+    receiveBytesMax: discoveryLimits.responseBytesMax,
     clock: nodeClock,
     ...tlsOf(service),
     caAdvice: "give its CA with --discovery-cacert",

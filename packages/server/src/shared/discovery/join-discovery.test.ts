@@ -111,7 +111,7 @@ describe("refusals", () => {
   });
 });
 
-test("a service that doesn't answer is asked again, ever more seldom", async () => {
+test("a service that doesn't respond is asked again, ever more seldom", async () => {
   await kv.put(SIZE_KEY, "1");
   failures = 10;
   const joining = join(1n);

@@ -25,7 +25,7 @@ export interface JoinDiscoveryOptions {
  *  /_etcd/registry/<token>/_config/size            written beforehand, "3"
  *  /_etcd/registry/<token>/members/<id, hex>       "name=http://…:2380", by each member
  * ```
- * A service that doesn't answer is retried with backoff. Source: etcd's v3discovery.
+ * A service that doesn't respond is retried with backoff. Source: etcd's v3discovery.
  * @returns the initial cluster, "name=url,…"
  * @throws Error with etcd's text: no size, a bad one, or the cluster is full
  */
@@ -130,13 +130,13 @@ class Discovery {
     return members.sort((left, right) => left.createRevision - right.createRevision);
   }
 
-  async #patiently<Answer>(reason: string, ask: () => Promise<Answer>): Promise<Answer> {
+  async #patiently<Result>(reason: string, ask: () => Promise<Result>): Promise<Result> {
     const { logger } = this.#options;
     for (;;) {
       try {
-        const answer = await ask();
+        const result = await ask();
         this.#retries = 0;
-        return answer;
+        return result;
       } catch (error) {
         if (error instanceof Refusal) throw error;
         logger.warn("failed to ask the discovery service", { reason, error: String(error) });

@@ -6,8 +6,8 @@ export const discoveryLimits = {
   backoffExponentMax: 8,
   /** Source: etcd v3discovery nRetries. */
   retriesMax: 2 ** 32 - 1,
-  /** A longer answer of the discovery service fails the request. */
-  answerBytesMax: 4 * 1024 * 1024,
+  /** A longer response of the discovery service fails the request. */
+  responseBytesMax: 4 * 1024 * 1024,
   /** How long host names in peer URLs are looked up. Source: etcd advertiseMatchesCluster. */
   nameLookupMs: 30_000,
   /** Pause between two such looks. Source: etcd netutil retryInterval. */

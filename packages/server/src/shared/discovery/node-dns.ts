@@ -15,7 +15,7 @@ export const nodeDns: Dns = {
   },
 };
 
-async function asking<Answer>(name: string, ask: () => Promise<Answer>): Promise<Answer> {
+async function asking<Result>(name: string, ask: () => Promise<Result>): Promise<Result> {
   try {
     return await ask();
   } catch (cause) {

@@ -86,7 +86,7 @@ describe("a name service", () => {
     expect(asked).toEqual(Array.from({ length: 31 }, () => "none.example"));
   });
 
-  it("may answer late", async () => {
+  it("may respond late", async () => {
     const hosts: Record<string, string> = {};
     const waiting = compare("http://late.example:1", "http://10.0.0.1:1", hosts);
     hosts["late.example"] = "10.0.0.1";

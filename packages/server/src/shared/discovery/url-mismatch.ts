@@ -15,7 +15,7 @@ export interface NameLookup {
 /**
  * Says why two lists of URLs don't point to the same addresses, in etcd's words; undefined if they
  * do. Addresses are compared as addresses, not as text. If they still differ, host names other than
- * "localhost" are looked up, with retries for half a minute if DNS doesn't answer. Source: etcd's
+ * "localhost" are looked up, with retries for half a minute if DNS doesn't respond. Source: etcd's
  * netutil.URLStringsEqual.
  * @param lookup undefined: names are compared as texts
  */

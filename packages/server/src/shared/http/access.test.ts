@@ -53,7 +53,7 @@ describe("without --cors", () => {
     expect(await ask("DELETE", { origin: `http://127.0.0.1:${port + 1}` })).toMatchObject({
       status: 403,
     });
-    // The browser asks first, and then hides answers, when this names no origin.
+    // The browser asks first, and then hides responses, when this names no origin.
     expect(await ask("OPTIONS", EVIL)).toEqual({ status: 200, allowed: undefined });
     expect(await ask("GET", EVIL)).toEqual({ status: 200, allowed: undefined });
     expect(methods).toEqual(["GET"]);
@@ -87,8 +87,8 @@ describe("a name that a site's owner let point to this machine", () => {
 
   it("is served to PowerShell, which calls itself Mozilla", async () => {
     const agent = "Mozilla/5.0 (Linux; Ubuntu 24.04; en-US) PowerShell/7.4.6";
-    const answer = await ask("GET", { "user-agent": agent, host: "etcd.example" });
-    expect(answer).toMatchObject({ status: 200 });
+    const response = await ask("GET", { "user-agent": agent, host: "etcd.example" });
+    expect(response).toMatchObject({ status: 200 });
   });
 
   it("is refused to browsers", async () => {

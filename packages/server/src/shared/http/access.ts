@@ -30,9 +30,9 @@ const COMMON_NAME =
 
 /**
  * The checks before any page of the client port, in etcd's order: host name, common name, then the
- * CORS headers and the reply to a preflight (OPTIONS) request. For a page that may not call, etcd
- * only withholds those headers: the browser hides the reply, but the request is still carried out.
- * Here such a request is refused.
+ * CORS headers and the response to a preflight (OPTIONS) request. For a page that may not call,
+ * etcd only withholds those headers: the browser hides the response, but the request is still
+ * carried out. Here such a request is refused.
  */
 export class AccessControl {
   readonly #options: AccessOptions;
@@ -45,7 +45,10 @@ export class AccessControl {
     this.#allowsAllHosts = allowsAll(options.hostWhitelist);
   }
 
-  /** True when the request may go on; otherwise it was answered. @param path without the query */
+  /**
+   * True when the request may go on; otherwise it has had its response. @param path without the
+   * query
+   */
   admits(request: HttpRequest, response: HttpResponse, path: string): boolean {
     if (!(request.socket instanceof TLSSocket)) {
       if (!this.#admitsHost(request, response)) return false;
@@ -108,7 +111,7 @@ function allowsAll(list: readonly string[] | undefined): boolean {
 }
 
 /**
- * These methods change nothing, and the browser hides the answer from other sites. Neither holds
+ * These methods change nothing, and the browser hides the response from other sites. Neither holds
  * for a WebSocket, although its handshake is a GET.
  */
 function isReading({ method = "", upgrade }: HttpRequest): boolean {

@@ -10,7 +10,7 @@ import { serveHealth } from "./health.js";
 import type { NodeHealth } from "./node-health.js";
 import { findProbe, serveProbe } from "./probes.js";
 
-interface Answer {
+interface Received {
   readonly status: number;
   readonly headers: Readonly<Record<string, unknown>>;
   readonly body: string;
@@ -76,13 +76,13 @@ async function ask(
   options: ClientHttpOptions,
   path: string,
   init: { method?: string; headers?: Record<string, string>; metricsOnly?: boolean } = {},
-): Promise<Answer> {
+): Promise<Received> {
   const listener = init.metricsOnly ? createMetricsHttp(options) : createClientHttp(options);
   const listening = createServer(listener);
   server = listening;
   await new Promise<void>((resolve) => listening.listen(0, "127.0.0.1", resolve));
   const { port } = listening.address() as AddressInfo;
-  return await new Promise<Answer>((resolve, reject) => {
+  return await new Promise<Received>((resolve, reject) => {
     const { method = "GET", headers = {} } = init;
     const sent = request({ host: "127.0.0.1", port, path, method, headers }, (response) => {
       const parts: Buffer[] = [];
@@ -138,13 +138,13 @@ describe("pages of a healthy node", () => {
       '{\n"big": 18446744073709551615,\n"raft.status": {"id":"8e9e","term":2}\n}\n',
     ],
   ])("%s", async (path, contentType, body) => {
-    const answer = await ask(optionsOf(), path);
-    expect(answer).toMatchObject({
+    const response = await ask(optionsOf(), path);
+    expect(response).toMatchObject({
       status: 200,
       body,
       headers: { "content-type": contentType, ...CORS },
     });
-    expect(answer.headers["content-length"]).toBe(String(body.length));
+    expect(response.headers["content-length"]).toBe(String(body.length));
   });
 
   it.each([
@@ -160,8 +160,8 @@ describe("pages of a healthy node", () => {
     "/debug/pprof/",
     "/config/local/log",
   ])("%s does not exist", async (path) => {
-    const answer = await ask(optionsOf(), path, { method: "POST" });
-    expect(answer).toMatchObject({
+    const response = await ask(optionsOf(), path, { method: "POST" });
+    expect(response).toMatchObject({
       status: 404,
       body: "404 page not found\n",
       headers: { ...ERROR_HEADERS, ...CORS },
@@ -172,8 +172,8 @@ describe("pages of a healthy node", () => {
     "%s is only to be read",
     async (path) => {
       for (const method of ["POST", "HEAD"]) {
-        const answer = await ask(optionsOf(), path, { method });
-        expect(answer).toMatchObject({
+        const response = await ask(optionsOf(), path, { method });
+        expect(response).toMatchObject({
           status: 405,
           headers: { allow: "GET", "content-length": "19", ...ERROR_HEADERS, ...CORS },
           body: method === "HEAD" ? "" : "Method Not Allowed\n",
@@ -229,8 +229,8 @@ describe("pages of a node in trouble", () => {
     [LEARNER, "/readyz/non_learner", "[-]non_learner failed: not supported for learner\n"],
     [{ serializableRead: fails("closed") }, "/livez", "[-]serializable_read failed: closed\n"],
   ] as const)("%j %s", async (node, path, body) => {
-    const answer = await ask(optionsOf(node), path);
-    expect(answer).toMatchObject({
+    const response = await ask(optionsOf(node), path);
+    expect(response).toMatchObject({
       status: 503,
       body: `${body}\n`,
       headers: { ...ERROR_HEADERS, ...CORS },
@@ -243,7 +243,7 @@ describe("pages of a node in trouble", () => {
     [{ alarms: () => ["NOSPACE"] as const }, "/readyz"],
     [LEARNER, "/readyz?exclude=non_learner"],
     [{ ...NO_LEADER, linearizableRead: fails("x") }, "/livez"],
-  ] as const)("%j still answers %s well", async (node, path) => {
+  ] as const)("%j still serves %s well", async (node, path) => {
     expect((await ask(optionsOf(node), path)).status).toBe(200);
   });
 
@@ -264,21 +264,21 @@ describe("pages of a node in trouble", () => {
   ])("sends the metrics to who accepts %s with the coding %s", async (accepted, coding) => {
     const options = optionsOf({ metricsText: async () => "a 1\n".repeat(1_000) });
     const headers = { "accept-encoding": accepted };
-    const answer = await ask(options, "/metrics", { headers });
-    expect(answer.headers["content-encoding"]).toBe(coding);
-    expect(Number(answer.headers["content-length"]) < 100).toBe(coding === "gzip");
+    const response = await ask(options, "/metrics", { headers });
+    expect(response.headers["content-encoding"]).toBe(coding);
+    expect(Number(response.headers["content-length"]) < 100).toBe(coding === "gzip");
   });
 
   it("shows its own faults as 500", async () => {
-    const answer = await ask(optionsOf({ metricsText: fails("bug") }), "/metrics");
-    expect(answer).toMatchObject({ status: 500, body: "Internal Server Error\n" });
+    const response = await ask(optionsOf({ metricsText: fails("bug") }), "/metrics");
+    expect(response).toMatchObject({ status: 500, body: "Internal Server Error\n" });
   });
 });
 
 describe("access", () => {
-  it("answers OPTIONS on any path", async () => {
-    const answer = await ask(optionsOf(), "/foo", { method: "OPTIONS" });
-    expect(answer).toMatchObject({
+  it("responds to OPTIONS on any path", async () => {
+    const response = await ask(optionsOf(), "/foo", { method: "OPTIONS" });
+    expect(response).toMatchObject({
       status: 200,
       body: "",
       headers: { "content-length": "0", ...CORS },
@@ -319,9 +319,9 @@ describe("access", () => {
   it("serves metrics and health alone on the metrics port, without CORS", async () => {
     const metrics = (path: string) => ask(optionsOf(), path, { metricsOnly: true });
     for (const path of ["/metrics", "/health", "/livez", "/readyz/non_learner"]) {
-      const answer = await metrics(path);
-      expect(answer.status).toBe(200);
-      expect(answer.headers["access-control-allow-origin"]).toBeUndefined();
+      const response = await metrics(path);
+      expect(response.status).toBe(200);
+      expect(response.headers["access-control-allow-origin"]).toBeUndefined();
     }
     expect((await metrics("/version")).status).toBe(404);
     expect((await metrics("/debug/vars")).status).toBe(404);

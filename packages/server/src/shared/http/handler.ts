@@ -47,5 +47,5 @@ export interface HttpResponse {
   on(event: "drain" | "close", listener: () => void): unknown;
 }
 
-/** Answers requests for pages. */
+/** Serves HTTP requests. */
 export type HttpHandler = (request: HttpRequest, response: HttpResponse) => void;

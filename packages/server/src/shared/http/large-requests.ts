@@ -19,7 +19,8 @@ export class LargeRequests {
   }
 
   /**
-   * Counts a request until its response is over, or answers 429. One that is alone always fits.
+   * Counts a request until its response is over, or responds with 429. One that is alone always
+   * fits.
    * @param options.countsBody false if its handler has a budget for bodies
    */
   admits(

@@ -41,8 +41,8 @@ export function findProbe(path: string): Probe | undefined {
 }
 
 /**
- * Runs the checks, one after the other, and answers 200 "ok" or 503 with a line for each check.
- * ?verbose adds the lines to a good answer, ?exclude=name leaves a check out.
+ * Runs the checks, one after the other, and responds with 200 "ok" or 503 with a line for each
+ * check. ?verbose adds the lines to a good response, ?exclude=name leaves a check out.
  *
  * A member that serves from a corrupt store says so, but stays ready. It may be the only member, or
  * all may be corrupt, and a load balancer would then have nowhere to send requests.

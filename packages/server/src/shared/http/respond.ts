@@ -44,7 +44,7 @@ export function acceptsGzip({ headers }: HttpRequest): boolean {
   return codings.some((each) => /^\s*gzip\s*(;|$)/i.test(each) && !/q=0(\.0*)?\s*$/i.test(each));
 }
 
-/** Answers 405 to everything but GET, HEAD included, and tells whether it did. */
+/** Responds with 405 to everything but GET, HEAD included, and tells whether it did. */
 export function refuseUnlessGet(request: HttpRequest, response: HttpResponse): boolean {
   if (request.method === "GET") return false;
   response.setHeader("Allow", "GET");

@@ -11,7 +11,7 @@ afterEach(() => {
 
 interface Conversation {
   readonly socket: Socket;
-  /** The requests that were handed to the server's handler, and are not answered yet. */
+  /** The requests that were handed to the server's handler, and have no response yet. */
   readonly asked: { readonly url: string | undefined; readonly response: ServerResponse }[];
   /** All that the client was told when the connection is closed. */
   readonly told: Promise<string>;

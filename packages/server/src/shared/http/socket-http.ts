@@ -12,7 +12,7 @@ import { serverLimits } from "../limits.js";
  * An HTTP/1.1 server for sockets that were accepted elsewhere: give it each with
  * `emit("connection", socket)`, and end it with `close`, which also ends idle connections. Requests
  * whose head takes longer than `headersTimeout`, or which take longer as a whole than
- * `requestTimeout`, are answered with 408; both are Node's defaults unless given.
+ * `requestTimeout`, get 408; both are Node's defaults unless given.
  */
 export function createSocketHttp(handle: RequestListener, options: ServerOptions = {}): Server {
   const server = createServer({ noDelay: true, ...options }, inTurn(handle));
@@ -44,7 +44,7 @@ function inTurn(handle: RequestListener): RequestListener {
     waiting.set(socket, before + 1);
     response.once("socket", () => {
       waiting.set(socket, waiting.get(socket)! - 1);
-      // Small answers are sent at once: others have their turn before the next one.
+      // Small responses are sent at once: others have their turn before the next one.
       nodeClock.soon(() => {
         if (!socket.destroyed) handle(request, response);
       });

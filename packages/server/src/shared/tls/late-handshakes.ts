@@ -7,7 +7,7 @@ const NODE_PART = 3 / 4;
 
 /**
  * Enforces the handshake time-out. After a process pause, Node's timer is overdue although the
- * client's answer may be waiting in the socket. So Node's timer gets three quarters of the
+ * client's response may be waiting in the socket. So Node's timer gets three quarters of the
  * time-out. The last quarter counts only while the process runs, and lets a late handshake finish.
  */
 export class LateHandshakes {

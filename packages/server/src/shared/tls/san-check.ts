@@ -27,12 +27,12 @@ export const systemResolver: HostResolver = {
  * slow lookup per connection, callers would give up and redial, and the member's own dials would
  * queue behind all those lookups.
  */
-function shared<Answer>(ask: (of: string) => Promise<Answer>): (of: string) => Promise<Answer> {
-  const pending = new Map<string, Promise<Answer>>();
+function shared<Result>(ask: (of: string) => Promise<Result>): (of: string) => Promise<Result> {
+  const pending = new Map<string, Promise<Result>>();
   return (of) => {
-    const answer = pending.get(of) ?? ask(of).finally(() => pending.delete(of));
-    pending.set(of, answer);
-    return answer;
+    const result = pending.get(of) ?? ask(of).finally(() => pending.delete(of));
+    pending.set(of, result);
+    return result;
   };
 }
 

@@ -16,7 +16,7 @@ export const RANGE = "/etcdserverpb.KV/Range";
 export const WATCH = "/etcdserverpb.Watch/Watch";
 export const SNAPSHOT = "/etcdserverpb.Maintenance/Snapshot";
 
-export interface Answer {
+export interface GatewayResponse {
   readonly status: number;
   readonly headers: IncomingHttpHeaders;
   readonly body: string;
@@ -71,16 +71,16 @@ export function stopServing(): void {
 export function begin(path: string, headers: Record<string, string> = {}, method = "POST") {
   const sent = request({ host: "127.0.0.1", port: servedPort(), path, method, headers });
   const parts: string[] = [];
-  const answer = new Promise<Answer>((resolve, reject) => {
-    sent.on("error", reject).on("response", (response) => {
-      response.setEncoding("utf8").on("data", (part: string) => parts.push(part));
-      response.on("end", () => {
-        const { statusCode: status = 0, headers: fields } = response;
+  const response = new Promise<GatewayResponse>((resolve, reject) => {
+    sent.on("error", reject).on("response", (incoming) => {
+      incoming.setEncoding("utf8").on("data", (part: string) => parts.push(part));
+      incoming.on("end", () => {
+        const { statusCode: status = 0, headers: fields } = incoming;
         resolve({ status, headers: fields, body: parts.join("") });
       });
     });
   });
-  return { sent, answer, parts };
+  return { sent, response, parts };
 }
 
 export async function ask(
@@ -88,19 +88,19 @@ export async function ask(
   body: string | Buffer,
   headers: Record<string, string> = {},
   method = "POST",
-): Promise<Answer> {
-  const { sent, answer } = begin(path, headers, method);
+): Promise<GatewayResponse> {
+  const { sent, response } = begin(path, headers, method);
   sent.end(body);
-  return answer;
+  return response;
 }
 
-/** The chunks of HTTP/1.1 in which an answer comes; Node's client would join or split them. */
+/** The chunks of HTTP/1.1 in which a response comes; Node's client would join or split them. */
 export async function chunksOf(path: string, body: string): Promise<string[]> {
   const socket = connect(servedPort(), "127.0.0.1");
   const head = `POST ${path} HTTP/1.1\r\nHost: a\r\nConnection: close\r\nContent-Length: ${body.length}`;
   socket.write(`${head}\r\n\r\n${body}`);
-  const answer = Buffer.concat(await socket.toArray()).toString();
+  const response = Buffer.concat(await socket.toArray()).toString();
   // Each stands behind a line with its length, and JSON has no carriage return.
-  const lines = answer.slice(answer.indexOf("\r\n\r\n") + 4).split("\r\n");
+  const lines = response.slice(response.indexOf("\r\n\r\n") + 4).split("\r\n");
   return lines.filter((line, i) => i % 2 === 1 && line !== "");
 }

@@ -33,8 +33,8 @@ export interface CallRecord {
   applied(response: AppliedResponse): void;
   failed(error: ApiError): void;
   /** The key-value response that is about to be sent. */
-  answered(response: RawResponse): void;
-  /** Replaces `answered` for a range of one key. */
+  responded(response: RawResponse): void;
+  /** Replaces `responded` for a range of one key. */
   found(count: number): void;
   /** The call has watchers until it ends. */
   watches(watchers: Watchers): void;

@@ -63,7 +63,7 @@ function guard(path: string, method: Method, options: GuardOptions): Method {
   const hook = options.hook.forMethod(path);
   const limits = options.limits.forMethod(path);
   // A Range can wait for space in the connection's send buffer. A RangeStream can't: its client may
-  // want to read it before the replies that fill the buffer.
+  // want to read it before the responses that fill the buffer.
   const isRefusedLast = path !== `${RANGE}Stream`;
   const check = (call: UnaryCall | StreamCall): boolean => {
     const { metadata } = call;

@@ -3,14 +3,14 @@ import type { ProposalOwner } from "../../../state-machine/apply/pending-proposa
 import { fail } from "../response/responder.js";
 import { recordOf } from "./call-hook.js";
 
-/** How a call is answered once its proposal is applied. */
-export type Answer = Pick<ProposalOwner, "applied">;
+/** Responds to a call once its proposal is applied. */
+export type OnApplied = Pick<ProposalOwner, "applied">;
 
 /**
  * The owner of a proposal made for `call`. It passes errors to the call, and is over once the call
  * is cancelled.
  */
-export function ownerOfCall(call: UnaryCall, { applied }: Answer): ProposalOwner {
+export function ownerOfCall(call: UnaryCall, { applied }: OnApplied): ProposalOwner {
   const record = recordOf(call);
   record?.proposed();
   return {

@@ -61,7 +61,7 @@ export class ElectionService {
     ];
   }
 
-  /** Answers once the caller leads, with the header of the transaction that queued it. */
+  /** Responds once the caller leads, with the header of the transaction that queued it. */
   async #campaign(
     { name, value, lease: asked }: v3electionpb.CampaignRequest,
     caller: LongLivedCaller,

@@ -26,7 +26,7 @@ export interface Caller {
   readonly peer: Peer;
   /** The path of the client's own call, for the audit log. */
   readonly via?: string;
-  /** Aborted, with an ApiError, when nobody waits for the answer any more. */
+  /** Aborted, with an ApiError, when nobody waits for the response any more. */
   readonly signal?: AbortSignal;
   /** Withdraws a write like `signal`, but the error then tells whether the write was dropped. */
   readonly waiter?: Waiter;

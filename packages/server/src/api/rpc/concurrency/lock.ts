@@ -42,7 +42,7 @@ export class LockService {
     ];
   }
 
-  /** Answers at once if the caller holds the lock. A lease that asks again keeps its position. */
+  /** Responds at once if the caller holds the lock. A lease that asks again keeps its position. */
   async #lock(request: v3lockpb.LockRequest, caller: LongLivedCaller): Promise<Uint8Array> {
     const { client } = this.#options;
     const lease = await leaseOf(client, caller, request.lease);

@@ -20,7 +20,7 @@ import type { Caller } from "./local-client.js";
 
 /** The caller of a long-lived call. */
 export interface LongLivedCaller extends Caller {
-  /** Aborted with an ApiError when nobody waits for the answer any more, or the member stops. */
+  /** Aborted with an ApiError when nobody waits for the response any more, or the member stops. */
   readonly signal: AbortSignal;
 }
 
@@ -29,7 +29,7 @@ export interface LongLivedCaller extends Caller {
  * between. Errors from `serve` are reported as in etcd; see `asLocalError`.
  * @param openStreams ends the call when the member stops; undefined for a call that ends by itself,
  * which is drained instead
- * @param serve returns the encoded reply; it owns the request and the bytes in it
+ * @param serve returns the encoded response; it owns the request and the bytes in it
  */
 export function longLivedUnary<Request>(
   requestType: DecodableType<Request>,
@@ -46,7 +46,7 @@ export function longLivedUnary<Request>(
       };
       openStreams?.add(waiting, { needsLeader: false });
       serve(request, longLivedCaller(call, abort))
-        .then((reply) => call.respond(reply))
+        .then((response) => call.respond(response))
         .catch((error: unknown) => {
           const isOwn = error === abort.signal.reason;
           failWith(call, isOwn ? error : asLocalError(error));

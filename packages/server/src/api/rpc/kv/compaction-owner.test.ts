@@ -22,16 +22,16 @@ test("a physical compaction that is repeated is refused only when the first is d
       end = () => resolve(undefined);
     }),
   );
-  const answers: string[] = [];
+  const responses: string[] = [];
   const repeated = ask("compaction", { revision: 2, physical: true }).then((text) =>
-    answers.push(text),
+    responses.push(text),
   );
   await expect.poll(() => done).toHaveBeenCalled();
   expect(await ask("compaction", { revision: 2 })).toContain("has been compacted");
-  expect(answers).toEqual([]);
+  expect(responses).toEqual([]);
   end();
   await repeated;
-  expect(answers[0]).toContain("has been compacted");
+  expect(responses[0]).toContain("has been compacted");
 });
 
 const CLOSED = new MvccError("CLOSED", "the store was closed during a compaction");

@@ -12,7 +12,7 @@ export interface CompactionOwnerOptions {
   readonly responder: Responder;
 }
 
-/** A physical compaction is answered when its deletions are done and committed. */
+/** A physical compaction gets its response when its deletions are done and committed. */
 export class CompactionOwner implements ProposalOwner {
   readonly #call: UnaryCall;
   readonly #physical: boolean;
@@ -33,7 +33,7 @@ export class CompactionOwner implements ProposalOwner {
   }
 
   applied(response: AppliedResponse): void {
-    assert(response.kind === "compaction", `a compaction answers itself, not ${response.kind}`);
+    assert(response.kind === "compaction", `a compaction got a response of kind ${response.kind}`);
     if (!this.#physical) {
       this.#respond();
       return;
@@ -51,7 +51,7 @@ export class CompactionOwner implements ProposalOwner {
   }
 
   /** @param ended resolves with the compaction's error, if any; the client is told that instead */
-  async #afterDeletions(ended: Promise<unknown>, answer: () => void): Promise<void> {
+  async #afterDeletions(ended: Promise<unknown>, respond: () => void): Promise<void> {
     const { opened } = this.#options;
     let { store } = opened;
     let error = await ended;
@@ -60,7 +60,7 @@ export class CompactionOwner implements ProposalOwner {
       store = opened.store;
       error = await store.compactionsDone();
     }
-    if (error === undefined) answer();
+    if (error === undefined) respond();
     else if (error instanceof BackendError && error.code !== "CLOSED")
       fail(this.#call, new ApiError(Status.UNKNOWN, error.message));
     else fail(this.#call, apiError("stopped"));

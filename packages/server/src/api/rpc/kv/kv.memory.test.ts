@@ -5,7 +5,7 @@ import { Store } from "@kvorum/mvcc";
 import { expect, onTestFinished, test, vi } from "vitest";
 import { startEmbedded } from "../../../embed.js";
 
-test("the cache that answered the last read is given back", async () => {
+test("the cache that served the last read is given back", async () => {
   const server = await startEmbedded({ backend: "memory" });
   const client = new Client({ endpoints: server.endpoints });
   const { readLatest } = Store.prototype;

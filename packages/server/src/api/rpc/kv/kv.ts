@@ -176,7 +176,7 @@ export class KvService {
   }
 }
 
-/** Answers a put, delete or transaction once it is applied. */
+/** Responds to a put, delete or transaction once it is applied. */
 class WriteOwner implements ProposalOwner {
   readonly #call: UnaryCall;
   readonly #responder: Responder;
@@ -252,51 +252,51 @@ class KeyRead implements ReadOwner, GatheredRead {
     if (this.#call.cancelled) return;
     const { identities } = this.#options;
     try {
-      if (!identities.areNeeded) this.#answer();
-      else this.#answerIdentified(identities.of(this.#call));
+      if (!identities.areNeeded) this.#respond();
+      else this.#respondIdentified(identities.of(this.#call));
     } catch (error) {
       failRead(this.#call, error);
     }
   }
 
-  #answerIdentified(found: AuthInfo | undefined | Promise<AuthInfo | undefined>): void {
+  #respondIdentified(found: AuthInfo | undefined | Promise<AuthInfo | undefined>): void {
     if (!(found instanceof Promise)) {
-      this.#answerPermitted(found);
+      this.#respondPermitted(found);
       return;
     }
     // All reads that waited for one login go on at once, so they need time slices again.
     const { readQueue } = this.#options;
     found
-      .then((who) => queueRead(this.#call, readQueue, () => this.#answerPermitted(who)))
+      .then((who) => queueRead(this.#call, readQueue, () => this.#respondPermitted(who)))
       .catch((error: unknown) => failRead(this.#call, error));
   }
 
-  #answerPermitted(who: AuthInfo = NOBODY): void {
+  #respondPermitted(who: AuthInfo = NOBODY): void {
     const { auth } = this.#options.opened;
     const key = this.bytes.subarray(this.start, this.end);
     refuse(auth.accessRefusal(who, "read", { key, rangeEnd: NO_BYTES }) ?? auth.staleRefusal(who));
-    this.#answer();
+    this.#respond();
   }
 
-  #answer(): void {
+  #respond(): void {
     const { responder, opened, readQueue } = this.#options;
     const { store } = opened;
     const isFound = store.readLatest(this, record);
     const bytes = isFound ? record.end - record.start : 0;
-    if (bytes > COPIED_RECORD_BYTES_MAX) this.#answerAsRange();
-    else if (bytes > ALWAYS_SENT_BYTES && isQueueFull(this.#call)) this.#answerLater(readQueue);
+    if (bytes > COPIED_RECORD_BYTES_MAX) this.#respondAsRange();
+    else if (bytes > ALWAYS_SENT_BYTES && isQueueFull(this.#call)) this.#respondLater(readQueue);
     else responder.respondRecord(this.#call, store.currentRevision, isFound ? record : undefined);
     // Drop the reference to the cache's memory, so that an idle member can reclaim it.
     record.bytes = NO_BYTES;
   }
 
-  #answerAsRange(): void {
+  #respondAsRange(): void {
     const request = decodeRangeRequest(this.bytes);
     new StoreRead(this.#call, { query: RANGE, request }, this.#options).fetched();
   }
 
-  /** A separate method, or `#answer` would allocate the closure's context on every call. */
-  #answerLater(workQueue: WorkQueue): void {
+  /** A separate method, or `#respond` would allocate the closure's context on every call. */
+  #respondLater(workQueue: WorkQueue): void {
     queueRead(this.#call, workQueue, () => this.fetched());
   }
 

@@ -31,7 +31,7 @@ test.each([
 ])("%s of %s: large values are read as their client takes them", async (method, _, encode) => {
   const { send, reads } = await startCrampedMember(keys, VALUE_BYTES);
   let [takenBytes, aheadMax] = [0, 0];
-  const replies = keys.map(async (key, i) => {
+  const responses = keys.map(async (key, i) => {
     const parts: Buffer[] = [];
     const stream = send(method, encode(key).finish()).on("data", (part: Buffer) => {
       aheadMax = Math.max(aheadMax, reads() - takenBytes / VALUE_BYTES);
@@ -41,7 +41,7 @@ test.each([
     const [[trailers]] = await Promise.all([once(stream, "trailers"), once(stream, "end")]);
     return [trailers["grpc-status"], Buffer.concat(parts).includes(Buffer.alloc(VALUE_BYTES, i))];
   });
-  expect(await Promise.all(replies)).toEqual(Array(CALLS).fill(["0", true]));
+  expect(await Promise.all(responses)).toEqual(Array(CALLS).fill(["0", true]));
   expect(reads()).toBe(CALLS);
   expect(aheadMax).toBeLessThan(CALLS / 3);
 });

@@ -28,8 +28,8 @@ export interface RangeStreamOptions {
 }
 
 /**
- * KV.RangeStream: sends a range's reply in chunks, whose record counts adapt to the records' sizes.
- * Only the last message has the header, `more` and the exact count.
+ * KV.RangeStream: sends a range's response in chunks, whose record counts adapt to the records'
+ * sizes. Only the last message has the header, `more` and the exact count.
  */
 export function openRangeStream(call: StreamCall, options: RangeStreamOptions): void {
   const pace = new Pace(call);

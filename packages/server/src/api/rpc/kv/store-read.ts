@@ -9,7 +9,7 @@ import type { RequestRefusals } from "../../../state-machine/auth/request-refusa
 import type { OpenedStore } from "../../../state-machine/store/open-store.js";
 import type { Identities } from "../call/identities.js";
 import { isLocal } from "../concurrency/local-client.js";
-import { answerWhenWritable, queueRead } from "../response/read-admission.js";
+import { queueRead, respondWhenWritable } from "../response/read-admission.js";
 import { fail, failRead, type Responder } from "../response/responder.js";
 
 export interface StoreReadOptions {
@@ -91,18 +91,18 @@ export class StoreRead<Request> implements ReadOwner, RangeReader {
       .catch((error: unknown) => failRead(call, error));
   }
 
-  /** Short reads answer at once; long ones yield to other requests and answer later. */
-  #read(isTrial: boolean, answer: (response: RawResponse) => void): void | Promise<void> {
+  /** Short reads respond at once; long ones yield to other requests and respond later. */
+  #read(isTrial: boolean, respond: (response: RawResponse) => void): void | Promise<void> {
     const { allowanceBytes, defersLarge } = this.#call;
     // A trial run poses as a cancelled reader, so it stops where it would first yield.
     const reader = isTrial ? { cancelled: true, allowanceBytes, defersLarge } : this;
     const response = this.#query.read(this.#options.opened.store, this.#request, reader);
-    if (!(response instanceof Promise)) return answer(response);
+    if (!(response instanceof Promise)) return respond(response);
     if (isTrial) return response.then(() => {});
-    return response.then((late) => answerWhenWritable(this.#call, late, answer));
+    return response.then((late) => respondWhenWritable(this.#call, late, respond));
   }
 
-  /** Answers only if users and roles are still the same afterwards. Source: etcd's doSerialize. */
+  /** Responds only if users and roles are still the same afterwards. Source: etcd's doSerialize. */
   #readPermitted(isTrial: boolean, who: AuthInfo = NOBODY): void | Promise<void> {
     const { opened, refusals, responder } = this.#options;
     refuse(this.#query.refusal(refusals, who, this.#request));

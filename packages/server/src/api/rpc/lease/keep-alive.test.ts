@@ -40,7 +40,7 @@ function serving() {
   return { call, sent, begun, ask };
 }
 
-test("renewals of a stream are under way together, and answered in order", () => {
+test("renewals of a stream are under way together, and get their responses in order", () => {
   const { call, sent, begun, ask } = serving();
   for (const id of [1n, 2n, 3n]) ask(id);
   call.onHalfClose();
@@ -52,7 +52,7 @@ test("renewals of a stream are under way together, and answered in order", () =>
   expect(sent.slice(2)).toEqual(["3: 30", "end"]);
 });
 
-test("a refusal ends the stream behind the answers before it, and no more is read", () => {
+test("a refusal ends the stream behind the responses before it, and no more is read", () => {
   const { call, sent, begun, ask } = serving();
   ask(1n);
   ask(REFUSED);
@@ -79,7 +79,7 @@ test("a stream is not read on while many of its renewals are open", () => {
   expect(call.isPaused).toBe(false);
 });
 
-test("a stream is not read on while its client does not read the answers", () => {
+test("a stream is not read on while its client does not read the responses", () => {
   const { call, begun, ask } = serving();
   call.isBackedUp = true;
   ask(1n);

@@ -24,19 +24,19 @@ interface Request {
 }
 
 /**
- * One LeaseKeepAlive call. Leases are renewed concurrently, but requests are answered in order. A
+ * One LeaseKeepAlive call. Leases are renewed concurrently, but responses are sent in order. A
  * client uses one stream for all its leases, and on a follower each renewal takes a round trip.
  */
 export class KeepAlive {
   readonly #call: StreamCall;
   readonly #options: KeepAliveOptions;
-  /** Not answered yet, oldest first. */
+  /** Still without a response, oldest first. */
   readonly #open: Request[] = [];
   #isHalfClosed = false;
   #isPaused = false;
   /** A request has failed, so no later one is begun. */
   #isFailing = false;
-  /** The client has not read the answers so far. */
+  /** The client has not read the responses so far. */
   #isBackedUp = false;
 
   constructor(call: StreamCall, options: KeepAliveOptions) {
@@ -52,7 +52,7 @@ export class KeepAlive {
     };
     this.#call.onHalfClose = () => {
       this.#isHalfClosed = true;
-      this.#answer();
+      this.#respond();
     };
   }
 
@@ -61,12 +61,12 @@ export class KeepAlive {
     const request: Request = { id: 0n, revision: responder.currentRevision(), renewed: undefined };
     const done = (renewed: Renewed) => {
       if (typeof renewed !== "number") {
-        // The error came from sending the answer; the request itself did not fail.
+        // The error came from sending the response; the request itself did not fail.
         if (request.renewed !== undefined) throw renewed.error;
         this.#isFailing = true;
       }
       request.renewed = renewed;
-      this.#answer();
+      this.#respond();
     };
     this.#open.push(request);
     try {
@@ -78,13 +78,13 @@ export class KeepAlive {
     this.#applyBackpressure();
   }
 
-  #answer(): void {
+  #respond(): void {
     const call = this.#call;
     if (call.cancelled) return;
     for (let next = this.#open[0]; next?.renewed !== undefined; next = this.#open[0]) {
       const { id: ID, renewed, revision } = next;
       if (typeof renewed !== "number") {
-        // The failed request stays at the head of the queue, so no later one is answered.
+        // The failed request stays at the head of the queue, so no later one gets a response.
         next.renewed = undefined;
         failWith(call, renewed.error);
         return;

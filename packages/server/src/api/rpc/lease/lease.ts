@@ -24,7 +24,7 @@ import type { OpenedStore } from "../../../state-machine/store/open-store.js";
 import type { MemoryLimits } from "../api-options.js";
 import { failWith } from "../call/guard.js";
 import type { Identities } from "../call/identities.js";
-import { type Answer, ownerOfCall } from "../call/owner-of-call.js";
+import { type OnApplied, ownerOfCall } from "../call/owner-of-call.js";
 import { unary } from "../call/unary.js";
 import { queueRead } from "../response/read-admission.js";
 import { fail, type Responder } from "../response/responder.js";
@@ -100,7 +100,7 @@ export class LeaseService {
     while (request.ID === 0n) request.ID = ids.next() & 0x7fffffffffffffffn;
     this.#propose(call, ProposalField.leaseGrant, LeaseGrantRequest.encode(request).finish(), {
       applied(response) {
-        assert(response.kind === "leaseGrant", `a grant answers itself, not ${response.kind}`);
+        assert(response.kind === "leaseGrant", `a grant got a response of kind ${response.kind}`);
         const body = { header: undefined, ID: response.id, TTL: response.ttl, error: "" };
         call.respond(responder.withHeader(LeaseGrantResponse.encode(body).finish()));
       },
@@ -128,11 +128,11 @@ export class LeaseService {
   /**
    * Any user may propose; permissions on the lease's keys are checked when the entry is applied.
    */
-  #propose(call: UnaryCall, field: ProposalField, request: Uint8Array, answer: Answer): void {
+  #propose(call: UnaryCall, field: ProposalField, request: Uint8Array, onApplied: OnApplied): void {
     const { proposer, opened } = this.#options;
     this.#identified(call, (who) => {
       refuse(opened.auth.anonymousRefusal(who));
-      proposer.propose(field, request, ownerOfCall(call, answer), who);
+      proposer.propose(field, request, ownerOfCall(call, onApplied), who);
     });
   }
 
@@ -181,7 +181,7 @@ export class LeaseService {
   #timeToLive(call: UnaryCall, message: Buffer): void {
     const request = decodeMessage(LeaseTimeToLiveRequest, message);
     const failCall = (error: unknown) => failWith(call, error);
-    const answerFor = (who: AuthInfo | undefined) => {
+    const respondTo = (who: AuthInfo | undefined) => {
       if (request.keys) this.#refuseUnpermitted(who, "read", request.ID);
       else refuse(this.#options.opened.auth.anonymousRefusal(who));
       const asked = { ...request, deadlineMs: this.#options.authority.deadlineMs() };
@@ -189,7 +189,7 @@ export class LeaseService {
       if (request.keys) this.#listFetches.run(call, respond);
       else respond().catch(failCall);
     };
-    this.#identifiedInTurn(call, answerFor, failCall);
+    this.#identifiedInTurn(call, respondTo, failCall);
   }
 
   async #respondTimeToLive(

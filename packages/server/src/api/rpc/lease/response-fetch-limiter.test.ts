@@ -6,7 +6,7 @@ import { LeaseService, type LeaseServiceOptions } from "./lease.js";
 
 const settle = () => new Promise(setImmediate);
 
-/** A connection whose queue is full with one reply, until the client reads. */
+/** A connection whose queue is full with one response, until the client reads. */
 function connection() {
   const waiting: (() => void)[] = [];
   const sendBuffer = { isShort: false, whenFree: (callback: () => void) => waiting.push(callback) };

@@ -4,13 +4,14 @@ import { serverLimits } from "../../../shared/limits.js";
 import { failWith } from "../call/guard.js";
 import { sendBufferOf } from "../response/read-admission.js";
 
-/** Fetches a reply and queues it. A rejection fails the call. */
-type Answer = () => Promise<void>;
+/** Fetches a response and queues it. A rejection fails the call. */
+type Respond = () => Promise<void>;
 
 /**
- * Limits how many long replies each connection fetches at once, for example from the leader. Such a
- * reply enters the send buffer only later, so the buffer's backpressure misses those in flight.
- * `WorkQueue` doesn't fit here: work that waits for a leader would take the slots of all reads.
+ * Limits how many long responses each connection fetches at once, for example from the leader. Such
+ * a response enters the send buffer only later, so the buffer's backpressure misses those in
+ * flight. `WorkQueue` doesn't fit here: work that waits for a leader would take the slots of all
+ * reads.
  */
 export class ResponseFetchLimiter {
   readonly #clock: Clock;
@@ -25,12 +26,13 @@ export class ResponseFetchLimiter {
   }
 
   /**
-   * Runs `answer` once the connection has a free slot and buffer space. Owns the call's `onCancel`.
+   * Runs `respond` once the connection has a free slot and buffer space. Owns the call's
+   * `onCancel`.
    */
-  run(call: UnaryCall, answer: Answer): void {
+  run(call: UnaryCall, respond: Respond): void {
     const sendBuffer = sendBufferOf(call);
     if (sendBuffer === undefined) {
-      void answerOrFail(call, answer);
+      void respondOrFail(call, respond);
       return;
     }
     const semaphore =
@@ -38,13 +40,13 @@ export class ResponseFetchLimiter {
       new Semaphore("lease_replies", serverLimits.fetchedResponsesMax, this.#clock);
     this.#semaphores.set(sendBuffer, semaphore);
     // A connection whose buffer is full must not hold a slot that the others need.
-    const answerIfFree = async (): Promise<boolean> => {
+    const respondIfFree = async (): Promise<boolean> => {
       if (sendBuffer.isShort) return false;
-      await answerOrFail(call, answer);
+      await respondOrFail(call, respond);
       return true;
     };
     const begin = async (): Promise<void> => {
-      while (!call.cancelled && !(await this.#ofAll.run(answerIfFree, call))) {
+      while (!call.cancelled && !(await this.#ofAll.run(respondIfFree, call))) {
         if (sendBuffer.isShort) await new Promise<void>((resolve) => sendBuffer.whenFree(resolve));
       }
       semaphore.release();
@@ -54,6 +56,6 @@ export class ResponseFetchLimiter {
   }
 }
 
-function answerOrFail(call: UnaryCall, answer: Answer): Promise<void> {
-  return answer().catch((error: unknown) => failWith(call, error));
+function respondOrFail(call: UnaryCall, respond: Respond): Promise<void> {
+  return respond().catch((error: unknown) => failWith(call, error));
 }

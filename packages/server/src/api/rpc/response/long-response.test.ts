@@ -9,7 +9,7 @@ import { sendLongResponse } from "./long-response.js";
 
 const readQueue = new WorkQueue("reads", nodeClock);
 
-test("replies that may go on together are read in several turns", async () => {
+test("responses that may go on together are read in several turns", async () => {
   const BATCH_MS = 20;
   let [nowMs, pins] = [0, 0];
   const clock = { ...nodeClock, nowMs: () => nowMs };
@@ -42,7 +42,7 @@ test("replies that may go on together are read in several turns", async () => {
   expect(end).toHaveBeenCalledTimes(30);
 });
 
-test("a reply that waits keeps nothing of what it has sent", async () => {
+test("a response that waits keeps nothing of what it has sent", async () => {
   let record: WeakRef<Buffer> | undefined;
   const read = () => {
     record = new WeakRef(Buffer.alloc(1));
@@ -66,7 +66,7 @@ test("a reply that waits keeps nothing of what it has sent", async () => {
 });
 
 test.each([false, true])(
-  "a whole reply waits unread for room; cancelled: %s",
+  "a whole response waits unread for room; cancelled: %s",
   async (cancelled) => {
     const [release, whenFree, respondParts] = [vi.fn(), vi.fn(), vi.fn()];
     const batches = vi.fn(function* () {
@@ -79,9 +79,9 @@ test.each([false, true])(
       peer: { sendBuffer: { isShort: true, whenFree } },
       respondParts,
     };
-    const reply = [Buffer.alloc(1), { at: 1, tag: 0x12, unread }];
+    const response = [Buffer.alloc(1), { at: 1, tag: 0x12, unread }];
     const options = { clock: nodeClock, workQueue: new WorkQueue("reads", nodeClock), readQueue };
-    const sent = sendLongResponse(call as unknown as UnaryCall, reply, options);
+    const sent = sendLongResponse(call as unknown as UnaryCall, response, options);
     const counts = () =>
       [unread.keep, batches, respondParts, release].map((f) => f.mock.calls.length);
     await vi.waitUntil(() => whenFree.mock.lastCall);

@@ -5,43 +5,48 @@ import type { WorkQueue } from "../../../shared/admission/work-queue.js";
 import { Pace } from "./pace.js";
 import { RecordsSource } from "./records-source.js";
 
-/** The parts of a reply, in order. A gap stands for records that are still in the store. */
+/** The parts of a response, in order. A gap stands for records that are still in the store. */
 export type LongResponse = readonly (MessagePart | Gap)[];
 
 export interface LongResponseOptions {
   /** Schedules the read of the next chunk; see `TimeBudget`. */
   readonly clock: Pick<Clock, "soon">;
-  /** The work queue for chunks. A reply that has begun must not wait for a slot among the reads. */
+  /**
+   * The work queue for chunks. A response that has begun must not wait for a slot among the reads.
+   */
   readonly workQueue: WorkQueue;
   /** The work queue of reads. A second queue for the same send buffer would starve. */
   readonly readQueue: WorkQueue;
 }
 
-/** The encoded reply from `start` on, with its gaps between the bytes. */
+/** The encoded response from `start` on, with its gaps between the bytes. */
 export function withGaps(bytes: Uint8Array, gaps: readonly Gap[], start = 0): LongResponse {
-  const reply = gaps.flatMap((gap, i) => [bytes.subarray(gaps[i - 1]?.at ?? start, gap.at), gap]);
-  return [...reply, bytes.subarray(gaps.at(-1)!.at)];
+  const response = gaps.flatMap((gap, i) => [
+    bytes.subarray(gaps[i - 1]?.at ?? start, gap.at),
+    gap,
+  ]);
+  return [...response, bytes.subarray(gaps.at(-1)!.at)];
 }
 
 /**
- * Sends the reply in chunks, with backpressure from the client. A reply that is too long for the
- * call is refused before any more of it is read.
+ * Sends the response in chunks, with backpressure from the client. A response that is too long for
+ * the call is refused before any more of it is read.
  * @throws as `UnreadList.batches`
  */
 export async function sendLongResponse(
   call: UnaryCall,
-  reply: LongResponse,
+  response: LongResponse,
   options: LongResponseOptions,
 ): Promise<void> {
   let length = 0;
-  for (const part of reply) length += "unread" in part ? part.unread.listBytes : part.length;
+  for (const part of response) length += "unread" in part ? part.unread.listBytes : part.length;
   if (call.cancelled || call.refusesResponse?.(length) === true) return;
   const isWhole = length <= (call.wholeResponseBytesMax ?? 0);
   const chunked = isWhole ? undefined : call.respondInPieces?.(length);
-  if (chunked === undefined) return sendWhole(call, reply, options);
+  if (chunked === undefined) return sendWhole(call, response, options);
   const { clock, workQueue } = options;
   const pace = new Pace(chunked);
-  const parts = partsOf(reply, call);
+  const parts = partsOf(response, call);
   let mayGoOn: Promise<unknown> | undefined;
   const sendNext = (): void => {
     const part = pace.isOver ? undefined : parts.next().value;
@@ -65,14 +70,15 @@ export async function sendLongResponse(
 }
 
 /**
- * Sends the reply in one piece, for a call that needs it so. Waits for the send buffer like a read.
+ * Sends the response in one piece, for a call that needs it so. Waits for the send buffer like a
+ * read.
  */
 async function sendWhole(
   call: UnaryCall,
-  reply: LongResponse,
+  response: LongResponse,
   { clock, readQueue }: LongResponseOptions,
 ): Promise<void> {
-  const parts = partsOf(reply, call);
+  const parts = partsOf(response, call);
   // Taking the first part pins the revisions.
   const read = [parts.next().value!];
   const readRemainder = async (): Promise<void> => {
@@ -89,14 +95,16 @@ async function sendWhole(
   return readQueue.run({ peer: call.peer, cancelled: false }, readRemainder, call.peer.sendBuffer);
 }
 
-/** Yields the reply's parts. An empty part means that the consumer has deferred a large record. */
+/**
+ * Yields the response's parts. An empty part means that the consumer has deferred a large record.
+ */
 function* partsOf(
-  reply: LongResponse,
+  response: LongResponse,
   consumer: ResponseConsumer,
 ): Generator<MessagePart, void, void> {
-  const releases = reply.flatMap((part) => ("unread" in part ? [part.unread.keep()] : []));
+  const releases = response.flatMap((part) => ("unread" in part ? [part.unread.keep()] : []));
   try {
-    for (const part of reply) {
+    for (const part of response) {
       if ("unread" in part) yield* sourcesOf(part, consumer);
       else if (part.length > 0) yield part;
     }
@@ -120,7 +128,7 @@ function* sourcesOf(
   assert(left === 0, "records are no shorter than their sizes say");
 }
 
-/** Empties the batch, which the generators would otherwise keep alive while the reply waits. */
+/** Empties the batch, which the generators would otherwise keep alive while the response waits. */
 function sourceOf(batch: RawKeyValue[], tag: number): RecordsSource {
   return new RecordsSource(batch.splice(0), tag);
 }

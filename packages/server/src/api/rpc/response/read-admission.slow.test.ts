@@ -6,7 +6,7 @@ import { startEmbedded } from "../../../embed.js";
 const KEYS = 20_000;
 const READS = 40;
 
-test("long reads beyond the places are answered whole, and a short one passes them", async () => {
+test("long reads beyond the places are served whole, and a short one passes them", async () => {
   const server = await startEmbedded({ backend: "memory", flags: { "max-txn-ops": KEYS } });
   const client = new Client({ endpoints: server.endpoints });
   onTestFinished(() => {
@@ -36,7 +36,7 @@ test("long reads beyond the places are answered whole, and a short one passes th
   const long = Array.from({ length: READS }, () => client.kv.get("k", byValue));
   const short = await client.kv.get("k19999", { prefix: true, timeoutMs: 60_000 }).finally(release);
   expect(short.count).toBe(1);
-  const answers = (await Promise.all(long)).map(({ count, kvs }) => [count, kvs.length]);
-  expect(answers).toEqual(Array(READS).fill([KEYS, 1]));
+  const counts = (await Promise.all(long)).map(({ count, kvs }) => [count, kvs.length]);
+  expect(counts).toEqual(Array(READS).fill([KEYS, 1]));
   expect(dropped).toBeGreaterThan(0);
 });

@@ -1,5 +1,5 @@
-// Admission control for reads: when a read may begin, and when its reply may enter the connection's
-// send buffer.
+// Admission control for reads: when a read may begin, and when its response may enter the
+// connection's send buffer.
 import type { RawResponse, UnreadList } from "@kvorum/api";
 import type { SendBufferState, UnaryCall } from "@kvorum/grpc";
 import type { WorkQueue } from "../../../shared/admission/work-queue.js";
@@ -21,7 +21,7 @@ export function queueRead(
 }
 
 /**
- * The send buffer of the call's connection. Undefined for local reads: their replies are not
+ * The send buffer of the call's connection. Undefined for local reads: their responses are not
  * buffered, and delaying a lock's read would hold up other clients.
  */
 export function sendBufferOf(call: UnaryCall): SendBufferState | undefined {
@@ -38,26 +38,26 @@ export function isQueueFull(call: UnaryCall): boolean {
 }
 
 /**
- * Answers once the send buffer has space. Other replies may have filled it while this read took
+ * Responds once the send buffer has space. Other responses may have filled it while this read took
  * several time slices. Few reads wait here, since no new ones begin while the buffer is full. The
  * read's revision stays pinned, as for a slow client.
- * @throws what `answer` throws synchronously; a later error fails the call
+ * @throws what `respond` throws synchronously; a later error fails the call
  */
-export function answerWhenWritable(
+export function respondWhenWritable(
   call: UnaryCall,
   response: RawResponse,
-  answer: (response: RawResponse) => void,
+  respond: (response: RawResponse) => void,
 ): void {
   if (call.cancelled) return;
   const sendBuffer = sendBufferOf(call);
   if (!sendBuffer?.isShort) {
-    answer(response);
+    respond(response);
     return;
   }
   const releases = unreadOf(response).map((unread) => unread.keep());
   // Go through a promise: the transport is in the middle of sending when it calls back.
   new Promise<void>((resolve) => sendBuffer.whenFree(resolve))
-    .then(() => answerWhenWritable(call, response, answer))
+    .then(() => respondWhenWritable(call, response, respond))
     .catch((error: unknown) => failRead(call, error))
     .finally(() => {
       for (const release of releases) release();

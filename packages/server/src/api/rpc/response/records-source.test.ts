@@ -8,7 +8,7 @@ import { isLongerThan, RecordsSource } from "./records-source.js";
 
 const seed = Number(process.env.KVORUM_SEED ?? Date.now() % 2 ** 31);
 
-test("pieces of any size make the list that a reply holds", () => {
+test("pieces of any size make the list that a response holds", () => {
   console.log(`KVORUM_SEED=${seed}`);
   const prng = createPrng(seed);
   for (let round = 0; round < 200; round++) {

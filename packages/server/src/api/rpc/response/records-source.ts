@@ -8,8 +8,8 @@ const FIELD_HEAD_BYTES_MAX = 6;
 const TAG_KVS = 0x12;
 
 /**
- * A list in a reply, such as `kvs` of a range, with a tag and a length before each record. Records
- * are copied once, when there is space in the output:
+ * A list in a response, such as `kvs` of a range, with a tag and a length before each record.
+ * Records are copied once, when there is space in the output:
  *
  *     | 12 length record | 12 length rec        first call
  *     ord | 12 length record | 12 length ...    next call
@@ -48,7 +48,7 @@ export class RecordsSource implements MessageSource {
       offset += record.length;
       this.#next++;
     }
-    // Drop the records, because a long reply holds on to its first source until it ends.
+    // Drop the records, because a long response holds on to its first source until it ends.
     if (this.#next === records.length) this.#records = [];
   }
 

@@ -68,7 +68,7 @@ function rangeOf(records: number, options: { readonly more: boolean }): RawRange
 }
 
 test.each([0, 5, 500])(
-  "a range of %i records is answered in the bytes of its encoding",
+  "a range of %i records is served in the bytes of its encoding",
   (records) => {
     for (const more of [false, true]) {
       const response = rangeOf(records, { more });
@@ -95,7 +95,7 @@ test.each([5, 500])("so is each message of a stream, here of %i records", (recor
   }
 });
 
-test("one record is answered in the bytes of its encoding, with a header that is kept", () => {
+test("one record is served in the bytes of its encoding, with a header that is kept", () => {
   let term = TERM;
   const keeping = new Responder({
     clock,
@@ -131,7 +131,7 @@ test("one record is answered in the bytes of its encoding, with a header that is
   }
 });
 
-test("a reply with a body of its own begins with the header", () => {
+test("a response with a body of its own begins with the header", () => {
   const body = Buffer.from("1805", "hex");
   const { encode, create } = etcdserverpb.LeaseGrantResponse;
   const ids = { clusterId: 7n, memberId: 8n, raftTerm: TERM };

@@ -28,7 +28,7 @@ import {
 import { isLongerThan, RecordsSource } from "./records-source.js";
 
 /**
- * Above this size, a reply is handed to the transport in its own buffer instead of being copied,
+ * Above this size, a response is handed to the transport in its own buffer instead of being copied,
  * and a range's records are copied as they are sent.
  */
 const COPIED_BYTES_MAX = 16 * 1024;
@@ -37,8 +37,8 @@ const CUT_TEXT =
   "transaction response too large; its writes were committed. Read the ranges separately or set a limit";
 
 /**
- * Encodes replies with this member's header. One writer serves every call: a reply is encoded and
- * handed over in one step.
+ * Encodes responses with this member's header. One writer serves every call: a response is encoded
+ * and handed over in one step.
  */
 export class Responder {
   readonly #writer = new WireWriter();
@@ -68,12 +68,12 @@ export class Responder {
   }
 
   /**
-   * Ends a call with a key-value reply. A reply with unread records is sent in chunks, with
+   * Ends a call with a key-value response. A response with unread records is sent in chunks, with
    * backpressure, and may still fail. A range then fails with the error of `UnreadList.batches`.
    * Anything else fails with a timeout, since any other error would imply that nothing was written.
    */
   respond(call: UnaryCall, response: RawResponse): void {
-    recordOf(call)?.answered(response);
+    recordOf(call)?.responded(response);
     if (response.kind === "txn" && response.isCut === true) {
       call.fail(Status.RESOURCE_EXHAUSTED, CUT_TEXT);
       return;
@@ -105,32 +105,32 @@ export class Responder {
     else this.#respondLong(call, [...before, ...withGaps(around, gaps, kvsStart)], "range");
   }
 
-  #respondLong(call: UnaryCall, reply: LongResponse, kind: RawResponse["kind"]): void {
-    sendLongResponse(call, reply, this.#long).catch((error: unknown) => {
+  #respondLong(call: UnaryCall, response: LongResponse, kind: RawResponse["kind"]): void {
+    sendLongResponse(call, response, this.#long).catch((error: unknown) => {
       const mayHaveWritten = kind !== "range" && error instanceof ApiError;
       failRead(call, mayHaveWritten ? apiError("timeout") : error);
     });
   }
 
   /**
-   * Answers a single-key range with a copy of its record, if there is one. The header is encoded
-   * once per revision.
+   * Responds to a single-key range with a copy of its record, if there is one. The header is
+   * encoded once per revision.
    */
   respondRecord(call: UnaryCall, revision: MainRevision, record: LatestRecord | undefined): void {
     recordOf(call)?.found(record === undefined ? 0 : 1);
-    const reply = this.#recordResponse;
+    const response = this.#recordResponse;
     const term = this.#term();
-    if (reply.revision !== revision || reply.term !== term) {
-      reply.setHeader(this.#header, revision, term);
+    if (response.revision !== revision || response.term !== term) {
+      response.setHeader(this.#header, revision, term);
     }
     if (record === undefined) {
-      call.respondCopy(reply.head, reply.headerBytes);
+      call.respondCopy(response.head, response.headerBytes);
       return;
     }
-    reply.setRecord(record);
-    call.respondSpliced(reply);
+    response.setRecord(record);
+    call.respondSpliced(response);
     // Drop the reference, which would keep the cache's memory alive.
-    reply.body = NO_BYTES;
+    response.body = NO_BYTES;
   }
 
   /**
@@ -181,7 +181,7 @@ export class Responder {
 const NO_BYTES = Buffer.alloc(0);
 
 /**
- * The reply to a range that found one key, in pieces:
+ * The response to a range that found one key, in pieces:
  *
  *     0a length header | 12 length        record        20 01 (the count)
  *     head                                body          tail

@@ -13,7 +13,7 @@ interface CrampedMember {
 }
 
 /**
- * Starts a member with little room for replies and no cache to speak of; it stops with the test.
+ * Starts a member with little room for responses and no cache to speak of; it stops with the test.
  * Each key's value is filled with the key's index.
  */
 export async function startCrampedMember(

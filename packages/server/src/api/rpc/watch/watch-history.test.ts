@@ -35,9 +35,9 @@ async function watch(history: WatchHistory, seen?: string) {
       },
     },
   });
-  const { sent, answer } = begin("/v3/watch", seen === undefined ? {} : { [HEADER]: seen });
+  const { sent, response } = begin("/v3/watch", seen === undefined ? {} : { [HEADER]: seen });
   sent.end('{"create_request":{"key":"YQ=="}}');
-  return answer;
+  return response;
 }
 
 const historyThat = (contradiction: WatchHistory["contradiction"]) => ({

@@ -159,7 +159,7 @@ test("events without an old value keep their places", async () => {
   expect([created, areAllDeleted(stream.responses())]).toEqual([[300, 401], true]);
 });
 
-test("other watchers, answers and later events wait their turn", async () => {
+test("other watchers, responses and later events wait their turn", async () => {
   const stream = open();
   stream.watch();
   stream.watch();

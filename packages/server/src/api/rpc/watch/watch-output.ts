@@ -5,7 +5,7 @@ import type { ResponsePiece, WatchOutput } from "@kvorum/mvcc";
 import { failRead } from "../response/responder.js";
 
 /**
- * How many answers to a client's requests may queue behind a long response. Source: about as many
+ * How many responses to a client's requests may queue behind a long one. Source: about as many
  * as fit into the transport's queue for a stream.
  */
 const WAITING_RESPONSES_MAX = 100_000;

@@ -18,14 +18,14 @@ export const asker: Asker = {
 export interface FakeMember {
   readonly id: bigint;
   readonly name: string;
-  /** Undefined: it does not answer. */
+  /** Undefined: it does not respond. */
   readonly status?: Partial<etcdserverpb.StatusResponse>;
   readonly hasDiagnostics?: boolean;
   /** Its page, which may change from one question to the next. */
   readonly metrics?: () => string;
 }
 
-/** Answers from the list, all members but the first over "the network". */
+/** Responds from the list, all members but the first over "the network". */
 export function fakeCluster(members: readonly FakeMember[]): ClusterAccess {
   const { MemberListResponse, StatusResponse } = etcdserverpb;
   const list = fill(MemberListResponse, {
@@ -37,7 +37,7 @@ export function fakeCluster(members: readonly FakeMember[]): ClusterAccess {
       clientURLs: name === "" ? [] : [`http://${name}:2379`],
     })),
   });
-  const ask = answering({
+  const ask = respondingWith({
     "/etcdserverpb.Cluster/MemberList": list,
     "/etcdserverpb.Maintenance/Status": fill(StatusResponse, members[0]?.status ?? {}),
   });
@@ -47,9 +47,9 @@ export function fakeCluster(members: readonly FakeMember[]): ClusterAccess {
     about: { kind: "member", endpoints: [], memberId: "1", user: null },
     async member({ ID }): Promise<MemberAccess> {
       const found = members.find(({ id }) => id === ID);
-      if (found?.status === undefined) throw new ApiError(14, `${found?.name} does not answer`);
+      if (found?.status === undefined) throw new ApiError(14, `${found?.name} does not respond`);
       return {
-        ask: answering({
+        ask: respondingWith({
           "/etcdserverpb.Maintenance/Status": fill(StatusResponse, found.status),
           "/etcdserverpb.Cluster/MemberList": list,
           ...(found.hasDiagnostics && { "/kvorumpb.Diagnostics/RevisionTimes": new Uint8Array(0) }),
@@ -70,12 +70,12 @@ function fill<Message>(
   return encodeMessage(type, { ...decodeMessage(type, new Uint8Array(0)), ...part });
 }
 
-function answering(answers: Readonly<Record<string, Uint8Array>>): ClusterAccess["ask"] {
+function respondingWith(responses: Readonly<Record<string, Uint8Array>>): ClusterAccess["ask"] {
   return async (_asker, path, _request, type) => {
-    const answer = answers[path];
-    if (answer === undefined && path.startsWith("/kvorumpb."))
+    const encoded = responses[path];
+    if (encoded === undefined && path.startsWith("/kvorumpb."))
       throw new ApiError(12, "unknown service");
-    if (answer === undefined) throw apiError("permissionDenied");
-    return decodeMessage(type, answer);
+    if (encoded === undefined) throw apiError("permissionDenied");
+    return decodeMessage(type, encoded);
   };
 }

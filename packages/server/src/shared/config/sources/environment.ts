@@ -27,7 +27,7 @@ export function environmentName(flagName: string): string {
   return `ETCD_${suffix(flagName)}`;
 }
 
-/** The names a flag answers to, the strongest first. */
+/** The names that set a flag, the strongest first. */
 export function environmentNames(flag: Flag): readonly string[] {
   const name = environmentName(flag.name);
   return flag.section === "Kvorum" ? [`KVORUM_${suffix(flag.name)}`, name] : [name];
