@@ -44,7 +44,7 @@ type TLS struct {
 	SkipVerify bool   `json:"skipVerify"`
 }
 
-// callTimeout ends a call that a server never answers; a busy server answers long before it.
+// callTimeout ends a call that gets no response; a busy server responds long before it.
 const callTimeout = time.Minute
 
 // load is one client of one cluster, as the API server has one for each kind of object, and what it

@@ -1,7 +1,7 @@
 // Command kubernetes-client loads an etcd, or a server that speaks its API, as Kubernetes' API server
 // does: through etcd's own Go client. It reads JSON lines, first its Settings, then a Phase each, and
-// answers each line with one: a Report, or the reason why there is none. What the figures mean, and how
-// servers are started and compared, is the business of the bench that runs it.
+// responds to each line with one: a Report, or the reason why there is none. What the figures mean,
+// and how servers are started and compared, is the business of the bench that runs it.
 package main
 
 import (
@@ -16,7 +16,7 @@ type Phase struct {
 	Name string `json:"phase"`
 }
 
-// Failure answers a line that could not be done.
+// Failure is the response to a line that could not be done.
 type Failure struct {
 	Reason string `json:"failure"`
 	// IsMissing is set where the server has not what the phase is about.
@@ -38,18 +38,18 @@ func main() {
 	}
 	load, err := newLoad(settings)
 	if err != nil {
-		answer(out, failure(err))
+		respond(out, failure(err))
 		os.Exit(1)
 	}
 	defer load.close()
-	answer(out, struct{}{})
+	respond(out, struct{}{})
 	for {
 		var phase Phase
 		// The end of the input is how the bench ends this process.
 		if err := in.Decode(&phase); err != nil {
 			return
 		}
-		answer(out, run(load, phase.Name))
+		respond(out, run(load, phase.Name))
 	}
 }
 
@@ -68,7 +68,7 @@ func run(load *load, name string) any {
 	return report
 }
 
-func answer(out *json.Encoder, line any) {
+func respond(out *json.Encoder, line any) {
 	if err := out.Encode(line); err != nil {
 		fmt.Fprintln(os.Stderr, "nobody reads the answers:", err)
 		os.Exit(1)

@@ -20,7 +20,7 @@ type objects struct {
 	// prefix of the keys, before the number.
 	prefix string
 	population
-	// revisions of the newest write of each that was answered.
+	// revisions of the newest write of each that was acknowledged.
 	revisions []atomic.Int64
 	bodies    []byte
 }
@@ -125,7 +125,7 @@ func (o *objects) update(
 	}
 }
 
-// learn keeps the newest revision, whichever of two answers comes first.
+// learn keeps the newest revision, whichever of two responses comes first.
 func (o *objects) learn(number int, revision int64) {
 	for {
 		known := o.revisions[number].Load()
@@ -135,7 +135,7 @@ func (o *objects) learn(number int, revision int64) {
 	}
 }
 
-// get reads an object, which must be as new as the last write that was answered before.
+// get reads an object, which must be as new as the last write that was acknowledged before.
 func (o *objects) get(ctx context.Context, client *kubernetes.Client, number int) error {
 	known := o.revisions[number].Load()
 	got, err := client.Kubernetes.Get(ctx, o.key(number), kubernetes.GetOptions{})

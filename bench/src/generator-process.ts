@@ -3,11 +3,11 @@ import { findWorkloads } from "./workloads/catalogue.js";
 import type { Share, TeamMessage } from "./workloads/generator-team.js";
 import type { Team } from "./workloads/workload.js";
 
-/** A generator process: runs the one share that its parent sends, answers, and ends. */
+/** A generator process: runs the one share that its parent sends, responds, and ends. */
 process.once("message", async (share: Share) => {
   const { load, index, size } = share;
   const [workload] = findWorkloads([share.workload]);
-  let answer: TeamMessage;
+  let response: TeamMessage;
   try {
     const team: Team = { index, size, meet };
     // All begin at a time, however long each took to start.
@@ -19,12 +19,12 @@ process.once("message", async (share: Share) => {
     const result = await workload!.run({ load, server: undefined, team, onConnected, yieldTurn });
     const { user, system } = process.cpuUsage(before);
     const processesCpuSeconds = (user + system) / 1e6;
-    answer = { kind: "result", result: { ...result, processesCpuSeconds } };
+    response = { kind: "result", result: { ...result, processesCpuSeconds } };
   } catch (error) {
     if (!(error instanceof BenchError)) throw error;
-    answer = { kind: "failure", code: error.code, message: error.message };
+    response = { kind: "failure", code: error.code, message: error.message };
   }
-  process.send?.(answer, () => process.disconnect());
+  process.send?.(response, () => process.disconnect());
 });
 
 // The bench has ended: no load goes on without it.

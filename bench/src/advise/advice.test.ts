@@ -96,7 +96,7 @@ describe("the rule", () => {
     expect(choiceOf(reportOf({ lmdb: {}, a: { all: 2 }, b: { all: 3 } }))).toBe("b");
   });
 
-  it("never takes an engine that failed or gave a wrong reply", () => {
+  it("never takes an engine that failed or gave a wrong response", () => {
     const report = reportOf({ lmdb: {}, a: { all: 0.5 }, b: { all: 3 }, c: { all: 0.2 } });
     const failures = [{ workload: "start", target: "kvorum lmdb", round: 0, reason: "no" }];
     const runs = report.runs.map((run) =>

@@ -145,7 +145,7 @@ function meritsOf(
   return new Map(rounds.map((round) => [round, merit(round)]));
 }
 
-/** Whether a server failed, or gave a wrong reply. Such an engine is never advised. */
+/** Whether a server failed, or gave a wrong response. Such an engine is never advised. */
 export function hasFaults({ failures, runs }: Comparison, name: string): boolean {
   return (
     failures.some(({ target }) => target === name) ||

@@ -52,7 +52,7 @@ async function replayFile(line: CommandLine, path: string): Promise<number> {
     settings: await interleaved([{ members, rows: spread }], footprint),
     snapshotPath: path,
     watchesMemory: true,
-    // After a wrong reply the bench no longer knows what the server should hold.
+    // After a wrong response the bench no longer knows what the server should hold.
     dropsFailed: true,
     moreArgs: limitArgs(history.stepBytesMax),
     described: {

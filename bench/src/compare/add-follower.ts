@@ -10,7 +10,7 @@ import type { Host } from "./host.js";
 import { processUsage } from "./process-usage.js";
 import { startServer, urlOf } from "./server-process.js";
 
-/** For how long a learner that answers may be refused its promotion, and how often it is asked for. */
+/** For how long a running learner may be refused its promotion, and how often it is asked for. */
 const PROMOTED_WITHIN_MS = 60_000;
 const PROMOTE_EVERY_MS = 20;
 

@@ -147,7 +147,7 @@ export async function findLeader(host: Host): Promise<Leadership> {
   }
 }
 
-/** Undefined from a member that doesn't answer. */
+/** Undefined from a member that doesn't respond. */
 export async function statusOf(
   { endpoint }: ServerProcess,
   identity: Identity | undefined,

@@ -21,7 +21,7 @@ test("pages that are written anew count as what they are", ({ skip }) => {
   const file = openSync(join(directory, "file"), "w");
   writeSync(file, Buffer.alloc(8 << 20, 1));
   fdatasyncSync(file);
-  // Like replies to clients, these bytes reach no disk.
+  // Like responses to clients, these bytes reach no disk.
   writeFileSync(devNull, Buffer.alloc(64 << 20));
   const before = processUsage(process.pid);
   for (let i = 0; i < 20; i++) {

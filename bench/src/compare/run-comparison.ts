@@ -243,7 +243,7 @@ export async function withHosts(
   }
 }
 
-/** Makes one run; false if it failed, got a wrong reply, or was skipped after an interruption. */
+/** Makes one run; false if it failed, got a wrong response, or an interruption skipped it. */
 export async function runRow(
   session: Session,
   host: Host,
@@ -274,7 +274,7 @@ export async function runRow(
   ).finally(() => profile);
 }
 
-/** Adds a run to the report, or the reason why there is none; false unless every reply was right. */
+/** Adds a run to the report, or the reason why there is none; false unless it had no error. */
 export async function keepRun(
   session: Session,
   run: { readonly name: string; readonly target: Target; readonly round: number },

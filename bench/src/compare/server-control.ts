@@ -58,7 +58,7 @@ async function startEmpty(host: Host, dataDir: string): Promise<StartCost> {
   return cost;
 }
 
-/** The startup cost of a server that has just answered for the first time. */
+/** The startup cost of a server that has just responded for the first time. */
 function startCostOf({ pid, readyMs }: ServerProcess): StartCost {
   const { cpuSeconds = Number.NaN } = processUsage(pid);
   return { readyMs, cpuMs: cpuSeconds * 1000 };

@@ -16,7 +16,7 @@ function scratch(): string {
   return directory;
 }
 
-/** A port on which connections are accepted and never answered. */
+/** A port that accepts connections and never responds. */
 async function silentPort(): Promise<number> {
   const server = createServer((socket) => onTestFinished(() => void socket.destroy()));
   await new Promise<void>((resolve) => server.listen(0, "127.0.0.1", resolve));
@@ -34,7 +34,7 @@ it("does not take another server on its port for the one that it started", async
   );
 });
 
-it("ends a cluster's start when a member's port is taken by a program that never answers", async () => {
+it("ends a cluster's start when a member's port is taken by a program that never responds", async () => {
   const [target, directory, taken] = [await kvorumTarget("memory"), scratch(), await silentPort()];
   const members = (await freePorts(2)).map((peerPort, i) => ({ name: `m${i}`, peerPort }));
   const starts = members.map((member, i) => ({

@@ -10,7 +10,7 @@ import { signalGroup, spawnGroup, suspendGroup } from "./process-group.js";
 import { withoutPlaces } from "./server-settings.js";
 import type { Target } from "./target.js";
 
-/** Milliseconds until a started server must have answered; a store of 20 GB takes its time. */
+/** Milliseconds until a started server must have responded; a store of 20 GB takes its time. */
 const READY_WITHIN_MS = 600_000;
 /** Milliseconds that a server may take to end after SIGTERM, for the same reason. */
 const STOP_WITHIN_MS = 120_000;
@@ -23,7 +23,7 @@ export interface ServerProcess {
   readonly dataDir: string;
   readonly pid: number;
   readonly place: Place;
-  /** From the start of the process to its first answer of a linearizable read. */
+  /** From the start of the process to its first response to a linearizable read. */
   readonly readyMs: number;
   /** What restoring its snapshot took before that; 0 without one. */
   readonly restoreMs: number;
@@ -47,7 +47,7 @@ export interface StartOptions {
   readonly moreArgs?: readonly string[];
   /** Its place among several members; a cluster of its own unless given. */
   readonly place?: Place;
-  /** Counts as started with its first serializable answer, since it gives no others. */
+  /** Counts as started with its first serializable read, since it serves no others. */
   readonly isLearner?: boolean;
   /** Sees how much memory it takes, its start included. */
   readonly memory?: MemoryWatch | undefined;
@@ -75,7 +75,7 @@ export interface Place extends Peer {
 }
 
 /**
- * Resolves once it answers, which a member of several does when a leader was elected.
+ * Resolves once it responds, which a member of several does when a leader was elected.
  * @throws BenchError "SERVER" when it doesn't serve in time
  */
 export async function startServer(target: Target, options: StartOptions): Promise<ServerProcess> {
@@ -98,12 +98,12 @@ export async function startServer(target: Target, options: StartOptions): Promis
   const endpoint = `127.0.0.1:${port}`;
   // The kill also ends a connection that the kernel has accepted but the server never serves.
   const late = nodeClock.after(READY_WITHIN_MS, () => child.kill("SIGKILL"));
-  // A member without a quorum does not answer at all, so this can't wait for the next poll.
+  // A member without a quorum does not respond at all, so this can't wait for the next poll.
   options.signal?.addEventListener("abort", () => child.kill("SIGKILL"));
   if (options.signal?.aborted) child.kill("SIGKILL");
-  // Another program may have taken the port, and may never answer.
+  // Another program may have taken the port, and may never respond.
   const ended = exited.then(() => false);
-  while (!(await Promise.race([answers(endpoint, place, options), ended]))) {
+  while (!(await Promise.race([responds(endpoint, place, options), ended]))) {
     if (hasEnded) {
       const isLate = nodeClock.nowMs() - startMs > READY_WITHIN_MS;
       late.clear();
@@ -201,8 +201,8 @@ function peerUrlOf({ proxyPort, peerPort }: Peer, identity: Identity | undefined
   return urlOf(proxyPort ?? peerPort, identity);
 }
 
-/** Whether a read is answered, and by this server rather than by one that has taken its port. */
-async function answers(endpoint: string, place: Place, options: StartOptions): Promise<boolean> {
+/** Whether a read is served, and by this server rather than by one that has taken its port. */
+async function responds(endpoint: string, place: Place, options: StartOptions): Promise<boolean> {
   const { identity, isLearner = false } = options;
   const tls = identity?.client;
   let connection: ClientConnection | undefined;

@@ -5,7 +5,7 @@ import type { User } from "../load/load-options.js";
 import type { TlsOptions } from "../wire/transport.js";
 import type { Profile } from "./profile.js";
 
-/** What the Go program answers to a phase; see report.go. */
+/** The Go program's response to a phase; see report.go. */
 export interface ClientReport {
   readonly seconds: number;
   readonly calls: Readonly<Record<string, ClientCalls>>;
@@ -40,7 +40,7 @@ export interface ClientAddress {
 const PREFIX = "/kvorum-bench/";
 const LOG_CHARS_KEPT = 4000;
 
-/** The Go program at work on one cluster: a question is a line, and so is its answer. */
+/** The Go program at work on one cluster: a request is a line, and so is its response. */
 export class ClientProcess {
   readonly #child: ChildProcess;
   readonly #lines: AsyncIterator<string>;
@@ -70,7 +70,7 @@ export class ClientProcess {
     child.once("error", (error) => {
       this.#log += error.message;
     });
-    // What can't be written any more shows as an answer that doesn't come.
+    // What can't be written any more shows as a response that doesn't come.
     child.stdin.on("error", () => undefined);
     children.add(child);
     child.once("close", () => children.delete(child));
@@ -94,9 +94,9 @@ export class ClientProcess {
         `etcd's Go client exited unexpectedly\n${this.#log}`.trimEnd(),
       );
     }
-    const answer: { readonly failure?: string; readonly isMissing?: boolean } = JSON.parse(value);
-    if (answer.failure === undefined) return answer;
-    throw new BenchError(answer.isMissing ? "MISSING" : "CLIENT", answer.failure);
+    const response: { readonly failure?: string; readonly isMissing?: boolean } = JSON.parse(value);
+    if (response.failure === undefined) return response;
+    throw new BenchError(response.isMissing ? "MISSING" : "CLIENT", response.failure);
   }
 }
 

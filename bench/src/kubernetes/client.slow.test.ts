@@ -60,7 +60,7 @@ describe.skipIf(reason !== undefined)("the load through etcd's Go client", () =>
   const run = (name: string) =>
     client.rows.find((row) => row.name === name)!.workload.run({ load, server: undefined });
 
-  it("makes every phase, and each reply is right", async () => {
+  it("makes every phase, and each response is right", async () => {
     const counts: Record<string, number> = {};
     for (const { name } of client.rows) {
       const { errors, count, parts } = await run(name);

@@ -15,7 +15,7 @@ export const RESTART: Phase = {
 /** Changes right before the server is killed: its log is ahead of its store then. */
 const CHANGES = 500;
 
-/** Kills the server as soon as it has answered the last of some changes, and starts it again. */
+/** Kills the server once it has acknowledged the last of some changes, and starts it again. */
 export const CRASH: Phase = {
   name: "crash",
   title: "restart after a SIGKILL, to the first linearizable answer",

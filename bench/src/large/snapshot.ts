@@ -16,7 +16,7 @@ async function runSnapshot(context: PhaseContext): Promise<LoadResult> {
   const load = { ...context.load, ratePerSecond: STEADY_RATE_PER_SECOND };
   const { choose } = changesOf(context, 1);
   const normal = await runObjectLoad({ load, choose, goesOn: forSeconds(STEADY_ALONE_SECONDS) });
-  // In a process of its own: here each answer would wait behind the hashing of what has arrived.
+  // In a process of its own: here each response would wait behind the hashing of what has arrived.
   const receiver = { workload: SNAPSHOT_SAVE.name, load, index: 0, size: 1 };
   return duringCall(normal, { load, choose }, async (onConnected) => ({
     snapshotBytes: (await runTeam([receiver], { onConnected })).count,

@@ -10,7 +10,7 @@ export function callOnce(
   request: Buffer,
 ): Promise<Buffer> {
   return new Promise((resolve, reject) => {
-    let reply: Buffer | undefined;
+    let response: Buffer | undefined;
     const call: Call = {
       path,
       keepsOpen: false,
@@ -18,10 +18,10 @@ export function callOnce(
       requestBytesMax: request.length,
       write: (into, at) => at + request.copy(into, at),
       onMessage(bytes, start, end) {
-        reply = Buffer.from(bytes.subarray(start, end));
+        response = Buffer.from(bytes.subarray(start, end));
       },
       onEnd(status, message) {
-        if (status === GrpcStatus.OK && reply !== undefined) resolve(reply);
+        if (status === GrpcStatus.OK && response !== undefined) resolve(response);
         else {
           const remedy = message.endsWith("user name is empty") ? "; log in with --user" : "";
           reject(

@@ -6,12 +6,12 @@ export interface LoadResult {
   /** What `ratePerSecond` counts: "requests", "events", "keys", "bytes", "restarts". */
   readonly unit: string;
   readonly ratePerSecond: number;
-  /** Right replies (or events...) within the measured time. */
+  /** Right responses (or events...) within the measured time. */
   readonly count: number;
   /** Like `count`, but including the warm-up: the server's CPU time is divided by this. */
   readonly total: number;
   readonly seconds: number;
-  /** Writes that were answered, warm-up included; 0 where the workload does not count them. */
+  /** Writes that were acknowledged, warm-up included; 0 where the workload does not count them. */
   readonly writes: number;
   /** Bytes of their keys and values, where these have no one size. */
   readonly putBytes?: number;

@@ -91,13 +91,13 @@ describe("runOpenLoop", () => {
     check: () => undefined,
   };
 
-  /** Answers after `serviceMs`, but nothing from `stallsAtMs` until `resumesAtMs`. */
+  /** Responds after `serviceMs`, but not from `stallsAtMs` until `resumesAtMs`. */
   async function run(stall?: { readonly atMs: number; readonly forMs: number }): Promise<Tally> {
     const clock = new SimulatedClock();
     const tally = new Tally(100);
     tally.measure(0, Number.POSITIVE_INFINITY);
     let arrivedMs = 0;
-    const answer = (call: Call): void => {
+    const respond = (call: Call): void => {
       arrivedMs = clock.nowMs();
       call.onMessage(Buffer.alloc(0), 0, 0, connection);
       call.onEnd(0, "", connection);
@@ -112,7 +112,7 @@ describe("runOpenLoop", () => {
         call.write(Buffer.alloc(0), 0);
         const nowMs = clock.nowMs();
         const isStalled = stall && nowMs >= stall.atMs && nowMs < stall.atMs + stall.forMs;
-        clock.after(isStalled ? stall.atMs + stall.forMs - nowMs : 1, () => answer(call));
+        clock.after(isStalled ? stall.atMs + stall.forMs - nowMs : 1, () => respond(call));
       },
     };
     const connection = fake as unknown as ClientConnection;
@@ -154,9 +154,9 @@ describe("Tally", () => {
     tally.success(999, 1000);
     tally.success(1100, 1250);
     tally.success(1200, 1300);
-    tally.error("a wrong reply");
+    tally.error("a wrong response");
     expect(tally.latencies.count).toBe(2);
-    expect(tally.errors).toEqual(new Map([["a wrong reply", 1]]));
+    expect(tally.errors).toEqual(new Map([["a wrong response", 1]]));
     expect(tally.timeline(2000).map((point) => point.ratePerSecond)).toEqual([10, 0, 10]);
   });
 
@@ -219,12 +219,12 @@ describe("keys and values", () => {
   });
 });
 
-describe("replies", () => {
+describe("responses", () => {
   it("finds the revision behind ids of ten bytes", () => {
     const id = [0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0x01];
     const header = [0x08, ...id, 0x10, ...id, 0x18, 0x80, 0x01, 0x20, 2];
-    const reply = Buffer.from([0x0a, header.length, ...header]);
-    expect(headerRevision(reply, 0, reply.length)).toBe(128);
+    const response = Buffer.from([0x0a, header.length, ...header]);
+    expect(headerRevision(response, 0, response.length)).toBe(128);
     expect(headerRevision(Buffer.from([0x12, 0]), 0, 2)).toBe(-1);
   });
 

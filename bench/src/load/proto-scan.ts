@@ -1,9 +1,9 @@
 import { BenchError } from "../bench-error.js";
 
 /**
- * Reads protobuf where it lies, field by field, without an object a message: the checks of a reply
- * need three numbers of it. After `next` the field's number is in `field`; then either `varint` or
- * `start` and `end` say what it holds.
+ * Reads protobuf where it lies, field by field, without an object a message: the checks of a
+ * response need three numbers of it. After `next` the field's number is in `field`; then either
+ * `varint` or `start` and `end` say what it holds.
  */
 export class ProtoScan {
   field = 0;
@@ -63,7 +63,7 @@ export class ProtoScan {
 }
 
 /**
- * The revision in the ResponseHeader at the start of a reply, -1 when there is none.
+ * The revision in the ResponseHeader at the start of a response, -1 when there is none.
  *
  *     0a len { 08 cluster_id  10 member_id  18 revision  20 raft_term }
  */

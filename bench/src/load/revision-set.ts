@@ -1,11 +1,11 @@
 /**
- * Revisions that replies have named, to find one named twice. Revisions of a run lie close
+ * Revisions that responses have named, to find one named twice. Revisions of a run lie close
  * together, so a bit each, counted from the first, is enough.
  */
 export class RevisionSet {
   #bits: Uint8Array = new Uint8Array(FIRST_BYTES);
   #base = -1;
-  /** Revisions below the base, which only the first few replies can name. */
+  /** Revisions below the base, which only the first few responses can name. */
   readonly #early = new Set<number>();
   #count = 0;
 

@@ -28,7 +28,7 @@ export function readPage(
     checkServerIdentity: checkServerName,
     rejectUnauthorized: tls.skipVerify !== true,
   };
-  // No connection outlives its answer.
+  // No connection outlives its response.
   const agent = false;
   return new Promise((resolve) => {
     const request =

@@ -22,7 +22,7 @@ const SLICES_MAX = 10;
 interface SliceOptions {
   readonly yieldTurn: YieldTurn;
   readonly onConnected?: (() => void) | undefined;
-  /** A slow server gets extra time until it has answered this many calls. */
+  /** A slow server gets extra time until it has served this many calls. */
   readonly callsMin?: number;
 }
 

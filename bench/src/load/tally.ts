@@ -17,13 +17,13 @@ export const SLICE_MS = 100;
 const ERROR_KINDS_MAX = 32;
 
 /**
- * What a load has seen: latencies of correct replies, errors by message, and a timeline. Neither an
- * error nor a reply outside the measured time counts as an operation.
+ * What a load has seen: latencies of correct responses, errors by message, and a timeline. Neither
+ * an error nor a response outside the measured time counts as an operation.
  */
 export class Tally {
   readonly latencies = new LatencyHistogram();
   readonly errors = new Map<string, number>();
-  /** Right replies at any time, those of the warm-up among them. */
+  /** Right responses at any time, those of the warm-up among them. */
   total = 0;
   readonly #revisions = new RevisionSet();
   readonly #sliceMs: number;
@@ -41,8 +41,8 @@ export class Tally {
 
   /**
    * Measures the calls that end (or begin, as `basis` says) between `startMs` and `endMs`. An open
-   * loop is measured by when its calls begin; otherwise a call that a stalled server answers after
-   * `endMs` would record no latency at all.
+   * loop is measured by when its calls begin; otherwise a call that a stalled server completes
+   * after `endMs` would record no latency at all.
    */
   measure(startMs: number, endMs: number, basis: "ends" | "begins" = "ends"): void {
     this.#startMs = startMs;
@@ -62,7 +62,7 @@ export class Tally {
     const atMs = this.#basis === "ends" ? nowMs : startedMs;
     if (atMs < this.#startMs || atMs >= this.#endMs) return;
     this.latencies.record(nowMs - startedMs);
-    // The timeline shows when replies came, in either case, and ends with the measured time.
+    // The timeline shows when responses came, in either case, and ends with the measured time.
     if (nowMs >= this.#endMs) return;
     while (nowMs >= this.#sliceEndMs) this.#closeSlice();
     this.#slice.record(nowMs - startedMs);
@@ -75,12 +75,12 @@ export class Tally {
     this.errors.set(key, (this.errors.get(key) ?? 0) + 1);
   }
 
-  /** A revision that a write's reply named; the same one twice is an error. */
+  /** A revision that a write's response named; the same one twice is an error. */
   revision(revision: number): void {
     if (!this.#revisions.add(revision)) this.error("two writes were given one revision");
   }
 
-  /** Writes that were answered, those of the warm-up among them. */
+  /** Writes that were acknowledged, those of the warm-up among them. */
   get writes(): number {
     return this.#revisions.count;
   }

@@ -3,14 +3,14 @@ import { headerRevision, ProtoScan } from "./proto-scan.js";
 const scan = new ProtoScan();
 
 /**
- * What is wrong with the reply of a transaction that must have succeeded, with so many responses:
- * `succeeded = 2`, `responses = 3` of a TxnResponse.
+ * What is wrong with the response to a transaction that must have succeeded, with so many
+ * operations: `succeeded = 2`, `responses = 3` of a TxnResponse.
  */
 export function txnFault(
-  reply: { readonly bytes: Buffer; readonly start: number; readonly end: number },
+  response: { readonly bytes: Buffer; readonly start: number; readonly end: number },
   expected: number,
 ): string | undefined {
-  const { bytes, start, end } = reply;
+  const { bytes, start, end } = response;
   if (headerRevision(bytes, start, end) < 2) {
     return "a transaction's response has no header with a revision";
   }

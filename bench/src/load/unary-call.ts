@@ -22,7 +22,7 @@ export class UnaryCall implements Call, CallState {
   /** When it was started, or should have been. */
   startedMs = 0;
   readonly #onDone: OnDone;
-  #replies = 0;
+  #responses = 0;
   #fault: string | undefined;
 
   constructor(operation: Operation, onDone: OnDone) {
@@ -39,7 +39,7 @@ export class UnaryCall implements Call, CallState {
   }
 
   write(into: Buffer, at: number): number {
-    this.#replies = 0;
+    this.#responses = 0;
     this.#fault = undefined;
     this.revision = 0;
     this.records = 0;
@@ -47,7 +47,7 @@ export class UnaryCall implements Call, CallState {
   }
 
   onMessage(bytes: Buffer, start: number, end: number): void {
-    this.#replies++;
+    this.#responses++;
     this.#fault ??= this.operation.check(bytes, start, end, this);
   }
 
@@ -55,7 +55,7 @@ export class UnaryCall implements Call, CallState {
     let fault = this.#fault;
     if (status !== GrpcStatus.OK) fault = `status ${status}: ${message}`;
     else if (this.operation.checkEnd !== undefined) fault ??= this.operation.checkEnd(this);
-    else if (this.#replies !== 1) fault = `${this.#replies} responses to one request`;
+    else if (this.#responses !== 1) fault = `${this.#responses} responses to one request`;
     const { next } = this.operation;
     if (fault === undefined && next !== undefined) {
       this.operation = next;

@@ -27,7 +27,7 @@ export function eventFault(
   if (!isDeletion && now.fault !== undefined) return now.fault;
   if (before === undefined) return now.version === 1 ? undefined : "an event without the old value";
   if (before.number !== now.number) return "an event with the old value of another object";
-  // The reply to a deletion leaves the count of an object's puts as it was.
+  // The response to a deletion leaves the count of an object's puts as it was.
   const version = isDeletion ? objects.versionOf(now.number) : now.version - 1;
   return before.version === version ? before.fault : "an event with an older value than the last";
 }

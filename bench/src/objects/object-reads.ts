@@ -11,11 +11,11 @@ export interface Bytes {
   readonly end: number;
 }
 
-/** What a reply said of one object. */
+/** What a response said of one object. */
 export interface ReadObject {
   /** -1 where it was no object of the population. */
   readonly number: number;
-  /** Lies in the reply. */
+  /** Lies in the response. */
   readonly key: Buffer;
   readonly version: number;
   readonly fault: string | undefined;
@@ -50,7 +50,7 @@ export function readObject(
   return { ...read, fault: isRight ? undefined : "an object with another value than was put" };
 }
 
-const reply = new ProtoScan();
+const response = new ProtoScan();
 
 /** A linearizable range of one object: its value is compared byte by byte. */
 export function rangeObject(objects: StoredObjects, number: number): Operation {
@@ -68,12 +68,12 @@ export function rangeObject(objects: StoredObjects, number: number): Operation {
       state.revision = headerRevision(bytes, start, end);
       if (state.revision < 2) return "a range's response has no header with a revision";
       let fault: string | undefined = "an object that was put is not there";
-      reply.reset(bytes, start, end);
-      while (reply.next()) {
-        if (reply.field !== 2) continue;
+      response.reset(bytes, start, end);
+      while (response.next()) {
+        if (response.field !== 2) continue;
         const read = readObject(
           objects,
-          { bytes, start: reply.start, end: reply.end },
+          { bytes, start: response.start, end: response.end },
           leastVersion,
         );
         fault = read.number === number ? read.fault : "another object than was asked for";

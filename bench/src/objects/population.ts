@@ -15,8 +15,8 @@ const DIGITS = 9;
 
 /**
  * The objects of a cluster by their number: pass after pass, copies of the recording's keys. Key and
- * value follow from the number and from how often the object was put. So any reply can be checked,
- * byte by byte, without a store of what was written.
+ * value follow from the number and from how often the object was put. So any response can be
+ * checked, byte by byte, without a store of what was written.
  */
 export class Population {
   /** The originals of all pods, by their place in a pass. */

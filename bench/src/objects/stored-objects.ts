@@ -6,7 +6,7 @@ const FIRST_CAPACITY = 2 ** 16;
 /** Tries to find an object that no other call is changing. */
 const ATTEMPTS = 100;
 
-/** The objects of one server, as its replies have told them: a revision and a version for each. */
+/** The objects of one server, each with the revision and version that its responses have told. */
 export class StoredObjects {
   readonly population: Population;
   /** How many objects have been or are being created; every object's number is below this. */

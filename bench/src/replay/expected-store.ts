@@ -2,9 +2,9 @@ import { mvccpb } from "@kvorum/api";
 import { bytesToLatin1 } from "@kvorum/base";
 import { type Change, type History, type KeyState, PASS_SUFFIX } from "./change-log.js";
 
-/** A state that a key has had, or will have once its write is answered. */
+/** A state that a key has had, or will have once its write is acknowledged. */
 export interface State extends KeyState {
-  /** 0 until the write's reply or its event tells it. */
+  /** 0 until the write's response or its event tells it. */
   revision: number;
   next?: State;
 }

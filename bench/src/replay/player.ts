@@ -29,7 +29,7 @@ interface Run {
   readonly reads: Tally;
   putBytes: number;
   missingEvents: number;
-  /** When the last reply or event arrived. */
+  /** When the last response or event arrived. */
   lastMs: number;
 }
 
@@ -309,15 +309,15 @@ async function transact(client: RpcClient, writes: readonly Write[]): Promise<nu
       : { $case: "requestDeleteRange" as const, value: DeleteRangeRequest.fromPartial({ key }) },
   }));
   const { key, before } = writes[0]!;
-  const reply = await client.guarded(key.bytes, before.value ? before.revision : 0, success);
-  if (!reply.succeeded) throw wrong("a transaction did not succeed");
-  const revision = reply.header?.revision ?? 0;
+  const response = await client.guarded(key.bytes, before.value ? before.revision : 0, success);
+  if (!response.succeeded) throw wrong("a transaction did not succeed");
+  const revision = response.header?.revision ?? 0;
   for (const [i, { before, after }] of writes.entries()) {
     after.revision ||= revision;
-    const response = reply.responses[i]?.response;
+    const result = response.responses[i]?.response;
     const isDone = after.value
-      ? response?.$case === "responsePut"
-      : response?.$case === "responseDeleteRange" && response.value.deleted === 1;
+      ? result?.$case === "responsePut"
+      : result?.$case === "responseDeleteRange" && result.value.deleted === 1;
     if (!isDone || after.revision !== revision || revision <= before.revision) {
       throw wrong("a transaction's reply differs from its request");
     }

@@ -343,7 +343,7 @@ describe("the report", () => {
     expect(renderHtml(joined!)).toContain("Its changes are those of a running cluster");
   });
 
-  it("says nothing of a run in which no call was answered", () => {
+  it("says nothing of a run in which no call got a response", () => {
     const none = { ...result(0), latency: new LatencyHistogram().summary() };
     const silent = comparison([{ ...run("kvorum lmdb", 0, 0), result: none }]);
     expect(medianOf(silent.runs, P99)).toBeNaN();

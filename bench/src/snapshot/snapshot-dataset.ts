@@ -77,7 +77,7 @@ function putText(into: Buffer, at: number, text: string): number {
   return at + into.write(text, at, "latin1");
 }
 
-const [reply, record] = [new ProtoScan(), new ProtoScan()];
+const [response, record] = [new ProtoScan(), new ProtoScan()];
 
 /** `kvs = 2`, `count = 4` of a RangeResponse; `key = 1`, `value = 5` of a KeyValue. */
 function rangeFault(
@@ -88,12 +88,12 @@ function rangeFault(
   if (headerRevision(bytes, start, end) < 1)
     return "a range's response has no header with a revision";
   let [count, records] = [0, 0];
-  reply.reset(bytes, start, end);
-  while (reply.next()) {
-    if (reply.field === 4) count = reply.varint;
-    if (reply.field !== 2) continue;
+  response.reset(bytes, start, end);
+  while (response.next()) {
+    if (response.field === 4) count = response.varint;
+    if (response.field !== 2) continue;
     let [key, length] = ["", 0];
-    record.reset(bytes, reply.start, reply.end);
+    record.reset(bytes, response.start, response.end);
     while (record.next()) {
       if (record.field === 1) key = bytes.latin1Slice(record.start, record.end);
       if (record.field === 5) length = record.end - record.start;

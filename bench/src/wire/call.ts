@@ -13,7 +13,7 @@ export interface Call {
   streamId: number;
   /** Writes the (first) request message at `at`; returns the offset behind it. */
   write(into: Buffer, at: number): number;
-  /** One whole message of the reply. The bytes are valid only during the call. */
+  /** One whole message of the response. The bytes are valid only during the call. */
   onMessage(bytes: Buffer, start: number, end: number, connection: CallConnection): void;
   /**
    * Instead of `onMessage` for each: the whole messages at the start of `bytes[start, end)`, back to

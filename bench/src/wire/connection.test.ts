@@ -23,7 +23,7 @@ function framed(message: Buffer): Buffer {
   return Buffer.concat([prefix, message]);
 }
 
-/** Echoes; "/test/Fail" answers with a status and no message. */
+/** Echoes; "/test/Fail" responds with a status and no message. */
 async function connect({ followsGoaway = false } = {}): Promise<ClientConnection> {
   const echo = createServer();
   server = echo;
@@ -60,21 +60,21 @@ describe("ClientConnection against node:http2", () => {
     const client = await connect();
     for (const size of [0, 1, 300, 16_379, 16_380, 70_000, 1_500_000]) {
       const message = Buffer.alloc(size, size % 251);
-      const reply = await callOnce(client, "/test/Echo", message);
-      expect(reply.equals(message)).toBe(true);
+      const response = await callOnce(client, "/test/Echo", message);
+      expect(response.equals(message)).toBe(true);
     }
     expect(client.openStreams).toBe(0);
   });
 
   it("keeps many calls of several methods apart", async () => {
     const client = await connect();
-    const replies = await Promise.all(
+    const responses = await Promise.all(
       Array.from({ length: 600 }, async (_, i) => {
         const message = Buffer.from(`message ${i}`);
         return (await callOnce(client, `/test/Echo${i % 3}`, message)).toString();
       }),
     );
-    expect(replies).toEqual(Array.from({ length: 600 }, (_, i) => `message ${i}`));
+    expect(responses).toEqual(Array.from({ length: 600 }, (_, i) => `message ${i}`));
   });
 
   it("reports a status that came without a message, and goes on", async () => {

@@ -63,9 +63,9 @@ const NO_BYTES = Buffer.alloc(0);
 
 /**
  * A gRPC client over one HTTP/2 connection, made to cost a small part of what a server costs: one
- * read serves many replies, which start their next requests, which leave in one write. It is strict
- * where a measurement depends on it (statuses, message lengths, flow control) and knows no more of
- * HTTP/2 than gRPC servers use.
+ * read serves many responses, which start their next requests, which leave in one write. It is
+ * strict where a measurement depends on it (statuses, message lengths, flow control) and knows no
+ * more of HTTP/2 than gRPC servers use.
  */
 export class Http2Session {
   /** When the bytes at hand arrived. */
@@ -187,7 +187,7 @@ export class Http2Session {
     if (!this.#isInTurn) this.flush();
   }
 
-  /** Sends what has been written since the last time. Replies that start calls need not flush. */
+  /** Sends what has been written since the last time. Responses that start calls need not flush. */
   flush(): void {
     if (this.#socket !== undefined) this.#output.flushTo(this.#socket);
   }
@@ -457,7 +457,7 @@ interface ResponseStatus {
 
 const OK: ResponseStatus = { status: GrpcStatus.OK, message: "" };
 
-/** How a call has ended, from the last header block of its reply. */
+/** How a call has ended, from the last header block of its response. */
 function readResponseStatus(fields: FieldList): ResponseStatus {
   const status = fieldValue(fields, "grpc-status");
   if (status === "0") return OK;

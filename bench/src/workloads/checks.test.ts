@@ -23,9 +23,9 @@ function request(operation: Operation, of = state()): Buffer {
   return bytes.subarray(0, operation.write(bytes, 0, of));
 }
 
-function fault(operation: Operation, reply: Uint8Array, of = state()): string | undefined {
-  const bytes = Buffer.concat([Buffer.from("x"), reply, Buffer.from("y")]);
-  return operation.check(bytes, 1, 1 + reply.length, of);
+function fault(operation: Operation, response: Uint8Array, of = state()): string | undefined {
+  const bytes = Buffer.concat([Buffer.from("x"), response, Buffer.from("y")]);
+  return operation.check(bytes, 1, 1 + response.length, of);
 }
 
 const { PutRequest, PutResponse, RangeRequest, RangeResponse, TxnRequest, TxnResponse } =
@@ -41,7 +41,7 @@ describe("a put", () => {
     expect(put.value).toHaveLength(200);
   });
 
-  it("must be answered with a header that has a revision, and nothing else", () => {
+  it("must get a response with a header that has a revision, and nothing else", () => {
     const of = state();
     expect(fault(operation, PutResponse.encode({ header, prevKv: undefined }).finish(), of)).toBe(
       undefined,
@@ -71,11 +71,11 @@ describe("a transaction", () => {
 
   it("must have succeeded", () => {
     const responses = [{ response: undefined }];
-    const reply = (succeeded: boolean, ops = responses): Uint8Array =>
+    const encoded = (succeeded: boolean, ops = responses): Uint8Array =>
       TxnResponse.encode({ header, succeeded, responses: ops }).finish();
-    expect(fault(operation, reply(true))).toBeUndefined();
-    expect(fault(operation, reply(false))).toMatch(/did not succeed/);
-    expect(fault(operation, reply(true, []))).toMatch(/0 responses/);
+    expect(fault(operation, encoded(true))).toBeUndefined();
+    expect(fault(operation, encoded(false))).toMatch(/did not succeed/);
+    expect(fault(operation, encoded(true, []))).toMatch(/0 responses/);
   });
 });
 
@@ -85,7 +85,7 @@ describe("a range", () => {
     key: keys.key(number),
     value: Buffer.from(value),
   });
-  const reply = (
+  const response = (
     kvs: readonly ReturnType<typeof record>[],
     count: number = kvs.length,
   ): Uint8Array =>
@@ -103,12 +103,12 @@ describe("a range", () => {
 
   it("must hold exactly the keys asked for, in order", () => {
     const operation = rangeOperation(three);
-    expect(fault(operation, reply([0, 1, 2].map((i) => record(i))))).toBeUndefined();
-    expect(fault(operation, reply([0, 2, 1].map((i) => record(i))))).toMatch(/another key/);
-    expect(fault(operation, reply([0, 1].map((i) => record(i))))).toMatch(/counts 2/);
-    expect(fault(operation, reply([record(0), record(1)], 3))).toMatch(/holds 2 keys/);
+    expect(fault(operation, response([0, 1, 2].map((i) => record(i))))).toBeUndefined();
+    expect(fault(operation, response([0, 2, 1].map((i) => record(i))))).toMatch(/another key/);
+    expect(fault(operation, response([0, 1].map((i) => record(i))))).toMatch(/counts 2/);
+    expect(fault(operation, response([record(0), record(1)], 3))).toMatch(/holds 2 keys/);
     const wrong = [record(0), record(1), record(2, "too long")];
-    expect(fault(operation, reply(wrong))).toMatch(/value of 8 bytes/);
+    expect(fault(operation, response(wrong))).toMatch(/value of 8 bytes/);
     expect(fault(operation, Buffer.alloc(0))).toMatch(/no header/);
   });
 

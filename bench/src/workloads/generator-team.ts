@@ -17,9 +17,9 @@ export interface Share {
 }
 
 /**
- * What it says: that it came to a point where all must meet, which is answered by "go" once the last
- * one has come; in the end what it measured, or why it could not. Between slices it says "yield", which
- * is answered in the same way by the length of the pause.
+ * What it says: that it came to a point where all must meet, to which the parent responds with "go"
+ * once the last one has come; in the end what it measured, or why it could not. Between slices it
+ * says "yield", to which the parent responds in the same way with the length of the pause.
  *
  *     parent              process 0     process 1
  *       | -- Share ---------> |             |

@@ -126,7 +126,7 @@ describe("PutValues", () => {
     });
     const state = { startedMs: 0, key: 0, revision: 5, records: 0 };
     put.write(Buffer.alloc(100), 0, state);
-    values.answered(state);
+    values.acknowledged(state);
     const record = (modRevision: number, value: string): Buffer => {
       const kv = { key, modRevision, value: Buffer.from(value) };
       const event = etcdserverpb.RangeResponse.fromPartial({ kvs: [kv] });

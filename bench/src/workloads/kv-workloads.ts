@@ -39,7 +39,7 @@ const PRIMING = { puts: 20_000, bytes: 8e6 };
 /** A short fill for a new process, which starts its engine's threads and compiles its write path. */
 export async function prime({ load, data }: WorkloadContext): Promise<void> {
   const byBytes = Math.ceil(PRIMING.bytes / (load.keyBytes + load.valueBytes));
-  // Wrong replies are not reported here: the workload makes the same calls next.
+  // Wrong responses are not reported here: the workload makes the same calls next.
   if (data !== undefined) await runCount(load, data.put, Math.min(PRIMING.puts, byBytes));
   else await fill({ ...load, keyCount: Math.min(load.keyCount, PRIMING.puts, byBytes) });
   await awaitCommits(load);
@@ -49,11 +49,11 @@ const PRIMING_READS = { count: 40_000, msMax: 1_000 };
 
 /** Compiles the read path of a new process, whose rate doubles over its first reads. */
 async function primeReads(context: WorkloadContext): Promise<void> {
-  // The write buffer answers reads, too.
+  // The write buffer serves reads, too.
   await awaitCommits(context.load);
   const untilMs = nodeClock.nowMs() + PRIMING_READS.msMax;
   let left = PRIMING_READS.count;
-  // Wrong replies are not reported here: the workload makes the same calls next.
+  // Wrong responses are not reported here: the workload makes the same calls next.
   await runWhile(context.load, {
     choose: datasetOf(context).get,
     goesOn: () => left-- > 0 && nodeClock.nowMs() < untilMs,
@@ -192,7 +192,7 @@ interface Wide {
   readonly isStream?: boolean;
 }
 
-/** Ranges over many keys need few streams, or their replies fill the machine's memory. */
+/** Ranges over many keys need few streams, or their responses fill the machine's memory. */
 function wide(name: string, title: string, { span, streams, isStream }: Wide): Workload {
   return {
     name,
@@ -219,8 +219,8 @@ function wide(name: string, title: string, { span, streams, isStream }: Wide): W
 }
 
 /**
- * Few replies of many megabytes fit into a short run, so every call that was started counts. The
- * measured time lasts until the last call has ended, and a slow server gets extra time to answer
+ * Few responses of many megabytes fit into a short run, so every call that was started counts. The
+ * measured time lasts until the last call has ended, and a slow server gets extra time to serve
  * enough calls for a meaningful median.
  */
 async function runWhole(
@@ -346,7 +346,7 @@ async function warmCache({ load, data }: WorkloadContext): Promise<void> {
     const untilMs = nodeClock.nowMs() + WARM_MS_MAX;
     for (let pass = 0; pass < WARM_PASSES; pass++) {
       let left = Math.min(load.keyCount, KEYS_MAX);
-      // Wrong replies are not reported here: the workload reads the same keys next.
+      // Wrong responses are not reported here: the workload reads the same keys next.
       await runWhile(
         { ...load, ...WIDTH, endpoints: [endpoint] },
         {

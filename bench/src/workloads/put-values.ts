@@ -23,8 +23,8 @@ export class PutValues {
     };
   }
 
-  /** The put of `state` was answered. */
-  answered(state: CallState): void {
+  /** The put of `state` was acknowledged. */
+  acknowledged(state: CallState): void {
     this.#put.set(state.revision, this.#written.get(state) ?? "");
   }
 

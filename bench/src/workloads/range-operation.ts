@@ -14,11 +14,11 @@ export interface RangeOptions {
   readonly isSerializable: boolean;
   readonly isKeysOnly?: boolean;
   readonly isCountOnly?: boolean;
-  /** Bytes of every value, which a reply is held against; undefined where they differ. */
+  /** Bytes of every value, which a response is held against; undefined where they differ. */
   readonly valueBytes?: number | undefined;
 }
 
-/** Ranges over a key space that is filled: each reply must hold exactly the keys asked for. */
+/** Ranges over a key space that is filled: each response must hold exactly the keys asked for. */
 export function rangeOperation(options: RangeOptions): Operation {
   const { keys, prng, span } = options;
   const flags = Buffer.from([
@@ -55,8 +55,8 @@ export function rangeOperation(options: RangeOptions): Operation {
  */
 export function rangeStreamOperation(options: RangeOptions): Operation {
   const chunk = new ProtoScan();
-  const reply = new ProtoScan();
-  const checkRecord = recordCheck(options, reply);
+  const response = new ProtoScan();
+  const checkRecord = recordCheck(options, response);
   return {
     ...rangeOperation(options),
     path: "/etcdserverpb.KV/RangeStream",
@@ -64,9 +64,9 @@ export function rangeStreamOperation(options: RangeOptions): Operation {
       chunk.reset(bytes, start, end);
       while (chunk.next()) {
         if (chunk.field !== 1) continue;
-        reply.reset(bytes, chunk.start, chunk.end);
-        while (reply.next()) {
-          if (reply.field !== 2) continue;
+        response.reset(bytes, chunk.start, chunk.end);
+        while (response.next()) {
+          if (response.field !== 2) continue;
           const fault = checkRecord(bytes, state.key + state.records++);
           if (fault !== undefined) return fault;
         }
@@ -83,8 +83,8 @@ export function rangeStreamOperation(options: RangeOptions): Operation {
   };
 }
 
-/** Checks the KeyValue at which `reply` stands, `key = 1` and `value = 5`, against a key's number. */
-function recordCheck(options: RangeOptions, reply: ProtoScan) {
+/** Checks the current KeyValue of `response`, `key = 1` and `value = 5`, against a key's number. */
+function recordCheck(options: RangeOptions, response: ProtoScan) {
   const { keys } = options;
   const expected = Buffer.alloc(keys.keyBytes);
   const record = new ProtoScan();
@@ -93,7 +93,7 @@ function recordCheck(options: RangeOptions, reply: ProtoScan) {
     keys.write(expected, 0, key);
     let isKey = false;
     let seenValueBytes = 0;
-    record.reset(bytes, reply.start, reply.end);
+    record.reset(bytes, response.start, response.end);
     while (record.next()) {
       if (record.field === 1) isKey = isEqual(bytes, record.start, record.end, expected);
       if (record.field === 5) seenValueBytes = record.end - record.start;
@@ -109,17 +109,17 @@ function recordCheck(options: RangeOptions, reply: ProtoScan) {
 /** `kvs = 2`, `more = 3`, `count = 4` of a RangeResponse. */
 function rangeCheck(options: RangeOptions): Operation["check"] {
   const { span } = options;
-  const reply = new ProtoScan();
-  const checkRecord = recordCheck(options, reply);
+  const response = new ProtoScan();
+  const checkRecord = recordCheck(options, response);
   return (bytes: Buffer, start: number, end: number, state: CallState) => {
     state.revision = headerRevision(bytes, start, end);
     if (state.revision < 1) return "a range's response has no header with a revision";
     let count = 0;
     let records = 0;
-    reply.reset(bytes, start, end);
-    while (reply.next()) {
-      if (reply.field === 4) count = reply.varint;
-      if (reply.field !== 2) continue;
+    response.reset(bytes, start, end);
+    while (response.next()) {
+      if (response.field === 4) count = response.varint;
+      if (response.field !== 2) continue;
       const fault = checkRecord(bytes, state.key + records);
       if (fault !== undefined) return fault;
       records++;

@@ -6,7 +6,7 @@ import { type PutOptions, writePut } from "./put-operation.js";
 
 /**
  * Transactions that compare and then put: "if the key's version is above -1, put it", a comparison
- * that always holds, whatever was put before, so that every reply must say `succeeded`.
+ * that always holds, whatever was put before, so that every response must say `succeeded`.
  *
  *     compare = 1 { result = GREATER, target = VERSION, key = 3, version = -1 }
  *     success = 2 { request_put = 2 { key = 1, value = 2 } }

@@ -50,7 +50,7 @@ export class WatchCall implements Call {
   readonly #create: Buffer;
   /** The last revision seen, by watch id. */
   readonly #revisions: number[];
-  readonly #reply = new ProtoScan();
+  readonly #scan = new ProtoScan();
   readonly #event = new ProtoScan();
   readonly #record = new ProtoScan();
   #created = 0;
@@ -127,7 +127,7 @@ export class WatchCall implements Call {
 
   /** Checks a response field by field. */
   #read(bytes: Buffer, start: number, end: number, connection: CallConnection): void {
-    const reply = this.#reply.reset(bytes, start, end);
+    const scan = this.#scan.reset(bytes, start, end);
     const revision = headerRevision(bytes, start, end);
     if (revision < 1) this.#options.onFault("a watch response has no header with a revision");
     let watchId = 0;
@@ -135,18 +135,18 @@ export class WatchCall implements Call {
     let headEnd = start;
     let idEnd = start;
     let first = 0;
-    while (reply.next()) {
-      if (reply.field === 1) headEnd = idEnd = reply.end;
-      else if (reply.field === 2) {
-        watchId = reply.varint;
-        idEnd = reply.offset;
-      } else if (reply.field === 3) this.#onCreated();
-      else if (reply.field === 4) this.#options.onFault("a watcher was canceled");
-      else if (reply.field === 11) {
+    while (scan.next()) {
+      if (scan.field === 1) headEnd = idEnd = scan.end;
+      else if (scan.field === 2) {
+        watchId = scan.varint;
+        idEnd = scan.offset;
+      } else if (scan.field === 3) this.#onCreated();
+      else if (scan.field === 4) this.#options.onFault("a watcher was canceled");
+      else if (scan.field === 11) {
         this.#checkEvent(bytes, watchId, connection);
         if (events++ === 0) first = this.#revisions[watchId] ?? 0;
         // With fields between the id and the events it is no response of the usual form.
-        if (events === 1 && reply.fieldStart !== idEnd) headEnd = start;
+        if (events === 1 && scan.fieldStart !== idEnd) headEnd = start;
       }
     }
     if (events === 0) return;
@@ -159,7 +159,7 @@ export class WatchCall implements Call {
   }
 
   #checkEvent(bytes: Buffer, watchId: number, connection: CallConnection): void {
-    const { start, end } = this.#reply;
+    const { start, end } = this.#scan;
     this.#options.onEvent?.({ bytes, start, end });
     const event = this.#event.reset(bytes, start, end);
     while (event.next()) {

@@ -125,7 +125,7 @@ function startWatches(calls: readonly WatchCall[], connections: readonly ClientC
   for (const connection of connections) connection.flush();
 }
 
-/** Puts the one key `puts` times, some at a time; resolves after the last reply. */
+/** Puts the one key `puts` times, some at a time; resolves after the last response. */
 function putAll(
   writer: ClientConnection,
   load: LoadOptions,
@@ -148,7 +148,7 @@ function putAll(
       fault: string | undefined,
     ): void => {
       if (fault !== undefined) reject(new BenchError("CHECK", fault));
-      values.answered(call);
+      values.acknowledged(call);
       tally.success(call.startedMs, connection.arrivedMs);
       if (left-- > 0) {
         call.startedMs = connection.arrivedMs;

@@ -15,7 +15,7 @@ export interface ServerControl {
   restart(): Promise<StartCost>;
   /** The same after a SIGKILL. */
   crash(): Promise<StartCost>;
-  /** Starts another server on an empty directory, and ends it when it has answered. */
+  /** Starts another server on an empty directory, and ends it when it has responded. */
   startEmpty(): Promise<StartCost>;
   /** Restores a snapshot file into a new data directory and starts a server on it. */
   restore(file: string): Promise<RestoredServer>;
@@ -24,7 +24,7 @@ export interface ServerControl {
 }
 
 export interface StartCost {
-  /** From the start of the process to its first answer. */
+  /** From the start of the process to its first response. */
   readonly readyMs: number;
   /** Processor time until then; NaN where the system does not tell. */
   readonly cpuMs: number;

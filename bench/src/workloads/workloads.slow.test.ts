@@ -13,7 +13,7 @@ import { fill } from "./kv-workloads.js";
 import { RpcClient } from "./rpc-client.js";
 import { runWorkload, shareOf } from "./run-metered.js";
 
-/** Every workload that a short run can make, against a real node: no reply may be wrong. */
+/** Every workload that a short run can make, against a real node: no response may be wrong. */
 let host: Host;
 const directory = mkdtempSync(join(tmpdir(), "kvorum-workloads-"));
 

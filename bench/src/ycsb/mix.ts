@@ -66,7 +66,7 @@ function putOf(source: Source, keyOf: (state: CallState) => number): Operation {
   };
 }
 
-/** Numbers new keys, and knows which may be read: replies to inserts arrive in any order. */
+/** Numbers new keys, and knows which may be read: responses to inserts arrive in any order. */
 class Inserts {
   /** All keys below this number exist. */
   present: number;
