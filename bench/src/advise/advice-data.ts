@@ -16,7 +16,7 @@ export interface AdviceData {
   readonly writes: string;
   /** The sizes are the means of what is put. */
   readonly shape: Shape;
-  /** Keys and values of the store, with its history. */
+  /** Keys and values of the store, with its past revisions. */
   readonly storeBytes: number;
   /** The size of the largest put. */
   readonly putBytesMax: number;

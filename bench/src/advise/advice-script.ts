@@ -14,19 +14,19 @@ export interface Script {
   readonly fills: boolean;
   /** The store for cold reads; undefined leaves them out. */
   readonly cold: { readonly keyCount: number; readonly entropy: number } | undefined;
-  /** Puts that make the history to compact. */
+  /** Puts that make the past revisions to compact. */
   readonly overwrites: number;
   /** Puts a second while the latency is measured. */
   readonly steadyRate: number;
   readonly steadySeconds: number;
-  /** Set where a snapshot has history. It takes the place of the puts at a steady rate. */
+  /** Set where a snapshot has a change log. It takes the place of the puts at a steady rate. */
   readonly replay: ReplayPlan | undefined;
 }
 
 /**
  * What every engine goes through in one round. It starts without a cache, which the restart turns
  * on. Up to `put` all engines have made the same writes, so each row finds the same store. The last
- * row compacts the history that `put` has left. Cold reads have a store of their own, and come
+ * row compacts the revisions that `put` has left. Cold reads have a store of their own, and come
  * first, so that they change no other row.
  */
 export function adviceSetting(members: number, script: Script): Setting {

@@ -11,7 +11,7 @@ import { BenchError } from "../bench-error.js";
 import { parseMembers } from "../compare/settings.js";
 import type { Target } from "../compare/target.js";
 import { COLD_STORE_BYTES } from "../engines/cold-gets.js";
-import { readHistory } from "../replay/change-log.js";
+import { readChangeLog } from "../replay/change-log.js";
 import { shortName } from "../report/format.js";
 import type { CommandLine } from "./command-line.js";
 import { checkDisk, memberBytesOf } from "./disk-space.js";
@@ -34,7 +34,7 @@ const OVERWRITES = { quick: 25_000, full: 100_000 };
 const OVERWRITE_BYTES = 1_000;
 /** Large values get a lower steady rate, which every engine and disk should keep up with. */
 const STEADY = { rate: 1_000, bytesPerSecond: 10e6 };
-/** A shorter history says too little about which keys are hot, and how large their values are. */
+/** A shorter change log says too little about which keys are hot, and about their values' sizes. */
 const STEPS_MIN = 100;
 /** A low steady rate gets more time, so that its p99 has samples enough. */
 const STEADY_RUN = { writesMin: 150, secondsMax: 10 };
@@ -54,9 +54,10 @@ export async function advise(line: CommandLine): Promise<number> {
   const { snapshot } = flags;
   const data =
     snapshot === undefined ? generatedData(asked) : await snapshotData(snapshot, asked.seed);
-  const history = snapshot === undefined ? undefined : await readHistory(snapshot);
-  const replay = history && history.steps.length >= STEPS_MIN ? planReplay(history) : undefined;
-  if (history !== undefined && replay === undefined) {
+  const changeLog = snapshot === undefined ? undefined : await readChangeLog(snapshot);
+  const replay =
+    changeLog && changeLog.steps.length >= STEPS_MIN ? planReplay(changeLog) : undefined;
+  if (changeLog !== undefined && replay === undefined) {
     warn(`the snapshot's history has fewer than ${STEPS_MIN} writes, so plain puts take its place`);
   }
   const putBytes = data.shape.keyBytes + data.shape.valueBytes;
@@ -89,7 +90,7 @@ export async function advise(line: CommandLine): Promise<number> {
     watchesMemory: true,
     // One failure rules an engine out of the advice, so its other rounds would be lost time.
     dropsFailed: true,
-    moreArgs: limitArgs(Math.max(data.putBytesMax, history?.stepBytesMax ?? 0)),
+    moreArgs: limitArgs(Math.max(data.putBytesMax, changeLog?.stepBytesMax ?? 0)),
     described: {
       data: data.description + (replay === undefined ? data.writes : "; writes replay its history"),
       ...replay?.described,

@@ -84,7 +84,7 @@ function withValue(name: string, value: string, before: unknown): string | strin
   return value;
 }
 
-/** A replay would overwrite that server's keys, and compact its history. */
+/** A replay would overwrite that server's keys, and compact its past revisions. */
 function refuseRunningServer(verb: Verb, words: readonly string[]): void {
   const has = (flag: string) => words.some((word) => word.split("=")[0] === flag);
   if (!has("--endpoint") || !(verb === "replay" || verb === "advise" || has("--snapshot"))) return;

@@ -10,7 +10,7 @@ import { measureAndReport } from "./measure.js";
 const STORE_BYTES = 32e6;
 /** The first of five commits is the warm-up. */
 const KEYS_MIN = 5;
-/** An estimate that covers the history, a second copy of the data, and half-empty pages. */
+/** An estimate that covers past revisions, a second copy of the data, and half-empty pages. */
 const DISK_PER_STORE_BYTE = 5;
 /** A key, a checksum and what a page spends on a record. */
 const RECORD_OVERHEAD_BYTES = 32;

@@ -13,7 +13,7 @@ import { measureAndReport, type Plan, QUOTA_ARGS, QUOTA_BYTES } from "./measure.
 
 /** In this order: the store is as the filling left it until puts begin. */
 const WORKLOADS = ["start", "restart", "snapshot-save", "put-compacting", "put-defragmenting"];
-/** The quota covers the data, their history and what a compaction leaves free. */
+/** The quota covers the data, their past revisions and what a compaction leaves free. */
 const QUOTA_PER_DATA_BYTE = 5;
 
 /** What a large store costs; returns the exit code. @throws BenchError */

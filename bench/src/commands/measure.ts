@@ -19,7 +19,7 @@ export interface Plan extends Partial<ComparisonOptions> {
   readonly load: ComparisonOptions["load"];
 }
 
-/** Room for the history of large stores, the most that etcd advises. */
+/** Room for the past revisions of large stores, the most that etcd advises. */
 export const QUOTA_BYTES = 8 * 2 ** 30;
 export const QUOTA_ARGS: readonly string[] = ["--quota-backend-bytes", String(QUOTA_BYTES)];
 

@@ -2,7 +2,7 @@ import { existsSync } from "node:fs";
 import { BenchError } from "../bench-error.js";
 import type { Target } from "../compare/target.js";
 import { SAMPLES_MIN } from "../load/latency-histogram.js";
-import type { History } from "../replay/change-log.js";
+import type { ChangeLog } from "../replay/change-log.js";
 import { RECORDED_METRICS } from "../replay/recording.js";
 import { planReplay, type ReplayPlan } from "../replay/replay-plan.js";
 import { readTraffic } from "../replay/traffic.js";
@@ -57,7 +57,7 @@ export function replayPlanner({
   verb,
   flags,
   given,
-}: CommandLine): (history: History) => ReplayPlan {
+}: CommandLine): (changeLog: ChangeLog) => ReplayPlan {
   const path = flags.metrics ?? RECORDED_METRICS;
   const trafficOf = readTraffic(readFileOf("metrics", path), path);
   const isAssumed = flags.snapshot !== undefined && flags.metrics === undefined;
@@ -72,5 +72,5 @@ export function replayPlanner({
   };
   const ratePerSecond = numberOf(flags, "rate");
   const fixed = { ...lengths, ratePerSecond, trafficSource, isOwnTraffic: path === flags.metrics };
-  return (history) => planReplay({ ...fixed, history, traffic: trafficOf(history) });
+  return (changeLog) => planReplay({ ...fixed, changeLog, traffic: trafficOf(changeLog) });
 }

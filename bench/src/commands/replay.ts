@@ -1,6 +1,6 @@
 import { BenchError } from "../bench-error.js";
 import { parseMembers, rowAlone } from "../compare/settings.js";
-import { readHistory } from "../replay/change-log.js";
+import { readChangeLog } from "../replay/change-log.js";
 import { withRecording } from "../replay/recording.js";
 import { formatBytes } from "../report/format.js";
 import type { CommandLine } from "./command-line.js";
@@ -10,7 +10,10 @@ import { interleaved } from "./interleaving.js";
 import { measureAndReport } from "./measure.js";
 import { limitArgs, replayPlanner, restorable } from "./own-data.js";
 
-/** Replays a snapshot's history on etcd and each engine; returns the exit code. @throws BenchError */
+/**
+ * Replays a snapshot's change log on etcd and each engine; returns the exit code.
+ * @throws BenchError
+ */
 export function replay(line: CommandLine): Promise<number> {
   const { snapshot } = line.flags;
   if (snapshot !== undefined) return replayFile(line, snapshot);
@@ -25,17 +28,17 @@ async function replayFile(line: CommandLine, path: string): Promise<number> {
     throw new BenchError("USAGE", `--members ${flags.members}: a replay takes one size, 1 or 3`);
   }
   const targets = restorable(await targetsOf(flags, "persistent"), flags);
-  const history = await readHistory(path);
-  if (history.steps.length === 0) {
-    const reason = history.revisions === 0 ? "it has none" : "its newest writes only delete keys";
+  const changeLog = await readChangeLog(path);
+  if (changeLog.steps.length === 0) {
+    const reason = changeLog.revisions === 0 ? "it has none" : "its newest writes only delete keys";
     throw new BenchError(
       "USAGE",
       `the history of --snapshot ${path} can't be replayed, since ${reason}. Save a snapshot ` +
         "just before a compaction, or measure on this one's data with compare --snapshot",
     );
   }
-  const { rows, described } = plan(history);
-  const { storeBytes, records, meanStepBytes } = history;
+  const { rows, described } = plan(changeLog);
+  const { storeBytes, records, meanStepBytes } = changeLog;
   const shape = { keyCount: records, keyBytes: 0, valueBytes: meanStepBytes };
   const load = { ...asked, ...shape, ratePerSecond: undefined };
   const directory = scratchOf(flags);
@@ -54,7 +57,7 @@ async function replayFile(line: CommandLine, path: string): Promise<number> {
     watchesMemory: true,
     // After a wrong response the bench no longer knows what the server should hold.
     dropsFailed: true,
-    moreArgs: limitArgs(history.stepBytesMax),
+    moreArgs: limitArgs(changeLog.stepBytesMax),
     described: {
       data: `${source}, ${formatBytes(storeBytes)} with its history`,
       ...described,

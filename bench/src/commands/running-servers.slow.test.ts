@@ -81,7 +81,7 @@ it("logs in, and keeps the password out of the reports", async () => {
   expect(JSON.stringify(result)).not.toContain("made:up");
 });
 
-it("spares the history and Kubernetes' keys of a store in use", async () => {
+it("spares the past revisions and Kubernetes' keys of a store in use", async () => {
   const { server, compare, client } = await start();
   const key = Buffer.from("theirs");
   const { revision } = (await client.put({ key, value: Buffer.from("old") })).header!;

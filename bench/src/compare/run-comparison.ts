@@ -52,7 +52,7 @@ interface Script extends Setting {
 
 /**
  * An isolated row gets new processes and a new store, filled if it needs that. So it inherits no
- * cache, history, compiled code or background work from another.
+ * cache, past revisions, compiled code or background work from another.
  */
 function scriptsOf(setting: Setting): Script[] {
   const { isIsolated, interleaving = isIsolated ? "servers" : "rows" } = setting;

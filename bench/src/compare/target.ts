@@ -85,7 +85,7 @@ export async function kvorumTarget(contender: string): Promise<Target> {
     isReference: false,
     isPersistent: capabilities.persistent,
     utility: { command: process.execPath, args: [KVORUMUTL] },
-    // As etcdutl does, the restore must keep the snapshot's revisions and history.
+    // As etcdutl does, the restore must keep the snapshot's revisions, past ones included.
     restoreArgs: ["--backend", engine, "--bump-revision", "0"],
   };
   return withFlags(target, flags);

@@ -45,7 +45,7 @@ export class CheckedStore {
   #appliedIndex = 0n;
   /** Revisions count from 0; those below this one are committed. */
   #revisions = 0;
-  /** Has a 1 for each revision that was deleted. It ends where the last deletion's history did. */
+  /** Has a 1 for each revision that was deleted. It covers those up to the last deletion. */
   #deleted = new Uint8Array(0);
   #deletedCount = 0;
   /** What the engine reported last; undefined while the store is open. */

@@ -6,7 +6,7 @@ import type { EngineStep, StepContext, StepResult } from "./step.js";
 
 /** How often the store's size is overwritten. */
 const TURNOVERS = 4;
-/** So the history reaches a quarter of the live records. */
+/** So the past revisions reach a quarter of the live records. */
 const COMPACTIONS_PER_TURNOVER = 4;
 
 /**

@@ -19,8 +19,8 @@ export interface Change extends KeyState {
 }
 
 /** The newest writes of a snapshot. None of its keys and values may reach a report. */
-export interface History {
-  /** One transaction each, oldest first. Empty if the history has no put. */
+export interface ChangeLog {
+  /** One transaction each, oldest first. Empty if the change log has no put. */
   readonly steps: readonly (readonly Change[])[];
   /** The keys that are older than the steps, as a restored store has them. */
   readonly olderKeys: ReadonlyMap<string, KeyState>;
@@ -39,7 +39,7 @@ export interface History {
   readonly storeBytes: number;
 }
 
-/** A key that the history creates is a new one in each pass: it gets this suffix, and the pass. */
+/** A key that the change log creates is new in each pass: it gets this suffix, and the pass. */
 export const PASS_SUFFIX = "~pass";
 
 /** What a transaction may hold: etcd's `--max-txn-ops`, and less than its `--max-request-bytes`. */
@@ -48,7 +48,7 @@ const STEP_MAX = { changes: 128, bytes: 2 ** 20 };
 const HELD_MAX = { steps: 20_000, bytes: 64 * 2 ** 20, bytesPerChange: 200 };
 
 /** Checks a snapshot and reads it once. @throws BenchError "USAGE" */
-export function readHistory(path: string): Promise<History> {
+export function readChangeLog(path: string): Promise<ChangeLog> {
   return withSnapshot(path, async (bolt, file) => {
     await checkHash(file);
     const compacted = await compactRevisionOf(bolt);
@@ -87,7 +87,7 @@ export function bytesOf(changes: readonly Change[]): number {
   return changes.reduce((sum, { name, value }) => sum + name.length + (value?.length ?? 0), 0);
 }
 
-/** A compaction that was scheduled may have removed any part of the history below it. */
+/** A compaction that was scheduled may have removed any of the revisions below it. */
 async function compactRevisionOf(bolt: BoltFile): Promise<number> {
   for await (const { keys, values } of bolt.scan("meta")) {
     const value = values[keys.findIndex((key) => bytesToLatin1(key) === "scheduledCompactRev")];

@@ -1,15 +1,15 @@
 import { BenchError } from "../bench-error.js";
 import { type RpcClient, withClient } from "../workloads/rpc-client.js";
 import type { WorkloadContext } from "../workloads/workload.js";
-import type { History } from "./change-log.js";
+import type { ChangeLog } from "./change-log.js";
 
 const INTERVAL_WRITES_MIN = 5_000;
 
 /**
- * The writes from one compaction to the next: one pass, or several of a short history. The count
+ * The writes from one compaction to the next: one pass, or several of a short change log. The count
  * doesn't depend on a server's speed, so all servers make the same compactions.
  */
-export function compactionInterval({ steps }: History): number {
+export function compactionInterval({ steps }: ChangeLog): number {
   return steps.length * Math.ceil(INTERVAL_WRITES_MIN / steps.length);
 }
 

@@ -1,6 +1,6 @@
 import { mvccpb } from "@kvorum/api";
 import { bytesToLatin1 } from "@kvorum/base";
-import { type Change, type History, type KeyState, PASS_SUFFIX } from "./change-log.js";
+import { type Change, type ChangeLog, type KeyState, PASS_SUFFIX } from "./change-log.js";
 
 /** A state that a key has had, or will have once its write is acknowledged. */
 export interface State extends KeyState {
@@ -29,21 +29,21 @@ const ABSENT = { value: undefined, version: 0, lease: 0n, revision: 0 };
 /** What one server must hold in the course of a replay. No fault's text names a key or a value. */
 export class ExpectedStore {
   readonly keys = new Map<string, Key>();
-  /** The leases that were granted in place of the history's. */
+  /** The leases that were granted in place of the change log's. */
   readonly leases = new Map<bigint, bigint>();
   /** Keys that were created, less those that were deleted. */
   addedKeys = 0;
-  readonly #history: History;
+  readonly #changeLog: ChangeLog;
   readonly #watchersByName: ReadonlyMap<string, number>;
 
-  constructor(history: History, watchersByName: ReadonlyMap<string, number>) {
-    this.#history = history;
+  constructor(changeLog: ChangeLog, watchersByName: ReadonlyMap<string, number>) {
+    this.#changeLog = changeLog;
     this.#watchersByName = watchersByName;
   }
 
-  /** Notes the next change. Keys that are older than the history change in place. */
+  /** Notes the next change. Keys that are older than the change log change in place. */
   plan({ name, value, lease }: Change, pass: number): Write {
-    const restored = this.#history.olderKeys.get(name);
+    const restored = this.#changeLog.olderKeys.get(name);
     const ownName = restored === undefined ? name + PASS_SUFFIX + pass : name;
     let key = this.keys.get(ownName);
     if (key === undefined) {

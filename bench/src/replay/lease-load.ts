@@ -19,7 +19,7 @@ const KINDS = ["grants", "renewals", "revocations"] as const;
 
 /**
  * The lease calls between the writes of a replay. The leases that it grants and revokes have no
- * keys, since the history already has the deletions that revocations caused.
+ * keys, since the change log already has the deletions that revocations caused.
  */
 export class LeaseLoad {
   /** The leases that are renewed in turn; at least one, if there are renewals. */

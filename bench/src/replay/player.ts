@@ -9,7 +9,7 @@ import { SLICE_MS, Tally } from "../load/tally.js";
 import { RpcClient } from "../workloads/rpc-client.js";
 import { awaitEvents, openWatch } from "../workloads/watching.js";
 import type { WorkloadContext } from "../workloads/workload.js";
-import { bytesOf, type History } from "./change-log.js";
+import { bytesOf, type ChangeLog } from "./change-log.js";
 import { Compactor, compactionInterval } from "./compactor.js";
 import { ExpectedStore, type Key, matches, type State, type Write } from "./expected-store.js";
 import { runInKeyOrder, type Task } from "./key-order.js";
@@ -33,9 +33,12 @@ interface Run {
   lastMs: number;
 }
 
-/** Plays a history to one restored server, pass after pass. Each run goes on where the last ended. */
+/**
+ * Plays a change log to one restored server, pass after pass. Each run goes on where the last
+ * ended.
+ */
 export class Player {
-  readonly #history: History;
+  readonly #changeLog: ChangeLog;
   readonly #readsPerWrite: number;
   readonly #watched: readonly Range[];
   readonly #leases: LeaseLoad;
@@ -50,17 +53,17 @@ export class Player {
   #revision = 0;
   #compactor!: Compactor;
 
-  constructor(history: History, traffic: Traffic, watches: WatchPlan) {
-    this.#history = history;
+  constructor(changeLog: ChangeLog, traffic: Traffic, watches: WatchPlan) {
+    this.#changeLog = changeLog;
     this.#readsPerWrite = traffic.readsPerWrite;
     this.#watched = watches.ranges;
     this.#leases = new LeaseLoad(traffic.leaseCallsPerWrite);
-    this.#store = new ExpectedStore(history, watches.watchersByName);
+    this.#store = new ExpectedStore(changeLog, watches.watchersByName);
   }
 
-  /** Grants the history's leases anew, and compacts the history that is not replayed. */
+  /** Grants the change log's leases anew, and compacts the revisions that are not replayed. */
   setUp(context: WorkloadContext): Promise<LoadResult> {
-    const leases = new Set(this.#history.steps.flat().map(({ lease }) => lease));
+    const leases = new Set(this.#changeLog.steps.flat().map(({ lease }) => lease));
     leases.delete(0n);
     return this.#each(
       context,
@@ -75,7 +78,7 @@ export class Player {
         this.#eventsBefore = await countedEvents(context);
         const { header, count } = await client.range(ALL_KEYS);
         [this.#restoredKeys, this.#revision] = [count, header!.revision];
-        const firstReplayed = this.#history.steps[0]![0]!.revision;
+        const firstReplayed = this.#changeLog.steps[0]![0]!.revision;
         this.#compactor = new Compactor(Math.min(this.#revision, firstReplayed - 1));
         await this.settle(context);
       },
@@ -85,7 +88,7 @@ export class Player {
   /** Makes `writes` transactions at the load's rate, or at full speed and with compactions. */
   play(context: WorkloadContext, writes: number): Promise<LoadResult> {
     const { ratePerSecond } = context.load;
-    const turnWrites = compactionInterval(this.#history);
+    const turnWrites = compactionInterval(this.#changeLog);
     return withRun(context, async (run) => {
       const { tally, reads } = run;
       await this.#watch(run);
@@ -163,7 +166,7 @@ export class Player {
 
   /** Passes don't overlap at full speed, or their copies of a hot key would run side by side. */
   async #inPasses(run: Run, writes: number): Promise<void> {
-    const { length } = this.#history.steps;
+    const { length } = this.#changeLog.steps;
     for (const end = this.#position + writes; this.#position < end; ) {
       const count = Math.min(end - this.#position, length - (this.#position % length));
       await this.#send(run, { writes: count });
@@ -219,7 +222,7 @@ export class Player {
 
   /** The next transaction, behind its share of the reads, which go to the key that it guards. */
   #nextStep(run: Run, dueMs: number | undefined): Task {
-    const { steps } = this.#history;
+    const { steps } = this.#changeLog;
     const position = this.#position++;
     const step = steps[position % steps.length]!;
     const pass = Math.floor(position / steps.length);

@@ -4,7 +4,7 @@ import type { Row } from "../compare/settings.js";
 import { awaitCommits } from "../load/await-commits.js";
 import { formatList, formatNumber, formatWhole } from "../report/format.js";
 import { ownServer, type Workload, type WorkloadContext } from "../workloads/workload.js";
-import type { History } from "./change-log.js";
+import type { ChangeLog } from "./change-log.js";
 import { compactionInterval } from "./compactor.js";
 import { IN_FLIGHT_MAX } from "./key-order.js";
 import { Player } from "./player.js";
@@ -12,7 +12,7 @@ import type { Traffic } from "./traffic.js";
 import { planWatches, type WatchPlan } from "./watch-plan.js";
 
 export interface ReplayOptions {
-  readonly history: History;
+  readonly changeLog: ChangeLog;
   readonly traffic: Traffic;
   /** Where the traffic comes from, worded to follow "The numbers are". */
   readonly trafficSource: string;
@@ -40,10 +40,10 @@ const SECOND = { writes: 10_000, serialCalls: 2_000, bytes: 30e6, messages: 25_0
 
 /** The runs of a replay: at full speed, at a fixed rate, and a check of the final values. */
 export function planReplay(options: ReplayOptions): ReplayPlan {
-  const { history, traffic, seconds } = options;
-  const { steps, meanStepBytes, parallelism } = history;
+  const { changeLog, traffic, seconds } = options;
+  const { steps, meanStepBytes, parallelism } = changeLog;
   const changesPerWrite = steps.flat().length / steps.length;
-  const watches = planWatches(history, traffic);
+  const watches = planWatches(changeLog, traffic);
   const { grants, renewals, revocations } = traffic.leaseCallsPerWrite;
   const callsPerWrite = traffic.readsPerWrite + grants + renewals + revocations;
   const perSecond = Math.min(
@@ -68,7 +68,7 @@ export function planReplay(options: ReplayOptions): ReplayPlan {
     family: "At full speed",
     isWrite: true,
     async prepare(context) {
-      const player = new Player(history, traffic, watches);
+      const player = new Player(changeLog, traffic, watches);
       players.set(ownServer(context).dataDir, player);
       const warmUp = () => player.play(context, warmupWrites);
       for (const step of [() => player.setUp(context), warmUp]) {
@@ -99,7 +99,7 @@ export function planReplay(options: ReplayOptions): ReplayPlan {
       rowOf(check),
     ],
     described: {
-      ...describeWrites(history, writes),
+      ...describeWrites(changeLog, writes),
       ...describeTraffic(options, watches),
       steadyRate,
       writesAtFullSpeed: writes,
@@ -114,9 +114,9 @@ function secondsForCalls({ steadyCallsMin, traffic }: ReplayOptions, rate: numbe
   return forReads <= STEADY_SECONDS_MAX ? Math.max(forWrites, forReads) : forWrites;
 }
 
-function describeWrites(history: History, writes: number) {
-  const interval = compactionInterval(history);
-  const { steps, revisions, parallelism, skippedDeletions } = history;
+function describeWrites(changeLog: ChangeLog, writes: number) {
+  const interval = compactionInterval(changeLog);
+  const { steps, revisions, parallelism, skippedDeletions } = changeLog;
   const replayed = new Set(steps.map(([change]) => change!.revision)).size;
   const part = replayed < revisions ? `${formatWhole(replayed)} of its ` : "its ";
   const skipped = `, without ${formatWhole(skippedDeletions)} deletions of keys that it no longer has`;

@@ -13,7 +13,7 @@ import { readMetrics } from "../load/server-metrics.js";
 import { type Change, saveSnapshot, times } from "../snapshot/test-snapshots.js";
 import { RpcClient, withClient } from "../workloads/rpc-client.js";
 import { openWatch } from "../workloads/watching.js";
-import { readHistory } from "./change-log.js";
+import { readChangeLog } from "./change-log.js";
 import { ExpectedStore } from "./expected-store.js";
 import { runInKeyOrder } from "./key-order.js";
 import { Player } from "./player.js";
@@ -34,12 +34,12 @@ afterEach(() => {
 });
 
 /** Saves a snapshot that is compacted after `older`, which must have a revision each. */
-function save(older: readonly Change[], history: readonly Change[]): Promise<void> {
+function save(older: readonly Change[], newer: readonly Change[]): Promise<void> {
   const revision = encodeRevisionKey(older.length + 1, 0);
   const meta = ["finishedCompactRev", "scheduledCompactRev"].map(
     (name): [Uint8Array, Uint8Array] => [Buffer.from(name), revision],
   );
-  return saveSnapshot(file, [...older, ...history], { meta });
+  return saveSnapshot(file, [...older, ...newer], { meta });
 }
 
 const PAGE = `# HELP grpc_server_started_total Total number of RPCs started on the server.
@@ -71,7 +71,7 @@ const TRAFFIC = {
 };
 
 /** `puts` puts, and then `deletions` of their keys, in one revision or in one each. */
-async function historyOf(puts: number, deletions: number, { joins }: { joins: boolean }) {
+async function changeLogOf(puts: number, deletions: number, { joins }: { joins: boolean }) {
   await save(
     [],
     [
@@ -79,26 +79,26 @@ async function historyOf(puts: number, deletions: number, { joins }: { joins: bo
       ...times(deletions, (i) => ({ key: `k${i}`, joins: joins && i > 0 })),
     ],
   );
-  return readHistory(file);
+  return readChangeLog(file);
 }
 
 it.each([
   ["as it is served", Buffer.from(PAGE)],
   ["with a BOM and CRLF", Buffer.from(`\ufeff${PAGE.replaceAll("\n", "\r\n")}`)],
 ])("reads a metrics page %s", async (_, page) => {
-  const history = await historyOf(900, 100, { joins: true });
-  expect(readTraffic(page, "page")(history)).toEqual(TRAFFIC);
+  const changeLog = await changeLogOf(900, 100, { joins: true });
+  expect(readTraffic(page, "page")(changeLog)).toEqual(TRAFFIC);
 });
 
 it.each([
   ["one call deletes them all", 1, 100, true],
   ["a revoked lease counts a call for each", 100, 100, true],
   ["most calls find no key", 5000, 100, false],
-  ["the history has a larger share of them", 100, 800, false],
+  ["the change log has a larger share of them", 100, 800, false],
 ])("finds the 100 deleted keys where %s", async (_, calls, deletions, joins) => {
   const page = Buffer.from(PAGE.replace("delete_total 1", `delete_total ${calls}`));
-  const history = await historyOf(900, deletions, { joins });
-  expect(readTraffic(page, "page")(history).eventsPerChange).toBe(2);
+  const changeLog = await changeLogOf(900, deletions, { joins });
+  expect(readTraffic(page, "page")(changeLog).eventsPerChange).toBe(2);
 });
 
 it.each([
@@ -117,7 +117,7 @@ it("leaves idle the watchers that would get more events than were counted", asyn
     [],
     times(40, (i) => ({ key: `/r/${i % 4 ? "pods" : "nodes"}/a/${i}`, value: "" })),
   );
-  const prefixes = planWatches(await readHistory(file), TRAFFIC).ranges.map(({ start }) => start);
+  const prefixes = planWatches(await readChangeLog(file), TRAFFIC).ranges.map(({ start }) => start);
   expect(prefixes.slice(0, 4)).toEqual(["/r/pods/", "/r/nodes/", "/r/pods/", "/r/nodes/"]);
   expect(prefixes.slice(4)).toEqual(new Array(16).fill("/kvorum-bench/idle/"));
 });
@@ -133,7 +133,7 @@ it.each<[string, (i: number) => string, number, number]>([
     [],
     times(200, (i) => ({ key: keyOf(i), value: "" })),
   );
-  const plan = planWatches(await readHistory(file), { ...TRAFFIC, watchers, eventsPerChange });
+  const plan = planWatches(await readChangeLog(file), { ...TRAFFIC, watchers, eventsPerChange });
   const watchersOf = (key: string) =>
     plan.ranges.filter(({ start, end }) => key >= start && (end === "\0" || key < end)).length;
   let events = 0;
@@ -153,7 +153,7 @@ it("says so if it can't cause the counted events", async () => {
     ],
   );
   const { described } = planReplay({
-    history: await readHistory(file),
+    changeLog: await readChangeLog(file),
     traffic: { ...TRAFFIC, eventsPerChange: 0.4 },
     trafficSource: "",
     isOwnTraffic: true,
@@ -165,12 +165,12 @@ it("says so if it can't cause the counted events", async () => {
   expect(described.traffic).toMatch(/0\.00 events for each change.* 0\.40 .* can't match/);
 });
 
-it("holds only the newest part of a long history, whose first keys are then older ones", async () => {
+it("holds only the newest part of a long change log, whose first keys are then older ones", async () => {
   await save(
     [],
     times(20_100, (i) => ({ key: "hot", value: `${i}` })),
   );
-  const { steps, revisions, olderKeys, parallelism } = await readHistory(file);
+  const { steps, revisions, olderKeys, parallelism } = await readChangeLog(file);
   expect([steps.length, revisions, parallelism]).toEqual([20_000, 20_100, 1]);
   expect(olderKeys.get("hot")).toMatchObject({ revision: 20_101, value: Buffer.from("20099") });
 });
@@ -206,9 +206,9 @@ it.each([
   [{ kv: { ...NEW, key: Buffer.from("l") } }, "not made"],
 ])("judges an event, and takes none twice: %#", async (partial, fault) => {
   await save([{ key: "k", value: "old" }], [{ key: "k", value: "new" }]);
-  const history = await readHistory(file);
-  const [store, seen] = [new ExpectedStore(history, new Map()), new Map()];
-  store.plan(history.steps[0]![0]!, 0);
+  const changeLog = await readChangeLog(file);
+  const [store, seen] = [new ExpectedStore(changeLog, new Map()), new Map()];
+  store.plan(changeLog.steps[0]![0]!, 0);
   const event = mvccpb.Event.fromPartial(partial);
   expect(store.eventFault(event, seen)).toEqual(fault && expect.stringContaining(fault));
   expect(store.eventFault(event, seen)).toContain("not made");
@@ -227,9 +227,9 @@ it("notices a server that holds something else than was written", async () => {
   });
   onTestFinished(stop);
   const context = { load: { ...DEFAULT_LOAD, endpoints: [endpoint] }, server: undefined };
-  const history = await readHistory(file);
-  const unwatched = planWatches(history, { ...TRAFFIC, eventsPerChange: 0 });
-  const player = new Player(history, TRAFFIC, unwatched);
+  const changeLog = await readChangeLog(file);
+  const unwatched = planWatches(changeLog, { ...TRAFFIC, eventsPerChange: 0 });
+  const player = new Player(changeLog, TRAFFIC, unwatched);
   expect((await player.setUp(context)).errors).toEqual({});
   expect((await player.play(context, 1)).errors).toEqual({});
   await withClient(context.load, async (client) => {
@@ -341,8 +341,8 @@ it("makes the lease calls of the metrics, as the server counts them", async () =
   });
   onTestFinished(stop);
   const context = { load: { ...DEFAULT_LOAD, endpoints: [endpoint] }, server: undefined };
-  const history = await readHistory(file);
-  const player = new Player(history, TRAFFIC, planWatches(history, TRAFFIC));
+  const changeLog = await readChangeLog(file);
+  const player = new Player(changeLog, TRAFFIC, planWatches(changeLog, TRAFFIC));
   await player.setUp(context);
   expect((await player.play(context, 7)).errors).toEqual({});
   const paced = { ...context, load: { ...context.load, ratePerSecond: 1000 } };
@@ -351,7 +351,7 @@ it("makes the lease calls of the metrics, as the server counts them", async () =
   const counts = ["granted", "renewed", "revoked"].map((name) =>
     metrics(`etcd_debugging_lease_${name}_total`),
   );
-  // One lease is the history's.
+  // One lease is the change log's.
   expect(counts).toEqual([1 + 10, 60, 5]);
   expect((await player.check(context)).figures).toEqual({ eventsPerChange: 2 });
   // The server also counts the event that another client gets.
@@ -381,8 +381,8 @@ it("replays the recording of a control plane, which is small and holds no creden
 it.each([
   [[], "it has none"],
   [[{ key: "k" }], "its newest writes only delete keys"],
-])("refuses a snapshot whose history is %j", async (history, reason) => {
-  await save([{ key: "k", value: "v" }], history);
+])("refuses a snapshot whose change log is %j", async (changes, reason) => {
+  await save([{ key: "k", value: "v" }], changes);
   await expect(runCommand(argsOf("replay", "--snapshot", file))).rejects.toThrow(
     new RegExp(`${reason}.* compare --snapshot`),
   );

@@ -1,6 +1,6 @@
 import { decodeText } from "@kvorum/base";
 import { BenchError } from "../bench-error.js";
-import type { History } from "./change-log.js";
+import type { ChangeLog } from "./change-log.js";
 
 /** What clients do beside their writes, which no snapshot tells. */
 export interface Traffic {
@@ -28,11 +28,11 @@ const REPLAYED = [...WRITES, ...READS, "Compact", "LeaseGrant", "LeaseKeepAlive"
 const STREAMS = ["LeaseKeepAlive", "Watch"];
 
 /**
- * Reads the `/metrics` page of etcd or Kvorum. The traffic also depends on the history, which takes
- * much longer to read, so a wrong page is refused before that.
+ * Reads the `/metrics` page of etcd or Kvorum. The traffic also depends on the change log, which
+ * takes much longer to read, so a wrong page is refused before that.
  * @throws BenchError "USAGE"
  */
-export function readTraffic(file: Buffer, path: string): (history: History) => Traffic {
+export function readTraffic(file: Buffer, path: string): (changeLog: ChangeLog) => Traffic {
   const refuse = (reason: string): never => {
     const remedy = "Save the page of a member that clients use: curl http://HOST:2379/metrics";
     throw new BenchError("USAGE", `--metrics ${path} ${reason}. ${remedy}`);
@@ -63,14 +63,14 @@ export function readTraffic(file: Buffer, path: string): (history: History) => T
   const others = [...new Set(requests.map(([method]) => method))]
     .filter((method) => !REPLAYED.includes(method))
     .map((method) => [method, calls(method)] as const);
-  return (history) => ({
+  return (changeLog) => ({
     readsPerWrite: calls(...READS) / writes,
     leaseCallsPerWrite: {
       grants: calls("LeaseGrant") / writes,
       renewals: calls("LeaseKeepAlive") / writes,
       revocations: revocations / writes,
     },
-    eventsPerChange: events / (puts + deletedKeys({ puts, deleteCalls }, history)),
+    eventsPerChange: events / (puts + deletedKeys({ puts, deleteCalls }, changeLog)),
     watchers,
     leftOut: [...others, ["LeaseRevoke", calls("LeaseRevoke") - revocations] as const]
       .filter(([, count]) => count > 0)
@@ -87,11 +87,11 @@ function sum(samples: readonly (readonly [string, number])[]): number {
  * Estimates how many keys were deleted. No metric counts them: `etcd_mvcc_delete_total` counts calls
  * of DeleteRange, whether they delete many keys or none (etcd's mvcc/metrics_txn.go).
  *
- * The history gives two estimates, of which the lower is taken. The one from the puts is too high if
- * the history caught a clean-up. The one from the calls is too high if calls found no key, or if a
- * revision has several calls, as that of a revoked lease has.
+ * The change log gives two estimates, of which the lower is taken. The one from the puts is too
+ * high if the change log caught a clean-up. The one from the calls is too high if calls found no
+ * key, or if a revision has several calls, as that of a revoked lease has.
  */
-function deletedKeys(page: { puts: number; deleteCalls: number }, { mix }: History): number {
+function deletedKeys(page: { puts: number; deleteCalls: number }, { mix }: ChangeLog): number {
   if (mix.deletions === 0) return 0;
   return Math.min(
     (page.puts * mix.deletions) / mix.puts,

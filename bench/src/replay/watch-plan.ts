@@ -1,12 +1,12 @@
 import { bytesToLatin1, prefixEnd } from "@kvorum/base";
-import { type History, PASS_SUFFIX } from "./change-log.js";
+import { type ChangeLog, PASS_SUFFIX } from "./change-log.js";
 import type { Traffic } from "./traffic.js";
 
 /** What the watchers of a replay watch. */
 export interface WatchPlan {
   /** One for each watcher. */
   readonly ranges: readonly Range[];
-  /** How many watchers get the events of each key of the history. */
+  /** How many watchers get the events of each key of the change log. */
   readonly watchersByName: ReadonlyMap<string, number>;
   /** What a pass causes. It differs from the traffic's where the keys allow nothing closer. */
   readonly eventsPerChange: number;
@@ -33,7 +33,7 @@ const PREFIXES = [/^\/?(?:[^/]+\/){1,2}|^./s, /^\/?[^/]+\/|^./s, /^/];
  * traffic says. The prefixes are the narrowest with which the watchers suffice. The last busy
  * watcher gets only a part of its prefix, and the others stay idle.
  */
-export function planWatches({ steps, olderKeys }: History, traffic: Traffic): WatchPlan {
+export function planWatches({ steps, olderKeys }: ChangeLog, traffic: Traffic): WatchPlan {
   const storedName = (name: string) => (olderKeys.has(name) ? name : name + PASS_SUFFIX);
   const names = steps.flat().map(({ name }) => name);
   // The key of each change, in order, so that a range's changes are a slice.

@@ -15,7 +15,7 @@ const COPIED: readonly Bucket[] = ["key", "lease", "meta"];
 const LEASE_TTL_SECONDS = 30 * 24 * 3600;
 
 /**
- * Writes the database from which every engine is restored: all keys with their history.
+ * Writes the database from which every engine is restored: all keys with their past revisions.
  * @param to in a directory that only this user can enter
  * @throws BenchError "USAGE"
  */

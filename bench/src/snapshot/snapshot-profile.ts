@@ -14,9 +14,11 @@ export interface SnapshotProfile {
   readonly writes: readonly Write[];
   /** Some current values from all over the store, hot or not. */
   readonly stored: readonly Write[];
-  /** What told how often keys change: the history, or where that was compacted, their versions. */
+  /**
+   * What told how often keys change: past revisions, or where those were compacted, their versions.
+   */
   readonly weighedBy: "history" | "versions";
-  /** The size of all records, the history included. */
+  /** The size of all records, past revisions included. */
   readonly recordBytes: number;
 }
 
@@ -33,8 +35,8 @@ interface KeyFacts {
   readonly valueBytes: number;
 }
 
-/** Fewer changes than this in the history say too little about which keys are hot. */
-const HISTORY_CHANGES_MIN = 1_000;
+/** Fewer changes than this in the past revisions say too little about which keys are hot. */
+const PAST_CHANGES_MIN = 1_000;
 /** The sample of writes is held in memory. */
 const SAMPLE = { writes: 200_000, bytes: 64 * 2 ** 20, stored: 500 };
 
@@ -57,7 +59,7 @@ export function profileSnapshot(path: string): Promise<SnapshotProfile> {
     if (live.size === 0) throw unusable(path, "it holds no keys");
     let changes = 0;
     for (const { records } of live.values()) changes += records - 1;
-    const weighedBy = changes >= HISTORY_CHANGES_MIN ? "history" : "versions";
+    const weighedBy = changes >= PAST_CHANGES_MIN ? "history" : "versions";
     const weightOf = ({ records, version }: KeyFacts): number =>
       weighedBy === "history" ? records - 1 : Math.max(1, version);
     const samples = await sample({ bolt, path }, live, weightOf);

@@ -37,7 +37,7 @@ async function writeShares() {
   return { weighedBy, ...Object.fromEntries(keys.map((key) => [key, share(key)])) };
 }
 
-it("writes to each key as often as the history does", async () => {
+it("writes to each key as often as the past revisions do", async () => {
   await save([
     ...times(500, () => ({ key: "reborn", value: "old" })),
     { key: "reborn" },
@@ -50,7 +50,7 @@ it("writes to each key as often as the history does", async () => {
   expect(await writeShares()).toEqual({ weighedBy: "history", hot: 75, warm: 25, reborn: 0 });
 });
 
-it("goes by versions where the history was compacted", async () => {
+it("goes by versions where the past revisions were compacted", async () => {
   await save([
     { key: "hot", value: "x", version: 9 },
     { key: "cold", value: "" },

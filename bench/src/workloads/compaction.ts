@@ -7,7 +7,7 @@ import { datasetOf } from "./dataset.js";
 import { type RpcClient, withClient } from "./rpc-client.js";
 import type { Workload, WorkloadContext } from "./workload.js";
 
-/** A fixed number of puts, so that a fast and a slow server end up with the same history. */
+/** A fixed number of puts, so that a fast and a slow server end up with the same revisions. */
 export function overwrite(puts: number): Workload {
   return {
     name: "overwrite",
@@ -18,7 +18,7 @@ export function overwrite(puts: number): Workload {
   };
 }
 
-/** Compacts away the history that earlier workloads have left, on an otherwise idle server. */
+/** Compacts the past revisions that earlier workloads have left, on an otherwise idle server. */
 export const COMPACTION: Workload = {
   name: "compaction",
   title: "compaction of the whole history, until the engine has deleted it",
@@ -37,9 +37,9 @@ export const COMPACTION: Workload = {
 };
 
 /**
- * Puts beside the compaction of the history that earlier workloads have left. If that ends early,
- * the next one begins at once. The last is not waited for, so no workload should follow this one.
- * It runs in one turn, since a member paces its compaction by the clock.
+ * Puts beside the compaction of the past revisions that earlier workloads have left. If that ends
+ * early, the next one begins at once. The last is not waited for, so no workload should follow this
+ * one. It runs in one turn, since a member paces its compaction by the clock.
  */
 export const PUT_DURING_COMPACTION: Workload = {
   name: "put-during-compaction",

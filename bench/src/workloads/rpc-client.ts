@@ -49,7 +49,7 @@ export class RpcClient {
     return TxnResponse.decode(await this.#call("KV/Txn", bytes));
   }
 
-  /** @param options.physical the response waits until the history is deleted */
+  /** @param options.physical the response waits until the past revisions are deleted */
   async compact(revision: number, { physical = true } = {}): Promise<void> {
     const { CompactionRequest } = etcdserverpb;
     const bytes = CompactionRequest.encode({ revision, physical }).finish();
