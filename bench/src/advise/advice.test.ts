@@ -213,7 +213,7 @@ describe("the screen", () => {
     }
   });
 
-  it("is also a page and a Markdown table", () => {
+  it("is also an HTML report and a Markdown table", () => {
     expect(renderHtml(report)).toContain("--backend &#39;lmdb?values=zstd&#39;");
     expect(renderHtml(report)).not.toMatch(/NaN|undefined/);
     expect(renderMarkdown([report])).toContain(

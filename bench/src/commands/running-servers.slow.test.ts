@@ -33,7 +33,7 @@ async function start(env = {}) {
     const short = "--rounds 1 --keys 100 --warmup 0";
     const code = await runCommand(`${short} --json ${json} --html ${html} ${flags}`.split(" "));
     const screen = printed.flatMap((spy) => spy.mock.calls).join("\n");
-    return { code, screen, report: readReport(json), page: readFileSync(html, "utf8") };
+    return { code, screen, report: readReport(json), markup: readFileSync(html, "utf8") };
   };
   return { server, compare, client: new RpcClient(connection!) };
 }
@@ -45,13 +45,13 @@ it("keeps the result of each workload, from a server as its executable starts it
       readFileSync(`/proc/${server.pid}/environ`, "latin1").includes("MALLOC_ARENA_MAX="),
     ).toBe(true);
   }
-  const { code, screen, report, page } = await compare(
+  const { code, screen, report, markup } = await compare(
     `--endpoint http://${server.endpoint}/ --workloads put,range,restart --rate 50 --seconds 0.2`,
   );
   expect(code).toBe(0);
   expect(report.runs.map(({ workload }) => workload)).toEqual(["fill", "put", "range"]);
   expect(screen).toContain("restart is left out");
-  expect(page).not.toContain("disk share it");
+  expect(markup).not.toContain("disk share it");
 });
 
 it("fails if no call falls into the measured time", async () => {

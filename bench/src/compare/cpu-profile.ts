@@ -1,7 +1,7 @@
 import { mkdirSync, writeFileSync } from "node:fs";
 import { join, resolve } from "node:path";
 import { BenchError } from "../bench-error.js";
-import { readPage } from "../load/server-metrics.js";
+import { httpGet } from "../load/server-metrics.js";
 import type { Host } from "./host.js";
 import { MEMBER_ENV, MEMBER_FLAGS, type Target } from "./target.js";
 
@@ -34,7 +34,7 @@ export async function saveGoProfiles(
   const tls = options.identity?.client;
   await Promise.all(
     members.map(async ({ endpoint, pid }) => {
-      const profile = await readPage(endpoint, { path, tls, takesMs: seconds * 1000 });
+      const profile = await httpGet(endpoint, { path, tls, takesMs: seconds * 1000 });
       if (profile.length === 0)
         throw new BenchError("SERVER", `${target.name} gave no CPU profile`);
       writeFileSync(join(directory, `CPU.${pid}.pprof`), profile);

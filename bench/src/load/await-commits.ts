@@ -7,7 +7,7 @@ const COMMITTED = "kvorum_engine_committed_revision";
 const CURRENT = "etcd_debugging_mvcc_current_revision";
 const COMMIT_SECONDS = "etcd_disk_backend_commit_duration_seconds_sum";
 
-/** A metrics page costs the server some milliseconds, which the engine should have instead. */
+/** Serving the metrics costs the server some milliseconds, which the engine should have instead. */
 const POLL_MS = 25;
 /** An engine that commits nothing for this long has hung. */
 const STALL_MS = 120_000;

@@ -9,17 +9,20 @@ export type Metrics = (name: string) => number | undefined;
 /** Milliseconds after which a server that doesn't tell its metrics is taken to have none. */
 const METRICS_WITHIN_MS = 10_000;
 
-/** Fetches /metrics once. A server that serves no such page has no metrics. */
+/** Fetches /metrics once. A server without that endpoint has no metrics. */
 export async function readMetrics(address: string, tls: TlsOptions | undefined): Promise<Metrics> {
-  const page = String(await readPage(address, { path: "/metrics", tls }));
+  const exposition = String(await httpGet(address, { path: "/metrics", tls }));
   return (name) => {
-    const text = new RegExp(`^${name} (\\S+)$`, "m").exec(page)?.[1];
+    const text = new RegExp(`^${name} (\\S+)$`, "m").exec(exposition)?.[1];
     return text === undefined ? undefined : Number(text);
   };
 }
 
-/** Empty where there is no such page. @param options.takesMs how long the server needs to make it */
-export function readPage(
+/**
+ * The body of an HTTP GET; empty where there is no such endpoint.
+ * @param options.takesMs how long the server needs to make it
+ */
+export function httpGet(
   address: string,
   { path, tls, takesMs = 0 }: { path: string; tls: TlsOptions | undefined; takesMs?: number },
 ): Promise<Buffer> {

@@ -266,8 +266,13 @@ async function withRun<T>({ load }: WorkloadContext, work: (run: Run) => Promise
 
 /** How many events the members say that they have sent; NaN if one doesn't say. */
 async function countedEvents({ load }: WorkloadContext): Promise<number> {
-  const pages = await Promise.all(load.endpoints.map((address) => readMetrics(address, load.tls)));
-  return pages.reduce((sum, page) => sum + (page("etcd_debugging_mvcc_events_total") ?? NaN), 0);
+  const members = await Promise.all(
+    load.endpoints.map((address) => readMetrics(address, load.tls)),
+  );
+  return members.reduce(
+    (sum, metrics) => sum + (metrics("etcd_debugging_mvcc_events_total") ?? NaN),
+    0,
+  );
 }
 
 /** Makes a call, and counts its error, or in `tally` its latency. */

@@ -16,7 +16,7 @@ export interface ReplayOptions {
   readonly traffic: Traffic;
   /** Where the traffic comes from, worded to follow "The numbers are". */
   readonly trafficSource: string;
-  /** Whether that is the user's own page. The recording's has only the lines of the KV service. */
+  /** Whether the metrics are the user's own. The recording has only those of the KV service. */
   readonly isOwnTraffic: boolean;
   readonly seconds: number;
   /** The run at the fixed rate gets more than `seconds` until it has made these calls. */

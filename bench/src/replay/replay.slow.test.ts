@@ -42,7 +42,7 @@ function save(older: readonly Change[], newer: readonly Change[]): Promise<void>
   return saveSnapshot(file, [...older, ...newer], { meta });
 }
 
-const PAGE = `# HELP grpc_server_started_total Total number of RPCs started on the server.
+const METRICS = `# HELP grpc_server_started_total Total number of RPCs started on the server.
 grpc_server_started_total{grpc_method="Put",grpc_service="etcdserverpb.KV"} 500
 grpc_server_started_total{grpc_method="Range",grpc_service="etcdserverpb.KV"} 1.5e+03
 grpc_server_started_total{grpc_method="Txn",grpc_service="etcdserverpb.KV"} 500
@@ -83,11 +83,11 @@ async function changeLogOf(puts: number, deletions: number, { joins }: { joins: 
 }
 
 it.each([
-  ["as it is served", Buffer.from(PAGE)],
-  ["with a BOM and CRLF", Buffer.from(`\ufeff${PAGE.replaceAll("\n", "\r\n")}`)],
-])("reads a metrics page %s", async (_, page) => {
+  ["as they are served", Buffer.from(METRICS)],
+  ["with a BOM and CRLF", Buffer.from(`\ufeff${METRICS.replaceAll("\n", "\r\n")}`)],
+])("reads the metrics %s", async (_, exposition) => {
   const changeLog = await changeLogOf(900, 100, { joins: true });
-  expect(readTraffic(page, "page")(changeLog)).toEqual(TRAFFIC);
+  expect(readTraffic(exposition, "metrics.txt")(changeLog)).toEqual(TRAFFIC);
 });
 
 it.each([
@@ -96,20 +96,22 @@ it.each([
   ["most calls find no key", 5000, 100, false],
   ["the change log has a larger share of them", 100, 800, false],
 ])("finds the 100 deleted keys where %s", async (_, calls, deletions, joins) => {
-  const page = Buffer.from(PAGE.replace("delete_total 1", `delete_total ${calls}`));
+  const exposition = Buffer.from(METRICS.replace("delete_total 1", `delete_total ${calls}`));
   const changeLog = await changeLogOf(900, deletions, { joins });
-  expect(readTraffic(page, "page")(changeLog).eventsPerChange).toBe(2);
+  expect(readTraffic(exposition, "metrics.txt")(changeLog).eventsPerChange).toBe(2);
 });
 
 it.each([
   ["<html>", "has no number for grpc_server_started_total"],
   [
-    PAGE.replace("total 20\n", "total NaN\n"),
+    METRICS.replace("total 20\n", "total NaN\n"),
     "has no number for etcd_debugging_mvcc_watcher_total",
   ],
-  [PAGE.replaceAll("} 500", "} 0"), "counts no write"],
-])("refuses a metrics page that can't tell the traffic: %#", (page, reason) => {
-  expect(() => readTraffic(Buffer.from(page), "page")).toThrow(`--metrics page ${reason}`);
+  [METRICS.replaceAll("} 500", "} 0"), "counts no write"],
+])("refuses metrics that can't tell the traffic: %#", (exposition, reason) => {
+  expect(() => readTraffic(Buffer.from(exposition), "metrics.txt")).toThrow(
+    `--metrics metrics.txt ${reason}`,
+  );
 });
 
 it("leaves idle the watchers that would get more events than were counted", async () => {
@@ -277,8 +279,8 @@ it.each(["replay", "advise"])(
       ...times(300, (i) => ({ key: `\xff\0secret${i}`, joins: i > 0 })),
       ...times(100, (i) => ({ key: "/secret/old/199", value: `secret${i}` })),
     ]);
-    fs.writeFileSync(join(directory, "page"), PAGE);
-    const own = ["--snapshot", file, "--metrics", join(directory, "page")];
+    fs.writeFileSync(join(directory, "metrics.txt"), METRICS);
+    const own = ["--snapshot", file, "--metrics", join(directory, "metrics.txt")];
     const short =
       verb === "advise"
         ? ["--quick", "--connections=2", "--streams=250", "--engines=lmdb,leveldb"]
@@ -325,8 +327,8 @@ it("spreads the load over three members with TLS", async () => {
     [],
     times(50, (i) => ({ key: `k${i % 10}`, value: "v", lease: 7n })),
   );
-  fs.writeFileSync(join(directory, "page"), PAGE);
-  const own = ["--snapshot", file, "--metrics", join(directory, "page")];
+  fs.writeFileSync(join(directory, "metrics.txt"), METRICS);
+  const own = ["--snapshot", file, "--metrics", join(directory, "metrics.txt")];
   // On a busy machine, the default timeout would let a member start an election.
   const cluster = ["--members=3", "--tls", "--engines=lmdb --election-timeout=3000"];
   const { runs, screen } = await reportOf(argsOf("replay", ...own, ...cluster));

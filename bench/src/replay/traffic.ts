@@ -28,8 +28,8 @@ const REPLAYED = [...WRITES, ...READS, "Compact", "LeaseGrant", "LeaseKeepAlive"
 const STREAMS = ["LeaseKeepAlive", "Watch"];
 
 /**
- * Reads the `/metrics` page of etcd or Kvorum. The traffic also depends on the change log, which
- * takes much longer to read, so a wrong page is refused before that.
+ * Reads what etcd or Kvorum serves at `/metrics`. The traffic also depends on the change log, which
+ * takes much longer to read, so a wrong file is refused before that.
  * @throws BenchError "USAGE"
  */
 export function readTraffic(file: Buffer, path: string): (changeLog: ChangeLog) => Traffic {
@@ -38,9 +38,9 @@ export function readTraffic(file: Buffer, path: string): (changeLog: ChangeLog) 
     throw new BenchError("USAGE", `--metrics ${path} ${reason}. ${remedy}`);
   };
   const decoded = decodeText(file);
-  const page = decoded.kind === "text" ? decoded.text : refuse(decoded.message);
+  const exposition = decoded.kind === "text" ? decoded.text : refuse(decoded.message);
   const samples = (name: string, { isOptional = false } = {}) => {
-    const all = [...page.matchAll(new RegExp(`^${name}(\\{.*\\})? +(\\S+)`, "gm"))].map(
+    const all = [...exposition.matchAll(new RegExp(`^${name}(\\{.*\\})? +(\\S+)`, "gm"))].map(
       ([, labels = "", value]) => [/grpc_method="(\w+)"/.exec(labels)?.[1] ?? "", +value!] as const,
     );
     const isUsable = all.every(([, value]) => value >= 0 && value < Infinity);
@@ -91,10 +91,10 @@ function sum(samples: readonly (readonly [string, number])[]): number {
  * high if the change log caught a clean-up. The one from the calls is too high if calls found no
  * key, or if a revision has several calls, as that of a revoked lease has.
  */
-function deletedKeys(page: { puts: number; deleteCalls: number }, { mix }: ChangeLog): number {
+function deletedKeys(counts: { puts: number; deleteCalls: number }, { mix }: ChangeLog): number {
   if (mix.deletions === 0) return 0;
   return Math.min(
-    (page.puts * mix.deletions) / mix.puts,
-    (page.deleteCalls * mix.deletions) / mix.deletingRevisions,
+    (counts.puts * mix.deletions) / mix.puts,
+    (counts.deleteCalls * mix.deletions) / mix.deletingRevisions,
   );
 }

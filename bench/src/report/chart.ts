@@ -13,7 +13,7 @@ const LAYOUT = { width: 820, left: 220, right: 600, top: 68, row: 20, gap: 14, b
 
 /**
  * The chart has its own background, since a page's theme may differ from the system's. The colours
- * are those of the report's page.
+ * are those of the HTML report.
  */
 const STYLE = `
 svg { --paper: #fff; --ink: #1b1f24; --dim: #59636e; --rule: #d9dee3;

@@ -42,7 +42,7 @@ export function isRunning({ options }: Comparison): boolean {
   return options.servers === "running";
 }
 
-/** The machine and the commit, for a page that outlives both. */
+/** The machine and the commit, for a document that outlives both. */
 export function provenance(report: Comparison, { isShared = !isRunning(report) } = {}): string {
   const { machine, commit } = report;
   const [system = ""] = (machine.system ?? "").split(" ");

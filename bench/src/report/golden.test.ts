@@ -29,13 +29,13 @@ describe.each(Object.entries(ALL))("a report of %s", (name, report) => {
     await expect(`${renderMarkdown([report])}\n`).toMatchFileSnapshot(golden("markdown"));
   });
 
-  it("as a page", async () => {
+  it("as HTML", async () => {
     // Without the style and the plots' grids, which are most of it, and with lines for a diff.
-    const page = renderHtml(report)
+    const html = renderHtml(report)
       .replace(/<style>.*<\/style>/s, "")
       .replace(/<path class="grid"[^>]*><text[^>]*>([^<]*)<\/text>/g, "$1; ")
       .replace(/(?=<(h\d|p|tr|figure|dl)[ >])/g, "\n");
-    await expect(page).toMatchFileSnapshot(golden("page"));
+    await expect(html).toMatchFileSnapshot(golden("page"));
   });
 });
 

@@ -4,7 +4,7 @@ import type { Part } from "./html/parts.js";
 
 /** How one kind of report is shown. Warnings and errors are added for every kind alike. */
 export interface Kind {
-  /** The page's title. */
+  /** The HTML report's title. */
   readonly title: string;
   /** Paragraphs for a terminal. @param width characters of a line, where that is known */
   screen(report: Comparison, width: number | undefined): string[];
@@ -15,8 +15,8 @@ export interface Kind {
   markdown(report: Comparison, above?: Comparison): string[];
   /** All figures as a Markdown table, where `markdown` selects some for the manual. */
   fullTable?(report: Comparison): string;
-  page(report: Comparison): Part[];
-  /** Replaces what the page's introduction says of servers that take turns. */
+  html(report: Comparison): Part[];
+  /** Replaces what the HTML report's introduction says of servers that take turns. */
   readonly method?: Partial<Method>;
   /** Its servers and workloads may be measured in separate runs, which then make one report. */
   readonly isMeasuredInParts?: true;

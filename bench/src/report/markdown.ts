@@ -57,7 +57,7 @@ export function faultText(report: Comparison): string[] {
   return [...warningsOf(report), ...(lines.length === 0 ? [] : [errors])];
 }
 
-/** Characters of one fault: a server's last words may be a page. */
+/** Characters of one fault: a server's last words may fill a screen. */
 const FAULT_CHARS_MAX = 200;
 
 /** Without the paths of the machine, which say nothing to a reader. */

@@ -49,7 +49,7 @@ export function renderFullMarkdown(report: Comparison): string {
   return `${[...tables, ...since, ...faultText(report)].join("\n\n")}\n`;
 }
 
-/** A report as one page that needs no other file. */
+/** A report as one HTML document that needs no other file. */
 export function renderHtml(report: Comparison): string {
   return htmlReport(report, kindOf(report));
 }

@@ -211,7 +211,7 @@ describe("a baseline", () => {
 });
 
 describe("the report", () => {
-  it("is a page that stands by itself, with every text escaped", () => {
+  it("is an HTML document that stands by itself, with every text escaped", () => {
     const html = renderHtml(SLOWING);
     expect(html).toContain("<svg");
     expect(html).toContain("3.30x, 2.08-5.24");
@@ -351,7 +351,7 @@ describe("the report", () => {
     expect(faultsOf(silent)).toEqual([expect.stringContaining("put: nothing was measured")]);
   });
 
-  it("shows errors, on the page and on the screen", () => {
+  it("shows errors, in the HTML report and on the screen", () => {
     const wrong = comparison([run("etcd", 0, 10), run("kvorum lmdb", 0, 20, { "<odd>": 7 })]);
     expect(renderHtml(wrong)).toContain("&#60;odd&#62; (7 times)");
     expect(renderText(wrong, 100)).toContain("kvorum lmdb: put: <odd> (7 times)");
@@ -374,7 +374,7 @@ describe("the report", () => {
     expect(text).toContain("One round gives no interval");
   });
 
-  it("ends with etcd's version and a summary by engine, and marks the best on the page", () => {
+  it("ends with etcd's version and a summary by engine, and marks the best in the HTML report", () => {
     const rates = { etcd: [10, 10, 10], "kvorum a": [50, 51, 52], "kvorum b": [30, 31, 30] };
     const text = renderText(roundsOf(rates), 100).replace(/\s+/g, " ");
     expect(text).toContain("Ratios are to etcd 3.4.23");

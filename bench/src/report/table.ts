@@ -16,7 +16,7 @@ import * as q from "./quantities.js";
 import { type Column, failuresOf, type Summary, shown, summariesOf, summarize } from "./summary.js";
 import { tableLines } from "./terminal.js";
 
-/** The columns that fit a screen; the page, Markdown and CSV have all. Errors follow the table. */
+/** The columns that fit a screen; HTML, Markdown and CSV have all. Errors follow the table. */
 const SCREEN_COLUMNS: readonly Column[] = [
   [
     "rate",

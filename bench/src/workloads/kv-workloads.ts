@@ -29,7 +29,7 @@ export const FILL: Workload = {
   title: "fill: every key put once, in order",
   family: "Keys and transactions",
   isWrite: true,
-  // Loads the code of the server's metrics page, whose CPU time is not the fill's.
+  // Loads the code of the server's metrics handler, whose CPU time is not the fill's.
   prepare: ({ load }) => awaitCommits(load),
   run: ({ load }) => fill(load),
 };

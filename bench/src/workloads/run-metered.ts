@@ -15,7 +15,7 @@ export async function runMetered(
   context: WorkloadContext,
 ): Promise<LoadResult> {
   const { load } = context;
-  // Also before writes: a server's first metrics page is slow, and must not count as a commit.
+  // Also before writes: a server's first /metrics request is slow, and must not count as a commit.
   const before = workload.isRead || workload.isWrite ? await cacheCounts(load) : undefined;
   let result = await runWorkload(workload, context);
   if (workload.isWrite) {
@@ -47,9 +47,9 @@ export function sustained(result: LoadResult, commitWaitMs: number): LoadResult 
 
 /** Sums over the endpoints; NaN if one does not report them. */
 async function cacheCounts({ endpoints, tls }: LoadOptions) {
-  const pages = await Promise.all(endpoints.map((address) => readMetrics(address, tls)));
+  const members = await Promise.all(endpoints.map((address) => readMetrics(address, tls)));
   const sum = (name: string): number =>
-    pages.reduce((total, metrics) => total + (metrics(name) ?? Number.NaN), 0);
+    members.reduce((total, metrics) => total + (metrics(name) ?? Number.NaN), 0);
   return { hits: sum("kvorum_cache_hits_total"), misses: sum("kvorum_cache_misses_total") };
 }
 

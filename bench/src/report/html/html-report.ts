@@ -5,12 +5,12 @@ import type { Kind } from "../kind.js";
 import { plainTable } from "./figure-table.js";
 import { conditions, faults, introduction } from "./introduction.js";
 import type { Part } from "./parts.js";
-import { PAGE_STYLE } from "./style.js";
+import { STYLE } from "./style.js";
 import { anchorOf } from "./words.js";
 
-/** A whole page, with its style and plots inline. */
-export function htmlReport(comparison: Comparison, { title, page, method }: Kind): string {
-  const parts = [...sinceBaseline(comparison), ...page(comparison), conditions(comparison)];
+/** A whole HTML document, with its style and plots inline. */
+export function htmlReport(comparison: Comparison, { title, html, method }: Kind): string {
+  const parts = [...sinceBaseline(comparison), ...html(comparison), conditions(comparison)];
   const links = parts.map(
     ({ heading }) => `<a href="#${anchorOf(heading)}">${escapeHtml(heading)}</a>`,
   );
@@ -20,7 +20,7 @@ export function htmlReport(comparison: Comparison, { title, page, method }: Kind
   return [
     `<!doctype html><html lang="en"><head><meta charset="utf-8">`,
     `<meta name="viewport" content="width=device-width, initial-scale=1">`,
-    `<title>${title}</title><style>${PAGE_STYLE}</style></head><body>`,
+    `<title>${title}</title><style>${STYLE}</style></head><body>`,
     `<header><h1>${title}</h1>${introduction(comparison, method)}</header>`,
     faults(comparison),
     `<nav>${links.join("")}</nav><main>`,

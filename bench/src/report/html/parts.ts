@@ -1,6 +1,6 @@
 import type { Comparison, ReportedWorkload } from "../../compare/run-record.js";
 
-/** A part of the page with a heading that the navigation names. */
+/** A part of the HTML report with a heading that the navigation names. */
 export interface Part {
   readonly heading: string;
   readonly content: string;

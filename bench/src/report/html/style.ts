@@ -1,5 +1,5 @@
-/** The style of the page; light or dark as the reader's system is. Colours after Okabe and Ito. */
-export const PAGE_STYLE = `
+/** The HTML report's style, light or dark like the reader's system. Colours after Okabe and Ito. */
+export const STYLE = `
 :root { color-scheme: light dark; --ink: #1b1f24; --dim: #59636e; --paper: #fff; --card: #f6f8fa;
   --rule: #d9dee3; --best: #b9e8cf; --bad: #fbd9cc; --band: #f0b90033;
   --ref: #6e7781; --a: #0072b2; --b: #d55e00; --c: #009e73; --d: #b5519b; --e: #c98a00;

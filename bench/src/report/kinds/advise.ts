@@ -24,7 +24,7 @@ export const ADVISE: Kind = {
       markdownTable(report, withDetails(advice.lines, ": ")),
       paragraphsAsMarkdown(adviceText(advice)),
     ]),
-  page: (report) => [...adviceOf(report).map(partOf), ...workloadSections(report)],
+  html: (report) => [...adviceOf(report).map(partOf), ...workloadSections(report)],
 };
 
 function screenOf(advice: Advice, width: number | undefined): string {

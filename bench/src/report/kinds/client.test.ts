@@ -97,8 +97,8 @@ it("makes a short table for the docs", () => {
 });
 
 it("draws the course of latencies at a steady rate, and of what the server used", () => {
-  const page = renderHtml(report);
-  expect(page).toContain("Latency over time");
-  expect(page).toContain("CPU cores that the server keeps busy");
-  expect(page).toContain("3 pods");
+  const html = renderHtml(report);
+  expect(html).toContain("Latency over time");
+  expect(html).toContain("CPU cores that the server keeps busy");
+  expect(html).toContain("3 pods");
 });

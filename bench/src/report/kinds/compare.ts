@@ -40,7 +40,7 @@ export const COMPARE: Kind = {
         section(report, { opening, figures, above: at === 0 ? above : report }),
       );
   },
-  page(report) {
+  html(report) {
     const figures = report.workloads.flatMap(({ name }) =>
       figuresOf([
         [name, `${name}: rate`, PER_SECOND],

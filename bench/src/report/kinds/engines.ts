@@ -30,7 +30,7 @@ export const ENGINES: Kind = {
     `**${heading(report)}** ${ratioNote(report)} ${provenance(report, { isShared: false })}`,
     markdownTable(report, withDetails(linesOf(report))),
   ],
-  page(report) {
+  html(report) {
     const table = figureTable(report, withDetails(linesOf(report)));
     const content = `<p>${escapeHtml(heading(report))}</p>${table}`;
     const figures = ROWS.map(([workload, label, detail, quantity]) => ({

@@ -38,7 +38,7 @@ export const REPLAY: Kind = {
       markdownTable(report, withDetails(linesOf(report), " ")),
       paragraphsAsMarkdown(textOf(report)),
     ].join("\n\n"),
-  page(report) {
+  html(report) {
     const content =
       figureTable(report, withDetails(linesOf(report), " ")) + paragraphsAsHtml(textOf(report));
     return [{ heading: heading(report), content }, ...workloadSections(report)];

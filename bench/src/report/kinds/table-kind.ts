@@ -8,14 +8,14 @@ import { workloadSections } from "../html/workload-section.js";
 import type { Kind } from "../kind.js";
 import { behindText, markdownTable } from "../markdown.js";
 
-interface TableKind extends Omit<Kind, "screen" | "markdown" | "page"> {
+interface TableKind extends Omit<Kind, "screen" | "markdown" | "html"> {
   /** Those of workloads that did not run are left out. */
   figures(report: Comparison): readonly Figure[];
   /** Fewer rows, for the manual. Default: all. */
   readonly headlines?: (report: Comparison) => readonly Figure[];
   /** The paragraph above the table in the manual. */
   opening(report: Comparison): string;
-  /** How to read the table on the page. */
+  /** How to read the table in the HTML report. */
   readonly note: string;
 }
 
@@ -37,7 +37,7 @@ export function tableKind(kind: TableKind): Kind {
       const lines = linesOf(report, headlines);
       return [opening(report), markdownTable(report, lines), ...behindText(lines)];
     },
-    page(report) {
+    html(report) {
       const content = figureTable(report, linesOf(report), note);
       return [{ heading: headingOf(report), content }, ...workloadSections(report)];
     },
