@@ -92,7 +92,7 @@ async function sample(
   let [due, seen] = [step / 2, 0];
   await visitRecords(source, (name, { key, value, version, createRevision }) => {
     const facts = live.get(name);
-    // Skips tombstones, and the earlier lives of a key that was deleted and created again.
+    // Skips tombstones, and the earlier generations of a key that was deleted and created again.
     if (facts?.createRevision !== createRevision) return;
     due += weightOf(facts) / facts.records;
     const isStored = version === facts.version && seen++ % storedEvery === 0;

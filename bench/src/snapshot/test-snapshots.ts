@@ -21,17 +21,17 @@ export async function saveSnapshot(
   changes: readonly Change[],
   others: Records = {},
 ): Promise<void> {
-  const lives = new Map<string, { createRevision: number; version: number }>();
+  const generations = new Map<string, { createRevision: number; version: number }>();
   let [revision, sub] = [1, 0];
   const key = changes.map(({ key, value, version, lease, joins }): Records[string][number] => {
     [revision, sub] = joins ? [revision, sub + 1] : [revision + 1, 0];
     const place = Buffer.from(encodeRevisionKey(revision, sub));
-    const life = lives.get(key) ?? { createRevision: revision, version: 0 };
-    life.version = version ?? life.version + 1;
-    if (value === undefined) lives.delete(key);
-    else lives.set(key, life);
+    const generation = generations.get(key) ?? { createRevision: revision, version: 0 };
+    generation.version = version ?? generation.version + 1;
+    if (value === undefined) generations.delete(key);
+    else generations.set(key, generation);
     const put = value !== undefined && {
-      ...life,
+      ...generation,
       modRevision: revision,
       value: Buffer.from(value),
       lease,
