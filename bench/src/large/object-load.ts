@@ -1,4 +1,4 @@
-import { createPrng } from "@kvorum/base";
+import { createPrng, type Prng } from "@kvorum/base";
 import { nodeClock } from "@kvorum/base/node";
 import { runClosedLoop } from "../load/closed-loop.js";
 import { connectAll } from "../load/connect-all.js";
@@ -7,7 +7,8 @@ import { type LoadResult, resultOf } from "../load/load-result.js";
 import { runOpenLoop } from "../load/open-loop.js";
 import type { Operation } from "../load/operation.js";
 import { Tally } from "../load/tally.js";
-import { nextChange } from "../objects/cluster-life.js";
+import { createObjects, deleteObject, updateObject } from "../objects/object-writes.js";
+import type { StoredObjects } from "../objects/stored-objects.js";
 import type { PhaseContext } from "./phase.js";
 
 export interface ObjectLoad {
@@ -74,4 +75,22 @@ export function changesOf(
     return nextChange(objects, prng);
   };
   return { load, choose };
+}
+
+/** One change in so many is a creation, and another one a deletion, so the store keeps its size. */
+const CHANGES_PER_CREATION = 10;
+
+/**
+ * The next change of a cluster, as one transaction of the API server. Updates go to each kind of
+ * object as often as in the recording.
+ */
+function nextChange(objects: StoredObjects, prng: Prng): Operation {
+  const dice = prng.below(CHANGES_PER_CREATION);
+  if (dice === 0) return createObjects(objects, 0);
+  const isDeletion = dice === 1;
+  const number = isDeletion
+    ? objects.pickAny(prng)
+    : objects.pick(prng, objects.population.updated);
+  if (number < 0) return createObjects(objects, 0);
+  return isDeletion ? deleteObject(objects, number) : updateObject(objects, number);
 }

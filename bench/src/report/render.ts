@@ -2,8 +2,12 @@ import type { Comparison } from "../compare/run-record.js";
 import type { Ratio } from "../statistics/paired-ratio.js";
 import { baselineTable } from "./baseline.js";
 import { faultsOf, provenance, warningsOf } from "./conditions.js";
-import { formatBrief, formatRatio } from "./format.js";
-import { htmlReport } from "./html/html-report.js";
+import { escapeHtml, formatBrief, formatRatio } from "./format.js";
+import { plainTable } from "./html/figure-table.js";
+import { conditions, faults, introduction } from "./html/introduction.js";
+import type { Part } from "./html/parts.js";
+import { STYLE } from "./html/style.js";
+import { anchorOf } from "./html/words.js";
 import { joinReports } from "./join-reports.js";
 import { kindOf } from "./kinds.js";
 import { faultText, markdownRows } from "./markdown.js";
@@ -49,7 +53,31 @@ export function renderFullMarkdown(report: Comparison): string {
   return `${[...tables, ...since, ...faultText(report)].join("\n\n")}\n`;
 }
 
-/** A report as one HTML document that needs no other file. */
+/** A report as one HTML document that needs no other file: its style and plots are inline. */
 export function renderHtml(report: Comparison): string {
-  return htmlReport(report, kindOf(report));
+  const { title, html, method } = kindOf(report);
+  const parts = [...sinceBaseline(report), ...html(report), conditions(report)];
+  const links = parts.map(
+    ({ heading }) => `<a href="#${anchorOf(heading)}">${escapeHtml(heading)}</a>`,
+  );
+  const bodies = parts.map(
+    ({ heading, content }) => `<h2 id="${anchorOf(heading)}">${escapeHtml(heading)}</h2>${content}`,
+  );
+  return [
+    `<!doctype html><html lang="en"><head><meta charset="utf-8">`,
+    `<meta name="viewport" content="width=device-width, initial-scale=1">`,
+    `<title>${title}</title><style>${STYLE}</style></head><body>`,
+    `<header><h1>${title}</h1>${introduction(report, method)}</header>`,
+    faults(report),
+    `<nav>${links.join("")}</nav><main>`,
+    ...bodies,
+    `</main></body></html>\n`,
+  ].join("");
+}
+
+function sinceBaseline({ baseline }: Comparison): Part[] {
+  if (baseline === undefined) return [];
+  const { text, rows } = baselineTable(baseline);
+  const content = `<p class="dim">${escapeHtml(text)}</p>${plainTable(rows)}`;
+  return [{ heading: "Since the baseline", content }];
 }

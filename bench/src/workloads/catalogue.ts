@@ -4,8 +4,7 @@ import { PUT_WHILE_COMPACTING, PUT_WHILE_DEFRAGMENTING } from "./disturbed-put.j
 import { KV_WORKLOADS, mixOf, WIDE_WORKLOADS } from "./kv-workloads.js";
 import { LEASE_KEEPALIVE } from "./lease-keepalive.js";
 import { LOCK_CONTENTION } from "./lock-contention.js";
-import { RESTART, SNAPSHOT_RESTORE, SNAPSHOT_SAVE } from "./maintenance.js";
-import { START } from "./start.js";
+import { RESTART, SNAPSHOT_RESTORE, SNAPSHOT_SAVE, START } from "./maintenance.js";
 import { watchFanout } from "./watch-fanout.js";
 import { WATCH_LATENCY } from "./watch-latency.js";
 import { WATCH_SLOW } from "./watch-slow.js";

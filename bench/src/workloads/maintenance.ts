@@ -6,12 +6,11 @@ import { BenchError } from "../bench-error.js";
 import { type LoadResult, timedResult } from "../load/load-result.js";
 import { ProtoScan } from "../load/proto-scan.js";
 import { runCount } from "../load/session.js";
-import type { Call } from "../wire/call.js";
-import { GrpcStatus } from "../wire/call.js";
+import { type Call, GrpcStatus } from "../wire/call.js";
 import type { ClientConnection } from "../wire/connection.js";
 import { datasetOf } from "./dataset.js";
 import { withClient } from "./rpc-client.js";
-import { ownServer, type Workload, type WorkloadContext } from "./workload.js";
+import { ownServer, type StartCost, type Workload, type WorkloadContext } from "./workload.js";
 
 /** Stops and starts the server, and counts its keys; the rate is keys a second until it serves. */
 export const RESTART: Workload = {
@@ -25,6 +24,25 @@ export const RESTART: Workload = {
     const { readyMs } = await ownServer(context).restart();
     const [count, errors] = [context.load.keyCount, await countKeys(context)];
     return timedResult([readyMs], { unit: "keys", count, errors, figures: { readyMs } });
+  },
+};
+
+const STARTS = 5;
+
+/** Starts a server on an empty directory, again and again; the rate is starts a second. */
+export const START: Workload = {
+  name: "start",
+  title: "start on an empty directory, to the first linearizable answer",
+  needsControl: true,
+  hasFixedConnections: true,
+  async run(context) {
+    const starts: StartCost[] = [];
+    while (starts.length < STARTS) starts.push(await ownServer(context).startEmpty());
+    const sum = (name: keyof StartCost) => starts.reduce((total, start) => total + start[name], 0);
+    const figures = { readyMs: sum("readyMs") / STARTS, startCpuMs: sum("cpuMs") / STARTS };
+    const times = starts.map(({ readyMs }) => readyMs);
+    const result = timedResult(times, { unit: "starts", figures });
+    return { ...result, startedCpuSeconds: sum("cpuMs") / 1000 };
   },
 };
 

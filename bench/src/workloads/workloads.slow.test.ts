@@ -7,7 +7,7 @@ import { kvorumTarget } from "../compare/target.js";
 import { connectAll } from "../load/connect-all.js";
 import { DEFAULT_LOAD, type LoadOptions } from "../load/load-options.js";
 import { runCount } from "../load/session.js";
-import { mixOf } from "../ycsb/mix.js";
+import { mixOf } from "../ycsb/core-workloads.js";
 import { findWorkloads } from "./catalogue.js";
 import { fill } from "./kv-workloads.js";
 import { RpcClient } from "./rpc-client.js";

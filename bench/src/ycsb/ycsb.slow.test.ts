@@ -2,9 +2,8 @@ import { createPrng } from "@kvorum/base";
 import { expect, it } from "vitest";
 import { DEFAULT_LOAD } from "../load/load-options.js";
 import { findWorkloads } from "../workloads/catalogue.js";
-import { CORE_MIXES } from "./core-workloads.js";
+import { CORE_MIXES, mixOf } from "./core-workloads.js";
 import { Latest, scrambledZipfian } from "./distributions.js";
-import { mixOf } from "./mix.js";
 
 const DRAWS = 100_000;
 

@@ -1,8 +1,8 @@
 import { mvccpb } from "@kvorum/api";
 import { expect, it } from "vitest";
-import { eventFault } from "./object-events.js";
-import { Population } from "./population.js";
-import { StoredObjects } from "./stored-objects.js";
+import { Population } from "../objects/population.js";
+import { StoredObjects } from "../objects/stored-objects.js";
+import { eventFault } from "./object-watch.js";
 
 const objects = new StoredObjects(
   new Population([
