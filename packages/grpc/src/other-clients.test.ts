@@ -37,7 +37,7 @@ it.each([
     {},
   ],
   [
-    "pings without a call, where the connection serves pages, too",
+    "pings without a call, where the connection serves plain HTTP, too",
     Array(10).fill(frame(FrameType.PING, 0, 0, Buffer.alloc(8))),
     { onHttp2Request: () => {} },
   ],

@@ -65,9 +65,9 @@ test("a secret among the flags is not shown to whoever reaches the port", async 
   const flags = { "discovery-password": "pw1", "discovery-user": "u:pw2" };
   const server = await startEmbedded({ dataDir: scratch(), backend: "memory", flags });
   try {
-    const page = await (await fetch(`http://${server.endpoints[0]}/debug/vars`)).text();
-    expect(page).toContain("--discovery-password=(hidden)");
-    expect(page).not.toMatch(/pw[12]/);
+    const variables = await (await fetch(`http://${server.endpoints[0]}/debug/vars`)).text();
+    expect(variables).toContain("--discovery-password=(hidden)");
+    expect(variables).not.toMatch(/pw[12]/);
   } finally {
     await server.stop();
   }

@@ -47,7 +47,7 @@ export async function serveConsole({ io, client, ...options }: ServeConsoleOptio
     printed = keys.createKey();
     show();
   };
-  const parts = { keys, port: options.port, gateway: cluster.gateway, ui: host.pages, onEntered };
+  const parts = { keys, port: options.port, gateway: cluster.gateway, ui: host.handler, onEntered };
   const server = await ConsoleServer.open(parts).catch((cause: unknown) => {
     throw failure("badArguments", cause);
   });

@@ -99,7 +99,7 @@ async function run(mutator: Mutator, count: (outcome: string) => void): Promise<
   const request = new MemoryRequest(mutator.oneIn(50) ? changed(`${url}%2f?a`) : url, headers);
   const response = new MemoryResponse();
   const gateway = mutator.pick(gateways);
-  gateway.pages(request as unknown as HttpRequest, response);
+  gateway.handler(request as unknown as HttpRequest, response);
   const chunks = mutator.chunks(body);
   for (let hasEnded = false; !response.isOver; ) {
     while (!request.isPaused && chunks.length > 0) request.emit("data", chunks.shift());

@@ -17,6 +17,6 @@ test("a request that is passed on after its client has gone opens no call", asyn
   const [received, response] = await once(host, "request");
   sent.destroy();
   await once(response, "close");
-  gateway.pages(received, response);
+  gateway.handler(received, response);
   expect(stream).not.toHaveBeenCalled();
 });

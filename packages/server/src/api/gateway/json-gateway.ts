@@ -82,7 +82,7 @@ export class JsonGateway {
   }
 
   /** Serves a request whose path begins with /v3/. */
-  readonly pages: HttpHandler = (request, response) => {
+  readonly handler: HttpHandler = (request, response) => {
     if (request.upgrade) {
       this.#upgrade(request as IncomingMessage, response);
       return;
@@ -138,7 +138,7 @@ export class JsonGateway {
     const { WebSocketServer } = await import("./websocket-server.js");
     const limits = this.#limits;
     return new WebSocketServer({
-      pages: this.pages,
+      handler: this.handler,
       messageBytesMax: valueBytesMaxOf({ ...this.#options, limits }),
       held: this.#held,
       heldBytesMax: limits.heldBodyBytesMax,

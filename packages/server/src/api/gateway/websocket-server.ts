@@ -8,7 +8,7 @@ import { WebSocketResponse } from "./websocket-response.js";
 
 export interface WebSocketServerOptions {
   /** Serves each WebSocket as one POST request. */
-  readonly pages: HttpHandler;
+  readonly handler: HttpHandler;
   /** Bytes of one message of a client; a longer one closes its connection. */
   readonly messageBytesMax: number;
   /** Incomplete messages count against this budget, as incomplete bodies do. */
@@ -37,7 +37,8 @@ export class WebSocketServer {
       clientTracking: false,
       maxPayload: options.messageBytesMax,
       handleProtocols: (offered) => offered.has(BEARER) && BEARER,
-      // Version 8 sends the page's origin in another header, which the access check does not read.
+      // Version 8 sends the web page's origin in another header, which the access check does not
+      // read.
       verifyClient: ({ req }, done) => {
         const isCurrent = req.headers["sec-websocket-version"] === "13";
         done(isCurrent, 400, "Unsupported WebSocket version", { "Sec-WebSocket-Version": "13" });
@@ -52,7 +53,7 @@ export class WebSocketServer {
       webSocket.on("error", () => {});
       this.#countIncomplete(webSocket, handshake);
       const response = new WebSocketResponse(webSocket, handshake.socket);
-      this.#options.pages(requestOf(webSocket, handshake), response);
+      this.#options.handler(requestOf(webSocket, handshake), response);
     });
   }
 
@@ -88,7 +89,7 @@ function requestOf(webSocket: WebSocket, handshake: IncomingMessage): HttpReques
 
 /**
  * As in etcd, the cookie `token` comes before the subprotocols "Bearer, <token>". A browser adds
- * cookies by itself, so a page of another site can't use one, whatever --cors allows.
+ * cookies by itself, so a web page of another site can't use one, whatever --cors allows.
  */
 function tokenOf(handshake: IncomingMessage): string | undefined {
   const {

@@ -3,13 +3,13 @@ import type { Metadata, Peer } from "@kvorum/grpc";
 import type { HostResponse } from "@kvorum/ui/host-api";
 import type { HttpHandler } from "../../shared/http/handler.js";
 
-/** Who asks: the page's request. */
+/** Who asks: the console's request. */
 export interface Asker {
   readonly metadata: Metadata;
   readonly peer: Peer;
 }
 
-/** A server of the API, asked in the name of the page's user. */
+/** A server of the API, asked in the name of the console's user. */
 export interface ApiAccess {
   /** Asks a unary method. @throws ApiError */
   ask<Response>(
@@ -24,7 +24,7 @@ export interface ApiAccess {
 
 /** One member, and no other. */
 export interface MemberAccess extends ApiAccess {
-  /** Its page /metrics. @throws an error whose message is shown */
+  /** The text of its /metrics. @throws an error whose message is shown */
   metrics(): Promise<string>;
 }
 
@@ -39,7 +39,9 @@ export interface ClusterAccess extends ApiAccess {
    * @throws ApiError when none of its addresses responds as this member
    */
   member(member: etcdserverpb.Member, asker: Asker): Promise<MemberAccess>;
-  /** The page /metrics at a member's published URLs, whoever serves it there. @throws any error */
+  /**
+   * The text of /metrics at a member's published URLs, whoever serves it there. @throws any error
+   */
   publishedMetrics(member: etcdserverpb.Member): Promise<string>;
   /** Ends every call to other servers. */
   close(): void;

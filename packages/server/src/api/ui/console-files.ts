@@ -5,7 +5,7 @@ import { promisify } from "node:util";
 import { gzip } from "node:zlib";
 import { type FileSystem, systemCode } from "@kvorum/base";
 
-/** A file of the page, as it is sent. */
+/** A file of the console, as it is sent. */
 export interface ConsoleFile {
   readonly contentType: string;
   readonly bytes: Buffer;

@@ -8,7 +8,7 @@ export interface Distribution {
   readonly buckets: ReadonlyMap<number, number>;
 }
 
-/** What the page shows of a member's metrics; null: it has no such line. */
+/** What the console shows of a member's metrics; null: it has no such line. */
 export interface Figures {
   readonly engine: string | null;
   readonly isDefragmenting: boolean | null;
@@ -44,14 +44,14 @@ const REQUESTS = "etcd_server_request_duration_seconds";
 const LOG_SYNCS = "etcd_disk_wal_fsync_duration_seconds";
 const COMMITS = "etcd_disk_backend_commit_duration_seconds";
 
-/** Reads a page of metrics, of Kvorum or of etcd. */
-export function readFigures(page: string): Figures {
+/** Reads the metrics of Kvorum or of etcd. */
+export function readFigures(exposition: string): Figures {
   const values = new Map<string, number>();
   const histograms = new Map([REQUESTS, LOG_SYNCS, COMMITS].map((name) => [name, new Series()]));
   const labelsByName = new Map<string, string>();
   let engine: string | null = null;
   let backupError: string | null = null;
-  for (const line of page.split("\n")) {
+  for (const line of exposition.split("\n")) {
     const match = /^(\w+)(?:\{(.*)\})? (\S+)/s.exec(line);
     if (match === null) continue;
     const [, name = "", labels = "", text] = match;

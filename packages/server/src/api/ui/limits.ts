@@ -1,12 +1,16 @@
 /** Limits of the web console's host. */
 export const uiLimits = {
-  /** Between two samples of a member, each of which costs it a page of metrics: 5 ms or so. */
+  /**
+   * Between two samples of a member, each of which costs it a scrape of its metrics: 5 ms or so.
+   */
   sampleIntervalMs: 5_000,
   /** What is kept of each member: 15 minutes. */
   samplesMax: 180,
-  /** The page counts as unwatched after this long without a request for samples. */
+  /** The console counts as unwatched after this long without a request for samples. */
   unseenMs: 60_000,
-  /** Concurrent requests from the page, each of which may query every member; more are refused. */
+  /**
+   * Concurrent requests from the console, each of which may query every member; more are refused.
+   */
   questionsMax: 64,
   /** For one question to another member; etcdctl's --command-timeout. */
   askTimeoutMs: 5_000,

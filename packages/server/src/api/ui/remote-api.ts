@@ -16,8 +16,8 @@ export interface RemoteApiOptions {
   readonly relay: Relay;
   readonly clock: Clock;
   /**
-   * Whether the host connects with its own certificate, which says nothing about the page's user. A
-   * caller without a token is then anonymous.
+   * Whether the host connects with its own certificate, which says nothing about the console's
+   * user. A caller without a token is then anonymous.
    */
   readonly isGateway: boolean;
 }
@@ -37,7 +37,7 @@ export class RemoteApi implements MemberAccess {
       clock: options.clock,
       messageBytesMax: uiLimits.relayedBytesMax,
     });
-    this.gateway = gateway.pages;
+    this.gateway = gateway.handler;
   }
 
   async ask<Response>(

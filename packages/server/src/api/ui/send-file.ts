@@ -3,8 +3,8 @@ import { acceptsGzip } from "../../shared/http/respond.js";
 import type { ConsoleFile } from "./console-files.js";
 
 /**
- * The page may run and show only its own files. No other site can see it through a frame, a link's
- * referrer or MIME sniffing.
+ * The console may run and show only its own files. No other site can see it through a frame, a
+ * link's referrer or MIME sniffing.
  */
 export const SAFE_HEADERS: Readonly<Record<string, string>> = {
   "Content-Security-Policy": [

@@ -12,19 +12,19 @@ let url: string;
 
 beforeEach(async () => {
   const fs = new MemoryFileSystem();
-  await fs.makeDirectory("/page/assets");
+  await fs.makeDirectory("/console/assets");
   await fs.writeFile("/secret.html", Buffer.from("secret"));
-  await fs.writeFile("/page/index.html", Buffer.from("<!doctype html>".repeat(100)));
-  await fs.writeFile("/page/assets/index-1a.js", Buffer.from("//"));
+  await fs.writeFile("/console/index.html", Buffer.from("<!doctype html>".repeat(100)));
+  await fs.writeFile("/console/assets/index-1a.js", Buffer.from("//"));
   host = new UiHost({
     cluster: fakeCluster([
       { id: 1n, name: "a", status: { errors: ["memberID:1 alarm:NOSPACE "] } },
     ]),
-    files: new ConsoleFiles(fs, "/page"),
+    files: new ConsoleFiles(fs, "/console"),
     clock: new SimulatedClock(),
     onError: () => {},
   });
-  server = createServer(host.pages);
+  server = createServer(host.handler);
   await new Promise<void>((resolve) => server.listen(0, "127.0.0.1", resolve));
   url = `http://127.0.0.1:${(server.address() as AddressInfo).port}/ui`;
 });
@@ -35,27 +35,27 @@ afterEach(() => {
 });
 
 describe("files", () => {
-  it("are sent so that nothing else runs in the page, and no site frames it", async () => {
-    const page = await fetch(url);
-    expect(page.url).toBe(`${url}/`);
-    expect(await page.text()).toMatch("<!doctype html>");
-    expect(Object.fromEntries(page.headers)).toMatchObject({
+  it("are sent so that nothing else runs in the console, and no site frames it", async () => {
+    const entry = await fetch(url);
+    expect(entry.url).toBe(`${url}/`);
+    expect(await entry.text()).toMatch("<!doctype html>");
+    expect(Object.fromEntries(entry.headers)).toMatchObject({
       "content-type": "text/html; charset=utf-8",
       "content-encoding": "gzip",
       "cache-control": "no-cache",
       "x-content-type-options": "nosniff",
       "referrer-policy": "no-referrer",
     });
-    const policy = page.headers.get("content-security-policy");
+    const policy = entry.headers.get("content-security-policy");
     expect(policy).toMatch(/default-src 'none'.*frame-ancestors 'none'/);
     expect(policy).not.toMatch(/unsafe|\*|http/);
-    const tag = page.headers.get("etag")!;
+    const tag = entry.headers.get("etag")!;
     expect((await fetch(url, { headers: { "If-None-Match": tag } })).status).toBe(304);
     const script = await fetch(`${url}/assets/index-1a.js`);
     expect(script.headers.get("cache-control")).toMatch("immutable");
   });
 
-  it("are only those of the page", async () => {
+  it("are only those of the console", async () => {
     for (const name of ["..%2fsecret.html", "assets/..%2f..%2fsecret.html", "assets", "x.js"]) {
       expect((await fetch(`${url}/${name}`)).status).toBe(404);
     }

@@ -62,9 +62,9 @@ export class UiHost {
   }
 
   /** Serves a request whose path is /ui or begins with /ui/. */
-  readonly pages: HttpHandler = (request, response) => {
+  readonly handler: HttpHandler = (request, response) => {
     const [path = "", query = ""] = (request.url ?? "").split("?", 2);
-    // This marks the host's own calls. A relayed call keeps the headers that the page gave it.
+    // This marks the host's own calls. A relayed call keeps the headers that the console gave it.
     const metadata = markAsPolling(new CallMetadata(request.headers));
     const asker = { metadata, peer: peerOf(request) };
     const below = { path: path.slice("/ui/".length), query: new URLSearchParams(query) };
@@ -105,7 +105,7 @@ export class UiHost {
       const asked = this.#ask(exchange).finally(() => this.#questions--);
       respondUncached(response, await asked);
     } else if (request.url === "/ui") {
-      // Relative, because the page may be served under another site's path prefix.
+      // Relative, because the console may be served under another site's path prefix.
       response.writeHead(308, { Location: "ui/", "Content-Length": 0 });
       response.end();
     } else {

@@ -23,13 +23,13 @@ test.each([true, false])("a watch begins only if its client is still there: %s",
   const loaded = async () => {
     exchange.cancelled = !stays;
   };
-  const page = new KeysHandler({
+  const handler = new KeysHandler({
     access: { clusterId: "1", standing: () => ({}) },
     replica: { loaded, basis: { index: 1, nowMs: 0 }, watchers: { watch } },
   } as unknown as KeysHandlerOptions);
   await new Promise((resolve) => {
     const handle = createHttp2Handler((request, response) => {
-      resolve(page.serve({ request, response, method: "GET", path, query: "wait=true" }));
+      resolve(handler.serve({ request, response, method: "GET", path, query: "wait=true" }));
     }, new SimulatedClock());
     handle(exchange as unknown as Http2Exchange);
   });
@@ -39,7 +39,7 @@ test.each([true, false])("a watch begins only if its client is still there: %s",
 test("reads that come at once are spread over turns of the event loop", async () => {
   const clock = new SimulatedClock();
   const done = vi.fn(() => clock.stall(4));
-  const page = new KeysHandler({
+  const handler = new KeysHandler({
     clock,
     stats: { done },
     access: { clusterId: "1", standing: () => ({}) },
@@ -47,7 +47,7 @@ test("reads that come at once are spread over turns of the event loop", async ()
   } as unknown as KeysHandlerOptions);
   const response = { setHeader() {}, writeHead() {}, end() {} };
   const asked = { request: { socket: {} }, response, method: "GET", path: "/v2/keys", query: "" };
-  const all = Array.from({ length: 20 }, () => page.serve(asked as unknown as Exchange));
+  const all = Array.from({ length: 20 }, () => handler.serve(asked as unknown as Exchange));
   await setImmediate();
   expect(done).toHaveBeenCalledTimes(3);
   await clock.run(1_000);

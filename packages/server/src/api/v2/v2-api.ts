@@ -27,9 +27,9 @@ export interface V2Options {
  * in, and keeps its keys in the v3 store (`records.ts`). Loaded only with --enable-v2.
  *
  * ```
- *  GET            keys-page -> key-read -----------------> replica (memory)
- *  PUT POST DELETE keys-page -> changes -> key-change -> one v3 transaction
- *  GET ?wait=true keys-page -> watchers <- replica <------ watch of the v3 store
+ *  GET             keys-handler -> key-read -----------------> replica (memory)
+ *  PUT POST DELETE keys-handler -> changes -> key-change -> one v3 transaction
+ *  GET ?wait=true  keys-handler -> watchers <- replica <------ watch of the v3 store
  * ```
  */
 export class V2Api {
@@ -54,7 +54,7 @@ export class V2Api {
   }
 
   /** Serves a request whose path begins with /v2/. */
-  readonly pages: HttpHandler = (request, response) => {
+  readonly handler: HttpHandler = (request, response) => {
     const [raw, query = ""] = splitTarget(request.url ?? "");
     const path = /%(?![0-9a-fA-F]{2})/.test(raw) ? undefined : unescapeBytes(raw);
     if (path === undefined) {

@@ -51,13 +51,13 @@ describe("a port for clients", () => {
     const { listener, port } = await listenerOf();
     const early = converse(port, GET);
     await new Promise<void>((resolve) => early.socket.once("connect", () => resolve()));
-    listener.serve({ grpc: undefined, http: (_request, response) => response.end("pages") });
-    expect(await early.response).toMatch(/^HTTP\/1\.1 200 .*pages/s);
+    listener.serve({ grpc: undefined, http: (_request, response) => response.end("served") });
+    expect(await early.response).toMatch(/^HTTP\/1\.1 200 .*served/s);
   });
 
   it("takes a request with the long cookies of a login proxy", async () => {
     const { listener, port } = await listenerOf();
-    listener.serve({ grpc: undefined, http: (_request, response) => response.end("pages") });
+    listener.serve({ grpc: undefined, http: (_request, response) => response.end("served") });
     const { response } = converse(
       port,
       GET.replace("Host", `Cookie: ${"c".repeat(20_000)}\r\nHost`),
@@ -73,16 +73,16 @@ describe("a port for clients", () => {
       early.map(({ socket }) => new Promise((resolve) => socket.once("connect", resolve))),
     );
     expect(await converse(port, GET).response).toBe("");
-    listener.serve({ grpc: undefined, http: (_request, response) => response.end("pages") });
+    listener.serve({ grpc: undefined, http: (_request, response) => response.end("served") });
     const responses = await Promise.all(early.map(({ response }) => response));
-    expect(responses.filter((response) => response.includes("pages"))).toHaveLength(
+    expect(responses.filter((response) => response.includes("served"))).toHaveLength(
       earlyConnectionsMax,
     );
   });
 
   it("ends idle HTTP connections when it accepts no more", async () => {
     const { listener, port } = await listenerOf();
-    listener.serve({ grpc: undefined, http: (_request, response) => response.end("pages") });
+    listener.serve({ grpc: undefined, http: (_request, response) => response.end("served") });
     const kept = converse(port, "GET / HTTP/1.1\r\nHost: a\r\n\r\n");
     await new Promise((resolve) => kept.socket.once("data", resolve));
     await listener.drain();
@@ -95,7 +95,7 @@ describe("a port for clients", () => {
 
 it("ends a connection whose request has no end", async () => {
   const options = { headersTimeout: 50, requestTimeout: 100, connectionsCheckingInterval: 20 };
-  const http = createSocketHttp((_request, response) => response.end("pages"), options);
+  const http = createSocketHttp((_request, response) => response.end("served"), options);
   const server = createServer((socket) => http.emit("connection", socket));
   ends.push(() => http.close());
   ends.push(() => server.close());
@@ -105,7 +105,7 @@ it("ends a connection whose request has no end", async () => {
 });
 
 describe("HTTP/2 on a port for clients", () => {
-  const pages: HttpHandler = (request, response) => {
+  const handler: HttpHandler = (request, response) => {
     response.setHeader("Access-Control-Allow-Origin", request.headers.origin ?? "none");
     const body = `${request.method} ${request.url} at ${request.headers.host}`;
     response.writeHead(203, { "Content-Type": "text/plain", "Content-Length": body.length });
@@ -114,19 +114,19 @@ describe("HTTP/2 on a port for clients", () => {
   const noMethods = () =>
     new GrpcServer({ methods: new Map(), clock: nodeClock, maxReceiveMessageBytes: 100 });
 
-  it("serves pages over TLS, beside gRPC and without it", async () => {
+  it("serves HTTP over TLS, beside gRPC and without it", async () => {
     for (const grpc of [noMethods(), undefined]) {
       const { listener, port } = await listenerOf(testTls());
-      listener.serve({ grpc, http: pages });
+      listener.serve({ grpc, http: handler });
       const url = `https://127.0.0.1:${port}`;
-      const page = await ask(url, { ":path": "/health?a=b", origin: "there" });
-      expect(page.headers).toMatchObject({
+      const health = await ask(url, { ":path": "/health?a=b", origin: "there" });
+      expect(health.headers).toMatchObject({
         ":status": 203,
         "content-type": "text/plain",
         "access-control-allow-origin": "there",
       });
-      expect(Date.parse(String(page.headers.date))).toBeGreaterThan(0);
-      expect(page.body).toBe(`GET /health?a=b at 127.0.0.1:${port}`);
+      expect(Date.parse(String(health.headers.date))).toBeGreaterThan(0);
+      expect(health.body).toBe(`GET /health?a=b at 127.0.0.1:${port}`);
       const head = await ask(url, { ":path": "/health", ":method": "HEAD" });
       const length = `HEAD /health at 127.0.0.1:${port}`.length;
       expect(head.headers).toMatchObject({ ":status": 203, "content-length": String(length) });
@@ -136,17 +136,17 @@ describe("HTTP/2 on a port for clients", () => {
     }
   });
 
-  it("keeps pages off a port for gRPC alone, and off connections without TLS", async () => {
+  it("keeps HTTP off a port for gRPC alone, and off connections without TLS", async () => {
     const secure = await listenerOf(testTls());
     secure.listener.serve({ grpc: noMethods(), http: undefined });
     const plain = await listenerOf();
-    plain.listener.serve({ grpc: noMethods(), http: pages });
+    plain.listener.serve({ grpc: noMethods(), http: handler });
     for (const url of [`https://127.0.0.1:${secure.port}`, `http://127.0.0.1:${plain.port}`]) {
       expect((await ask(url, { ":path": "/health" })).headers[":status"]).toBe(415);
     }
-    const pagesOnly = await listenerOf();
-    pagesOnly.listener.serve({ grpc: undefined, http: pages });
-    const url = `http://127.0.0.1:${pagesOnly.port}`;
+    const httpOnly = await listenerOf();
+    httpOnly.listener.serve({ grpc: undefined, http: handler });
+    const url = `http://127.0.0.1:${httpOnly.port}`;
     expect((await ask(url, { ":path": "/health" })).headers).toEqual({});
   });
 
@@ -154,7 +154,7 @@ describe("HTTP/2 on a port for clients", () => {
     const { listener, port } = await listenerOf(testTls(), { plainToo: true });
     const early = ask(`https://127.0.0.1:${port}`, { ":path": "/early" });
     await new Promise((resolve) => setImmediate(resolve));
-    listener.serve({ grpc: noMethods(), http: pages });
+    listener.serve({ grpc: noMethods(), http: handler });
     expect((await early).body).toBe(`GET /early at 127.0.0.1:${port}`);
     expect(await converse(port, GET).response).toMatch(/^HTTP\/1\.1 203 .*GET \/ at a/s);
     expect((await ask(`https://127.0.0.1:${port}`, { ":path": "/" })).headers[":status"]).toBe(203);
@@ -168,7 +168,7 @@ describe("HTTP/2 on a port for clients", () => {
     await ended;
   });
 
-  it("gives pages the bodies of requests, and takes responses in parts, over HTTP/2", async () => {
+  it("gives the handler the bodies of requests, and takes responses in parts, over HTTP/2", async () => {
     const { listener, port } = await listenerOf(testTls());
     let closed = () => {};
     const isClosed = new Promise<void>((resolve) => {
@@ -201,7 +201,7 @@ describe("HTTP/2 on a port for clients", () => {
 
   it("ends a connection that was in its handshake when the port was closed", async () => {
     const { listener, port } = await listenerOf(testTls());
-    listener.serve({ grpc: noMethods(), http: pages });
+    listener.serve({ grpc: noMethods(), http: handler });
     const raw = connect(port, "127.0.0.1");
     ends.push(() => raw.destroy());
     await new Promise((resolve) => raw.once("connect", resolve));
@@ -221,13 +221,13 @@ describe("HTTP/2 on a port for clients", () => {
 
   it("closes a handshake on a port without TLS", async () => {
     const { listener, port } = await listenerOf();
-    listener.serve({ grpc: noMethods(), http: pages });
+    listener.serve({ grpc: noMethods(), http: handler });
     await expect(ask(`https://127.0.0.1:${port}`, { ":path": "/" })).rejects.toThrow();
   });
 
-  it("ends idle connections for pages alone when it accepts no more", async () => {
+  it("ends idle connections for HTTP alone when it accepts no more", async () => {
     const { listener, port } = await listenerOf(testTls());
-    listener.serve({ grpc: undefined, http: pages });
+    listener.serve({ grpc: undefined, http: handler });
     const session = connectHttp2(`https://127.0.0.1:${port}`, { ca: testAuthority() });
     ends.push(() => session.destroy());
     await new Promise((resolve) => session.once("remoteSettings", resolve));
@@ -237,7 +237,7 @@ describe("HTTP/2 on a port for clients", () => {
     expect(session.closed).toBe(true);
   });
 
-  it("is not drained while a page is still to be served", async () => {
+  it("is not drained while an HTTP request awaits its response", async () => {
     const { listener, port } = await listenerOf(testTls());
     const asked: HttpResponse[] = [];
     listener.serve({ grpc: undefined, http: (_request, response) => void asked.push(response) });

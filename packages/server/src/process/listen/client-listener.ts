@@ -38,10 +38,10 @@ export class ClientListener {
   #http: Server | undefined;
   #responses: OpenResponses | undefined;
   #grpc: GrpcServer | undefined;
-  #http2Pages: Http2Handler | undefined;
+  #http2Handler: Http2Handler | undefined;
   /** Serves HTTP/2 where no gRPC is served. */
-  #pagesOnly: GrpcServer | undefined;
-  #pages: HttpHandler | undefined;
+  #httpOnly: GrpcServer | undefined;
+  #handler: HttpHandler | undefined;
   /** The HTTP/2 connections that wait for `serve`, with their first bytes, after `serveEarly`. */
   #waiting: Map<Socket, Buffer> | undefined;
 
@@ -67,10 +67,12 @@ export class ClientListener {
     return this.#port.address;
   }
 
-  /** Until `serve`, HTTP/1.1 gets these pages. HTTP/2 goes on waiting, since it may carry gRPC. */
-  serveEarly(pages: HttpHandler): void {
+  /**
+   * Until `serve`, HTTP/1.1 goes to this handler. HTTP/2 goes on waiting, since it may carry gRPC.
+   */
+  serveEarly(handler: HttpHandler): void {
     this.#waiting = new Map();
-    this.#serveHttp1(pages);
+    this.#serveHttp1(handler);
     this.#accept();
   }
 
@@ -81,27 +83,27 @@ export class ClientListener {
     this.#grpc = servers.grpc;
     if (servers.http !== undefined) {
       this.#serveHttp1(servers.http);
-      this.#http2Pages = createHttp2Handler(servers.http, this.#clock);
-      if (servers.grpc === undefined) this.#pagesOnly = createPagesServer(this.#clock);
+      this.#http2Handler = createHttp2Handler(servers.http, this.#clock);
+      if (servers.grpc === undefined) this.#httpOnly = createHttpOnlyServer(this.#clock);
     }
     if (waiting === undefined) this.#accept();
     for (const [socket, head] of waiting ?? []) this.#handHttp2(socket, head);
   }
 
   /**
-   * Accepts no more, and closes the connections for pages as their responses end; resolves after
+   * Accepts no more, and closes the plain HTTP connections as their responses end; resolves after
    * the last. Connections for gRPC are its server's to drain.
    */
   async drain(): Promise<void> {
     this.#port.stopAccepting();
     this.#http?.close();
-    await Promise.all([this.#responses?.drain(), this.#pagesOnly?.drain()]);
+    await Promise.all([this.#responses?.drain(), this.#httpOnly?.drain()]);
   }
 
   /** Ends every connection now. */
   close(): void {
     void this.drain();
-    this.#pagesOnly?.close();
+    this.#httpOnly?.close();
     this.#port.close();
   }
 
@@ -110,10 +112,10 @@ export class ClientListener {
     this.#port.serve((socket) => this.#hand(socket), closeIdle);
   }
 
-  #serveHttp1(pages: HttpHandler): void {
-    this.#pages = pages;
+  #serveHttp1(handler: HttpHandler): void {
+    this.#handler = handler;
     if (this.#http !== undefined) return;
-    this.#http = createSocketHttp((request, response) => this.#pages?.(request, response), {
+    this.#http = createSocketHttp((request, response) => this.#handler?.(request, response), {
       headersTimeout: serverLimits.requestHeadTimeoutMs,
       maxHeaderSize: serverLimits.requestHeadBytesMax,
       // Clients reuse idle connections and would find them closed; etcd never closes them.
@@ -128,15 +130,15 @@ export class ClientListener {
 
   #handHttp2(socket: Socket, head: Buffer): void {
     const waiting = this.#waiting;
-    const pages = socket instanceof TLSSocket ? this.#http2Pages : undefined;
-    const http2 = this.#grpc ?? (pages && this.#pagesOnly);
+    const handler = socket instanceof TLSSocket ? this.#http2Handler : undefined;
+    const http2 = this.#grpc ?? (handler && this.#httpOnly);
     if (waiting !== undefined && waiting.size < serverLimits.earlyConnectionsMax) {
       waiting.set(socket, head);
       socket.once("close", () => waiting.delete(socket));
     } else if (http2 === undefined) {
       socket.destroy();
     } else {
-      http2.handle(socket, head, pages);
+      http2.handle(socket, head, handler);
       this.#turns.add(socket);
     }
   }
@@ -163,6 +165,6 @@ export class ClientListener {
   }
 }
 
-function createPagesServer(clock: Clock): GrpcServer {
+function createHttpOnlyServer(clock: Clock): GrpcServer {
   return new GrpcServer({ methods: new Map(), clock, maxReceiveMessageBytes: 0 });
 }

@@ -98,7 +98,7 @@ describe("the limit of connections", () => {
       });
       ends.push(() => listener.close());
       await listener.listen();
-      listener.serve({ grpc: undefined, http: (_, response) => response.end("page") });
+      listener.serve({ grpc: undefined, http: (_, response) => response.end("served") });
       const { get } = scheme === "http" ? http : https;
       for (const request of ["", "PRI * HTTP/2.0\r\n", "GET /metrics HTTP/1.1\r\n"]) {
         const crowd = Array.from({ length: 40 }, () => visit(listener.address, request).socket);
@@ -108,7 +108,7 @@ describe("the limit of connections", () => {
           get(`${scheme}://${listener.address}/livez`, options),
           "response",
         );
-        expect(await text(response)).toBe("page");
+        expect(await text(response)).toBe("served");
       }
     },
   );
@@ -127,12 +127,12 @@ describe("the limit of connections", () => {
     const listener = new ClientListener({ ...testPort({ connectionLimit }), clock: nodeClock });
     ends.push(() => listener.close());
     await listener.listen();
-    listener.serve({ grpc: undefined, http: (_, response) => response.end("page") });
+    listener.serve({ grpc: undefined, http: (_, response) => response.end("served") });
     const ask = async () => {
       return await visit(listener.address, "GET / HTTP/1.1\r\nHost: a\r\n\r\n").greeting;
     };
-    expect(await ask()).toContain("page");
-    expect(await ask()).toContain("page");
+    expect(await ask()).toContain("served");
+    expect(await ask()).toContain("served");
   });
 
   it("spares a member's connection whose response is being sent", async () => {

@@ -14,7 +14,7 @@ const PROBE: etcdserverpb.RangeRequest = {
   key: Buffer.from("health"),
 };
 
-/** What the HTTP pages ask, provided by a member. */
+/** What the HTTP handlers ask, provided by a member. */
 export function healthOf(
   member: Member,
   options: { readonly commandLine: readonly string[]; readonly metricsText: () => Promise<string> },
@@ -57,8 +57,8 @@ export function healthOf(
 }
 
 /**
- * What the pages report while the store is being converted: alive, so that a liveness probe does
- * not kill the process, but not ready.
+ * What the endpoints report while the store is being converted: alive, so that a liveness probe
+ * does not kill the process, but not ready.
  */
 export function healthWhileConverting(metricsText: () => Promise<string>): NodeHealth {
   return {

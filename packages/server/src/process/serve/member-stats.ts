@@ -8,7 +8,7 @@ import type { Member } from "../member/member.js";
 import { alarmName } from "../member/member-status.js";
 import type { MemoryBudgets } from "./memory-budgets.js";
 
-/** The single numbers of the metrics page, from the counters of the member's parts. */
+/** The single numbers of the metrics, from the counters of the member's parts. */
 export function statsOf(member: Member): NodeStats {
   const { consensus, store: opened, grpc, gateway, quota } = member;
   const { node, proposer, reads } = consensus;
@@ -103,7 +103,7 @@ export function budgetUseOf(
   return rows.map(([name, usedBytes, limitBytes]) => ({ name, usedBytes, limitBytes }));
 }
 
-/** What the metrics page says in words; before the member has started, only the versions. */
+/** What the metrics say in words; before the member has started, only the versions. */
 export function factsOf(
   member: Member | undefined,
   { engine, repairing }: Pick<NodeFacts, "engine" | "repairing">,

@@ -68,7 +68,7 @@ export class NodePorts {
   readonly #connectionLimit: ConnectionLimit;
   readonly #starting: StartingHandler;
   #servesPeers = false;
-  #metricsPages: HttpHandler | undefined;
+  #metricsHandler: HttpHandler | undefined;
 
   /** @throws StartError naming the address; no port stays bound then */
   static async bind(options: NodePortsOptions): Promise<NodePorts> {
@@ -126,9 +126,9 @@ export class NodePorts {
    * replaces the responses.
    */
   serveMetrics(node: NodeHealth, metrics: Metrics): void {
-    const isFirst = this.#metricsPages === undefined;
-    this.#metricsPages = createMetricsHttp(this.#healthOptions(node, metrics));
-    const http: HttpHandler = (request, response) => this.#metricsPages?.(request, response);
+    const isFirst = this.#metricsHandler === undefined;
+    this.#metricsHandler = createMetricsHttp(this.#healthOptions(node, metrics));
+    const http: HttpHandler = (request, response) => this.#metricsHandler?.(request, response);
     for (const { listener, serves } of this.listening) {
       if (isFirst && serves === "metrics") listener.serve({ grpc: undefined, http });
     }
@@ -140,7 +140,7 @@ export class NodePorts {
     const node = repair.health(() => metrics.text());
     this.#servePeers(this.#starting.handle);
     this.serveMetrics(node, metrics);
-    const pages = this.#clientPages(this.#healthOptions(node, metrics), {
+    const handler = this.#clientHandler(this.#healthOptions(node, metrics), {
       gateway: repair.defer,
       v2: repair.defer,
       ui: repair.defer,
@@ -148,7 +148,7 @@ export class NodePorts {
       refusesCommonNames: () => false,
     });
     for (const { listener, serves } of this.listening) {
-      if (serves.endsWith("http")) listener.serveEarly(pages);
+      if (serves.endsWith("http")) listener.serveEarly(handler);
     }
   }
 
@@ -163,10 +163,10 @@ export class NodePorts {
   serveClients(served: Served): void {
     const { config, logger, repair } = this.#options;
     const { member, metrics, v2, ui } = served;
-    const pages = this.#clientPages(this.#healthOptions(this.#healthOf(served), metrics), {
-      gateway: config.grpc.gateway ? member.gateway.pages : undefined,
-      v2: v2?.pages,
-      ui: ui?.pages,
+    const handler = this.#clientHandler(this.#healthOptions(this.#healthOf(served), metrics), {
+      gateway: config.grpc.gateway ? member.gateway.handler : undefined,
+      v2: v2?.handler,
+      ui: ui?.handler,
       largeRequestsBytesMax: memoryBudgetsOf(sharedMemoryBytes()).large_requests,
       refusesCommonNames: () =>
         config.clientTls.clientCertAuth && config.grpc.gateway && member.store.auth.isEnabled,
@@ -179,13 +179,13 @@ export class NodePorts {
       logger.info("ready to serve client requests");
       listener.serve({
         grpc: serves === "http" ? undefined : member.grpc,
-        http: serves === "grpc" ? undefined : pages,
+        http: serves === "grpc" ? undefined : handler,
       });
       for (const kind of security) {
         logger.info(SERVING[kind], { traffic: serves, address: listener.address });
       }
     }
-    repair.resume(pages);
+    repair.resume(handler);
   }
 
   /** Ends every connection of the node at once. */
@@ -199,7 +199,7 @@ export class NodePorts {
     this.#servesPeers = true;
   }
 
-  #clientPages(
+  #clientHandler(
     health: HealthOptions,
     parts: Pick<
       ClientHttpOptions,

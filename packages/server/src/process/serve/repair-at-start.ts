@@ -76,8 +76,8 @@ export class NodeRepair implements RepairHost {
   };
 
   /** Passes the deferred requests on. */
-  resume(pages: HttpHandler): void {
-    for (const [request, response] of this.#waiting) pages(request, response);
+  resume(handler: HttpHandler): void {
+    for (const [request, response] of this.#waiting) handler(request, response);
     this.#waiting.clear();
   }
 }

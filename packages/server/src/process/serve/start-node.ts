@@ -27,7 +27,7 @@ import { uiOfMember } from "./ui-of-member.js";
 import { openV2 } from "./v2-of-member.js";
 import { warnOfStored } from "./warn-of-stored.js";
 
-/** A node as the `kvorum` executable runs it: a member, its listeners and its pages. */
+/** A node as the `kvorum` executable runs it: a member, its listeners and its HTTP endpoints. */
 export interface RunningNode {
   readonly member: Member;
   /** "host:port" of each client listener. */
@@ -71,7 +71,7 @@ const PEERS_MAX_MS = 15_000;
  * How long a stopping member stays open for HTTP requests. It is shorter than `DRAIN_MAX_MS`, so a
  * probe that waits for a lost quorum gets its error before it is cut off.
  */
-const PAGES_MAX_MS = 1_000;
+const HTTP_DRAIN_MAX_MS = 1_000;
 
 /**
  * Binds the listeners, starts the member, and serves.
@@ -134,7 +134,7 @@ export async function startNode(given: NodeOptions): Promise<StartedNode> {
     throw new StartError("discovery failed", explained(error), { cause: error });
   }
   const v2 = config.http.servesV2 ? await openV2(member, config, logger) : undefined;
-  // The page asks by the API in JSON.
+  // The console calls the API in JSON.
   const servesUi = config.http.servesUi && config.grpc.gateway;
   const metricsText = () => metrics.text();
   const ui = servesUi ? uiOfMember({ member, config, logger, metricsText }) : undefined;
@@ -196,7 +196,7 @@ function running(
       .filter(({ serves }) => serves.startsWith("grpc"))
       .map(({ listener }) => listener.address),
     async stop() {
-      const pagesDrained = Promise.all(listening.map(({ listener }) => listener.drain()));
+      const httpDrained = Promise.all(listening.map(({ listener }) => listener.drain()));
       const closeClients = () => {
         for (const { listener } of listening) listener.close();
       };
@@ -205,13 +205,13 @@ function running(
         nodeClock.after(PEERS_MAX_MS, close),
       ];
       const patience = new Promise<void>((over) =>
-        timers.push(nodeClock.after(PAGES_MAX_MS, over)),
+        timers.push(nodeClock.after(HTTP_DRAIN_MAX_MS, over)),
       );
       try {
         v2?.stop();
         ui?.stop();
-        await member.stop(Promise.race([pagesDrained, patience]));
-        await pagesDrained;
+        await member.stop(Promise.race([httpDrained, patience]));
+        await httpDrained;
       } finally {
         for (const timer of timers) timer.clear();
         close();

@@ -20,21 +20,24 @@ export interface UiOfMemberOptions {
 
 /** What a member serves under /ui/. */
 export interface MemberUi {
-  readonly pages: HttpHandler;
+  readonly handler: HttpHandler;
   stop(): void;
 }
 
-/** The page on this member. Its code is loaded with the first request: most members never see one. */
+/**
+ * The console on this member. Its code is loaded with the first request: most members never see
+ * one.
+ */
 export function uiOfMember(options: UiOfMemberOptions): MemberUi {
   let opened: Promise<UiHost> | undefined;
   let isStopped = false;
   return {
-    pages: (request, response) => {
+    handler: (request, response) => {
       opened ??= openHost(options);
       opened.then(
         (host) => {
           if (isStopped) response.destroy();
-          else host.pages(request, response);
+          else host.handler(request, response);
         },
         (error: unknown) => {
           opened = undefined;
@@ -69,7 +72,7 @@ async function openHost(options: UiOfMemberOptions): Promise<UiHost> {
   };
   const own = {
     ask: member.local.ask.bind(member.local),
-    gateway: member.gateway.pages,
+    gateway: member.gateway.handler,
     metrics: metricsText,
   };
   const cluster: ClusterAccess = {

@@ -32,7 +32,7 @@ async function start(flags: Record<string, string> = {}) {
   return { server, host, open, watch, post };
 }
 
-test("by default programs and the member's own pages get in, and no other page", async () => {
+test("by default programs and the member's own console get in, and no other web page", async () => {
   const { host, watch } = await start();
   expect(await watch()).toBe("watching");
   expect(await watch({ origin: `http://${host}` }, "/v3beta/watch")).toBe("watching");

@@ -91,7 +91,7 @@ describe("values", () => {
     expect(Object.isFrozen(config.listen.clientUrls)).toBe(true);
   });
 
-  it("tells whether it was said which pages may call", () => {
+  it("tells whether it was said which origins may call", () => {
     const [silent, like] = [configOf([]).http, configOf(["--cors=*", "--host-whitelist=*"]).http];
     expect([silent.corsOrigins, silent.hostWhitelist]).toEqual([undefined, undefined]);
     expect([like.corsOrigins, like.hostWhitelist]).toEqual([["*"], ["*"]]);

@@ -72,7 +72,7 @@ describe.skipIf(etcd === undefined)("a real etcd", () => {
       // The help writes these otherwise than the flag itself has them.
       const special = ["data-dir", "max-concurrent-streams", "compaction-batch-limit"];
       const zeroMeans = ["watch-progress-notify-interval", "backend-batch-interval"];
-      // Not given, they keep pages of other sites out.
+      // Not given, they keep web pages of other sites out.
       if (name === "cors" || name === "host-whitelist") continue;
       if (shown === undefined || special.includes(name!) || zeroMeans.includes(name!)) continue;
       const same = shown === flag!.default || (shown === "" && flag!.default === "false");

@@ -47,7 +47,7 @@ function ask(method: string, headers: Record<string, string>) {
 const EVIL = { origin: "http://evil.example" };
 
 describe("without --cors", () => {
-  it("does nothing for another site's page", async () => {
+  it("does nothing for another site's web page", async () => {
     expect(await ask("POST", EVIL)).toEqual({ status: 403, allowed: undefined });
     expect(await ask("PUT", { origin: "null" })).toEqual({ status: 403, allowed: undefined });
     expect(await ask("DELETE", { origin: `http://127.0.0.1:${port + 1}` })).toMatchObject({
@@ -59,7 +59,7 @@ describe("without --cors", () => {
     expect(methods).toEqual(["GET"]);
   });
 
-  it("serves its own pages, behind a proxy as well, and programs", async () => {
+  it("serves its own console, behind a proxy as well, and programs", async () => {
     const own = { origin: `http://127.0.0.1:${port}` };
     const proxied = { origin: "https://etcd.example", "sec-fetch-site": "same-origin" };
     // What Node's fetch sends.
@@ -70,7 +70,7 @@ describe("without --cors", () => {
   });
 });
 
-it("with --cors, only pages of what it names may write", async () => {
+it("with --cors, only web pages of what it names may write", async () => {
   options = { ...options, corsOrigins: ["http://good.example"] };
   expect(await ask("POST", { origin: "http://good.example" })).toEqual({
     status: 200,

@@ -7,7 +7,7 @@ import { respondError } from "./respond.js";
 
 export interface AccessOptions {
   /**
-   * Other origins whose pages may call this server. With "*": all. Undefined: none.
+   * Other origins whose web pages may call this server. With "*": all. Undefined: none.
    */
   readonly corsOrigins: readonly string[] | undefined;
   /**
@@ -29,9 +29,9 @@ const COMMON_NAME =
   "CommonName of client sending a request against gateway will be ignored and not used as expected";
 
 /**
- * The checks before any page of the client port, in etcd's order: host name, common name, then the
- * CORS headers and the response to a preflight (OPTIONS) request. For a page that may not call,
- * etcd only withholds those headers: the browser hides the response, but the request is still
+ * The checks before any handler of the client port, in etcd's order: host name, common name, then
+ * the CORS headers and the response to a preflight (OPTIONS) request. For a web page that may not
+ * call, etcd only withholds those headers: the browser hides the response, but the request is still
  * carried out. Here such a request is refused.
  */
 export class AccessControl {
@@ -93,7 +93,7 @@ export class AccessControl {
     respondError(response, 403, `A page of another site may not call this server. ${remedy}`);
   }
 
-  /** @returns whether pages of the request's origin may call this server */
+  /** @returns whether web pages of the request's origin may call this server */
   #addCorsHeaders(request: HttpRequest, response: HttpResponse): boolean {
     const { origin } = request.headers;
     const listed = origin !== undefined && this.#options.corsOrigins?.includes(origin);

@@ -2,7 +2,7 @@ import { isIP } from "node:net";
 import type { HttpRequest } from "./handler.js";
 
 /**
- * Whether a browser sent this for a page of another site. Browsers send the page's origin with
+ * Whether a browser sent this for a web page of another site. Browsers send that origin with
  * everything but plain reads, and no script can remove or change it. Other programs send no origin.
  */
 export function isOfOtherSite({ headers }: HttpRequest): boolean {
@@ -31,7 +31,7 @@ export function hostName(hostHeader: string): string {
 
 /**
  * Whether a host can only mean this machine or one of its addresses. A site's owner could point any
- * other name here (DNS rebinding), so that the site's page counts as one of this server's.
+ * other name here (DNS rebinding), so that the site's web page counts as one of this server's.
  * @param hostHeader with or without a port
  */
 export function namesThisMachine(hostHeader: string): boolean {

@@ -103,7 +103,7 @@ const fails = (message: string) => async () => {
   throw new Error(message);
 };
 
-describe("pages of a healthy node", () => {
+describe("endpoints of a healthy node", () => {
   it.each([
     ["/health", "text/plain; charset=utf-8", '{"health":"true","reason":""}'],
     ["http://x/health", "text/plain; charset=utf-8", '{"health":"true","reason":""}'],
@@ -196,7 +196,7 @@ describe("pages of a healthy node", () => {
   });
 });
 
-describe("pages of a node in trouble", () => {
+describe("endpoints of a node in trouble", () => {
   const timeout = { linearizableRead: fails("etcdserver: request timed out") };
   it.each([
     [

@@ -60,11 +60,13 @@ export function createClientHttp(options: ClientHttpOptions): HttpHandler {
       options.ui(request, response);
       return;
     }
-    settle(options, response, servePage(options, { request, response, ...target }));
+    settle(options, response, serveEndpoint(options, { request, response, ...target }));
   };
 }
 
-/** The pages of --listen-metrics-urls: metrics and health alone, without CORS and host check. */
+/**
+ * The endpoints of --listen-metrics-urls: metrics and health alone, without CORS and host check.
+ */
 export function createMetricsHttp(options: HealthOptions): HttpHandler {
   return (request, response) => {
     dropOrigin(request);
@@ -80,7 +82,7 @@ interface Exchange {
   readonly query: URLSearchParams;
 }
 
-async function servePage(options: HealthOptions, exchange: Exchange): Promise<void> {
+async function serveEndpoint(options: HealthOptions, exchange: Exchange): Promise<void> {
   const { request, response, path } = exchange;
   if (path === "/version") {
     if (refuseUnlessGet(request, response)) return;
@@ -131,9 +133,10 @@ function readTarget(request: HttpRequest): Pick<Exchange, "path" | "query"> {
   }
 }
 
-// The pages catch what they expect; anything else is a fault of this server, and is shown as one.
-function settle(options: HealthOptions, response: HttpResponse, page: Promise<void>): void {
-  page.catch((error: unknown) => {
+// The handlers catch what they expect; anything else is a fault of this server, and is shown as
+// one.
+function settle(options: HealthOptions, response: HttpResponse, served: Promise<void>): void {
+  served.catch((error: unknown) => {
     rethrowInvariant(error);
     options.logger.error("failed to serve an HTTP request", { error });
     if (response.headersSent) response.destroy();

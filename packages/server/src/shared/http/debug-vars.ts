@@ -2,8 +2,8 @@ import { getHeapStatistics } from "node:v8";
 import { residentBytes } from "../observe/process-metrics.js";
 
 /**
- * The page /debug/vars in the layout of Go's expvar: one variable a line, sorted by name. A bigint
- * is written as a number.
+ * The endpoint /debug/vars in the layout of Go's expvar: one variable a line, sorted by name. A
+ * bigint is written as a number.
  */
 export function formatDebugVars(variables: Readonly<Record<string, unknown>>): string {
   const lines = Object.keys(variables)

@@ -27,7 +27,7 @@ export interface HttpRequest {
   on(event: "error", listener: (error: Error) => void): unknown;
 }
 
-/** What the pages do with a response; Node's ServerResponse is one. */
+/** What the handlers do with a response; Node's ServerResponse is one. */
 export interface HttpResponse {
   readonly headersSent: boolean;
   /** Its client has gone. Look at this after any wait: a "close" listener added too late is never called. */

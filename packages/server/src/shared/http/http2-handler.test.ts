@@ -9,13 +9,13 @@ import { createHttp2Handler } from "./http2-handler.js";
 
 test("a response that is broken off is reset, since no length would show the client", async () => {
   let begun: HttpResponse | undefined;
-  const pages = createHttp2Handler((_, response) => {
+  const handler = createHttp2Handler((_, response) => {
     response.writeHead(200, {});
     response.write("half");
     begun = response;
   }, nodeClock);
   const grpc = new GrpcServer({ methods: new Map(), clock: nodeClock, maxReceiveMessageBytes: 0 });
-  const server = createServer((socket) => grpc.handle(socket, undefined, pages));
+  const server = createServer((socket) => grpc.handle(socket, undefined, handler));
   await once(server.listen(0, "127.0.0.1"), "listening");
   const session = connect(`http://127.0.0.1:${(server.address() as AddressInfo).port}`);
   onTestFinished(() => {

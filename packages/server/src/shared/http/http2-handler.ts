@@ -7,7 +7,7 @@ import type { HttpHandler, HttpResponse } from "./handler.js";
  * Serves the HTTP endpoints over HTTP/2, which curl, Prometheus and probes choose by ALPN wherever
  * a port speaks TLS. Pass the result to `GrpcServer.handle`.
  */
-export function createHttp2Handler(pages: HttpHandler, clock: Clock): Http2Handler {
+export function createHttp2Handler(handler: HttpHandler, clock: Clock): Http2Handler {
   return (exchange) => {
     const { method, path, authority, headers, body, peer } = exchange;
     const fields = Object.fromEntries(headers.entries());
@@ -17,7 +17,7 @@ export function createHttp2Handler(pages: HttpHandler, clock: Clock): Http2Handl
       headers: { ...fields, host: authority || headers.get("host") },
       socket: peer.socket,
     });
-    pages(request, new Http2Response(exchange, clock));
+    handler(request, new Http2Response(exchange, clock));
   };
 }
 

@@ -14,7 +14,7 @@ export interface NodeHealth {
   /** One line each on the state of the store, for /readyz; absent: nothing to say. */
   storeRemarks?(): { readonly corruption: string | undefined; readonly repair: string | undefined };
   versions(): NodeVersions;
-  /** The metrics page in Prometheus' text format. */
+  /** The metrics in Prometheus' text format. */
   metricsText(): Promise<string>;
   /**
    * The variables of /debug/vars, by name, as values for JSON: "cmdline", "memstats",

@@ -27,7 +27,7 @@ export interface Probe {
   /** "livez" or "readyz" */
   readonly type: string;
   readonly checks: readonly string[];
-  /** False for the page of one check, which leaves nothing to exclude. */
+  /** False for the endpoint of one check, which leaves nothing to exclude. */
   readonly isWhole: boolean;
 }
 

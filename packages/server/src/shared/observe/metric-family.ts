@@ -19,7 +19,7 @@ export interface MetricFamily {
   samples(): Sample[];
 }
 
-/** Puts a family on the registry's page. @throws when its name is taken */
+/** Adds a family to the registry. @throws when its name is taken */
 export function registerFamily(registry: Registry, family: MetricFamily): void {
   const { name, help, type } = family;
   const metric = {

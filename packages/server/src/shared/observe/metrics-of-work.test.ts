@@ -33,8 +33,8 @@ async function ask(path: string, request: unknown = {}): Promise<unknown> {
   return JSON.parse((await response.text()).split("\n", 1)[0]!);
 }
 
-/** The lines of the page, by what stands before the value. */
-async function page(): Promise<ReadonlyMap<string, number>> {
+/** The lines of the exposition, by what stands before the value. */
+async function scrape(): Promise<ReadonlyMap<string, number>> {
   const text = await (await fetch(`http://${server.endpoints[0]}/metrics`)).text();
   return new Map(
     text
@@ -56,7 +56,7 @@ const messages = (way: "received" | "sent", method: string, type: string) =>
 const unary = (way: "received" | "sent", method: string) =>
   messages(way, method, 'KV",grpc_type="unary"}');
 
-test("the page shows the work that was done", async () => {
+test("the metrics show the work that was done", async () => {
   const key = base64("k");
   const value = base64("vwx");
   for (let i = 0; i < SNAPSHOT_COUNT; i++) await ask("kv/put", { key, value });
@@ -106,7 +106,7 @@ test("the page shows the work that was done", async () => {
     'etcd_server_feature_enabled{name="AllBeta",stage="BETA"}': 1,
     'etcd_server_feature_enabled{name="AllAlpha",stage="ALPHA"}': 0,
   };
-  const found = await page();
+  const found = await scrape();
   const actual = Object.keys(wanted).map((name) => [name, found.get(name)]);
   expect(Object.fromEntries(actual)).toEqual(wanted);
   expect(found.get("etcd_debugging_mvcc_db_compaction_last")).toBeGreaterThan(1.7e9);
@@ -114,11 +114,11 @@ test("the page shows the work that was done", async () => {
 
 test("messages in JSON count with the bytes that they have in gRPC", async () => {
   const name = (way: string) => `etcd_network_client_grpc_${way}_bytes_total`;
-  const before = await page();
+  const before = await scrape();
   const value = Buffer.alloc(1000, "v");
   await ask("kv/put", { key: base64("k"), value: value.toString("base64") });
   await ask("kv/range", { key: base64("k") });
-  const after = await page();
+  const after = await scrape();
   const [received, sent] = ["received", "sent"].map(
     (way) => after.get(name(way))! - before.get(name(way))!,
   );
@@ -134,21 +134,21 @@ test.each([
   "etcd_debugging_snap_save_marshalling_duration_seconds_count",
   "etcd_disk_backend_snapshot_duration_seconds_count",
 ])("%s counts what ends in the background", async (name) => {
-  await expect.poll(async () => (await page()).get(name)).toBeGreaterThanOrEqual(1);
+  await expect.poll(async () => (await scrape()).get(name)).toBeGreaterThanOrEqual(1);
 });
 
-test("the page shows an alarm as long as it is raised", async () => {
+test("the metrics show an alarm as long as it is raised", async () => {
   const line = 'etcd_debugging_server_alarms{alarm_type="NOSPACE",server_id="ff"}';
   await ask("maintenance/alarm", { action: "ACTIVATE", memberID: "255", alarm: "NOSPACE" });
-  expect((await page()).get(line)).toBe(1);
+  expect((await scrape()).get(line)).toBe(1);
   await ask("maintenance/alarm", { action: "DEACTIVATE", memberID: "255", alarm: "NOSPACE" });
-  expect((await page()).get(line)).toBe(0);
+  expect((await scrape()).get(line)).toBe(0);
 });
 
 async function countedBy(name: string, work: () => Promise<unknown>): Promise<number> {
-  const before = await page();
+  const before = await scrape();
   await work();
-  return ((await page()).get(name) ?? 0) - (before.get(name) ?? 0);
+  return ((await scrape()).get(name) ?? 0) - (before.get(name) ?? 0);
 }
 
 test("a deletion counts once, however many keys it finds", async () => {
@@ -175,22 +175,22 @@ test.each([
   expect(await countedBy(name, askStatus)).toBe(1);
 });
 
-test("the page shows where requests wait", async () => {
+test("the metrics show where requests wait", async () => {
   const waited = 'kvorum_queue_wait_seconds_total{queue="passwords"}';
-  const before = await page();
+  const before = await scrape();
   // More than there are threads for bcrypt.
   await Promise.all(
     Array.from({ length: 6 }, (_, i) => ask("auth/user/add", { name: `u${i}`, password: "p" })),
   );
   await ask("kv/put", { key: base64("cached"), value: base64("v") });
   await ask("kv/range", { key: base64("cached") });
-  const after = await page();
+  const after = await scrape();
   expect(after.get(waited)).toBeGreaterThan(before.get(waited)!);
   const length = 'kvorum_queue_length{queue="passwords"}';
   expect(after.get(length)).toBe(before.get(length) ?? "a line");
   const used = after.get('kvorum_memory_budget_used_bytes{budget="value_cache"}');
   expect(used).toBeGreaterThan(0);
   expect(used).toBeLessThan(after.get('kvorum_memory_budget_bytes{budget="value_cache"}')!);
-  const ticks = async () => (await page()).get("kvorum_event_loop_delay_seconds_count");
+  const ticks = async () => (await scrape()).get("kvorum_event_loop_delay_seconds_count");
   await expect.poll(ticks).toBeGreaterThan(0);
 });

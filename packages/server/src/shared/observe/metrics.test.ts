@@ -13,7 +13,7 @@ interface Line {
   readonly value: number;
 }
 
-interface Page {
+interface Exposition {
   readonly types: ReadonlyMap<string, string>;
   readonly lines: readonly Line[];
 }
@@ -57,7 +57,7 @@ function metricsOf(stats: NodeStats = {}, facts: Partial<NodeFacts> = {}, extens
 }
 
 /** Reads the text format strictly: https://prometheus.io/docs/instrumenting/exposition_formats/ */
-function parsePage(text: string): Page {
+function parseExposition(text: string): Exposition {
   expect(text.endsWith("\n")).toBe(true);
   const types = new Map<string, string>();
   const lines: Line[] = [];
@@ -86,16 +86,16 @@ function parsePage(text: string): Page {
   return { types, lines };
 }
 
-async function pageOf(metrics: Metrics): Promise<Page> {
-  return parsePage(await metrics.text());
+async function scrape(metrics: Metrics): Promise<Exposition> {
+  return parseExposition(await metrics.text());
 }
 
 function sampleOf(
-  page: Page,
+  exposition: Exposition,
   name: string,
   labels: Record<string, string> = {},
 ): number | undefined {
-  return page.lines.find(
+  return exposition.lines.find(
     (line) =>
       line.name === name &&
       Object.entries(labels).every(([key, value]) => line.labels[key] === value),
@@ -112,7 +112,7 @@ function touchAll(metrics: Metrics): void {
   metrics.peers.snapshotReceive("p").observe(0.001);
 }
 
-describe("the metrics page", () => {
+describe("the exposition", () => {
   it("has etcd's names, types and labels, and no etcd name that etcd does not have", async () => {
     const list = readFileSync(new URL("testdata/etcd-3.7-metrics.txt", import.meta.url), "utf8");
     const wanted = new Map(
@@ -123,35 +123,35 @@ describe("the metrics page", () => {
     );
     const metrics = metricsOf();
     touchAll(metrics);
-    const page = await pageOf(metrics);
+    const exposition = await scrape(metrics);
     for (const [name, [, type, labels]] of wanted) {
       if (OMITTED.some(([pattern]) => pattern.test(name))) {
-        expect(page.types.has(name), name).toBe(false);
+        expect(exposition.types.has(name), name).toBe(false);
         continue;
       }
-      expect(page.types.get(name), name).toBe(type);
-      const line = page.lines.find((each) => each.name.replace(/_bucket$/, "") === name);
+      expect(exposition.types.get(name), name).toBe(type);
+      const line = exposition.lines.find((each) => each.name.replace(/_bucket$/, "") === name);
       const found = Object.keys(line?.labels ?? {}).filter((label) => label !== "le");
       if (line) expect(found.sort().join(",") || "-", name).toBe(labels);
     }
-    for (const name of page.types.keys()) {
+    for (const name of exposition.types.keys()) {
       if (name.startsWith("etcd_")) expect(wanted.has(name), name).toBe(true);
     }
   });
 
-  it("shows figures as they are when the page is fetched, and none that is unknown", async () => {
+  it("shows figures as they are at the scrape, and none that is unknown", async () => {
     const stats: { puts: number; hasLeader: number } = { puts: 1, hasLeader: 1 };
     const metrics = metricsOf(stats);
     stats.puts = 41;
-    const page = await pageOf(metrics);
-    expect(sampleOf(page, "etcd_mvcc_put_total")).toBe(41);
-    expect(sampleOf(page, "etcd_server_has_leader")).toBe(1);
-    expect(sampleOf(page, "etcd_mvcc_range_total")).toBeUndefined();
-    expect(sampleOf(page, "etcd_server_version", { server_version: "3.7.1" })).toBe(1);
-    expect(sampleOf(page, "process_resident_memory_bytes")).toBeGreaterThan(1e6);
-    expect(sampleOf(page, "etcd_server_health_failures")).toBe(0);
-    expect(sampleOf(page, "promhttp_metric_handler_requests_total", { code: "200" })).toBe(0);
-    expect(sampleOf(await pageOf(metrics), "promhttp_metric_handler_requests_total")).toBe(1);
+    const exposition = await scrape(metrics);
+    expect(sampleOf(exposition, "etcd_mvcc_put_total")).toBe(41);
+    expect(sampleOf(exposition, "etcd_server_has_leader")).toBe(1);
+    expect(sampleOf(exposition, "etcd_mvcc_range_total")).toBeUndefined();
+    expect(sampleOf(exposition, "etcd_server_version", { server_version: "3.7.1" })).toBe(1);
+    expect(sampleOf(exposition, "process_resident_memory_bytes")).toBeGreaterThan(1e6);
+    expect(sampleOf(exposition, "etcd_server_health_failures")).toBe(0);
+    expect(sampleOf(exposition, "promhttp_metric_handler_requests_total", { code: "200" })).toBe(0);
+    expect(sampleOf(await scrape(metrics), "promhttp_metric_handler_requests_total")).toBe(1);
   });
 
   it("keeps an earlier cluster version as 0", async () => {
@@ -172,13 +172,13 @@ describe("the metrics page", () => {
         ...facts,
       }),
     });
-    expect(sampleOf(await pageOf(metrics), "etcd_cluster_version")).toBeUndefined();
+    expect(sampleOf(await scrape(metrics), "etcd_cluster_version")).toBeUndefined();
     facts.clusterVersion = "3.6";
     await metrics.text();
     facts.clusterVersion = "3.7";
-    const page = await pageOf(metrics);
-    expect(sampleOf(page, "etcd_cluster_version", { cluster_version: "3.6" })).toBe(0);
-    expect(sampleOf(page, "etcd_cluster_version", { cluster_version: "3.7" })).toBe(1);
+    const exposition = await scrape(metrics);
+    expect(sampleOf(exposition, "etcd_cluster_version", { cluster_version: "3.6" })).toBe(0);
+    expect(sampleOf(exposition, "etcd_cluster_version", { cluster_version: "3.7" })).toBe(1);
   });
 
   it("has a line for every gRPC method and code before the first call", async () => {
@@ -188,52 +188,56 @@ describe("the metrics page", () => {
     put.started++;
     put.handled[5]!++;
     put.handlingSeconds?.observe(0.3);
-    const page = await pageOf(metrics);
+    const exposition = await scrape(metrics);
     const labels = { grpc_method: "Put", grpc_service: "etcdserverpb.KV", grpc_type: "unary" };
-    expect(sampleOf(page, "grpc_server_started_total", labels)).toBe(1);
-    expect(sampleOf(page, "grpc_server_msg_sent_total", labels)).toBe(0);
-    expect(sampleOf(page, "grpc_server_handled_total", { ...labels, grpc_code: "NotFound" })).toBe(
-      1,
-    );
-    expect(sampleOf(page, "grpc_server_handled_total", { ...labels, grpc_code: "OK" })).toBe(0);
-    expect(sampleOf(page, "grpc_server_handling_seconds_bucket", { ...labels, le: "0.25" })).toBe(
+    expect(sampleOf(exposition, "grpc_server_started_total", labels)).toBe(1);
+    expect(sampleOf(exposition, "grpc_server_msg_sent_total", labels)).toBe(0);
+    expect(
+      sampleOf(exposition, "grpc_server_handled_total", { ...labels, grpc_code: "NotFound" }),
+    ).toBe(1);
+    expect(sampleOf(exposition, "grpc_server_handled_total", { ...labels, grpc_code: "OK" })).toBe(
       0,
     );
-    expect(sampleOf(page, "grpc_server_handling_seconds_bucket", { ...labels, le: "0.5" })).toBe(1);
     expect(
-      sampleOf(page, "grpc_server_started_total", {
+      sampleOf(exposition, "grpc_server_handling_seconds_bucket", { ...labels, le: "0.25" }),
+    ).toBe(0);
+    expect(
+      sampleOf(exposition, "grpc_server_handling_seconds_bucket", { ...labels, le: "0.5" }),
+    ).toBe(1);
+    expect(
+      sampleOf(exposition, "grpc_server_started_total", {
         grpc_method: "Watch",
         grpc_type: "bidi_stream",
       }),
     ).toBe(0);
     expect(
-      sampleOf(page, "grpc_server_started_total", {
+      sampleOf(exposition, "grpc_server_started_total", {
         grpc_method: "Snapshot",
         grpc_type: "server_stream",
       }),
     ).toBe(0);
     expect(metrics.grpc.method("/etcdserverpb.KV/Nope")).toBeUndefined();
-    expect((await pageOf(metricsOf())).types.has("grpc_server_handling_seconds")).toBe(false);
+    expect((await scrape(metricsOf())).types.has("grpc_server_handling_seconds")).toBe(false);
   });
 
   it("writes cumulative buckets", async () => {
     const metrics = metricsOf();
     for (const seconds of [0.0005, 0.001, 0.0011, 100]) metrics.histograms.walSync.observe(seconds);
-    const page = await pageOf(metrics);
+    const exposition = await scrape(metrics);
     const name = "etcd_disk_wal_fsync_duration_seconds";
-    expect(sampleOf(page, `${name}_bucket`, { le: "0.001" })).toBe(2);
-    expect(sampleOf(page, `${name}_bucket`, { le: "0.002" })).toBe(3);
-    expect(sampleOf(page, `${name}_bucket`, { le: "8.192" })).toBe(3);
-    expect(sampleOf(page, `${name}_bucket`, { le: "+Inf" })).toBe(4);
-    expect(sampleOf(page, `${name}_count`)).toBe(4);
-    expect(sampleOf(page, `${name}_sum`)).toBeCloseTo(100.0026);
+    expect(sampleOf(exposition, `${name}_bucket`, { le: "0.001" })).toBe(2);
+    expect(sampleOf(exposition, `${name}_bucket`, { le: "0.002" })).toBe(3);
+    expect(sampleOf(exposition, `${name}_bucket`, { le: "8.192" })).toBe(3);
+    expect(sampleOf(exposition, `${name}_bucket`, { le: "+Inf" })).toBe(4);
+    expect(sampleOf(exposition, `${name}_count`)).toBe(4);
+    expect(sampleOf(exposition, `${name}_sum`)).toBeCloseTo(100.0026);
   });
 
   it("escapes labels", async () => {
     const metrics = metricsOf();
     metrics.labelled.clientRequests.cell('3.7"\n\\x', "unary").value = 7;
     const labels = { client_api_version: '3.7"\n\\x' };
-    expect(sampleOf(await pageOf(metrics), "etcd_server_client_requests_total", labels)).toBe(7);
+    expect(sampleOf(await scrape(metrics), "etcd_server_client_requests_total", labels)).toBe(7);
   });
 });
 
@@ -247,16 +251,16 @@ describe("a histogram", () => {
   });
 });
 
-it("requests that come one by one within a turn of the event loop share a page", async () => {
+it("requests that come one by one within a turn of the event loop share the exposition", async () => {
   let reads = 0;
   const metrics = metricsOf(
     Object.defineProperty({}, "putBytes", { get: () => ++reads }) as NodeStats,
   );
   await metrics.text();
-  const readsOfPage = reads;
-  expect(readsOfPage).toBeGreaterThan(0);
+  const readsOfScrape = reads;
+  expect(readsOfScrape).toBeGreaterThan(0);
   // Microtasks run between two callbacks, as between the reads of two sockets.
   const ask = () => new Promise((resolve) => setImmediate(() => resolve(metrics.text())));
   await Promise.all([ask(), ask(), ask()]);
-  expect(reads).toBe(2 * readsOfPage);
+  expect(reads).toBe(2 * readsOfScrape);
 });

@@ -26,7 +26,7 @@ import {
   type ServerHistograms,
 } from "./server-histograms.js";
 
-/** Facts that the metrics page has as labels, in lines whose value is 1. */
+/** Facts that the metrics have as labels, in lines whose value is 1. */
 export interface NodeFacts extends RepairFacts {
   /** "3.7.1" */
   readonly serverVersion: string;
@@ -43,13 +43,13 @@ export interface NodeFacts extends RepairFacts {
 }
 
 export interface MetricsOptions {
-  /** All that the gRPC server serves: their lines stand on the page before the first call. */
+  /** All that the gRPC server serves: their lines are exposed before the first call. */
   readonly services: readonly ServiceShape[];
   /** --metrics=extensive */
   readonly extensive: boolean;
   readonly featureGates: FeatureGates;
   readonly clock: Clock;
-  /** Both are called once for each fetched page. */
+  /** Both are called once for each scrape. */
   readonly stats: () => NodeStats;
   readonly facts: () => NodeFacts;
   readonly budgets?: () => readonly BudgetUse[];
@@ -58,8 +58,8 @@ export interface MetricsOptions {
 }
 
 /**
- * The metrics of a node. What the hot path counts is a plain field of an object it holds; the page
- * is put together when it is fetched.
+ * The metrics of a node. What the hot path counts is a plain field of an object it holds; the
+ * exposition is put together when it is fetched.
  */
 export interface Metrics {
   readonly grpc: GrpcMetrics;
@@ -67,7 +67,7 @@ export interface Metrics {
   readonly requests: RequestHistograms;
   readonly labelled: LabelledFamilies;
   readonly peers: PeerHistograms;
-  /** The page in Prometheus' text format. */
+  /** The exposition in Prometheus' text format. */
   text(): Promise<string>;
 }
 
@@ -78,7 +78,7 @@ export const METRICS_CONTENT_TYPE = "text/plain; version=0.0.4; charset=utf-8";
 export function createMetrics(options: MetricsOptions): Metrics {
   let stats: NodeStats = {};
   let facts: NodeFacts = options.facts();
-  let pages = 0;
+  let scrapes = 0;
   const grpc = new GrpcMetrics(options.services, { extensive: options.extensive });
   const { histograms, families } = createServerHistograms();
   const requests = new RequestHistograms();
@@ -102,11 +102,11 @@ export function createMetrics(options: MetricsOptions): Metrics {
     ...peers.families(),
     ...grpc.families(),
     ...processFamilies(options.clock.wallMs() / 1000 - process.uptime()),
-    pagesFamily(() => pages),
+    scrapesFamily(() => scrapes),
   ];
   let registry: Promise<Registry> | undefined;
   /** Shared by all requests of one turn of the event loop, since it takes milliseconds to build. */
-  let page: Promise<string> | undefined;
+  let exposition: Promise<string> | undefined;
   const build = async (loaded: Registry) => {
     await turn(options.clock);
     stats = options.stats();
@@ -120,17 +120,17 @@ export function createMetrics(options: MetricsOptions): Metrics {
       registry = undefined;
       throw error;
     });
-    page ??= build(loaded).finally(() => {
-      page = undefined;
+    exposition ??= build(loaded).finally(() => {
+      exposition = undefined;
     });
-    const built = await page;
-    pages++;
+    const built = await exposition;
+    scrapes++;
     return built;
   };
   return { grpc, histograms, requests, labelled, peers, text };
 }
 
-/** The library is loaded with the first page: a start is 50 ms shorter. */
+/** The library is loaded with the first scrape: a start is 50 ms shorter. */
 async function registryOf(families: readonly MetricFamily[]): Promise<Registry> {
   const { Registry } = await import("prom-client");
   const registry = new Registry();
@@ -148,7 +148,7 @@ function factFamilies(facts: () => NodeFacts): readonly MetricFamily[] {
     ["etcd_cluster_version", "cluster_version", "clusterVersion", "Version of the cluster."],
     ["kvorum_engine_info", "engine", "engine", "1, labelled with this member's storage engine."],
   ] as const;
-  // A version that was left stays on the page as 0, as in etcd.
+  // A version that was left stays in the metrics as 0, as in etcd.
   return rows.map(([name, label, fact, help]) => {
     const seen = new Set<string>();
     const samples = () => {
@@ -169,7 +169,7 @@ function buildFamily(): MetricFamily {
   return { name: "kvorum_build_info", help, type: "gauge", samples: () => samples };
 }
 
-/** One that was disarmed stays on the page as 0. */
+/** One that was disarmed stays in the metrics as 0. */
 function alarmsFamily(facts: () => NodeFacts): MetricFamily {
   const seen = new Map<string, Labels>();
   const samples = () => {
@@ -199,11 +199,11 @@ function gatesFamily(featureGates: FeatureGates): MetricFamily {
   return { name: "etcd_server_feature_enabled", help, type: "gauge", samples: () => samples };
 }
 
-function pagesFamily(pages: () => number): MetricFamily {
+function scrapesFamily(scrapes: () => number): MetricFamily {
   return {
     name: "promhttp_metric_handler_requests_total",
     help: "Metrics pages served, by HTTP status.",
     type: "counter",
-    samples: () => [{ labels: { code: "200" }, value: pages() }],
+    samples: () => [{ labels: { code: "200" }, value: scrapes() }],
   };
 }

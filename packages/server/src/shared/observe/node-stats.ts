@@ -1,8 +1,8 @@
 import type { MetricFamily, MetricType } from "./metric-family.js";
 
 /**
- * The single numbers of the metrics page. The host fills them in from its parts' own counters when
- * the page is fetched; a figure left out has no line. Counters count from the process's start.
+ * The single numbers of the metrics. The host fills them in from its parts' own counters when
+ * they are scraped; a figure left out has no line. Counters count from the process's start.
  */
 export type NodeStats = Partial<Record<StatName, number>>;
 
@@ -75,7 +75,7 @@ const table = [
 
 export type StatName = (typeof table)[number][0];
 
-/** One family for each figure; `read` is called once for each fetched page, before the samples. */
+/** One family for each figure; `read` is called once for each scrape, before the samples. */
 export function statFamilies(current: () => NodeStats): MetricFamily[] {
   return table.map(([name, type, metric, help]) => ({
     name: metric,

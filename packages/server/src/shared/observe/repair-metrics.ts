@@ -43,8 +43,8 @@ export function repairFamilies(facts: () => RepairFacts): MetricFamily[] {
 }
 
 /**
- * A corruption error for pages that need no authentication. It drops the bytes that an error quotes,
- * which may be a key or a user's name.
+ * A corruption error for endpoints that need no authentication. It drops the bytes that an error
+ * quotes, which may be a key or a user's name.
  */
 export function publicReason(error: string): string {
   return error.replace(/(record|KeyValue):? [0-9a-f]+\b/g, "$1");

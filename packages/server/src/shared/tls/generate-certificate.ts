@@ -15,7 +15,7 @@ export interface CertificateRequest {
   readonly notAfter: Date;
 }
 
-/** Chromium doesn't support P-521, which etcd uses, so its users could not open the page. */
+/** Chromium doesn't support P-521, which etcd uses, so its users could not open the console. */
 const ALGORITHM = { name: "ECDSA", namedCurve: "P-384", hash: "SHA-384" } as const;
 const SERIAL_BYTES = 16;
 

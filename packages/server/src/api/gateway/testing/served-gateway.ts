@@ -50,7 +50,7 @@ export async function serve(
     messageBytesMax: 1000,
     ...options,
   });
-  const listening = createServer({ IncomingMessage: UpgradableRequest }, gateway.pages);
+  const listening = createServer({ IncomingMessage: UpgradableRequest }, gateway.handler);
   routeWebSocketUpgrades(listening);
   server = listening;
   await new Promise<void>((resolve) => listening.listen(0, "127.0.0.1", resolve));

@@ -47,10 +47,10 @@ function askRaw(name: string, lease: bigint): { cut(): void } {
   return { cut: () => session.destroy() };
 }
 
-/** What the metrics page says of a family without labels. */
+/** What the metrics say of a family without labels. */
 async function figure(name: string): Promise<number> {
-  const page = await (await fetch(`http://${server.endpoints[0]}/metrics`)).text();
-  return Number(new RegExp(`^${name} (\\S+)$`, "m").exec(page)?.[1]);
+  const exposition = await (await fetch(`http://${server.endpoints[0]}/metrics`)).text();
+  return Number(new RegExp(`^${name} (\\S+)$`, "m").exec(exposition)?.[1]);
 }
 
 test("only one of many clients holds a lock at a time", async () => {

@@ -21,7 +21,7 @@ export interface FakeMember {
   /** Undefined: it does not respond. */
   readonly status?: Partial<etcdserverpb.StatusResponse>;
   readonly hasDiagnostics?: boolean;
-  /** Its page, which may change from one question to the next. */
+  /** Its metrics, which may change from one question to the next. */
   readonly metrics?: () => string;
 }
 
