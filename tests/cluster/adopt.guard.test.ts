@@ -62,12 +62,12 @@ function reaches({ members }: TestCluster, version: string) {
 /** Leaves records of a learner that came and went, in the database and in the log. */
 async function addAndRemoveLearner(cluster: TestCluster): Promise<void> {
   // etcd's leader silently drops a change while it has not applied the one before. A follower may
-  // answer for that one earlier.
+  // respond to that one earlier.
   const { rpc } = await cluster.leader();
   const request = { peerURLs: ["http://127.0.0.1:1"], isLearner: true };
   const { member } = await settled(() => rpc.call(membership.memberAdd, request));
-  // etcd 3.5's leader answers before its Raft knows that the change is applied. A later write's
-  // answer proves that it does.
+  // etcd 3.5's leader responds before its Raft knows that the change is applied. The response to
+  // a later write proves that it does.
   await rpc.call(kv.put, put({ key: Buffer.from("after-learner") }));
   await settled(() => rpc.call(membership.memberRemove, { ID: member!.ID }));
 }

@@ -50,7 +50,7 @@ test("a lock that was given up at a cut-off member and won at another stays held
   await expect(waiting).rejects.toThrow();
   await atLeader.revoke(holder);
   await atLeader.lock("e", lease);
-  // It is lost too, so its answer shows that the follower has repeated its proposals.
+  // It is lost too, so its response shows that the follower has repeated its proposals.
   const lost: Buffer[] = [];
   network.onLost = (bytes) => lost.push(bytes);
   const later = atFollower.put("later", "");

@@ -28,8 +28,8 @@ test("a member that waits for a hash keeps nobody waiting for its own", async ()
   silent.signal("SIGSTOP");
   starting.launch();
   await expect.poll(() => starting.log).toContain("starting initial corruption check");
-  const answer = await fetch(`${starting.peerUrl}/members/hashkv`);
-  expect([answer.status, await answer.text()]).toEqual([503, "member is starting\n"]);
+  const response = await fetch(`${starting.peerUrl}/members/hashkv`);
+  expect([response.status, await response.text()]).toEqual([503, "member is starting\n"]);
   silent.signal("SIGCONT");
   await starting.serving();
   expect(starting.log).toContain("initial corruption checking passed");

@@ -42,8 +42,8 @@ test("Kubernetes' API server keeps in step through compactions and kills", async
   const create = async (count: number) => {
     for (let i = 0; i < count; i++) {
       const map = { metadata: { generateName: "map-" }, data: { text: "x".repeat(200_000) } };
-      const answer = await eventually("an object", WITHIN_MS, () => api.ask("POST", MAPS, map));
-      const { name, resourceVersion } = JSON.parse(answer).metadata;
+      const response = await eventually("an object", WITHIN_MS, () => api.ask("POST", MAPS, map));
+      const { name, resourceVersion } = JSON.parse(response).metadata;
       created.push(`${name}@${resourceVersion}`);
     }
   };
@@ -70,7 +70,7 @@ test("Kubernetes' API server keeps in step through compactions and kills", async
   const refusal = () => leader.rpc.call(kv.range, first).then(() => "", String);
   await expect.poll(refusal).toContain("has been compacted");
 
-  // Another one fills its cache with a single reply of 12 MB.
+  // Another one fills its cache with a single response of 12 MB.
   const next = await startApiServer(path!, [`--etcd-servers=${servers.join(",")}`]);
   onTestFinished(() => next.stop());
   expect(namesOf(await next.ask("GET", `${MAPS}?resourceVersion=0`))).toEqual(stored);

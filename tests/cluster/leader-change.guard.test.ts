@@ -9,7 +9,10 @@ import { maintenance } from "../support/rpc.js";
 import { testUnless } from "../support/skip.js";
 import { writeThrough } from "../support/write-through.js";
 
-/** Calls that are under way while the leader changes: each is answered, and a write happens once. */
+/**
+ * Calls that are under way while the leader changes: each gets a response, and a write happens
+ * once.
+ */
 
 const lmdb = kvorumOn("lmdb");
 const etcd: Program = { kind: "etcd", path: findEtcd() ?? "" };

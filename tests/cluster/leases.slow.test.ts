@@ -10,7 +10,7 @@ import { keptAlive, kv, lease, put } from "../support/rpc.js";
 const STALLING = fileURLToPath(new URL("../support/stalling-engine.mjs", import.meta.url));
 const TTL = 600;
 
-test("a renewal that was brought to a silent leader is answered by the next", async () => {
+test("a renewal that was brought to a silent leader is served by the next", async () => {
   const cluster = await TestCluster.start({ programs: Array(3).fill(kvorumOn("lmdb")) });
   try {
     const [silent, { rpc }] = [await cluster.leader(), await cluster.follower()];

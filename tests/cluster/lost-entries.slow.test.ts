@@ -15,7 +15,7 @@ test("a follower that comes back empty or from an old copy ends, and names the r
     cpSync(dataDir, `${dataDir}.old`, { recursive: true });
     follower.launch();
     await follower.serving();
-    // The follower answers once it has applied the entry, and acknowledges it before the next one.
+    // The follower responds once it has applied the entry, and acknowledges it before the next one.
     for (const key of ["a", "b", "c"]) {
       await follower.rpc.call(put, etcdserverpb.PutRequest.fromPartial({ key: Buffer.from(key) }));
     }

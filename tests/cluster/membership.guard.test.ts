@@ -302,7 +302,7 @@ describe("without a quorum", () => {
   }, TEST_TIMEOUT_MS);
   afterAll(() => cluster.stop("SIGKILL"));
 
-  test("serializable reads are answered, and status says that there is no leader", async () => {
+  test("serializable reads are served, and status says that there is no leader", async () => {
     const { kvs } = await last.rpc.call(kv.range, range({ key: key("a"), serializable: true }));
     expect(kvs).toHaveLength(1);
     const status = await last.rpc.call(maintenance.status, {});

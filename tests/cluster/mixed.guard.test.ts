@@ -99,8 +99,8 @@ needsOlder(
 );
 
 async function versionsOf({ clientUrl }: ClusterMember) {
-  const answer = await fetch(`${clientUrl}/version`);
-  return (await answer.json()) as { readonly etcdserver: string; readonly etcdcluster: string };
+  const response = await fetch(`${clientUrl}/version`);
+  return (await response.json()) as { readonly etcdserver: string; readonly etcdcluster: string };
 }
 
 async function live(cluster: TestCluster, program: Program): Promise<void> {
@@ -182,7 +182,7 @@ async function changeMembersAtOnce(cluster: TestCluster): Promise<void> {
     );
     await Promise.all(asked);
   }
-  // What a real member was asked for and did not answer may still be made, or be lost.
+  // A request to which a real member did not respond may still be made, or be lost.
   const own = cluster.running().find(isKvorum)!;
   for (const { member, ID } of members) {
     await own.rpc.call(memberUpdate, { ID, peerURLs: [member.peerUrl] }, 60_000);
@@ -225,9 +225,9 @@ async function compareContents(cluster: TestCluster): Promise<void> {
   for (const { members } of lists) expect(members).toEqual(lists[0]!.members);
 }
 
-/** What a server answers to a request that it understands and does not grant. */
+/** The codes with which a server responds to a request that it understands and does not grant. */
 const REFUSALS: ReadonlySet<number> = new Set([3, 5, 9, 11]);
-/** An answer of a member whose leader is gone: the request is another's to make again. */
+/** The response of a member whose leader is gone: the request is another's to make again. */
 const UNAVAILABLE = 14;
 
 /** Random requests of all kinds through all members. */
@@ -263,8 +263,8 @@ class MixedLoad {
     const { rpc } = members[this.#prng.below(members.length)]!;
     this.made++;
     try {
-      const answer = await rpc.call<unknown, unknown>(METHODS[op.kind] as never, op.request);
-      const revision = (answer as { header?: { revision?: number } }).header?.revision ?? 0;
+      const response = await rpc.call<unknown, unknown>(METHODS[op.kind] as never, op.request);
+      const revision = (response as { header?: { revision?: number } }).header?.revision ?? 0;
       this.#ops.revision = Math.max(this.#ops.revision, revision);
     } catch (error) {
       const { code } = error as { code: number };

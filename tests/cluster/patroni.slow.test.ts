@@ -64,8 +64,8 @@ test("Patroni switches over, and keeps its primary when Kvorum's leader is kille
     (await first.ask("/cluster")).includes('"streaming"'),
   );
 
-  const answer = await first.ask("/switchover", { leader: first.name, candidate: second.name });
-  expect(answer).toContain('Successfully switched over to "second"');
+  const response = await first.ask("/switchover", { leader: first.name, candidate: second.name });
+  expect(response).toContain('Successfully switched over to "second"');
   await isPrimary(second);
   await second.sql("insert into t values (2)");
   await hasRows(first, 2);

@@ -39,7 +39,7 @@ test("a leader is replaced without an election time-out, and no write at the oth
   expect(firstSteps).toContain("candidate");
 }, 60_000);
 
-test("a follower answers the calls that wait for the others", async () => {
+test("a follower responds to the calls that wait for the others", async () => {
   const [leader, follower] = [await cluster.leader(), await cluster.follower()];
   const ID = await idOf(follower);
   const repeat = async (call: () => Promise<unknown>): Promise<string> => {

@@ -13,9 +13,9 @@ import { kv, lease, maintenance, range } from "../support/rpc.js";
 import { sampleOf, sampleSize } from "../support/sample.js";
 
 /**
- * Members whose bounds are so low that a small store goes the ways of a large one: checkpoints, replies
- * in parts, entries that are read back. They are ended and started under load, and must answer as the
- * reference does, a member with the usual bounds that runs throughout.
+ * Members whose bounds are so low that a small store goes the ways of a large one: checkpoints,
+ * responses in parts, entries that are read back. They are ended and started under load, and must
+ * respond as the reference does, a member with the usual bounds that runs throughout.
  * KVORUM_SMALL_ROUNDS says how often, KVORUM_SMALL_BACKENDS on which engines.
  */
 
@@ -32,7 +32,7 @@ const SMALL_LIMITS = new URL("../support/small-limits.mjs", import.meta.url);
 const ARGS = ["--snapshot-count", "60", "--snapshot-catchup-entries", "20"];
 /** It goes on until a start has had a checkpoint. */
 const ROUNDS_MAX = rounds + 3;
-const ANSWERS = 100;
+const RESPONSES = 100;
 const ROUND_MS_MAX = 300_000;
 const EVERYTHING = { key: Buffer.from([0]), rangeEnd: Buffer.from([0]) };
 
@@ -70,7 +70,7 @@ async function expectEqualContent(leader: ClusterMember, reference: ClusterMembe
   if (!isDeepStrictEqual(found, expected)) expect(plain(found)).toEqual(plain(expected));
 }
 
-/** Work in the background that has no answer to compare. The member may be ended meanwhile. */
+/** Work in the background that has no response to compare. The member may be ended meanwhile. */
 async function maintain({ rpc }: ClusterMember, prng: Prng): Promise<void> {
   const { SnapshotRequest, SnapshotResponse } = etcdserverpb;
   try {
@@ -87,7 +87,7 @@ async function maintain({ rpc }: ClusterMember, prng: Prng): Promise<void> {
 }
 
 test(
-  `${engines.join(", ")} answer with small bounds as with the usual ones (seed ${seed})`,
+  `${engines.join(", ")} respond with small bounds as with the usual ones (seed ${seed})`,
   async () => {
     const prng = createPrng(seed);
     const programs = [kvorumOn("lmdb"), ...engines.map((engine) => withSmallLimits(engine, prng))];
@@ -95,7 +95,7 @@ test(
     const [reference, ...small] = cluster.members as [ClusterMember, ...ClusterMember[]];
     const load = new CheckedLoad(small, reference, prng);
     const watches = new CheckedWatches(reference, prng);
-    const aWhile = () => load.progress(ANSWERS / 2 + prng.below(ANSWERS));
+    const aWhile = () => load.progress(RESPONSES / 2 + prng.below(RESPONSES));
     const seen = { startsByCheckpoint: 0, snapshots: 0 };
     const restart = async (member: ClusterMember) => {
       expect(member.isRunning, `${member.name} runs`).toBe(true);

@@ -24,7 +24,7 @@ interface Members {
   readonly members: readonly { readonly id: string; readonly engine: string }[];
 }
 
-/** On a busy machine a member may not answer in time at first. */
+/** On a busy machine a member may not respond in time at first. */
 const PATIENCE = { interval: 500 };
 const TEST_MS_MAX = 300_000;
 const ENGINES = ["lmdb", "leveldb", "memory"];
@@ -92,8 +92,10 @@ describe("with authentication on, other members are asked in the name of the cal
   async function tokenOf(name: string, password: string): Promise<string> {
     const body = JSON.stringify({ name, password });
     const url = `${cluster.at(0).clientUrl}/v3/auth/authenticate`;
-    const answer = (await (await fetch(url, { method: "POST", body })).json()) as { token: string };
-    return answer.token;
+    const response = (await (await fetch(url, { method: "POST", body })).json()) as {
+      token: string;
+    };
+    return response.token;
   }
 
   async function defragment(headers: Record<string, string>): Promise<number> {

@@ -58,7 +58,7 @@ test(
     try {
       const counter = "/v2/keys/counter";
       await askV2(first, { method: "PUT", path: counter, body: "value=0" });
-      // Who reads on another member with quorum sees what was answered before.
+      // Who reads on another member with quorum sees what was acknowledged before.
       for (const other of others) {
         const seen = await askV2(other, { method: "GET", path: `${counter}?quorum=true` });
         expect(eventOf(seen).node.value).toBe("0");

@@ -183,7 +183,7 @@ etcd37.test(
 );
 
 etcd37.test(
-  "an adoption answers probes, keeps etcd out, and leaves etcd's directory if it is cut off",
+  "an adoption responds to probes, keeps etcd out, and leaves etcd's directory if it is cut off",
   async () => {
     const { dataDir, written } = await stoppedEtcd(etcd37.path);
     const member = join(dataDir, "member");

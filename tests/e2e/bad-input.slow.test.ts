@@ -5,7 +5,7 @@ import { type ServerProcess, startKvorum } from "../support/processes.js";
 import { grpcFrame, rawBytes, rawCall } from "../support/raw-grpc.js";
 import { kv, lease, maintenance, put, Rpc, range } from "../support/rpc.js";
 
-/** Requests that are wrong in every way: each gets its answer, and others are served on. */
+/** Requests that are wrong in every way: each gets its response, and others are served on. */
 
 const seed = Number(process.env.KVORUM_SEED ?? Date.now() % 2 ** 32);
 const PREFACE = Buffer.from("PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n");
@@ -44,10 +44,10 @@ describe("protobuf", () => {
     ["an unknown wire type", [0x0f]],
     ["a group that nobody began", [0x0c]],
     ["an unknown field without its bytes", [0xfa, 0x07, 0x10]],
-  ])("%s is answered with INTERNAL", async (_name, bytes) => {
-    const answer = await call(PUT, Uint8Array.from(bytes));
-    expect(answer).toMatchObject({ httpStatus: 200, grpcStatus: 13 });
-    expect(answer.grpcMessage).toMatch(/^grpc: /);
+  ])("%s gets the status INTERNAL", async (_name, bytes) => {
+    const response = await call(PUT, Uint8Array.from(bytes));
+    expect(response).toMatchObject({ httpStatus: 200, grpcStatus: 13 });
+    expect(response.grpcMessage).toMatch(/^grpc: /);
   });
 
   // Replaced, two names would become one. The texts are those of grpc-go.
@@ -64,14 +64,14 @@ describe("protobuf", () => {
     ],
   ])("a text to %s, field %i, that is no UTF-8 is refused", async (path, field, message) => {
     const text = Buffer.from("b\xfcro", "latin1");
-    const answer = await call(path, Buffer.from([(field << 3) | 2, text.length, ...text]));
-    expect(answer).toMatchObject({ grpcStatus: 13, grpcMessage: message });
+    const response = await call(path, Buffer.from([(field << 3) | 2, text.length, ...text]));
+    expect(response).toMatchObject({ grpcStatus: 13, grpcMessage: message });
   });
 
   test("transactions in transactions, a hundred thousand deep, are refused", async () => {
     for (const depth of [200, 10_000, 100_000]) {
-      const answer = await call(TXN, nestedTxn(depth));
-      expect([3, 13]).toContain(answer.grpcStatus);
+      const response = await call(TXN, nestedTxn(depth));
+      expect([3, 13]).toContain(response.grpcStatus);
     }
   });
 
@@ -82,8 +82,8 @@ describe("protobuf", () => {
     ["/etcdserverpb.Lease/LeaseRevoke", [0x08, 0x01]],
     ["/etcdserverpb.Maintenance/Alarm", []],
   ])("bytes behind an end-group tag to %s stay out of the log", async (path, fields) => {
-    const answer = await call(path, Uint8Array.from([...fields, 0x0c, 0xff, 0xff]));
-    expect(answer.grpcStatus).toBeDefined();
+    const response = await call(path, Uint8Array.from([...fields, 0x0c, 0xff, 0xff]));
+    expect(response.grpcStatus).toBeDefined();
   });
 
   test("groups in groups are refused", async () => {
@@ -155,9 +155,9 @@ describe("gRPC", () => {
     ["/", 12, /./],
     ["/nonsense", 12, /malformed method name: "\/nonsense"/],
   ])("%s is unknown", async (path, grpcStatus, message) => {
-    const answer = await call(path, Buffer.alloc(0));
-    expect(answer.grpcStatus).toBe(grpcStatus);
-    expect(answer.grpcMessage).toMatch(message);
+    const response = await call(path, Buffer.alloc(0));
+    expect(response.grpcStatus).toBe(grpcStatus);
+    expect(response.grpcMessage).toMatch(message);
   });
 
   test.each([
@@ -176,8 +176,8 @@ describe("gRPC", () => {
     const empty = grpcFrame(Buffer.alloc(0));
     const oddFlag = Buffer.from([7, 0, 0, 0, 0]);
     for (const data of [Buffer.alloc(0), empty.subarray(0, 3), oddFlag]) {
-      const answer = await rawCall(node.endpoint, PUT, data);
-      expect(answer.grpcStatus, data.toString("hex")).not.toBe(0);
+      const response = await rawCall(node.endpoint, PUT, data);
+      expect(response.grpcStatus, data.toString("hex")).not.toBe(0);
     }
     const twice = await rawCall(node.endpoint, PUT, Buffer.concat([empty, empty]));
     expect(twice.grpcStatus).not.toBe(0);
@@ -198,8 +198,8 @@ describe("gRPC", () => {
       { "grpc-encoding": "snappy" },
     ];
     for (const headers of odd) {
-      const answer = await rawCall(node.endpoint, PUT, key, headers).catch(() => undefined);
-      expect(answer?.grpcStatus, JSON.stringify(headers).slice(0, 40)).not.toBe(0);
+      const response = await rawCall(node.endpoint, PUT, key, headers).catch(() => undefined);
+      expect(response?.grpcStatus, JSON.stringify(headers).slice(0, 40)).not.toBe(0);
     }
   });
 });

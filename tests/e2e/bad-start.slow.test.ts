@@ -198,8 +198,8 @@ describe.each(sampleOf(["lmdb", "sqlite"]))("in %s, which checks no keys,", (eng
 });
 
 async function clusterVersionOf({ endpoint }: ServerProcess): Promise<string> {
-  const answer = await fetch(`http://${endpoint}/version`);
-  return ((await answer.json()) as { readonly etcdcluster: string }).etcdcluster;
+  const response = await fetch(`http://${endpoint}/version`);
+  return ((await response.json()) as { readonly etcdcluster: string }).etcdcluster;
 }
 
 test.each(["its beginning", "a snapshot"])(

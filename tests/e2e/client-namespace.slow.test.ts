@@ -45,7 +45,7 @@ describe.each(TARGETS)("at $target", ({ target, start, it }) => {
     expect(await names()).toEqual(["ap", "app", "app0", "b"]);
   });
 
-  it("conditions, requests and answers of transactions are, too, at any depth", async () => {
+  it("conditions, requests and responses of transactions are, too, at any depth", async () => {
     const { kv } = client.namespace("t/");
     await kv.put("k", "v");
     const inner = op.txn({ success: [op.put("n", "1", { prevKv: true }), op.get("k")] });

@@ -123,7 +123,7 @@ test("a member whose working directory is removed goes on starting threads", asy
   expect(out).toBe("User a created\n");
 });
 
-test("help is a word, and a change of leader has an answer in JSON", async () => {
+test("help is a word, and a change of leader has a result in JSON", async () => {
   expect((await shell('"$NODE" "$CTL" help member')).out).toContain("Promotes a");
   const { code, out } = await shell("ctl -w json move-leader $(ctl member list | cut -d, -f1)");
   expect([code, out]).toEqual([0, "{}\n"]);

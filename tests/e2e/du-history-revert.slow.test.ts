@@ -288,7 +288,7 @@ describe("against one member", () => {
     expect((await node.ctl.text(["history", "kept"])).out).toContain("unknown");
   });
 
-  test("du answers under NOSPACE, where revert says how to resume", async () => {
+  test("du works under NOSPACE, where revert says how to resume", async () => {
     const revision = await lose(node, "/lost/", 1);
     const fill = async () => {
       for (;;) await node.kv.put("/full/k", crypto.getRandomValues(new Uint8Array(60_000)));

@@ -6,7 +6,7 @@ import { auth, maintenance, Rpc } from "../support/rpc.js";
 
 /** Under `node --watch` Node posts on the port of each worker thread, beside the thread's own script. */
 
-test("messages that Node posts for a thread are no answers, and no warnings", async () => {
+test("messages that Node posts for a thread are no responses, and no warnings", async () => {
   const preload = join(scratchDirectory("foreign-messages"), "post.cjs");
   const post = 'require("node:worker_threads").parentPort?.postMessage(message)';
   writeFileSync(preload, `for (const message of [{ "watch:import": [] }, "text"]) ${post};`);

@@ -93,8 +93,8 @@ describe.each(cases)("a full %s under %s", (fileSystem, engine) => {
     try {
       const checked = await checkStore(client, history, undefined);
       const request = put({ key: Buffer.from("after"), value: Buffer.alloc(VALUE_BYTES) });
-      const answer = await client.call(kv.put, request);
-      expect(answer.header?.revision).toBe(checked.revision + 1);
+      const response = await client.call(kv.put, request);
+      expect(response.header?.revision).toBe(checked.revision + 1);
     } catch (error) {
       throw new Error(`the healed node failed:\n${healed.log()}`, { cause: error });
     } finally {
@@ -132,7 +132,7 @@ describe("a disk without a byte left", () => {
     const rpc = new Rpc(node.endpoint);
     try {
       fillUp(join(disk, "ballast"));
-      // The log has its room already: it may be answered before the engine writes it.
+      // The log has its room already: it may be acknowledged before the engine writes it.
       const request = put({ key: Buffer.from("key"), value: Buffer.alloc(VALUE_BYTES) });
       await rpc.call(kv.put, request).catch(() => undefined);
       await node.exited;

@@ -1,7 +1,9 @@
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import { type ServerProcess, startKvorum } from "../support/processes.js";
 
-/** The API in JSON, as a client without gRPC uses it. That etcd answers the same, another test says. */
+/**
+ * The API in JSON, as a client without gRPC uses it. That etcd responds alike, another test says.
+ */
 
 let node: ServerProcess;
 beforeAll(async () => {
@@ -94,7 +96,7 @@ describe("the gateway", () => {
     expect((await second).key).not.toBe(key);
   });
 
-  test("gives long answers whole, also that of a deletion", async () => {
+  test("gives long responses whole, also that of a deletion", async () => {
     const value = base64("x".repeat(1_000_000));
     for (let i = 0; i < 17; i++) await json("kv/put", { key: base64(`long${i + 10}`), value });
     const request = { key: base64("long"), range_end: base64("lonh") };
@@ -141,8 +143,8 @@ describe("the gateway", () => {
 test("a node without --enable-grpc-gateway has no such pages", async () => {
   const other = await startKvorum("memory", { args: ["--enable-grpc-gateway=false"] });
   try {
-    const answer = await fetch(`http://${other.endpoint}/v3/kv/range`, { method: "POST" });
-    expect([answer.status, await answer.text()]).toEqual([404, "404 page not found\n"]);
+    const response = await fetch(`http://${other.endpoint}/v3/kv/range`, { method: "POST" });
+    expect([response.status, await response.text()]).toEqual([404, "404 page not found\n"]);
   } finally {
     await other.stop();
   }

@@ -8,7 +8,7 @@ import { afterAll, assert, beforeAll, expect, onTestFinished, test } from "vites
 import { type ServerProcess, startKvorum } from "../support/processes.js";
 import { grpcFrame } from "../support/raw-grpc.js";
 
-/** Replies and watch responses of many megabytes, and clients that don't take them. */
+/** Unary and watch responses of many megabytes, and clients that don't take them. */
 
 const pairs = Array.from({ length: 400 }, (_, i) => {
   return [`k${100 + i}`, randomBytes(60_000 + i)] as const;

@@ -5,7 +5,7 @@ import { afterAll, beforeAll, expect, onTestFinished, test } from "vitest";
 import { type ServerProcess, startKvorum } from "../support/processes.js";
 import { grpcFrame } from "../support/raw-grpc.js";
 
-/** More replies at once than one connection may have queued. */
+/** More responses at once than one connection may have queued. */
 
 let node: ServerProcess;
 beforeAll(async () => {

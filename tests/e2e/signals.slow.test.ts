@@ -151,7 +151,7 @@ test("a signal ends a node that still waits for the other members", async () => 
   expect(messages(node).at(-1)).toBe("received signal; shutting down");
 });
 
-test("a request that comes while a node stops is answered or refused, never dropped", async () => {
+test("a request that comes while a node stops is served or refused, never dropped", async () => {
   const node = await start("memory");
   const rpc = new Rpc(node.endpoint);
   node.process.kill("SIGTERM");

@@ -11,7 +11,10 @@ const CLIENT = new URL("../../packages/client/dist/index.js", import.meta.url).h
 const LISTENER = `const server = require("node:net").createServer();
 server.listen({ host: "127.0.0.1", port: 0, backlog: 1 }, () => console.log(String(server.address().port)));`;
 
-/** As a host that is cut off: the queue of a stopped listener is full, so the system answers nobody. */
+/**
+ * As a host that is cut off: the queue of a stopped listener is full, so the system responds to
+ * nobody.
+ */
 async function silentHost(): Promise<string> {
   const listener = spawn(process.execPath, ["-e", LISTENER]);
   const port = Number(String((await once(listener.stdout, "data"))[0]));
@@ -25,7 +28,7 @@ async function silentHost(): Promise<string> {
   return `127.0.0.1:${port}`;
 }
 
-test("kvorumctl answers from another endpoint, and ends, beside a host that is cut off", async () => {
+test("kvorumctl uses another endpoint, and ends, beside a host that is cut off", async () => {
   const node = await startKvorum("memory");
   onTestFinished(async () => void (await node.stop("SIGKILL")));
   const endpoints = `${await silentHost()},${node.endpoint}`;

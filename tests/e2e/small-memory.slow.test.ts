@@ -76,14 +76,14 @@ function open(on: ClientHttp2Session, path: string, message: Uint8Array): Client
     .end(grpcFrame(message));
 }
 
-/** "answered" at the first message, or else the text of the call's status. */
+/** "served" at the first message, or else the text of the call's status. */
 function call(on: ClientHttp2Session, path: string, message: Uint8Array): Promise<string> {
   return new Promise((resolve) => {
     const onStatus = (fields: Record<string, unknown>) => {
       if ("grpc-status" in fields) resolve(decodeURIComponent(String(fields["grpc-message"])));
     };
     open(on, path, message)
-      .on("data", () => resolve("answered"))
+      .on("data", () => resolve("served"))
       .on("response", onStatus)
       .on("trailers", onStatus)
       .on("close", () => resolve("reset"));
@@ -157,24 +157,24 @@ function* extremesOf(message: DescMessage, depth = 0): Generator<Extreme> {
   }
 }
 
-test("every RPC answers its longest fields, and refuses its longest lists", async () => {
+test("every RPC responds to its longest fields, and refuses its longest lists", async () => {
   const withLists = new Set<string>();
   for (const { path, input, url } of allMethods()) {
     // It is silent until there is a leader. The next test has its long names.
     if (path.endsWith("/Observe")) continue;
     for (const { isList, bytes, json } of extremesOf(input)) {
       const on = session();
-      const answers = [await call(on, path, bytes)];
+      const outcomes = [await call(on, path, bytes)];
       on.destroy();
       // A second campaign would wait for the first.
-      if (url !== undefined && !path.endsWith("/Campaign")) answers.push(await post(url, json));
-      expect(answers, path).not.toContain("reset");
+      if (url !== undefined && !path.endsWith("/Campaign")) outcomes.push(await post(url, json));
+      expect(outcomes, path).not.toContain("reset");
       if (path.endsWith("/Campaign")) await client.kv.delete("/", { prefix: true });
       if (!isList) continue;
       withLists.add(path);
-      answers.push(await overWebSocket(url!, json));
-      for (const answer of answers)
-        expect(answer, path).toMatch(/too many op|request is too large/);
+      outcomes.push(await overWebSocket(url!, json));
+      for (const outcome of outcomes)
+        expect(outcome, path).toMatch(/too many op|request is too large/);
     }
   }
   expect([...withLists].sort()).toEqual(Object.keys(REQUEST_LISTS).sort());
@@ -188,8 +188,10 @@ test.each([
   { path: "/v3lockpb.Lock/Lock", count: 4_500, message: field(1, "l") },
 ])("some of $count calls of $path are refused, and other clients are served", async (given) => {
   const on = session();
-  const answers = many(given.count, () => call(on, given.path, given.message));
-  await Promise.any(answers.map(async (answer) => expect(await answer).toMatch(/no memory for/)));
+  const outcomes = many(given.count, () => call(on, given.path, given.message));
+  await Promise.any(
+    outcomes.map(async (outcome) => expect(await outcome).toMatch(/no memory for/)),
+  );
   await client.kv.put("other", "");
 });
 
@@ -198,7 +200,7 @@ test("2,100 clients with a watch each are served, and probes also beyond the lim
   const watch = () => call(session(), WATCH, field(1, field(1, "k")));
   let served = 0;
   for (let asked = 0; served === asked; asked += 100) {
-    served += (await Promise.all(many(100, watch))).filter((one) => one === "answered").length;
+    served += (await Promise.all(many(100, watch))).filter((one) => one === "served").length;
   }
   expect(served).toBeGreaterThan(2_100);
   await Promise.all(many(20, watch));
@@ -229,7 +231,7 @@ test("one stream can't have more watches than fit, and a cancelled one makes roo
 test("a transaction is limited by its total, but one that is in the WAL applies", async () => {
   const deletion = (key: string) => field(3, field(1, key));
   const huge = tree(19, 4, deletion);
-  expect(await call(session(), TXN, tree(24, 3, deletion))).toBe("answered");
+  expect(await call(session(), TXN, tree(24, 3, deletion))).toBe("served");
   expect(await call(session(), TXN, huge)).toMatch(/too many operations/);
 
   client.close();
@@ -237,7 +239,7 @@ test("a transaction is limited by its total, but one that is in the WAL applies"
   // This engine replays its whole WAL at each start.
   await start("memory", {});
   await client.kv.put("0", "is deleted");
-  expect(await call(session(), TXN, huge)).toBe("answered");
+  expect(await call(session(), TXN, huge)).toBe("served");
   client.close();
   await node.stop("SIGKILL");
   await start("memory", { dataDir: node.dataDir, through: SMALL });
@@ -254,7 +256,7 @@ test("clients that read nothing don't keep a list from another one", async () =>
   const stalled = many(100, () => open(session(), "/etcdserverpb.KV/Range", all));
   // A paused stream emits "close" only once it is read.
   await expect.poll(() => stalled.some(({ closed }) => closed)).toBe(true);
-  expect(await call(session(), "/etcdserverpb.KV/Range", all)).toBe("answered");
+  expect(await call(session(), "/etcdserverpb.KV/Range", all)).toBe("served");
 });
 
 test("roles and v2 keys can't fill the heap, and can still be deleted", async () => {
@@ -267,9 +269,9 @@ test("roles and v2 keys can't fill the heap, and can still be deleted", async ()
   await client.auth.roleAdd("short");
 
   const form = `value=${"v".repeat(400_000)}`;
-  let answer = "";
-  for (let i = 0; i < 22; i++) answer = await post(`/v2/keys/${i}`, form, "PUT");
-  expect(answer).toMatch(/the v2 keys fill/);
+  let outcome = "";
+  for (let i = 0; i < 22; i++) outcome = await post(`/v2/keys/${i}`, form, "PUT");
+  expect(outcome).toMatch(/the v2 keys fill/);
   expect(await post("/v2/keys/0", "", "DELETE")).toMatch(/"action":"delete"/);
   expect(await post("/v2/keys/short", "value=1", "PUT")).toMatch(/"action":"set"/);
 });

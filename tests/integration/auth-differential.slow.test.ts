@@ -233,7 +233,7 @@ async function compare(
 ): Promise<void> {
   const prng = createPrng(seed);
   const ops = new RandomAuthOps(prng);
-  const both = <Answer>(ask: (side: Side) => Promise<Answer>) => Promise.all(sides.map(ask));
+  const both = <Result>(ask: (side: Side) => Promise<Result>) => Promise.all(sides.map(ask));
   await both((side) => beginWithRoot(side));
   if (isBefore37) await both(({ rpc }) => rpc.call(auth.authEnable, {}));
   const seen = new Map<string, number>();
@@ -248,16 +248,16 @@ async function compare(
     }
     const [our, their] = await both((side) => side.ask(op, differences));
     expect(our, `request ${made}: ${describeOp(op)}`).toEqual(their);
-    const answer = their as { header?: { revision?: number }; details?: string };
-    ops.store.revision = Math.max(ops.store.revision, answer.header?.revision ?? 0);
-    const outcome = answer.details ?? "answered";
-    if (outcome === "answered") ops.made(op);
+    const response = their as { header?: { revision?: number }; details?: string };
+    ops.store.revision = Math.max(ops.store.revision, response.header?.revision ?? 0);
+    const outcome = response.details ?? "served";
+    if (outcome === "served") ops.made(op);
     seen.set(outcome, (seen.get(outcome) ?? 0) + 1);
     if (outcome === "etcdserver: invalid auth token") forget(sides, op);
     made++;
   }
   console.log(Object.fromEntries([...seen].sort(([, a], [, b]) => b - a)));
-  for (const outcome of ["answered", "etcdserver: permission denied"]) {
+  for (const outcome of ["served", "etcdserver: permission denied"]) {
     expect(seen.get(outcome) ?? 0, outcome).toBeGreaterThan(OPS / 100);
   }
 }

@@ -73,7 +73,7 @@ async function serve({ leaf: { cert, key }, maxVersion }: Setting): Promise<stri
   return `https://127.0.0.1:${(server.address() as AddressInfo).port}`;
 }
 
-/** What a member makes of a peer that answers with this certificate. */
+/** What a member makes of a peer that presents this certificate. */
 async function atDialer(setting: Setting): Promise<string> {
   const { ca, config, host } = setting;
   const logger = recordingLogger(() => {});

@@ -33,7 +33,7 @@ const needsEtcd = testUnless(
   etcd === undefined ? "no etcd on PATH or in KVORUM_TEST_ETCD" : undefined,
 );
 
-/** What a server answered: its response, or its error in clients' terms. */
+/** The outcome of a request: the server's response, or its error in clients' terms. */
 async function ask(rpc: Rpc, op: RandomOp, differences: Differences): Promise<unknown> {
   try {
     const response = await rpc.call<unknown, unknown>(METHODS[op.kind] as never, op.request);
@@ -48,7 +48,7 @@ function isRead(op: RandomOp): boolean {
 }
 
 needsEtcd(
-  `${ENGINES.join(", ")} answer as etcd does on ${OPS} random requests`,
+  `${ENGINES.join(", ")} respond as etcd does on ${OPS} random requests`,
   async () => {
     console.log(`differential test: KVORUM_SEED=${seed}`);
     const servers = await Promise.all([
@@ -62,10 +62,10 @@ needsEtcd(
       const ops = new RandomOps(createPrng(seed));
       let asked = 0;
       const compareAll = async (batch: readonly RandomOp[]) => {
-        const answers = await Promise.all(
+        const outcomes = await Promise.all(
           batch.map((op) => Promise.all([theirs, ...ours].map((rpc) => ask(rpc, op, differences)))),
         );
-        answers.forEach(([their, ...our], i) => {
+        outcomes.forEach(([their, ...our], i) => {
           expectEqual(our, their, () => `request ${asked + i}: ${describeOp(batch[i]!)}`);
           const revision = (their as { header?: { revision?: number } }).header?.revision;
           if (revision !== undefined) ops.revision = Math.max(ops.revision, revision);
@@ -95,17 +95,17 @@ needsEtcd(
   TEST_TIMEOUT_MS,
 );
 
-/** @param our the answers of `ENGINES` */
+/** @param our the outcomes of `ENGINES` */
 function expectEqual(our: readonly unknown[], their: unknown, what: () => string): void {
   // What vitest takes for equal, too, and many times quicker.
-  if (our.every((answer) => isDeepStrictEqual(answer, their))) return;
+  if (our.every((outcome) => isDeepStrictEqual(outcome, their))) return;
   const found = Object.fromEntries(ENGINES.map((engine, i) => [engine, our[i]]));
   const expected = Object.fromEntries(ENGINES.map((engine) => [engine, their]));
   expect(found, what()).toEqual(expected);
 }
 
 async function expectEqualHashes(ours: readonly Rpc[], theirs: Rpc): Promise<void> {
-  // Hash a new revision by its number: after a compaction at 0, etcd answers a request for
+  // Hash a new revision by its number: after a compaction at 0, etcd responds to a request for
   // revision 0 with the hash of an empty store.
   const [their, ...our] = await Promise.all(
     [theirs, ...ours].map(async (rpc) => {

@@ -10,7 +10,7 @@ import { testUnless } from "../support/skip.js";
  * commas, of which each build of etcd has its own.
  */
 
-interface Answer {
+interface GatewayResponse {
   readonly status: number;
   readonly headers: Readonly<Record<string, unknown>>;
   readonly body: string;
@@ -42,7 +42,7 @@ const COMPARED = [
 
 function ask(endpoint: string, { path, body, method = "POST", headers = {} }: Asked) {
   const [host, port] = endpoint.split(":");
-  return new Promise<Answer>((resolve, reject) => {
+  return new Promise<GatewayResponse>((resolve, reject) => {
     const framed = { ...headers, "Content-Length": String(Buffer.byteLength(body)) };
     const sent = request({ host, port, path, method, headers: framed }, (response) => {
       let text = "";
@@ -63,7 +63,7 @@ function ask(endpoint: string, { path, body, method = "POST", headers = {} }: As
         timer.refresh();
       });
     });
-    sent.setTimeout(RESPONSE_MAX_MS, () => sent.destroy(new Error(`no answer for ${path}`)));
+    sent.setTimeout(RESPONSE_MAX_MS, () => sent.destroy(new Error(`no response for ${path}`)));
     sent.on("error", reject).end(body);
   });
 }
@@ -246,7 +246,7 @@ const reason =
       : undefined;
 
 testUnless(reason)(
-  "the JSON gateway answers as etcd's does",
+  "the JSON gateway responds as etcd's does",
   async () => {
     const [node, real] = await Promise.all([startKvorum("memory", LIKE_ETCD), startEtcd(etcd!)]);
     const compare = async (asked: Asked, theirs: Asked = asked) => {

@@ -60,7 +60,7 @@ async function transcriptOf(endpoint: string): Promise<unknown> {
 }
 
 testUnless(reason)(
-  "the gateway answers over WebSocket as etcd's does",
+  "the gateway responds over WebSocket as etcd's does",
   async () => {
     const [node, real] = await Promise.all([startKvorum("memory"), startEtcd(etcd!)]);
     try {

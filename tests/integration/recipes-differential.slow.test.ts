@@ -6,8 +6,8 @@ import { auth, Rpc } from "../support/rpc.js";
 import { testUnless } from "../support/skip.js";
 
 /**
- * The same requests for locks and elections to a Kvorum node and to a real etcd: replies, refusals
- * and the keys that are there afterwards must be equal.
+ * The same requests for locks and elections to a Kvorum node and to a real etcd: responses,
+ * refusals and the keys that are there afterwards must be equal.
  */
 const etcd = findEtcd();
 const whyNot = etcd === undefined ? "no etcd on PATH or in KVORUM_TEST_ETCD" : undefined;

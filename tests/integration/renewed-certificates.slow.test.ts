@@ -13,7 +13,7 @@ const own = await issue({ by: ca });
 const first = await issue({ by: ca, subject: "CN=first" });
 const second = await issue({ by: ca, subject: "CN=second" });
 
-/** A client of a server that answers each call with the caller's name, and then hangs up. */
+/** A client of a server that responds to each call with the caller's name, and then hangs up. */
 async function connect(tls: TlsOptions | undefined) {
   const options = { cert: own.cert, key: own.key, ca: ca.cert, requestCert: true };
   let closed: Promise<unknown> | undefined;

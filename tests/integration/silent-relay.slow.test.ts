@@ -150,7 +150,7 @@ async function tracing(url: string): Promise<string> {
   return until(() => log.find((line) => line.includes("failed to export spans")));
 }
 
-/** The collector shakes hands, and then answers nothing. */
+/** The collector shakes hands, and then never responds. */
 async function deadCollector(): Promise<string> {
   const { address, sockets } = await listen(createHttp2Server());
   const { makeSpan } = await tracedMember(address);

@@ -68,7 +68,7 @@ async function askBoth(
 }
 
 needsEtcd(
-  `${REQUESTS} random requests are answered as etcd does`,
+  `${REQUESTS} random requests get the same responses as from etcd`,
   async () => {
     const requests = new RandomV2Requests(createPrng(seed));
     let last = await indexAt(real);
@@ -102,7 +102,7 @@ needsEtcd(
         return { method: "GET", path: `/v2/keys${plainPath()}?${fields}` };
       });
       let begun = 0;
-      const answers = watches.map((watch) => askBoth(watch, () => void begun++));
+      const responses = watches.map((watch) => askBoth(watch, () => void begun++));
       await expect.poll(() => begun, { interval: 2 }).toBe(2 * watches.length);
       for (let at = 0; at < 12; at++) {
         const asked = requests.next(index);
@@ -112,8 +112,8 @@ needsEtcd(
       }
       // So that none is left waiting: its very key is set once more.
       for (const { path } of watches) await setForSure(path.split("?")[0]!);
-      for (const [at, answer] of answers.entries()) {
-        const [our, their] = await answer;
+      for (const [at, pair] of responses.entries()) {
+        const [our, their] = await pair;
         expect(our, `${JSON.stringify(watches[at])} at ${index}`).toEqual(their);
       }
     }

@@ -1,5 +1,5 @@
 // The archive has two backups of format 1, a plain and an encrypted one, each with two bases and a
-// compaction at revision 30. The hashes are those that the member had answered.
+// compaction at revision 30. The hashes are those that the member had returned.
 import { execFileSync } from "node:child_process";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";

@@ -1,5 +1,5 @@
 // The archives are data directories of members that were killed, written by the commit that each
-// is named after. The .expect beside one says what that member had answered.
+// is named after. The .expect beside one says what that member had returned.
 import { execFileSync } from "node:child_process";
 import { mkdtempSync, readFileSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";

@@ -68,7 +68,7 @@ class Run {
       if (this.#prng.below(2) === 0) await this.#node.clock.run(this.#prng.below(5));
     }
     if (this.#prng.below(6) === 0) {
-      // A graceful end: all that was proposed is answered one way or another.
+      // A graceful end: all that was proposed is settled one way or another.
       await this.#node.stop();
     } else {
       if (this.#prng.below(3) === 0) await this.#failWrite();

@@ -13,7 +13,7 @@ import { findOnPath, scratchDirectory } from "./processes.js";
 
 /** A real kube-apiserver on loopback, and its administrator's requests. */
 export interface ApiServer {
-  /** @returns the text of the answer @throws Error with that text, from status 300 on */
+  /** @returns the text of the response @throws Error with that text, from status 300 on */
   ask(method: string, path: string, body?: unknown): Promise<string>;
   stop(): Promise<void>;
 }
@@ -50,9 +50,9 @@ export async function startApiServer(path: string, flags: readonly string[]): Pr
     const headers = { authorization: `Bearer ${token}`, "content-type": "application/json" };
     const asked = request({ host: "127.0.0.1", port, path: page, method, headers, ca });
     const [response] = await once(asked.end(body && JSON.stringify(body)), "response");
-    const answer = await text(response);
-    if (response.statusCode < 300) return answer;
-    throw new Error(`${method} ${page}: ${response.statusCode} ${answer}`);
+    const content = await text(response);
+    if (response.statusCode < 300) return content;
+    throw new Error(`${method} ${page}: ${response.statusCode} ${content}`);
   };
   const stop = async () => {
     child.kill("SIGKILL");

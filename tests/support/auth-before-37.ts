@@ -1,7 +1,9 @@
 import type { etcdserverpb } from "@kvorum/api";
 import type { AuthOp } from "./random-auth-ops.js";
 
-/** Requests that etcd before 3.7 allows to others, does not know, or answers with other fields. */
+/**
+ * Requests that etcd before 3.7 allows to others, does not know, or responds to with other fields.
+ */
 const OTHERS: ReadonlySet<AuthOp["name"]> = new Set<AuthOp["name"]>([
   ...(["authStatus", "alarm", "compact", "hashKV", "moveLeader"] as const),
   ...(["memberAdd", "memberRemove"] as const),
@@ -15,10 +17,11 @@ const OTHERS: ReadonlySet<AuthOp["name"]> = new Set<AuthOp["name"]>([
 const PASSWORD_BYTES_MAX = 72;
 
 /**
- * Whether etcd 3.4 and later answer a request with authentication as 3.7 does, once it is on. What is
- * left out was found by comparing: 3.4 takes ranges that end before they begin as permissions, and
- * searches for them in a tree of another shape; it hashes passwords after it has looked who asks, and
- * knows no hashes made by clients; it shows what was granted to the role "root", who may do all.
+ * Whether etcd 3.4 and later respond to a request with authentication as 3.7 does, once it is on.
+ * What is left out was found by comparing: 3.4 takes ranges that end before they begin as
+ * permissions, and searches for them in a tree of another shape; it hashes passwords after it has
+ * looked who asks, and knows no hashes made by clients; it shows what was granted to the role
+ * "root", who may do all.
  */
 export function isOfAllVersions({ name, caller, request }: AuthOp): boolean {
   if (OTHERS.has(name) || caller.kind === "stranger") return false;

@@ -13,7 +13,7 @@ import { kv, put, type Rpc, range } from "./rpc.js";
 type RangeRequest = etcdserverpb.RangeRequest;
 type Listed = Pick<etcdserverpb.RangeResponse, "kvs"> & Partial<etcdserverpb.RangeResponse>;
 
-/** An operation of a transaction, or one by itself, with its answer. */
+/** An operation of a transaction, or one by itself, with its response. */
 interface Step {
   readonly request: etcdserverpb.RequestOp["request"];
   readonly response: etcdserverpb.ResponseOp["response"];
@@ -46,8 +46,8 @@ export function isAway(error: unknown): boolean {
 }
 
 /**
- * Random requests of several clients at once. What an answer lists is asked of the reference, too, at
- * the revision that the answer names.
+ * Random requests of several clients at once. What a response lists is asked of the reference, too,
+ * at the revision that the response names.
  */
 export class CheckedLoad {
   readonly #members: readonly ClusterMember[];
@@ -56,12 +56,15 @@ export class CheckedLoad {
   readonly #ops: RandomOps;
   #clients: Promise<void>[] = [];
   #isStopped = true;
-  /** Until so many are answered nobody rests: more than are waited for, so that a kill meets work. */
+  /**
+   * Until so many responses have come nobody rests: more than are waited for, so that a kill meets
+   * work.
+   */
   #goal = 0;
   #failure: unknown;
   /** Revisions for which one was asked. */
   readonly compactions = new Set<number>();
-  answered = 0;
+  responses = 0;
   /** Lists that were equal to those of the reference. */
   compared = 0;
 
@@ -81,17 +84,17 @@ export class CheckedLoad {
     );
   }
 
-  /** @throws what was wrong with an answer */
-  async progress(answers: number): Promise<void> {
-    const goal = this.answered + answers;
-    this.#goal = goal + answers;
-    await eventually(`${answers} answers`, PROGRESS_WITHIN_MS, async () =>
-      this.answered >= goal || this.#failure !== undefined ? true : undefined,
+  /** @throws what was wrong with a response */
+  async progress(count: number): Promise<void> {
+    const goal = this.responses + count;
+    this.#goal = goal + count;
+    await eventually(`${count} responses`, PROGRESS_WITHIN_MS, async () =>
+      this.responses >= goal || this.#failure !== undefined ? true : undefined,
     );
     this.check();
   }
 
-  /** @throws what was wrong with an answer */
+  /** @throws what was wrong with a response */
   check(): void {
     if (this.#failure !== undefined) throw this.#failure;
   }
@@ -103,13 +106,13 @@ export class CheckedLoad {
 
   async #run(): Promise<void> {
     while (!this.#isStopped) {
-      if (this.answered >= this.#goal) await sleep(REST_MS);
+      if (this.responses >= this.#goal) await sleep(REST_MS);
       const member = this.#members[this.#prng.below(this.#members.length)]!;
       const op = this.#prng.below(12) === 0 ? this.#bulk() : this.#ops.next();
       if (op.kind === "compact") this.compactions.add(op.request.revision);
       const response = await this.#ask(member, op);
       if (response === undefined) continue;
-      this.answered++;
+      this.responses++;
       this.#ops.revision = Math.max(this.#ops.revision, response.header?.revision ?? 0);
       const steps = stepsOf(op, response);
       for (const [i, step] of steps.entries()) {
@@ -120,12 +123,12 @@ export class CheckedLoad {
   }
 
   /** @returns undefined when it was refused, or the member is away */
-  async #ask({ rpc, name }: ClusterMember, op: RandomOp): Promise<Answer | undefined> {
+  async #ask({ rpc, name }: ClusterMember, op: RandomOp): Promise<StoreResponse | undefined> {
     try {
       if (op.kind === "range" && this.#prng.below(3) === 0) {
         return await streamRange(rpc, op.request);
       }
-      return await rpc.call<unknown, Answer>(
+      return await rpc.call<unknown, StoreResponse>(
         METHODS[op.kind] as never,
         op.request,
         ATTEMPT_TIMEOUT_MS,
@@ -169,17 +172,17 @@ export class CheckedLoad {
   }
 }
 
-interface Answer {
+interface StoreResponse {
   readonly header?: etcdserverpb.ResponseHeader | undefined;
 }
 
-/** What an answer has listed, and the range that must list the same. */
+/** What a response has listed, and the range that must list the same. */
 interface List {
   readonly request: RangeRequest;
   readonly found: Listed;
 }
 
-function stepsOf({ kind, request }: RandomOp, response: Answer): Step[] {
+function stepsOf({ kind, request }: RandomOp, response: StoreResponse): Step[] {
   if (kind === "txn") return stepsOfTxn(request, response as etcdserverpb.TxnResponse);
   const name = { range: "Range", put: "Put", deleteRange: "DeleteRange" }[kind as string];
   if (name === undefined) return [];
@@ -190,9 +193,9 @@ function stepsOf({ kind, request }: RandomOp, response: Answer): Step[] {
   return [step as Step];
 }
 
-function stepsOfTxn(txn: etcdserverpb.TxnRequest, answer: etcdserverpb.TxnResponse): Step[] {
-  return (answer.succeeded ? txn.success : txn.failure).flatMap(({ request }, i) => {
-    const { response } = answer.responses[i]!;
+function stepsOfTxn(txn: etcdserverpb.TxnRequest, txnResponse: etcdserverpb.TxnResponse): Step[] {
+  return (txnResponse.succeeded ? txn.success : txn.failure).flatMap(({ request }, i) => {
+    const { response } = txnResponse.responses[i]!;
     if (request?.$case !== "requestTxn") return [{ request, response }];
     return stepsOfTxn(request.value, response!.value as etcdserverpb.TxnResponse);
   });
@@ -220,7 +223,7 @@ function writes({ response }: Step): boolean {
   return response?.$case === "responsePut";
 }
 
-/** The chunks of a RangeStream as one answer. */
+/** The chunks of a RangeStream as one response. */
 async function streamRange(rpc: Rpc, request: RangeRequest): Promise<etcdserverpb.RangeResponse> {
   const { RangeRequest, RangeStreamResponse } = etcdserverpb;
   const call = rpc.stream("/etcdserverpb.KV/RangeStream", RangeRequest, RangeStreamResponse);

@@ -80,17 +80,17 @@ class ClusterUsers {
   async expectTokensEverywhere(): Promise<void> {
     for (const [name, token] of this.#tokens) {
       for (const { rpc } of this.#cluster.running()) {
-        const answer = await rpc.call(auth.userGet, { name }, CALL_MS, token);
-        expect(answer.roles).toHaveLength(1);
+        const response = await rpc.call(auth.userGet, { name }, CALL_MS, token);
+        expect(response.roles).toHaveLength(1);
       }
     }
   }
 
   /** As root, with a new token where the old one no longer counts. */
-  async asRoot<Answer>(
+  async asRoot<Result>(
     rpc: Rpc,
-    call: (rpc: Rpc, token: string) => Promise<Answer>,
-  ): Promise<Answer> {
+    call: (rpc: Rpc, token: string) => Promise<Result>,
+  ): Promise<Result> {
     try {
       return await call(rpc, this.#tokens.get("root")!);
     } catch (error) {

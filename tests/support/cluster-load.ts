@@ -90,13 +90,13 @@ export class RecordedLoad {
     const seen = new Map<string, RegisterValue>();
     while (!this.#isStopped) {
       const members = cluster.running();
-      // Mostly one member as long as it answers, and every member now and then, harmed or not.
+      // Mostly one member as long as it responds, and every member now and then, harmed or not.
       const isVisit = prng.below(VISIT_EVERY) === 0;
       const at = isVisit ? prng.below(Math.max(1, members.length)) : place;
       const member = members[at % Math.max(1, members.length)];
       const key = this.keys[prng.below(KEYS)]!;
-      const isAnswered = member !== undefined && (await this.#ask(client, member, key, seen));
-      if (isAnswered) {
+      const hasResponse = member !== undefined && (await this.#ask(client, member, key, seen));
+      if (hasResponse) {
         if (pauseMs > 0 && this.acknowledged >= this.#awaited) await sleep(pauseMs);
         continue;
       }
@@ -105,7 +105,7 @@ export class RecordedLoad {
     }
   }
 
-  /** @returns whether there was an answer */
+  /** @returns whether there was a response */
   async #ask(
     client: number,
     member: ClusterMember,
@@ -168,7 +168,7 @@ export class RecordedLoad {
     return { kind: "write", value };
   }
 
-  /** A swap that did not take place answers with what is there: it is a read then. */
+  /** A swap that did not take place returns what is there: it is a read then. */
   async #swap(
     member: ClusterMember,
     key: string,
@@ -184,12 +184,12 @@ export class RecordedLoad {
       ],
       failure: [{ request: { $case: "requestRange", value: range({ key: bytes }) } }],
     });
-    const answer = await member.rpc.call(kv.txn, request, ATTEMPT_TIMEOUT_MS);
-    if (answer.succeeded) {
-      this.#acknowledge(answer.header!.revision, `${key} = ${value}`);
+    const response = await member.rpc.call(kv.txn, request, ATTEMPT_TIMEOUT_MS);
+    if (response.succeeded) {
+      this.#acknowledge(response.header!.revision, `${key} = ${value}`);
       return { kind: "swap", expected, value, swapped: true };
     }
-    const found = answer.responses[0]?.response;
+    const found = response.responses[0]?.response;
     if (found?.$case !== "responseRange") throw new Error("a failed swap did not read the key");
     return { kind: "read", value: textOf(found.value) };
   }

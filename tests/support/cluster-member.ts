@@ -132,7 +132,7 @@ export class ClusterMember {
     rmSync(this.spec.dataDir, { recursive: true, force: true });
   }
 
-  /** Resolves once a linearizable read is answered. @throws Error with its log */
+  /** Resolves once a linearizable read is served. @throws Error with its log */
   async serving(withinMs = 120_000): Promise<void> {
     const ended = this.#exited.then((code) => {
       throw new Error(`it ended with ${code} before it served`);

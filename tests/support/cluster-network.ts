@@ -106,7 +106,9 @@ export class PeerNetwork {
     socket.resume();
   }
 
-  /** What gets lost on a connection: what the dialing side says, what the dialed one answers. */
+  /**
+   * What gets lost on a connection: what the dialing side says, what the dialed one responds with.
+   */
   #lostOn({ target, caller }: LinkEnds): { readonly request: boolean; readonly response: boolean } {
     const isTarget = (place: NetworkPlace | undefined) => !place || place.port === target;
     const isCaller = (place: NetworkPlace | undefined) => !place || place.id === caller;

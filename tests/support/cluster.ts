@@ -212,20 +212,20 @@ export async function idOf(member: ClusterMember): Promise<bigint> {
 const PAUSE_MS = 50;
 
 /**
- * Asks until the answer is there. What is thrown meanwhile is the cause of the error in the end.
+ * Asks until the result is there. What is thrown meanwhile is the cause of the error in the end.
  * @throws Error naming what did not come
  */
-export async function eventually<Answer>(
+export async function eventually<Result>(
   what: string,
   withinMs: number,
-  ask: () => Promise<Answer | undefined>,
-): Promise<Answer> {
+  ask: () => Promise<Result | undefined>,
+): Promise<Result> {
   const deadline = Date.now() + withinMs;
   let last: unknown;
   for (;;) {
     try {
-      const answer = await ask();
-      if (answer !== undefined) return answer;
+      const result = await ask();
+      if (result !== undefined) return result;
       last = undefined;
     } catch (error) {
       last = error;
@@ -240,10 +240,10 @@ export async function eventually<Answer>(
 const SETTLE_WITHIN_MS = 90_000;
 
 /** A change of membership, asked again while the members have not been connected for long enough. */
-export function settled<Answer>(change: () => Promise<Answer>): Promise<Answer> {
+export function settled<Result>(change: () => Promise<Result>): Promise<Result> {
   return eventually("accepted change of membership", SETTLE_WITHIN_MS, async () => {
     try {
-      return { answer: await change() };
+      return { result: await change() };
     } catch (error) {
       const { details } = error as { details?: string };
       if (!/unhealthy cluster|not enough started|in sync with leader/.test(details ?? "")) {
@@ -253,6 +253,6 @@ export function settled<Answer>(change: () => Promise<Answer>): Promise<Answer> 
     }
   }).then((outcome) => {
     if ("error" in outcome) throw outcome.error;
-    return outcome.answer;
+    return outcome.result;
   });
 }

@@ -30,7 +30,7 @@ export interface FaultRoundsOptions {
 export interface FaultFigures {
   rounds: number;
   acknowledged: number;
-  /** Writes without an answer. */
+  /** Writes without a response. */
   unknown: number;
   reads: number;
   leaderMsMax: number;

@@ -20,7 +20,7 @@ export interface LoadOptions {
   readonly valueBytes: number;
 }
 
-/** A load of many clients, each writing as fast as it is answered, until the server is gone. */
+/** A load of many clients, each writing as fast as it gets responses, until the server is gone. */
 export class KillLoad {
   readonly #options: LoadOptions;
   readonly #clients: Promise<void>[];
@@ -43,7 +43,7 @@ export class KillLoad {
     await Promise.race([next, Promise.all(this.#clients)]);
   }
 
-  /** Resolves when no request is on its way; what was not answered by then is in doubt. */
+  /** Resolves when no request is on its way; what has no response by then is in doubt. */
   async stop(): Promise<void> {
     this.#stopped = true;
     await Promise.all(this.#clients);
@@ -87,19 +87,19 @@ export class KillLoad {
     if (stamp === undefined) {
       const rangeEnd = keys.length > 1 ? Buffer.from(keys[0]!.replace("/0", "0")) : Buffer.alloc(0);
       const request = deleteRange({ key: first, rangeEnd });
-      const answer = await rpc.call(kv.deleteRange, request, ATTEMPT_TIMEOUT_MS);
-      return { revision: answer.header!.revision, keys: answer.deleted };
+      const response = await rpc.call(kv.deleteRange, request, ATTEMPT_TIMEOUT_MS);
+      return { revision: response.header!.revision, keys: response.deleted };
     }
     const value = stampedValue(stamp, valueBytes);
     if (keys.length === 1) {
-      const answer = await rpc.call(kv.put, put({ key: first, value }), ATTEMPT_TIMEOUT_MS);
-      return { revision: answer.header!.revision, keys: 1 };
+      const response = await rpc.call(kv.put, put({ key: first, value }), ATTEMPT_TIMEOUT_MS);
+      return { revision: response.header!.revision, keys: 1 };
     }
     const success = keys.map((key) => ({
       request: { $case: "requestPut" as const, value: put({ key: Buffer.from(key), value }) },
     }));
     const txn = etcdserverpb.TxnRequest.fromPartial({ compare: [], success, failure: [] });
-    const answer = await rpc.call(kv.txn, txn, ATTEMPT_TIMEOUT_MS);
-    return { revision: answer.header!.revision, keys: keys.length };
+    const response = await rpc.call(kv.txn, txn, ATTEMPT_TIMEOUT_MS);
+    return { revision: response.header!.revision, keys: keys.length };
   }
 }

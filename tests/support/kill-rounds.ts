@@ -38,7 +38,7 @@ export interface KillRoundsOptions {
 
 export interface KillRoundsReport {
   acknowledged: number;
-  /** Writes that the kill left unanswered and that were found to be made. */
+  /** Writes that the kill left without a response and that were found to be made. */
   survived: number;
   compactions: number;
   powerLosses: number;
@@ -187,7 +187,7 @@ class KilledDirectory {
   /** Never beyond what was checked, so that later revisions stay comparable. */
   #compact(rpc: Rpc): void {
     const { revision, compactRevision } = this.#checked!;
-    // Not 0, which is allowed once: HashKV would answer 0 from that compaction then, as etcd does.
+    // Not 0, which is allowed once: HashKV would return 0 from that compaction then, as etcd does.
     const compacted = Math.max(compactRevision, 0);
     if (revision <= compacted) return;
     this.#compactions++;

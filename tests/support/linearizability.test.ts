@@ -51,7 +51,7 @@ describe("accepts", () => {
       true,
     ));
 
-  test("a write without an answer that happened late, or never", () => {
+  test("a write without a response that happened late, or never", () => {
     expect(isLinearizable([write("a"), 0, NEVER], [read(undefined), 1, 2], [read("a"), 8, 9])).toBe(
       true,
     );

@@ -174,7 +174,7 @@ class RegisterSearch {
   #lift(call: Event): void {
     this.#done[call.entry >>> 5]! |= 1 << (call.entry & 31);
     for (const event of [call, call.match!]) {
-      // The return of an unanswered call never was in the list.
+      // The return of a call without a response never was in the list.
       if (event.previous === undefined) continue;
       event.previous.next = event.next;
       if (event.next !== undefined) event.next.previous = event.previous;
@@ -202,7 +202,7 @@ class RegisterSearch {
   }
 }
 
-/** @returns what the register holds afterwards, or undefined when it can't have answered so */
+/** @returns what the register holds afterwards, or undefined when it can't have responded so */
 function apply(
   operation: RegisterOperation,
   state: RegisterValue,

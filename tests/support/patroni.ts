@@ -12,7 +12,7 @@ import { findOnPath, scratchDirectory } from "./processes.js";
 export interface Patroni {
   readonly name: string;
   readonly log: string;
-  /** A request to its REST API. @throws Error with the answer, from status 300 on */
+  /** A request to its REST API. @throws Error with the response's text, from status 300 on */
   ask(path: string, body?: unknown): Promise<string>;
   /** @returns the rows, one in each line */
   sql(statement: string): Promise<string>;
@@ -87,9 +87,9 @@ export async function startPatroni(name: string, etcd3: EtcdAccess): Promise<Pat
     async ask(path, body) {
       const post = body === undefined ? {} : { method: "POST", body: JSON.stringify(body) };
       const response = await fetch(`http://${api}${path}`, post);
-      const answer = await response.text();
-      if (response.status < 300) return answer;
-      throw new Error(`${path}: ${response.status} ${answer}`);
+      const content = await response.text();
+      if (response.status < 300) return content;
+      throw new Error(`${path}: ${response.status} ${content}`);
     },
     async sql(statement) {
       const args = ["-XAt", `postgresql://postgres@127.0.0.1:${port}/postgres`, "-c", statement];

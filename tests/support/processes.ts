@@ -130,7 +130,7 @@ export async function launchServer(path: string, options: StartOptions): Promise
 /** Generous, since a start that is only starved of CPU must not fail a test. */
 const READY_WITHIN_MS = 120_000;
 
-/** Resolves once a linearizable read is answered; a server that ends first is an error. */
+/** Resolves once a linearizable read is served; a server that ends first is an error. */
 async function ready(
   endpoint: string,
   exited: Promise<number | null>,

@@ -5,7 +5,7 @@ import { connect } from "node:net";
 
 export interface RawResponse {
   readonly httpStatus: number;
-  /** From trailers, or from the headers of an answer without a body. */
+  /** From trailers, or from the headers of a response without a body. */
   readonly grpcStatus: number | undefined;
   readonly grpcMessage: string;
 }

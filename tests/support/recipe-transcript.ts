@@ -27,7 +27,7 @@ export interface As {
 }
 
 /**
- * A script of requests about locks and elections to one server, and all that it answered, as plain
+ * A script of requests about locks and elections to one server, and all its responses, as plain
  * data in which two servers must agree: of headers the revision alone.
  */
 export class RecipeTranscript {

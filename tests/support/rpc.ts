@@ -110,7 +110,7 @@ export class Rpc {
     );
   }
 
-  /** Resolves once a linearizable read is answered, or refused for want of a user. */
+  /** Resolves once a linearizable read is served, or refused for want of a user. */
   async untilServing(withinMs: number): Promise<void> {
     const deadline = Date.now() + withinMs;
     for (;;) {
@@ -147,7 +147,7 @@ export function deleteRange(
   return { ...etcdserverpb.DeleteRangeRequest.decode(NOTHING), ...fields };
 }
 
-/** Renews a lease once. @returns the TTL that the answer has */
+/** Renews a lease once. @returns the TTL that the response has */
 export function keptAlive(rpc: Rpc, ID: bigint): Promise<number> {
   const { LeaseKeepAliveRequest, LeaseKeepAliveResponse } = etcdserverpb;
   const path = "/etcdserverpb.Lease/LeaseKeepAlive";

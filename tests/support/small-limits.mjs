@@ -10,8 +10,9 @@ import { serverLimits } from "../../packages/server/dist/shared/limits.js";
 
 /**
  * For `node --import small-limits.mjs?seed=7 main.js`: lowers the bounds at which a member changes its
- * way, so that a store of a megabyte goes the ways of one of many gigabytes. None of them may change an
- * answer. The seed says which are lowered, and how far: to the figure here, or a few times that.
+ * way, so that a store of a megabyte goes the ways of one of many gigabytes. None of them may
+ * change a response. The seed says which are lowered, and how far: to the figure here, or a few
+ * times that.
  */
 const SMALLEST = new Map([
   [

@@ -19,7 +19,7 @@ export interface V2Response {
 const RESPONSE_MAX_MS = 60_000;
 
 /**
- * Resolves with the whole answer: of a watch, once its event has come.
+ * Resolves with the whole response: of a watch, once its event has come.
  * @param onHeaders is called earlier, when a watch has begun
  */
 export function askV2(
@@ -44,7 +44,7 @@ export function askV2(
         resolve({ status, index, headers, body: text });
       });
     });
-    const describe = () => new Error(`no answer for ${method} ${path} ${body}`);
+    const describe = () => new Error(`no response for ${method} ${path} ${body}`);
     sent.setTimeout(RESPONSE_MAX_MS, () => sent.destroy(describe()));
     sent.on("error", reject).end(body);
   });

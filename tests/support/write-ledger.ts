@@ -21,7 +21,7 @@ export interface ExpectedKey {
 
 /**
  * The writes of one data directory by revision. A write is acknowledged, or uncertain when the
- * server was killed before it answered; `settle` then finds out from the store's own history, and
+ * server was killed before it responded; `settle` then finds out from the store's own history, and
  * what it found must stay so.
  */
 export class WriteLedger {
@@ -30,7 +30,7 @@ export class WriteLedger {
   /** The newest revision that was acknowledged or seen. */
   revision = 1;
   acknowledged = 0;
-  /** Writes that a kill left unanswered and that had been made all the same. */
+  /** Writes that a kill left without a response and that had been made all the same. */
   survived = 0;
 
   acknowledge(revision: number, write: Write): void {

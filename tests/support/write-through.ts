@@ -7,7 +7,7 @@ const WRITERS = 16;
 /** Before a change and after it, at each member. */
 const WRITES = 200;
 
-/** Puts one key at each of the members during `change`; its version must count the answers. */
+/** Puts one key at each of the members during `change`; its version must count the responses. */
 export async function writeThrough(
   members: readonly ClusterMember[],
   change: () => Promise<unknown>,
@@ -15,11 +15,11 @@ export async function writeThrough(
   const version = async () =>
     (await members[0]!.rpc.call(kv.range, range({ key: KEY }))).kvs[0]?.version ?? 0;
   const before = await version();
-  const answered = members.map(() => 0);
+  const acknowledged = members.map(() => 0);
   const failures: unknown[] = [];
   let goesOn = true;
   const write = async (at: number) => {
-    for (; goesOn; answered[at]!++) await members[at]!.rpc.call(kv.put, put({ key: KEY }));
+    for (; goesOn; acknowledged[at]!++) await members[at]!.rpc.call(kv.put, put({ key: KEY }));
   };
   const clients = Array.from({ length: WRITERS }, (_, i) =>
     write(i % members.length).catch((error: unknown) => failures.push(error)),
@@ -29,8 +29,8 @@ export async function writeThrough(
   };
   clients.push(read().catch((error: unknown) => failures.push(error)));
   const progress = () => {
-    const goal = Math.max(...answered) + WRITES;
-    const isThere = () => failures.length > 0 || Math.min(...answered) > goal;
+    const goal = Math.max(...acknowledged) + WRITES;
+    const isThere = () => failures.length > 0 || Math.min(...acknowledged) > goal;
     return expect.poll(isThere).toBe(true);
   };
   try {
@@ -42,5 +42,5 @@ export async function writeThrough(
     await Promise.all(clients);
   }
   expect(failures).toEqual([]);
-  expect((await version()) - before).toBe(answered.reduce((sum, count) => sum + count));
+  expect((await version()) - before).toBe(acknowledged.reduce((sum, count) => sum + count));
 }

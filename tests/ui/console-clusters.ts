@@ -13,7 +13,7 @@ export interface ConsoleCluster {
   readonly relay: Relay;
   stop(): Promise<void>;
   /** A call of the API in JSON, as any other client makes it. */
-  call<Answer = object>(path: string, request: object, token?: string): Promise<Answer>;
+  call<Result = object>(path: string, request: object, token?: string): Promise<Result>;
 }
 
 /** Passwords are hashed as quickly as can be. */
@@ -64,12 +64,12 @@ export async function startRealEtcd(): Promise<ConsoleCluster> {
 }
 
 export function callOf(url: string): ConsoleCluster["call"] {
-  return async <Answer>(path: string, request: object, token?: string) => {
+  return async <Result>(path: string, request: object, token?: string) => {
     const body = JSON.stringify(request);
     const headers: Record<string, string> = token === undefined ? {} : { Authorization: token };
     const response = await fetch(`${url}/v3/${path}`, { method: "POST", body, headers });
     if (!response.ok) throw new Error(`${path}: ${await response.text()}`);
-    return (await response.json()) as Answer;
+    return (await response.json()) as Result;
   };
 }
 

@@ -4,7 +4,7 @@ import { testUnless } from "../support/skip.js";
 import { base64, type ConsoleCluster, put, startEngines, textAt } from "./console-clusters.js";
 import { launchBrowser, noBrowser } from "./support.js";
 
-/** What is typed, and the focus, while answers are slow or lost and the user goes on. */
+/** What is typed, and the focus, while responses are slow or lost and the user goes on. */
 
 const inBrowser = testUnless(noBrowser);
 let browser: Browser;
@@ -151,7 +151,7 @@ inBrowser("a slow read after a save does not offer the old value", async () => {
   expect(await editor().innerText()).toBe("second");
 });
 
-inBrowser("a slow answer to an older question leaves the newer one alone", async () => {
+inBrowser("a slow response to an older request leaves the newer one alone", async () => {
   await openAt("asked");
   const { header } = await cluster.call<{ header: { revision: string } }>("maintenance/status", {});
   await put(cluster, "asked", "second");
@@ -344,7 +344,7 @@ const stopTime = () =>
   page.evaluate(`performance.now = () => 1;
     Object.defineProperty(Event.prototype, "timeStamp", { get: () => 1, configurable: true });`);
 
-inBrowser("a double click answers no question that its first click has raised", async () => {
+inBrowser("a double click responds to no question that its first click has raised", async () => {
   await openAt("clicked");
   await button("Edit").click();
   await type("mine");
@@ -358,7 +358,7 @@ inBrowser("a double click answers no question that its first click has raised", 
   expect(await textAt(cluster, "clicked")).toBe("theirs");
 });
 
-inBrowser("Enter answers a new question only after a pause, and never while held", async () => {
+inBrowser("Enter responds to a new question only after a pause, and never while held", async () => {
   await openAt("entered");
   await button("Delete …").click();
   await put(cluster, "entered", "theirs");

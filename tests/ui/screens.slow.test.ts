@@ -33,7 +33,7 @@ describe.each([
     [browser, cluster] = await Promise.all([launchBrowser(), start()]);
     page = await (await browser.newContext({ acceptDownloads: true })).newPage();
     complaints = complaintsOf(page);
-    // Its first answer begins the samples that the page Cluster draws.
+    // Its first response begins the samples that the page Cluster draws.
     await cluster.open(page, "/cluster");
     await put(cluster, "/config/shop/limits", '{"rate": 1}');
     await put(cluster, "/config/shop/limits", '{"rate": 2}');
@@ -217,9 +217,9 @@ describe.each([
     const problem = "the server's certificate is not trusted (self-signed certificate): add its CA";
     const other = await browser.newPage();
     await other.route("**/api/members", async (route) => {
-      const answer = await (await route.fetch()).json();
-      const member = { ...answer.members[0], isLeader: false, isHealthy: false, status: null };
-      await route.fulfill({ json: { ...answer, members: [{ ...member, problem }] } });
+      const summary = await (await route.fetch()).json();
+      const member = { ...summary.members[0], isLeader: false, isHealthy: false, status: null };
+      await route.fulfill({ json: { ...summary, members: [{ ...member, problem }] } });
     });
     await cluster.open(other, "/cluster");
     await other.getByText(`Health unknown ${problem}`).waitFor();

@@ -27,10 +27,10 @@ afterAll(async () => {
 
 async function withUsers({ endpoint }: ServerProcess) {
   const call = callOf(`http://${endpoint}`);
-  const asRoot = async <Answer>(path: string, request: object) => {
+  const asRoot = async <Result>(path: string, request: object) => {
     const root = { name: "root", password: "pw" };
     const { token } = await call<{ token: string }>("auth/authenticate", root);
-    return call<Answer>(path, request, token);
+    return call<Result>(path, request, token);
   };
   const put = (key: string, value: string) =>
     asRoot("kv/put", { key: base64(key), value: base64(value) });

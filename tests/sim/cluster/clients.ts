@@ -70,7 +70,7 @@ export class Clients {
         `${key}=${operation.value} was acknowledged as ${revision}, and is not there`,
       );
     }
-    // An unanswered write that no revision holds has not happened. That shortens the search.
+    // An unacknowledged write that no revision holds has not happened. That shortens the search.
     const result = checkLinearizability(
       this.#requests.filter(
         ({ operation: { value }, returnedAt }) =>

@@ -13,7 +13,7 @@ const STEP_MS_MAX = 60_000;
 
 /**
  * A cluster that went on after another one had been made from it, with the same URLs, cluster id
- * and, but for --force-new-cluster, member ids. Its members later answer the repairs of the new
+ * and, but for --force-new-cluster, member ids. Its members later serve the repairs of the new
  * cluster, or come among its members as `Strangers`.
  */
 export class FormerCluster {

@@ -94,23 +94,23 @@ export class Network<Listener> {
    * One request on a connection of its own. It may have been served even if it fails.
    * @throws PeerError
    */
-  async call<Answer>(
+  async call<Result>(
     from: Dialing,
     url: string,
-    serve: (listener: Listener) => Answer | Promise<Answer>,
+    serve: (listener: Listener) => Result | Promise<Result>,
     timeoutMs = 2 * RETRANSMIT_MS,
-  ): Promise<Answer> {
+  ): Promise<Result> {
     const { clock } = this.#world;
-    return new Promise<Answer>((resolve, reject) => {
+    return new Promise<Result>((resolve, reject) => {
       const timer = from.clock.after(timeoutMs, () => reject(TIMED_OUT));
-      const answer = (settle: () => void) => {
+      const respond = (settle: () => void) => {
         if (this.isCut(from.url, url)) return;
         from.clock.after(this.delayMs(), () => {
           timer.clear();
           settle();
         });
       };
-      const fail = (error: unknown) => answer(() => reject(error));
+      const fail = (error: unknown) => respond(() => reject(error));
       const reset = () => fail(RESET);
       const request = async () => {
         const waitMs = this.isCut(from.url, url) ? RETRANSMIT_MS : 0;
@@ -121,7 +121,7 @@ export class Network<Listener> {
         const value = await serve(listener);
         const isLost = this.listeners.get(url) !== listener || this.#world.chance(this.lossRate);
         if (isLost) reset();
-        else answer(() => resolve(value));
+        else respond(() => resolve(value));
       };
       request().catch((error) => (error instanceof PeerError ? fail : this.#world.fail)(error));
     });

@@ -61,9 +61,9 @@ export class SimulatedPeerClient extends PeerClient {
 
   override getDowngradeEnabled(target: Target) {
     return this.#ask(target, async ({ host }) => {
-      const answer = await host.downgradeEnabled();
-      if (answer.kind === "failed") throw new PeerError("REFUSED", answer.reason);
-      return answer.enabled;
+      const response = await host.downgradeEnabled();
+      if (response.kind === "failed") throw new PeerError("REFUSED", response.reason);
+      return response.enabled;
     });
   }
 
@@ -133,10 +133,10 @@ export class SimulatedPeerClient extends PeerClient {
     );
   }
 
-  #ask<Answer>(
+  #ask<Result>(
     { url, timeoutMs }: Target,
-    serve: (other: SimulatedTransport) => Answer | Promise<Answer>,
-  ): Promise<Answer> {
+    serve: (other: SimulatedTransport) => Result | Promise<Result>,
+  ): Promise<Result> {
     return this.#network.call(this.#from, url, serve, timeoutMs);
   }
 }

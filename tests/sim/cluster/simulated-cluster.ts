@@ -117,7 +117,7 @@ export class SimulatedCluster {
         if (machine.member !== member) return;
         const isError = outcome instanceof Error;
         if (isError && !(outcome instanceof ApiError)) this.#world.fail(outcome);
-        this.#world.note(machine.url, () => `answers ${name} ${isError ? outcome : "OK"}`);
+        this.#world.note(machine.url, () => `responds to ${name} ${isError ? outcome : "OK"}`);
         resolve(outcome);
       };
       member.local

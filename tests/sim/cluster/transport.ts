@@ -264,15 +264,15 @@ export class SimulatedTransport implements MemberTransport {
     remote.isDialing = false;
     const isHeard = response !== undefined && this.#isCurrent(remote);
     const isBelieved = isHeard && this.host.history.heard(remote.id, response.announcement);
-    const answer = isBelieved ? response.said : isHeard ? "refused" : "no answer";
-    if (answer !== "accepted" || !this.#isCurrent(remote)) breakStream(stream);
+    const outcome = isBelieved ? response.said : isHeard ? "refused" : "no response";
+    if (outcome !== "accepted" || !this.#isCurrent(remote)) breakStream(stream);
     if (!this.#isCurrent(remote)) return;
     const nowMs = this.clock.nowMs();
     remote.respondingSinceMs =
-      answer === "no answer" ? undefined : (remote.respondingSinceMs ?? nowMs);
-    remote.activeSinceMs = answer === "accepted" ? (remote.activeSinceMs ?? nowMs) : undefined;
-    if (answer === "accepted") remote.incoming = stream;
-    if (answer === "removed") this.host.onRemoved();
+      outcome === "no response" ? undefined : (remote.respondingSinceMs ?? nowMs);
+    remote.activeSinceMs = outcome === "accepted" ? (remote.activeSinceMs ?? nowMs) : undefined;
+    if (outcome === "accepted") remote.incoming = stream;
+    if (outcome === "removed") this.host.onRemoved();
   }
 
   /** The counterpart of `serveStream`. */
@@ -354,8 +354,8 @@ export class SimulatedTransport implements MemberTransport {
       const serve = (other: SimulatedTransport) =>
         !greet(other).isRefused &&
         other.#receiveSnapshot(this, head, content.form, Buffer.concat(chunks));
-      const answer = this.#network.call(this, remote.url, serve, peerLimits.snapshotStallMs / 3);
-      return Promise.race([answer, this.#stopped]);
+      const response = this.#network.call(this, remote.url, serve, peerLimits.snapshotStallMs / 3);
+      return Promise.race([response, this.#stopped]);
     };
     const arrived = await upload().catch((error: unknown) => this.#snapshotFailed(error));
     content.close();
