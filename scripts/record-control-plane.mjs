@@ -1,4 +1,4 @@
-// Records the history of a real Kubernetes control plane on etcd, for `kvorum-bench replay`.
+// Records the change log of a real Kubernetes control plane on etcd, for `kvorum-bench replay`.
 // All programs listen on loopback. This script plays the kubelets and the cluster's users.
 //
 //   node scripts/record-control-plane.mjs --etcd DIR --kubernetes DIR
@@ -58,7 +58,7 @@ await until(async () => {
     throw new Error("the deployments are not ready");
   }
 });
-// As in a cluster that has run for a while, the history holds nothing of its founding.
+// As in a cluster that has run for a while, the change log holds nothing of its founding.
 const before = await metricsPage();
 etcdctl("compact", "--physical", /current_revision (\d+)/.exec(before)[1]);
 for (let step = 0; step < Number(flags.steps); step++) {
@@ -309,7 +309,7 @@ async function save(firstPage, lastPage) {
   writeFileSync(`${flags.out}.metrics`, countedBetween(firstPage, lastPage));
 }
 
-/** The lines that a replay reads, without what the counters had before the history began. */
+/** The lines that a replay reads, without what the counters had before the change log began. */
 function countedBetween(firstPage, lastPage) {
   const wanted =
     /^(grpc_server_(started|msg_received)_total.*etcdserverpb\.(KV|Lease)|etcd_(debugging_)?mvcc_(put|delete|events|watcher)_total)/;

@@ -217,7 +217,7 @@ async function round(fixture: Fixture, seed: number): Promise<string> {
     if (report.includes("rebuilt from")) return "rebuilt from the snapshot";
     if (report.includes("Nothing is given up")) return "no loss";
     if (password !== undefined) return "loss, users removed";
-    return report.includes("superseded") ? "loss of history only" : "loss";
+    return report.includes("superseded") ? "loss of past revisions only" : "loss";
   } catch (error) {
     console.log(`KVORUM_SEED=${seed}: ${story}\n${report}`);
     throw error;

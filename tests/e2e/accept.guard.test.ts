@@ -63,7 +63,7 @@ const stateOf = async ({ maintenance }: Client) => {
 const ENGINES = sampleOf(diskEngines().filter((engine) => engine !== "rocksdb"));
 
 describe.each(ENGINES)("with %s", (engine) => {
-  test("a bad byte in a superseded revision costs only the history", async () => {
+  test("a bad byte in a superseded revision costs only past revisions", async () => {
     const member = await seeded(engine);
     expect((await member.accept()).out).toContain("Nothing is given up");
     flipValue(member.dataDir, mark("old"));

@@ -61,7 +61,7 @@ async function stateOf(client: Client) {
     ids: [header.clusterId, header.memberId],
     revision: header.revision,
     kvs: kvs.map(({ key, value, modRevision }) => `${key} ${modRevision} ${value.length}`),
-    history: (await client.kv.get("k3", { revision: 20 })).kvs[0]?.version,
+    pastVersion: (await client.kv.get("k3", { revision: 20 })).kvs[0]?.version,
     lease: (await client.lease.timeToLive(leased.lease, { keys: true })).keys.map(String),
   };
 }

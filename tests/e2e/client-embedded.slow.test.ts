@@ -103,7 +103,7 @@ test("a burst is served, and calls meet the limits, deadlines and metrics of any
   expect(metrics).toMatch(/^grpc_server_handled_total\{grpc_code="OK",grpc_method="Put".* 12000$/m);
 });
 
-test("a long history and a snapshot reach a reader that takes its time", async () => {
+test("many past events and a snapshot reach a reader that takes its time", async () => {
   await using server = await start();
   const { client } = server;
   for (let i = 0; i < 40; i++) await client.kv.put("k", Buffer.alloc(600_000, i));

@@ -58,7 +58,7 @@ async function stateOf(client: Client) {
   return {
     ids: [header.clusterId, header.memberId],
     store: [header.revision, hash, compactRevision, kvs.length],
-    history: (await client.kv.get("k3", { revision: 20 })).kvs[0]?.version,
+    pastVersion: (await client.kv.get("k3", { revision: 20 })).kvs[0]?.version,
     lease: (await client.lease.timeToLive(leased.lease, { keys: true })).keys.map(String),
     roles: (await client.auth.userGet("ann")).roles,
     alarms: (await client.maintenance.alarmList()).alarms.length,

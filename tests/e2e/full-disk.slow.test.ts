@@ -56,13 +56,13 @@ describe.each(cases)("a full %s under %s", (fileSystem, engine) => {
     const { bavail, bsize } = statfsSync(disk);
     execFileSync("fallocate", ["-l", String(bavail * bsize - FREE_BYTES), ballast]);
     const dataDir = join(disk, "data");
-    const history = new WriteLedger();
+    const ledger = new WriteLedger();
 
     const node = await startKvorum(engine, { dataDir });
     const rpc = new Rpc(node.endpoint);
     const load = new KillLoad({
       rpc,
-      history,
+      ledger,
       round: 0,
       valueBytes: VALUE_BYTES,
       prng: createPrng(1),
@@ -77,7 +77,7 @@ describe.each(cases)("a full %s under %s", (fileSystem, engine) => {
     const { signalCode } = node.process;
     if (signalCode !== null) console.log(`${engine}: the exit ended with ${signalCode}`);
     expect(code === 1 || ["SIGABRT", "SIGBUS", "SIGSEGV"].includes(signalCode ?? "")).toBe(true);
-    expect(history.acknowledged).toBeGreaterThan(50);
+    expect(ledger.acknowledged).toBeGreaterThan(50);
 
     // While the disk is full a start fails as clearly, or serves what is there.
     const again = await launchKvorum(engine, { dataDir });
@@ -91,7 +91,7 @@ describe.each(cases)("a full %s under %s", (fileSystem, engine) => {
     const healed = await startKvorum(engine, { dataDir });
     const client = new Rpc(healed.endpoint);
     try {
-      const checked = await checkStore(client, history, undefined);
+      const checked = await checkStore(client, ledger, undefined);
       const request = put({ key: Buffer.from("after"), value: Buffer.alloc(VALUE_BYTES) });
       const response = await client.call(kv.put, request);
       expect(response.header?.revision).toBe(checked.revision + 1);

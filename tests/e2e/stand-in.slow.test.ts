@@ -18,7 +18,7 @@ const directory = scratchDirectory("stand-in");
 const at = (name: string) => join(directory, name);
 const ETCD = at("etcd");
 
-/** Snapshots after each stage of a history that ends with no live key. */
+/** Snapshots after each stage of a scenario that ends with no live key. */
 const STAGES = {
   empty: [],
   written: ["put a 1", "put b 1", "put c 1", "put a 2", "del b", "put d 1", "put b 2"],

@@ -20,7 +20,7 @@ import { etcdOf } from "../support/etcd-adoption.js";
 import { launchServer, scratchDirectory } from "../support/processes.js";
 
 /**
- * Seeded histories with leader changes, overwritten tails, received snapshots and
+ * Seeded scenarios with leader changes, overwritten tails, received snapshots and
  * --force-new-cluster go to the real etcd, come back, and go again.
  * KVORUM_SEED=7 replays one, and KVORUM_SEEDS=200 runs that many.
  */
@@ -93,18 +93,18 @@ async function thereAndBack(firstEtcd: string, seed: number): Promise<void> {
   const scratch = scratchDirectory("way-back");
   const paths = dataDirPaths(join(scratch, "data"), seed % 2 ? undefined : join(scratch, "wal"));
   const owner = await loadEngine("lmdb");
-  const history = await Scenario.write({ fs: nodeFileSystem, paths, seed, owner, peerUrls });
-  const { term, commit, log } = history;
+  const scenario = await Scenario.write({ fs: nodeFileSystem, paths, seed, owner, peerUrls });
+  const { term, commit, log } = scenario;
   // A sole member commits its whole log. Any other needs --force-new-cluster, which drops the tail.
-  const isSole = history.membersAt(commit).length === 1;
-  const puts = history.putsAt(isSole ? log.length : commit);
+  const isSole = scenario.membersAt(commit).length === 1;
+  const puts = scenario.putsAt(isSole ? log.length : commit);
   const member = { dataDir: paths.path, walDir: paths.walDirectory, puts };
 
   await goBack(member);
   const snapshots = ["--snapshot-count", seed % 3 ? "10000" : "2"];
   let { etcd, raft } = await launchEtcd(firstEtcd, member, snapshots);
   const last = { lastIndex: log.length, lastTerm: log.at(-1)!.term };
-  expect(raft, history.events.join(", ")).toEqual({ term, commit, ...last });
+  expect(raft, scenario.events.join(", ")).toEqual({ term, commit, ...last });
   if (!isSole) {
     await etcd.stop("SIGKILL");
     ({ etcd } = await launchEtcd(firstEtcd, member, [...snapshots, "--force-new-cluster"]));
@@ -138,13 +138,14 @@ async function etcdWithReplacedTail(): Promise<Member> {
     Scenario.write({ fs, paths, seed, owner: "etcd", peerUrls });
   for (let seed = 1; ; seed++) {
     const fs = new MemoryFileSystem();
-    const history = await write(fs, seed);
-    const { log, commit, events } = history;
-    if (history.membersAt(commit).length > 1 || events.includes("snapshots out of order")) continue;
+    const scenario = await write(fs, seed);
+    const { log, commit, events } = scenario;
+    if (scenario.membersAt(commit).length > 1 || events.includes("snapshots out of order"))
+      continue;
     const { snapshot, entries } = await readAsEtcd(fs, paths);
     if (snapshot.index + entries.length === log.length) continue;
     await write(nodeFileSystem, seed);
-    return { dataDir: paths.path, walDir: paths.walDirectory, puts: history.putsAt(log.length) };
+    return { dataDir: paths.path, walDir: paths.walDirectory, puts: scenario.putsAt(log.length) };
   }
 }
 

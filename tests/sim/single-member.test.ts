@@ -42,7 +42,7 @@ const header: HeaderEncoder = new Header({ clusterId: 1n, memberId: 1n });
 class Run {
   readonly #prng: Prng;
   readonly #node: SimulatedMember;
-  readonly history = new WriteLedger();
+  readonly ledger = new WriteLedger();
   readonly #pending = new Set<Write>();
   #count = 0;
   #compacted = 0;
@@ -74,7 +74,7 @@ class Run {
       if (this.#prng.below(3) === 0) await this.#failWrite();
       this.#crash();
     }
-    for (const write of this.#pending) this.history.doubt(write);
+    for (const write of this.#pending) this.ledger.doubt(write);
     this.#pending.clear();
     expect(this.#node.faults).toEqual([]);
   }
@@ -122,7 +122,7 @@ class Run {
         this.#pending.delete(write);
         const { revision, deleted } = response as { revision: number; deleted?: number };
         if (deleted === 0) return;
-        this.history.acknowledge(revision, write);
+        this.ledger.acknowledge(revision, write);
       },
       failed: (error: ApiError) => {
         expect(error.message).toBe("etcdserver: server stopped");
@@ -156,13 +156,13 @@ class Run {
       seen.set(revision, difference(before, now));
       before = now;
     }
-    this.history.settle(seen, from, current);
+    this.ledger.settle(seen, from, current);
     expect(before).toEqual(this.#expected(current));
     this.#checked = current;
   }
 
   #expected(revision: number): Map<string, string> {
-    const state = this.history.stateAt(revision);
+    const state = this.ledger.stateAt(revision);
     return new Map([...state].map(([key, { stamp }]) => [key, stamp]).sort() as [string, string][]);
   }
 
@@ -213,7 +213,7 @@ describe("a simulated member", () => {
   test.each(seeds)("loses nothing acknowledged (KVORUM_SEED=%i)", async (seed) => {
     const run = new Run(seed);
     await run.all();
-    expect(run.history.acknowledged).toBeGreaterThan(0);
+    expect(run.ledger.acknowledged).toBeGreaterThan(0);
   });
 
   test("would be caught losing something if its log were not synced", async () => {

@@ -65,7 +65,9 @@ export async function readUnversioned(call: Call) {
   return { leases: all[0]!.sort(), users: all[1]!, roles: all[2]!, authRevision };
 }
 
-/** Keys now and at the oldest readable revision, the hash of all history, leases, users and roles. */
+/**
+ * Keys now and at the oldest readable revision, the hash of all revisions, leases, users and roles.
+ */
 export async function readState(call: Call) {
   const unversioned = await readUnversioned(call);
   const { hash, compactRevision } = await call(maintenance.hashKV, { revision: 0 });

@@ -18,7 +18,7 @@ const WATCHERS_MAX = 5;
 const REVISIONS_BACK_MAX = 150;
 const STREAM_MS_MAX = 2_500;
 const PAUSE_MS = 100;
-const HISTORY_WITHIN_MS = 60_000;
+const EVENTS_WITHIN_MS = 60_000;
 
 /** One watcher, and what it was told. */
 interface Watched {
@@ -37,7 +37,7 @@ export class CheckedWatches {
   readonly #reference: ClusterMember;
   readonly #prng: Prng;
   /** All events of the cluster, each with its old value. */
-  readonly #history: Event[] = [];
+  readonly #events: Event[] = [];
   readonly #lastOfKey = new Map<string, Event>();
   /** What a key was before the revision of that event. */
   readonly #before = new Map<string, mvccpb.KeyValue | undefined>();
@@ -79,7 +79,7 @@ export class CheckedWatches {
   /** Once nothing is written any more. @throws what a watcher got wrong */
   async check(compactions: ReadonlySet<number>): Promise<void> {
     const { header } = await this.#reference.rpc.call(kv.range, range({ key: EVERYTHING.key }));
-    await eventually("whole history", HISTORY_WITHIN_MS, async () =>
+    await eventually("complete list of events", EVENTS_WITHIN_MS, async () =>
       this.#revision >= header!.revision || this.#failure !== undefined ? true : undefined,
     );
     if (this.#failure !== undefined) throw this.#failure;
@@ -87,7 +87,7 @@ export class CheckedWatches {
   }
 
   get #revision(): number {
-    return this.#history.at(-1)?.kv?.modRevision ?? 1;
+    return this.#events.at(-1)?.kv?.modRevision ?? 1;
   }
 
   #note(event: Event): void {
@@ -98,7 +98,7 @@ export class CheckedWatches {
     let prevKv = last?.type === PUT ? last.kv : undefined;
     if (last?.kv?.modRevision === modRevision) prevKv = this.#before.get(key);
     this.#before.set(key, prevKv);
-    this.#history.push({ ...event, prevKv: createRevision === modRevision ? undefined : prevKv });
+    this.#events.push({ ...event, prevKv: createRevision === modRevision ? undefined : prevKv });
     this.#lastOfKey.set(key, event);
   }
 
@@ -150,7 +150,7 @@ export class CheckedWatches {
   }
 
   #compare({ member, create, events, revision }: Watched, compactions: ReadonlySet<number>): void {
-    const expected = this.#history
+    const expected = this.#events
       .filter((event) => event.kv!.modRevision <= revision && isWanted(create, event))
       .map((event) => (create.prevKv ? event : { ...event, prevKv: undefined }));
     // A compaction leaves the events of its own revision, and takes their old values.

@@ -13,7 +13,7 @@ const ATTEMPT_TIMEOUT_MS = 5_000;
 
 export interface LoadOptions {
   readonly rpc: Rpc;
-  readonly history: WriteLedger;
+  readonly ledger: WriteLedger;
   readonly prng: Prng;
   /** Makes stamps unique. */
   readonly round: number;
@@ -52,10 +52,10 @@ export class KillLoad {
   async #run(client: number, prng: Prng): Promise<void> {
     while (!this.#stopped) {
       const write = this.#draw(client, prng);
-      const newestBefore = this.#options.history.revision;
+      const newestBefore = this.#options.ledger.revision;
       const outcome = await this.#send(write).catch(() => undefined);
       if (outcome === undefined) {
-        this.#options.history.doubt(write);
+        this.#options.ledger.doubt(write);
         return;
       }
       if (outcome.keys === 0) continue;
@@ -65,7 +65,7 @@ export class KillLoad {
       if (outcome.revision <= newestBefore) {
         throw new Error(`revision ${outcome.revision} came after ${newestBefore}`);
       }
-      this.#options.history.acknowledge(outcome.revision, write);
+      this.#options.ledger.acknowledge(outcome.revision, write);
       this.#onAcknowledged?.();
     }
   }

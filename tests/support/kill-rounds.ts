@@ -107,7 +107,7 @@ class KilledDirectory {
   readonly #largeBytes: number;
   readonly #prng: Prng;
   readonly #dataDir: string;
-  readonly #history = new WriteLedger();
+  readonly #ledger = new WriteLedger();
   #checked: CheckedStore | undefined;
   #compactions = 0;
 
@@ -140,8 +140,8 @@ class KilledDirectory {
     } finally {
       await node.stop();
     }
-    report.acknowledged += this.#history.acknowledged;
-    report.survived += this.#history.survived;
+    report.acknowledged += this.#ledger.acknowledged;
+    report.survived += this.#ledger.survived;
     report.compactions += this.#compactions;
   }
 
@@ -153,7 +153,7 @@ class KilledDirectory {
     await node.serving();
     const rpc = new Rpc(node.endpoint);
     try {
-      this.#checked = await checkStore(rpc, this.#history, this.#checked);
+      this.#checked = await checkStore(rpc, this.#ledger, this.#checked);
     } finally {
       rpc.close();
     }
@@ -166,7 +166,7 @@ class KilledDirectory {
       rpc,
       round,
       valueBytes,
-      history: this.#history,
+      ledger: this.#ledger,
       prng: this.#prng,
     });
     try {

@@ -5,7 +5,7 @@ import { type ExpectedKey, type SeenEvent, stampOf, type WriteLedger } from "./w
 /** Every key of the store. */
 const EVERYTHING = { key: Buffer.from([0]), rangeEnd: Buffer.from([0]) };
 const { WatchRequest, WatchResponse } = etcdserverpb;
-const HISTORY_WITHIN_MS = 60_000;
+const EVENTS_WITHIN_MS = 60_000;
 
 /** What a check found, for the next one. */
 export interface CheckedStore {
@@ -16,26 +16,26 @@ export interface CheckedStore {
 }
 
 /**
- * Compares a store that nobody writes to with `history`: its own history since the compaction, its
+ * Compares a store that nobody writes to with `ledger`: its own events since the compaction, its
  * present keys, its keys at one older revision, and that what it hashed before hashes alike.
  * @throws Error saying what differs
  */
 export async function checkStore(
   rpc: Rpc,
-  history: WriteLedger,
+  ledger: WriteLedger,
   before: CheckedStore | undefined,
 ): Promise<CheckedStore> {
   const hashed = await rpc.call(maintenance.hashKV, { revision: 0 });
   const { hash, compactRevision, hashRevision: revision } = hashed;
   const from = Math.max(compactRevision, 1);
-  history.settle(await readEvents(rpc, from, revision), from, revision);
-  await checkState(rpc, history, revision);
+  ledger.settle(await readEvents(rpc, from, revision), from, revision);
+  await checkState(rpc, ledger, revision);
   if (before !== undefined) {
     if (compactRevision < before.compactRevision) {
       throw new Error(`the compaction went from ${before.compactRevision} to ${compactRevision}`);
     }
     const older = Math.max(before.revision, compactRevision);
-    if (older >= 1) await checkState(rpc, history, older);
+    if (older >= 1) await checkState(rpc, ledger, older);
     if (compactRevision === before.compactRevision) {
       const again = await rpc.call(maintenance.hashKV, { revision: before.revision });
       if (again.hash !== before.hash) throw new Error(`the hash of ${before.revision} changed`);
@@ -61,7 +61,7 @@ async function readEvents(
     await new Promise<void>((resolve, reject) => {
       const timer = setTimeout(
         () => reject(new Error(`the watch gave ${seen.size} revisions of ${after + 1}-${last}`)),
-        HISTORY_WITHIN_MS,
+        EVENTS_WITHIN_MS,
       );
       watch.once("error", reject);
       watch.on("data", (response: etcdserverpb.WatchResponse) => {
@@ -91,8 +91,8 @@ function collect(seen: Map<number, SeenEvent[]>, { type, kv: item }: mvccpb.Even
   else events.push(event);
 }
 
-async function checkState(rpc: Rpc, history: WriteLedger, revision: number): Promise<void> {
-  const expected = history.stateAt(revision);
+async function checkState(rpc: Rpc, ledger: WriteLedger, revision: number): Promise<void> {
+  const expected = ledger.stateAt(revision);
   const { kvs, count } = await rpc.call(kv.range, range({ ...EVERYTHING, revision }));
   if (count !== expected.size || kvs.length !== count) {
     throw new Error(`${count} keys are there at ${revision}, ${expected.size} were written`);

@@ -21,7 +21,7 @@ export interface ExpectedKey {
 
 /**
  * The writes of one data directory by revision. A write is acknowledged, or uncertain when the
- * server was killed before it responded; `settle` then finds out from the store's own history, and
+ * server was killed before it responded; `settle` then finds out from the store's own events, and
  * what it found must stay so.
  */
 export class WriteLedger {
@@ -48,7 +48,7 @@ export class WriteLedger {
   }
 
   /**
-   * Compares the store's history with what was acknowledged: every acknowledged write is there as it
+   * Compares the store's events with what was acknowledged: every acknowledged write is there as it
    * was, every other one was asked for, and no revision is missing.
    * @param seen events by revision, of all revisions after `after`
    * @param current the store's revision

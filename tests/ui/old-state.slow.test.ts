@@ -80,7 +80,7 @@ inBrowser(
   },
 );
 
-inBrowser("Refresh reads the open key, its history and the search results again", async () => {
+inBrowser("Refresh reads the open key, its versions and the search results again", async () => {
   await openAt("fresh-1", "a: 1\nb: first\n");
   await page.getByRole("searchbox").fill("resh-");
   await page.getByRole("searchbox").press("Enter");

@@ -174,7 +174,7 @@ describe.each([
     await button("Discard").click();
   });
 
-  inBrowser("shows a deleted key's history, and reverts its folder", async () => {
+  inBrowser("shows a deleted key's versions, and reverts its folder", async () => {
     const { ID } = await cluster.call<{ ID: string }>("lease/grant", { TTL: 600 });
     await cluster.call("kv/put", { key: base64("/undo/leased"), lease: ID });
     for (const name of ["a", "b"]) await put(cluster, `/undo/${name}`, `old ${name}`);

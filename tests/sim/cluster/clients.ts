@@ -64,7 +64,7 @@ export class Clients {
     const revisions = this.#revisionsOfValues();
     for (const { key, operation, revision } of this.#requests) {
       if (revision === undefined) continue;
-      const [change] = this.#watches.history.get(revision) ?? [];
+      const [change] = this.#watches.changeLog.get(revision) ?? [];
       if (change?.key === key && change.value === operation.value) continue;
       throw new Error(
         `${key}=${operation.value} was acknowledged as ${revision}, and is not there`,
@@ -84,7 +84,7 @@ export class Clients {
 
   #revisionsOfValues(): Map<string, number> {
     const revisions = new Map<string, number>();
-    for (const [revision, changes] of this.#watches.history) {
+    for (const [revision, changes] of this.#watches.changeLog) {
       for (const { key, value } of changes) {
         if (value === undefined) continue;
         const first = revisions.get(value);
@@ -162,7 +162,7 @@ export class Clients {
     await this.#cluster.call(machine, "KV", kv.put, put);
   }
 
-  /** Only revisions that a watcher has seen are compacted, so that the history gets no gap. */
+  /** Only revisions that a watcher has seen are compacted, so that the change log gets no gap. */
   async #compact(machine: Machine): Promise<void> {
     const watches = this.#watches;
     const revision = watches.revision - this.#world.prng.below(20);

@@ -27,8 +27,8 @@ const EVERYTHING = { key: Buffer.from([0]), rangeEnd: Buffer.from([0]) };
  */
 export class Watches {
   /** By revision, what the first watcher to reach it was told. */
-  readonly history = new Map<number, readonly Change[]>();
-  /** The history has no gap up to here. */
+  readonly changeLog = new Map<number, readonly Change[]>();
+  /** The change log has no gap up to here. */
   revision: number;
   /** No compaction beyond this revision has been requested. */
   compactedMax: number;
@@ -111,10 +111,10 @@ export class Watches {
   }
 
   #compare(url: string, revision: number, changes: readonly Change[]): void {
-    const known = this.history.get(revision);
+    const known = this.changeLog.get(revision);
     if (known === undefined) {
-      this.history.set(revision, changes);
-      while (this.history.has(this.revision + 1)) this.revision++;
+      this.changeLog.set(revision, changes);
+      while (this.changeLog.has(this.revision + 1)) this.revision++;
       return;
     }
     const [seen, expected] = [JSON.stringify(changes), JSON.stringify(known)];
