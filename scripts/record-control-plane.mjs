@@ -3,7 +3,7 @@
 //
 //   node scripts/record-control-plane.mjs --etcd DIR --kubernetes DIR
 //
-// It writes OUT.db.br and OUT.metrics. With --raw it writes OUT.snap and the whole metrics page.
+// It writes OUT.db.br and OUT.metrics. With --raw it writes OUT.snap and all the metrics.
 import { execFileSync, spawn } from "node:child_process";
 import { generateKeyPairSync, randomBytes, randomUUID } from "node:crypto";
 import { once } from "node:events";
@@ -59,14 +59,14 @@ await until(async () => {
   }
 });
 // As in a cluster that has run for a while, the change log holds nothing of its founding.
-const before = await metricsPage();
+const before = await fetchMetrics();
 etcdctl("compact", "--physical", /current_revision (\d+)/.exec(before)[1]);
 for (let step = 0; step < Number(flags.steps); step++) {
   await SCENARIOS[flags.scenario](APPLICATIONS[step % APPLICATIONS.length], step);
   await sleep(3000);
 }
 await sleep(10_000);
-await save(before, await metricsPage());
+await save(before, await fetchMetrics());
 process.exit(0);
 
 function start(folder, name, args) {
@@ -88,7 +88,7 @@ async function startControlPlane() {
     ...["--listen-peer-urls", peerUrl, "--initial-advertise-peer-urls", peerUrl],
     `--initial-cluster=default=${peerUrl}`,
   ]);
-  await until(metricsPage);
+  await until(fetchMetrics);
   start(flags.kubernetes, "kube-apiserver", [
     ...["--bind-address=127.0.0.1", `--secure-port=${apiPort}`, "--cert-dir=."],
     ...["--advertise-address=127.0.0.1", "--endpoint-reconciler-type=none"],
@@ -153,7 +153,7 @@ function etcdctl(...args) {
   execFileSync(resolve(flags.etcd, "etcdctl"), ["--endpoints", etcdUrl, ...args], { env: {} });
 }
 
-async function metricsPage() {
+async function fetchMetrics() {
   return (await fetch(`${etcdUrl}/metrics`)).text();
 }
 
@@ -282,12 +282,12 @@ async function runJob(application, step) {
   await api("POST", "/apis/batch/v1/namespaces/default/jobs", { metadata, spec });
 }
 
-async function save(firstPage, lastPage) {
+async function save(firstMetrics, lastMetrics) {
   const [saved, copy] = [join(directory, "snapshot"), join(directory, "copy")];
   etcdctl("snapshot", "save", saved);
   if (flags.raw) {
     writeFileSync(`${flags.out}.snap`, readFileSync(saved));
-    writeFileSync(`${flags.out}.metrics`, lastPage);
+    writeFileSync(`${flags.out}.metrics`, lastMetrics);
     return;
   }
   // The copy has neither members nor free pages.
@@ -306,20 +306,20 @@ async function save(firstPage, lastPage) {
   const params = { [constants.BROTLI_PARAM_LGWIN]: 24, [constants.BROTLI_PARAM_QUALITY]: 9 };
   const packed = brotliCompressSync(Buffer.from(content, "latin1"), { params });
   writeFileSync(`${flags.out}.db.br`, packed);
-  writeFileSync(`${flags.out}.metrics`, countedBetween(firstPage, lastPage));
+  writeFileSync(`${flags.out}.metrics`, countedBetween(firstMetrics, lastMetrics));
 }
 
 /** The lines that a replay reads, without what the counters had before the change log began. */
-function countedBetween(firstPage, lastPage) {
+function countedBetween(firstMetrics, lastMetrics) {
   const wanted =
     /^(grpc_server_(started|msg_received)_total.*etcdserverpb\.(KV|Lease)|etcd_(debugging_)?mvcc_(put|delete|events|watcher)_total)/;
-  const samplesOf = (page) =>
-    page
+  const samplesOf = (exposition) =>
+    exposition
       .split("\n")
       .filter((line) => wanted.test(line))
       .map((line) => line.split(" "));
-  const first = new Map(samplesOf(firstPage).filter(([name]) => !name.includes("watcher")));
-  return samplesOf(lastPage)
+  const first = new Map(samplesOf(firstMetrics).filter(([name]) => !name.includes("watcher")));
+  return samplesOf(lastMetrics)
     .map(([name, value]) => `${name} ${Number(value) - Number(first.get(name) ?? 0)}\n`)
     .join("");
 }

@@ -1,6 +1,6 @@
 // Makes what the package ships, in dist/: the commands, the modules that programs import with their
-// types, the scripts of worker threads, and the page. It needs the sources and the libraries, but no build, so
-// that npm's `prepare` is quick when the package is installed from a clone.
+// types, the scripts of worker threads, and the console. It needs the sources and the libraries,
+// but no build, so that npm's `prepare` is quick when the package is installed from a clone.
 import { execFile } from "node:child_process";
 import { cpSync, mkdirSync, readFileSync, renameSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
@@ -8,7 +8,7 @@ import { promisify } from "node:util";
 import { rolldown } from "rolldown";
 import { dts } from "rolldown-plugin-dts";
 import { bundleCommands } from "./commands.mjs";
-import { buildConsole, pageFiles } from "./console.mjs";
+import { buildConsole, consoleFiles } from "./console.mjs";
 import { writeLicences } from "./licences.mjs";
 import { lineTables, WITH_MAPS } from "./line-tables.mjs";
 import { byRequire, lazyRequires, scriptsByUrl, workspace } from "./plugins.mjs";
@@ -117,14 +117,14 @@ if (isAsNewAsSources()) {
 } else {
   rmSync(draft, { recursive: true, force: true });
   mkdirSync(draft, { recursive: true });
-  const [modules, commands, page] = await Promise.all([
+  const [modules, commands, webConsole] = await Promise.all([
     bundleModules(),
     bundleCommands(options),
     buildConsole(),
     bundleTypes(),
   ]);
-  cpSync(pageFiles, join(draft, "ui"), { recursive: true });
-  writeLicences([...modules, ...commands, ...page]);
+  cpSync(consoleFiles, join(draft, "ui"), { recursive: true });
+  writeLicences([...modules, ...commands, ...webConsole]);
   writeStamp(draft, build);
   rmSync(dist, { recursive: true, force: true });
   renameSync(draft, dist);

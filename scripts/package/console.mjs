@@ -1,10 +1,10 @@
-// The page that members and `kvorumctl ui` serve: packages/ui, as files for browsers.
+// The console that members and `kvorumctl ui` serve: packages/ui, as files for browsers.
 import { join } from "node:path";
 import { build } from "vite";
 import { workspace } from "./plugins.mjs";
 import { root } from "./state.mjs";
 
-export { pageFiles } from "./state.mjs";
+export { consoleFiles } from "./state.mjs";
 
 /** @returns what it was bundled of, for the licences */
 export async function buildConsole() {

@@ -43,7 +43,7 @@ const DICTIONARY = /new URL\("([./]+)(dictionaries\/[\w.]+)", import\.meta\.url\
 
 const STAMP_URL = `new URL("../../../../dist/${STAMP}", import.meta.url)`;
 
-const PAGE = 'new URL("../../../../ui/dist-page/", import.meta.url)';
+const CONSOLE_URL = 'new URL("../../../../ui/dist-page/", import.meta.url)';
 
 /**
  * The threads that a start, a commit or a login waits for, with the extension of their scripts. Each
@@ -86,9 +86,9 @@ async function bundleThread(root, source, extension) {
 /**
  * @param place gives the expression for the URL of a script, a dictionary or the stamp, from its
  *   source and its file
- * @param page is the expression for the URL of the folder with the page's files
+ * @param consoleUrl is the expression for the URL of the folder with the console's files
  */
-function scripts(root, { place, page }) {
+function scripts(root, { place, consoleUrl }) {
   return {
     name: "scripts",
     transform(code, id) {
@@ -98,7 +98,7 @@ function scripts(root, { place, page }) {
         .replaceAll(OTHER_FILE, (_, name) => otherFile(root, id, name))
         .replace(STAMP_URL, () => place.call(this, STAMP, STAMP))
         .replaceAll(DICTIONARY, (_, up, name) => place.call(this, join(id, "..", up, name), name))
-        .replace(PAGE, page);
+        .replace(CONSOLE_URL, consoleUrl);
       const placed = named.replaceAll(SCRIPT, (_, up, path) => {
         const source = join(id, "..", up, "src", `${path}.ts`);
         const name = relative(root, source).replace(/^packages\/|src\/|\.ts$/g, "");
@@ -129,7 +129,7 @@ export function scriptsByUrl(root) {
       const reference = this.emitFile({ ...content, fileName });
       return `new URL(import.meta.ROLLUP_FILE_URL_${reference})`;
     },
-    page: 'new URL("dist/ui/", import.meta.resolve("kvorum/package.json"))',
+    consoleUrl: 'new URL("dist/ui/", import.meta.resolve("kvorum/package.json"))',
   });
   return {
     ...plugin,
@@ -146,7 +146,7 @@ export function scriptsByUrl(root) {
 export function scriptsByPlace(root) {
   return scripts(root, {
     place: (_, fileName) => `new URL("../${fileName}", import.meta.url)`,
-    page: 'new URL("../ui/", import.meta.url)',
+    consoleUrl: 'new URL("../ui/", import.meta.url)',
   });
 }
 

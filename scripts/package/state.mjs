@@ -8,10 +8,10 @@ export const dist = join(root, "dist");
 /** Where the next `dist` is made: what runs meanwhile finds the last one whole. */
 export const draft = join(root, ".kvorum", "package");
 
-/** Where a member finds the page when it runs from the build of the workspace. */
-export const pageFiles = join(root, "packages", "ui", "dist-page");
+/** Where a member finds the console when it runs from the build of the workspace. */
+export const consoleFiles = join(root, "packages", "ui", "dist-page");
 /** Beside those in src/. */
-const PAGE_SOURCES = ["packages/ui/index.html", "packages/ui/vite.config.ts"];
+const CONSOLE_SOURCES = ["packages/ui/index.html", "packages/ui/vite.config.ts"];
 
 const mark = join(dist, ".built");
 
@@ -54,9 +54,9 @@ export function isAsNewAsSources() {
   const sources = places.flatMap((place) =>
     readdirSync(place, { recursive: true }).map((name) => join(place, name)),
   );
-  const others = ["package.json", "package-lock.json", ...PAGE_SOURCES];
+  const others = ["package.json", "package-lock.json", ...CONSOLE_SOURCES];
   return (
-    existsSync(pageFiles) && isAsNewAs([...sources, ...others.map((name) => join(root, name))])
+    existsSync(consoleFiles) && isAsNewAs([...sources, ...others.map((name) => join(root, name))])
   );
 }
 

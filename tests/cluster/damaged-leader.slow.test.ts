@@ -68,7 +68,7 @@ test("a leader whose scrub finds corruption hands over, exits, and is repaired",
   });
   try {
     const leader = await cluster.leader();
-    const page = async (path: string) => (await fetch(leader.clientUrl + path)).text();
+    const fetchText = async (path: string) => (await fetch(leader.clientUrl + path)).text();
     await leader.rpc.call(kv.put, put({ key: Buffer.from("k"), value: Buffer.from(MARK) }));
     const hash = await cluster.equalHash();
     expect(await damageMark(leader.spec.dataDir)).toBeGreaterThan(0);
@@ -78,8 +78,8 @@ test("a leader whose scrub finds corruption hands over, exits, and is repaired",
     leader.launch();
     await leader.serving();
     expect(await cluster.equalHash()).toBe(hash);
-    expect(await page("/readyz?verbose")).toMatch(/store repaired at .*wrong checksum/);
-    expect(await page("/metrics")).toContain("\nkvorum_store_corrupt 0\n");
+    expect(await fetchText("/readyz?verbose")).toMatch(/store repaired at .*wrong checksum/);
+    expect(await fetchText("/metrics")).toContain("\nkvorum_store_corrupt 0\n");
   } finally {
     await cluster.stop();
   }

@@ -70,8 +70,8 @@ async function expectEnd(member: ClusterMember, message: RegExp): Promise<void> 
 }
 
 async function gauge({ clientUrl }: ClusterMember, name: string): Promise<string | undefined> {
-  const page = await (await fetch(`${clientUrl}/metrics`)).text();
-  return new RegExp(`^${name} (.*)$`, "m").exec(page)?.[1];
+  const exposition = await (await fetch(`${clientUrl}/metrics`)).text();
+  return new RegExp(`^${name} (.*)$`, "m").exec(exposition)?.[1];
 }
 
 test("a survivor, an odd restore and an emptied member each end beside a restored pair", async () => {

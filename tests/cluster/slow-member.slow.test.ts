@@ -27,8 +27,8 @@ async function followersByConnection(cluster: TestCluster) {
 }
 
 async function residentBytes(member: ClusterMember): Promise<number> {
-  const page = await (await fetch(`${member.clientUrl}/metrics`)).text();
-  return Number(/^process_resident_memory_bytes (\S+)/m.exec(page)?.[1]);
+  const exposition = await (await fetch(`${member.clientUrl}/metrics`)).text();
+  return Number(/^process_resident_memory_bytes (\S+)/m.exec(exposition)?.[1]);
 }
 
 test("a member whose engine stalls leaves its backlog in the log, and catches up from there", async () => {

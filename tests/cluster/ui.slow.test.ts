@@ -18,7 +18,7 @@ import { enterConsole } from "../support/served-console.js";
 import { testUnless } from "../support/skip.js";
 import { serveConsole } from "../ui/support.js";
 
-/** What the page's hosts say of other members: over TLS, and in whose name they ask them. */
+/** What the console's hosts say of other members: over TLS, and in whose name they ask them. */
 
 interface Members {
   readonly members: readonly { readonly id: string; readonly engine: string }[];

@@ -163,9 +163,9 @@ test("the file rotates, is reopened after a move, and its lines are counted", as
   expect(readdirSync(directory)).toHaveLength(3);
   renameSync(path, `${path}.moved`);
   await write("e");
-  const page = async () => (await fetch(`${url}/metrics`)).text();
-  await expect.poll(page).toContain('kvorum_audit_lines_total{result="written"} 5');
-  expect(await page()).toContain('kvorum_audit_lines_total{result="dropped"} 0');
+  const fetchMetrics = async () => (await fetch(`${url}/metrics`)).text();
+  await expect.poll(fetchMetrics).toContain('kvorum_audit_lines_total{result="written"} 5');
+  expect(await fetchMetrics()).toContain('kvorum_audit_lines_total{result="dropped"} 0');
 });
 
 test("a file that everybody may read becomes private; one that can't be opened fails the start", async () => {

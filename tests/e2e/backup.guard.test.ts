@@ -57,10 +57,10 @@ test("after a restart, a missing volume fails the backup, and another URL doesn'
   await first.node.stop();
   renameSync(mount!, `${mount}.volume`);
   const { node, metrics } = await start();
-  const metricsPage = async () => (await fetch(`http://${node.endpoint}/metrics`)).text();
-  await expect.poll(metricsPage).toMatch(/last_error_info.*is gone.*mount its volume/);
+  const fetchMetrics = async () => (await fetch(`http://${node.endpoint}/metrics`)).text();
+  await expect.poll(fetchMetrics).toMatch(/last_error_info.*is gone.*mount its volume/);
   mkdirSync(mount!);
-  await expect.poll(metricsPage).toMatch(/last_error_info.*without an archive.*mount its volume/);
+  await expect.poll(fetchMetrics).toMatch(/last_error_info.*without an archive.*mount its volume/);
   expect(readdirSync(mount!)).toEqual([]);
   renameSync(`${mount}.volume`, mount!);
   await expect.poll(metrics).toMatchObject({ revision: 1, gaps_total: 0 });

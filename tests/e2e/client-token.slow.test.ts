@@ -49,8 +49,8 @@ test("locks and observers of a client with a password outlast auth enable", asyn
   const waiting = client.lock("l");
   const leading = client.election("e").observe().next();
   const watchers = async () => {
-    const page = await (await fetch(`http://${node.endpoints[0]}/metrics`)).text();
-    return Number(/^etcd_debugging_mvcc_watcher_total (.*)$/m.exec(page)?.[1]);
+    const exposition = await (await fetch(`http://${node.endpoints[0]}/metrics`)).text();
+    return Number(/^etcd_debugging_mvcc_watcher_total (.*)$/m.exec(exposition)?.[1]);
   };
   await expect.poll(watchers).toBe(3);
   await client.auth.userAdd("root", "pw");

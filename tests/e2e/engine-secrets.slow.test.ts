@@ -26,13 +26,13 @@ writeFileSync(
 const backend = `${module}?cache=8MB&url=postgres://app:made-up-word@db/kv`;
 const through = ["env", "KVORUM_CONSOLE=1", "KVORUM_BANNER=1", "sh", "-c", 'exec "$0" "$@" >&2'];
 
-test("the log, the banner and the HTTP pages have no secret, also of a conversion", async () => {
+test("the log, the banner and the HTTP endpoints have no secret, also of a conversion", async () => {
   const dataDir = join(directory, "data");
   const node = await startKvorum(backend, { dataDir, through });
   await expect.poll(node.log).toContain(`engine     ${module}?cache=8MB&url=(hidden)\n`);
   for (const path of ["debug/vars", "metrics"]) {
-    const page = await (await fetch(`http://${node.endpoint}/${path}`)).text();
-    expect(page).not.toContain("made-up-word");
+    const body = await (await fetch(`http://${node.endpoint}/${path}`)).text();
+    expect(body).not.toContain("made-up-word");
   }
   await node.stop();
   expect(node.log()).not.toContain("made-up-word");

@@ -140,7 +140,7 @@ describe("the gateway", () => {
   });
 });
 
-test("a node without --enable-grpc-gateway has no such pages", async () => {
+test("a node without --enable-grpc-gateway has no such endpoints", async () => {
   const other = await startKvorum("memory", { args: ["--enable-grpc-gateway=false"] });
   try {
     const response = await fetch(`http://${other.endpoint}/v3/kv/range`, { method: "POST" });

@@ -56,7 +56,7 @@ function note(): string {
   return existsSync(path) ? readFileSync(path, "utf8") : "";
 }
 
-const page = (path: string) => fetch(`http://${server.endpoints[0]}${path}`);
+const fetchPath = (path: string) => fetch(`http://${server.endpoints[0]}${path}`);
 
 const filled = join(scratchDirectory("readable"), "data");
 
@@ -116,15 +116,15 @@ test.each([
 });
 
 test("a member that serves on stays ready, and /readyz and its metrics say why", async () => {
-  expect(await (await page("/metrics")).text()).toContain("\nkvorum_store_corrupt 0\n");
+  expect(await (await fetchPath("/metrics")).text()).toContain("\nkvorum_store_corrupt 0\n");
   await expect(client.maintenance.hashKv(0)).rejects.toThrow();
-  const ready = await page("/readyz");
+  const ready = await fetchPath("/readyz");
   expect([ready.status, await ready.text()]).toEqual([
     200,
     "[!]store corrupt, serving on: some file is damaged\nok\n",
   ]);
-  expect(await (await page("/readyz?exclude=data_corruption")).text()).toBe("ok\n");
-  const metrics = await (await page("/metrics")).text();
+  expect(await (await fetchPath("/readyz?exclude=data_corruption")).text()).toBe("ok\n");
+  const metrics = await (await fetchPath("/metrics")).text();
   expect(metrics).toContain("\nkvorum_store_corrupt 1\n");
   expect(metrics).toContain('kvorum_store_corruption_info{error="some file is damaged"} 1');
 });
@@ -136,11 +136,11 @@ test("a past repair shows in /readyz?verbose and the metrics, without a record's
   const repair = { timeMs: 1_000_000, reason, source: "member 7", evidence: "/old" };
   writeFileSync(join(dataDir, "member", "repairs.json"), JSON.stringify([repair]));
   await start();
-  expect(await (await page("/readyz")).text()).toBe("ok\n");
-  expect(await (await page("/readyz?verbose")).text()).toContain(
+  expect(await (await fetchPath("/readyz")).text()).toBe("ok\n");
+  expect(await (await fetchPath("/readyz?verbose")).text()).toContain(
     '[i]store repaired at 1970-01-01T00:16:40.000Z from member 7: the record of bucket "authUsers" is corrupt\nok\n',
   );
-  const metrics = await (await page("/metrics")).text();
+  const metrics = await (await fetchPath("/metrics")).text();
   expect(metrics).toContain("\nkvorum_repairs_total 1\n");
   expect(metrics).toContain("\nkvorum_last_repair_timestamp_seconds 1000\n");
   expect(metrics).toMatch(/^kvorum_last_repair_info\{reason="the record of .*source="member 7"/m);

@@ -27,10 +27,10 @@ async function visit(host: string, serverName: string | undefined, dialTimeoutMs
   const client = new Client({ endpoints: [endpoint], tls, dialTimeoutMs });
   onTestFinished(() => client.close());
   const call = await client.kv.get("a").then(String, String);
-  const page = await readMetrics(endpoint, { tls, timeoutMs: 60_000, clock: nodeClock }).catch(
+  const metrics = await readMetrics(endpoint, { tls, timeoutMs: 60_000, clock: nodeClock }).catch(
     String,
   );
-  return { call, page, sent: [...sent] };
+  return { call, metrics, sent: [...sent] };
 }
 
 test.each([
@@ -39,7 +39,7 @@ test.each([
   ["127.0.0.1", "localhost", "localhost"],
 ])("no address is sent as a name: %s, verified as %s", async (host, serverName, sent) => {
   const call = expect.stringContaining("reached");
-  expect(await visit(host, serverName)).toEqual({ call, page: "metrics", sent: [sent] });
+  expect(await visit(host, serverName)).toEqual({ call, metrics: "metrics", sent: [sent] });
 });
 
 test.for([
@@ -51,7 +51,7 @@ test.for([
     skip(process.platform !== "linux" && host !== "127.0.0.1", "only Linux has all of 127/8");
     const refusal = expect.stringContaining("127.0.0.9 is not in the cert's list");
     // The client reports the refusal when its dial timeout expires.
-    expect(await visit(host, name, 5_000)).toMatchObject({ call: refusal, page: refusal });
+    expect(await visit(host, name, 5_000)).toMatchObject({ call: refusal, metrics: refusal });
   },
 );
 

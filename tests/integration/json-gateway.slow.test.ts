@@ -27,7 +27,7 @@ interface Asked {
 const SILENCE_MS = 1_000;
 const RESPONSE_MAX_MS = 60_000;
 
-/** Otherwise only its own pages may call. */
+/** Otherwise only its own web pages may call. */
 const LIKE_ETCD = { args: ["--cors=*"] };
 
 const COMPARED = [
@@ -298,10 +298,10 @@ const WORK: readonly Asked[] = [
 testUnless(reason)("the gateway's traffic is counted as etcd counts it", async () => {
   const [node, real] = await Promise.all([startKvorum("memory", LIKE_ETCD), startEtcd(etcd!)]);
   const bytesOf = async (endpoint: string) => {
-    const page = await (await fetch(`http://${endpoint}/metrics`)).text();
+    const exposition = await (await fetch(`http://${endpoint}/metrics`)).text();
     return ["received", "sent"].map((way) => {
       const name = `etcd_network_client_grpc_${way}_bytes_total`;
-      return Number(new RegExp(`^${name} (.*)$`, "m").exec(page)?.[1]);
+      return Number(new RegExp(`^${name} (.*)$`, "m").exec(exposition)?.[1]);
     });
   };
   try {

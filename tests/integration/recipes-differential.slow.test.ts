@@ -140,8 +140,8 @@ async function elections(side: RecipeTranscript): Promise<void> {
 needs37("a leader is observed as in etcd", () => compare(observations), TEST_TIMEOUT_MS);
 
 async function watcherCount({ endpoint }: ServerProcess): Promise<number> {
-  const page = await (await fetch(`http://${endpoint}/metrics`)).text();
-  return Number(/^etcd_debugging_mvcc_watcher_total (\d+)/m.exec(page)?.[1]);
+  const exposition = await (await fetch(`http://${endpoint}/metrics`)).text();
+  return Number(/^etcd_debugging_mvcc_watcher_total (\d+)/m.exec(exposition)?.[1]);
 }
 
 async function observations(side: RecipeTranscript, _: Rpc, server: ServerProcess): Promise<void> {

@@ -76,8 +76,8 @@ for (const backend of ["lmdb", "leveldb", "lmdb?values=zstd", "memory"]) {
 console.log(BUCKETS.length, typeof testEngine);
 `;
 
-/** The page by kvorumctl, in a folder without anything, for a member of the package. */
-async function expectPage(folder: string): Promise<void> {
+/** The console by kvorumctl, in a folder without anything, for a member of the package. */
+async function expectConsole(folder: string): Promise<void> {
   const bin = (name: string) => join(folder, "node_modules", ".bin", name);
   const empty = mkdtempSync(join(place, "empty-"));
   const member = await startEtcd(bin("kvorum"), { args: ["--backend=memory"] });
@@ -109,7 +109,7 @@ async function expectCommandsAndModules(folder: string): Promise<void> {
     "10 function",
     "",
   ]);
-  await expectPage(folder);
+  await expectConsole(folder);
 }
 
 describe("the packed package", () => {

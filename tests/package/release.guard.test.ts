@@ -90,8 +90,8 @@ describe.skipIf(!isForHere)("the archive", () => {
         scratchDirectory("empty"),
       );
       const { url, cookie } = await enterConsole(served.address());
-      const page = await fetch(`${url}ui/`, { headers: { cookie } });
-      expect(await page.text()).toContain('<div id="page">');
+      const response = await fetch(`${url}ui/`, { headers: { cookie } });
+      expect(await response.text()).toContain('<div id="page">');
       await served.stop();
     } finally {
       server.kill();

@@ -27,7 +27,10 @@ export function findApiServer(): string | undefined {
   return existsSync(INSTALLED_BY_CI) ? INSTALLED_BY_CI : findOnPath("kube-apiserver");
 }
 
-export async function startApiServer(path: string, flags: readonly string[]): Promise<ApiServer> {
+export async function startApiServer(
+  executable: string,
+  flags: readonly string[],
+): Promise<ApiServer> {
   const directory = scratchDirectory("apiserver");
   const [port, token] = [await lastingPort(), randomUUID()];
   const { privateKey } = generateKeyPairSync("ec", { namedCurve: "P-256" });
@@ -42,17 +45,17 @@ export async function startApiServer(path: string, flags: readonly string[]): Pr
     ...["--token-auth-file=tokens", ...flags],
   ];
   const child: ChildProcess = owned(
-    spawn(path, args, { cwd: directory, stdio: ["ignore", "ignore", "pipe"] }),
+    spawn(executable, args, { cwd: directory, stdio: ["ignore", "ignore", "pipe"] }),
   );
   const [log, exited] = [text(child.stderr!), once(child, "exit")];
-  const ask: ApiServer["ask"] = async (method, page, body) => {
+  const ask: ApiServer["ask"] = async (method, path, body) => {
     const ca = readFileSync(join(directory, "apiserver.crt"));
     const headers = { authorization: `Bearer ${token}`, "content-type": "application/json" };
-    const asked = request({ host: "127.0.0.1", port, path: page, method, headers, ca });
+    const asked = request({ host: "127.0.0.1", port, path, method, headers, ca });
     const [response] = await once(asked.end(body && JSON.stringify(body)), "response");
     const content = await text(response);
     if (response.statusCode < 300) return content;
-    throw new Error(`${method} ${page}: ${response.statusCode} ${content}`);
+    throw new Error(`${method} ${path}: ${response.statusCode} ${content}`);
   };
   const stop = async () => {
     child.kill("SIGKILL");

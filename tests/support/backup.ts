@@ -24,8 +24,8 @@ export async function backupJson(...args: string[]) {
 
 /** The `kvorum_backup_` metrics of a member, by the rest of their line. */
 export async function backupMetrics(endpoint: string): Promise<Record<string, number>> {
-  const page = await (await fetch(`http://${endpoint}/metrics`)).text();
-  const lines = [...page.matchAll(/^kvorum_backup_(.+) (\S+)$/gm)];
+  const exposition = await (await fetch(`http://${endpoint}/metrics`)).text();
+  const lines = [...exposition.matchAll(/^kvorum_backup_(.+) (\S+)$/gm)];
   return Object.fromEntries(lines.map(([, name, value]) => [name, Number(value)]));
 }
 

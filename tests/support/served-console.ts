@@ -4,7 +4,7 @@ import { createInterface } from "node:readline";
 
 /** `kvorumctl ui` as a process of its own. */
 export interface ServedConsole {
-  /** The newest address, which opens the page once. */
+  /** The newest address, which opens the console once. */
   address(): string;
   /** Resolves to the exit code. */
   stop(): Promise<number | null>;

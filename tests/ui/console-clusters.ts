@@ -4,12 +4,12 @@ import { findEtcd, startEtcd } from "../support/processes.js";
 import { Relay } from "./relay.js";
 import { serveConsole } from "./support.js";
 
-/** A cluster that the page is opened for. */
+/** A cluster that the console is opened for. */
 export interface ConsoleCluster {
-  /** Opens the page where `fragment` says: "/keys". */
+  /** Opens the console where `fragment` says: "/keys". */
   open(page: Page, fragment: string): Promise<void>;
   readonly engines: readonly string[];
-  /** What the page's requests go through. */
+  /** What the console's requests go through. */
   readonly relay: Relay;
   stop(): Promise<void>;
   /** A call of the API in JSON, as any other client makes it. */
@@ -19,7 +19,7 @@ export interface ConsoleCluster {
 /** Passwords are hashed as quickly as can be. */
 const args = ["--bcrypt-cost", "4"];
 
-/** One member on each engine, the first of which serves the page. */
+/** One member on each engine, the first of which serves the console. */
 export async function startEngines(
   engines = ["lmdb", "leveldb", "sqlite"],
 ): Promise<ConsoleCluster> {
@@ -41,7 +41,7 @@ export async function startEngines(
   };
 }
 
-/** A real etcd, whose page comes from `kvorumctl ui`. */
+/** A real etcd, whose console comes from `kvorumctl ui`. */
 export async function startRealEtcd(): Promise<ConsoleCluster> {
   const etcd = await startEtcd(findEtcd()!, { args });
   const relay = await Relay.before(etcd.endpoint);

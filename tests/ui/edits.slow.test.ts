@@ -51,7 +51,7 @@ async function type(text: string): Promise<void> {
   await page.keyboard.insertText(text);
 }
 
-/** Holds the page's calls of `path` back. The result lets them pass, or fail. */
+/** Holds the console's calls of `path` back. The result lets them pass, or fail. */
 async function hold(path: string): Promise<(how?: "continue" | "abort") => void> {
   let release: (how: "continue" | "abort") => void;
   const released = new Promise<"continue" | "abort">((resolve) => {
@@ -165,7 +165,7 @@ inBrowser("a slow response to an older request leaves the newer one alone", asyn
   await page.getByLabel("Revision").fill("");
   await page.locator(".value").getByText("second").waitFor();
   await held[0]!.continue();
-  // There is no response to a call that the page has given up.
+  // There is no response to a call that the console has given up.
   await (await held[0]!.request().response())?.finished();
   await button("Edit").click();
   expect(await editor().innerText()).toBe("second");

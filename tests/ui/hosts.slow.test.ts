@@ -7,7 +7,9 @@ import type { ServedConsole } from "../support/served-console.js";
 import { testUnless } from "../support/skip.js";
 import { complaintsOf, launchBrowser, noBrowser, serveConsole } from "./support.js";
 
-/** The page at a member and by `kvorumctl ui`, in a real browser, beside pages of other sites. */
+/**
+ * The console at a member and by `kvorumctl ui`, in a real browser, beside pages of other sites.
+ */
 
 const etcd = findEtcd();
 const inBrowser = testUnless(noBrowser);
@@ -37,7 +39,7 @@ afterAll(async () => {
 
 const SHOWN = "#page > *";
 
-describe("the page", () => {
+describe("the console", () => {
   inBrowser("comes up at a member", async () => {
     const page = await browser.newPage();
     const complaints = complaintsOf(page);

@@ -5,7 +5,9 @@ import { testUnless } from "../support/skip.js";
 import { base64, type ConsoleCluster, put, startEngines, textAt } from "./console-clusters.js";
 import { launchBrowser, noBrowser } from "./support.js";
 
-/** The cluster changes or stops behind an open page, which must not show old state as current. */
+/**
+ * The cluster changes or stops behind an open console, which must not show old state as current.
+ */
 
 const inBrowser = testUnless(noBrowser);
 let browser: Browser;
@@ -169,7 +171,7 @@ inBrowser("Live says that a watch has ended for lack of permission", async () =>
   expect(await textOf(".live")()).not.toMatch(/Changes appear here|changes\/s/);
 });
 
-inBrowser("the page follows the leader, and warns if its member is frozen or alone", async () => {
+inBrowser("the console follows the leader, and warns of a frozen or lone member", async () => {
   const two = await TestCluster.start({ programs: ["memory", "memory"].map(kvorumOn) });
   onTestFinished(() => two.stop("SIGKILL"));
   await two.leader();

@@ -14,14 +14,14 @@ import {
 } from "./console-clusters.js";
 import { complaintsOf, launchBrowser, noBrowser } from "./support.js";
 
-/** Each part of the page as somebody uses it, for Kvorum and for a real etcd. */
+/** Each screen of the console as somebody uses it, for Kvorum and for a real etcd. */
 
 const noEtcd = findEtcd() === undefined ? "no etcd" : undefined;
 
 describe.each([
   { name: "members on three engines", start: startEngines, reason: noBrowser },
   { name: "a real etcd", start: startRealEtcd, reason: noBrowser ?? noEtcd },
-])("the page for $name", ({ start, reason }) => {
+])("the console for $name", ({ start, reason }) => {
   const inBrowser = testUnless(reason);
   let browser: Browser;
   let cluster: ConsoleCluster;
@@ -33,7 +33,7 @@ describe.each([
     [browser, cluster] = await Promise.all([launchBrowser(), start()]);
     page = await (await browser.newContext({ acceptDownloads: true })).newPage();
     complaints = complaintsOf(page);
-    // Its first response begins the samples that the page Cluster draws.
+    // Its first response begins the samples that the Cluster screen draws.
     await cluster.open(page, "/cluster");
     await put(cluster, "/config/shop/limits", '{"rate": 1}');
     await put(cluster, "/config/shop/limits", '{"rate": 2}');
