@@ -36,7 +36,7 @@ export interface ClientOptions {
   readonly auth?: AuthOptions;
   /**
    * How long a request without a deadline keeps retrying endpoints that refuse it. It waits longer
-   * for endpoints that don't answer at all. Unless this or `requestTimeoutMs` is set, `follow`,
+   * for endpoints that don't respond at all. Unless this or `requestTimeoutMs` is set, `follow`,
    * `observe`, locks and campaigns wait for a server indefinitely, as a watch does.
    */
   readonly dialTimeoutMs?: number;

@@ -90,7 +90,7 @@ export class Client {
    * `etcdctl lock` and callers of the v3lockpb.Lock service. The lock is released by `unlock`, or
    * when its lease is lost.
    * @throws ClientError "CANCELLED" when the signal aborts the wait. Its key is removed, unless
-   *   the cluster does not answer for a whole TTL; it then expires.
+   *   the cluster does not respond for a whole TTL; it then expires.
    */
   lock(name: Bytes, options: SessionOptions = {}): Promise<Lock> {
     return this.#keys.lock(name, options);

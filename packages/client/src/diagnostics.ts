@@ -24,7 +24,7 @@ export type EngineResponse = Response<kvorumpb.EngineResponse>;
 export type RevisionAtResponse = Response<kvorumpb.RevisionAtResponse>;
 
 /**
- * Kvorum's own service; diagnostics.proto describes the fields. Each member answers from its own
+ * Kvorum's own service; diagnostics.proto describes the fields. Each member responds from its own
  * state, so pass `endpoint` to choose one. Calls fail with ClientError, "UNIMPLEMENTED" from etcd.
  */
 export class Diagnostics {

@@ -78,7 +78,7 @@ export const limits = {
   watchCopiedBytesMax: 16 * 1024,
   /** A keepalive is sent when a third of the TTL has gone by; clientv3's `TTL / 3`. */
   keepalivesPerTtl: 3,
-  /** The wait for the first answer before another endpoint is asked; doubled each time. */
+  /** The wait for the first response before another endpoint is asked; doubled each time. */
   firstRenewalMs: 1_000,
   /** The wait before a hedged request goes to one more endpoint. Source: ten logins at the usual cost. */
   hedgeMs: 1_000,

@@ -45,7 +45,7 @@ export type DefragmentResponse = Response<etcdserverpb.DefragmentResponse>;
 export type DowngradeResponse = Response<etcdserverpb.DowngradeResponse>;
 export type HashKvResponse = Response<etcdserverpb.HashKVResponse>;
 export type MoveLeaderResponse = Response<etcdserverpb.MoveLeaderResponse>;
-/** The answer to every call that changes users or roles. */
+/** The response to every call that changes users or roles. */
 export type AuthResponse = Response<etcdserverpb.AuthEnableResponse>;
 export type AuthStatusResponse = Response<etcdserverpb.AuthStatusResponse>;
 export type UserGetResponse = Response<etcdserverpb.AuthUserGetResponse>;

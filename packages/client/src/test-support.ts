@@ -11,7 +11,7 @@ import {
 import { etcdserverpb } from "@kvorum/api";
 import { reservePort } from "@kvorum/base/testing";
 
-/** A server for tests that answers as a test says. */
+/** A server for tests that responds as a test says. */
 export interface FakeServer {
   readonly endpoint: string;
   /** Ends every connection at once. */

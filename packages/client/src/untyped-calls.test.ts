@@ -29,11 +29,11 @@ let logins: string[];
 
 beforeAll(async () => {
   server = await startFakeServer({
-    range: (_, answer) => answer(null, { header, kvs: [], more: false, count: 0 }),
-    userAdd: (_, answer) => answer(null, { header }),
-    authenticate: ({ request }, answer) => {
+    range: (_, respond) => respond(null, { header, kvs: [], more: false, count: 0 }),
+    userAdd: (_, respond) => respond(null, { header }),
+    authenticate: ({ request }, respond) => {
       logins.push(request.name);
-      answer(null, { header, token: "t" });
+      respond(null, { header, token: "t" });
     },
     leaseKeepAlive: (call) => call.on("data", ({ ID }) => call.write({ header, ID, TTL: 60 })),
   });

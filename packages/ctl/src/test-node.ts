@@ -17,7 +17,7 @@ export interface TestNode {
 }
 
 /**
- * Starts a node on free ports with the memory engine; resolves once it answers.
+ * Starts a node on free ports with the memory engine; resolves once it responds.
  * @param scheme with "https" it serves with a certificate of its own making
  */
 export async function startTestNode(scheme: "http" | "https" = "http"): Promise<TestNode> {

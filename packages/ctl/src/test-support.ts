@@ -24,7 +24,7 @@ export interface RunOptions {
   /** Standard input does not end behind `stdin`. */
   readonly openInput?: "pipe" | "terminal";
   readonly env?: Readonly<Record<string, string>>;
-  /** The answer to each prompt for a password. */
+  /** What is typed at each prompt for a password. */
   readonly secret?: string;
   readonly isTerminal?: boolean;
   readonly interrupted?: AbortSignal;

@@ -25,7 +25,7 @@ export interface HostResponse {
   readonly endpoints: readonly string[];
   /** The member that serves the page, or null for `kvorumctl ui`. */
   readonly memberId: string | null;
-  /** Null while no member answers. */
+  /** Null while no member responds. */
   readonly isAuthEnabled: boolean | null;
   /**
    * The user that the host acts as when a request has no token: the name from `--user`. If null and
@@ -36,7 +36,7 @@ export interface HostResponse {
 
 /** What every view shows of the cluster. */
 export interface SummaryResponse {
-  /** Whether the member that answers knows a leader. If not, it may be cut off and behind. */
+  /** Whether the member that responds knows a leader. If not, it may be cut off and behind. */
   readonly hasLeader: boolean;
   readonly revision: number;
   /** `memberName` is empty if it is unknown. */
@@ -44,7 +44,7 @@ export interface SummaryResponse {
 }
 
 export interface DiagnosticsResponse {
-  /** A member that serves the Diagnostics service; null if none of those that answer does. */
+  /** A member that serves the Diagnostics service; null if none of those that respond does. */
   readonly memberId: string | null;
 }
 
@@ -73,7 +73,7 @@ export interface MemberReport {
   readonly isHealthy: boolean;
   /** Why it is not healthy, or what else is wrong, in a sentence; null: nothing. */
   readonly problem: string | null;
-  /** Null when it did not answer. */
+  /** Null when it did not respond. */
   readonly status: MemberStatus | null;
 }
 
@@ -135,7 +135,7 @@ export interface RaisedAlarm {
 
 /**
  * The newest 15 minutes. A host takes samples as long as somebody asks for them, and a minute
- * longer, so the first answer is empty or has a single sample.
+ * longer, so the first response is empty or has a single sample.
  */
 export interface SamplesResponse {
   /** Between two samples. Asking more often is of no use. */
@@ -163,7 +163,7 @@ export interface Sample {
   readonly deletesPerSecond: number;
   readonly rangesPerSecond: number;
   readonly txnsPerSecond: number;
-  /** From a request's arrival to its answer; etcd says it since 3.6. */
+  /** From a request's arrival to its response; etcd says it since 3.6. */
   readonly requests: Durations | null;
   /** Syncs of the log. */
   readonly logSyncs: Durations | null;

@@ -9,7 +9,7 @@ import { KeysScreen } from "./keys/keys-screen.js";
 import { LeasesScreen } from "./leases/leases-screen.js";
 import { LiveScreen } from "./live/live-screen.js";
 import { integerText } from "./parts/number-text.js";
-import type { Answer } from "./parts/question.js";
+import type { Result } from "./parts/question.js";
 import { Time } from "./parts/time.js";
 import { fragmentOfPlace, type PageName } from "./place.js";
 import { RevertScreen } from "./revert/revert-screen.js";
@@ -101,7 +101,7 @@ function PageBody({ page }: { readonly page: PageName }) {
 }
 
 /** A silent or cut-off member looks like a quiet cluster, above all in Live. */
-function ContactWarning({ summary }: { readonly summary: Answer<SummaryResponse> }) {
+function ContactWarning({ summary }: { readonly summary: Result<SummaryResponse> }) {
   const { clock } = useShell();
   if (!summary.isOld && summary.value?.hasLeader !== false) return null;
   return (

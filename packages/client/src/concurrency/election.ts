@@ -36,7 +36,7 @@ export class Election {
    * Stands for election and resolves once this candidate leads.
    * @param value what it proclaims
    * @throws ClientError "CANCELLED" when the signal ends the wait. Its key is removed, unless
-   *   the cluster does not answer for a whole TTL; it then expires.
+   *   the cluster does not respond for a whole TTL; it then expires.
    */
   campaign(value: Bytes, options: SessionOptions = {}): Promise<Leadership> {
     return Session.use(this.#client, options, async (session, signal) => {

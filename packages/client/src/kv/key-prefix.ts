@@ -72,7 +72,7 @@ export class KeyPrefix {
     return key.subarray(this.#prefix.length) as Key;
   }
 
-  /** As `strip`, for the answers of a transaction. */
+  /** As `strip`, for the responses within a transaction. */
   stripTxn({ responses }: Pick<etcdserverpb.TxnResponse, "responses">): void {
     if (this.#prefix.length === 0) return;
     for (const { response } of responses) {

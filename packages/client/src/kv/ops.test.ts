@@ -71,7 +71,7 @@ test("a text with half a surrogate pair is refused, whatever it is for", async (
   }
   expect(hex(keyRange("a\ud83d\ude00", {}))[0]).toBe("61f09f9880");
   const server = await startFakeServer({
-    userAdd: (_call, answer) => answer(null, { header: undefined }),
+    userAdd: (_call, respond) => respond(null, { header: undefined }),
   });
   const transport = new Transport({ endpoints: [server.endpoint] });
   try {

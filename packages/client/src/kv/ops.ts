@@ -27,7 +27,7 @@ export interface GetOptions extends KeyRange {
   readonly revision?: number;
   readonly order?: "none" | "ascend" | "descend";
   readonly sortBy?: "key" | "version" | "create" | "mod" | "value";
-  /** Answer from the member's own state, without asking the leader. */
+  /** Serve the read from the member's own state, without asking the leader. */
   readonly serializable?: boolean;
   readonly keysOnly?: boolean;
   readonly countOnly?: boolean;

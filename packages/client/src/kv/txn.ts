@@ -64,7 +64,7 @@ export interface Txn<
   readonly failure?: Failure;
 }
 
-/** The answers to a list of requests, each with its type. */
+/** The responses to a list of requests, each with its type. */
 export type Answers<Ops extends readonly Op[]> = {
   -readonly [At in keyof Ops]: ResponseOf<Ops[At]>;
 };
@@ -179,7 +179,7 @@ function comparison(
 export function withResults<Success extends readonly Op[], Failure extends readonly Op[]>(
   response: TxnResponse,
 ): TxnResult<Success, Failure> {
-  // The server answers each request of the branch that ran, in order, with the matching type.
+  // The server responds to each request of the branch that ran, in order, with the matching type.
   return Object.assign(response, { results: response.responses.map(resultOf) }) as TxnResult<
     Success,
     Failure
@@ -188,6 +188,6 @@ export function withResults<Success extends readonly Op[], Failure extends reado
 
 function resultOf({ response }: TxnResponse["responses"][number]): unknown {
   if (response === undefined) return undefined;
-  const answer = received(response.value);
-  return response.$case === "responseTxn" ? withResults(answer as TxnResponse) : answer;
+  const result = received(response.value);
+  return response.$case === "responseTxn" ? withResults(result as TxnResponse) : result;
 }

@@ -14,7 +14,7 @@ afterEach(() => {
 
 /** A server that renews with the TTLs given, in turn, breaks the stream at "break", or is silent. */
 async function leaseServer(
-  answers: readonly (number | "break" | "silence")[],
+  steps: readonly (number | "break" | "silence")[],
   onRenewal = () => {},
 ): Promise<string> {
   let asked = 0;
@@ -23,10 +23,10 @@ async function leaseServer(
       stream.on("error", () => undefined);
       stream.on("data", ({ ID }: etcdserverpb.LeaseKeepAliveRequest) => {
         onRenewal();
-        const answer = answers[Math.min(asked++, answers.length - 1)]!;
-        if (answer === "break") breakStream(stream);
-        else if (answer !== "silence")
-          stream.write(LeaseKeepAliveResponse.create({ header: headerAt(1), ID, TTL: answer }));
+        const step = steps[Math.min(asked++, steps.length - 1)]!;
+        if (step === "break") breakStream(stream);
+        else if (step !== "silence")
+          stream.write(LeaseKeepAliveResponse.create({ header: headerAt(1), ID, TTL: step }));
       });
     },
   });
@@ -61,7 +61,7 @@ test("a broken stream is opened again", async () => {
   }
 });
 
-test("a lease is lost when no renewal was answered within its TTL", async () => {
+test("a lease is lost when no renewal got a response within its TTL", async () => {
   const clock = new SimulatedClock();
   const { lease } = client(await leaseServer([9, "silence"]), clock);
   const kept = lease.keepAlive(5n);
@@ -112,7 +112,7 @@ test("each who keeps a lease alive hears of it, and it goes on until the last of
   expect((await next).value).toMatchObject({ TTL: 9 });
 });
 
-test("a renewal that is not answered fails when the client is closed", async () => {
+test("a renewal without a response fails when the client is closed", async () => {
   const onRenewal = vi.fn();
   const made = client(await leaseServer(["silence"], onRenewal));
   const once = made.lease.keepAliveOnce(5n);
@@ -121,7 +121,7 @@ test("a renewal that is not answered fails when the client is closed", async () 
   await expect(once).rejects.toMatchObject({ code: "CLOSED" });
 });
 
-test("a lease of a known TTL is lost when its first renewal is never answered", async () => {
+test("a lease of a known TTL is lost when its first renewal gets no response", async () => {
   const clock = new SimulatedClock();
   const { lease } = client(await leaseServer([60, "silence"]), clock);
   await lease.keepAlive(4n)[Symbol.asyncIterator]().next();
@@ -148,8 +148,8 @@ test("a lease that the user may not renew takes no other along", async () => {
   const first = lease.keepAlive(5n);
   await first[Symbol.asyncIterator]().next();
   const asked = [2n, 3n, 4n, 6n, 7n].map((id) => lease.keepAliveOnce(id));
-  const outcomes = asked.map((answer) =>
-    answer.then(
+  const outcomes = asked.map((renewal) =>
+    renewal.then(
       ({ ID }) => ID,
       ({ code }) => code,
     ),
@@ -199,7 +199,7 @@ test("one renewal ends by its time-out or its signal", async () => {
   await expect(givenUp).rejects.toMatchObject({ code: "CANCELLED" });
 });
 
-test("a late answer that a lease is gone does not end the keep-alive of its successor", async () => {
+test("a late response that a lease is gone does not end the keep-alive of its successor", async () => {
   const { lease } = client(await leaseServer([9, 0, 9]));
   const other = lease.keepAlive(4n);
   await other[Symbol.asyncIterator]().next();
@@ -208,7 +208,7 @@ test("a late answer that a lease is gone does not end the keep-alive of its succ
   expect((await renewals.next()).value).toMatchObject({ ID: 5n, TTL: 9 });
 });
 
-test("that answer ends those who had asked for it, while later renewals are under way", async () => {
+test("that response ends those who had asked for it, while later renewals are under way", async () => {
   const { lease } = client(await leaseServer([9, 0, "silence"]));
   await lease.keepAlive(4n)[Symbol.asyncIterator]().next();
   const first = lease.keepAliveOnce(5n, { timeoutMs: 10_000 });
@@ -216,7 +216,7 @@ test("that answer ends those who had asked for it, while later renewals are unde
   await expect(first).rejects.toMatchObject({ code: "NOT_FOUND" });
 });
 
-test("one renewal is not answered by a renewal that was sent before it", async () => {
+test("one renewal does not take the response to a renewal sent before it", async () => {
   const { lease } = client(await leaseServer([60, 8, 9]));
   await lease.keepAlive(4n)[Symbol.asyncIterator]().next();
   lease.keepAlive(5n);

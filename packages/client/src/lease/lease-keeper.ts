@@ -35,14 +35,14 @@ export interface KeepListener {
 /** A lease that is being kept alive. */
 interface Kept {
   readonly id: bigint;
-  /** Each listener, with the number of unanswered renewals that were sent before it joined. */
+  /** Each listener, with the number of pending renewals that were sent before it joined. */
   readonly listeners: Map<KeepListener, number>;
   timer: Timer | undefined;
   /** When the lease is gone unless it is renewed, on the monotonic clock. */
   expiresMs: number;
-  /** How long a renewal may stay unanswered before another endpoint is asked. */
+  /** How long a renewal may wait for its response before another endpoint is asked. */
   patienceMs: number;
-  wasAnswered: boolean;
+  hadResponse: boolean;
   /** When to stop trying, as long as the lease's remaining time is unknown. */
   readonly dialDeadlineMs: number;
 }
@@ -59,7 +59,7 @@ export class LeaseKeeper {
     etcdserverpb.LeaseKeepAliveRequest,
     etcdserverpb.LeaseKeepAliveResponse
   >;
-  /** The leases with a renewal in flight on this stream, in the order of the answers. */
+  /** The leases with a renewal in flight on this stream, in the order of the responses. */
   readonly #asked = new Fifo<bigint>();
   /** How often each lease occurs in `#asked`. */
   readonly #openCounts = new Map<bigint, number>();
@@ -67,7 +67,7 @@ export class LeaseKeeper {
    * The user lacks permission for one of these leases. They are renewed singly to find out which.
    */
   readonly #suspects = new Set<bigint>();
-  /** When the last answer came, or the stream was opened. */
+  /** When the last response came, or the stream was opened. */
   #lastHeardMs = 0;
 
   constructor(transport: Transport) {
@@ -82,7 +82,7 @@ export class LeaseKeeper {
 
   /**
    * Keeps `id` alive until its last listener calls `release`, or learns of a loss or a failure.
-   * @param leftMs the lease's remaining time; if absent, the first answer tells
+   * @param leftMs the lease's remaining time; if absent, the first response tells
    */
   keep(id: bigint, listener: KeepListener, leftMs = Number.POSITIVE_INFINITY): void {
     const fault = this.#transport.isClosed ? closedError() : whyUnsendable(KEEP_ALIVE, { ID: id });
@@ -104,11 +104,11 @@ export class LeaseKeeper {
       timer: undefined,
       expiresMs: nowMs + leftMs,
       patienceMs: limits.firstRenewalMs,
-      wasAnswered: false,
+      hadResponse: false,
       dialDeadlineMs: nowMs + this.#transport.dialTimeoutMs,
     };
     this.#kept.set(id, kept);
-    // Without a stream this only begins the wait for the answer.
+    // Without a stream this only begins the wait for the response.
     if (this.#stream.isOpen || leftMs < Number.POSITIVE_INFINITY) this.#renew(kept);
     if (this.#kept.has(id)) void this.#stream.open();
   }
@@ -142,7 +142,7 @@ export class LeaseKeeper {
   }
 
   /**
-   * Starts the timer for an answer. Without one in time the lease counts as lost, even if the
+   * Starts the timer for a response. Without one in time the lease counts as lost, even if the
    * connection seems healthy.
    * @param sinceMs from when the stream's silence counts
    * @returns false if the lease has already expired
@@ -158,8 +158,8 @@ export class LeaseKeeper {
     const waitMs = Math.max(0, sinceMs + kept.patienceMs - clock.nowMs());
     kept.timer = clock.after(Math.min(leftMs, waitMs), () => {
       // Every endpoint may be slower than the first guess.
-      if (!kept.wasAnswered && this.#stream.isOpen) kept.patienceMs *= 2;
-      // A stream that answers for other leases is only slow; a new one would have to resend them
+      if (!kept.hadResponse && this.#stream.isOpen) kept.patienceMs *= 2;
+      // A stream that responds for other leases is only slow; a new one would have to resend them
       // all.
       if (this.#lastHeardMs > sinceMs) this.#awaitResponse(kept, this.#lastHeardMs);
       else if (this.#awaitResponse(kept)) this.#stream.leaveSilent();
@@ -186,9 +186,10 @@ export class LeaseKeeper {
       return;
     }
     const ttlMs = response.TTL * 1_000;
-    // Counted from the answer, as in clientv3: etcd's grpc-proxy delays it until its next renewal.
+    // Counted from the response, as in clientv3: etcd's grpc-proxy delays it until its next
+    // renewal.
     kept.expiresMs = this.#transport.clock.nowMs() + ttlMs;
-    kept.wasAnswered = true;
+    kept.hadResponse = true;
     kept.timer?.clear();
     kept.patienceMs = ttlMs / limits.keepalivesPerTtl;
     kept.timer = this.#transport.clock.after(kept.patienceMs, () => this.#renew(kept));
@@ -231,7 +232,7 @@ export class LeaseKeeper {
   }
 }
 
-/** @returns the listeners that had joined before the answered renewal was sent */
+/** @returns the listeners that had joined before the request for this response was sent */
 function countResponse({ listeners }: Kept): KeepListener[] {
   const concerned: KeepListener[] = [];
   for (const [listener, earlier] of listeners) {

@@ -71,8 +71,8 @@ export class Lease {
 
   /**
    * Renews the lease now, and then every third of its TTL for as long as possible.
-   * @param options ttlSeconds: the lease's remaining time; if no renewal is answered within it, the
-   *   lease counts as lost
+   * @param options ttlSeconds: the lease's remaining time; if no renewal gets a response within it,
+   *   the lease counts as lost
    */
   keepAlive(id: bigint, options: { readonly ttlSeconds?: number } = {}): LeaseKeepAlive {
     const leftMs = (options.ttlSeconds ?? Number.POSITIVE_INFINITY) * 1_000;
@@ -110,7 +110,7 @@ export class Lease {
   }
 }
 
-/** Answers are matched by bigint, so an id of another type would never get one. */
+/** Responses are matched by bigint, so an id of another type would never get one. */
 function renewedId(id: bigint): bigint {
   if (typeof id === "bigint") return id;
   if (/^-?\d+$/.test(String(id))) return BigInt(String(id));

@@ -11,8 +11,8 @@ const BUSY = new ClientError("RESOURCE_EXHAUSTED", "etcdserver: too many request
 const NO_AUTH = new ClientError("FAILED_PRECONDITION", "etcdserver: authentication is not enabled");
 
 /**
- * Hedges a call without a deadline over members that each answer or fail after so many ms; a second
- * answer holds from 7 s on.
+ * Hedges a call without a deadline over members that each respond or fail after so many ms; a
+ * second response holds from 7 s on.
  */
 async function outcomeOver(members: readonly (readonly [number, string | ClientError, string?])[]) {
   const clock = new SimulatedClock();
@@ -27,10 +27,10 @@ async function outcomeOver(members: readonly (readonly [number, string | ClientE
     const at = channels.findIndex((channel) => !call.isBusy!(channel));
     call.channel = channels[at];
     const [waitMs, first, later = first] = members[at]!;
-    const answer = clock.nowMs() < 7_000 ? first : later;
+    const result = clock.nowMs() < 7_000 ? first : later;
     await new Promise<void>((resolve) => clock.after(waitMs, resolve));
-    if (answer instanceof ClientError) throw answer;
-    return answer;
+    if (result instanceof ClientError) throw result;
+    return result;
   };
   let outcome: unknown;
   const note = (ended: unknown) => {
@@ -50,16 +50,16 @@ test.each([2_500, 7_000])("a call ends when every member fails after %i ms", asy
 });
 
 test("one late failure does not leave a call to a frozen member", async () => {
-  const failing = [6_000, TIMED_OUT, "answer"] as const;
-  expect((await outcomeOver([failing, [90_000, "frozen"]])).outcome).toBe("answer");
+  const failing = [6_000, TIMED_OUT, "response"] as const;
+  expect((await outcomeOver([failing, [90_000, "frozen"]])).outcome).toBe("response");
 });
 
 test("a busy member does not end the attempt at a slow one", async () => {
-  const slow = [1_300, "answer"] as const;
-  expect(await outcomeOver([slow, [0, BUSY]])).toEqual({ outcome: "answer", silent: [] });
+  const slow = [1_300, "response"] as const;
+  expect(await outcomeOver([slow, [0, BUSY]])).toEqual({ outcome: "response", silent: [] });
 });
 
 test("a member that another's refusal has overtaken counts as silent", async () => {
-  const frozen = [30_000, "answer"] as const;
+  const frozen = [30_000, "response"] as const;
   expect(await outcomeOver([frozen, [0, NO_AUTH]])).toEqual({ outcome: NO_AUTH, silent: [0] });
 });

@@ -20,7 +20,7 @@ export function isHedged(options: CallOptions): boolean {
 }
 
 /**
- * Sends a request, and repeats it at a further endpoint every `limits.hedgeMs` until one answers.
+ * Sends a request, and repeats it at a further endpoint every `limits.hedgeMs` until one responds.
  * This is for requests that others wait for, such as a login, which a frozen member must not block.
  * Earlier attempts stay in flight, since the cluster may only be slow.
  * @throws what `attempt` throws. An unavailable or busy endpoint fails the call only if no other
@@ -39,8 +39,8 @@ export function hedged<Response>(
   /** Oldest first. */
   const open: Call[] = [];
   const isBusy = (channel: Channel) => open.some((one) => one.channel === channel);
-  const noteOvertaken = (answered: Call): void => {
-    for (const { channel } of open.slice(0, open.indexOf(answered))) {
+  const noteOvertaken = (winner: Call): void => {
+    for (const { channel } of open.slice(0, open.indexOf(winner))) {
       if (channel !== undefined) connections.wasSilent(channel);
     }
   };

@@ -4,7 +4,7 @@ import { expect, onTestFinished, test } from "vitest";
 import { Client } from "../client.js";
 import { breakStream, headerAt, startFakeServer } from "../test-support.js";
 
-test.each(["it answers", "the client is closed"])(
+test.each(["it responds", "the client is closed"])(
   "a watch that stays down is reported until %s",
   async (end) => {
     let isUp = false;
@@ -47,7 +47,7 @@ test.each(["it answers", "the client is closed"])(
     expect(warnings[0]).toMatch(/^the Watch stream has been down for 5 s, retrying: ./);
     expect(warnings[1]).toContain("for 65 s");
     isUp = true;
-    if (end === "it answers") await advanceUntil(() => hasEvent);
+    if (end === "it responds") await advanceUntil(() => hasEvent);
     else client.close();
     warnings.length = 0;
     clock.advance(120_000);

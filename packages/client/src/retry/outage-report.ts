@@ -34,7 +34,7 @@ export class OutageReport {
     });
   }
 
-  /** The stream has answered, or is no longer wanted. */
+  /** The stream has responded, or is no longer wanted. */
   end(): void {
     this.#timer?.clear();
     this.#timer = undefined;

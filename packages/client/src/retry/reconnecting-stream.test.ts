@@ -73,7 +73,7 @@ test("a stream of renewals is opened again four times a second", async () => {
   made.lease.keepAlive(5n, { ttlSeconds: 60 });
   for (let count = 1; count <= 6; count++) {
     await expect.poll(() => streams, { interval: 5 }).toBe(count);
-    // Its answer comes behind the stream's end.
+    // Its response comes behind the stream's end.
     await made.kv.get("k");
     clock.advance(250);
   }

@@ -124,14 +124,14 @@ async function refusedPuts(options: Parameters<Client["kv"]["put"]>[2] = {}) {
 
 const MANY = 8 * limits.retriesAtOnceMax;
 
-test("without a leader few of many calls are repeated, and all once one is answered", async () => {
+test("without a leader few of many calls are repeated, and all once one is served", async () => {
   const { member, outcomes } = await refusedPuts();
   expect(member.puts).toBe(MANY + limits.retriesAtOnceMax);
   member.hasLeader = true;
   expect(await outcomes()).toEqual(new Set(["OK"]));
 });
 
-test("an answer to a new call lets the waiting ones go on", async () => {
+test("a response to a new call lets the waiting ones go on", async () => {
   const { member, client } = await refusedPuts();
   member.refusal = { code: status.NOT_FOUND, details: "etcdserver: requested lease not found" };
   await expect(client.kv.put("k", "v")).rejects.toThrow("not found");

@@ -38,7 +38,7 @@ export function isTransientRefusal({ refusal }: ClientError): boolean {
  * Whether a call's status shows that the cluster serves. Other codes may come from a member without a
  * leader, from a learner, or from the transport itself.
  */
-export function isAnswer(code: number): boolean {
+export function isServed(code: number): boolean {
   return code === Status.OK || code === Status.NOT_FOUND || code === Status.OUT_OF_RANGE;
 }
 

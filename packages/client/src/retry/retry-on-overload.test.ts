@@ -11,25 +11,25 @@ const own = { key: Buffer.from("l/5"), createRevision: 7 };
 
 /** A client of a server that refuses calls when it is told to, and has no other candidate. */
 async function clientOf(refusal: () => string | undefined): Promise<Client> {
-  const answering =
-    <Request, Response>(answer: (request: Request) => Response) =>
+  const responding =
+    <Request, Response>(responseTo: (request: Request) => Response) =>
     (call: { request: Request }, done: (error: object | null, response?: Response) => void) => {
       const details = refusal();
-      if (details === undefined) done(null, answer(call.request));
+      if (details === undefined) done(null, responseTo(call.request));
       else done({ code: status.UNKNOWN, details });
     };
   const { endpoint, stop } = await startFakeServer({
-    leaseGrant: answering(() => LeaseGrantResponse.create({ header, ID: 5n, TTL: 60 })),
+    leaseGrant: responding(() => LeaseGrantResponse.create({ header, ID: 5n, TTL: 60 })),
     leaseKeepAlive: (stream) => stream.on("error", () => undefined),
     leaseRevoke: (_call, done) => done(null, LeaseRevokeResponse.create({ header })),
-    put: answering(() => PutResponse.create({ header })),
-    txn: answering(({ success }: etcdserverpb.TxnRequest) => {
+    put: responding(() => PutResponse.create({ header })),
+    txn: responding(({ success }: etcdserverpb.TxnRequest) => {
       const put = { $case: "responsePut", value: {} } as const;
       const get = { $case: "responseRange", value: {} } as const;
       const responses = [put, get].slice(0, success.length).map((response) => ({ response }));
       return TxnResponse.create({ header, succeeded: true, responses });
     }),
-    range: answering(({ maxCreateRevision }: etcdserverpb.RangeRequest) =>
+    range: responding(({ maxCreateRevision }: etcdserverpb.RangeRequest) =>
       RangeResponse.create({ header, kvs: maxCreateRevision === 0 ? [own] : [] }),
     ),
   });

@@ -6,7 +6,7 @@ import { listenForAbort, stopListening } from "../transport/listen-for-abort.js"
 /**
  * Throttles a client's retries. Without a leader every call is refused at once, and a few hundred
  * polling calls would saturate the event loop. Calls above the rate wait in a queue. Those with the
- * most time left go first: they can wait for an answer, and so detect for all that the cluster is
+ * most time left go first: they can wait for a response, and so detect for all that the cluster is
  * back.
  */
 export class RetryThrottle {
@@ -41,7 +41,7 @@ export class RetryThrottle {
     });
   }
 
-  /** Releases all waiting calls: the cluster answers again, or the client is closed. */
+  /** Releases all waiting calls: the cluster responds again, or the client is closed. */
   open(): void {
     if (this.#waiting.size > 0) for (const goOn of this.#waiting.keys()) goOn();
   }

@@ -18,8 +18,8 @@ interface Connection {
   channel: Channel | undefined;
   /** It was once slow to connect, so calls don't wait for its next connection either. */
   wasSlow: boolean;
-  /** Set when it leaves a request unanswered; cleared when it answers again. */
-  silence: { pauseMs: number; untilMs: number; hasAnsweredProbe?: boolean } | undefined;
+  /** Set when it leaves a request without a response; cleared when it responds again. */
+  silence: { pauseMs: number; untilMs: number; hasPassedProbe?: boolean } | undefined;
 }
 
 /**
@@ -27,7 +27,7 @@ interface Connection {
  *
  * A frozen or partitioned member does not refuse; it is only silent. While there are other
  * endpoints, one is skipped if it is slow to connect, is dialed again after a failure, or has left
- * a request unanswered. Single calls retry a silent one with backoff, each after a `probe`.
+ * a request without a response. Single calls retry a silent one with backoff, each after a `probe`.
  */
 export class Connections {
   readonly #options: ClientOptions;
@@ -90,7 +90,7 @@ export class Connections {
     for (const one of this.#connections) if (one.channel === channel) one.wasSlow = true;
   }
 
-  /** Records that the channel's endpoint did not answer in time. */
+  /** Records that the channel's endpoint did not respond in time. */
   wasSilent(channel: Channel): void {
     const connection = this.#connections.find((one) => one.channel === channel);
     if (connection === undefined) return;
@@ -98,7 +98,7 @@ export class Connections {
     connection.silence ??= { pauseMs, untilMs: this.#clock.nowMs() + pauseMs };
   }
 
-  hasAnswered(channel: Channel): void {
+  hasResponded(channel: Channel): void {
     for (const one of this.#connections) if (one.channel === channel) one.silence = undefined;
   }
 
@@ -142,18 +142,17 @@ export class Connections {
   #takeTry(connection: Connection): boolean {
     const { channel, silence } = connection;
     const nowMs = this.#clock.nowMs();
-    if (silence === undefined || (!silence.hasAnsweredProbe && nowMs < silence.untilMs))
-      return false;
+    if (silence === undefined || (!silence.hasPassedProbe && nowMs < silence.untilMs)) return false;
     if (channel?.connect() !== "ready") return false;
-    if (silence.hasAnsweredProbe) {
-      silence.hasAnsweredProbe = false;
+    if (silence.hasPassedProbe) {
+      silence.hasPassedProbe = false;
       silence.untilMs = nowMs + silence.pauseMs;
       return true;
     }
     silence.pauseMs = Math.min(2 * silence.pauseMs, limits.silentPauseMsMax);
     silence.untilMs = nowMs + silence.pauseMs;
     probe(channel, () => {
-      silence.hasAnsweredProbe = true;
+      silence.hasPassedProbe = true;
     });
     return false;
   }
@@ -171,7 +170,7 @@ export class Connections {
   }
 }
 
-/** Members answer it without a token or a leader. An empty request asks about the whole server. */
+/** Members serve it without a token or a leader. An empty request asks about the whole server. */
 const HEALTH_CHECK: Method<Uint8Array, Buffer> = {
   path: "/grpc.health.v1.Health/Check",
   serialize: (bytes) => bytes,

@@ -35,13 +35,13 @@ function client(options: ConstructorParameters<typeof Client>[0]): Client {
   return made;
 }
 
-const answering: FakeHandlers = {
+const responding: FakeHandlers = {
   range: (_call, done) => done(null, RangeResponse.create({ header: headerAt(5), count: 1 })),
   put: (_call, done) => done(null, PutResponse.create({ header: headerAt(6) })),
 };
 
 test("reads and writes move on when an endpoint can't be reached", async () => {
-  const { kv } = client({ endpoints: [await deadEndpoint(), await server(answering)] });
+  const { kv } = client({ endpoints: [await deadEndpoint(), await server(responding)] });
   for (let i = 0; i < 4; i++) {
     expect((await kv.get("a")).count).toBe(1);
     expect((await kv.put("a", "b")).header.revision).toBe(6);
@@ -63,7 +63,7 @@ test("a long write that a server turns away unread goes to the next", async () =
   closers.push(() => refusing.close());
   await once(refusing, "listening");
   const { port } = refusing.address() as AddressInfo;
-  const { kv } = client({ endpoints: [`127.0.0.1:${port}`, await server(answering)] });
+  const { kv } = client({ endpoints: [`127.0.0.1:${port}`, await server(responding)] });
   for (let i = 0; i < 4; i++) {
     expect((await kv.put("a", Buffer.alloc(1_200_000))).header.revision).toBe(6);
   }
@@ -89,7 +89,7 @@ test("requests go to the endpoints in turn", async () => {
   expect(counts).toEqual([3, 3]);
 });
 
-test("a read is sent again after an unavailable answer, a write is not", async () => {
+test("a read is sent again after the status UNAVAILABLE, a write is not", async () => {
   const error = { code: status.UNAVAILABLE, details: "etcdserver: request timed out" };
   let puts = 0;
   const failing = await server({
@@ -99,7 +99,7 @@ test("a read is sent again after an unavailable answer, a write is not", async (
       done(error);
     },
   });
-  const { kv } = client({ endpoints: [failing, await server(answering)] });
+  const { kv } = client({ endpoints: [failing, await server(responding)] });
   expect((await kv.get("a")).count).toBe(1);
   await expect(kv.put("a", "b")).rejects.toMatchObject({
     code: "UNAVAILABLE",
@@ -214,7 +214,7 @@ test("after users were enabled, all calls under way share one login", async () =
     },
     range: (call, done) => {
       const details = "etcdserver: user name is empty";
-      if (!isEnabled || call.metadata.get("token").length > 0) answering.range!(call, done);
+      if (!isEnabled || call.metadata.get("token").length > 0) responding.range!(call, done);
       else done({ code: status.INVALID_ARGUMENT, details });
     },
   });
@@ -230,7 +230,7 @@ test.each([
   { code: status.FAILED_PRECONDITION, details: "etcdserver: rpc not supported for learner" },
 ])("a write that is refused with $details goes to the next", async (refusal) => {
   const refusing = await server({ put: (_call, done) => done(refusal) });
-  const { kv } = client({ endpoints: [refusing, await server(answering)] });
+  const { kv } = client({ endpoints: [refusing, await server(responding)] });
   for (let i = 0; i < 4; i++) expect((await kv.put("a", "b")).header.revision).toBe(6);
 });
 
@@ -309,7 +309,7 @@ test("who gives up takes nobody's token along", async () => {
   let logins = 0;
   const endpoint = await server({
     authenticate: (_call, done) => {
-      // The first login is never answered.
+      // The first login never gets a response.
       if (logins++ === 0) return;
       done(null, etcdserverpb.AuthenticateResponse.create({ header: headerAt(1), token: "t" }));
     },
@@ -333,14 +333,14 @@ test("who waits for the login of another call keeps to his own time-out and sign
 });
 
 test("a time-out beyond what gRPC can say is none", async () => {
-  const { kv } = client({ endpoints: [await server(answering)] });
+  const { kv } = client({ endpoints: [await server(responding)] });
   await expect(kv.get("a", { timeoutMs: Number.MAX_SAFE_INTEGER })).resolves.toBeDefined();
 });
 
 test("a read goes on at the next endpoint, however late the first has failed", async () => {
   let calls = 0;
-  const range: typeof answering.range = (call, done) => {
-    if (calls++ > 0) answering.range!(call, done);
+  const range: typeof responding.range = (call, done) => {
+    if (calls++ > 0) responding.range!(call, done);
     else setTimeout(() => done({ code: status.UNAVAILABLE, details: "gone" }), 300);
   };
   const endpoints = [await server({ range }), await server({ range })];

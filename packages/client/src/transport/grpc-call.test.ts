@@ -70,7 +70,7 @@ function begin(stream: ServerHttp2Stream, trailers: OutgoingHttpHeaders = OK): S
   return stream.on("wantTrailers", () => stream.sendTrailers(trailers));
 }
 
-const answer: Handler = (stream) => begin(stream).end(PUT);
+const respond: Handler = (stream) => begin(stream).end(PUT);
 
 function refuse(stream: ServerHttp2Stream, headers: OutgoingHttpHeaders): void {
   stream.respond(headers, { endStream: true });
@@ -84,7 +84,7 @@ function setLimits(changed: Partial<Record<keyof typeof limits, number>>): void 
 
 describe("a request", () => {
   test("has gRPC's headers, the token and the time that is left", async () => {
-    const { kv, requests, endpoint } = await serve(answer, { auth: { token: "t" } });
+    const { kv, requests, endpoint } = await serve(respond, { auth: { token: "t" } });
     await kv.put("a", "b");
     await kv.put("a", "b", { timeoutMs: 99_000_000 });
     expect(requests[0]).toMatchObject({
@@ -111,7 +111,7 @@ describe("a request", () => {
   });
 
   test("is not sent if it is too long, can't be encoded, or is out of time", async () => {
-    const { kv, requests } = await serve(answer, { sendBytesMax: 100 });
+    const { kv, requests } = await serve(respond, { sendBytesMax: 100 });
     await kv.put("a", Buffer.alloc(95));
     await expect(kv.put("a", Buffer.alloc(96))).rejects.toMatchObject({
       code: "RESOURCE_EXHAUSTED",
@@ -126,12 +126,12 @@ describe("a request", () => {
   });
 
   test("with a line break in its token fails, and doesn't show the token", async () => {
-    const { kv } = await serve(answer, { auth: { token: "secret\n" } });
+    const { kv } = await serve(respond, { auth: { token: "secret\n" } });
     await expect(kv.put("a", "b")).rejects.toThrow(/^the token has a (?!.*secret).*line break/);
   });
 
   test("may be one of many that together exceed Node's session memory", async () => {
-    const { kv } = await serve((stream) => stream.resume().on("end", () => answer(stream, 0)), {
+    const { kv } = await serve((stream) => stream.resume().on("end", () => respond(stream, 0)), {
       sendBytesMax: -1,
     });
     const puts = Array.from({ length: 6 }, () => kv.put("a", Buffer.alloc(3 * 1024 ** 2)));
@@ -140,7 +140,7 @@ describe("a request", () => {
 
   test("waits for a free stream, and is not sent if it is cancelled meanwhile", async () => {
     const held: ServerHttp2Stream[] = [];
-    const hold: Handler = (stream, nth) => (nth === 0 ? held.push(stream) : answer(stream, nth));
+    const hold: Handler = (stream, nth) => (nth === 0 ? held.push(stream) : respond(stream, nth));
     const { kv, requests, sessions } = await serve(hold, {}, { maxConcurrentStreams: 1 });
     const stop = new AbortController();
     const first = kv.put("a", "b");
@@ -149,12 +149,12 @@ describe("a request", () => {
     await expect.poll(() => held).toHaveLength(1);
     stop.abort();
     await expect(cancelled).rejects.toMatchObject({ code: "CANCELLED" });
-    answer(held[0]!, 0);
+    respond(held[0]!, 0);
     await Promise.all([first, ...rest]);
     expect([requests.length, sessions.length]).toEqual([21, 1]);
   });
 
-  test("that is answered before it is uploaded gives its stream back", async () => {
+  test("that gets its response before it is uploaded gives its stream back", async () => {
     const streams: ServerHttp2Stream[] = [];
     const { kv } = await serve((stream) => {
       streams.push(stream.pause());
@@ -259,7 +259,7 @@ describe("a stream of responses", () => {
     const [partBytes, parts] = [256 * 1024, 64];
     let written = 0;
     const { kv } = await serve(async (stream, nth) => {
-      if (nth > 0) return void answer(stream, nth);
+      if (nth > 0) return void respond(stream, nth);
       begin(stream);
       for (; written < parts; written++) {
         await new Promise((done) => stream.write(part(Buffer.alloc(partBytes)), done));
@@ -314,11 +314,11 @@ describe("a connection", () => {
     const { kv, sessions } = await serve((stream, nth) => {
       if (nth === 0) held.push(stream);
       else if (nth === 1) stream.session!.goaway(NGHTTP2_NO_ERROR, held[0]!.id);
-      else answer(stream, nth);
+      else respond(stream, nth);
     });
     const first = kv.put("a", "b");
     expect((await kv.put("a", "b")).header.revision).toBe(6);
-    answer(held[0]!, 0);
+    respond(held[0]!, 0);
     expect((await first).header.revision).toBe(6);
     await expect.poll(() => sessions.map(({ destroyed }) => destroyed)).toEqual([true, false]);
   });
@@ -348,7 +348,7 @@ describe("a connection", () => {
         const session = stream.session!;
         session.goaway(NGHTTP2_NO_ERROR, stream.id);
         for (let i = 0; i < 3; i++) await once(session, "remoteSettings");
-        if (nth === 0) answer(stream, nth);
+        if (nth === 0) respond(stream, nth);
       },
       { keepaliveTimeoutMs: 500 },
     );
@@ -379,7 +379,7 @@ describe("a connection", () => {
     let isHolding = true;
     const { client, requests } = await serve((stream, nth) => {
       if (isHolding) held.push(stream);
-      else answer(stream, nth);
+      else respond(stream, nth);
     });
     const burst = Promise.all(Array.from({ length: 50 }, () => client.kv.put("a", "b")));
     await expect.poll(() => held.length).toBeGreaterThanOrEqual(4);
@@ -387,7 +387,7 @@ describe("a connection", () => {
     await expect.poll(() => requests.at(-1)?.[":path"]).toContain("Watch");
     expect(held).toHaveLength(5);
     isHolding = false;
-    for (const stream of held.slice(0, 4)) answer(stream, 0);
+    for (const stream of held.slice(0, 4)) respond(stream, 0);
     expect(await burst).toHaveLength(50);
   });
 
@@ -398,7 +398,7 @@ describe("a connection", () => {
         nodeClock.after(600, () => end(stream, nth));
     const refused = late((stream) => stream.close(NGHTTP2_REFUSED_STREAM));
     const dropped = late(({ session }) => session!.destroy());
-    const steps = [refused, refused, answer, dropped, answer];
+    const steps = [refused, refused, respond, dropped, respond];
     const { kv, requests } = await serve((stream, nth) => steps[nth]!(stream, nth), {
       dialTimeoutMs: 500,
     });
@@ -409,7 +409,7 @@ describe("a connection", () => {
 
   test("is replaced before its stream ids run out, and finishes its calls", async () => {
     setLimits({ callsPerConnectionMax: 3 });
-    const { kv, sessions } = await serve(answer);
+    const { kv, sessions } = await serve(respond);
     await kv.put("a", "b");
     await Promise.all(Array.from({ length: 4 }, () => kv.put("a", "b")));
     await expect.poll(() => sessions.map(({ destroyed }) => destroyed)).toEqual([true, false]);
@@ -417,7 +417,7 @@ describe("a connection", () => {
 
   test("is closed when it has been idle, and made again for the next call", async () => {
     setLimits({ keepaliveTimeMs: 10, idleMs: 10 });
-    const { kv, sessions } = await serve(answer);
+    const { kv, sessions } = await serve(respond);
     await kv.put("a", "b");
     await expect.poll(() => sessions[0]!.destroyed).toBe(true);
     expect((await kv.put("a", "b")).header.revision).toBe(6);
@@ -429,13 +429,13 @@ describe("a connection", () => {
     const { kv } = await serve(async (stream, nth) => {
       if (nth === 0) stream.session!.on("ping", () => pings++);
       for (let i = 0; i < 3; i++) await once(stream.session!, "ping");
-      answer(stream, nth);
+      respond(stream, nth);
     });
     await kv.put("a", "b");
     // Another client's pings measure the time, in which one of this client's may still arrive.
     const other = await serve(async (stream, nth) => {
       for (let i = 0; i < 5; i++) await once(stream.session!, "ping");
-      answer(stream, nth);
+      respond(stream, nth);
     });
     const before = pings;
     await other.kv.put("a", "b");
@@ -443,7 +443,7 @@ describe("a connection", () => {
     await kv.put("a", "b");
   });
 
-  test("is dropped when a ping stays unanswered", async () => {
+  test("is dropped when a ping is not acknowledged", async () => {
     setLimits({ keepaliveTimeMs: 5 });
     // A server that has sent its settings, and then stands still.
     const frozen = createPlainServer((socket) => {
@@ -464,7 +464,7 @@ describe("a connection", () => {
     const every = vi.spyOn(nodeClock, "every");
     onTestFinished(() => every.mockRestore());
     const complain: Handler = (stream, nth) =>
-      nth < 2 ? stream.session!.goaway(NGHTTP2_ENHANCE_YOUR_CALM) : answer(stream, nth);
+      nth < 2 ? stream.session!.goaway(NGHTTP2_ENHANCE_YOUR_CALM) : respond(stream, nth);
     const { kv } = await serve(complain, { keepaliveTimeMs, dialTimeoutMs: 60_000 });
     await kv.get("a");
     const periods = every.mock.calls.map(([ms]) => ms / keepaliveTimeMs).filter((n) => n >= 1);
@@ -472,7 +472,7 @@ describe("a connection", () => {
   });
 
   test("ends with its client", async () => {
-    const { client, sockets } = await serve(answer);
+    const { client, sockets } = await serve(respond);
     await client.kv.put("a", "b");
     client.close();
     await expect.poll(() => sockets[0]!.destroyed).toBe(true);

@@ -39,7 +39,7 @@ export class Http2Connection implements Carrier, StreamConnection {
   readonly #calls = new Set<StreamOwner>();
   #streamsMax: number;
   #callsLeft: number = limits.callsPerConnectionMax;
-  /** Waits for the next ping, for the answer to one, or for the end of an idle connection. */
+  /** Waits for the next ping, for its acknowledgement, or for the end of an idle connection. */
   #timer: Timer;
   /** The time for a ping has passed while the connection had no call. */
   #isPingDue = false;

@@ -15,27 +15,31 @@ const SLOW_LOOKUP_MS = 3 * limits.reopenWaitMs;
 
 afterEach(() => vi.restoreAllMocks());
 
-/** Answers each lookup with the addresses that `find` resolves to. */
+/** Completes each lookup with the addresses that `find` resolves to. */
 function mockLookup(find: () => Promise<string[]>) {
-  type Answer = (error: Error | null, found?: dns.LookupAddress[]) => void;
-  const lookup = (_host: string, _options: object, answer: Answer) =>
+  type LookupCallback = (error: Error | null, found?: dns.LookupAddress[]) => void;
+  const lookup = (_host: string, _options: object, callback: LookupCallback) =>
     find().then(
       (all) =>
-        answer(
+        callback(
           null,
           all.map((address) => ({ address, family: 4 })),
         ),
-      answer,
+      callback,
     );
-  vi.spyOn(dns, "lookup").mockImplementation(((host: string, options: object, answer: Answer) =>
+  vi.spyOn(dns, "lookup").mockImplementation(((
+    host: string,
+    options: object,
+    callback: LookupCallback,
+  ) =>
     host.endsWith(".test")
-      ? lookup(host, options, answer)
-      : realLookup(host, options, answer as never)) as never);
+      ? lookup(host, options, callback)
+      : realLookup(host, options, callback as never)) as never);
 }
 
 const realLookup = dns.lookup;
 
-/** Answers puts with `revision`, which tells the servers apart. */
+/** Responds to puts with `revision`, which tells the servers apart. */
 async function serverAt(at: string, revision: number) {
   const response = etcdserverpb.PutResponse.create({ header: headerAt(revision) });
   const server = await startFakeServer({ put: (_call, done) => done(null, response) }, at);
@@ -44,7 +48,7 @@ async function serverAt(at: string, revision: number) {
 }
 
 test.for(["at once", "after a time without an address"])(
-  "a name that moves %s is followed, although its old address answers",
+  "a name that moves %s is followed, although its old address responds",
   async (when, { skip }) => {
     skip(process.platform !== "linux", "only Linux has 127.0.0.2 without set-up");
     let address: string | undefined = "127.0.0.1";
@@ -61,11 +65,11 @@ test.for(["at once", "after a time without an address"])(
     const put = async () => (await client.kv.put("a", "b")).header.revision;
     expect(await put()).toBe(1);
     first.stop();
-    let answer: Promise<number> | undefined;
+    let pending: Promise<number> | undefined;
     if (when !== "at once") {
       await client.kv.put("a", "b", { timeoutMs: 300 }).catch(() => {});
       address = undefined;
-      answer = put();
+      pending = put();
       const hasFailed = () => lookup.mock.settledResults.some(({ type }) => type === "rejected");
       await expect.poll(hasFailed).toBe(true);
     }
@@ -73,7 +77,7 @@ test.for(["at once", "after a time without an address"])(
     await serverAt(`127.0.0.2:${port}`, 3);
     address = "127.0.0.2";
     // The first may still meet the end of the old connection.
-    expect(await (answer ?? put().catch(put))).toBe(3);
+    expect(await (pending ?? put().catch(put))).toBe(3);
   },
 );
 

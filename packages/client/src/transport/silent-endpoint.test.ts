@@ -43,7 +43,7 @@ async function linkTo(target: string, { ignored = 0 } = {}) {
   return { endpoint: `127.0.0.1:${(proxy.address() as AddressInfo).port}`, sockets };
 }
 
-/** A member that counts what it is asked, and answers nothing while it `isSilent`. */
+/** A member that counts what it is asked, and does not respond while it `isSilent`. */
 async function member({ isSilent = false } = {}) {
   const state = { isSilent, asked: 0, streams: 0, endpoint: "" };
   const { endpoint, stop } = await startFakeServer({
@@ -57,7 +57,7 @@ async function member({ isSilent = false } = {}) {
       stream.on("data", ({ ID }: etcdserverpb.LeaseKeepAliveRequest) => {
         state.asked++;
         const response = LeaseKeepAliveResponse.create({ header: headerAt(1), ID, TTL: 9 });
-        if (!state.isSilent && ID !== UNANSWERED) stream.write(response);
+        if (!state.isSilent && ID !== IGNORED_LEASE) stream.write(response);
       });
     },
   });
@@ -65,7 +65,7 @@ async function member({ isSilent = false } = {}) {
   return Object.assign(state, { endpoint });
 }
 
-const UNANSWERED = 7n;
+const IGNORED_LEASE = 7n;
 
 function clientOf(endpoints: string[]) {
   // An attempt's deadline is kept in real time.
@@ -92,7 +92,7 @@ test.each([
   const only = await member();
   const client = new Client({ endpoints: [only.endpoint, await worse()] });
   closers.push(() => client.close());
-  const afterSilence = async <Answer>(ask: () => Promise<Answer>): Promise<Answer> => {
+  const afterSilence = async <Response>(ask: () => Promise<Response>): Promise<Response> => {
     Object.assign(only, { isSilent: true, asked: 0 });
     while (only.asked === 0) await client.kv.put("a", "b", { timeoutMs: 1_000 }).catch(() => {});
     only.isSilent = false;
@@ -115,7 +115,7 @@ test("where none connects, a call ends by its deadline, its signal or the client
   expect(await closed).toMatchObject({ code: "CLOSED" });
 });
 
-test("an endpoint that lets a call time out is tried ever more rarely, until it answers", async () => {
+test("an endpoint that lets a call time out is tried ever more rarely, until it responds", async () => {
   const [silent, other] = [await member(), await member()];
   const { client, clock } = clientOf([silent.endpoint, other.endpoint]);
   while (silent.asked === 0 || other.asked === 0) await client.kv.put("a", "b");
@@ -178,10 +178,10 @@ test("a lease is renewed at another endpoint when its own falls silent", async (
   expect((await renewals.next()).value).toMatchObject({ TTL: 9 });
 });
 
-test("a stream that answers for another lease is kept", async () => {
+test("a stream that responds for another lease is kept", async () => {
   const members = [await member(), await member()];
   const { client, clock } = clientOf(members.map(({ endpoint }) => endpoint));
-  client.lease.keepAlive(UNANSWERED);
+  client.lease.keepAlive(IGNORED_LEASE);
   const streams = () => members.map(({ streams }) => streams).sort();
   await expect.poll(streams).toEqual([0, 1]);
   clock.advance(100);
@@ -205,26 +205,26 @@ test("a stream that falls silent amid a round of renewals is left in time", asyn
   await expect.poll(() => members.map(({ streams }) => streams)).toEqual([1, 1]);
 });
 
-/** A member that answers logins when the test says so. */
+/** A member that responds to logins when the test says so. */
 async function loginMember() {
-  const answers: (() => void)[] = [];
+  const responders: (() => void)[] = [];
   const { endpoint, stop } = await startFakeServer({
     authenticate: (_call, done) =>
-      answers.push(() => done(null, { header: headerAt(1), token: "t" })),
+      responders.push(() => done(null, { header: headerAt(1), token: "t" })),
   });
   closers.push(stop);
-  return { endpoint, answers };
+  return { endpoint, responders };
 }
 
-test.each([0, 1])("a login goes to further endpoints, and takes the answer of %i", async (at) => {
+test.each([0, 1])("a login goes to further endpoints, and takes the response of %i", async (at) => {
   const members = [await loginMember(), await loginMember()];
   const endpoints = [members[0]!.endpoint, await deadEndpoint(), members[1]!.endpoint];
   const client = new Client({ endpoints, auth: { username: "ann", password: "p" } });
   closers.push(() => client.close());
   const login = client.authenticate();
-  const areAsked = () => members.every(({ answers }) => answers.length > 0);
+  const areAsked = () => members.every(({ responders }) => responders.length > 0);
   await expect.poll(areAsked).toBe(true);
-  members[at]!.answers[0]!();
+  members[at]!.responders[0]!();
   await login;
 });
 
@@ -269,7 +269,7 @@ test("a time-out by a signal marks an endpoint as one by a deadline does", async
   expect(silent.asked).toBe(1);
 });
 
-test("a lock is taken and given back although a read and a revocation get no answer", async () => {
+test("a lock is taken and given back although a read and a revocation get no response", async () => {
   const header = headerAt(7);
   const asked = { reads: 0, revokes: 0 };
   const own = { key: Buffer.from("l/5"), createRevision: 7 };

@@ -18,8 +18,8 @@ import { milliseconds, millisecondsOrNone } from "../milliseconds.js";
 import { hedged, isHedged } from "../retry/hedged.js";
 import {
   hasTimedOut,
-  isAnswer,
   isPatient,
+  isServed,
   mayRetry,
   type Safety,
   whyLate,
@@ -231,7 +231,10 @@ export class Transport {
     return stream;
   }
 
-  /** A stream of `bidiStream` has left a request unanswered: the next ones go to other endpoints. */
+  /**
+   * A stream of `bidiStream` has left a request without a response: the next ones go to other
+   * endpoints.
+   */
   wasSilent(stream: object): void {
     const channel = this.#channelOf.get(stream);
     if (channel !== undefined) this.#connections.wasSilent(channel);
@@ -332,8 +335,8 @@ export class Transport {
   #note(channel: Channel, error: ClientError | undefined, call?: Call): void {
     const code = error?.grpcCode ?? Status.OK;
     const isTelling = call?.hasWaited || call?.metadata === WITH_LEADER;
-    if (isTelling && isAnswer(code)) this.#retries.open();
-    if (code === Status.OK) this.#connections.hasAnswered(channel);
+    if (isTelling && isServed(code)) this.#retries.open();
+    if (code === Status.OK) this.#connections.hasResponded(channel);
     else if (hasTimedOut(code, call?.signal)) this.#connections.wasSilent(channel);
     else if (code === Status.UNAVAILABLE) this.#connections.forgetSilences();
   }
@@ -476,7 +479,7 @@ const OF_ONE_MEMBER =
 
 /**
  * Whether a member without a leader should refuse the request at once, so that it fails over. False
- * for requests that a member answers alone, which are needed to rescue a cluster without a quorum.
+ * for requests that a member serves alone, which are needed to rescue a cluster without a quorum.
  */
 function needsLeader(path: string, request: unknown): boolean {
   switch (path) {

@@ -13,7 +13,7 @@ import { Watcher, type WatcherHost, type WatcherOptions } from "./watcher.js";
 const { WatchDefinition } = etcdserverpb;
 const WATCH = method(WatchDefinition, WatchDefinition.methods.watch);
 
-/** Receives the server's answer to each watcher's create request. */
+/** Receives the server's response to each watcher's create request. */
 export interface HubOwner {
   created(watcher: Watcher): void;
   /** The owner takes the watcher over, to fail it or move it to another hub. */
@@ -43,8 +43,8 @@ export interface HubOwner {
  * old revision, which may be compacted. So the hub asks for progress by itself. It asks only Kvorum,
  * since older releases of etcd report progress while a watcher is still behind.
  *
- * Servers answer creates in order, under the ids that were asked for, so many may be in flight.
- * etcd's grpc-proxy does neither: at the first such answer all watchers restart, one at a time.
+ * Servers respond to creates in order, under the ids that were asked for, so many may be in flight.
+ * etcd's grpc-proxy does neither: at the first such response all watchers restart, one at a time.
  */
 export class WatchHub implements WatcherHost {
   readonly #transport: Transport;
@@ -53,10 +53,11 @@ export class WatchHub implements WatcherHost {
   readonly #history = new SeenHistory();
   #nextId = FIRST_ID;
   /**
-   * How the server answers creates. "in doubt": it refused one of several without naming its id.
+   * How the server responds to creates. "in doubt": it refused one of several without naming its
+   * id.
    */
-  #answers: "unknown" | "as asked" | "in doubt" | "as it likes" = "unknown";
-  /** Creates that were sent and not answered, in the order of the answers. */
+  #createStyle: "unknown" | "as asked" | "in doubt" | "as it likes" = "unknown";
+  /** Creates that were sent and have no response yet, in the order of the responses. */
   readonly #pending = new Fifo<{ id: bigint; watcher: Watcher }>();
   readonly #live = new Map<bigint, Watcher>();
   /** The id under which each watcher was last live. */
@@ -68,7 +69,7 @@ export class WatchHub implements WatcherHost {
   readonly #fragments = new Map<bigint, WatchResponse>();
   #progressTimer: Timer | undefined;
   /** The user's latest request for progress. Responses to the hub's own reach no reader. */
-  #progressRequest: "none" | "open" | "answered" = "none";
+  #progressRequest: "none" | "open" | "served" = "none";
 
   constructor(transport: Transport, owner: HubOwner) {
     this.#transport = transport;
@@ -117,7 +118,7 @@ export class WatchHub implements WatcherHost {
   remove(watcher: Watcher): void {
     this.#idle.delete(watcher);
     this.#behind.delete(watcher);
-    // A pending watcher is cancelled when its answer arrives, since only then is its id certain.
+    // A pending watcher is cancelled when its response arrives, since only then is its id certain.
     this.#takeOff(watcher);
     this.#endIfUnused();
   }
@@ -140,7 +141,7 @@ export class WatchHub implements WatcherHost {
   #askForProgressAfter(waitMs: number): void {
     this.#progressTimer?.clear();
     this.#progressTimer = this.#transport.clock.every(waitMs, () => {
-      if (this.#progressRequest === "answered") this.#progressRequest = "none";
+      if (this.#progressRequest === "served") this.#progressRequest = "none";
       if (this.#history.isOfKvorum) this.#stream.write(PROGRESS_REQUEST);
       this.#askForProgressAfter(Math.min(2 * waitMs, limits.progressMsMax));
     });
@@ -201,7 +202,7 @@ export class WatchHub implements WatcherHost {
       this.#canceled(response);
     } else if (response.watchId === PROGRESS_TO_ALL) {
       for (const [id, watcher] of this.#live) this.#deliver(id, watcher, response);
-      if (this.#progressRequest === "open") this.#progressRequest = "answered";
+      if (this.#progressRequest === "open") this.#progressRequest = "served";
     } else if (!response.created) {
       const watcher = this.#live.get(response.watchId);
       if (watcher === undefined) return;
@@ -214,9 +215,9 @@ export class WatchHub implements WatcherHost {
     const next = this.#pending.first;
     if (next === undefined) return;
     if (response.watchId === next.id) {
-      if (this.#answers !== "as it likes") this.#answers = "as asked";
+      if (this.#createStyle !== "as it likes") this.#createStyle = "as asked";
     } else if (this.#mayBeForAnother(response)) {
-      this.#answers = response.canceled ? "in doubt" : "as it likes";
+      this.#createStyle = response.canceled ? "in doubt" : "as it likes";
       this.#stream.end();
       this.#forgetStream();
       if (this.#idle.size > 0) void this.#stream.open();
@@ -230,7 +231,7 @@ export class WatchHub implements WatcherHost {
   }
 
   get #isOneByOne(): boolean {
-    return this.#answers === "in doubt" || this.#answers === "as it likes";
+    return this.#createStyle === "in doubt" || this.#createStyle === "as it likes";
   }
 
   get #mustWait(): boolean {
@@ -238,12 +239,12 @@ export class WatchHub implements WatcherHost {
   }
 
   /**
-   * Whether an answer that lacks the first pending id may be for another create. Refusals have no
+   * Whether a response that lacks the first pending id may be for another create. Refusals have no
    * id.
    */
   #mayBeForAnother({ canceled }: WatchResponse): boolean {
     if (this.#isOneByOne) return false;
-    return !canceled || (this.#answers === "unknown" && this.#pending.length > 1);
+    return !canceled || (this.#createStyle === "unknown" && this.#pending.length > 1);
   }
 
   #makeLive(watcher: Watcher, response: WatchResponse): void {

@@ -247,7 +247,7 @@ test("a watch that has met a compaction is cancelled, so that the others hear of
   await expect.poll(() => cancelled).toEqual([1_000_002n]);
 });
 
-test("a watch that was given up before it was answered is not asked for anew", async () => {
+test("a watch that was given up before its response is not asked for anew", async () => {
   const asked: string[] = [];
   const { endpoint, stop } = await startFakeServer({
     watch: (stream) => {
@@ -306,47 +306,50 @@ test.each([
     ["11", "denied", "13"],
     [[11], "no", [13]],
   ],
-])("watchers of %j get their own answers, in grpc-proxy's ids and order", async (keys, wanted) => {
-  const { endpoint, stop } = await startFakeServer({
-    watch: (stream) => {
-      let count = 0n;
-      stream.on("error", () => undefined);
-      stream.on("data", ({ requestUnion }: etcdserverpb.WatchRequest) => {
-        if (requestUnion?.$case !== "createRequest") return;
-        if (String(requestUnion.value.key) === "denied") {
-          const refusal = { watchId: -1n, created: true, canceled: true, cancelReason: "no" };
-          stream.write(WatchResponse.create({ header: headerAt(10), ...refusal }));
-          return;
-        }
-        const watchId = count++;
-        const request = { ...requestUnion.value, watchId };
-        const answer = () => {
-          stream.write(WatchResponse.create({ header: headerAt(10), watchId, created: true }));
-          send({ stream, request }, [Number(request.key)]);
-        };
-        setTimeout(answer, watchId === 0n ? 30 : 0);
-      });
-    },
-  });
-  closers.push(stop);
-  const watching = client(endpoint);
-  const got = keys.map((key) => take(watching.watch(key), 1).catch(({ message }) => message));
-  expect(await Promise.all(got)).toEqual(wanted);
-});
+])(
+  "watchers of %j get their own responses, in grpc-proxy's ids and order",
+  async (keys, wanted) => {
+    const { endpoint, stop } = await startFakeServer({
+      watch: (stream) => {
+        let count = 0n;
+        stream.on("error", () => undefined);
+        stream.on("data", ({ requestUnion }: etcdserverpb.WatchRequest) => {
+          if (requestUnion?.$case !== "createRequest") return;
+          if (String(requestUnion.value.key) === "denied") {
+            const refusal = { watchId: -1n, created: true, canceled: true, cancelReason: "no" };
+            stream.write(WatchResponse.create({ header: headerAt(10), ...refusal }));
+            return;
+          }
+          const watchId = count++;
+          const request = { ...requestUnion.value, watchId };
+          const respond = () => {
+            stream.write(WatchResponse.create({ header: headerAt(10), watchId, created: true }));
+            send({ stream, request }, [Number(request.key)]);
+          };
+          setTimeout(respond, watchId === 0n ? 30 : 0);
+        });
+      },
+    });
+    closers.push(stop);
+    const watching = client(endpoint);
+    const got = keys.map((key) => take(watching.watch(key), 1).catch(({ message }) => message));
+    expect(await Promise.all(got)).toEqual(wanted);
+  },
+);
 
 test("after a first refusal an ordinary server is asked for many watchers at once again", async () => {
-  const unanswered = new Set<string>();
+  const pending = new Set<string>();
   const { endpoint, stop } = await startFakeServer({
     watch: (stream) => {
       stream.on("error", () => undefined);
       stream.on("data", ({ requestUnion }: etcdserverpb.WatchRequest) => {
         if (requestUnion?.$case !== "createRequest") return;
         const { key, watchId } = requestUnion.value;
-        const answer = { header: headerAt(10), created: true, watchId };
-        const refusal = { ...answer, watchId: -1n, canceled: true, cancelReason: "no" };
+        const created = { header: headerAt(10), created: true, watchId };
+        const refusal = { ...created, watchId: -1n, canceled: true, cancelReason: "no" };
         if (String(key) === "denied") stream.write(WatchResponse.create(refusal));
-        else if (String(key) === "a") stream.write(WatchResponse.create(answer));
-        else unanswered.add(`${key} ${watchId}`);
+        else if (String(key) === "a") stream.write(WatchResponse.create(created));
+        else pending.add(`${key} ${watchId}`);
       });
     },
   });
@@ -355,7 +358,7 @@ test("after a first refusal an ordinary server is asked for many watchers at onc
   for (const key of ["denied", "a", "b", "c"]) watching.watch(key);
   // Each was asked for on the first stream, too.
   await expect
-    .poll(() => [...unanswered].filter((asked) => asked.endsWith("8")))
+    .poll(() => [...pending].filter((asked) => asked.endsWith("8")))
     .toEqual(["c 1000008"]);
 });
 

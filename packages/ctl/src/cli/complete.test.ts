@@ -27,7 +27,7 @@ test("a verb's arguments and other values may be files", () => {
   expect(complete(kvorumctl, ["get", "--pr"]).takesFiles).toBe(false);
 });
 
-test("a shell is answered in cobra's form", async () => {
+test("a shell gets its completions in cobra's form", async () => {
   const { out } = await run(kvorumctl, ["__complete", "lease", "gr"]);
   expect(out).toBe("grant\tCreates leases\n:4\n");
   expect((await run(kvorumctl, ["__complete", "get", "k", ""])).out).toBe(":0\n");

@@ -79,7 +79,7 @@ function closeLostTerminalsAtExit(): void {
   });
 }
 
-/** From now on, the first SIGINT or SIGTERM is the command's to answer, and each of `others`. */
+/** From now on, the first SIGINT or SIGTERM is the command's to handle, and each of `others`. */
 function onInterrupt(others: readonly NodeJS.Signals[]): AbortSignal {
   const interrupted = new AbortController();
   // These repeat without anybody insisting: both the shell and the kernel send a hang-up.

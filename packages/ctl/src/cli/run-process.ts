@@ -39,7 +39,7 @@ function withoutLogin(words: readonly string[]): string[] {
 
 /**
  * Ends the process as soon as its output is written, unless it ends by itself. Node can't cancel
- * the lookup of a name, and would wait for a name server that never answers.
+ * the lookup of a name, and would wait for a name server that never responds.
  */
 export function exitWhenWritten(): void {
   nodeClock.every(EXIT_LOOK_MS, () => {

@@ -60,7 +60,7 @@ test.each([
   expect(() => scan(line)).toThrow(message);
 });
 
-test("a mistyped command is answered with those that may be meant", () => {
+test("a mistyped command gets a list of those that may be meant", () => {
   expect(() => scan("gte k")).toThrow(
     'unknown command "gte" for "kvorumctl"\n\nDid you mean this?\n\tget\n',
   );

@@ -24,11 +24,11 @@ const server = createSocket("udp4", (query, from) => {
   asked.push(name);
   const words = (...values: number[]) => Buffer.from(Uint16Array.from(values).buffer).swap16();
   const target = Buffer.from("\x03127\x010\x010\x011\0");
-  const answers = (zone[name] ?? []).map(([priority, port]) =>
+  const records = (zone[name] ?? []).map(([priority, port]) =>
     Buffer.concat([words(0xc00c, 33, 1, 0, 0, 6 + target.length, priority, 0, port), target]),
   );
-  const head = words(query.readUInt16BE(), name in zone ? 0x8180 : 0x8183, 1, answers.length, 0, 0);
-  server.send([head, query.subarray(12, at + 5), ...answers], from.port, from.address);
+  const head = words(query.readUInt16BE(), name in zone ? 0x8180 : 0x8183, 1, records.length, 0, 0);
+  server.send([head, query.subarray(12, at + 5), ...records], from.port, from.address);
 });
 
 const systemServers = dns.getServers();

@@ -94,7 +94,7 @@ export const json: Formatter = {
   roleRevokePermission: printHeader,
 };
 
-/** Most changes of users and roles are answered with nothing else. */
+/** Most changes of users and roles have nothing else in their response. */
 function printHeader(
   { response }: { readonly response: { readonly header: ResponseHeader } },
   printer: Printer,

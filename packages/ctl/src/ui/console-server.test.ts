@@ -22,7 +22,7 @@ beforeEach(async () => {
 });
 afterEach(() => server.close());
 
-interface Answer {
+interface HttpResponse {
   readonly status: number;
   readonly cookie: string;
   readonly body: string;
@@ -34,7 +34,7 @@ function ask(
     headers = {},
     body,
   }: { readonly headers?: Record<string, string>; readonly body?: string } = {},
-): Promise<Answer> {
+): Promise<HttpResponse> {
   const method = body === undefined ? "GET" : "POST";
   return new Promise((resolve, reject) => {
     const sent = request(new URL(path, base), { method, headers, agent: false }, (response) => {

@@ -75,9 +75,9 @@ export class Access {
   }
 
   async #role(name: string): Promise<Role> {
-    const answer = await this.#gateway.call<{ perm?: Permission[] }>("auth/role/get", {
+    const response = await this.#gateway.call<{ perm?: Permission[] }>("auth/role/get", {
       role: name,
     });
-    return { name, permissions: answer.perm ?? [] };
+    return { name, permissions: response.perm ?? [] };
   }
 }

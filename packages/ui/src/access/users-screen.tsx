@@ -16,12 +16,12 @@ export function UsersScreen() {
   const { access } = shell;
   const me = shell.userName.value;
   const ask = useCallback(
-    // The host's answer says whether authentication is on, which anybody may have changed.
+    // The host's response says whether authentication is on, which anybody may have changed.
     async (signal: AbortSignal) =>
       (await Promise.all([access.read(me, signal), shell.meetHost()]))[0],
     [shell, access, me],
   );
-  const [answer, askAgain] = useResponse(ask);
+  const [result, askAgain] = useResponse(ask);
   const refusal = useSignal<CallError | undefined>(undefined);
   const change: Change = async (path, request) => {
     refusal.value = undefined;
@@ -35,7 +35,7 @@ export function UsersScreen() {
       void askAgain();
     }
   };
-  const { value: directory, error, isLoading } = answer.value;
+  const { value: directory, error, isLoading } = result.value;
   return (
     <div class="users">
       <header>
@@ -46,7 +46,7 @@ export function UsersScreen() {
       </header>
       {refusal.value === undefined ? null : <Failure error={refusal.value} />}
       {error === undefined ? null : <Failure error={error} />}
-      <ReadAt {...answer.value} />
+      <ReadAt {...result.value} />
       {directory === undefined ? (
         isLoading && <p class="empty">Reading …</p>
       ) : (

@@ -62,20 +62,20 @@ export class Diagnostics {
   /** The sizes one level below `prefix`. @param limit the most rows of each list */
   async usage(prefix: Bytes, limit: number, options: CallOptions = {}): Promise<Usage> {
     const request = { prefix: bytesToBase64(prefix), limit: String(limit) };
-    const answer = await this.call<UsageResponse>("usage", request, {
+    const response = await this.call<UsageResponse>("usage", request, {
       ...options,
       timeoutMs: LONG_TIMEOUT_MS,
     });
     return {
-      revision: Number(answer.header?.revision ?? 0),
-      total: prefixUsageOf(answer.total),
-      prefixes: (answer.prefixes ?? []).map(prefixUsageOf),
-      others: prefixUsageOf(answer.others),
-      largestKeys: (answer.largest_keys ?? []).map(prefixUsageOf),
-      mostRewrittenKeys: (answer.most_rewritten_keys ?? []).map(prefixUsageOf),
-      retainedBytes: Number(answer.retained_bytes ?? 0),
-      isCompacted: Number(answer.compact_revision ?? 0) >= Number(answer.header?.revision),
-      isPartial: answer.partial === true,
+      revision: Number(response.header?.revision ?? 0),
+      total: prefixUsageOf(response.total),
+      prefixes: (response.prefixes ?? []).map(prefixUsageOf),
+      others: prefixUsageOf(response.others),
+      largestKeys: (response.largest_keys ?? []).map(prefixUsageOf),
+      mostRewrittenKeys: (response.most_rewritten_keys ?? []).map(prefixUsageOf),
+      retainedBytes: Number(response.retained_bytes ?? 0),
+      isCompacted: Number(response.compact_revision ?? 0) >= Number(response.header?.revision),
+      isPartial: response.partial === true,
     };
   }
 
@@ -85,8 +85,8 @@ export class Diagnostics {
     options?: CallOptions,
   ): Promise<(number | undefined)[]> {
     const request = { revisions: revisions.map(String) };
-    const answer = await this.call<{ times_ms?: string[] }>("revisiontimes", request, options);
-    return revisions.map((_, i) => Number(answer.times_ms?.[i] ?? 0) || undefined);
+    const response = await this.call<{ times_ms?: string[] }>("revisiontimes", request, options);
+    return revisions.map((_, i) => Number(response.times_ms?.[i] ?? 0) || undefined);
   }
 
   /**
@@ -95,9 +95,12 @@ export class Diagnostics {
    */
   async revisionAt(time: PastTime, options?: CallOptions) {
     const request = "agoMs" in time ? { ago_ms: `${time.agoMs}` } : { time_ms: `${time.timeMs}` };
-    type Answer = { readonly revision?: string; readonly clock_step_ms?: string };
-    const answer = await this.call<Answer>("revisionat", request, options);
-    return { revision: Number(answer.revision), clockStepMs: Number(answer.clock_step_ms ?? 0) };
+    type RevisionAtResponse = { readonly revision?: string; readonly clock_step_ms?: string };
+    const response = await this.call<RevisionAtResponse>("revisionat", request, options);
+    return {
+      revision: Number(response.revision),
+      clockStepMs: Number(response.clock_step_ms ?? 0),
+    };
   }
 
   /** @throws CallError, with the code `unimplemented` if no member has the service */

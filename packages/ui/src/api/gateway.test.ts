@@ -5,13 +5,13 @@ import { SeenHistory } from "./seen-history.js";
 import { Session } from "./session.js";
 import { UserActivity } from "./user-activity.js";
 
-interface Answer {
+interface FakeResponse {
   readonly status?: number;
   readonly body: object;
 }
 
-/** A page of a tab that has signed in before, and a cluster that gives these answers in turn. */
-function pageWith(...answers: readonly Answer[]) {
+/** A page of a tab that has signed in before, and a cluster that gives these responses in turn. */
+function pageWith(...responses: readonly FakeResponse[]) {
   const kept = new Map([
     ["kvorum-token", "old.1"],
     ["kvorum-user", "ana"],
@@ -23,7 +23,7 @@ function pageWith(...answers: readonly Answer[]) {
   });
   const sent: (string | undefined)[] = [];
   vi.stubGlobal("fetch", async (_path: string, init: { headers: Record<string, string> }) => {
-    const { status = 200, body } = answers[sent.push(init.headers.Authorization) - 1]!;
+    const { status = 200, body } = responses[sent.push(init.headers.Authorization) - 1]!;
     return new Response(JSON.stringify(body), { status });
   });
   const clock = new SimulatedClock();
@@ -43,28 +43,28 @@ test("a call that needs a user is made again once that user has signed in again"
     { body: { token: "new" } },
     { body: { n: 1 } },
   );
-  const answer = gateway.call("kv/range", {});
+  const response = gateway.call("kv/range", {});
   await vi.waitFor(() => expect(session.isAsking.value).toBe(true));
   // Etcd 3.4 would refuse even this with the old token.
   session.signedIn("ana", await gateway.authenticate("ana", "secret"));
-  expect(await answer).toEqual({ n: 1 });
+  expect(await response).toEqual({ n: 1 });
   expect(sent).toEqual(["old.1", undefined, "new"]);
 });
 
 test("a call fails when nobody wants to sign in", async () => {
   const { session, gateway } = pageWith(expired);
-  const answer = gateway.call("kv/range", {});
+  const response = gateway.call("kv/range", {});
   await vi.waitFor(() => expect(session.isAsking.value).toBe(true));
   session.giveUp();
-  await expect(answer).rejects.toMatchObject({ code: 16 });
+  await expect(response).rejects.toMatchObject({ code: 16 });
 });
 
 test("a call is not made again in the name of another user", async () => {
   const { session, gateway, sent } = pageWith(expired);
-  const answer = gateway.call("kv/put", {});
+  const response = gateway.call("kv/put", {});
   await vi.waitFor(() => expect(session.isLocked).toBe(true));
   session.signedIn("bob", "new");
-  await expect(answer).rejects.toMatchObject({ code: 16 });
+  await expect(response).rejects.toMatchObject({ code: 16 });
   await expect(gateway.call("kv/put", {})).rejects.toMatchObject({ code: 16 });
   expect(sent).toEqual(["old.1"]);
   expect(session.ended.aborted).toBe(true);
@@ -111,10 +111,10 @@ test.each([
 ] as const)("a $what fails if the host freezes in the response's $at", async ({ at, send }) => {
   const { gateway, clock } = pageWith();
   const signals = freeze(at);
-  const answer = send(gateway);
+  const response = send(gateway);
   await expect.poll(() => signals.length).toBe(1);
   clock.advance(TIMEOUT_MS);
-  await expect(answer).rejects.toMatchObject({ code: 4, message: "no answer within 20 s" });
+  await expect(response).rejects.toMatchObject({ code: 4, message: "no answer within 20 s" });
 });
 
 test("a stream that has begun may stay silent", async () => {
@@ -130,9 +130,9 @@ test("a stream that has begun may stay silent", async () => {
 
 test("the wait for a sign-in is outside a call's timeout", async () => {
   const { session, gateway, clock } = pageWith(expired, { body: { n: 1 } });
-  const answer = gateway.call("kv/range", {});
+  const response = gateway.call("kv/range", {});
   await expect.poll(() => session.isAsking.value).toBe(true);
   clock.advance(TIMEOUT_MS);
   session.signedIn("ana", "new");
-  expect(await answer).toEqual({ n: 1 });
+  expect(await response).toEqual({ n: 1 });
 });

@@ -18,11 +18,11 @@ export interface CallOptions {
   readonly needsLeader?: boolean;
   /** Is shared by the streams of a watch that resumes, which then fails in another history. */
   readonly history?: SeenHistory;
-  /** How long the answer, or the beginning of a stream, may take; by default `TIMEOUT_MS`. */
+  /** How long the response, or the beginning of a stream, may take; by default `TIMEOUT_MS`. */
   readonly timeoutMs?: number;
 }
 
-/** The host may have to wait for three timeouts of 5 s at other members before it can answer. */
+/** The host may have to wait for three timeouts of 5 s at other members before it can respond. */
 export const TIMEOUT_MS = 20_000;
 /** For a call whose work grows with the size of the store. */
 export const LONG_TIMEOUT_MS = 3_600_000;
@@ -54,12 +54,12 @@ export class Gateway {
   async authenticate(name: string, password: string): Promise<string> {
     const options = { request: { name, password } };
     const read = readResponse<{ token: string }>;
-    const answer = await this.#attempt("../v3/auth/authenticate", options, read);
-    if (answer instanceof CallError) throw answer;
-    return answer.token;
+    const outcome = await this.#attempt("../v3/auth/authenticate", options, read);
+    if (outcome instanceof CallError) throw outcome;
+    return outcome.token;
   }
 
-  /** A method that answers with a stream of messages. It ends with the signal without an error. */
+  /** A method that responds with a stream of messages. It ends with the signal without an error. */
   async *stream<T>(
     path: string,
     request: object,
@@ -156,18 +156,18 @@ export class Gateway {
     for (;;) {
       const token = await this.#token(options);
       const isIdle = options.isPolling === true && this.#activity.isIdle;
-      const answer = await this.#attempt(path, { ...options, token, isIdle }, read);
-      if (!(answer instanceof CallError)) return answer;
+      const outcome = await this.#attempt(path, { ...options, token, isIdle }, read);
+      if (!(outcome instanceof CallError)) return outcome;
       // Each member expires a simple token by itself, so only the host's refusal ends a session.
       const isExpired = token !== undefined && options.member === undefined;
-      if (!needsUser(answer) || (options.neverPrompts === true && !isExpired)) throw answer;
+      if (!needsUser(outcome) || (options.neverPrompts === true && !isExpired)) throw outcome;
       await this.#session.renew(token);
     }
   }
 
   /**
    * Sends one request, so the timeout includes no wait for a sign-in.
-   * @returns the answer, or the host's refusal
+   * @returns the response, or the host's refusal
    */
   async #attempt<T>(path: string, options: FetchOptions, read: Reader<T>): Promise<T | CallError> {
     const { timeoutMs = TIMEOUT_MS } = options;

@@ -80,15 +80,15 @@ export class GuardedWrites {
       seen === undefined
         ? { key: base64, target: "CREATE", result: "EQUAL", create_revision: "0" }
         : { key: base64, target: "MOD", result: "EQUAL", mod_revision: String(seen.modRevision) };
-    const answer = await this.#gateway.call<TxnResponse>("kv/txn", {
+    const response = await this.#gateway.call<TxnResponse>("kv/txn", {
       compare: [compare],
       success: [write],
       failure: [{ request_range: { key: base64 } }],
     });
-    if (answer.succeeded === true) {
-      return { isDone: true, revision: Number(answer.header?.revision ?? 0), lease: "0" };
+    if (response.succeeded === true) {
+      return { isDone: true, revision: Number(response.header?.revision ?? 0), lease: "0" };
     }
-    const found = answer.responses?.[0]?.response_range?.kvs?.[0];
+    const found = response.responses?.[0]?.response_range?.kvs?.[0];
     return { isDone: false, current: found === undefined ? undefined : keyValueOf(found) };
   }
 

@@ -11,7 +11,7 @@ export async function* readJsonLines(
   body: ReadableStream<Uint8Array<ArrayBuffer>>,
 ): AsyncGenerator<unknown, void, undefined> {
   const reader = body.pipeThrough(new TextDecoderStream()).getReader();
-  // A line of a large answer comes in many pieces, which are joined once.
+  // A line of a large response comes in many pieces, which are joined once.
   let pieces: string[] = [];
   let characters = 0;
   try {

@@ -5,7 +5,7 @@ const SLIP_PIXELS = 8;
 
 /**
  * Keeps a repeated click or key from pressing a button that the user has not seen. The second click
- * on Save would otherwise answer whichever question has taken that button's place.
+ * on Save would otherwise confirm whichever question has taken that button's place.
  *
  * An input is a repetition if it is the same key again, or a click at the same spot. It may press
  * the same button again. It presses any other only after a pause, which counts from the previous

@@ -19,8 +19,8 @@ export function ClusterScreen() {
     (signal: AbortSignal) => gateway.host<MembersResponse>("members", { signal, isPolling: true }),
     [gateway],
   );
-  const [answer, askAgain] = usePolledResponse(ask, { everyMs: EVERY_MS });
-  const { value, error, isOld } = answer.value;
+  const [result, askAgain] = usePolledResponse(ask, { everyMs: EVERY_MS });
+  const { value, error, isOld } = result.value;
   const refresh = () => void askAgain();
   return (
     <div class="cluster">
@@ -31,11 +31,11 @@ export function ClusterScreen() {
           </button>
         </Failure>
       )}
-      <OldMark {...answer.value} />
+      <OldMark {...result.value} />
       {value === undefined ? (
         error === undefined && <p class="empty">Reading …</p>
       ) : (
-        <Members answer={value} isOld={isOld} refresh={refresh} />
+        <Members response={value} isOld={isOld} refresh={refresh} />
       )}
       <h2>The last minutes</h2>
       {value === undefined ? null : <Plots />}
@@ -58,14 +58,14 @@ function HostBuild() {
 }
 
 interface MembersProps {
-  readonly answer: MembersResponse;
+  readonly response: MembersResponse;
   readonly isOld: boolean;
   readonly refresh: () => void;
 }
 
-function Members({ answer, isOld, refresh }: MembersProps) {
+function Members({ response, isOld, refresh }: MembersProps) {
   const { tasks, gateway } = useShell();
-  const { members, alarms } = answer;
+  const { members, alarms } = response;
   const leader = members.find(({ isLeader }) => isLeader);
   const committed = members.map(({ status }) => status?.committedIndex ?? 0);
   const sizeOf = async ({ id }: MemberReport) => {

@@ -9,7 +9,7 @@ import { LEADS_NOW, type MemberTask } from "./member-tasks.js";
 
 export interface MemberCardProps {
   readonly member: MemberReport;
-  /** The answer is old, so the member's present role and health are unknown. */
+  /** The response is old, so the member's present role and health are unknown. */
   readonly isOld: boolean;
   /** Those of all members. */
   readonly alarms: readonly RaisedAlarm[];

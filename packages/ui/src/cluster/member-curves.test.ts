@@ -38,15 +38,15 @@ test("samples of one interval share a time, and a gap stays one", () => {
 test("samples that come twice count once, and old ones go", () => {
   const hour = 3_600_000;
   const before = [member("a", sample(5_000), sample(hour))];
-  const answer = { intervalMs: 5_000, timeMs: hour + 5_000 };
+  const response = { intervalMs: 5_000, timeMs: hour + 5_000 };
   const merged = mergeSamples(before, {
-    ...answer,
+    ...response,
     members: [member("a", sample(hour), sample(hour + 5_000))],
   });
   expect(merged[0]?.samples.map(({ timeMs }) => timeMs)).toEqual([hour, hour + 5_000]);
 });
 
-test("a member that has stopped answering has no current sample", () => {
+test("a member that has stopped responding has no current sample", () => {
   const members = [
     member("running", sample(55_000)),
     member("silent", sample(5_000)),

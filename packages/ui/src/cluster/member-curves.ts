@@ -12,17 +12,17 @@ export interface MemberCurve {
 
 const SHOWN_MS = 15 * 60_000;
 
-/** Adds an answer's samples to those that are known, and drops what is too old to be shown. */
+/** Adds a response's samples to those that are known, and drops what is too old to be shown. */
 export function mergeSamples(
   known: readonly MemberCurve[],
-  answer: SamplesResponse,
+  response: SamplesResponse,
 ): readonly MemberCurve[] {
-  return answer.members.map(({ id, name, engine, problem, samples }) => {
+  return response.members.map(({ id, name, engine, problem, samples }) => {
     const before = known.find((curve) => curve.id === id)?.samples ?? [];
     const lastMs = before.at(-1)?.timeMs ?? 0;
     const all = [...before, ...samples.filter(({ timeMs }) => timeMs > lastMs)];
-    const recent = all.filter(({ timeMs }) => timeMs > answer.timeMs - SHOWN_MS);
-    const sinceMs = answer.timeMs - 2 * answer.intervalMs;
+    const recent = all.filter(({ timeMs }) => timeMs > response.timeMs - SHOWN_MS);
+    const sinceMs = response.timeMs - 2 * response.intervalMs;
     const current = recent.findLast(({ timeMs }) => problem === null && timeMs >= sinceMs);
     return { id, name, engine, samples: recent, current };
   });
@@ -32,7 +32,7 @@ export function mergeSamples(
 export type PlotRows = readonly [number[], ...(number | null)[][]];
 
 /**
- * Aligns the members' samples on common times. Each is stamped when its member answered, so the
+ * Aligns the members' samples on common times. Each is stamped when its member responded, so the
  * samples of one interval are grouped.
  */
 export function plotRows(

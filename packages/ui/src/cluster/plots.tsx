@@ -46,21 +46,21 @@ export function Plots() {
       const known = curves.map(({ samples }) => samples.at(-1)?.timeMs ?? 0);
       // A member that was away may have fewer than the others.
       const path = `samples?after=${known.length === 0 ? 0 : Math.min(...known)}`;
-      const answer = await gateway.host<SamplesResponse>(path, { signal, isPolling: true });
-      curves = mergeSamples(curves, answer);
-      return { curves, intervalMs: answer.intervalMs };
+      const response = await gateway.host<SamplesResponse>(path, { signal, isPolling: true });
+      curves = mergeSamples(curves, response);
+      return { curves, intervalMs: response.intervalMs };
     };
   }, [gateway]);
   // The host takes samples only while somebody asks for them.
-  const [answer] = usePolledResponse(ask, { everyMs: EVERY_MS, whileHidden: true });
-  const { value, error, isOld } = answer.value;
+  const [result] = usePolledResponse(ask, { everyMs: EVERY_MS, whileHidden: true });
+  const { value, error, isOld } = result.value;
   if (value === undefined || value.curves.every(({ samples }) => samples.length < 2)) {
     if (error !== undefined) return <p class="note">The metrics can't be read: {error.message}</p>;
     return <p class="empty">The first metrics come in a few seconds.</p>;
   }
   return (
     <>
-      <OldMark {...answer.value} />
+      <OldMark {...result.value} />
       <div class="plots">
         {METRICS.map((metric) => (
           <MetricPlot key={metric.title} metric={metric} isOld={isOld} {...value} />

@@ -1,6 +1,6 @@
 import { arrayOfBytes, bytesFromBase64 } from "../api/bytes.js";
 
-/** A message of the stream that a member answers with. */
+/** A message of the stream that a member responds with. */
 export interface SnapshotChunk {
   readonly blob?: string;
   readonly remaining_bytes?: string;

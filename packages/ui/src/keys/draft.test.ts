@@ -18,7 +18,7 @@ const seen: KeyValue = {
  * Writes to a cluster that has `first`, and gives these responses, one after the other. A plain read
  * takes none of them, and finds the key as the last transaction found or left it.
  */
-function writesOf(first: KeyValue | string, ...answers: readonly (object | CallError)[]) {
+function writesOf(first: KeyValue | string, ...outcomes: readonly (object | CallError)[]) {
   const requests: unknown[] = [];
   let stored: WireKeyValue | undefined =
     typeof first === "string"
@@ -27,15 +27,15 @@ function writesOf(first: KeyValue | string, ...answers: readonly (object | CallE
   const writes = new GuardedWrites({
     async call<T>(path: string, request: object): Promise<T> {
       if (path === "kv/range") return { kvs: stored && [{ key: "aw==", ...stored }] } as T;
-      const answer = answers[requests.push(request) - 1];
-      if (answer instanceof CallError) throw answer;
+      const outcome = outcomes[requests.push(request) - 1];
+      if (outcome instanceof CallError) throw outcome;
       if (path === "kv/txn") {
-        const { succeeded, header, responses } = answer as TxnResponse;
+        const { succeeded, header, responses } = outcome as TxnResponse;
         stored = succeeded
           ? { ...putOf(request), mod_revision: header?.revision ?? "0" }
           : responses?.[0]?.response_range?.kvs?.[0];
       }
-      return answer as T;
+      return outcome as T;
     },
   });
   return { writes, requests };
@@ -114,9 +114,9 @@ test("what is typed during a save stays, as a change of what was saved", async (
   expect(requests).toEqual([compared("5"), compared("9")]);
 });
 
-const lost = new CallError(Code.unreachable, "no answer");
+const lost = new CallError(Code.unreachable, "no response");
 
-/** The answer to a write that finds the key with this value, at revision 8. */
+/** The response to a write that finds the key with this value, at revision 8. */
 function found(value: string) {
   const kv = { key: "aw==", value: btoa(value), mod_revision: "8", version: "3" };
   return { responses: [{ response_range: { kvs: [kv] } }] };
@@ -125,13 +125,13 @@ function found(value: string) {
 test.each([
   { what: "a change", from: seen },
   { what: "a new key", from: "k" },
-])("$what whose answer was lost counts as saved at the next try", async ({ from }) => {
+])("$what whose response was lost counts as saved at the next try", async ({ from }) => {
   const draft = new Draft(writesOf(from, lost, found("mine")).writes, from, "mine");
   await draft.save();
   expect([await draft.save(), draft.conflict.value]).toEqual([true, undefined]);
 });
 
-test("what is typed after an answer was lost replaces what that call saved", async () => {
+test("what is typed after a response was lost replaces what that call saved", async () => {
   const { writes, requests } = writesOf(seen, lost, found("mine"), { succeeded: true });
   const draft = new Draft(writes, seen, "mine");
   await draft.save();
@@ -140,7 +140,7 @@ test("what is typed after an answer was lost replaces what that call saved", asy
   expect(requests).toEqual([compared("5"), compared("5"), compared("8")]);
 });
 
-test("another value is a conflict although an answer was lost", async () => {
+test("another value is a conflict although a response was lost", async () => {
   const draft = new Draft(writesOf(seen, lost, found("theirs")).writes, seen, "mine");
   await draft.save();
   expect(await draft.save()).toBe(false);

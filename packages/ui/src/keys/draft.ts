@@ -36,8 +36,10 @@ export class Draft {
   readonly #firstName: string;
   /** False once the form has offered a new key's fields, which then say when the key expires. */
   #keepsLease: boolean;
-  /** Writes whose call failed since the last answer. The cluster may have done one all the same. */
-  #unanswered: readonly Required<PutRequest>[] = [];
+  /**
+   * Writes whose call failed since the last response. The cluster may have done one all the same.
+   */
+  #unconfirmed: readonly Required<PutRequest>[] = [];
 
   /** What the text is a change of; undefined: the key is new. */
   readonly seen = computed(() => this.#seen.value);
@@ -148,10 +150,10 @@ export class Draft {
     this.conflict.value = undefined;
   }
 
-  /** Like `GuardedWrites.put`, but the draft's own unanswered write is no conflict. */
+  /** Like `GuardedWrites.put`, but the draft's own unconfirmed write is no conflict. */
   async #put(request: Required<PutRequest>): Promise<WriteResult> {
-    const earlier = this.#unanswered;
-    this.#unanswered = [...earlier, request];
+    const earlier = this.#unconfirmed;
+    this.#unconfirmed = [...earlier, request];
     let result = await this.#writes.put(request);
     const current = result.isDone ? undefined : result.current;
     const isOwn = (sent: Required<PutRequest>) =>
@@ -162,7 +164,7 @@ export class Draft {
           ? { isDone: true, revision: current.modRevision, lease: current.lease }
           : await this.#writes.put({ ...request, seen: current });
     }
-    this.#unanswered = [];
+    this.#unconfirmed = [];
     return result;
   }
 }

@@ -44,7 +44,7 @@ function LeaseFact({ id }: { readonly id: string }) {
     },
     [gateway, clock, id],
   );
-  const [answer] = usePolledResponse(ask, { everyMs: ASK_AGAIN_MS });
+  const [result] = usePolledResponse(ask, { everyMs: ASK_AGAIN_MS });
   const nowMs = useSignal(clock.nowMs());
   useEffect(() => {
     const tick = clock.every(1_000, () => {
@@ -52,7 +52,7 @@ function LeaseFact({ id }: { readonly id: string }) {
     });
     return () => tick.clear();
   }, [clock, nowMs]);
-  const { value: lease, isOld } = answer.value;
+  const { value: lease, isOld } = result.value;
   const leftSeconds = ((lease?.endMs ?? 0) - nowMs.value) / 1_000;
   // Only the cluster knows whether a lease whose time has run out here was renewed.
   const left = leftSeconds > 0 && !isOld ? `ends in ${secondsText(leftSeconds)}` : null;

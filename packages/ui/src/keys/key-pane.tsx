@@ -8,7 +8,7 @@ import type { KeyValue } from "../api/store.js";
 import { Choice } from "../parts/choice.js";
 import { Failure } from "../parts/failure.js";
 import { integerText } from "../parts/number-text.js";
-import type { Answer } from "../parts/question.js";
+import type { Result } from "../parts/question.js";
 import { ReadAt } from "../parts/read-at.js";
 import { useResponse } from "../parts/use-response.js";
 import { fragmentOfPlace } from "../place.js";
@@ -26,8 +26,8 @@ export function KeyPane({ name, onClose }: { readonly name: Bytes; readonly onCl
   const { keys } = useShell();
   const { drafts } = keys;
   const revision = keys.atRevision.value;
-  const [answer, askAgain] = useKey(name, revision);
-  const { value: kv, error, readAtMs } = answer;
+  const [result, askAgain] = useKey(name, revision);
+  const { value: kv, error, readAtMs } = result;
   const draft = revision === 0 ? drafts.of(name) : undefined;
   const seen = useSeen(kv, {
     isShownAsNewest: revision === 0 && draft === undefined && readAtMs !== undefined,
@@ -71,7 +71,7 @@ export function KeyPane({ name, onClose }: { readonly name: Bytes; readonly onCl
         error === undefined && <p class="empty">Reading …</p>
       ) : (
         <>
-          <ReadAt {...answer} />
+          <ReadAt {...result} />
           {kv === undefined ? (
             <Missing name={name} revision={revision} seen={seen} />
           ) : (
@@ -89,24 +89,24 @@ export function KeyPane({ name, onClose }: { readonly name: Bytes; readonly onCl
   );
 }
 
-/** Reads the key. A write discards the answer; a refresh leaves it until the next one arrives. */
+/** Reads the key. A write discards the result; a refresh leaves it until the next one arrives. */
 function useKey(
   name: Bytes,
   revision: number | undefined,
-): [Answer<KeyValue | undefined>, () => void] {
+): [Result<KeyValue | undefined>, () => void] {
   const { store, keys } = useShell();
   const ask = useCallback(
     async (signal: AbortSignal) =>
       revision === undefined ? undefined : store.get(name, revision, { signal }),
     [store, name, revision, keys.changesOf(name)],
   );
-  const [answer, askAgain] = useResponse(ask);
+  const [result, askAgain] = useResponse(ask);
   const refreshes = keys.refreshes.value;
   const first = useRef(refreshes);
   useEffect(() => {
     if (refreshes !== first.current) void askAgain();
   }, [refreshes]);
-  return [answer.value, () => void askAgain()];
+  return [result.value, () => void askAgain()];
 }
 
 /** The version that was last on show as the newest; if none was, the one that is on show. */

@@ -134,12 +134,12 @@ export class KeyTree {
     try {
       for (let scan = scans[0]; scan && entries.value.length < wanted; scan = scans[0]) {
         const { keys, countOf } = scan.step();
-        const answer = await this.#store.keys(keys, {
+        const response = await this.#store.keys(keys, {
           revision,
           signal: this.#aborter.signal,
           ...(countOf === undefined ? {} : { countOf }),
         });
-        const found = scan.take(answer, answer.count);
+        const found = scan.take(response, response.count);
         if (found.length > 0) entries.value = joined(entries.value, found);
         if (scan.isOver) scans.shift();
       }

@@ -79,7 +79,7 @@ export class LevelScan {
     };
   }
 
-  /** @returns the entries that the answer to the last step adds, in order */
+  /** @returns the entries that the response to the last step adds, in order */
   take({ keys, hasMore }: Pick<KeysResponse, "keys" | "hasMore">, count: number): Entry[] {
     const entries: Entry[] = [];
     if (this.#open !== undefined) {

@@ -33,8 +33,8 @@ export function LeasesScreen() {
     },
     [gateway, chosen, first],
   );
-  const [answer, askAgain] = useResponse(ask);
-  const { value, error } = answer.value;
+  const [result, askAgain] = useResponse(ask);
+  const { value, error } = result.value;
   const keysMax = chosen === undefined ? KEYS_IN_LIST_MAX : KEYS_OF_ONE_MAX;
   return (
     <div class="report">
@@ -47,7 +47,7 @@ export function LeasesScreen() {
       ) : (
         error && <Failure error={error} />
       )}
-      <ReadAt {...answer.value} />
+      <ReadAt {...result.value} />
       {value === undefined ? null : (
         <Table
           title={chosen === undefined ? countText(value.count, "lease") : "One lease"}

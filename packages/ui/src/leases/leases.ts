@@ -18,8 +18,8 @@ export async function listLeases(
   gateway: Pick<Gateway, "call">,
   options: CallOptions,
 ): Promise<string[]> {
-  const answer = await gateway.call<{ leases?: { ID: string }[] }>("lease/leases", {}, options);
-  const ids = (answer.leases ?? []).map(({ ID }) => BigInt(ID));
+  const response = await gateway.call<{ leases?: { ID: string }[] }>("lease/leases", {}, options);
+  const ids = (response.leases ?? []).map(({ ID }) => BigInt(ID));
   return ids.sort((a, b) => (a < b ? -1 : 1)).map(String);
 }
 

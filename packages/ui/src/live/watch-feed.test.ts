@@ -19,7 +19,9 @@ const put = (revision: number, version = 2): WatchResponse => ({
 });
 const broken = new CallError(Code.unreachable, "the connection failed");
 
-/** Follows a cluster that answers each watch with the next of `streams`, and then stays silent. */
+/**
+ * Follows a cluster that responds to each watch with the next of `streams`, and then stays silent.
+ */
 async function follow(
   streams: readonly (readonly (WatchResponse | CallError)[])[],
   fromRevision = 0,
@@ -40,9 +42,9 @@ async function follow(
         feed.stop();
         return;
       }
-      for (const answer of stream) {
-        if (answer instanceof CallError) throw answer;
-        yield answer;
+      for (const response of stream) {
+        if (response instanceof CallError) throw response;
+        yield response;
       }
     },
     onLines: (found) => lines.push(...found),

@@ -33,7 +33,7 @@ export interface WatchFeedOptions extends KeyRange {
   ) => AsyncIterable<WatchResponse>;
   /** 0: from now on. */
   readonly fromRevision: number;
-  /** The lines of one answer, in the order of their revisions. */
+  /** The lines of one response, in the order of their revisions. */
   readonly onLines: (lines: readonly FeedLine[]) => void;
   /** The watch can't go on. */
   readonly onEnd: (error: CallError) => void;

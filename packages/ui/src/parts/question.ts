@@ -4,7 +4,7 @@ import { type CallError, Code, callErrorOf } from "../api/call-error.js";
 
 /** A request that may be repeated, and its newest result. */
 export class Question<T> {
-  readonly answer = signal<Answer<T>>({ ...NO_VALUE, error: undefined, isLoading: true });
+  readonly result = signal<Result<T>>({ ...NO_VALUE, error: undefined, isLoading: true });
   readonly #call: (signal: AbortSignal) => Promise<T>;
   readonly #clock: Clock;
   readonly #oldAfterMs: number | undefined;
@@ -21,7 +21,7 @@ export class Question<T> {
     this.#oldAfterMs = oldAfterMs;
   }
 
-  /** Earlier calls go on, or a poll that is quicker than the answers would never get one. */
+  /** Earlier calls go on, or a poll that is quicker than the responses would never get one. */
   readonly ask = async (): Promise<void> => {
     const number = ++this.#asked;
     this.#update({ isLoading: true });
@@ -31,7 +31,7 @@ export class Question<T> {
     } catch (cause) {
       const error = callErrorOf(cause);
       const isKept =
-        error.code !== Code.permissionDenied && this.answer.peek().readAtMs !== undefined;
+        error.code !== Code.permissionDenied && this.result.peek().readAtMs !== undefined;
       this.#show(number, isKept ? { error, isOld: true } : { ...NO_VALUE, error });
     }
   };
@@ -42,7 +42,7 @@ export class Question<T> {
     this.#aging?.clear();
   }
 
-  #show(number: number, outcome: Partial<Answer<T>>): void {
+  #show(number: number, outcome: Partial<Result<T>>): void {
     if (this.#aborter.signal.aborted || number < this.#shown) return;
     this.#shown = number;
     this.#update({ ...outcome, isLoading: number < this.#asked });
@@ -51,14 +51,14 @@ export class Question<T> {
     this.#aging = this.#clock.after(this.#oldAfterMs, () => this.#update({ isOld: true }));
   }
 
-  #update(change: Partial<Answer<T>>): void {
-    this.answer.value = { ...this.answer.peek(), ...change };
+  #update(change: Partial<Result<T>>): void {
+    this.result.value = { ...this.result.peek(), ...change };
   }
 }
 
 const NO_VALUE = { value: undefined, readAtMs: undefined, isOld: false };
 
-export interface Answer<T> {
+export interface Result<T> {
   /** The newest; kept while another one is awaited and when that fails, unless it is denied. */
   readonly value: T | undefined;
   /** When the value arrived, since 1970; undefined: none has. */

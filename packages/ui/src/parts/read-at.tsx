@@ -1,8 +1,8 @@
 import { useShell } from "../shell.js";
-import type { Answer } from "./question.js";
+import type { Result } from "./question.js";
 import { Time } from "./time.js";
 
-type Age = Pick<Answer<unknown>, "readAtMs" | "isOld">;
+type Age = Pick<Result<unknown>, "readAtMs" | "isOld">;
 
 /** Says when the data of a view were read, and warns if they are old. */
 export function ReadAt({ readAtMs, isOld }: Age) {

@@ -2,16 +2,16 @@ import type { ReadonlySignal } from "@preact/signals";
 import { useEffect, useMemo } from "preact/hooks";
 import { Code } from "../api/call-error.js";
 import { useShell } from "../shell.js";
-import { type Answer, Question } from "./question.js";
+import { Question, type Result } from "./question.js";
 
 /** How long a poll may be overdue. One that has to wait for a frozen member takes up to 6 s. */
 const OVERDUE_MS = 8_000;
 
-type Asked<T> = [answer: ReadonlySignal<Answer<T>>, askAgain: () => Promise<void>];
+type Asked<T> = [result: ReadonlySignal<Result<T>>, askAgain: () => Promise<void>];
 
 /**
  * Calls `ask`, and again whenever its identity changes, so it must come from `useCallback`. Returns
- * the answer, which is never that of an earlier `ask`, and a function that asks again.
+ * the result, which is never that of an earlier `ask`, and a function that asks again.
  */
 export function useResponse<T>(
   ask: (signal: AbortSignal) => Promise<T>,
@@ -23,7 +23,7 @@ export function useResponse<T>(
     void question.ask();
     return () => question.stop();
   }, [question]);
-  return [question.answer, question.ask];
+  return [question.result, question.ask];
 }
 
 /** Like `useResponse`, and repeats the call, one at a time; by default while the tab is visible. */
@@ -32,10 +32,10 @@ export function usePolledResponse<T>(
   { everyMs, whileHidden = false }: { readonly everyMs: number; readonly whileHidden?: boolean },
 ): Asked<T> {
   const { clock } = useShell();
-  const [answer, askAgain] = useResponse(ask, everyMs + OVERDUE_MS);
+  const [result, askAgain] = useResponse(ask, everyMs + OVERDUE_MS);
   useEffect(() => {
     const poll = () => {
-      const { isLoading, error } = answer.peek();
+      const { isLoading, error } = result.peek();
       // Whoever did not want to sign in, or may not ask, is not refused again every few seconds.
       const isRefused =
         error?.code === Code.unauthenticated || error?.code === Code.permissionDenied;
@@ -47,6 +47,6 @@ export function usePolledResponse<T>(
       timer.clear();
       document.removeEventListener("visibilitychange", poll);
     };
-  }, [clock, everyMs, whileHidden, answer, askAgain]);
-  return [answer, askAgain];
+  }, [clock, everyMs, whileHidden, result, askAgain]);
+  return [result, askAgain];
 }

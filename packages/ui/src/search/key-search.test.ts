@@ -40,7 +40,7 @@ test("many matches come in steps, each once, from the readable ranges only", asy
   expect([search.state.value, search.matches.value]).toEqual(["done", expected]);
 });
 
-test("an answer that comes after a stop is dropped", async () => {
+test("a response that comes after a stop is dropped", async () => {
   const search = searchIn(10, "k");
   const stopped = search.run();
   search.stop();

@@ -3,16 +3,16 @@ import { CallError, Code } from "../api/call-error.js";
 import type { CallOptions } from "../api/gateway.js";
 import { ROWS_MAX, TrafficReader } from "./cluster-traffic.js";
 
-function readerOf(replies: Record<string, object>) {
+function readerOf(outcomes: Record<string, object>) {
   const asked: (string | undefined)[] = [];
   const reader = new TrafficReader({
     async call<T>(_path: string, _request: object, { member, isPolling }: CallOptions = {}) {
       expect(isPolling).toBe(true);
       asked.push(member);
-      const members = Object.keys(replies).map((ID) => ({ ID, name: ID }));
-      const reply = member === undefined ? { members } : replies[member];
-      if (reply instanceof CallError) throw reply;
-      return reply as T;
+      const members = Object.keys(outcomes).map((ID) => ({ ID, name: ID }));
+      const outcome = member === undefined ? { members } : outcomes[member];
+      if (outcome instanceof CallError) throw outcome;
+      return outcome as T;
     },
   });
   return { asked, read: () => reader.read(new AbortController().signal) };

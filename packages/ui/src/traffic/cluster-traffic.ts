@@ -50,7 +50,7 @@ const WINDOW_SECONDS = 60;
 /** A frozen member must not hold up the others' numbers. */
 const MEMBER_TIMEOUT_MS = 5_000;
 
-/** Asks every member who has loaded it in the last minute, and adds up their answers. */
+/** Asks every member who has loaded it in the last minute, and adds up their responses. */
 export class TrafficReader {
   readonly #gateway: Pick<Gateway, "call">;
   /** Members without the service, which are not asked again. */
@@ -64,31 +64,33 @@ export class TrafficReader {
   async read(signal: AbortSignal): Promise<ClusterTraffic> {
     const options = { signal, isPolling: true };
     const list = await this.#gateway.call<MemberList>("cluster/member/list", {}, options);
-    const replies = await Promise.all(
+    const outcomes = await Promise.all(
       (list.members ?? []).map(async ({ ID = "0", name = "" }) => {
-        return { id: ID, name, reply: await this.#ask(ID, signal) };
+        return { id: ID, name, outcome: await this.#ask(ID, signal) };
       }),
     );
-    const answers = replies.flatMap(({ reply }) => (isAnswer(reply) ? [reply] : []));
+    const responses = outcomes.flatMap(({ outcome }) => (isResponse(outcome) ? [outcome] : []));
     const rows = (name: "total" | "console" | "clients" | "methods" | "prefixes") =>
-      answers.flatMap((answer) => [answer[name] ?? []].flat().map((row) => rowOf(row, answer)));
+      responses.flatMap((response) =>
+        [response[name] ?? []].flat().map((row) => rowOf(row, response)),
+      );
     return {
       total: loadOf(sumCounts(rows("total"))),
       console: loadOf(sumCounts(rows("console"))),
       clients: merge(rows("clients"), "address"),
       methods: merge(rows("methods"), "method"),
       prefixes: merge(rows("prefixes"), "prefix"),
-      members: replies
-        .map(({ reply, ...member }) => ({
+      members: outcomes
+        .map(({ outcome, ...member }) => ({
           ...member,
-          load: isAnswer(reply) ? loadOf(rowOf(reply.total ?? {}, reply)) : reply,
+          load: isResponse(outcome) ? loadOf(rowOf(outcome.total ?? {}, outcome)) : outcome,
         }))
         .sort((a, b) => a.name.localeCompare(b.name)),
-      isApproximate: answers.some(({ approximate }) => approximate === true),
+      isApproximate: responses.some(({ approximate }) => approximate === true),
     };
   }
 
-  async #ask(member: string, signal: AbortSignal): Promise<Reply> {
+  async #ask(member: string, signal: AbortSignal): Promise<Outcome> {
     if (this.#unsupported.has(member)) return "unsupported";
     const options = { member, signal, isPolling: true, timeoutMs: MEMBER_TIMEOUT_MS };
     try {
@@ -122,10 +124,10 @@ interface TrafficResponse {
   readonly approximate?: boolean;
 }
 
-type Reply = TrafficResponse | CallError | "unsupported";
+type Outcome = TrafficResponse | CallError | "unsupported";
 
-function isAnswer(reply: Reply): reply is TrafficResponse {
-  return reply !== "unsupported" && !(reply instanceof CallError);
+function isResponse(outcome: Outcome): outcome is TrafficResponse {
+  return outcome !== "unsupported" && !(outcome instanceof CallError);
 }
 
 type Names = Pick<Load, WireName>;

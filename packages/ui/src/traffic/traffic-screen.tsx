@@ -23,8 +23,8 @@ export function TrafficScreen() {
     async (signal: AbortSignal) => ((await diagnostics.isAvailable()) ? reader.read(signal) : null),
     [diagnostics, reader],
   );
-  const [answer] = usePolledResponse(ask, { everyMs: EVERY_MS });
-  const { value: traffic, error } = answer.value;
+  const [result] = usePolledResponse(ask, { everyMs: EVERY_MS });
+  const { value: traffic, error } = result.value;
   return (
     <div class="report">
       <h1>Traffic of the last minute</h1>
@@ -33,7 +33,7 @@ export function TrafficScreen() {
       ) : (
         error && <Failure error={error} />
       )}
-      <OldMark {...answer.value} />
+      <OldMark {...result.value} />
       {traffic === null ? (
         <p class="note">No member of this cluster counts traffic by client; etcd doesn't.</p>
       ) : traffic === undefined ? (

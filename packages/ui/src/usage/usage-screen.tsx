@@ -25,8 +25,8 @@ export function UsageScreen() {
         : null,
     [diagnostics, prefix],
   );
-  const [answer, askAgain] = useResponse(ask);
-  const { value: usage, error, isLoading } = answer.value;
+  const [result, askAgain] = useResponse(ask);
+  const { value: usage, error, isLoading } = result.value;
   return (
     <div class="report">
       <header>
@@ -40,7 +40,7 @@ export function UsageScreen() {
         </button>
       </header>
       {error === undefined ? null : <Failure error={error} />}
-      <ReadAt {...answer.value} />
+      <ReadAt {...result.value} />
       {usage === null ? (
         <p class="note">
           No member of this cluster reports sizes; etcd doesn't. <code>kvorumctl du</code> adds up

@@ -118,8 +118,8 @@ function JsonText({ forms }: { forms: ValueFormats }) {
 
 /** The library that writes YAML is loaded when somebody asks for it. */
 function YamlText({ json }: { json: string }) {
-  const [answer] = useResponse(useCallback(() => yamlOf(json), [json]));
-  const { value = "", error } = answer.value;
+  const [result] = useResponse(useCallback(() => yamlOf(json), [json]));
+  const { value = "", error } = result.value;
   if (error === undefined) return <LongText text={value} />;
   return <p class="warning">This value can't be shown as YAML: {error.message}</p>;
 }

@@ -45,11 +45,11 @@ export class RecordedVersions implements History {
     this.error.value = undefined;
     try {
       const options = { signal: this.#aborter.signal };
-      const answer = await diagnostics.call<KeyHistoryResponse>("keyhistory", request, options);
-      const lines = (answer.versions ?? []).map((version) => lineOf(key, version));
+      const response = await diagnostics.call<KeyHistoryResponse>("keyhistory", request, options);
+      const lines = (response.versions ?? []).map((version) => lineOf(key, version));
       this.lines.value = [...this.lines.peek(), ...lines];
-      if (answer.more === true) return;
-      const compacted = Number(answer.compact_revision ?? 0);
+      if (response.more === true) return;
+      const compacted = Number(response.compact_revision ?? 0);
       this.end.value =
         compacted > 0 ? { kind: "compacted", revision: compacted } : { kind: "created" };
     } catch (error) {

@@ -39,7 +39,7 @@ function walkThrough({ lives, compacted = 0 }: History) {
       return versions.find(({ modRevision }) => modRevision === last);
     },
   };
-  /** As a member does it: up to 1,000 changes in an answer, and no end. */
+  /** As a member does it: up to 1,000 changes in a response, and no end. */
   async function* watch(request: WatchCreateRequest): AsyncGenerator<WatchResponse> {
     const start = Number(request.start_revision);
     expect(start).toBeGreaterThan(0);

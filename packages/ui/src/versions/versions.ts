@@ -26,7 +26,7 @@ export type HistoryLine = {
 /** Why there is nothing older. */
 export type HistoryEnd =
   | { readonly kind: "created" }
-  /** The compaction's revision is undefined where no answer has named it. */
+  /** The compaction's revision is undefined where no response has named it. */
   | { readonly kind: "compacted"; readonly revision: number | undefined };
 
 /** Lines read per step. They come with their values. */

@@ -95,7 +95,7 @@ export async function measureMemory(context: CtlContext, options: DatascaleOptio
 }
 
 const METRIC = /^process_resident_memory_bytes ([0-9.e+]+)$/m;
-/** A member answers at once; one that does not has other troubles than its memory. */
+/** A member responds at once; one that does not has other troubles than its memory. */
 const TIMEOUT_MS = 10_000;
 
 /** Bytes of memory that the member at `endpoint` holds, from its metrics. @throws CtlError */

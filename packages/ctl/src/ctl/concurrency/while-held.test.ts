@@ -12,7 +12,7 @@ test("a holder that is cut off has time to stop before its lease can expire", as
     now.mockRestore();
     vi.useRealTimers();
   });
-  // The one answer takes a second, which the server has already counted.
+  // The one response takes a second, which the server has already counted.
   const keepAliveOnce = vi
     .fn(() => new Promise(() => {}))
     .mockImplementationOnce(() => new Promise((done) => setTimeout(done, 1_000, { TTL: 6 })));

@@ -9,8 +9,8 @@ const RENEWALS_PER_TTL = 3;
 
 /**
  * Runs `work` with a signal that fires when the lock or leadership is lost. If renewals get no
- * answer, as in a partition, it fires `graceMs` before the lease can expire, so that the holder has
- * stopped when the next one begins.
+ * response, as in a partition, it fires `graceMs` before the lease can expire, so that the holder
+ * has stopped when the next one begins.
  */
 export async function whileHeld<Result>(
   client: Client,
@@ -36,7 +36,9 @@ export function graceMs(ttlSeconds: number): number {
   return Math.min(GRACE_MS_MAX, (ttlSeconds * 1_000) / 6);
 }
 
-/** A lease is certain to last for its TTL only from when a renewal was sent, not from the answer. */
+/**
+ * A lease is certain to last for its TTL only from when a renewal was sent, not from the response.
+ */
 async function renew(
   { lease }: Client,
   id: bigint,

@@ -74,7 +74,7 @@ function explainUnimplemented(cause: unknown): never {
   throw new CtlError("error", text, { cause });
 }
 
-/** Fills in the times that the answering member didn't know from the other endpoints. */
+/** Fills in the times that the responding member didn't know from the other endpoints. */
 async function addTimes(context: CtlContext, client: Client, page: KeyHistoryResponse) {
   const unknown = page.versions.filter(({ timeMs }) => timeMs === 0);
   if (unknown.length === 0 || client.endpoints.length === 1) return;
@@ -82,10 +82,10 @@ async function addTimes(context: CtlContext, client: Client, page: KeyHistoryRes
   const timeoutMs = context.flags["dial-timeout"] || context.timeoutMs;
   const ask = async (endpoint: string) => {
     try {
-      const reply = await client.diagnostics.revisionTimes(revisions, { endpoint, timeoutMs });
-      if (reply.header.clusterId !== page.header.clusterId) return;
+      const response = await client.diagnostics.revisionTimes(revisions, { endpoint, timeoutMs });
+      if (response.header.clusterId !== page.header.clusterId) return;
       for (const [i, version] of unknown.entries())
-        version.timeMs ||= Number(reply.timesMs[i] ?? 0);
+        version.timeMs ||= Number(response.timesMs[i] ?? 0);
     } catch (error) {
       if (hasCode(error, "UNIMPLEMENTED")) return;
       warn(context.io, `failed to ask ${endpoint} for times: ${errorText(error)}`);

@@ -7,15 +7,15 @@ import {
 } from "@kvorum/client";
 import { errorText, failure } from "../../cli/ctl-error.js";
 
-type Answer =
+type Outcome =
   | { readonly state: "ok"; readonly traffic: TrafficResponse }
   /** etcd, or a release of Kvorum without the Diagnostics service. */
   | { readonly state: "etcd" }
   | { readonly state: "error"; readonly error: string };
 
-type Asked = Answer & { readonly endpoint: string };
+type Asked = Outcome & { readonly endpoint: string };
 
-/** What one member answered. Its name and id are unknown if no member gave the member list. */
+/** One member's response. Its name and id are unknown if no member gave the member list. */
 export type MemberTraffic = Asked & { readonly name: string; readonly id: bigint | undefined };
 
 export interface PollOptions {
@@ -123,16 +123,18 @@ export class TrafficPoller {
   }
 }
 
-/** The endpoints' own answers, each member once. A learner, for one, refuses to list the members. */
+/**
+ * The endpoints' own responses, each member once. A learner, for one, refuses to list the members.
+ */
 function withoutList(given: readonly Asked[], error: string): MemberTraffic[] {
-  const answers = given
+  const outcomes = given
     .map((asked) => ({ ...asked, name: "", id: idOf(asked) }))
     .filter(
       ({ id }, i) => id === undefined || given.findIndex((other) => idOf(other) === id) === i,
     );
-  if (answers.every(({ state }) => state !== "ok")) return answers;
+  if (outcomes.every(({ state }) => state !== "ok")) return outcomes;
   return [
-    ...answers,
+    ...outcomes,
     {
       state: "error",
       endpoint: "",

@@ -10,9 +10,9 @@ const ESTIMATES = "Some counts are estimates: busy connections and rare prefixes
 
 /** Labels have a space, so no name can pass for one: a name with a space is quoted. */
 export function printTop(report: Report, sum: TrafficSum, members: readonly MemberTraffic[]): void {
-  const answered = members.flatMap((member) => (member.state === "ok" ? [member] : []));
+  const responding = members.flatMap((member) => (member.state === "ok" ? [member] : []));
   const rate = sum.requestsPerSecond.toFixed(sum.requestsPerSecond < 100 ? 1 : 0);
-  const where = `${answered.length} of ${counted(members.length, "member")}`;
+  const where = `${responding.length} of ${counted(members.length, "member")}`;
   report.line(`Last ${Math.round(sum.windowMs / 1_000)} s on ${where}: ${rate} requests a second`);
   for (const member of members) if (member.state !== "ok") report.line(problemOf(member));
   if (sum.isApproximate) report.line(ESTIMATES);
@@ -38,7 +38,7 @@ export function printTop(report: Report, sum: TrafficSum, members: readonly Memb
     return isRemainder(name, prefixes) ? `${text} (the rest)` : text;
   });
   print("member", [
-    ...answered.map((member) => cells(sumCounts([member.traffic.total]), nameOf(member))),
+    ...responding.map((member) => cells(sumCounts([member.traffic.total]), nameOf(member))),
     cells(sum.total, "(in total)"),
     cells(sum.console, "(web console and top, not in the total)"),
   ]);

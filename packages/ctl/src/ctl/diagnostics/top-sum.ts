@@ -13,7 +13,7 @@ type WireRow = TrafficResponse["clients"][number];
 /** Its others are the rest of the total, which includes the requests that have no key. */
 export type TopList = TrafficList & { readonly others: TrafficCounts };
 
-/** The traffic of all members that answered. */
+/** The traffic of all members that responded. */
 export interface TrafficSum {
   /** The longest of the members' windows. */
   readonly windowMs: number;

@@ -68,7 +68,7 @@ async function refresh(
       else if (!isFirst) report.line();
       printTop(report, sum, members);
     }
-    if (flags.once) return checkAnswered(members);
+    if (flags.once) return checkResponded(members);
     await pause(nodeClock, flags.interval, io.interrupted);
     if (io.interrupted.aborted) return;
   }
@@ -79,7 +79,7 @@ function noReport(members: readonly MemberTraffic[]): CtlError {
   return new CtlError("error", `no member reported its traffic:${problems.join("")}`);
 }
 
-function checkAnswered(members: readonly MemberTraffic[]): void {
+function checkResponded(members: readonly MemberTraffic[]): void {
   const silent = members.filter(({ state }) => state === "error").length;
   if (silent > 0)
     throw new CtlError("error", `${silent} of ${members.length} members did not answer`);

@@ -69,7 +69,7 @@ put key2 "some extra key"
 
 /**
  * Text behind the third part shows that an empty line too many has shifted the parts. The input may
- * stay open until the answer comes, so the wait for its end is limited.
+ * stay open until the response comes, so the wait for its end is limited.
  * @throws CtlError "invalidInput"
  */
 async function refuseRest(lines: LineReader, { isInputTerminal }: Io): Promise<void> {
