@@ -79,7 +79,7 @@ export class Maintenance {
     return received(await this.#transport.unary(DEFRAGMENT, {}, "write", options));
   }
 
-  /** Hashes the history of the member at `options.endpoint`, up to `revision` (0: the latest). */
+  /** Hashes the revisions of the member at `options.endpoint`, up to `revision` (0: the latest). */
   async hashKv(revision: number, options: EndpointCallOptions = {}): Promise<HashKvResponse> {
     return received(await this.#transport.unary(HASH_KV, { revision }, "read", options));
   }

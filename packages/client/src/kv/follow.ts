@@ -45,7 +45,8 @@ export async function* follow(
         pages.push(page.kvs);
         revision = page.header.revision;
       }
-      // It begins before the caller has read the listing, which may take longer than history is kept.
+      // It begins before the caller has read the listing, which may take longer than past events
+      // are kept.
       const watcher = keys.watch(prefix, { prefix: true, startRevision: revision + 1, signal });
       try {
         yield { kind: "list", revision, kvs: pages.splice(0).flat() };

@@ -215,7 +215,7 @@ export class Kv {
   }
 
   /**
-   * Drops the history below `revision`.
+   * Drops the past revisions below `revision`.
    * @param options physical: resolve only when the space is free again
    */
   async compact(

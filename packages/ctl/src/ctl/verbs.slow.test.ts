@@ -186,7 +186,7 @@ test("a snapshot takes the place of no device or pipe", async () => {
   expect((await stat(pipe)).isFIFO()).toBe(true);
 });
 
-test("watch shows history, runs a command, and tells of a compaction", async () => {
+test("watch shows past events, runs a command, and tells of a compaction", async () => {
   await out("put", "w", "1");
   await out("put", "w", "2");
   const { out: text } = await ctl(["get", "w", "-w", "json"]);

@@ -1,7 +1,7 @@
 /**
  * The entry page of the web console. The key follows the "#" in the address, so browsers don't send
  * it. The script exchanges it for a cookie and redirects to the console, which also keeps the key
- * out of the history.
+ * out of the browser's history.
  */
 export const ENTRY_PAGE = `<!doctype html>
 <html lang="en">

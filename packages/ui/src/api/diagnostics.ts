@@ -25,7 +25,7 @@ export interface Usage {
   readonly others: PrefixUsage;
   readonly largestKeys: readonly PrefixUsage[];
   readonly mostRewrittenKeys: readonly PrefixUsage[];
-  /** The part of the total's history that only a compaction at a later revision frees. */
+  /** The part of the total's past revisions that only a compaction at a later revision frees. */
   readonly retainedBytes: number;
   /** The store has been compacted at `revision`. */
   readonly isCompacted: boolean;

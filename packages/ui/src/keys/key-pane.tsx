@@ -21,7 +21,7 @@ import { DraftForm } from "./draft-form.js";
 import { KeyFacts } from "./key-facts.js";
 import { ReplaceDraft } from "./replace-draft.js";
 
-/** One key: its value, metadata and history. */
+/** One key: its value, metadata and versions. */
 export function KeyPane({ name, onClose }: { readonly name: Bytes; readonly onClose: () => void }) {
   const { keys } = useShell();
   const { drafts } = keys;
@@ -132,7 +132,7 @@ function PaneHeader({ name, onClose }: { readonly name: Bytes; readonly onClose:
   );
 }
 
-/** A key that does not exist, with its history if it was deleted. */
+/** A key that does not exist, with its versions if it was deleted. */
 function Missing(props: { name: Bytes; revision: number; seen: KeyValue | undefined }) {
   const { drafts } = useShell().keys;
   const [bringBack, outcome] = useBringBack(props.seen);
@@ -190,7 +190,7 @@ interface KeyBodyProps {
   readonly kv: KeyValue;
   readonly isNewest: boolean;
   readonly seen: KeyValue | undefined;
-  /** The user has switched between the value and the history. */
+  /** The user has switched between the value and the versions. */
   readonly onView: () => void;
   readonly onDeleted: () => void;
 }

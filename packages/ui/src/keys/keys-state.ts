@@ -54,7 +54,7 @@ export class KeysState {
   readonly atRevision = computed(() => parseInteger(this.revision.value));
   /** When the reading of the tree began, since 1970. */
   readonly readAtMs = signal<number | undefined>(undefined);
-  /** Counts the user's requests to read the open key and its history again. */
+  /** Counts the user's requests to read the open key and its versions again. */
   readonly refreshes = signal(0);
   readonly #clock: Clock;
   readonly #store: Store;

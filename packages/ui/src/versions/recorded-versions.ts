@@ -4,7 +4,7 @@ import { type CallError, callErrorOf } from "../api/call-error.js";
 import type { Diagnostics } from "../api/diagnostics.js";
 import type { WireKeyValue } from "../api/messages.js";
 import { keyValueOf } from "../api/store.js";
-import { type History, type HistoryEnd, type HistoryLine, STEP_LINES } from "./versions.js";
+import { STEP_LINES, type VersionLine, type Versions, type VersionsEnd } from "./versions.js";
 
 export interface RecordedVersionsOptions {
   readonly diagnostics: Pick<Diagnostics, "call">;
@@ -13,10 +13,10 @@ export interface RecordedVersionsOptions {
   readonly revision: number;
 }
 
-/** A key's history as a member of Kvorum reports it, with times and deletions. */
-export class RecordedVersions implements History {
-  readonly lines = signal<readonly HistoryLine[]>([]);
-  readonly end = signal<HistoryEnd | undefined>(undefined);
+/** A key's versions as a member of Kvorum reports them, with times and deletions. */
+export class RecordedVersions implements Versions {
+  readonly lines = signal<readonly VersionLine[]>([]);
+  readonly end = signal<VersionsEnd | undefined>(undefined);
   readonly isReading = signal(false);
   readonly error = signal<CallError | undefined>(undefined);
   readonly needsSearch = false;
@@ -76,7 +76,7 @@ interface KeyHistoryResponse {
   readonly compact_revision?: string;
 }
 
-function lineOf(key: Bytes, wire: WireVersion): HistoryLine {
+function lineOf(key: Bytes, wire: WireVersion): VersionLine {
   const revision = Number(wire.revision);
   const timeMs = Number(wire.time_ms ?? 0) || undefined;
   if (wire.deleted === true) return { kind: "deleted", revision, timeMs };

@@ -11,7 +11,7 @@ import { ValueView } from "../values/value-view.js";
 import { DeletionSearch, type DeletionSearchOptions } from "./deletion-search.js";
 import { RecordedVersions } from "./recorded-versions.js";
 import { VersionWalk } from "./version-walk.js";
-import type { History, HistoryEnd, HistoryLine } from "./versions.js";
+import type { VersionLine, Versions, VersionsEnd } from "./versions.js";
 
 export interface VersionListProps {
   readonly name: Bytes;
@@ -27,23 +27,23 @@ export interface VersionListProps {
 export function VersionList({ name: key, revision, newest, onBringBack }: VersionListProps) {
   const { store, gateway, diagnostics, clock, keys } = useShell();
   const open = useCallback(
-    async (signal: AbortSignal): Promise<History> => {
+    async (signal: AbortSignal): Promise<Versions> => {
       const watch: Watch = (request, options) => gateway.watch(request, options);
       const deletions = new DeletionSearch({ key, clock, store, watch });
       // If no member can be asked, the walk still works, or reports the error itself.
-      const history = (await diagnostics.isAvailable().catch(() => false))
+      const versions = (await diagnostics.isAvailable().catch(() => false))
         ? new RecordedVersions({ diagnostics, key, revision })
         : new VersionWalk({ store, deletions, key, newest });
-      signal.addEventListener("abort", () => history.stop());
-      void history.start();
-      return history;
+      signal.addEventListener("abort", () => versions.stop());
+      void versions.start();
+      return versions;
     },
     // `revision` stands for `newest`, of which each read makes another copy.
     [store, gateway, diagnostics, clock, key, revision, keys.refreshes.value],
   );
-  const history = useResponse(open)[0].value.value;
-  if (history === undefined) return <p class="quiet">Reading …</p>;
-  const lines = history.lines.value;
+  const versions = useResponse(open)[0].value.value;
+  if (versions === undefined) return <p class="quiet">Reading …</p>;
+  const lines = versions.lines.value;
   return (
     <div class="versions">
       <ol>
@@ -65,14 +65,14 @@ export function VersionList({ name: key, revision, newest, onBringBack }: Versio
               <VersionBody
                 version={line.version}
                 older={lines[i + 1]}
-                isOldest={!history.isReading.value}
+                isOldest={!versions.isReading.value}
               />
             )}
           </li>
         ))}
       </ol>
-      {history.error.value === undefined ? null : <Failure error={history.error.value} />}
-      <ListEnd history={history} />
+      {versions.error.value === undefined ? null : <Failure error={versions.error.value} />}
+      <ListEnd versions={versions} />
     </div>
   );
 }
@@ -95,7 +95,7 @@ function UndoDeletion({ name, revision }: { readonly name: Bytes; readonly revis
   );
 }
 
-function factsOf(line: HistoryLine): string {
+function factsOf(line: VersionLine): string {
   if (line.kind === "deleted") return "the key was deleted";
   const { version, value } = line.version;
   return `version ${integerText(version)}, ${bytesText(value.length)}`;
@@ -103,7 +103,7 @@ function factsOf(line: HistoryLine): string {
 
 function VersionBody(props: {
   readonly version: KeyValue;
-  readonly older: HistoryLine | undefined;
+  readonly older: VersionLine | undefined;
   /** Whether no older line is on its way. */
   readonly isOldest: boolean;
 }) {
@@ -116,10 +116,10 @@ function VersionBody(props: {
 }
 
 /** Why the list ends where it does, and how it goes on. */
-function ListEnd({ history }: { readonly history: History }) {
-  const oldest = history.lines.value.at(-1);
-  const end = history.end.value;
-  const isReading = history.isReading.value;
+function ListEnd({ versions }: { readonly versions: Versions }) {
+  const oldest = versions.lines.value.at(-1);
+  const end = versions.end.value;
+  const isReading = versions.isReading.value;
   const isCreation = oldest?.kind === "version" && oldest.version.version === 1;
   const search = oldest === undefined ? "Look for its deletion" : "Look for an earlier deletion";
   return (
@@ -129,15 +129,15 @@ function ListEnd({ history }: { readonly history: History }) {
         {end === undefined ? null : endText(end, oldest)}
       </p>
       {end !== undefined ? null : (
-        <button type="button" disabled={isReading} onClick={() => void history.more()}>
-          {isReading ? "Reading …" : history.needsSearch ? search : "Older versions"}
+        <button type="button" disabled={isReading} onClick={() => void versions.more()}>
+          {isReading ? "Reading …" : versions.needsSearch ? search : "Older versions"}
         </button>
       )}
     </>
   );
 }
 
-function endText(end: HistoryEnd, oldest: HistoryLine | undefined): string {
+function endText(end: VersionsEnd, oldest: VersionLine | undefined): string {
   if (end.kind === "created") {
     return oldest === undefined ? "No earlier version was found." : "There was none before.";
   }

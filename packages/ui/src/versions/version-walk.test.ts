@@ -7,14 +7,14 @@ import type { KeyValue } from "../api/store.js";
 import { DeletionSearch } from "./deletion-search.js";
 import { VersionWalk } from "./version-walk.js";
 
-interface History {
+interface Scenario {
   /** The revisions of each life of the key; one that another follows ends with its deletion. */
   readonly lives: readonly (readonly number[])[];
   readonly compacted?: number;
 }
 
-/** A key in a store, and the walk through its history. */
-function walkThrough({ lives, compacted = 0 }: History) {
+/** A key in a store, and the walk through its versions. */
+function walkThrough({ lives, compacted = 0 }: Scenario) {
   const versions: KeyValue[] = [];
   const deletions: number[] = [];
   for (const [i, life] of lives.entries()) {
@@ -91,7 +91,7 @@ test("all versions of a key are found, until it was created", async () => {
   expect(walk.end.value).toEqual({ kind: "created" });
 });
 
-test("the history goes on over deletions, however long they are ago", async () => {
+test("the walk goes on over deletions, however long they are ago", async () => {
   const lives = [[5, 6], [7, 8, 9], [50_000, 50_001, 50_003], [9_000_000]];
   const { walk, counts } = walkThrough({ lives });
   await walk.start();
@@ -123,7 +123,7 @@ test("a short life behind a long one is not passed over", async () => {
   expect(linesOf(walk).slice(0, 7)).toEqual(newer);
 });
 
-test("a long history is read in steps, and ends where it is compacted", async () => {
+test("a long list of versions is read in steps, and ends where it is compacted", async () => {
   const life = Array.from({ length: 40 }, (_, i) => 2 * i + 2);
   const { walk } = walkThrough({ lives: [life], compacted: 51 });
   await walk.start();

@@ -3,7 +3,7 @@ import type { Bytes } from "../api/bytes.js";
 import { type CallError, callErrorOf } from "../api/call-error.js";
 import type { KeyValue, Store } from "../api/store.js";
 import type { DeletionSearch } from "./deletion-search.js";
-import { type History, type HistoryEnd, type HistoryLine, STEP_LINES } from "./versions.js";
+import { STEP_LINES, type VersionLine, type Versions, type VersionsEnd } from "./versions.js";
 
 export interface VersionWalkOptions {
   readonly store: Pick<Store, "get">;
@@ -14,15 +14,15 @@ export interface VersionWalkOptions {
 }
 
 /**
- * A key's history by etcd's API alone. Each previous version is found by reading the key one
+ * A key's versions by etcd's API alone. Each previous version is found by reading the key one
  * revision earlier. The walk continues past the key's creation only on request: the search for an
  * earlier deletion may read all changes since the last compaction, and etcd accepts no writes
  * meanwhile.
  */
-export class VersionWalk implements History {
-  readonly lines = signal<readonly HistoryLine[]>([]);
+export class VersionWalk implements Versions {
+  readonly lines = signal<readonly VersionLine[]>([]);
   /** Undefined: there may be older lines. */
-  readonly end = signal<HistoryEnd | undefined>(undefined);
+  readonly end = signal<VersionsEnd | undefined>(undefined);
   readonly isReading = signal(false);
   readonly error = signal<CallError | undefined>(undefined);
   readonly #options: VersionWalkOptions;

@@ -3,10 +3,10 @@ import type { CallError } from "../api/call-error.js";
 import type { KeyValue } from "../api/store.js";
 
 /** A key's versions and deletions, newest first, read in steps. */
-export interface History {
-  readonly lines: ReadonlySignal<readonly HistoryLine[]>;
+export interface Versions {
+  readonly lines: ReadonlySignal<readonly VersionLine[]>;
   /** Undefined: there may be older lines. */
-  readonly end: ReadonlySignal<HistoryEnd | undefined>;
+  readonly end: ReadonlySignal<VersionsEnd | undefined>;
   readonly isReading: ReadonlySignal<boolean>;
   readonly error: ReadonlySignal<CallError | undefined>;
   /** Whether `more` would search the cluster's changes, which pauses etcd's writes. */
@@ -17,14 +17,14 @@ export interface History {
 }
 
 /** What happened to a key at a revision. */
-export type HistoryLine = {
+export type VersionLine = {
   readonly revision: number;
   /** Since 1970; undefined: unknown. */
   readonly timeMs?: number | undefined;
 } & ({ readonly kind: "version"; readonly version: KeyValue } | { readonly kind: "deleted" });
 
 /** Why there is nothing older. */
-export type HistoryEnd =
+export type VersionsEnd =
   | { readonly kind: "created" }
   /** The compaction's revision is undefined where no response has named it. */
   | { readonly kind: "compacted"; readonly revision: number | undefined };

@@ -28,9 +28,9 @@ interface Query {
 interface Found extends Usage {
   readonly header: ResponseHeader;
   readonly partial: boolean;
-  /** Undefined from etcd, which tells nothing of its history. */
+  /** Undefined from etcd, which tells nothing of past revisions. */
   readonly compactRevision: number | undefined;
-  /** The part of the history that a compaction at the header's revision keeps. */
+  /** The part of the past revisions that a compaction at the header's revision keeps. */
   readonly retainedTombstones: number;
   readonly retainedBytes: number;
 }
@@ -100,18 +100,18 @@ async function liveUsage(context: CtlContext, { prefix, depth, limit }: Query): 
     const text = `revision ${header.revision} was compacted while it was read`;
     throw new CtlError("error", `${text}: try again, or give a longer prefix`, { cause });
   }
-  const noHistory = { compactRevision: undefined, retainedTombstones: 0, retainedBytes: 0 };
-  return { header, ...tally.end(), partial: false, ...noHistory };
+  const noPastRevisions = { compactRevision: undefined, retainedTombstones: 0, retainedBytes: 0 };
+  return { header, ...tally.end(), partial: false, ...noPastRevisions };
 }
 
 function printUsage(report: Report, found: Found): void {
   const { total, others, header } = found;
-  const hasHistory = found.compactRevision !== undefined;
+  const hasPastRevisions = found.compactRevision !== undefined;
   const bytesOf = (row: PrefixUsage) => row.liveBytes + row.historyBytes;
   const nameOf = (row: PrefixUsage) => report.text(row.prefix) + (row.truncated ? " ..." : "");
   const sizes = (row: PrefixUsage) => [
     humanBytes(row.liveBytes),
-    hasHistory ? humanBytes(row.historyBytes) : "-",
+    hasPastRevisions ? humanBytes(row.historyBytes) : "-",
   ];
   const group = (row: PrefixUsage, name = nameOf(row)) => [
     `${Math.round((100 * bytesOf(row)) / Math.max(1, bytesOf(total)))}%`,
@@ -133,7 +133,7 @@ function printUsage(report: Report, found: Found): void {
     report.columns({
       head: ["revisions", "live", "history", title],
       rows: keys.map((row) => [
-        hasHistory ? String(row.revisions) : "-",
+        hasPastRevisions ? String(row.revisions) : "-",
         ...sizes(row),
         nameOf(row),
       ]),
@@ -146,7 +146,7 @@ function printUsage(report: Report, found: Found): void {
       "To give du, history or revert a name with a \\, put it in '...' and add --escaped.",
     );
   }
-  if (hasHistory) report.line(compactionText(found));
+  if (hasPastRevisions) report.line(compactionText(found));
   else report.line("This server reports no history, so only live keys are counted.");
   if (found.partial) report.line("Only the keys that you may read are counted.");
 }
@@ -165,15 +165,15 @@ function compactionText(found: Found): string {
 }
 
 function usageJson(report: Report, found: Found): GoJson {
-  const ifHistory = <Value>(value: Value) =>
+  const ifReported = <Value>(value: Value) =>
     found.compactRevision === undefined ? undefined : value;
   const row = (of: PrefixUsage) => ({
     prefix: of.prefix,
     truncated: omitEmpty(of.truncated),
     keys: of.keys,
     live_bytes: of.liveBytes,
-    history_bytes: ifHistory(of.historyBytes),
-    revisions: ifHistory(of.revisions),
+    history_bytes: ifReported(of.historyBytes),
+    revisions: ifReported(of.revisions),
   });
   return {
     header: report.header(found.header),
@@ -181,10 +181,10 @@ function usageJson(report: Report, found: Found): GoJson {
     prefixes: found.prefixes.map(row),
     others: row(found.others),
     largest_keys: found.largestKeys.map(row),
-    most_rewritten_keys: ifHistory(found.mostRewrittenKeys.map(row)),
+    most_rewritten_keys: ifReported(found.mostRewrittenKeys.map(row)),
     compact_revision: found.compactRevision,
-    retained_tombstones: ifHistory(found.retainedTombstones),
-    retained_bytes: ifHistory(found.retainedBytes),
+    retained_tombstones: ifReported(found.retainedTombstones),
+    retained_bytes: ifReported(found.retainedBytes),
     partial: found.partial,
   };
 }

@@ -53,12 +53,12 @@ export const history = ctlVerb({
       versions.push(...page.versions);
     } while (page.more && versions.length !== flags.limit);
     const found = { ...page, versions };
-    if (report.isJson) report.line(goJson(historyJson(report, { key, found, ...flags })));
-    else printHistory(report, { key, found, ...flags });
+    if (report.isJson) report.line(goJson(versionsJson(report, { key, found, ...flags })));
+    else printVersions(report, { key, found, ...flags });
   },
 });
 
-interface History {
+interface VersionListing {
   readonly key: Uint8Array;
   readonly found: KeyHistoryResponse;
   readonly values: boolean;
@@ -94,7 +94,10 @@ async function addTimes(context: CtlContext, client: Client, page: KeyHistoryRes
   await Promise.all(client.endpoints.map(ask));
 }
 
-function printHistory(report: Report, { key, found, values, cluster, escaped }: History): void {
+function printVersions(
+  report: Report,
+  { key, found, values, cluster, escaped }: VersionListing,
+): void {
   const { versions, more, compactRevision } = found;
   const row = (one: Version) => [
     String(one.revision),
@@ -129,7 +132,7 @@ function printHistory(report: Report, { key, found, values, cluster, escaped }: 
   }
 }
 
-function historyJson(report: Report, { key, found, values }: History): GoJson {
+function versionsJson(report: Report, { key, found, values }: VersionListing): GoJson {
   const versions = found.versions.map((one) => ({
     revision: one.revision,
     time: timeText(one.timeMs) ?? null,
