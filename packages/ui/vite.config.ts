@@ -1,7 +1,7 @@
 import { defineConfig } from "vite";
 
 /**
- * The page as files that any host serves below any folder: all addresses are relative, and no
+ * The console as files that any host serves below any folder: all addresses are relative, and no
  * script or style stands in the document. `npx vite` in this folder serves it while it is written;
  * what it asks goes to the member that `KVORUM_UI_HOST` names.
  */

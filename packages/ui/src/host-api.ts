@@ -23,13 +23,13 @@ export interface HostResponse {
   readonly commit: string;
   /** What the host is connected to: client URLs, or `--endpoints` as they were given. */
   readonly endpoints: readonly string[];
-  /** The member that serves the page, or null for `kvorumctl ui`. */
+  /** The member that serves the console, or null for `kvorumctl ui`. */
   readonly memberId: string | null;
   /** Null while no member responds. */
   readonly isAuthEnabled: boolean | null;
   /**
    * The user that the host acts as when a request has no token: the name from `--user`. If null and
-   * authentication is on, the page must sign in first.
+   * authentication is on, the console must sign in first.
    */
   readonly user: string | null;
 }

@@ -5,7 +5,7 @@ import { ignoreRepeatedInput } from "./browser/repeated-input.js";
 import { tabStorage } from "./browser/tab-storage.js";
 import { followPlace } from "./place.js";
 import { Shell, ShellContext } from "./shell.js";
-import { Page } from "./web-console.js";
+import { WebConsole } from "./web-console.js";
 
 const INPUT_EVENTS = ["pointerdown", "pointermove", "keydown", "input", "wheel"];
 
@@ -39,7 +39,7 @@ function start(storage: TabStorage): void {
   });
   render(
     <ShellContext.Provider value={shell}>
-      <Page />
+      <WebConsole />
     </ShellContext.Provider>,
     root,
   );

@@ -3,7 +3,7 @@ import type { Bytes } from "./api/bytes.js";
 import { bytesOfKeyText, keyText } from "./api/key-text.js";
 import type { Session } from "./api/session.js";
 
-export const PAGES = [
+export const SCREENS = [
   "keys",
   "live",
   "usage",
@@ -13,30 +13,30 @@ export const PAGES = [
   "cluster",
   "users",
 ] as const;
-export type PageName = (typeof PAGES)[number];
+export type ScreenName = (typeof SCREENS)[number];
 
 /** The web console's route. It is kept in the URL's fragment, which no request carries. */
 export interface Place {
-  readonly page: PageName;
+  readonly screen: ScreenName;
   /** The key that is chosen, the prefix that the view is about, or a lease's id in hex. */
   readonly key: Bytes | undefined;
 }
 
 export function placeOfFragment(fragment: string): Place {
   const [name, ...rest] = fragment.replace(/^#?\/?/, "").split("/");
-  const page = PAGES.find((known) => known === name) ?? "keys";
+  const screen = SCREENS.find((known) => known === name) ?? "keys";
   const text = decoded(rest.join("/"));
-  return { page, key: text === "" ? undefined : bytesOfKeyText(text) };
+  return { screen, key: text === "" ? undefined : bytesOfKeyText(text) };
 }
 
-export function fragmentOfPlace({ page, key }: Place): string {
-  return `#/${page}${key === undefined ? "" : `/${encodeURIComponent(keyText(key))}`}`;
+export function fragmentOfPlace({ screen, key }: Place): string {
+  return `#/${screen}${key === undefined ? "" : `/${encodeURIComponent(keyText(key))}`}`;
 }
 
 /**
- * Tracks the URL until the session ends, so that the browser's back and forward buttons work. A page
- * can't delete entries of the tab's history. So each entry records its user, and loses its key when
- * anybody else gets to it.
+ * Tracks the URL until the session ends, so that the browser's back and forward buttons work. A
+ * script can't delete entries of the tab's history. So each entry records its user, and loses its
+ * key when anybody else gets to it.
  */
 export function followPlace(
   window: Window,

@@ -33,7 +33,7 @@ export class Shell {
   readonly tasks: MemberTasks;
   readonly access: Access;
   readonly host = signal<HostResponse | undefined>(undefined);
-  /** In whose name the page asks; undefined: nobody's. */
+  /** In whose name the console asks; undefined: nobody's. */
   readonly userName = computed(() => this.session.user ?? this.host.value?.user ?? undefined);
 
   constructor(options: {
@@ -78,7 +78,7 @@ export class Shell {
     this.tasks = new MemberTasks(this.clock, this.gateway);
   }
 
-  /** Asks who serves the page, and in whose name. */
+  /** Asks who serves the console, and in whose name. */
   async meetHost(): Promise<HostResponse> {
     const host = await this.gateway.host<HostResponse>("host");
     this.host.value = host;

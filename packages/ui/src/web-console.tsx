@@ -11,13 +11,13 @@ import { LiveScreen } from "./live/live-screen.js";
 import { integerText } from "./parts/number-text.js";
 import type { Result } from "./parts/question.js";
 import { Time } from "./parts/time.js";
-import { fragmentOfPlace, type PageName } from "./place.js";
+import { fragmentOfPlace, type ScreenName } from "./place.js";
 import { RevertScreen } from "./revert/revert-screen.js";
 import { useShell } from "./shell.js";
 import { TrafficScreen } from "./traffic/traffic-screen.js";
 import { UsageScreen } from "./usage/usage-screen.js";
 
-const TITLES: Readonly<Record<PageName, string>> = {
+const TITLES: Readonly<Record<ScreenName, string>> = {
   keys: "Keys",
   live: "Live",
   usage: "Usage",
@@ -29,9 +29,9 @@ const TITLES: Readonly<Record<PageName, string>> = {
 };
 
 /** The frame around all views. */
-export function Page() {
+export function WebConsole() {
   const { place, keys, live, revert, session } = useShell();
-  const { page } = place.value;
+  const { screen } = place.value;
   const summary = useSummary();
   useEffect(() => {
     const keep = (event: BeforeUnloadEvent) => {
@@ -41,24 +41,24 @@ export function Page() {
     return () => window.removeEventListener("beforeunload", keep);
   }, [keys, revert]);
   useEffect(() => {
-    document.title = `${TITLES[page]} · Kvorum`;
-  }, [page]);
+    document.title = `${TITLES[screen]} · Kvorum`;
+  }, [screen]);
   return (
     <>
       <header class="bar">
-        <a class="brand" href={fragmentOfPlace({ page: "keys", key: undefined })}>
+        <a class="brand" href={fragmentOfPlace({ screen: "keys", key: undefined })}>
           <Mark />
           Kvorum
         </a>
         <nav aria-label="Pages">
-          {(Object.keys(TITLES) as PageName[]).map((name) => (
+          {(Object.keys(TITLES) as ScreenName[]).map((name) => (
             <a
               key={name}
               href={fragmentOfPlace({
-                page: name,
+                screen: name,
                 key: (name === "live" && live.watched.value) || undefined,
               })}
-              aria-current={name === page ? "page" : undefined}
+              aria-current={name === screen ? "page" : undefined}
             >
               {TITLES[name]}
             </a>
@@ -69,18 +69,18 @@ export function Page() {
       <div>
         <ContactWarning summary={summary} />
         {/* The Cluster view shows the alarms itself, with a button to disarm them. */}
-        <AlarmBanner alarms={page === "cluster" ? [] : (summary.value?.alarms ?? [])} />
+        <AlarmBanner alarms={screen === "cluster" ? [] : (summary.value?.alarms ?? [])} />
       </div>
       <main class={session.isLocked ? "locked" : undefined}>
-        <PageBody page={page} />
+        <ScreenBody screen={screen} />
       </main>
       <SignIn />
     </>
   );
 }
 
-function PageBody({ page }: { readonly page: PageName }) {
-  switch (page) {
+function ScreenBody({ screen }: { readonly screen: ScreenName }) {
+  switch (screen) {
     case "keys":
       return <KeysScreen />;
     case "live":
@@ -119,7 +119,7 @@ function ContactWarning({ summary }: { readonly summary: Result<SummaryResponse>
   );
 }
 
-/** What the page is connected to, and who is signed in. */
+/** What the console is connected to, and who is signed in. */
 function Connection({ revision }: { readonly revision: number | undefined }) {
   const { host, session, userName, activity } = useShell();
   const user = userName.value;

@@ -25,7 +25,7 @@ export const ui = ctlVerb({
     if (flags.port > 65_535) throw badArguments(`--port ${flags.port} is above 65535`);
     // Much of the server's code, which no other verb needs.
     const { serveConsole } = await import("../ui/serve-console.js");
-    // Wrong credentials are told here, and not by a page that does not work.
+    // Wrong credentials are told here, and not by a console that does not work.
     await context.client();
     const client = await context.clientOptions();
     await serveConsole({

@@ -1,9 +1,9 @@
 /**
- * The entry page of the web console. The key follows the "#" in the address, so browsers don't send
- * it. The script exchanges it for a cookie and redirects to the console, which also keeps the key
- * out of the browser's history.
+ * The entry document of the web console. The key follows the "#" in the address, so browsers don't
+ * send it. The script exchanges it for a cookie and redirects to the console, which also keeps the
+ * key out of the browser's history.
  */
-export const ENTRY_PAGE = `<!doctype html>
+export const ENTRY_HTML = `<!doctype html>
 <html lang="en">
 <meta charset="utf-8">
 <title>Kvorum</title>
@@ -33,7 +33,7 @@ function show(text) {
 }
 `;
 
-/** The message for anyone without a session, shown in a browser or as the page's own refusal. */
+/** The message for anyone without a session, shown in a browser or as the console's own refusal. */
 export const NO_COOKIE =
   "this browser has no cookie for the web console, or an old one: open the newest address that " +
   "kvorumctl ui has printed, or start it again";

@@ -15,7 +15,7 @@ beforeEach(async () => {
     keys,
     port: 0,
     gateway: (asked, response) => response.end(`gateway ${asked.url}`),
-    ui: (asked, response) => response.end(`page ${asked.url}`),
+    ui: (asked, response) => response.end(`console ${asked.url}`),
     onEntered: (key) => entered.push(key),
   });
   base = new URL(server.addressWith(""));
@@ -55,7 +55,7 @@ const enter = (key: string) => {
   return ask("enter", { body, headers: { "Content-Length": String(body.length) } });
 };
 
-it("gives the page to who has exchanged a key, and a key is good for one exchange", async () => {
+it("gives the console to who has exchanged a key, and a key is good for one exchange", async () => {
   const key = keys.createKey();
   expect((await ask("ui/")).status).toBe(401);
   expect((await ask("v3/kv/range", { body: "{}" })).body).toMatch("cookie");
@@ -64,7 +64,7 @@ it("gives the page to who has exchanged a key, and a key is good for one exchang
   expect(cookie).toMatch(/; Path=\/[0-9a-f]{16}\/; HttpOnly; SameSite=Strict$/);
   expect(entered).toEqual([key]);
   const headers = { cookie: `other=1; ${cookie.split(";", 1)[0]}` };
-  expect((await ask("ui/api/host?a", { headers })).body).toBe("page /ui/api/host?a");
+  expect((await ask("ui/api/host?a", { headers })).body).toBe("console /ui/api/host?a");
   expect((await ask("v3/kv/range", { headers, body: "{}" })).body).toBe("gateway /v3/kv/range");
   expect((await ask("metrics", { headers })).status).toBe(404);
   expect((await ask("/ui/", { headers })).status).toBe(404);
@@ -74,7 +74,7 @@ it("gives the page to who has exchanged a key, and a key is good for one exchang
   expect((await ask("ui/", { headers: { cookie: "kvorum-ui=guessed" } })).status).toBe(401);
 });
 
-it("serves no other site's page, by whatever name", async () => {
+it("serves no other site, by whatever name", async () => {
   const { cookie } = await enter(keys.createKey());
   const asked = (headers: Record<string, string>) =>
     ask("v3/kv/put", { headers: { cookie: cookie.split(";", 1)[0]!, ...headers }, body: "{}" });

@@ -2,7 +2,7 @@ import { createServer, type IncomingMessage, type Server, type ServerResponse } 
 import type { AddressInfo } from "node:net";
 import { text } from "node:stream/consumers";
 import { type HttpHandler, isOfOtherSite, namesThisMachine, SAFE_HEADERS } from "@kvorum/server/ui";
-import { ENTRY_PAGE, ENTRY_SCRIPT, NO_COOKIE } from "./console-entry.js";
+import { ENTRY_HTML, ENTRY_SCRIPT, NO_COOKIE } from "./console-entry.js";
 import type { ConsoleKeys } from "./console-keys.js";
 
 /** The same limit as a member's: a browser sends the cookies of all ports of the host. */
@@ -30,7 +30,7 @@ export interface ConsoleServerOptions {
  * exchanged a key:
  *
  * ```
- * /FOLDER/#KEY -> entry page -> POST enter -> cookie -> /FOLDER/ui/, /FOLDER/v3/
+ * /FOLDER/#KEY -> entry document -> POST enter -> cookie -> /FOLDER/ui/, /FOLDER/v3/
  * ```
  */
 export class ConsoleServer {
@@ -54,7 +54,7 @@ export class ConsoleServer {
     return opened;
   }
 
-  /** An address that opens the page once. */
+  /** An address that opens the console once. */
   addressWith(key: string): string {
     const { port } = this.#server.address() as AddressInfo;
     return `http://${HOST}:${port}/${this.#options.keys.folder}/#${key}`;
@@ -87,10 +87,10 @@ export class ConsoleServer {
     else refuse(response, 404, "not found");
   }
 
-  /** @returns whether the request was for the entry pages, which need no cookie */
+  /** @returns whether the request was for the entry endpoints, which need no cookie */
   #serveEntry(request: IncomingMessage, response: ServerResponse): boolean {
     if (request.method === "GET" && request.url === "/") {
-      send(response, "text/html; charset=utf-8", ENTRY_PAGE);
+      send(response, "text/html; charset=utf-8", ENTRY_HTML);
     } else if (request.method === "GET" && request.url === "/enter.js") {
       send(response, "text/javascript; charset=utf-8", ENTRY_SCRIPT);
     } else if (request.method === "POST" && request.url === "/enter") {
@@ -127,7 +127,7 @@ function send(response: ServerResponse, contentType: string, body: string): void
   response.end(body);
 }
 
-/** In the form of the API in JSON, which the page reads. */
+/** In the form of the API in JSON, which the console reads. */
 function refuse(response: ServerResponse, status: number, message: string): void {
   const code = status === 401 ? UNAUTHENTICATED : 7;
   const body = JSON.stringify({ code, message });

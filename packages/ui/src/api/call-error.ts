@@ -1,6 +1,6 @@
 /**
- * The gRPC codes that the page tells apart, plus its own `unreachable`: nothing responded, or the
- * response was not from a gateway.
+ * The gRPC codes that the console tells apart, plus its own `unreachable`: nothing responded, or
+ * the response was not from a gateway.
  */
 export const Code = {
   cancelled: 1,

@@ -10,8 +10,10 @@ interface FakeResponse {
   readonly body: object;
 }
 
-/** A page of a tab that has signed in before, and a cluster that gives these responses in turn. */
-function pageWith(...responses: readonly FakeResponse[]) {
+/**
+ * The console in a tab that has signed in before, and a cluster that gives these responses in turn.
+ */
+function consoleWith(...responses: readonly FakeResponse[]) {
   const kept = new Map([
     ["kvorum-token", "old.1"],
     ["kvorum-user", "ana"],
@@ -38,7 +40,7 @@ afterEach(() => {
 const expired = { status: 401, body: { code: 16, message: "etcdserver: invalid auth token" } };
 
 test("a call that needs a user is made again once that user has signed in again", async () => {
-  const { session, gateway, sent } = pageWith(
+  const { session, gateway, sent } = consoleWith(
     expired,
     { body: { token: "new" } },
     { body: { n: 1 } },
@@ -52,7 +54,7 @@ test("a call that needs a user is made again once that user has signed in again"
 });
 
 test("a call fails when nobody wants to sign in", async () => {
-  const { session, gateway } = pageWith(expired);
+  const { session, gateway } = consoleWith(expired);
   const response = gateway.call("kv/range", {});
   await vi.waitFor(() => expect(session.isAsking.value).toBe(true));
   session.giveUp();
@@ -60,7 +62,7 @@ test("a call fails when nobody wants to sign in", async () => {
 });
 
 test("a call is not made again in the name of another user", async () => {
-  const { session, gateway, sent } = pageWith(expired);
+  const { session, gateway, sent } = consoleWith(expired);
   const response = gateway.call("kv/put", {});
   await vi.waitFor(() => expect(session.isLocked).toBe(true));
   session.signedIn("bob", "new");
@@ -71,7 +73,7 @@ test("a call is not made again in the name of another user", async () => {
 });
 
 test("polling pauses in a tab that nobody has used for long, and other calls don't", async () => {
-  const { gateway, sent, clock, activity } = pageWith({ body: { n: 1 } }, { body: { n: 2 } });
+  const { gateway, sent, clock, activity } = consoleWith({ body: { n: 1 } }, { body: { n: 2 } });
   clock.advance(601_000);
   const polled = gateway.host("summary", { isPolling: true });
   expect(await gateway.call("kv/txn", {})).toEqual({ n: 1 });
@@ -82,7 +84,7 @@ test("polling pauses in a tab that nobody has used for long, and other calls don
 
 test("a refusal says its code, that of a stream as well", async () => {
   const refusal = { code: 14, message: "no connection" };
-  const { gateway } = pageWith(
+  const { gateway } = consoleWith(
     { status: 503, body: refusal },
     { status: 503, body: { error: refusal } },
     { status: 503, body: { ...refusal, error: "no connection" } },
@@ -109,7 +111,7 @@ test.each([
   { what: "sign-in", at: "head", send: (to: Gateway) => to.authenticate("ana", "secret") },
   { what: "stream", at: "head", send: (to: Gateway) => to.stream("watch", {}).next() },
 ] as const)("a $what fails if the host freezes in the response's $at", async ({ at, send }) => {
-  const { gateway, clock } = pageWith();
+  const { gateway, clock } = consoleWith();
   const signals = freeze(at);
   const response = send(gateway);
   await expect.poll(() => signals.length).toBe(1);
@@ -118,7 +120,7 @@ test.each([
 });
 
 test("a stream that has begun may stay silent", async () => {
-  const { gateway, clock } = pageWith();
+  const { gateway, clock } = consoleWith();
   const signals = freeze("body");
   const history = new SeenHistory();
   const begun = vi.spyOn(history, "noteStream");
@@ -129,7 +131,7 @@ test("a stream that has begun may stay silent", async () => {
 });
 
 test("the wait for a sign-in is outside a call's timeout", async () => {
-  const { session, gateway, clock } = pageWith(expired, { body: { n: 1 } });
+  const { session, gateway, clock } = consoleWith(expired, { body: { n: 1 } });
   const response = gateway.call("kv/range", {});
   await expect.poll(() => session.isAsking.value).toBe(true);
   clock.advance(TIMEOUT_MS);

@@ -8,9 +8,9 @@ import type { UserActivity } from "./user-activity.js";
 
 export interface CallOptions {
   readonly signal?: AbortSignal;
-  /** The id of the member to ask; by default, the member that the page is connected to. */
+  /** The id of the member to ask; by default, the member that the console is connected to. */
   readonly member?: string;
-  /** The page makes this call by itself, so it must not keep an unattended tab signed in. */
+  /** The console makes this call by itself, so it must not keep an unattended tab signed in. */
   readonly isPolling?: boolean;
   /** Fail instead of asking for a sign-in, unless the host has refused the session's token. */
   readonly neverPrompts?: boolean;

@@ -17,9 +17,9 @@ export function AlarmBanner({ alarms }: Pick<SummaryResponse, "alarms">) {
             .join(", ")}
           : {EFFECTS[kind]}.{" "}
           {kind === "NOSPACE" ? (
-            <a href={fragmentOfPlace({ page: "usage", key: undefined })}>See what fills it</a>
+            <a href={fragmentOfPlace({ screen: "usage", key: undefined })}>See what fills it</a>
           ) : null}{" "}
-          <a href={fragmentOfPlace({ page: "cluster", key: undefined })}>Resolve the alarm</a>
+          <a href={fragmentOfPlace({ screen: "cluster", key: undefined })}>Resolve the alarm</a>
         </p>
       ))}
     </div>

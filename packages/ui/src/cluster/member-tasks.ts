@@ -19,7 +19,7 @@ export interface MemberTask {
 /** The one outcome that is about the present. A card shows it only while it is true. */
 export const LEADS_NOW = "Leads the cluster now";
 
-/** Runs maintenance tasks on members. Tasks and their outcomes survive a change of page. */
+/** Runs maintenance tasks on members. Tasks and their outcomes survive a change of screen. */
 export class MemberTasks {
   readonly byMember = signal<ReadonlyMap<string, MemberTask>>(new Map());
   readonly #clock: Clock;

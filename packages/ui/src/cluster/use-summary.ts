@@ -15,8 +15,8 @@ export function useSummary(): Result<SummaryResponse> {
     [gateway],
   );
   const [result, askAgain] = usePolledResponse(ask, { everyMs: EVERY_MS });
-  const isAtCluster = place.value.page === "cluster";
-  // Ask again on leaving the Cluster view, where alarms are disarmed.
+  const isAtCluster = place.value.screen === "cluster";
+  // Ask again on leaving the Cluster screen, where alarms are disarmed.
   useEffect(() => (isAtCluster ? () => void askAgain() : undefined), [isAtCluster, askAgain]);
   return result.value;
 }

@@ -16,7 +16,7 @@ export interface FormerLease {
 
 /**
  * An edit that has not been saved yet. It survives a failed call, a conflict, and navigating to
- * another page and back.
+ * another screen and back.
  */
 export class Draft {
   /** The key's name; editable only for a new key. */

@@ -60,7 +60,7 @@ function LeaseFact({ id }: { readonly id: string }) {
     <div>
       <dt>Lease</dt>
       <dd>
-        <KeyLink page="leases" name={idText(id)} /> {lease?.hasEnded ? "has ended" : left}
+        <KeyLink screen="leases" name={idText(id)} /> {lease?.hasEnded ? "has ended" : left}
       </dd>
     </div>
   );

@@ -247,7 +247,7 @@ function KeyTools({ kv, onDelete }: { readonly kv: KeyValue; readonly onDelete: 
     <>
       <a
         class="button"
-        href={fragmentOfPlace({ page: "live", key: kv.key })}
+        href={fragmentOfPlace({ screen: "live", key: kv.key })}
         onClick={() => live.watchPrefix(kv.key)}
       >
         Watch

@@ -35,7 +35,7 @@ export function KeysScreen() {
     // The place does not change if this key was chosen already.
     keys.drafts.isCreating.value = false;
     if (key === place.peek().key) keys.refreshes.value++;
-    shell.go({ page: "keys", key });
+    shell.go({ screen: "keys", key });
   };
   const hasPane = chosen !== undefined || keys.drafts.isCreating.value;
   return (
@@ -111,8 +111,8 @@ function NoKeys({ typed }: { readonly typed: Bytes }) {
   return (
     <p class="empty">
       No key begins like this; the search is case-sensitive. If it was deleted, see{" "}
-      <a href={fragmentOfPlace({ page: "keys", key: typed })}>the history of this key</a> or{" "}
-      <a href={fragmentOfPlace({ page: "revert", key: typed })}>revert this prefix</a>.
+      <a href={fragmentOfPlace({ screen: "keys", key: typed })}>the history of this key</a> or{" "}
+      <a href={fragmentOfPlace({ screen: "revert", key: typed })}>revert this prefix</a>.
     </p>
   );
 }

@@ -9,8 +9,8 @@ import { KeysState } from "./keys-state.js";
 
 type Allowed = string | KeyRange;
 
-/** The page of a user who may read `user.prefixes`; undefined: all keys. */
-function pageOf(user: { prefixes: readonly Allowed[] | undefined }, names = ["a1", "b1", "c1"]) {
+/** The screen of a user who may read `user.prefixes`; undefined: all keys. */
+function screenOf(user: { prefixes: readonly Allowed[] | undefined }, names = ["a1", "b1", "c1"]) {
   const allowed = () =>
     user.prefixes?.map((one) =>
       typeof one === "string" ? { start: one, end: prefixEnd(one) } : one,
@@ -44,8 +44,8 @@ function pageOf(user: { prefixes: readonly Allowed[] | undefined }, names = ["a1
 }
 
 test("a refresh follows the user's permissions, in the tree and in the search", async () => {
-  const user: Parameters<typeof pageOf>[0] = { prefixes: undefined };
-  const { state, rows } = pageOf(user);
+  const user: Parameters<typeof screenOf>[0] = { prefixes: undefined };
+  const { state, rows } = screenOf(user);
   const steps = [
     { prefixes: ["a"], shown: ["a1"] },
     { prefixes: ["a", "b"], shown: ["a1", "b1"] },
@@ -65,7 +65,7 @@ test("a refresh follows the user's permissions, in the tree and in the search", 
 });
 
 test.each(["5x", "-1", "99999999999999999999"])("nothing is read at revision %s", async (typed) => {
-  const { state } = pageOf({ prefixes: undefined });
+  const { state } = screenOf({ prefixes: undefined });
   const { tree } = state;
   const before = tree.value;
   state.revision.value = typed;
@@ -87,7 +87,7 @@ test("several permission ranges show each folder once, and lead to every key", a
     { start: "/app/m/0020", end: "/app/n" },
     "/web/x/",
   ];
-  const { state, rows } = pageOf({ prefixes }, [...readable, "/app/d", "/web/y"].sort());
+  const { state, rows } = screenOf({ prefixes }, [...readable, "/app/d", "/web/y"].sort());
   await state.refresh();
   await expect.poll(rows).toEqual(["folder", "folder"]);
   const tree = state.tree.value;
@@ -101,7 +101,7 @@ test("several permission ranges show each folder once, and lead to every key", a
 
 test.each(["", "big/"])("a save keeps all the rows that were read of %o", async (folder) => {
   const names = numbered(folder, 2_000);
-  const { state, rows } = pageOf({ prefixes: undefined }, names);
+  const { state, rows } = screenOf({ prefixes: undefined }, names);
   await state.refresh();
   state.tree.value.reveal(names[0]!);
   await expect.poll(() => rows().at(-1)).toBe("more");

@@ -35,7 +35,7 @@ export interface BringBackOptions {
   readonly givenUp?: Draft | undefined;
 }
 
-/** The state of the Keys page, kept while another page is open. */
+/** The state of the Keys screen, kept while another screen is open. */
 export class KeysState {
   readonly search = signal("");
   readonly separator = signal("/");
@@ -112,7 +112,7 @@ export class KeysState {
     void this.refreshList();
   }
 
-  /** Reads anew all that the page shows. */
+  /** Reads anew all that the screen shows. */
   refresh(): Promise<void> {
     this.refreshes.value++;
     return this.refreshList();

@@ -66,7 +66,7 @@ function FolderActions({ keys }: { readonly keys: KeysState }) {
   const canSearch = keys.search.value !== "" && keys.partSearch.value === undefined;
   const revert = () => {
     shell.revert.prepare(folder, keys.atRevision.peek() ?? 0);
-    shell.go({ page: "revert", key: undefined });
+    shell.go({ screen: "revert", key: undefined });
   };
   return (
     <p class="tree-actions">

@@ -56,7 +56,7 @@ export function LeasesScreen() {
             {
               title: "Lease",
               isText: true,
-              cell: ({ id }) => <KeyLink page="leases" name={idText(id)} />,
+              cell: ({ id }) => <KeyLink screen="leases" name={idText(id)} />,
             },
             {
               title: "Remaining",
@@ -103,7 +103,7 @@ function LeaseBar(props: { readonly chosen: string | undefined; readonly onRefre
         event.preventDefault();
         const id = typed.peek().trim();
         if (id === chosen) props.onRefresh();
-        else shell.go({ page: "leases", key: id === "" ? undefined : bytesOfText(id) });
+        else shell.go({ screen: "leases", key: id === "" ? undefined : bytesOfText(id) });
       }}
     >
       <TextField label="Lease id, in hex" value={typed} class="mono" placeholder="all" />

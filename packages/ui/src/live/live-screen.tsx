@@ -114,7 +114,7 @@ function LiveBar({ live }: { readonly live: LiveState }) {
       onSubmit={(event) => {
         event.preventDefault();
         live.start();
-        shell.go({ page: "live", key: live.watched.peek() || undefined });
+        shell.go({ screen: "live", key: live.watched.peek() || undefined });
       }}
     >
       <TextField
@@ -206,7 +206,7 @@ function ChangeRow({ line, time }: { line: ChangeLine; time: preact.ComponentChi
             <p class="quiet">The old value is not known.</p>
           ) : null}
           <Difference before={line.before?.value ?? ""} after={line.value} />
-          <a href={fragmentOfPlace({ page: "keys", key: line.key })}>Open this key</a>
+          <a href={fragmentOfPlace({ screen: "keys", key: line.key })}>Open this key</a>
         </div>
       ) : null}
     </details>

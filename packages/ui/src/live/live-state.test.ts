@@ -22,8 +22,8 @@ test("of large changes fewer lines are kept, the newest", async () => {
   expect(state.dropped.value).toBe(160 - state.lines.value.length);
 });
 
-/** A page whose watches stay open, and a function that sends the newest one a change. */
-function livePage() {
+/** A screen whose watches stay open, and a function that sends the newest one a change. */
+function liveScreen() {
   const clock = new SimulatedClock();
   const watches: { prefix: string; from: string | undefined }[] = [];
   let send: (key: string) => Promise<void>;
@@ -50,7 +50,7 @@ function livePage() {
 }
 
 test("a link starts a watch of its prefix from now on, whatever the fields hold", async () => {
-  const { state, watches, change, keys } = livePage();
+  const { state, watches, change, keys } = liveScreen();
   state.watchPrefix("a");
   await change("a1");
   state.prefix.value = "b";
@@ -63,7 +63,7 @@ test("a link starts a watch of its prefix from now on, whatever the fields hold"
 });
 
 test("a restart shows a replayed change once", async () => {
-  const { state, change, keys } = livePage();
+  const { state, change, keys } = liveScreen();
   state.fromRevision.value = "3";
   for (let i = 0; i < 2; i++) {
     state.start();
@@ -73,14 +73,14 @@ test("a restart shows a replayed change once", async () => {
 });
 
 test("no watch starts from what is no revision", () => {
-  const { state, watches } = livePage();
+  const { state, watches } = liveScreen();
   state.fromRevision.value = "99999999999999999999";
   state.start();
   expect([watches, state.error.value?.code]).toEqual([[], 3]);
 });
 
 test("a pause counts the lines that its end adds, also after a clear and with a filter", async () => {
-  const { state, change, keys } = livePage();
+  const { state, change, keys } = liveScreen();
   state.start();
   await change("a1", "a2");
   state.pause(true);
@@ -95,7 +95,7 @@ test("a pause counts the lines that its end adds, also after a clear and with a 
 });
 
 test("a return to a stopped watch keeps its lines, and shows no rate", async () => {
-  const { state, change, keys } = livePage();
+  const { state, change, keys } = liveScreen();
   state.showPrefix("a");
   await change("a1");
   state.stop();

@@ -18,7 +18,7 @@ const BYTES_MAX = 128 * 1024 * 1024;
 /** Changes are shown this often at most, however many come. */
 const SHOW_EVERY_MS = 100;
 
-/** The watch of the Live page. It keeps running while another page is open. */
+/** The watch of the Live screen. It keeps running while another screen is open. */
 export class LiveState {
   /** What is typed into the field, which counts from the next start on. */
   readonly prefix = signal("");
@@ -67,7 +67,9 @@ export class LiveState {
     this.startAnew();
   }
 
-  /** Follows the page's address. A stopped watch of that prefix stays stopped and keeps its lines. */
+  /**
+   * Follows the screen's address. A stopped watch of that prefix stays stopped and keeps its lines.
+   */
   showPrefix(prefix: Bytes): void {
     if (this.watched.peek() === prefix) this.prefix.value = keyText(prefix);
     else this.watchPrefix(prefix);

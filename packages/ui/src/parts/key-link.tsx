@@ -1,17 +1,17 @@
 import type { Bytes } from "../api/bytes.js";
 import { keyText } from "../api/key-text.js";
-import { fragmentOfPlace, type PageName } from "../place.js";
+import { fragmentOfPlace, type ScreenName } from "../place.js";
 
 /** A key or prefix as a link to a view of it. */
 export function KeyLink({
   name,
-  page = "keys",
+  screen = "keys",
 }: {
   readonly name: Bytes;
-  readonly page?: PageName;
+  readonly screen?: ScreenName;
 }) {
   return (
-    <a class="key-name" href={fragmentOfPlace({ page, key: name })}>
+    <a class="key-name" href={fragmentOfPlace({ screen, key: name })}>
       {keyText(name)}
     </a>
   );

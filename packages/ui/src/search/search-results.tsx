@@ -44,7 +44,7 @@ export function SearchResults(props: {
           <li key={key}>
             <a
               class="key-name"
-              href={fragmentOfPlace({ page: "keys", key })}
+              href={fragmentOfPlace({ screen: "keys", key })}
               aria-current={key === chosen || undefined}
               tabIndex={i === tabStop ? 0 : -1}
               onFocus={() => (focused.value = key)}

@@ -117,7 +117,7 @@ function prefixOf({ prefix }: Load, listed: readonly string[]) {
   if (prefix === "") return <Quiet text="no prefix" />;
   return (
     <>
-      <KeyLink page="live" name={prefix} />
+      <KeyLink screen="live" name={prefix} />
       {isRemainder(prefix, listed) ? <Quiet text=" (the rest)" /> : null}
     </>
   );

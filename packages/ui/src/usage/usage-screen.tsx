@@ -58,12 +58,12 @@ function Path({ prefix }: { readonly prefix: Bytes }) {
   const segments = [...prefix.matchAll(/\/*[^/]+\/?|\/+/g)];
   return (
     <h1>
-      <a href={fragmentOfPlace({ page: "usage", key: undefined })}>Whole store</a>{" "}
+      <a href={fragmentOfPlace({ screen: "usage", key: undefined })}>Whole store</a>{" "}
       {segments.map(({ 0: segment, index }) => (
         <a
           key={index}
           class="key-name"
-          href={fragmentOfPlace({ page: "usage", key: prefix.slice(0, index + segment.length) })}
+          href={fragmentOfPlace({ screen: "usage", key: prefix.slice(0, index + segment.length) })}
         >
           {keyText(segment)}
         </a>
@@ -75,11 +75,11 @@ function Path({ prefix }: { readonly prefix: Bytes }) {
 const sizeOf = ({ liveBytes, historyBytes }: PrefixUsage) => liveBytes + historyBytes;
 
 /** A truncated name is not a key, so it gets no link. */
-function linkTo({ prefix, isTruncated }: PrefixUsage, page: "usage" | "keys") {
+function linkTo({ prefix, isTruncated }: PrefixUsage, screen: "usage" | "keys") {
   return isTruncated ? (
     <span class="key-name">{keyText(prefix)} …</span>
   ) : (
-    <KeyLink name={prefix} page={page} />
+    <KeyLink name={prefix} screen={screen} />
   );
 }
 

@@ -47,7 +47,7 @@ const theme = EditorView.theme({
 
 /**
  * Mounts an editor in its own shadow root. There its styles need no `<style>` element, which the
- * page's content security policy forbids.
+ * console's content security policy forbids.
  */
 export function mountCodeEditor(parent: HTMLElement, options: CodeEditorOptions): CodeEditor {
   const root = parent.shadowRoot ?? parent.attachShadow({ mode: "open" });

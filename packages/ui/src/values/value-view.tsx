@@ -35,7 +35,7 @@ export function ValueView({ value }: { readonly value: Bytes }) {
   );
 }
 
-/** Browsers give no clipboard to a page that comes by plain HTTP from another machine. */
+/** Browsers give no clipboard to a site that comes by plain HTTP from another machine. */
 function CopyButton({ text }: { readonly text: string }) {
   const copied = useSignal<string | undefined>(undefined);
   if (navigator.clipboard === undefined) return null;

@@ -86,7 +86,7 @@ function UndoDeletion({ name, revision }: { readonly name: Bytes; readonly revis
   if (folder === "") return null;
   const revert = () => {
     shell.revert.prepare(folder, revision - 1);
-    shell.go({ page: "revert", key: undefined });
+    shell.go({ screen: "revert", key: undefined });
   };
   return (
     <button type="button" class="plain" onClick={revert}>
