@@ -1,11 +1,13 @@
 import { completionVerb } from "../cli/completion-verb.js";
 import { flagLines } from "../cli/help.js";
 import type { Tool } from "../cli/program.js";
+import type { Group } from "../cli/verb.js";
 import { versionText } from "../cli/version.js";
 import { auth } from "./auth/auth.js";
 import { role } from "./auth/role.js";
 import { user } from "./auth/user.js";
-import { check } from "./check/check.js";
+import { checkDatascale } from "./check/check-datascale.js";
+import { checkPerf } from "./check/check-perf.js";
 import { downgrade } from "./cluster/downgrade.js";
 import { endpoint } from "./cluster/endpoint.js";
 import { member } from "./cluster/member.js";
@@ -31,6 +33,12 @@ import { snapshotSave } from "./maintenance/snapshot-save.js";
 import { makeMirror } from "./mirror/make-mirror.js";
 import { ui } from "./ui.js";
 import { watch } from "./watch/watch.js";
+
+const check: Group<CtlContext> = {
+  name: "check",
+  summary: "commands for checking properties of the etcd cluster",
+  verbs: [checkPerf, checkDatascale],
+};
 
 const options = offlineVerb({
   name: "options",

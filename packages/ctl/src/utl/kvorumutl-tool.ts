@@ -1,12 +1,13 @@
 import { completionVerb } from "../cli/completion-verb.js";
 import type { FlagValues } from "../cli/flags.js";
 import type { Tool } from "../cli/program.js";
+import { versionText } from "../cli/version.js";
 import { accept } from "./accept.js";
 import { backupList } from "./backup/list.js";
 import { backupRestore } from "./backup/restore.js";
 import { backupVerify } from "./backup/verify.js";
 import { checkEngine } from "./check-engine.js";
-import { globals, type UtlContext } from "./context.js";
+import { globals, type UtlContext, utlVerb } from "./context.js";
 import { convert } from "./convert.js";
 import { defrag } from "./defrag.js";
 import { hashKv } from "./hashkv.js";
@@ -14,7 +15,16 @@ import { repair } from "./repair.js";
 import { snapshotRestore } from "./snapshot-restore.js";
 import { snapshotSave } from "./snapshot-save.js";
 import { snapshotStatus } from "./snapshot-status.js";
-import { version } from "./version.js";
+
+const version = utlVerb({
+  name: "version",
+  usage: "version",
+  summary: "Prints the version of kvorumutl",
+  flags: {},
+  async run({ io }) {
+    io.stdout.write(versionText("etcdutl", "kvorumutl"));
+  },
+});
 
 /** kvorumutl: etcdutl's verbs, for files and data directories of a member that does not run. */
 export const kvorumutl: Tool<UtlContext> = {

@@ -7,7 +7,6 @@ import { flag } from "../../cli/flags.js";
 import { splitWords } from "../../cli/go-words.js";
 import { readable, refusePastedQuotes } from "../../cli/input-line.js";
 import type { Io } from "../../cli/io.js";
-import { limits } from "../../cli/limits.js";
 import { LineReader } from "../../cli/line-reader.js";
 import { readFlags } from "../../cli/read-flags.js";
 import { refuseSurplus } from "../../cli/refuse-surplus.js";
@@ -66,6 +65,14 @@ put key2 "some extra key"
     context.display.show("txn", await kv.txn({ compare, success, failure: failureOps }));
   },
 });
+
+/** Limits of the command line's input. */
+const limits = {
+  /** How long text may still follow a transaction in a pipe that stays open. Own figure. */
+  pipedRestMs: 3_000,
+  /** The same at a terminal, where only text that was pasted with it counts. */
+  pastedRestMs: 100,
+} as const;
 
 /**
  * Text behind the third part shows that an empty line too many has shifted the parts. The input may
