@@ -1,9 +1,8 @@
-import { useEffect } from "preact/hooks";
+import { useCallback, useEffect } from "preact/hooks";
 import { SignIn } from "./access/sign-in.js";
 import { UsersScreen } from "./access/users-screen.js";
 import { AlarmBanner } from "./cluster/alarms.js";
 import { ClusterScreen } from "./cluster/cluster-screen.js";
-import { useSummary } from "./cluster/use-summary.js";
 import type { SummaryResponse } from "./host-api.js";
 import { KeysScreen } from "./keys/keys-screen.js";
 import { LeasesScreen } from "./leases/leases-screen.js";
@@ -11,6 +10,7 @@ import { LiveScreen } from "./live/live-screen.js";
 import { integerText } from "./parts/number-text.js";
 import type { Result } from "./parts/question.js";
 import { Time } from "./parts/time.js";
+import { usePolledResponse } from "./parts/use-response.js";
 import { fragmentOfPlace, type ScreenName } from "./place.js";
 import { RevertScreen } from "./revert/revert-screen.js";
 import { useShell } from "./shell.js";
@@ -155,4 +155,21 @@ function Mark() {
       <circle cx="19" cy="18.5" r="3.2" />
     </svg>
   );
+}
+
+const SUMMARY_EVERY_MS = 3_000;
+
+/** The cluster's revision and alarms. The result's age tells every view if the cluster responds. */
+function useSummary(): Result<SummaryResponse> {
+  const { gateway, place } = useShell();
+  const ask = useCallback(
+    (signal: AbortSignal) =>
+      gateway.host<SummaryResponse>("summary", { signal, isPolling: true, neverPrompts: true }),
+    [gateway],
+  );
+  const [result, askAgain] = usePolledResponse(ask, { everyMs: SUMMARY_EVERY_MS });
+  const isAtCluster = place.value.screen === "cluster";
+  // Ask again on leaving the Cluster screen, where alarms are disarmed.
+  useEffect(() => (isAtCluster ? () => void askAgain() : undefined), [isAtCluster, askAgain]);
+  return result.value;
 }

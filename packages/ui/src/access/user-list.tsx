@@ -1,6 +1,5 @@
-import { useSignal } from "@preact/signals";
+import { type Signal, useSignal } from "@preact/signals";
 import { ConfirmButton } from "../parts/confirm-button.js";
-import { PasswordField } from "../parts/password-field.js";
 import { TextField } from "../parts/text-field.js";
 import type { User } from "./access.js";
 import type { Change, DirectoryProps } from "./change.js";
@@ -143,5 +142,24 @@ function NewUser({ change }: { readonly change: Change }) {
       <PasswordField value={password} label="Password" />
       <button type="submit">Add user</button>
     </form>
+  );
+}
+
+/** A field for a new password, which the browser may offer to generate and save. */
+function PasswordField(props: { readonly label: string; readonly value: Signal<string> }) {
+  const { label, value } = props;
+  return (
+    <label class="field">
+      <span>{label}</span>
+      <input
+        type="password"
+        required
+        autocomplete="new-password"
+        value={value.value}
+        onInput={(event) => {
+          value.value = event.currentTarget.value;
+        }}
+      />
+    </label>
   );
 }

@@ -1,11 +1,11 @@
 import { useSignal } from "@preact/signals";
 import { useCallback } from "preact/hooks";
 import { type CallError, callErrorOf } from "../api/call-error.js";
+import { ConfirmButton } from "../parts/confirm-button.js";
 import { Failure } from "../parts/failure.js";
 import { ReadAt } from "../parts/read-at.js";
 import { useResponse } from "../parts/use-response.js";
 import { useShell } from "../shell.js";
-import { AuthSwitch } from "./auth-switch.js";
 import type { Change } from "./change.js";
 import { RoleList } from "./role-list.js";
 import { UserList } from "./user-list.js";
@@ -59,5 +59,39 @@ export function UsersScreen() {
         </>
       )}
     </div>
+  );
+}
+
+/** Shows whether authentication is enabled, and toggles it. */
+function AuthSwitch({ change }: { readonly change: Change }) {
+  const shell = useShell();
+  const isEnabled = shell.host.value?.isAuthEnabled;
+  if (isEnabled === undefined || isEnabled === null) return null;
+  return (
+    <p class="auth">
+      <span>
+        {isEnabled ? (
+          <>
+            Authentication is <strong>on</strong>
+            {shell.userName.value === undefined ? "." : `, and you are ${shell.userName.value}.`}
+          </>
+        ) : (
+          <>
+            Authentication is <strong>off</strong>: whoever reaches the cluster may do everything.
+          </>
+        )}
+      </span>
+      {isEnabled ? (
+        <ConfirmButton
+          label="Turn it off"
+          question="Really turn authentication off"
+          onConfirm={() => change("disable", {})}
+        />
+      ) : (
+        <button type="button" onClick={() => void change("enable", {})}>
+          Turn it on
+        </button>
+      )}
+    </p>
   );
 }

@@ -1,11 +1,11 @@
 import { useCallback } from "preact/hooks";
 import type { MemberReport, MembersResponse, RaisedAlarm } from "../host-api.js";
 import { Failure } from "../parts/failure.js";
+import { integerText, secondsText } from "../parts/number-text.js";
 import { OldMark } from "../parts/read-at.js";
 import { usePolledResponse } from "../parts/use-response.js";
 import { useShell } from "../shell.js";
 import { memberText } from "./alarms.js";
-import { BackupStatus } from "./backup-status.js";
 import { Compaction } from "./compaction.js";
 import { MemberCard } from "./member-card.js";
 import { Plots } from "./plots.js";
@@ -132,5 +132,37 @@ function Alarm(props: {
         </button>
       </p>
     </div>
+  );
+}
+
+const LAG_SECONDS_MAX = 60;
+
+/** The continuous backup's lag and errors; nothing if no member has it on. */
+function BackupStatus({ members }: { readonly members: readonly MemberReport[] }) {
+  const all = members.flatMap(({ id, name, backup }) =>
+    backup === null ? [] : [{ ...backup, member: memberText(id, name) }],
+  );
+  // The others learn of uploads late, so the smallest lag is the most accurate.
+  const best =
+    all.find(({ isActive }) => isActive) ?? all.toSorted((a, b) => a.lagSeconds - b.lagSeconds)[0];
+  if (best === undefined) return null;
+  const failing = all.filter(({ lastError }) => lastError !== null);
+  const isGood = best.isActive && best.lagSeconds <= LAG_SECONDS_MAX && failing.length === 0;
+  return (
+    <section class="backup" aria-label="Backup">
+      <h2>Backup</h2>
+      <p class={isGood ? "health good" : "health bad"}>
+        Lag {secondsText(best.lagSeconds)}
+        {best.revision === null ? "" : `, archived up to revision ${integerText(best.revision)}`}.{" "}
+        {best.isActive
+          ? `Uploaded by ${best.member}.`
+          : "No member uploads: that needs a leader that runs Kvorum with --backup-url."}
+      </p>
+      {failing.map(({ member, lastError }) => (
+        <p key={member} class="failure">
+          <strong>Last error on {member}:</strong> {lastError}
+        </p>
+      ))}
+    </section>
   );
 }

@@ -1,11 +1,11 @@
 import type { Clock } from "@kvorum/base";
 import { signal } from "@preact/signals";
+import { arrayOfBytes, bytesFromBase64 } from "../api/bytes.js";
 import { type CallError, callErrorOf } from "../api/call-error.js";
 import { type Gateway, LONG_TIMEOUT_MS } from "../api/gateway.js";
 import { saveFile } from "../browser/save-file.js";
 import type { RaisedAlarm } from "../host-api.js";
 import { bytesText, secondsText } from "../parts/number-text.js";
-import { readSnapshot, type SnapshotChunk } from "./read-snapshot.js";
 
 /** A maintenance task on a member: running, done or refused. */
 export interface MemberTask {
@@ -99,4 +99,29 @@ export class MemberTasks {
   #set(member: string, task: MemberTask): void {
     this.byMember.value = new Map(this.byMember.value).set(member, task);
   }
+}
+
+/** A message of the stream that a member responds with. */
+interface SnapshotChunk {
+  readonly blob?: string;
+  readonly remaining_bytes?: string;
+}
+
+/**
+ * Reads a snapshot's chunks, to be saved as one file.
+ * @param onPart receives the progress, from 0 to 1
+ */
+async function readSnapshot(
+  chunks: AsyncIterable<SnapshotChunk>,
+  onPart: (part: number) => void,
+): Promise<Uint8Array<ArrayBuffer>[]> {
+  const pieces: Uint8Array<ArrayBuffer>[] = [];
+  let bytes = 0;
+  for await (const { blob, remaining_bytes } of chunks) {
+    const piece = arrayOfBytes(bytesFromBase64(blob));
+    pieces.push(piece);
+    bytes += piece.length;
+    onPart(bytes / (bytes + Number(remaining_bytes ?? 0)));
+  }
+  return pieces;
 }

@@ -13,13 +13,15 @@ import { ReadAt } from "../parts/read-at.js";
 import { useResponse } from "../parts/use-response.js";
 import { fragmentOfPlace } from "../place.js";
 import { useShell } from "../shell.js";
+import { Difference } from "../values/difference.js";
 import { ValueView } from "../values/value-view.js";
 import { VersionList } from "../versions/version-list.js";
 import { DeleteKey } from "./delete-key.js";
 import type { Draft } from "./draft.js";
 import { DraftForm } from "./draft-form.js";
+import { keepFocusInPane } from "./keep-focus-in-pane.js";
 import { KeyFacts } from "./key-facts.js";
-import { ReplaceDraft } from "./replace-draft.js";
+import { useDismissal } from "./use-dismissal.js";
 
 /** One key: its value, metadata and versions. */
 export function KeyPane({ name, onClose }: { readonly name: Bytes; readonly onClose: () => void }) {
@@ -259,5 +261,35 @@ function KeyTools({ kv, onDelete }: { readonly kv: KeyValue; readonly onDelete: 
         Delete …
       </button>
     </>
+  );
+}
+
+interface ReplaceDraftProps {
+  readonly draft: Draft;
+  /** The version that is to be brought back. */
+  readonly old: KeyValue;
+  readonly onReplace: () => void;
+  readonly onCancel: () => void;
+}
+
+/** Asks for confirmation before an old version replaces an unsaved edit. */
+function ReplaceDraft({ draft, old, onReplace, onCancel }: ReplaceDraftProps) {
+  const [keep, cancel] = useDismissal(onCancel);
+  return (
+    <div class="conflict" ref={keepFocusInPane} role="alertdialog" aria-label="Replace your text">
+      <p>
+        <strong>You have an unsaved change of this key.</strong> The old version would replace it.
+      </p>
+      <h2>From your text to the old version</h2>
+      <Difference before={draft.value ?? ""} after={old.value} />
+      <p class="actions">
+        <button type="button" class="danger" onClick={onReplace}>
+          Replace mine
+        </button>
+        <button type="button" ref={keep} onClick={cancel}>
+          Keep mine
+        </button>
+      </p>
+    </div>
   );
 }

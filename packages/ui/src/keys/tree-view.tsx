@@ -3,10 +3,10 @@ import { useEffect, useRef } from "preact/hooks";
 import type { Bytes } from "../api/bytes.js";
 import type { PrefixUsage } from "../api/diagnostics.js";
 import { Failure } from "../parts/failure.js";
+import { lineAfterKey } from "../parts/list-keyboard.js";
 import { bytesText, integerText } from "../parts/number-text.js";
 import type { TreeSizes } from "../usage/tree-sizes.js";
 import { type KeyTree, PAGE_ENTRIES, type Row } from "./key-tree.js";
-import { rowAfterKey } from "./tree-keyboard.js";
 
 export interface TreeViewProps {
   readonly tree: KeyTree;
@@ -176,4 +176,35 @@ function RowContent({ row }: { readonly row: Row }) {
     case "failed":
       return <Failure error={row.error} />;
   }
+}
+
+/**
+ * Handles a key press in the tree, following the ARIA practices.
+ * @returns the line to go to; "toggle" to open or close the folder; "act" as a click would
+ */
+function rowAfterKey(
+  rows: readonly Row[],
+  at: number,
+  key: string,
+): number | "toggle" | "act" | undefined {
+  const row = rows[at]!;
+  const isOpen = row.kind === "folder" && row.isOpen;
+  switch (key) {
+    case "ArrowRight":
+      if (row.kind !== "folder") return undefined;
+      return isOpen ? Math.min(at + 1, rows.length - 1) : "toggle";
+    case "ArrowLeft":
+      return isOpen ? "toggle" : parentOf(rows, at);
+    case "Enter":
+    case " ":
+      return "act";
+    default:
+      return lineAfterKey(key, { at, count: rows.length });
+  }
+}
+
+function parentOf(rows: readonly Row[], at: number): number | undefined {
+  const depth = rows[at]!.depth;
+  const parent = rows.slice(0, at).findLastIndex((row) => row.depth < depth);
+  return parent < 0 ? undefined : parent;
 }

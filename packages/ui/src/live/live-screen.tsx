@@ -10,7 +10,7 @@ import { useShell } from "../shell.js";
 import { Difference } from "../values/difference.js";
 import { previewOf } from "../values/preview.js";
 import type { LiveState, NumberedLine } from "./live-state.js";
-import { RateView } from "./rate-view.js";
+import { Rate, SHOWN_SECONDS } from "./rate.js";
 import { RevisionTimes } from "./revision-times.js";
 import type { ChangeLine } from "./watch-feed.js";
 
@@ -210,5 +210,37 @@ function ChangeRow({ line, time }: { line: ChangeLine; time: preact.ComponentChi
         </div>
       ) : null}
     </details>
+  );
+}
+
+const CURVE_HEIGHT = 26;
+const CURVE_WIDTH = 2 * SHOWN_SECONDS;
+
+/** Changes per second, as a number and as a curve of the last minute. */
+function RateView({ counts }: { readonly counts: readonly number[] }) {
+  const mean = Rate.mean(counts);
+  const most = Math.max(1, ...counts);
+  // Without the second that is not over, which would always fall.
+  const points = counts
+    .slice(0, -1)
+    .map(
+      (count, i) =>
+        `${2 * i},${(CURVE_HEIGHT - 1 - (count / most) * (CURVE_HEIGHT - 3)).toFixed(1)}`,
+    );
+  const text = mean === 0 || mean >= 9.95 ? mean.toFixed(0) : mean.toFixed(1);
+  return (
+    <p class="rate">
+      <svg
+        viewBox={`0 0 ${CURVE_WIDTH} ${CURVE_HEIGHT}`}
+        width={CURVE_WIDTH}
+        height={CURVE_HEIGHT}
+        aria-hidden="true"
+      >
+        <polyline points={points.join(" ")} />
+      </svg>
+      <span>
+        <strong>{text}</strong> changes/s
+      </span>
+    </p>
   );
 }

@@ -1,4 +1,5 @@
 import {
+  parseTime,
   Revert,
   type RevertAction,
   type RevertChange,
@@ -17,14 +18,13 @@ import {
   prefixEnd,
 } from "../api/bytes.js";
 import { CallError, Code, callErrorOf } from "../api/call-error.js";
-import type { Diagnostics } from "../api/diagnostics.js";
+import type { Diagnostics, PastTime } from "../api/diagnostics.js";
 import type { Gateway } from "../api/gateway.js";
 import { bytesOfKeyText, keyText } from "../api/key-text.js";
 import type { RangeResponse } from "../api/messages.js";
-import { integerText } from "../parts/number-text.js";
+import { integerText, parseInteger } from "../parts/number-text.js";
 import { previewOf } from "../values/preview.js";
 import { revertStore } from "./revert-store.js";
-import { parseTarget, type RevertTarget } from "./revert-target.js";
 
 /** Keys that are kept of each list; the counts cover all. */
 const LISTED_KEYS_MAX = 1_000;
@@ -202,4 +202,26 @@ function listed({ key, planned, old }: RevertChange): ListedKey {
   // Without the copy, a slice of a string keeps the whole value in memory.
   const line = (kv: StoredKey | undefined) => kv && structuredClone(previewOf(binaryOf(kv.value)));
   return { key, values: { now: line(planned), reverted: line(old) } };
+}
+
+type RevertTarget = { readonly revision: number } | PastTime;
+
+/**
+ * Reads what to revert to: a revision, an age such as "1h30m", or a time. A time without a zone is
+ * the browser's, as the console prints it.
+ * @throws CallError
+ */
+export function parseTarget(typed: string): RevertTarget {
+  const text = typed.trim();
+  const revision = parseInteger(text);
+  if (revision) return { revision };
+  const time = parseTime(text, { withoutZone: "local" });
+  if (time.kind === "time") return { timeMs: time.timeMs };
+  const agoMs = time.kind === "ago" ? Math.ceil(time.agoMs) : 0;
+  if (agoMs > 0 && Number.isSafeInteger(agoMs)) return { agoMs };
+  const why =
+    time.kind === "invalid"
+      ? time.why
+      : "is no revision or time: write 3,159, or 10m for ten minutes ago, or 2027-01-03 14:05";
+  throw new CallError(Code.invalidArgument, `"${text}" ${why}`);
 }
