@@ -99,7 +99,7 @@ describe("a single voter", () => {
     expect(() => node.saved(second)).toThrow("saved out of order");
   });
 
-  it("answers a read at once, but not before an entry of its term is committed", () => {
+  it("serves a read at once, but not before an entry of its term is committed", () => {
     const node = createRawNode(options());
     node.campaign();
     node.saved(node.ready());
@@ -288,15 +288,15 @@ it("a follower may need a snapshot until it has acknowledged an entry of a compa
       applied: 9,
     }),
   );
-  const answer = (type: MessageType, index = 0) => {
+  const respond = (type: MessageType, index = 0) => {
     drain(node);
     node.step({ ...createMessage(type, { from: 2n, to: 1n, term: 2 }), index });
   };
   const asked = () => [2n, 3n, 4n].map((id) => node.mayNeedSnapshot(id));
   node.campaign();
   expect(asked()).toEqual([false, false, false]);
-  answer(MessageType.VoteResp);
+  respond(MessageType.VoteResp);
   expect(asked()).toEqual([true, true, false]);
-  answer(MessageType.AppResp, 10);
+  respond(MessageType.AppResp, 10);
   expect(asked()).toEqual([false, true, false]);
 });

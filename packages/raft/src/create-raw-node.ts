@@ -12,10 +12,10 @@ import { createMessage, noEntries } from "./messages.js";
 import { accepted, leaveJointWhenDue, propose, proposeEntries } from "./proposal.js";
 import type { ProposalResult, RaftStatus, RawNode, RawNodeOptions, Ready } from "./raw-node.js";
 import {
-  answerConfirmedReads,
   confirmsReadsAlone,
   forwardRead,
   handleReadRequest,
+  serveConfirmedReads,
 } from "./read/read-index.js";
 import { ReadQueue } from "./read/read-queue.js";
 import { ReadyQueue } from "./ready-queue.js";
@@ -193,7 +193,7 @@ class RaftNode implements RawNode {
       if (tracker.own?.state === "probe") tracker.own.becomeReplicate();
       acknowledgeOwn(core);
       maybeCommit(core);
-      answerConfirmedReads(core);
+      serveConfirmedReads(core);
       core.appendWanted = true;
       if (!tracker.isVoter(core.leadTransferee)) core.leadTransferee = 0n;
     }

@@ -46,7 +46,9 @@ export function isInLease(core: Core, request: Message): boolean {
   );
 }
 
-/** Answers a candidate or pre-candidate whose term is not behind (Raft paper, 5.2 and 5.4.1). */
+/**
+ * Responds to a candidate or pre-candidate whose term is not behind (Raft paper, 5.2 and 5.4.1).
+ */
 export function handleVoteRequest(core: Core, request: Message): void {
   const isPreVote = request.type === MessageType.PreVote;
   const canVote =
@@ -60,7 +62,7 @@ export function handleVoteRequest(core: Core, request: Message): void {
   }
   traceVote(core, request, "cast", "for");
   const response = draft(core, responseType(request.type), request.from);
-  // A pre-candidate asks in its future term and would ignore an answer from its present one.
+  // A pre-candidate asks in its future term and would ignore a response from its present one.
   response.term = request.term;
   sendAfterSync(core, response);
   if (!isPreVote) {
@@ -69,7 +71,7 @@ export function handleVoteRequest(core: Core, request: Message): void {
   }
 }
 
-/** Says no; the answer carries this member's term. */
+/** Says no; the response carries this member's term. */
 export function rejectVote(core: Core, request: Message): void {
   traceVote(core, request, "rejected", "from");
   const response = draft(core, responseType(request.type), request.from);

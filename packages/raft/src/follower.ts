@@ -15,7 +15,7 @@ export function handleLeaderMessage(core: Core, message: Message): void {
 }
 
 /** Tells a leader of an older term, which this member must not follow, about the present one. */
-export function answerOldLeader(core: Core, message: Message): void {
+export function respondToOldLeader(core: Core, message: Message): void {
   sendAfterSync(core, draft(core, MessageType.AppResp, message.from));
 }
 
@@ -28,9 +28,9 @@ function handleAppend(core: Core, message: Message): void {
   const matched = log.merge(message.index, message.logTerm, message.entries);
   if (matched !== undefined) {
     const commit = Math.min(message.commit, matched);
-    // A MsgApp that only raises the commit index needs no answer: the entries were already
+    // A MsgApp that only raises the commit index needs no response: the entries were already
     // acknowledged. If that acknowledgement was lost, the leader sends another MsgApp after a
-    // heartbeat. That message raises nothing, so it is answered.
+    // heartbeat. That message raises nothing, so it gets a response.
     const isNotice = message.entries.length === 0 && commit > log.committed;
     log.commitTo(commit);
     if (!isNotice) acknowledge(core, message.from, matched);

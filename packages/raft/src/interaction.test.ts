@@ -22,7 +22,7 @@ describe("interaction scripts", () => {
 });
 
 // Too long for a transcript.
-it("a large probe is repeated without its entries, which follow once it is answered", () => {
+it("a large probe is repeated without its entries, which follow once it gets a response", () => {
   const beat = ["tick 1", "process-ready 1", "deliver-msgs 2 type=MsgHeartbeat", "process-ready 2"];
   const retry = [...beat, "deliver-msgs 1", "process-ready 1"];
   const transcript = runScript(

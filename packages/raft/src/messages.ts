@@ -60,7 +60,7 @@ export function isLocalType(type: MessageType): boolean {
   }
 }
 
-/** Answers, which count only when they come from a member of the configuration. */
+/** Responses, which count only when they come from a member of the configuration. */
 export function isResponseType(type: MessageType): boolean {
   switch (type) {
     case MessageType.AppResp:

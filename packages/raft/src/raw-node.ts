@@ -82,7 +82,7 @@ export interface RawNodeOptions {
   readonly applied: LogIndex;
   /**
    * Returns a snapshot at or above the compacted index, for a follower that fell behind. Returns
-   * undefined if none is ready; the core asks again after that follower's next answer.
+   * undefined if none is ready; the core asks again after that follower's next response.
    */
   readonly snapshot: () => Snapshot | undefined;
   /**
@@ -177,14 +177,14 @@ export interface RawNode {
    */
   proposeConfChange(change: ConfChange | ConfChangeV2): ProposalResult;
   /**
-   * Asks for a quorum-confirmed read index; answered in `Ready.readStates` with the same context.
+   * Asks for a quorum-confirmed read index; returned in `Ready.readStates` with the same context.
    * Many requests between two Readys cost one round of heartbeats at most. A change of leader drops
    * them silently, so the host asks again after a while.
-   * @param context must be unique, or a late answer to an earlier read would pass for this one's
+   * @param context must be unique, or a late response to an earlier read would pass for this one's
    */
   readIndex(context: Uint8Array): ProposalResult;
   /**
-   * Whether `readIndex` would be answered with `committedIndex` as it is now and without asking
+   * Whether `readIndex` would return `committedIndex` as it is now and without asking
    * anybody: this member leads, has committed an entry of its term, and is the only voter.
    */
   readonly confirmsReadsAlone: boolean;

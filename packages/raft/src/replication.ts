@@ -3,7 +3,7 @@ import { hexId, type LogIndex, type MemberId } from "@kvorum/base";
 import { type Core, draft, send } from "./core.js";
 import { describeProgress } from "./describe.js";
 import { noEntries } from "./messages.js";
-import { answerReads, readContext, releasePostponedReads } from "./read/read-index.js";
+import { confirmReads, readContext, releasePostponedReads } from "./read/read-index.js";
 import type { FollowerProgress } from "./tracker/follower-progress.js";
 import { sendTimeoutNow } from "./transfer.js";
 import { type Entry, type Message, MessageType } from "./types.js";
@@ -45,7 +45,7 @@ export function handleHeartbeatResponse(core: Core, response: Message): void {
     progress.mayRetry = false;
     want(core, progress);
   }
-  answerReads(core, progress, response.context);
+  confirmReads(core, progress, response.context);
 }
 
 /** This member's log is on disk up to `log.durable`. */
@@ -74,7 +74,9 @@ export function handleUnreachable(core: Core, id: MemberId): void {
   core.trace?.("debug", `${hexId(core.id)} failed to send message to ${target}`);
 }
 
-/** Success or not, the next MsgApp waits for the member to answer the snapshot or a heartbeat. */
+/**
+ * Success or not, the next MsgApp waits for the member to respond to the snapshot or a heartbeat.
+ */
 export function handleSnapshotReport(core: Core, id: MemberId, arrived: boolean): void {
   const progress = core.tracker.progress.get(id);
   if (core.role !== "leader" || progress?.state !== "snapshot") return;
@@ -120,7 +122,7 @@ function handleAcknowledgement(core: Core, progress: FollowerProgress, index: Lo
     core.trace?.("error", `${hexId(core.id)} ignored ${what} from ${hexId(progress.id)}`);
     return;
   }
-  // An answer that only repeats `match` does not always confirm the probe: a member answers a
+  // A response that only repeats `match` does not always confirm the probe: a member responds to a
   // message of an older term with index 0, and the sender of that message may be the leader again
   // by now.
   const isProbed = progress.state === "probe" && progress.next === index + 1;
@@ -185,7 +187,9 @@ function entriesFrom({ log, options }: Core, low: LogIndex): readonly Entry[] | 
   return entries && log.readBack(entries);
 }
 
-/** When it can't be sent, the member waits for the answer to a heartbeat, as after a lost probe. */
+/**
+ * When it can't be sent, the member waits for the response to a heartbeat, as after a lost probe.
+ */
 function sendSnapshot(core: Core, progress: FollowerProgress): void {
   const self = hexId(core.id);
   const to = hexId(progress.id);

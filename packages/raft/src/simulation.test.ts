@@ -16,7 +16,7 @@ function simulate(seed: number, world: Omit<SimulationOptions, "seed" | "actions
   try {
     simulation.run();
     const healed = simulation.heal(400);
-    expect(healed, "rounds until a healed group answers").toBeDefined();
+    expect(healed, "rounds until a healed group responds").toBeDefined();
     if (!world.changesMembers) expect(healed).not.toBe("leaderless");
   } catch (cause) {
     const text = `KVORUM_SEED=${seed} breaks a guarantee: ${String(cause)}`;

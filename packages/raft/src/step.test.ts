@@ -32,7 +32,7 @@ describe("messages that nobody should send", () => {
     expect(host.node.hasReady()).toBe(false);
   });
 
-  it("drops answers of strangers, whatever their term", () => {
+  it("drops responses of strangers, whatever their term", () => {
     const host = leader();
     host.node.step(createMessage(MessageType.AppResp, { from: 9n, to: 1n, term: 50 }));
     expect(host.node).toMatchObject({ isLeader: true, term: 1 });
@@ -52,7 +52,7 @@ describe("messages that nobody should send", () => {
     expect(host.node.status().progress.get(2n)?.match).toBe(0);
   });
 
-  it("takes an answer to a message of an older term for no acknowledgement", () => {
+  it("takes a response to a message of an older term for no acknowledgement", () => {
     const disk = new Disk();
     disk.confState = { ...noConfState, voters: [1n, 2n, 3n] };
     const data = new Uint8Array(1);
@@ -64,12 +64,12 @@ describe("messages that nobody should send", () => {
     host.node.step(createMessage(MessageType.VoteResp, { from: 2n, to: 1n, term: 2 }));
     host.handleReady();
     expect(host.node.isLeader).toBe(true);
-    // Member 3 was asked by this leader in term 1 and answers it in term 2, with no position.
+    // Member 3 was asked by this leader in term 1 and responds to it in term 2, with no position.
     host.node.step(createMessage(MessageType.AppResp, { from: 3n, to: 1n, term: 2 }));
     expect(host.node.status().progress.get(3n)).toMatchObject({ state: "probe", next: 4 });
   });
 
-  it("probes once a tick, however many heartbeats are answered for reads", () => {
+  it("probes once a tick, however many heartbeats are acknowledged for reads", () => {
     const { node } = leader();
     let probes = 0;
     for (let i = 0; i < 10; i++) {

@@ -8,7 +8,7 @@ import {
   isInLease,
   rejectVote,
 } from "./election.js";
-import { answerOldLeader, concede, handleLeaderMessage } from "./follower.js";
+import { concede, handleLeaderMessage, respondToOldLeader } from "./follower.js";
 import { isLeaderType, isLocalType, isResponseType, messageName } from "./messages.js";
 import { proposeEntries } from "./proposal.js";
 import { forwardRead, handleReadRequest, handleReadResponse } from "./read/read-index.js";
@@ -50,7 +50,7 @@ function admit(core: Core, message: Message): boolean {
   }
   if (term > core.term) return admitHigher(core, message);
   if (term < core.term) {
-    answerLower(core, message);
+    respondToLowerTerm(core, message);
     return false;
   }
   return true;
@@ -77,15 +77,15 @@ function admitHigher(core: Core, message: Message): boolean {
 }
 
 /**
- * Answers a message from an older term. A member that rejoins with a higher term than the leader's
- * would never follow that leader, so its answer makes the leader step down. etcd answers only if
- * PreVote or CheckQuorum is on; without them, a learner that saw a higher term would be stuck. A
- * pre-vote is rejected, which tells its sender the current term.
+ * Responds to a message from an older term. A member that rejoins with a higher term than the
+ * leader's would never follow that leader, so its response makes the leader step down. etcd
+ * responds only if PreVote or CheckQuorum is on; without them, a learner that saw a higher term
+ * would be stuck. A pre-vote is rejected, which tells its sender the current term.
  */
-function answerLower(core: Core, message: Message): void {
+function respondToLowerTerm(core: Core, message: Message): void {
   const { type, from, term } = message;
   if (type === MessageType.App || type === MessageType.Heartbeat) {
-    answerOldLeader(core, message);
+    respondToOldLeader(core, message);
   } else if (type === MessageType.PreVote) {
     rejectVote(core, message);
   } else {
@@ -156,7 +156,7 @@ function stepFollower(core: Core, message: Message): void {
   }
 }
 
-/** For pre-candidates too; each counts the answers to its own phase alone. */
+/** For pre-candidates too; each counts the responses to its own phase alone. */
 function stepCandidate(core: Core, message: Message): void {
   const own = core.role === "candidate" ? MessageType.VoteResp : MessageType.PreVoteResp;
   if (message.type === own) {

@@ -241,7 +241,7 @@ export class SimulatedTransport implements MemberTransport {
   #greeting(remote: Remote) {
     const announced = this.host.history.announce(remote.id);
     return (other: SimulatedTransport) =>
-      other.host.history.answer(this.options.memberId, announced);
+      other.host.history.respond(this.options.memberId, announced);
   }
 
   async #dial(remote: Remote): Promise<void> {

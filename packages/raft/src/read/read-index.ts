@@ -7,13 +7,13 @@ import { type Message, MessageType } from "../types.js";
 
 /**
  * Linearizable reads without a log entry (Raft thesis, section 6.4). The leader notes its commit
- * index, makes sure by a round of heartbeats that it still leads, and answers with that index.
+ * index, makes sure by a round of heartbeats that it still leads, and responds with that index.
  *
- * A follower that forms a quorum with the leader needs no round. The follower drops any answer from
- * a term below its own (`admit` in step.ts; `Step` in etcd's raft). So if it accepts the answer,
- * neither of the two had voted in a later term when the read began, and no later leader can have
- * been elected without them. This holds only for this read: other reads may have begun after the
- * follower asked.
+ * A follower that forms a quorum with the leader needs no round. The follower drops any response
+ * from a term below its own (`admit` in step.ts; `Step` in etcd's raft). So if it accepts the
+ * response, neither of the two had voted in a later term when the read began, and no later leader
+ * can have been elected without them. This holds only for this read: other reads may have begun
+ * after the follower asked.
  *
  * The context of a heartbeat is the position of the newest read, 8 bytes, little-endian, as etcd
  * 3.7 sends it. Members echo it whatever it holds.
@@ -44,17 +44,17 @@ export function releasePostponedReads(core: Core): void {
 }
 
 /** A member of the quorum has echoed `context`. */
-export function answerReads(core: Core, from: FollowerProgress, context: Uint8Array): void {
+export function confirmReads(core: Core, from: FollowerProgress, context: Uint8Array): void {
   const position = Math.min(decodePosition(context), core.reads.issued);
   if (position > from.readAcknowledged) from.readAcknowledged = position;
-  answerConfirmedReads(core);
+  serveConfirmedReads(core);
 }
 
 /** Also after a conf change: a smaller quorum may have confirmed more. */
-export function answerConfirmedReads(core: Core): void {
+export function serveConfirmedReads(core: Core): void {
   if (!core.reads.hasWaiting) return;
   for (const read of core.reads.confirm(core.tracker.readConfirmed())) {
-    answer(core, read.request, read.index);
+    serve(core, read.request, read.index);
   }
 }
 
@@ -76,7 +76,7 @@ export function forwardRead(core: Core, request: Message): ProposalResult {
   return { ok: true };
 }
 
-/** At a follower: the answer of the leader to a forwarded read. */
+/** At a follower: the response of the leader to a forwarded read. */
 export function handleReadResponse(core: Core, response: Message): void {
   const [entry, ...more] = response.entries;
   if (entry === undefined || more.length > 0) {
@@ -91,11 +91,11 @@ export function handleReadResponse(core: Core, response: Message): void {
   core.readStates.push({ index: response.index, context: entry.data });
 }
 
-/** Answers at once if this member and the requester are a quorum; otherwise asks the others. */
+/** Responds at once if this member and the requester are a quorum; otherwise asks the others. */
 function register(core: Core, request: Message): void {
   const { log, reads, tracker } = core;
   if (tracker.isQuorumWith(request.from)) {
-    answer(core, request, log.committed);
+    serve(core, request, log.committed);
     return;
   }
   reads.add({ request, index: log.committed });
@@ -103,7 +103,7 @@ function register(core: Core, request: Message): void {
   core.heartbeatWanted = true;
 }
 
-function answer(core: Core, request: Message, index: number): void {
+function serve(core: Core, request: Message, index: number): void {
   const [entry] = request.entries;
   if (request.from === 0n || request.from === core.id) {
     core.readStates.push({ index, context: entry?.data ?? emptyBytes });

@@ -15,7 +15,7 @@ export interface WaitingRead {
  *
  * ```
  *   1 ....... confirmed ....... issued
- *   answered            waiting
+ *   served              waiting
  * ```
  */
 export class ReadQueue {
@@ -51,14 +51,14 @@ export class ReadQueue {
     this.#waiting.push(read);
   }
 
-  /** @returns the reads answered by a quorum that confirmed `position`. */
+  /** @returns the reads to serve, now that a quorum has confirmed `position`. */
   confirm(position: number): readonly WaitingRead[] {
     const count = Math.min(position, this.issued) - this.#confirmed;
     if (count <= 0) return [];
     this.#confirmed += count;
-    const answered = this.#waiting;
-    this.#waiting = answered.splice(count);
-    return answered;
+    const served = this.#waiting;
+    this.#waiting = served.splice(count);
+    return served;
   }
 
   clear(): void {

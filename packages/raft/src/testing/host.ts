@@ -28,7 +28,7 @@ export type HostTuning = Partial<
   >
 >;
 
-/** Where messages and answered reads go. */
+/** Where messages and served reads go. */
 export interface HostSinks {
   readonly send: (message: Message) => void;
   readonly read?: (state: ReadState) => void;

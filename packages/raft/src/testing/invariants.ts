@@ -26,7 +26,7 @@ export class Invariants {
   readonly #configurations = new Map<LogIndex, string>();
   readonly #sights = new Map<MemberId, Sight>();
   readonly #reads = new Map<string, LogIndex>();
-  answeredReads = 0;
+  servedReads = 0;
 
   get maxCommitted(): LogIndex {
     return this.#committed.length;
@@ -80,9 +80,9 @@ export class Invariants {
   /** Whatever was committed before a read began is in its result. */
   readEnds(host: Host, state: ReadState): void {
     const atLeast = this.#reads.get(bytesKey(state.context));
-    assert(atLeast !== undefined, `${host.id} answers a read that nobody asked`);
+    assert(atLeast !== undefined, `${host.id} serves a read that nobody asked for`);
     assert(state.index >= atLeast, `stale read at ${host.id}: ${state.index} below ${atLeast}`);
-    this.answeredReads++;
+    this.servedReads++;
   }
 
   #observeLeader(host: Host): void {

@@ -82,7 +82,7 @@ export class Simulation {
 
   /**
    * Heals everything and lets time pass. @returns the rounds until a new proposal was applied by
-   * every member of the configuration and a read was answered; "leaderless" when no member can be
+   * every member of the configuration and a read was served; "leaderless" when no member can be
    * elected (see `canNobodyLead`), or undefined if it never happened for another reason.
    */
   heal(roundsMax: number): number | "leaderless" | undefined {
@@ -90,12 +90,12 @@ export class Simulation {
     this.#sides.clear();
     this.#lossPercent = 0;
     const value = this.#nextText();
-    const answered = this.invariants.answeredReads;
+    const served = this.invariants.servedReads;
     for (let round = 1; round <= roundsMax; round++) {
       this.#round(this.#members(), value);
       const members = this.#members();
       const isApplied = members.every((host) => host.state.includes(value));
-      if (isApplied && this.invariants.answeredReads > answered) return round;
+      if (isApplied && this.invariants.servedReads > served) return round;
     }
     return canNobodyLead(this.#members()) ? "leaderless" : undefined;
   }

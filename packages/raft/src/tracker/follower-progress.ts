@@ -16,8 +16,8 @@ import { Inflights } from "./inflights.js";
  *     +---------------- reported, or caught up ----------------+
  * ```
  *
- * probe: one MsgApp at a time, then silence until an answer. replicate: `next` runs ahead of the
- * answers, bounded by the messages in flight. snapshot: nothing is sent.
+ * probe: one MsgApp at a time, then silence until a response. replicate: `next` runs ahead of the
+ * responses, bounded by the messages in flight. snapshot: nothing is sent.
  * Invariant: match < next. Counterpart of etcd's tracker.Progress.
  */
 export class FollowerProgress {
@@ -118,7 +118,7 @@ export class FollowerProgress {
     return commit > this.sentCommit && this.sentCommit < this.next - 1;
   }
 
-  /** The member holds the log up to `index`. @returns false for an outdated answer. */
+  /** The member holds the log up to `index`. @returns false for an outdated response. */
   acknowledge(index: LogIndex): boolean {
     if (index <= this.match) return false;
     this.match = index;
@@ -129,7 +129,7 @@ export class FollowerProgress {
 
   /**
    * The member refused a MsgApp after position `rejected` and its log may match up to `hint`.
-   * @returns false for an outdated answer: the network repeats and reorders.
+   * @returns false for an outdated response: the network repeats and reorders.
    */
   refuse({ rejected, hint }: { readonly rejected: LogIndex; readonly hint: LogIndex }): boolean {
     if (this.state === "replicate") {

@@ -21,7 +21,7 @@ export function majorityValue(values: number[]): number {
   return values[count - ((count >> 1) + 1)]!;
 }
 
-/** The outcome of a vote in one majority; undefined is a voter that hasn't answered. */
+/** The outcome of a vote in one majority; undefined is a voter that hasn't responded. */
 export function majorityVote<Id>(
   voters: readonly Id[],
   voteOf: (voter: Id) => boolean | undefined,

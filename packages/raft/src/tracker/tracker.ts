@@ -102,7 +102,7 @@ export class Tracker {
     this.#votes.clear();
   }
 
-  /** The first answer of a member counts. */
+  /** The first response of a member counts. */
   recordVote(id: MemberId, granted: boolean): void {
     if (!this.#votes.has(id)) this.#votes.set(id, granted);
   }

@@ -34,30 +34,30 @@ function member(id: bigint, parts: Partial<ClusterMember> = {}): ClusterMember {
 }
 
 describe("a member that is to found a cluster", () => {
-  const check = (answer: (url: string) => readonly ClusterMember[]) =>
+  const check = (membersAt: (url: string) => readonly ClusterMember[]) =>
     checkNotBootstrapped(
-      optionsWith({ getMembers: async ([url]) => ({ clusterId: 1n, members: answer(url!) }) }),
+      optionsWith({ getMembers: async ([url]) => ({ clusterId: 1n, members: membersAt(url!) }) }),
       MEMBERS,
     );
 
   test("is refused when another member knows it with client URLs, at whichever URL", async () => {
     const known = member(SELF, { clientUrls: ["http://a:2"] });
-    const answer = (url: string) => {
+    const membersAt = (url: string) => {
       if (url !== "http://b:2") throw new Error("refused");
       return [known];
     };
-    await expect(check(answer)).rejects.toThrow(
+    await expect(check(membersAt)).rejects.toThrow(
       `member ${SELF.toString(16)} has already been bootstrapped`,
     );
   });
 
-  test("goes on when it is known without client URLs, unknown, or nobody answers", async () => {
+  test("goes on when it is known without client URLs, unknown, or nobody responds", async () => {
     const unknown = [member(7n, { clientUrls: ["http://c:2"] })];
     const refused = () => {
       throw new Error("refused");
     };
-    for (const answer of [() => [member(SELF)], () => unknown, refused]) {
-      await expect(check(answer)).resolves.toBeUndefined();
+    for (const membersAt of [() => [member(SELF)], () => unknown, refused]) {
+      await expect(check(membersAt)).resolves.toBeUndefined();
     }
   });
 });
@@ -116,18 +116,18 @@ describe("a member that joins a cluster", () => {
     ]);
   });
 
-  /** Runs the check in a cluster of three members where only the last answers. */
+  /** Runs the check in a cluster of three members where only the last responds. */
   function checkBesideSilent(signal?: AbortSignal) {
-    const answering =
-      <Answer>(answer: Answer) =>
+    const responding =
+      <Result>(response: Result) =>
       ({ url, signal: ended }: Target) =>
-        new Promise<Answer>((resolve, reject) => {
-          if (url === "http://3") resolve(answer);
+        new Promise<Result>((resolve, reject) => {
+          if (url === "http://3") resolve(response);
           ended?.addEventListener("abort", reject);
         });
     const options = optionsWith({
-      getVersion: answering({ server: "3.7.1", cluster: "3.7.0", storage: "3.7.0" }),
-      getDowngradeEnabled: answering(false),
+      getVersion: responding({ server: "3.7.1", cluster: "3.7.0", storage: "3.7.0" }),
+      getDowngradeEnabled: responding(false),
     });
     const ended = vi.fn();
     const others = [1n, 2n, 3n].map((id) => member(id));

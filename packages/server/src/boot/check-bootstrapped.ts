@@ -2,13 +2,13 @@ import { hexId, type MemberId } from "@kvorum/base";
 import { memberId } from "../shared/cluster/ids.js";
 import type { MemberOptions } from "./member-options.js";
 
-/** How long another member may take to answer. Source: etcd BootstrapTimeoutEffective. */
+/** How long another member may take to respond. Source: etcd BootstrapTimeoutEffective. */
 const RESPONSE_TIMEOUT_MS = 1_000;
 
 /**
  * Asks the other members, in parallel, before this member founds a cluster. If they know it with
  * client URLs, it has run before and lost its data, and must not vote a second time. Members that
- * don't answer are skipped. Source: etcd's isMemberBootstrapped.
+ * don't respond are skipped. Source: etcd's isMemberBootstrapped.
  * @throws Error that begins with etcd's text when it has been bootstrapped
  */
 export async function checkNotBootstrapped(
@@ -17,13 +17,13 @@ export async function checkNotBootstrapped(
 ): Promise<void> {
   const id = memberId(members.get(name) ?? [], initialClusterToken);
   const urls = [...members].filter(([other]) => other !== name).flatMap(([, peerUrls]) => peerUrls);
-  const answers = await Promise.allSettled(
+  const outcomes = await Promise.allSettled(
     urls.map((url) => peerClient.getMembers([url], RESPONSE_TIMEOUT_MS)),
   );
-  const isKnown = answers.some(
-    (answer) =>
-      answer.status === "fulfilled" &&
-      answer.value.members.some((member) => member.id === id && member.clientUrls.length > 0),
+  const isKnown = outcomes.some(
+    (outcome) =>
+      outcome.status === "fulfilled" &&
+      outcome.value.members.some((member) => member.id === id && member.clientUrls.length > 0),
   );
   if (isKnown) throw alreadyBootstrapped(id);
 }

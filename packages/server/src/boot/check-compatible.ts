@@ -10,7 +10,7 @@ const LOWEST_VERSION = [3, 0] as const;
 
 /**
  * Checks a running cluster's version before joining it. The version must be at most this release's
- * own; during a downgrade, exactly one minor version above it. Members that don't answer or don't
+ * own; during a downgrade, exactly one minor version above it. Members that don't respond or don't
  * know the cluster version are skipped, but at least one must report it.
  * Source: etcd's isCompatibleWithCluster.
  * @throws Error that begins with etcd's text
@@ -23,7 +23,7 @@ export async function checkCompatible(
   const { peerClient, logger } = options;
   const [versions, downgrading = false] = await Promise.all([
     askVersions(options, others, timeoutMs),
-    // Any member's answer decides: it answers after a linearizable read.
+    // Any member's response decides: it responds after a linearizable read.
     firstResponse(
       others.flatMap(({ peerUrls }) => peerUrls),
       (url, signal) => peerClient.getDowngradeEnabled({ url, timeoutMs, signal }),

@@ -20,7 +20,7 @@ export interface ExistingCluster {
 /**
  * Asks the members of --initial-cluster for the cluster they form, and finds this member in it by
  * its peer URLs. Source: etcd's GetClusterFromRemotePeers and ValidateClusterAndAssignIDs.
- * @throws Error with etcd's text when nobody answers, the lists don't agree, or it has run before
+ * @throws Error with etcd's text when nobody responds, the lists don't agree, or it has run before
  */
 export async function findExistingCluster(options: MemberOptions): Promise<ExistingCluster> {
   const configured = await options.initialCluster();
@@ -50,7 +50,7 @@ export async function findExistingCluster(options: MemberOptions): Promise<Exist
   return { clusterId, self, others };
 }
 
-/** How long one member may take to answer. Source: etcd. */
+/** How long one member may take to respond. Source: etcd. */
 const RESPONSE_TIMEOUT_MS = 10_000;
 
 async function askMembers(

@@ -218,7 +218,7 @@ export class AuthService {
 
   /** Signing a token takes time; the header has the revision at which the login was applied. */
   #respondToken(call: UnaryCall, applied: AuthApplied): void {
-    assert(applied.answer === "token", `a login responds with a token, not ${applied.answer}`);
+    assert(applied.result === "token", `a login responds with a token, not ${applied.result}`);
     const { responder } = this.#options;
     const revision = responder.currentRevision();
     const respond = (token: string) => {
@@ -240,7 +240,7 @@ export class AuthService {
 
 /** The response without its header. */
 function bodyOf(applied: AuthApplied): Uint8Array {
-  switch (applied.answer) {
+  switch (applied.result) {
     case "status": {
       const { isEnabled: enabled, revision: authRevision } = applied;
       return AuthStatusResponse.encode({ header: undefined, enabled, authRevision }).finish();

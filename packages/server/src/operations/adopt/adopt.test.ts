@@ -206,17 +206,17 @@ describe("refused, with the directory unchanged:", () => {
   test("3.5 while a peer runs 3.5, also one that only the log names", async () => {
     const entries = { 18: changeEntry(AddNode, four!) };
     const fs = await etcdDirectory({ version: "3.5.0", entries });
-    const answering = (versions: Record<string, string>) => ({
+    const responding = (versions: Record<string, string>) => ({
       async getVersion({ url }: { url: string }) {
         if (versions[url] === undefined) throw new Error("connection refused");
         return { server: versions[url], cluster: "3.5.0", storage: "" };
       },
     });
     for (const url of ["http://m3", "http://m4"]) {
-      const peerClient = answering({ "http://m2": "3.7.1", [url]: "3.5.21" });
+      const peerClient = responding({ "http://m2": "3.7.1", [url]: "3.5.21" });
       expect(await refusal(fs, { peerClient })).toContain(`${url} still runs etcd "3.5.21"`);
     }
-    const peerClient = answering({ "http://m2": "3.7.1" });
+    const peerClient = responding({ "http://m2": "3.7.1" });
     expect(await refusal(fs, { peerClient })).toBe("no refusal");
   });
 

@@ -157,11 +157,11 @@ async function askPeerVersions(
     return { url, version: (await peerClient.getVersion(target)).server };
   };
   const others = cluster.members().filter(({ id }) => id !== log.ids.memberId);
-  const answers = await Promise.all(
+  const results = await Promise.all(
     others.map(({ peerUrls }) => firstResponse(peerUrls, ask, { clock, signal })),
   );
   signal?.throwIfAborted();
-  return answers.filter((answer) => answer !== undefined);
+  return results.filter((result) => result !== undefined);
 }
 
 /** These versions of etcd apply some requests differently, so their data and Kvorum's would diverge. */

@@ -2,7 +2,9 @@
 export const diagnosticsLimits = {
   /** Usage scans that run at once. They share one thread, so more would only delay all of them. */
   usageScansMax: 2,
-  /** Rows in each list of a usage reply. At the maximum, a reply is below gRPC's usual 4 MiB. */
+  /**
+   * Rows in each list of a usage response. At the maximum, a response is below gRPC's usual 4 MiB.
+   */
   usageRows: 20,
   usageRowsMax: 1_000,
   /** Versions in one page of a key's history, and revisions in one request for times. */

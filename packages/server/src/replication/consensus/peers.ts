@@ -16,11 +16,11 @@ export interface Peers {
   membersChanged(members: readonly ClusterMember[]): void;
   /** Dials those of `members` that are not known yet. */
   connect(members: readonly Pick<ClusterMember, "id" | "peerUrls">[]): void;
-  /** The version another member announces; undefined when it doesn't answer. */
+  /** The version another member announces; undefined when it doesn't respond. */
   serverVersionOf(member: ClusterMember): Promise<string | undefined>;
   /**
    * Asks the leader to promote a learner. Resolves to the resulting member list, or to undefined if
-   * there was no answer or it could not be done.
+   * there was no response or it could not be done.
    * @throws ApiError the reason for a refusal
    */
   promoteAtLeader(

@@ -30,7 +30,7 @@ function read(name: string): void {
   });
 }
 
-/** The core's answer to the request with this number. */
+/** The core's response to the request with this number. */
 function confirm(round: number, index: number): void {
   reads.confirm([{ context: node.reads[round]!, index }]);
 }
@@ -91,7 +91,7 @@ test("a read is served only when what was committed is applied", () => {
   expect(outcomes.length).toBe(1);
 });
 
-test.each([0, 1])("a round is asked again with a new context, and answer %i serves it", (nth) => {
+test.each([0, 1])("a round is asked again with a new context, and response %i serves it", (nth) => {
   read("a");
   reads.flush();
   clock.advance(RETRY_MS - 1);
@@ -120,7 +120,7 @@ describe("between distant members", () => {
     }
   }
 
-  test("an answer serves its round and earlier ones at its index, but no later round", () => {
+  test("a response serves its round and earlier ones at its index, but no later round", () => {
     readApart("a", "b", "c");
     confirm(1, 5);
     confirm(0, 4);
@@ -133,7 +133,7 @@ describe("between distant members", () => {
     expect(outcomes).toEqual(["a ready", "b ready", "c ready"]);
   });
 
-  test("a read that comes right behind a round is not left waiting for its answer", () => {
+  test("a read that comes right behind a round is not left waiting for its response", () => {
     for (const name of ["a", "b"]) {
       read(name);
       reads.flush();
@@ -163,7 +163,7 @@ describe("between distant members", () => {
     expect(node.reads.length / trips).toBeCloseTo(8, 0);
   });
 
-  test("without answers the rounds are bounded, and one retry serves them all", () => {
+  test("without responses the rounds are bounded, and one retry serves them all", () => {
     readApart(...Array.from({ length: 100 }, (_, i) => String(i)));
     expect(node.reads.length).toBe(12);
     reads.leaderChanged();
@@ -196,7 +196,7 @@ describe("between distant members", () => {
 });
 
 describe("time-outs", () => {
-  test("a round that nobody answers fails, and its late answer serves nobody", () => {
+  test("a round that nobody responds to fails, and its late response serves nobody", () => {
     read("a");
     reads.flush();
     clock.advance(TIMEOUT_MS - 1);

@@ -24,7 +24,7 @@ interface Round {
   index: LogIndex | undefined;
 }
 
-/** An unanswered round is retried after this time. Source: etcd readIndexRetryTime. */
+/** A round without a response is retried after this time. Source: etcd readIndexRetryTime. */
 const RETRY_MS = 500;
 
 /** Confirmed reads are served for `ms` in one turn, and the clock is read after so many. */
@@ -32,8 +32,8 @@ const SLICE = { ms: 20, readsPerCheck: 32 } as const;
 
 /**
  * Overlapping rounds start `perTrip` times per round trip, but at least `gapMsMin` apart. Each
- * slower answer widens the gap by at most the factor `growth`. Source: members on loopback make as
- * many rounds without overlapping.
+ * slower response widens the gap by at most the factor `growth`. Source: members on loopback make
+ * as many rounds without overlapping.
  */
 const OVERLAP = { perTrip: 8, gapMsMin: 0.5, growth: 1.1, roundsMax: 12 } as const;
 
@@ -41,12 +41,12 @@ const OVERLAP = { perTrip: 8, gapMsMin: 0.5, growth: 1.1, roundsMax: 12 } as con
  * Linearizable reads: one confirmation round serves every read that queued before it began. A read
  * is served once `appliedIndex` reaches the confirmed index.
  *
- * While answers are slow, rounds overlap, since a read that waits for the round in flight takes up
- * to two round trips. An answer confirms its own round and all earlier ones, whose reads had begun
- * when it was sent; never a later one. So only the newest round is retried.
+ * While responses are slow, rounds overlap, since a read that waits for the round in flight takes
+ * up to two round trips. A response confirms its own round and all earlier ones, whose reads had
+ * begun when it was sent; never a later one. So only the newest round is retried.
  *
  * A sole voter needs no round while it leads and has applied all that is committed. No other member
- * can be elected without its vote, so it alone accepts writes; and it answers a write only once
+ * can be elected without its vote, so it alone accepts writes; and it responds to a write only once
  * that is applied.
  */
 export class ReadIndexQueue {
@@ -161,7 +161,7 @@ export class ReadIndexQueue {
     this.applied(appliedIndex);
   };
 
-  /** Retries an unanswered round, and fails the rounds that have timed out. */
+  /** Retries a round without a response, and fails the rounds that have timed out. */
   expire(): void {
     const nowMs = this.#clock.nowMs();
     while (this.#rounds.length > 0 && nowMs - this.#rounds[0]!.startMs >= this.#timeoutMs) {

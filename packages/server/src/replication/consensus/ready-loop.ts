@@ -125,8 +125,8 @@ export class ReadyLoop {
   };
 
   /**
-   * A follower forwards proposals during its WAL write, unless the disk hangs. It could not answer
-   * them then, and their Readys would pile up.
+   * A follower forwards proposals during its WAL write, unless the disk hangs. It could not respond
+   * to them then, and their Readys would pile up.
    */
   #passesOn(): boolean {
     const { node, clock } = this.#options;

@@ -53,10 +53,10 @@ export class CompactHashChecker {
   #settles(own: RevisionHash, peers: readonly PeerHash[]): boolean {
     const { id, logger } = this.#options;
     const membersByHash = new Map<number, MemberId[]>([[own.hash, [id]]]);
-    let answered = 0;
+    let responded = 0;
     for (const peer of peers) {
       const reason = whyNotComparable(own, peer);
-      if (reason !== undefined || peer.reply.kind !== "hash") {
+      if (reason !== undefined || peer.response.kind !== "hash") {
         logger.warn("Skipped peer's hash", {
           "number-of-peers": peers.length,
           "leader-id": hexId(id),
@@ -65,8 +65,8 @@ export class CompactHashChecker {
         });
         continue;
       }
-      answered++;
-      const { hash } = peer.reply;
+      responded++;
+      const { hash } = peer.response;
       membersByHash.set(hash, [...(membersByHash.get(hash) ?? []), peer.id]);
     }
     if (membersByHash.size > 1) {
@@ -74,8 +74,8 @@ export class CompactHashChecker {
       return true;
     }
     const facts = { revision: own.revision, compactRevision: own.compactRevision };
-    const counted = { "number-of-peers-checked": answered, ...facts };
-    if (answered < peers.length) {
+    const counted = { "number-of-peers-checked": responded, ...facts };
+    if (responded < peers.length) {
       const message = "skipped revision in compaction hash check; was not able to check all peers";
       logger.warn(message, { ...counted, "number-of-peers": peers.length });
       return false;
@@ -121,11 +121,11 @@ export class CompactHashChecker {
   }
 }
 
-function whyNotComparable(own: RevisionHash, { reply }: PeerHash): string | undefined {
-  if (reply.kind !== "hash") return "no response";
-  if (reply.compactRevision === own.compactRevision) return undefined;
+function whyNotComparable(own: RevisionHash, { response }: PeerHash): string | undefined {
+  if (response.kind !== "hash") return "no response";
+  if (response.compactRevision === own.compactRevision) return undefined;
   return (
-    `the peer's CompactRevision ${reply.compactRevision} doesn't match ` +
+    `the peer's CompactRevision ${response.compactRevision} doesn't match ` +
     `leader's CompactRevision ${own.compactRevision}`
   );
 }

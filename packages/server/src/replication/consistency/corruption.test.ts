@@ -9,7 +9,7 @@ import { askPeerHashes, type PeerHash } from "./peer-hashes.js";
 import { checkPeriodically } from "./periodic-check.js";
 
 const SELF: MemberId = 0xan;
-/** By member: what it answers for a revision. */
+/** By member: what it returns for a revision. */
 let peers: Map<MemberId, (revision: MainRevision) => HashKvResult>;
 let asked: MainRevision[];
 let alarms: MemberId[];
@@ -25,13 +25,13 @@ function hashes(parts: Partial<Hashes> = {}): Hashes {
   return { hash: 7, compactRevision: 5, hashRevision: 10, currentRevision: 10, ...parts };
 }
 
-function replies(id: MemberId, parts: Partial<Hashes> = {}): void {
+function responds(id: MemberId, parts: Partial<Hashes> = {}): void {
   peers.set(id, (revision) => ({ kind: "hash", ...hashes({ hashRevision: revision, ...parts }) }));
 }
 
 async function askPeers(revision: MainRevision): Promise<PeerHash[]> {
   asked.push(revision);
-  return [...peers].map(([id, reply]) => ({ id, peerUrls: ["u"], reply: reply(revision) }));
+  return [...peers].map(([id, respond]) => ({ id, peerUrls: ["u"], response: respond(revision) }));
 }
 
 const raiseAlarm = (id: MemberId) => void alarms.push(id);
@@ -62,14 +62,14 @@ describe("before serving", () => {
     await check();
     expect(hashed).toBe(0);
     expect(lines).toContain("warn cannot fetch hash from remote peer; local member is behind");
-    replies(3n);
+    responds(3n);
     await check();
     expect(hashed).toBe(1);
   });
 
   test("equal data passes; the others are asked for this member's revision", async () => {
-    replies(1n);
-    replies(2n, { currentRevision: 99 });
+    responds(1n);
+    responds(2n, { currentRevision: 99 });
     await check();
     expect(asked).toEqual([10]);
     expect(lines).toEqual([
@@ -79,14 +79,14 @@ describe("before serving", () => {
   });
 
   test("a different hash at the same compaction stops the start", async () => {
-    replies(1n);
-    replies(2n, { hash: 8 });
+    responds(1n);
+    responds(2n, { hash: 8 });
     await expect(check()).rejects.toThrow("a found data inconsistency with peers");
     expect(lines).toContain("warn found different hash values from remote peer");
   });
 
   test("what can't be compared is only told", async () => {
-    replies(1n, { hash: 8, compactRevision: 4 });
+    responds(1n, { hash: 8, compactRevision: 4 });
     peers.set(2n, () => ({ kind: "future-revision" }));
     peers.set(3n, () => ({ kind: "compacted" }));
     peers.set(4n, () => ({ kind: "cluster-mismatch" }));
@@ -120,8 +120,8 @@ describe("from time to time, on the leader", () => {
     });
 
   test("equal data raises nothing, however far a follower is within the leader's log", async () => {
-    replies(1n, { currentRevision: 12 });
-    replies(2n, { hash: 1, compactRevision: 3 });
+    responds(1n, { currentRevision: 12 });
+    responds(2n, { hash: 1, compactRevision: 3 });
     peers.set(3n, () => ({ kind: "future-revision" }));
     await check();
     expect(alarms).toEqual([]);
@@ -133,8 +133,8 @@ describe("from time to time, on the leader", () => {
     ["a revision beyond the leader's", { currentRevision: 13 }, "revision from follower must"],
     ["a compaction beyond the leader's", { compactRevision: 6 }, "compact revision from follower"],
   ])("%s raises the alarm for the follower", async (_name, parts, line) => {
-    replies(1n);
-    replies(2n, parts);
+    responds(1n);
+    responds(2n, parts);
     await check();
     expect(alarms).toEqual([2n]);
     expect(lines.some((each) => each.startsWith(`warn ${line}`))).toBe(true);
@@ -146,8 +146,8 @@ describe("from time to time, on the leader", () => {
   });
 
   test("at most one alarm a check", async () => {
-    replies(1n, { hash: 8 });
-    replies(2n, { hash: 8 });
+    responds(1n, { hash: 8 });
+    responds(2n, { hash: 8 });
     await check();
     expect(alarms).toEqual([1n]);
   });
@@ -233,7 +233,7 @@ describe("compaction hashes", () => {
   });
 });
 
-test("every other member is asked at its URLs in turn until one answers", async () => {
+test("every other member is asked at its URLs in turn until one responds", async () => {
   const calls: string[] = [];
   const member = (id: MemberId, peerUrls: string[]) => ({
     id,
@@ -256,7 +256,7 @@ test("every other member is asked at its URLs in turn until one answers", async 
       },
     },
   });
-  expect((await ask(3)).map(({ id, reply }) => [id, reply.kind])).toEqual([
+  expect((await ask(3)).map(({ id, response }) => [id, response.kind])).toEqual([
     [1n, "hash"],
     [2n, "compacted"],
   ]);

@@ -17,7 +17,7 @@ export interface InitialCheckOptions {
 
 /**
  * Before this member serves clients, compares its hash at its current revision with that of each
- * member that has the same compact revision. Members that don't answer are skipped.
+ * member that has the same compact revision. Members that don't respond are skipped.
  *
  * Hashing reads the whole store, so the local hash is computed only if another member has returned
  * one. That saves the work for a sole member, and for one whose peers time out.
@@ -32,7 +32,9 @@ export async function checkInitially(options: InitialCheckOptions): Promise<void
     timeout: goDuration(timeoutMs),
   });
   const peers = await askPeers(revision);
-  const local = peers.some(({ reply }) => reply.kind === "hash") ? await hashKv(0) : undefined;
+  const local = peers.some(({ response }) => response.kind === "hash")
+    ? await hashKv(0)
+    : undefined;
   const facts = {
     ...member,
     "local-member-revision": revision,
@@ -52,13 +54,13 @@ export async function checkInitially(options: InitialCheckOptions): Promise<void
 
 const DIFFERENT_HASH = "found different hash values from remote peer";
 
-function compare(local: Hashes | undefined, { reply }: PeerHash): string | undefined {
-  switch (reply.kind) {
+function compare(local: Hashes | undefined, { response }: PeerHash): string | undefined {
+  switch (response.kind) {
     case "hash":
       assert(local !== undefined, "the own hash is made when another has come");
-      if (reply.hash === local.hash) return undefined;
+      if (response.hash === local.hash) return undefined;
       // Hashes of different compactions can't be compared.
-      return reply.compactRevision === local.compactRevision
+      return response.compactRevision === local.compactRevision
         ? DIFFERENT_HASH
         : "found different compact revision values from remote peer";
     case "future-revision":
@@ -72,13 +74,13 @@ function compare(local: Hashes | undefined, { reply }: PeerHash): string | undef
   }
 }
 
-function factsOf({ id, peerUrls, reply }: PeerHash): Readonly<Record<string, unknown>> {
+function factsOf({ id, peerUrls, response }: PeerHash): Readonly<Record<string, unknown>> {
   const peer = { "remote-peer-id": hexId(id), "remote-peer-endpoints": peerUrls };
-  if (reply.kind !== "hash") return peer;
+  if (response.kind !== "hash") return peer;
   return {
     ...peer,
-    "remote-peer-revision": reply.currentRevision,
-    "remote-peer-compact-revision": reply.compactRevision,
-    "remote-peer-hash": reply.hash,
+    "remote-peer-revision": response.currentRevision,
+    "remote-peer-compact-revision": response.compactRevision,
+    "remote-peer-hash": response.hash,
   };
 }

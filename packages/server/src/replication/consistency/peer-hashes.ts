@@ -3,19 +3,19 @@ import type { ClusterMember } from "../../shared/cluster/cluster-member.js";
 import type { Logger } from "../../shared/observe/logger.js";
 import type { HashKvResult, PeerClient } from "../peer/peer-client.js";
 
-/** What another member answered when it was asked for the hash of a revision. */
+/** What another member returned when it was asked for the hash of a revision. */
 export interface PeerHash {
   readonly id: MemberId;
   readonly peerUrls: readonly string[];
   /** Its kind is also "failed" if the member did not respond at all. */
-  readonly reply: HashKvResult;
+  readonly response: HashKvResult;
 }
 
 /** Limits how long the other members may take to respond. */
 export interface Patience {
   /** Time that is added to the usual timeout. */
   readonly extraMs?: number;
-  /** Aborts the requests in flight, whose replies are then "failed". */
+  /** Aborts the requests in flight, whose responses are then "failed". */
   readonly signal?: AbortSignal | undefined;
 }
 
@@ -42,22 +42,22 @@ export function askPeerHashes(options: {
     { extraMs = 0, signal }: Patience,
   ): Promise<PeerHash> => {
     const timeoutMs = options.timeoutMs + Math.ceil(extraMs);
-    let reply: HashKvResult = { kind: "failed", reason: "no peer URL" };
+    let response: HashKvResult = { kind: "failed", reason: "no peer URL" };
     for (const url of peer.peerUrls) {
       try {
-        reply = await peerClient.hashKv({ url, timeoutMs, signal }, { clusterId, revision });
+        response = await peerClient.hashKv({ url, timeoutMs, signal }, { clusterId, revision });
       } catch (error) {
-        reply = { kind: "failed", reason: messageOf(error) };
+        response = { kind: "failed", reason: messageOf(error) };
       }
-      if (reply.kind === "hash" || signal?.aborted) break;
+      if (response.kind === "hash" || signal?.aborted) break;
       logger.warn("failed hash kv request", {
         "local-member-id": hexId(id),
         "requested-revision": revision,
         "remote-peer-endpoint": url,
-        error: reply.kind === "failed" ? reply.reason : reply.kind,
+        error: response.kind === "failed" ? response.reason : response.kind,
       });
     }
-    return { id: peer.id, peerUrls: peer.peerUrls, reply };
+    return { id: peer.id, peerUrls: peer.peerUrls, response };
   };
   return (revision, patience = {}) => {
     const others = members().filter((peer) => peer.id !== id && peer.peerUrls.length > 0);

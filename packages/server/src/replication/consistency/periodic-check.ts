@@ -62,9 +62,9 @@ export async function checkPeriodically(options: PeriodicCheckOptions): Promise<
   }
   let checked = 0;
   for (const peer of peers) {
-    if (peer.reply.kind !== "hash") continue;
+    if (peer.response.kind !== "hash") continue;
     checked++;
-    for (const { message, fields } of problemsOf(before, after, peer.reply)) {
+    for (const { message, fields } of problemsOf(before, after, peer.response)) {
       logger.warn(message, { ...fields, "follower-peer-id": hexId(peer.id) });
       mismatch(peer.id);
     }
@@ -87,7 +87,7 @@ interface Problem {
 function problemsOf(
   before: Hashes,
   after: Revisions,
-  follower: Extract<PeerHash["reply"], { readonly kind: "hash" }>,
+  follower: Extract<PeerHash["response"], { readonly kind: "hash" }>,
 ): Problem[] {
   const problems: Problem[] = [];
   if (follower.currentRevision > after.currentRevision) {

@@ -18,9 +18,9 @@ beforeEach(async () => {
   node = { leader: 0n, isLeader: false };
   questions = 0;
   outcomes = [];
-  const ask = async <Answer>(answer: Answer) => {
+  const ask = async <Result>(response: Result) => {
     questions++;
-    return node.leader === 0n ? undefined : answer;
+    return node.leader === 0n ? undefined : response;
   };
   const { prototype } = LeaseForwarder;
   vi.spyOn(prototype, "renew").mockImplementation(() => ask({ kind: "not-found" } as const));
@@ -31,7 +31,7 @@ beforeEach(async () => {
     { node, requestTimeoutMs: TIMEOUT_MS } as Consensus,
   );
   const note = (outcome: unknown) =>
-    outcomes.push(outcome instanceof Error ? outcome.message : "answered");
+    outcomes.push(outcome instanceof Error ? outcome.message : "responded");
   leases.renew(1n, note);
   leases.timeToLive(1n, false).then(note, note);
   await pass(10);
@@ -58,13 +58,13 @@ test("a new leader is asked at once", async () => {
   node.leader = 2n;
   leases.leaderChanged();
   await pass(10);
-  expect(outcomes).toEqual(["answered", "answered"]);
+  expect(outcomes).toEqual(["responded", "responded"]);
 });
 
 test("so is, a little later, one that came back unannounced", async () => {
   node.leader = 2n;
   await pass(1_100);
-  expect(outcomes).toEqual(["answered", "answered"]);
+  expect(outcomes).toEqual(["responded", "responded"]);
 });
 
 test("a stop ends the wait", async () => {

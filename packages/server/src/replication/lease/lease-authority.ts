@@ -38,7 +38,7 @@ const RETRY_MS = 50;
 const LEADERLESS_RETRY_MS = 1_000;
 
 /**
- * Leases live on the leader. This class asks the leader, local or remote, until it answers or the
+ * Leases live on the leader. This class asks the leader, local or remote, until it responds or the
  * request times out. On the leader itself a renewal is done before `renew` returns.
  */
 export class LeaseAuthority {
@@ -90,12 +90,12 @@ export class LeaseAuthority {
   ): Promise<FoundLease | undefined> {
     for (;;) {
       const own = await this.#primary.timeToLive(id, withKeys, caller);
-      const answer =
+      const response =
         own.kind === "not-primary"
           ? await this.#forwarder.timeToLive({ id, withKeys }, deadlineMs, caller)
           : own;
-      if (answer?.kind === "found") return answer;
-      if (answer?.kind === "not-found") return undefined;
+      if (response?.kind === "found") return response;
+      if (response?.kind === "not-found") return undefined;
       if (caller?.cancelled) throw apiError("canceled");
       const failure = this.#failureAt(deadlineMs);
       if (failure !== undefined) throw failure;
@@ -124,9 +124,9 @@ export class LeaseAuthority {
   }
 
   async #renewRemotely(id: LeaseId, deadlineMs: number, done: RenewalDone): Promise<void> {
-    const answer = await this.#forwarder.renew(id, deadlineMs);
-    if (answer?.kind === "renewed") return done(answer.ttlSeconds);
-    if (answer?.kind === "not-found") return done(0);
+    const response = await this.#forwarder.renew(id, deadlineMs);
+    if (response?.kind === "renewed") return done(response.ttlSeconds);
+    if (response?.kind === "not-found") return done(0);
     const failure = this.#failureAt(deadlineMs);
     if (failure !== undefined) return done(failure);
     this.#retry(deadlineMs, () => this.#renewUntil(id, deadlineMs, done));

@@ -28,10 +28,10 @@ let proposed: raftinternalpb.InternalRaftRequest[];
 /** The core takes what is proposed; `commit` applies it. */
 class KeepingNode extends FakeNode {
   override propose(data: readonly Uint8Array[]) {
-    if (this.answer.ok) {
+    if (this.result.ok) {
       proposed.push(...data.map((bytes) => raftinternalpb.InternalRaftRequest.decode(bytes)));
     }
-    return this.answer;
+    return this.result;
   }
 }
 

@@ -37,10 +37,10 @@ test.each([
   for (const id of others) proposer.proposeEncoded(id, Buffer.of(1), { applied() {}, failed() {} });
   proposer.flush();
   node.proposed.length = 0;
-  node.answer = { ok: false, reason: "transferring" };
+  node.result = { ok: false, reason: "transferring" };
   look();
   node.isLeader = false;
-  node.answer = { ok: true };
+  node.result = { ok: true };
   look();
   expect(node.proposed).toEqual([]);
   for (const id of others) proposer.take(ids.high, id);

@@ -88,11 +88,11 @@ test.each([404, 403])(
   },
 );
 
-test("a leader that answers is asked more at a time, and its successor few at first", async () => {
+test("a leader that responds is asked more at a time, and its successor few at first", async () => {
   const { leaseQuestionsMax: few, leaseQuestionsGrownMax: many } = serverLimits;
-  const open: ((answer: undefined | { kind: "not-found" }) => void)[] = [];
+  const open: ((response: undefined | { kind: "not-found" }) => void)[] = [];
   let hasSpare = true;
-  const leaseTimeToLive = () => new Promise((answer) => open.push(answer));
+  const leaseTimeToLive = () => new Promise((resolve) => open.push(resolve));
   const forwarder = new LeaseForwarder({
     peerClient: { leaseTimeToLive } as unknown as PeerClient,
     leader: () => ({ id: 1n, peerUrls: ["http://127.0.0.1:1"] }),
@@ -102,20 +102,20 @@ test("a leader that answers is asked more at a time, and its successor few at fi
   });
   for (let i = 0; i < 8 * many; i++)
     void forwarder.timeToLive({ id: 1n, withKeys: false }, later());
-  const answerAll = async (answer?: { kind: "not-found" }) => {
-    for (const give of open.splice(0)) give(answer);
+  const respondToAll = async (response?: { kind: "not-found" }) => {
+    for (const give of open.splice(0)) give(response);
     await new Promise(setImmediate);
     return open.length;
   };
-  expect([open.length, await answerAll()]).toEqual([few, few]);
+  expect([open.length, await respondToAll()]).toEqual([few, few]);
   for (const expected of [2 * few, many, many]) {
-    expect(await answerAll({ kind: "not-found" })).toBe(expected);
+    expect(await respondToAll({ kind: "not-found" })).toBe(expected);
   }
   forwarder.hangUp();
-  expect(await answerAll()).toBe(few);
-  expect(await answerAll({ kind: "not-found" })).toBe(2 * few);
+  expect(await respondToAll()).toBe(few);
+  expect(await respondToAll({ kind: "not-found" })).toBe(2 * few);
   hasSpare = false;
-  expect(await answerAll({ kind: "not-found" }), "where descriptors are short").toBe(few);
+  expect(await respondToAll({ kind: "not-found" }), "where descriptors are short").toBe(few);
 });
 
 test("nobody waits on for a silent member once another leads", async () => {
@@ -130,14 +130,14 @@ test("nobody waits on for a silent member once another leads", async () => {
   expect(await Promise.all([...asked, behind])).toEqual([undefined, undefined, renewed(2)]);
 });
 
-test("a URL that gives no answer in time is left for the next", async () => {
+test("a URL that gives no response in time is left for the next", async () => {
   const silent = await startLeader(() => () => {});
   const { forwarder, renew } = forwarderTo(silent.url, (await startLeader()).url);
   expect(await forwarder.renew(1n, nodeClock.nowMs() + 300)).toBeUndefined();
   expect([await renew(1), await renew(2)]).toEqual([renewed(1), renewed(2)]);
 });
 
-test.each([0, 7, 16])("an answer of %d bytes to one renewal is none", async (length) => {
+test.each([0, 7, 16])("a response of %d bytes to one renewal is none", async (length) => {
   const { url } = await startLeader(() => (_, response) => response.end(Buffer.alloc(length, 1)));
   expect(await forwarderTo(url).renew(1)).toBeUndefined();
 });

@@ -30,14 +30,14 @@ interface Leader {
   readonly peerUrls: readonly string[];
 }
 
-type Question<Answer> = (target: Target) => Promise<Answer>;
+type Question<Result> = (target: Target) => Promise<Result>;
 
 /**
  * Forwards a follower's lease requests to the leader, without retries. Renewals are frequent and
  * urgent, so connections are reused, a Kvorum leader gets renewals in batches, and no request keeps
  * waiting for a former leader.
  *
- * A request resolves to undefined if it has no answer by its deadline, on the clock's `nowMs`.
+ * A request resolves to undefined if it has no response by its deadline, on the clock's `nowMs`.
  */
 export class LeaseForwarder {
   readonly #options: LeaseForwarderOptions;
@@ -46,7 +46,7 @@ export class LeaseForwarder {
   /** For questions about single leases. Bounded by clients' calls and `keepAlivesOpenMax`. */
   readonly #semaphore: Semaphore;
   readonly #batches: RenewalBatches;
-  /** Assumed of each new leader, until it answers that it doesn't accept batches. */
+  /** Assumed of each new leader, until it responds that it doesn't accept batches. */
   #takesBatches = true;
 
   constructor(options: LeaseForwarderOptions) {
@@ -91,20 +91,21 @@ export class LeaseForwarder {
     return ttls ?? ids.map(() => 0);
   }
 
-  #askQueued<Answer>(deadlineMs: number, question: Question<Answer>, caller?: Waiter) {
+  #askQueued<Result>(deadlineMs: number, question: Question<Result>, caller?: Waiter) {
     const semaphore = this.#semaphore;
     return semaphore.run(async () => {
-      const answer = await this.#ask(deadlineMs, question);
-      // While others wait each answer adds a slot, so the connections double with each round trip.
+      const response = await this.#ask(deadlineMs, question);
+      // While others wait each response adds a slot, so the connections double with each round
+      // trip.
       const mayGrow =
         semaphore.queueLength > 0 && semaphore.slots < serverLimits.leaseQuestionsGrownMax;
       if (!this.#options.hasSpareDescriptors()) semaphore.slots = serverLimits.leaseQuestionsMax;
-      else if (answer !== undefined && mayGrow) semaphore.slots++;
-      return answer;
+      else if (response !== undefined && mayGrow) semaphore.slots++;
+      return response;
     }, caller);
   }
 
-  async #ask<Answer>(deadlineMs: number, question: Question<Answer>): Promise<Answer | undefined> {
+  async #ask<Result>(deadlineMs: number, question: Question<Result>): Promise<Result | undefined> {
     const { clock, logger } = this.#options;
     const leader = this.#options.leader();
     if (leader === undefined) return undefined;

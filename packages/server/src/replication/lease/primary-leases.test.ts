@@ -51,7 +51,7 @@ async function renew(): Promise<void> {
   await new Promise(setImmediate);
 }
 
-/** A quorum has answered what it was asked for reads. */
+/** A quorum has responded to what it was asked for reads. */
 async function confirmReads(): Promise<void> {
   reads.flush();
   reads.confirm(node.reads.splice(0).map((context) => ({ context, index: 0 })));
@@ -184,11 +184,11 @@ test("a long list of keys is encoded over several turns", async () => {
       yield CHUNK;
     }
   });
-  const answer = leases.timeToLive(1n, true);
+  const response = leases.timeToLive(1n, true);
   await new Promise(setImmediate);
   expect(encoded).toBeLessThan(10);
   await clock.run(0);
-  expect(await answer).toMatchObject({ keyChunks: Array(100).fill(CHUNK) });
+  expect(await response).toMatchObject({ keyChunks: Array(100).fill(CHUNK) });
 });
 
 test("long lists of keys take turns, and one that waited is not given by a deposed leader", async () => {
@@ -197,18 +197,18 @@ test("long lists of keys take turns, and one that waited is not given by a depos
     clock.stall(20);
     return [CHUNK];
   });
-  const answers = [true, true, false].map((withKeys) => leases.timeToLive(1n, withKeys));
-  expect((await answers[2]!).kind).toBe("found");
+  const responses = [true, true, false].map((withKeys) => leases.timeToLive(1n, withKeys));
+  expect((await responses[2]!).kind).toBe("found");
   expect(keysOf).toHaveBeenCalledTimes(1);
   opened.lessor.demote();
   await clock.run(0);
-  expect(await Promise.all(answers.slice(0, 2))).toMatchObject([
+  expect(await Promise.all(responses.slice(0, 2))).toMatchObject([
     { kind: "found" },
     { kind: "not-primary" },
   ]);
 });
 
-test("a caller that goes while it waits for its turn is answered without a list", async () => {
+test("a caller that goes while it waits for its turn gets a response without a list", async () => {
   opened.lessor.grant(1n, 1_000);
   vi.spyOn(opened.lessor, "keyChunksOf").mockImplementation(() => {
     clock.stall(20);
@@ -234,8 +234,8 @@ test("a lease's keys are not listed while a write has deleted some of them", asy
   for (const key of [a, b, c]) store.put(etcdserverpb.PutRequest.fromPartial({ key, lease: 1n }));
   const write = store.beginDeleteRange({ key: a!, rangeEnd: c!, prevKv: false });
   expect(write.runSlice()).toBe(false);
-  const answer = leases.timeToLive(1n, true);
+  const response = leases.timeToLive(1n, true);
   await new Promise(setImmediate);
   write.end();
-  expect(await answer).toMatchObject({ keyChunks: [Buffer.from("\x2a\x01c")] });
+  expect(await response).toMatchObject({ keyChunks: [Buffer.from("\x2a\x01c")] });
 });

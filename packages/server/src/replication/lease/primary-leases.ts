@@ -48,10 +48,10 @@ export class PrimaryLeases {
     const catchesUp = this.#isBehind() || this.#isUnknown(id);
     if (!(await this.#isPrimary({ catchesUp }))) return { kind: "not-primary" };
     const { opened, clock } = this.#options;
-    const answer = (): PeerTimeToLiveResponse | Promise<PeerTimeToLiveResponse> => {
+    const respond = (): PeerTimeToLiveResponse | Promise<PeerTimeToLiveResponse> => {
       const { lessor, store } = opened;
       const writeEnded = withKeys ? store.writeEnded() : undefined;
-      if (writeEnded !== undefined) return writeEnded.then(answer);
+      if (writeEnded !== undefined) return writeEnded.then(respond);
       if (!lessor.isPrimary) return { kind: "not-primary" };
       const found = lessor.timeToLive(id);
       if (found === undefined) return { kind: "not-found" };
@@ -60,9 +60,9 @@ export class PrimaryLeases {
       const listed = forEachInSlices(clock, lessor.keyChunksOf(id), (one) => keyChunks.push(one));
       return listed.then(() => ({ kind: "found", ...found, keyChunks }));
     };
-    // The turns would never answer a cancelled caller, which holds a place of its connection.
+    // The turns would never respond to a cancelled caller, which holds a place of its connection.
     const waiter = { peer: caller.peer, cancelled: false };
-    return withKeys ? this.#workQueue.run(waiter, answer) : answer();
+    return withKeys ? this.#workQueue.run(waiter, respond) : respond();
   }
 
   /**
@@ -103,7 +103,7 @@ export class PrimaryLeases {
   }
 
   /**
-   * Whether this member may answer for the leases. After a process pause it asks a quorum first:
+   * Whether this member may speak for the leases. After a process pause it asks a quorum first:
    * unknown to it, another member may have become leader and ended some leases.
    * Source: etcd ensureLeadership and waitAppliedIndex.
    * @param catchesUp wait until all committed entries are applied
@@ -114,7 +114,9 @@ export class PrimaryLeases {
     return (leaseTime.pauses === this.#pausesOutlived && !catchesUp) || this.#isConfirmed();
   }
 
-  /** Whether this member leads, once a quorum has answered and all that it committed is applied. */
+  /**
+   * Whether this member leads, once a quorum has responded and all that it committed is applied.
+   */
   #isConfirmed(): Promise<boolean> {
     const { opened, consensus } = this.#options;
     const { node } = consensus;

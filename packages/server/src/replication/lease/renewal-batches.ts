@@ -1,7 +1,7 @@
 import type { Clock, LeaseId, Timer } from "@kvorum/base";
 import { serverLimits } from "../../shared/limits.js";
 
-/** The TTL in seconds; 0: renew this lease on its own; undefined: the leader did not answer. */
+/** The TTL in seconds; 0: renew this lease on its own; undefined: the leader did not respond. */
 type Outcome = number | undefined;
 
 export interface RenewalBatchesOptions {
@@ -10,7 +10,7 @@ export interface RenewalBatchesOptions {
   readonly clock: Clock;
 }
 
-/** How long a renewal waits for more renewals, or for the answer to the previous batch. */
+/** How long a renewal waits for more renewals, or for the response to the previous batch. */
 const GATHER_MS = 5;
 
 interface Renewal {
@@ -22,7 +22,7 @@ interface Renewal {
 /**
  * Batches renewals while an earlier batch is in flight, because a request costs many times more
  * than the renewal of one lease. If the leader is far away, the next batch is sent without waiting
- * for the answer.
+ * for the response.
  */
 export class RenewalBatches {
   readonly #options: RenewalBatchesOptions;
@@ -66,7 +66,7 @@ export class RenewalBatches {
     const settle = (outcomes: readonly number[] | undefined): void => {
       for (const [i, { resolve }] of batch.entries()) resolve(outcomes?.[i]);
     };
-    // A stream's keep-alives are answered in order, so one hung request would end all its leases.
+    // A stream's keep-alives are served in order, so one hung request would end all its leases.
     let repeated: Promise<void> | undefined;
     const timer = clock.after(serverLimits.leaseBatchRepeatMs, () => {
       repeated = send(ids, deadlineMs).then((outcomes) => outcomes && settle(outcomes));

@@ -66,7 +66,7 @@ type Member = ReturnType<typeof memberOf>;
 
 /** @returns whether both sides go on */
 function probe(from: Member, to: Member): boolean {
-  const { announcement, isRefused } = to.guard.answer(from.id, from.guard.announce(to.id));
+  const { announcement, isRefused } = to.guard.respond(from.id, from.guard.announce(to.id));
   return from.guard.heard(to.id, announcement) && !isRefused;
 }
 
@@ -107,7 +107,7 @@ test("a request of a stranger says nothing against the member whose id it has", 
 
 test("etcd and Kvorum 0.3.0, which announce nothing, are admitted", () => {
   const { guard } = memberOf(1n, OURS);
-  expect([guard.answer(2n, "").isRefused, guard.heard(2n, "")]).toEqual([false, true]);
+  expect([guard.respond(2n, "").isRefused, guard.heard(2n, "")]).toEqual([false, true]);
 });
 
 test("a member without entries is admitted, unless it has run before", () => {
@@ -122,10 +122,10 @@ test("a member without entries is admitted, unless it has run before", () => {
 test("a new member's request that its publication has overtaken is no error", () => {
   const member = memberOf(2n, OURS, { published: [1n] });
   const request = memberOf(1n, BLANK).guard.announce(2n);
-  expect(member.guard.answer(1n, request).isRefused).toBe(true);
+  expect(member.guard.respond(1n, request).isRefused).toBe(true);
   expect(member.lines).toEqual(["checking the history of a member"]);
   member.clock.advance(6_000);
-  member.guard.answer(1n, request);
+  member.guard.respond(1n, request);
   expect(member.lines.at(-1)).toBe("refusing a member of another history");
 });
 
@@ -213,7 +213,7 @@ test(
         epoch[field] = Number(mutator.integer(BigInt(epoch[field])) % 2n ** 53n);
         const changed = historypb.Announcement.encode({ ...rest, history }).finish();
         const bytes = mutator.oneIn(2) ? mutator.protobuf(valid) : Buffer.from(changed);
-        guard.answer(2n, bytes.toString("base64"));
+        guard.respond(2n, bytes.toString("base64"));
         count(guard.heard(2n, bytes.toString("base64")) ? (lines[0] ?? "admitted") : "refused");
       },
     });

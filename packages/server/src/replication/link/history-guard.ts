@@ -50,7 +50,7 @@ interface Heard {
 /** A member whose history has nothing in common with ours, and the ReadIndex that tests it. */
 interface Doubt {
   readonly index: LogIndex;
-  state: "pending" | "unanswered" | "ahead" | "admitted";
+  state: "pending" | "unconfirmed" | "ahead" | "admitted";
 }
 
 /** How often the log repeats that a member is refused. */
@@ -104,7 +104,7 @@ export class HistoryGuard implements HistoryGate {
     return Buffer.from(historypb.Announcement.encode(announcement).finish()).toString("base64");
   }
 
-  answer(from: MemberId, announced: string): ReturnType<HistoryGate["answer"]> {
+  respond(from: MemberId, announced: string): ReturnType<HistoryGate["respond"]> {
     const theirs = this.#decode(from, announced);
     const refusal = theirs && (this.#judge(theirs) ?? this.#judgeBlank(theirs));
     if (refusal !== undefined) this.#log(from, refusal);
@@ -229,7 +229,7 @@ export class HistoryGuard implements HistoryGate {
       hasProposal(ours) &&
       this.#options.cluster.member(from) &&
       !this.#remembers(from);
-    if (doubt?.state === "unanswered" && !isSuspect) doubt.state = "admitted";
+    if (doubt?.state === "unconfirmed" && !isSuspect) doubt.state = "admitted";
     if (doubt?.state === "admitted") return undefined;
     if (doubt?.state !== "pending") doubt = this.#doubt(from, history.index);
     const reason = `nothing shows yet that entry ${doubt.index} of member ${hexId(from)} is of this cluster`;
@@ -246,7 +246,7 @@ export class HistoryGuard implements HistoryGate {
         doubt.state = applied.index < index ? "ahead" : "admitted";
       },
       failed() {
-        doubt.state = "unanswered";
+        doubt.state = "unconfirmed";
       },
     });
     return doubt;

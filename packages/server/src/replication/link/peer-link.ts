@@ -59,19 +59,19 @@ export class PeerLink implements Peers {
   /** Reused, because a leader keeps polling the members' versions. */
   readonly #kept = new KeptConnections();
   readonly #stopping = new AbortController();
-  #answers: PeerResponder | undefined;
+  #responder: PeerResponder | undefined;
 
   constructor(options: PeerLinkOptions) {
     this.#options = options;
     const { member, id, cluster, consensus, guard, onRemoved } = options;
     setMaxListeners(0, this.#stopping.signal);
-    const answers = () => {
-      this.#answers ??= new PeerResponder({
+    const responder = () => {
+      this.#responder ??= new PeerResponder({
         ...options,
         clock: member.clock,
         consensus: consensus(),
       });
-      return this.#answers;
+      return this.#responder;
     };
     const { createTransport = (wiring) => new PeerTransport(wiring) } = member;
     this.#transport = createTransport({
@@ -98,14 +98,14 @@ export class PeerLink implements Peers {
         dropSnapshot: (message) => this.#snapshots.drop(message),
         donate: (request, coding) => this.#donor.respond(request, coding),
         onRemoved,
-        members: () => answers().members(),
-        promote: (other, token) => answers().promote(other, token),
-        hashKv: (revision, caller) => answers().hashKv(revision, caller),
-        renewLeases: (leases) => answers().renewLeases(leases),
-        leaseKeepAlive: (lease) => answers().leaseKeepAlive(lease),
-        leaseTimeToLive: (lease, withKeys) => answers().leaseTimeToLive(lease, withKeys),
-        downgradeEnabled: () => answers().downgradeEnabled(),
-        version: () => answers().version(),
+        members: () => responder().members(),
+        promote: (other, token) => responder().promote(other, token),
+        hashKv: (revision, caller) => responder().hashKv(revision, caller),
+        renewLeases: (leases) => responder().renewLeases(leases),
+        leaseKeepAlive: (lease) => responder().leaseKeepAlive(lease),
+        leaseTimeToLive: (lease, withKeys) => responder().leaseTimeToLive(lease, withKeys),
+        downgradeEnabled: () => responder().downgradeEnabled(),
+        version: () => responder().version(),
       },
     });
     this.handle = this.#transport.handle;
@@ -170,10 +170,10 @@ export class PeerLink implements Peers {
   ): Promise<readonly ClusterMember[] | undefined> {
     const { peerClient } = this.#options.member;
     const leader = this.#options.consensus().node.leader;
-    const answer = await this.#ask(leader, (target) => peerClient.postPromote(target, id, token));
-    switch (answer?.kind) {
+    const response = await this.#ask(leader, (target) => peerClient.postPromote(target, id, token));
+    switch (response?.kind) {
       case "promoted":
-        return answer.members;
+        return response.members;
       case "unknown-member":
         throw apiError("memberNotFound");
       case "not-a-learner":
@@ -204,11 +204,11 @@ export class PeerLink implements Peers {
   readonly #isToRefused = (message: Message): boolean =>
     this.#options.guard.refuses(message.to) && !isSnapshot(message);
 
-  /** Asks a member at each of its URLs; undefined when none answers. */
-  async #ask<Answer>(
+  /** Asks a member at each of its URLs; undefined when none responds. */
+  async #ask<Result>(
     id: MemberId,
-    question: (target: Target) => Promise<Answer>,
-  ): Promise<Answer | undefined> {
+    question: (target: Target) => Promise<Result>,
+  ): Promise<Result | undefined> {
     if (this.#options.guard.refuses(id)) return undefined;
     const timeoutMs = this.#options.consensus().requestTimeoutMs;
     for (const url of this.#options.cluster.member(id)?.peerUrls ?? []) {

@@ -9,17 +9,17 @@ test.each([
   [undefined, { kind: "failed", reason: "etcdserver: user name is empty" }],
   ["ann.1", { kind: "failed", reason: "etcdserver: permission denied" }],
   ["root.1", { kind: "promoted", members: [] }],
-])("a promotion that a peer brings needs the token of root: %s", async (token, answer) => {
+])("a promotion that a peer brings needs the token of root: %s", async (token, response) => {
   const clock = new SimulatedClock();
   const opened = await openContent(clock);
   enableUsers(opened.auth);
-  const answers = new PeerResponder({
+  const responder = new PeerResponder({
     opened,
     clock,
     consensus: { requestTimeoutMs: 7_000 },
     membership: () => ({ promoteHere: async () => [] }),
   } as unknown as PeerResponderOptions);
-  expect(await answers.promote(2n, token)).toEqual(answer);
+  expect(await responder.promote(2n, token)).toEqual(response);
 });
 
 test.each([
@@ -32,10 +32,10 @@ test.each([
     caller.onProgress?.(200e6, 20e9);
     return {};
   };
-  const answers = new PeerResponder({
+  const responder = new PeerResponder({
     opened: { store: { hashKv } },
     clock,
     consensus: { requestTimeoutMs: 7_000 },
   } as unknown as PeerResponderOptions);
-  expect(await answers.hashKv(5, { cancelled: false, ...patience })).toMatchObject({ kind });
+  expect(await responder.hashKv(5, { cancelled: false, ...patience })).toMatchObject({ kind });
 });

@@ -36,7 +36,7 @@ export interface PeerResponderOptions {
   readonly storageVersion: () => string;
 }
 
-/** Answers the other members' queries. */
+/** Responds to the other members' queries. */
 export class PeerResponder implements PeerQueries {
   readonly #options: PeerResponderOptions;
   readonly #leases: PrimaryLeases;

@@ -17,8 +17,8 @@ const TIMEOUT_MS = 7_000;
 class Node extends FakeNode {
   readonly changes: ConfChange[] = [];
   override proposeConfChange(change: ConfChange | ConfChangeV2): ProposalResult {
-    if (this.answer.ok && "nodeId" in change) this.changes.push(change);
-    return this.answer;
+    if (this.result.ok && "nodeId" in change) this.changes.push(change);
+    return this.result;
   }
 }
 
@@ -64,11 +64,11 @@ test("a change right behind another is proposed once that is applied", async () 
   const first = remove(5n);
   const second = remove(6n);
   expect(proposedIds()).toEqual([5n]);
-  node.answer = UNAPPLIED;
+  node.result = UNAPPLIED;
   await appliedOk(0);
   changes.retry();
   expect(proposedIds()).toEqual([5n]);
-  node.answer = { ok: true };
+  node.result = { ok: true };
   changes.retry();
   expect(proposedIds()).toEqual([5n, 6n]);
   expect([first.outcome, second.outcome]).toEqual(["done", "waiting"]);
@@ -77,9 +77,9 @@ test("a change right behind another is proposed once that is applied", async () 
 });
 
 test("what was allowed before the change ahead of it is checked anew", async () => {
-  node.answer = UNAPPLIED;
+  node.result = UNAPPLIED;
   const second = remove(6n);
-  node.answer = { ok: true };
+  node.result = { ok: true };
   refusal = "unhealthy";
   changes.retry();
   await clock.run(0);
@@ -145,9 +145,9 @@ test("without a leader a change waits, unless its caller goes", async () => {
 });
 
 test("a leadership that is being moved only delays a change", async () => {
-  node.answer = { ok: false, reason: "transferring" };
+  node.result = { ok: false, reason: "transferring" };
   remove(5n);
-  node.answer = { ok: true };
+  node.result = { ok: true };
   await clock.run(200);
   expect(proposedIds()).toEqual([5n]);
 });

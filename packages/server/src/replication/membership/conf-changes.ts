@@ -48,7 +48,7 @@ const AFTER_LOSS_MS = 250;
  *
  * ```
  *            checked            taken                      applied
- *   asked -----------> waiting --------> on its way --------------------> answered
+ *   asked -----------> waiting --------> on its way --------------------> settled
  *             ^                              |
  *             +------------------------------+
  *               dropped by the leader, lost with it, or silent for too long

@@ -12,7 +12,7 @@ export interface VersionMonitorOptions {
   readonly clock: Clock;
   readonly logger: Logger;
   readonly isLeader: () => boolean;
-  /** This member's own id is answered from here; the others are asked. Undefined: no answer. */
+  /** This member's own id is served from here; the others are asked. Undefined: no response. */
   readonly serverVersionOf: (member: ClusterMember) => Promise<string | undefined>;
   readonly setClusterVersion: (version: string) => Promise<void>;
   readonly storageVersion: () => string;
@@ -98,10 +98,10 @@ export class VersionMonitor {
     // The lowest version is at most this member's own, so no response could raise the cluster's.
     const mayRise = cluster.version === "" || isHigher(etcdVersion, cluster.version);
     if (!mayRise && !cluster.downgrade.enabled) return;
-    const answers = await Promise.all(cluster.members().map(serverVersionOf));
-    const lowest = answers.includes(undefined)
+    const versions = await Promise.all(cluster.members().map(serverVersionOf));
+    const lowest = versions.includes(undefined)
       ? undefined
-      : (answers as string[]).map(withoutPatch).reduce(lower);
+      : (versions as string[]).map(withoutPatch).reduce(lower);
     if (cluster.version === "") {
       const version = lowest ?? LOWEST_VERSION;
       logger.info("setting up initial cluster version using v3 API", {

@@ -10,21 +10,21 @@ export interface FirstResponseOptions {
 }
 
 /**
- * Returns the first answer; undefined if all URLs fail. The next URL is asked after a failure or
+ * Returns the first response; undefined if all URLs fail. The next URL is asked after a failure or
  * `nextQuestionMs` of silence, while earlier requests stay open. A frozen or joining member accepts
- * connections but does not answer.
+ * connections but does not respond.
  */
-export function firstResponse<Answer>(
+export function firstResponse<Result>(
   urls: readonly string[],
-  ask: (url: string, signal: AbortSignal) => Promise<Answer>,
+  ask: (url: string, signal: AbortSignal) => Promise<Result>,
   { clock, signal, onFailure }: FirstResponseOptions,
-): Promise<Answer | undefined> {
+): Promise<Result | undefined> {
   const over = new AbortController();
   const ended = signal === undefined ? over.signal : AbortSignal.any([signal, over.signal]);
   const unasked = [...urls];
   let open = 0;
   let timer: Timer | undefined;
-  return new Promise<Answer | undefined>((resolve) => {
+  return new Promise<Result | undefined>((resolve) => {
     const askNext = (): void => {
       timer?.clear();
       const url = ended.aborted ? undefined : unasked.shift();

@@ -18,7 +18,7 @@ export interface HistoryGate {
    * have sent the request.
    * @returns the announcement for the response, and whether the request must be refused
    */
-  answer(from: MemberId, announced: string): { announcement: string; isRefused: boolean };
+  respond(from: MemberId, announced: string): { announcement: string; isRefused: boolean };
   /**
    * The member has responded at its URL. Call it before any message of that response is delivered.
    * @returns whether the response is to be believed

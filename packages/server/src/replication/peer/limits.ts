@@ -6,7 +6,7 @@ export const peerLimits = {
   streamWriteTimeoutMs: 5_000,
   /** Link heartbeats in a read time-out, on an otherwise silent stream. Source: etcd ConnReadTimeout / 3. */
   linkHeartbeatsPerReadTimeout: 3,
-  /** A probe without an answer has failed. */
+  /** A probe without a response has failed. */
   probeTimeoutMs: 5_000,
   /** How often silent and stuck streams are looked for. */
   streamCheckMs: 500,
@@ -18,7 +18,7 @@ export const peerLimits = {
   handshakeTimeoutMs: 10_000,
   /**
    * After this much silence the system asks whether the peer's machine is still there. Source:
-   * Node then gives it ten seconds to answer, which makes `snapshotStallMs`.
+   * Node then gives it ten seconds to respond, which makes `snapshotStallMs`.
    */
   tcpKeepAliveMs: 20_000,
   /**
@@ -39,7 +39,7 @@ export const peerLimits = {
   pipelineQueueMessagesMax: 64,
   /** Bytes of entries among them. */
   pipelineQueueBytesMax: 64 * 1024 * 1024,
-  /** A post without an answer is given up; etcd waits for ever. */
+  /** A post without a response is given up; etcd waits for ever. */
   pipelineTimeoutMs: 10_000,
   /** A repeated message of proposals is dropped if about this many later ones have arrived. */
   proposalsRememberedMax: 8_192,
@@ -51,12 +51,12 @@ export const peerLimits = {
   snapshotsInFlightMax: 16,
   /** A snapshot has failed if the far end needs this long for one chunk, about a mebibyte. */
   snapshotStallMs: 30_000,
-  /** From a snapshot's last byte to the answer: the receiver syncs the file first. */
+  /** From a snapshot's last byte to the response: the receiver syncs the file first. */
   snapshotResponseTimeoutMs: 300_000,
   /** Members known only from the headers of their requests. */
   remotesMax: 128,
-  /** Body of an answer that is either empty or an error's text. */
-  answerBytesMax: 64 * 1024,
+  /** Body of a response that is either empty or an error's text. */
+  responseBytesMax: 64 * 1024,
   /** Period of the probes of each peer. Source: etcd proberInterval. */
   probeMs: 4_000,
   /** After an unhealthy probe, until its state is logged again. Source: etcd statusErrorInterval. */
@@ -67,7 +67,10 @@ export const peerLimits = {
   clockDriftMs: 1_000,
   /** Body of a lease request or of a hash request. Source: etcd maxLeaseHTTPRequestSize. */
   requestBodyBytesMax: 64 * 1024,
-  /** Body of a lease answer, which may hold all keys of a lease. Source: etcd maxLeaseHTTPResponseSize. */
+  /**
+   * Body of a lease response, which may hold all keys of a lease. Source: etcd
+   * maxLeaseHTTPResponseSize.
+   */
   leaseResponseBytesMax: 100 * 1024 * 1024,
   /** How long a joining member waits for a silent member before it relies on the others. */
   nextQuestionMs: 1_000,
@@ -75,7 +78,7 @@ export const peerLimits = {
   membersBytesMax: 4 * 1024 * 1024,
   /** A request whose body stalls this long has its connection closed; like `snapshotStallMs`. */
   bodyStallMs: 30_000,
-  /** Idle time-out of an accepted connection; as long as the slowest answer may take. */
+  /** Idle time-out of an accepted connection; as long as the slowest response may take. */
   connectionIdleTimeoutMs: 300_000,
   /** Entry data or a chunk from this size on goes to the socket as it is; below, a copy is cheaper. */
   referencedDataBytesMin: 8 * 1024,

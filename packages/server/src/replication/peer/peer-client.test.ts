@@ -77,12 +77,12 @@ describe("a question to another member", () => {
     const target = { url, timeoutMs };
     const hash = (revision: number, clusterId: bigint = TEST_CLUSTER_ID) =>
       client.hashKv(target, { clusterId, revision });
-    const answer = { kind: "hash", currentRevision: 5, hash: 0, compactRevision: -1 } as const;
-    host.hashKv = async (revision) => ({ ...answer, hashRevision: revision });
-    expect(await hash(3)).toEqual({ ...answer, hashRevision: 3 });
-    expect(await hash(0)).toEqual({ ...answer, hashRevision: 0 });
+    const response = { kind: "hash", currentRevision: 5, hash: 0, compactRevision: -1 } as const;
+    host.hashKv = async (revision) => ({ ...response, hashRevision: revision });
+    expect(await hash(3)).toEqual({ ...response, hashRevision: 3 });
+    expect(await hash(0)).toEqual({ ...response, hashRevision: 0 });
     expect(await hash(3, 5n)).toEqual({ kind: "cluster-mismatch" });
-    host.hashKv = async (_, asker) => ({ ...answer, hashRevision: asker.timeoutMs ?? 0 });
+    host.hashKv = async (_, asker) => ({ ...response, hashRevision: asker.timeoutMs ?? 0 });
     expect(await hash(3), "it says how long it waits").toMatchObject({ hashRevision: timeoutMs });
     for (const kind of ["compacted", "future-revision"] as const) {
       host.hashKv = async () => ({ kind });
@@ -118,7 +118,7 @@ describe("a question to another member", () => {
   });
 });
 
-describe("an answer", () => {
+describe("a response", () => {
   it("that takes too long fails", async () => {
     const url = await serve((_, response) => {
       response.writeHead(200);

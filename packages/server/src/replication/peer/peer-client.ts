@@ -156,19 +156,19 @@ export class PeerClient {
     token: string | undefined,
   ): Promise<PromoteResponse | { readonly kind: "timed-out" }> {
     const headers: Record<string, string> = token === undefined ? {} : { Authorization: token };
-    const answer = await this.#call(target, {
+    const response = await this.#call(target, {
       path: `/members/promote/${id}`,
       method: "POST",
       headers,
     });
-    const text = answer.body.toString("utf8").trimEnd();
-    if (answer.status === 200) return { kind: "promoted", members: parseMembers(text) };
-    if (answer.status === 404) return { kind: "unknown-member" };
-    if (answer.status === 408) return { kind: "timed-out" };
-    if (answer.status === 412 && text.includes("in sync with leader")) {
+    const text = response.body.toString("utf8").trimEnd();
+    if (response.status === 200) return { kind: "promoted", members: parseMembers(text) };
+    if (response.status === 404) return { kind: "unknown-member" };
+    if (response.status === 408) return { kind: "timed-out" };
+    if (response.status === 412 && text.includes("in sync with leader")) {
       return { kind: "learner-not-ready" };
     }
-    if (answer.status === 412 && text.includes("only promote a learner")) {
+    if (response.status === 412 && text.includes("only promote a learner")) {
       return { kind: "not-a-learner" };
     }
     return { kind: "failed", reason: `member promote: unknown error(${text})` };
@@ -188,14 +188,15 @@ export class PeerClient {
       "Content-Length": String(body.length),
     };
     const request = { path: "/members/hashkv", method: "GET", headers, body } as const;
-    const answer = await this.#call(target, request);
-    const text = answer.body.toString("utf8").trimEnd();
-    if (answer.status === 200) return readHash(answer.body);
-    if (answer.status === 400 && text.includes("has been compacted")) return { kind: "compacted" };
-    if (answer.status === 400 && text.includes("is a future revision")) {
+    const response = await this.#call(target, request);
+    const text = response.body.toString("utf8").trimEnd();
+    if (response.status === 200) return readHash(response.body);
+    if (response.status === 400 && text.includes("has been compacted"))
+      return { kind: "compacted" };
+    if (response.status === 400 && text.includes("is a future revision")) {
       return { kind: "future-revision" };
     }
-    if (answer.status === 412 && text.includes("cluster ID mismatch")) {
+    if (response.status === 412 && text.includes("cluster ID mismatch")) {
       return { kind: "cluster-mismatch" };
     }
     return { kind: "failed", reason: `unknown error: ${text}` };
@@ -209,9 +210,9 @@ export class PeerClient {
   ): Promise<DonorResponse> {
     const body = encodeRepairJson({ ...request, from: local.memberId });
     const headers = { ...requestHeaders(local), "Content-Type": "application/json" };
-    const answer = await this.#call(target, { path: REPAIR_PATH, method: "POST", headers, body });
-    if (answer.status !== 200) throw refused(answer);
-    return decodeDonorResponse(answer.body);
+    const response = await this.#call(target, { path: REPAIR_PATH, method: "POST", headers, body });
+    if (response.status !== 200) throw refused(response);
+    return decodeDonorResponse(response.body);
   }
 
   /** Sends a store to the member that has ordered it, at the first of its URLs that responds. */
@@ -232,17 +233,17 @@ export class PeerClient {
     if (url === undefined) throw failure;
     const post = { url, path: REPAIR_STORE_PATH, headers: { [TICKET_HEADER]: ticket }, signal };
     const route = { dialer: this.#dialer, clock: this.#clock };
-    const answer = await postStore(route, { ...post, message, content, probes: false });
-    if (answer instanceof PeerError) throw answer;
-    if (answer.status !== 204) throw refused(answer);
+    const response = await postStore(route, { ...post, message, content, probes: false });
+    if (response instanceof PeerError) throw response;
+    if (response.status !== 204) throw refused(response);
   }
 
   /** Renews a lease at the leader. */
   async leaseKeepAlive(target: Target, id: LeaseId): Promise<PeerKeepAliveResponse> {
     const body = etcdserverpb.LeaseKeepAliveRequest.encode({ ID: id }).finish();
-    const answer = await this.#postLease(target, "/leases", body);
-    if (answer.status !== 200) return leaseRefusal(answer);
-    const { ID, TTL } = decoded(() => etcdserverpb.LeaseKeepAliveResponse.decode(answer.body));
+    const response = await this.#postLease(target, "/leases", body);
+    if (response.status !== 200) return leaseRefusal(response);
+    const { ID, TTL } = decoded(() => etcdserverpb.LeaseKeepAliveResponse.decode(response.body));
     if (ID !== id) throw new PeerError("MALFORMED", "lease: renew id mismatch");
     return { kind: "renewed", ttlSeconds: TTL };
   }
@@ -267,26 +268,26 @@ export class PeerClient {
   ): Promise<TimeToLiveResult> {
     const asked = { LeaseTimeToLiveRequest: { ID: id, keys: withKeys } };
     const body = leasepb.LeaseInternalRequest.encode(asked).finish();
-    const answer = await this.#postLease(target, "/leases/internal", body);
-    if (answer.status !== 200) return leaseRefusal(answer);
-    const { response, keyChunks } = decoded(() => decodeInternalTimeToLive(answer.body));
+    const result = await this.#postLease(target, "/leases/internal", body);
+    if (result.status !== 200) return leaseRefusal(result);
+    const { response, keyChunks } = decoded(() => decodeInternalTimeToLive(result.body));
     const { ID, TTL, grantedTTL } = response;
     if (ID !== id) throw new PeerError("MALFORMED", "lease: TTL id mismatch");
     return { kind: "found", ttlSeconds: TTL, grantedTtlSeconds: grantedTTL, keyChunks };
   }
 
   async #get(target: Target, path: string): Promise<PeerResponse> {
-    const answer = await this.#call(target, { path, method: "GET", headers: {} });
-    const { status, body } = answer;
-    if (status === 200) return answer;
+    const response = await this.#call(target, { path, method: "GET", headers: {} });
+    const { status, body } = response;
+    if (status === 200) return response;
     const text = `GET ${target.url}${path}: ${status} ${body.toString("utf8", 0, 200).trimEnd()}`;
     throw new PeerError("REFUSED", text, { status });
   }
 
   #postLease(target: Target, path: string, body: Uint8Array): Promise<PeerResponse> {
     const headers = { "Content-Type": "application/protobuf" };
-    const answerBytesMax = peerLimits.leaseResponseBytesMax;
-    return this.#call(target, { path, method: "POST", headers, body, answerBytesMax });
+    const responseBytesMax = peerLimits.leaseResponseBytesMax;
+    return this.#call(target, { path, method: "POST", headers, body, responseBytesMax });
   }
 
   #call(
@@ -296,13 +297,13 @@ export class PeerClient {
       readonly method: "GET" | "POST";
       readonly headers: Readonly<Record<string, string>>;
       readonly body?: Uint8Array;
-      readonly answerBytesMax?: number;
+      readonly responseBytesMax?: number;
     },
   ): Promise<PeerResponse> {
-    const { body, answerBytesMax = peerLimits.membersBytesMax, ...rest } = request;
+    const { body, responseBytesMax = peerLimits.membersBytesMax, ...rest } = request;
     return callPeer(
       { dialer: this.#dialer, clock: this.#clock },
-      { ...rest, url, timeoutMs, body, answerBytesMax, signal, kept },
+      { ...rest, url, timeoutMs, body, responseBytesMax, signal, kept },
     );
   }
 }

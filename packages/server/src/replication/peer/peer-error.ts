@@ -4,9 +4,9 @@ export type PeerErrorCode =
   /** No connection, or it broke. */
   | "UNREACHABLE"
   | "TIMED_OUT"
-  /** An answer longer than its limit. */
+  /** A response longer than its limit. */
   | "TOO_LARGE"
-  /** The far end answered with a refusal; `status` holds the HTTP code. */
+  /** The far end responded with a refusal; `status` holds the HTTP code. */
   | "REFUSED"
   /** The far end says that this member was removed from the cluster. */
   | "REMOVED"

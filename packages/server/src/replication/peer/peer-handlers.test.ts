@@ -44,18 +44,18 @@ describe("a stream", () => {
     one.host.removed.add(0xbadn);
     one.transport.addPeer(8n, []);
     const url = `${one.url}/raft/stream/${path}`;
-    const answer = await ask(url, { method, headers: headers as Record<string, string> });
-    expect(answer).toMatchObject({ status, body: `${text}\n`, headers: TEXT });
-    if (status === 405) expect(answer.headers.allow).toBe("GET");
-    else expect(answer.headers).toMatchObject({ "x-server-version": "3.7.1" });
-    if (status !== 405) expect(answer.headers["x-etcd-cluster-id"]).toBe("abcde");
+    const response = await ask(url, { method, headers: headers as Record<string, string> });
+    expect(response).toMatchObject({ status, body: `${text}\n`, headers: TEXT });
+    if (status === 405) expect(response.headers.allow).toBe("GET");
+    else expect(response.headers).toMatchObject({ "x-server-version": "3.7.1" });
+    if (status !== 405) expect(response.headers["x-etcd-cluster-id"]).toBe("abcde");
   });
 
   it("of a newer or a much older release is welcome", async () => {
     for (const version of ["3.0.0", "3.6.1-rc.0", "3.99.1", "4.0.0"]) {
       const headers = { ...GOOD, "X-Server-Version": version };
-      const answer = await ask(`${one.url}/raft/stream/msgapp/7`, { headers });
-      expect(answer.body).toBe("error sender not found\n");
+      const response = await ask(`${one.url}/raft/stream/msgapp/7`, { headers });
+      expect(response.body).toBe("error sender not found\n");
     }
   });
 
@@ -79,17 +79,17 @@ describe("a posted message", () => {
   it("is taken", async () => {
     const message = messageOf({ type: MessageType.Vote, to: 0x4f9dn, from: 7n, term: 3 });
     const from = { "X-Server-From": "7", "X-PeerURLs": "http://127.0.0.1:1" };
-    const answer = await post(messageToBytes(message), { ...GOOD, ...from });
-    expect(answer).toMatchObject({ status: 204, body: "" });
-    expect(answer.headers["x-etcd-cluster-id"]).toBe("abcde");
+    const response = await post(messageToBytes(message), { ...GOOD, ...from });
+    expect(response).toMatchObject({ status: 204, body: "" });
+    expect(response.headers["x-etcd-cluster-id"]).toBe("abcde");
     expect(one.host.stepped).toEqual([message]);
     expect(one.transport.stat().remotes).toEqual([7n]);
   });
 
   it("that raft sends to itself only is not", async () => {
     for (const type of [MessageType.Hup, MessageType.Unreachable, MessageType.StorageAppendResp]) {
-      const answer = await post(messageToBytes(messageOf({ type, to: 0x4f9dn, from: 7n })));
-      expect(answer.status).toBe(204);
+      const response = await post(messageToBytes(messageOf({ type, to: 0x4f9dn, from: 7n })));
+      expect(response.status).toBe(204);
     }
     expect(one.host.stepped).toEqual([]);
   });
@@ -113,8 +113,8 @@ describe("a posted message", () => {
       ],
     ] as const;
     for (const [body, headers, status, text] of cases) {
-      const answer = await post(body, headers);
-      expect(answer).toMatchObject({ status, body: `${text}\n`, headers: TEXT });
+      const response = await post(body, headers);
+      expect(response).toMatchObject({ status, body: `${text}\n`, headers: TEXT });
     }
     expect(one.host.stepped).toEqual([]);
   });
@@ -140,8 +140,8 @@ describe("a posted snapshot", () => {
       order.push("saved");
     };
     one.host.onStep = () => order.push("stepped");
-    const answer = await post(Buffer.concat([frameMessage(good), Buffer.alloc(100_000)]));
-    expect(answer).toMatchObject({ status: 204, body: "" });
+    const response = await post(Buffer.concat([frameMessage(good), Buffer.alloc(100_000)]));
+    expect(response).toMatchObject({ status: 204, body: "" });
     expect(order).toEqual(["saved", "stepped"]);
     expect(one.host.stepped).toEqual([good]);
     expect(one.host.dbBytes).toBe(100_000);
@@ -216,16 +216,16 @@ describe("other pages", () => {
     ["POST", "/members/promote/2", 200, membersText],
     ["GET", "/version", 200, '{"etcdserver":"3.7.1","etcdcluster":"3.7.0","storage":"3.7.0"}'],
     ["GET", "/downgrade/enabled", 200, "false"],
-  ])("%s %s is answered with %d", async (method, path, status, body) => {
+  ])("%s %s gets the status %d", async (method, path, status, body) => {
     one.host.memberList = members;
-    const answer = await ask(one.url + path, { method });
-    expect(answer).toMatchObject({ status, body });
+    const response = await ask(one.url + path, { method });
+    expect(response).toMatchObject({ status, body });
     const names = /^\/(members($|\?|\/promote)|downgrade)/;
     if (status !== 405 && names.test(path)) {
-      expect(answer.headers["x-etcd-cluster-id"]).toBe("abcde");
+      expect(response.headers["x-etcd-cluster-id"]).toBe("abcde");
     }
     const allowed = path.startsWith("/leases") ? undefined : method === "POST" ? "GET" : "POST";
-    if (status === 405) expect(answer.headers.allow).toBe(allowed);
+    if (status === 405) expect(response.headers.allow).toBe(allowed);
   });
 
   it("tell what is not decided", async () => {
@@ -235,9 +235,9 @@ describe("other pages", () => {
   });
 
   it("give a sign of life", async () => {
-    const answer = await ask(`${one.url}/raft/probing`, {});
-    expect(answer.body).toMatch(/^\{"OK":true,"Now":"2\d{3}-[0-9T:.-]+Z"\}\n$/);
-    expect(answer.headers["content-type"]).toBe("text/plain; charset=utf-8");
+    const response = await ask(`${one.url}/raft/probing`, {});
+    expect(response.body).toMatch(/^\{"OK":true,"Now":"2\d{3}-[0-9T:.-]+Z"\}\n$/);
+    expect(response.headers["content-type"]).toBe("text/plain; charset=utf-8");
   });
 
   it.each([
@@ -353,10 +353,10 @@ describe("other pages", () => {
     expect(bytes.toString("hex")).toBe("0a0b" + "0a00" + "1007" + "1814" + "201e" + "2a016b");
   });
 
-  it("answer 500 when the host throws", async () => {
+  it("respond with 500 when the host throws", async () => {
     one.host.downgradeEnabled = () => Promise.reject(new Error("broken"));
-    const answer = await ask(`${one.url}/downgrade/enabled`, {});
-    expect(answer).toMatchObject({ status: 500, body: "broken\n" });
+    const response = await ask(`${one.url}/downgrade/enabled`, {});
+    expect(response).toMatchObject({ status: 500, body: "broken\n" });
     one.host.downgradeEnabled = async () => ({ kind: "failed", reason: "timed out" });
     const late = { status: 500, body: "failed linearized read: timed out\n" };
     expect(await ask(`${one.url}/downgrade/enabled`, {})).toMatchObject(late);
@@ -369,7 +369,7 @@ it("a member that stops asks nothing of its host any more", async () => {
   };
   await one.transport.stop();
   for (const path of ["/version", "/members", "/leases", "/members/promote/7"]) {
-    const answer = await ask(`${one.url}${path}`, {});
-    expect(answer).toMatchObject({ status: 503, body: "server stopped\n" });
+    const response = await ask(`${one.url}${path}`, {});
+    expect(response).toMatchObject({ status: 503, body: "server stopped\n" });
   }
 });

@@ -9,7 +9,7 @@ import type { HistoryGate } from "./history-gate.js";
 
 /**
  * What a member does for the others, as its transport sees it. Methods that return a promise report
- * refusals in their result; a rejected promise is answered with 500.
+ * refusals in their result; a rejected promise results in status 500.
  */
 export interface PeerHost extends PeerQueries {
   readonly history: HistoryGate;

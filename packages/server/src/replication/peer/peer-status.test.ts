@@ -24,7 +24,7 @@ test("a joining member, which refuses streams, counts as reachable until it is g
   await expect.poll(() => transport.respondingSinceMs(2n)).toBeUndefined();
 });
 
-test("a proxy that answers for a member that is down does not make it reachable", async () => {
+test("a proxy that responds for a member that is down does not make it reachable", async () => {
   let refusals = 0;
   const proxy = createServer((request, response) => {
     if (request.url?.startsWith("/raft/stream/")) refusals++;

@@ -19,9 +19,9 @@ export class PeerStatus {
   readonly #cells: PeerCells;
   #sinceMs: number | undefined;
   /**
-   * Since when the peer has answered every dial of a stream and lost no stream; undefined while it
-   * doesn't answer. Unlike `activeSinceMs`, this outlasts refusals: a joining member refuses streams
-   * and takes posts, so it is active and inactive in turn until it has its first snapshot.
+   * Since when the peer has responded to every dial of a stream and lost no stream; undefined while
+   * it doesn't respond. Unlike `activeSinceMs`, this outlasts refusals: a joining member refuses
+   * streams and takes posts, so it is active and inactive in turn until it has its first snapshot.
    */
   respondingSinceMs: number | undefined;
 

@@ -54,7 +54,7 @@ async function listenRaw(onSocket: (socket: Socket) => void): Promise<string> {
   return `http://127.0.0.1:${typeof bound === "object" ? bound?.port : 0}`;
 }
 
-/** A peer that hears posts and leaves the answers to the caller. */
+/** A peer that hears posts and leaves the responses to the caller. */
 async function listenPosts(onPost: (response: ServerResponse) => void) {
   const sockets: Socket[] = [];
   const server = createHttpServer((request, response) => {
@@ -75,8 +75,8 @@ describe("members", () => {
     const large = appendOf({ to: 2n, from: 1n, term: 3, index: 715 }, { count: 3, dataBytes: 5e5 });
     const same = [append, next].map((message) => ({ ...message, to: 3n }));
     one.transport.send([append, ...same, next, large, beatTo(0n), beatTo(9n)]);
-    const reply = messageOf({ type: MessageType.AppResp, to: 1n, from: 2n, term: 3, index: 15 });
-    two.transport.send([reply]);
+    const response = messageOf({ type: MessageType.AppResp, to: 1n, from: 2n, term: 3, index: 15 });
+    two.transport.send([response]);
     await expect.poll(() => two.host.stepped.length).toBe(3);
     await expect.poll(() => three.host.stepped.length).toBe(2);
     await expect.poll(() => one.host.stepped.length).toBe(1);
@@ -89,7 +89,7 @@ describe("members", () => {
       expect(equalBytes(got.entries[i]!.data, data)).toBe(true);
     });
     expect(three.host.stepped).toEqual(same);
-    expect(one.host.stepped).toEqual([reply]);
+    expect(one.host.stepped).toEqual([response]);
     expect(one.host.unreachable).toEqual([]);
     expect(one.transport.connectedSinceMs(2n)).toBeGreaterThan(0);
     expect(one.transport.connectedSinceMs(9n)).toBeUndefined();
@@ -219,7 +219,7 @@ describe("without streams", () => {
     one.transport.send(promisesTo(2n, 20));
     await expect.poll(() => two.host.stepped.length).toBe(20);
     expect(new Set(two.host.stepped.map(({ index }) => index)).size).toBe(20);
-    // The posts told where their sender is, so that it can be answered.
+    // The posts told where their sender is, so that it can get a response.
     expect(two.transport.stat().remotes).toEqual([1n]);
     two.transport.send([beatTo(1n, { from: 2n })]);
     await expect.poll(() => one.host.stepped.length).toBe(1);
@@ -251,33 +251,33 @@ describe("without streams", () => {
     const clock = new SimulatedClock();
     const metrics = { labelled: createLabelledFamilies(), peers: new PeerHistograms() };
     const one = await cluster.start({ id: 1n, metrics, clock });
-    const answers: ServerResponse[] = [];
-    const { url } = await listenPosts((response) => answers.push(response));
+    const responses: ServerResponse[] = [];
+    const { url } = await listenPosts((response) => responses.push(response));
     one.transport.addRemote(2n, [url]);
     const sent = metrics.labelled.peerSentBytes.cell("2");
     for (let i = 0; i < 2; i++) {
       const before = sent.value;
       one.transport.send([beatTo(2n)]);
-      await expect.poll(() => answers.length).toBe(i + 1);
+      await expect.poll(() => responses.length).toBe(i + 1);
       clock.advance(peerLimits.pipelineTimeoutMs - 1);
-      answers[i]!.writeHead(204).end();
+      responses[i]!.writeHead(204).end();
       await expect.poll(() => sent.value).toBeGreaterThan(before);
     }
     expect(one.host.unreachable).toEqual([]);
   });
 
-  it("an answer that waited while this member stood still counts", async () => {
+  it("a response that waited while this member stood still counts", async () => {
     const clock = new SimulatedClock();
     const metrics = { labelled: createLabelledFamilies(), peers: new PeerHistograms() };
     const one = await cluster.start({ id: 1n, metrics, clock });
-    const answers: ServerResponse[] = [];
-    const { url } = await listenPosts((response) => answers.push(response));
+    const responses: ServerResponse[] = [];
+    const { url } = await listenPosts((response) => responses.push(response));
     one.transport.addRemote(2n, [url]);
     one.transport.send([beatTo(2n)]);
-    await expect.poll(() => answers.length).toBe(1);
+    await expect.poll(() => responses.length).toBe(1);
     clock.stall(35_000);
     clock.advance(0);
-    answers[0]!.writeHead(204).end();
+    responses[0]!.writeHead(204).end();
     await expect.poll(() => metrics.labelled.peerSentBytes.cell("2").value).toBeGreaterThan(0);
     expect(one.host.unreachable).toEqual([]);
   });
@@ -333,7 +333,7 @@ describe("without streams", () => {
     expect(commits).toEqual([...Array(inFlight).keys(), 29]);
   });
 
-  it("a peer that never answers holds few messages", async () => {
+  it("a peer that never responds holds few messages", async () => {
     const one = await cluster.start({ id: 1n });
     one.transport.addRemote(2n, [await listenRaw(() => {})]);
     const room = peerLimits.pipelinePostsMax + peerLimits.pipelineQueueMessagesMax;

@@ -51,9 +51,9 @@ export class Pipeline {
 
   /**
    * A new heartbeat supersedes one that is still queued. A starting member accepts connections
-   * seconds before it serves them. It would otherwise answer every heartbeat from that time, each
-   * answer would make the leader resend the missing entries, and the member's acknowledgement would
-   * queue behind all of that.
+   * seconds before it serves them. It would otherwise respond to every heartbeat from that time,
+   * each response would make the leader resend the missing entries, and the member's
+   * acknowledgement would queue behind all of that.
    */
   #replaceHeartbeat(message: Message): boolean {
     if (message.type !== MessageType.Heartbeat) return false;
@@ -100,7 +100,7 @@ export class Pipeline {
     const url = picker.pick();
     if (url === undefined) return new PeerError("UNREACHABLE", "the peer has no URL");
     try {
-      const answer = await callPeer(
+      const response = await callPeer(
         { dialer, clock },
         {
           url,
@@ -111,12 +111,12 @@ export class Pipeline {
           kept: this.#kept,
           body,
           timeoutMs: peerLimits.pipelineTimeoutMs,
-          answerBytesMax: peerLimits.answerBytesMax,
+          responseBytesMax: peerLimits.responseBytesMax,
         },
       );
-      const refusal = refusalOf(answer, `${url}/raft`);
+      const refusal = refusalOf(response, `${url}/raft`);
       if (refusal === undefined) return undefined;
-      logRefusal(refusal, { answer, logger, local, peerId });
+      logRefusal(refusal, { response, logger, local, peerId });
       picker.markUnreachable(url);
       return refusal;
     } catch (error) {
@@ -126,7 +126,7 @@ export class Pipeline {
   }
 }
 
-/** What a peer's answer to a post means; undefined: it took the message. */
+/** What a peer's response to a post means; undefined: it took the message. */
 export function refusalOf({ status, body }: PeerResponse, address: string): PeerError | undefined {
   if (status === 204) return undefined;
   if (status === 403) {
@@ -145,20 +145,20 @@ export function refusalOf({ status, body }: PeerResponse, address: string): Peer
 export function logRefusal(
   refusal: PeerError,
   context: {
-    readonly answer: PeerResponse;
+    readonly response: PeerResponse;
     readonly logger: Logger;
     readonly local: LocalIdentity;
     readonly peerId: MemberId;
   },
 ): void {
-  const { answer, logger, local, peerId } = context;
+  const { response, logger, local, peerId } = context;
   const fields = { "remote-peer-id": hexId(peerId) };
   if (refusal.message === "incompatible version") {
     logger.error("request sent was ignored by peer", fields);
   } else if (refusal.message === "cluster ID mismatch") {
     logger.error("request sent was ignored due to cluster ID mismatch", {
       ...fields,
-      "remote-peer-cluster-id": headerOf(answer.headers, "x-etcd-cluster-id"),
+      "remote-peer-cluster-id": headerOf(response.headers, "x-etcd-cluster-id"),
       "local-member-cluster-id": hexId(local.clusterId),
     });
   }

@@ -35,7 +35,7 @@ test("probes share a connection, and one that the far end just closes is no fail
   const probed = async (expected: typeof seen) => {
     clock.advance(peerLimits.probeMs);
     await expect.poll(() => seen).toEqual(expected);
-    // The answer is in the socket by now, and is read within the next turns.
+    // The response is in the socket by now, and is read within the next turns.
     for (let turn = 0; turn < 10; turn++) await new Promise(setImmediate);
   };
   await probed({ connections: 1, probes: 1 });

@@ -24,7 +24,7 @@ const ROUND_TRIPPERS = ["ROUND_TRIPPER_SNAPSHOT", "ROUND_TRIPPER_RAFT_MESSAGE"] 
 /** Weight of the newest round trip in the smoothed time. Source: xiang90/probing */
 const NEWEST_WEIGHT = 0.125;
 
-/** Probes a peer periodically, exchanges histories with it, and logs when it doesn't answer. */
+/** Probes a peer periodically, exchanges histories with it, and logs when it doesn't respond. */
 export class Prober {
   readonly #options: ProberOptions;
   readonly #probe: Timer;
@@ -79,7 +79,7 @@ export class Prober {
           kept: this.#kept,
           body: undefined,
           timeoutMs: peerLimits.probeTimeoutMs,
-          answerBytesMax: peerLimits.answerBytesMax,
+          responseBytesMax: peerLimits.responseBytesMax,
         },
       );
       this.#take(readProbe(status, body, url), clock.nowMs() - startMs);

@@ -16,7 +16,7 @@ if (found === undefined) {
   console.log("skipped: no etcd on PATH and none named in KVORUM_TEST_ETCD");
 }
 const isCurrent = found?.release === "3.7";
-if (!isCurrent) console.log("skipped: pages that only etcd 3.7 answers alike");
+if (!isCurrent) console.log("skipped: pages that only etcd 3.7 serves alike");
 
 const timeoutMs = 60_000;
 const client = new PeerClient({ clock: nodeClock, electionTimeoutMs: 1000 });
@@ -62,7 +62,7 @@ describe.skipIf(found === undefined)("a real etcd", () => {
     for (const [method, path, headers, body] of requests(clusterId)) {
       const options = { method, headers, body };
       const theirs = await ask(etcd.peerUrl + path, options);
-      const answer = await ask(member.url + path, options);
+      const response = await ask(member.url + path, options);
       const shown = (each: typeof theirs) => ({
         status: each.status,
         body: each.body,
@@ -71,7 +71,7 @@ describe.skipIf(found === undefined)("a real etcd", () => {
         cluster: each.headers["x-etcd-cluster-id"],
       });
       const question = `${method} ${path} ${JSON.stringify(headers)}`;
-      expect({ question, ...shown(answer) }).toEqual({ question, ...shown(theirs) });
+      expect({ question, ...shown(response) }).toEqual({ question, ...shown(theirs) });
     }
   });
 
@@ -89,14 +89,14 @@ describe.skipIf(found === undefined)("a real etcd", () => {
     const keys: string[] = [];
     let last = 0;
     learner.host.onStep = (message) => {
-      const reply = responseTo(message, last);
+      const response = responseTo(message, last);
       if (message.type === MessageType.App && message.index <= last) {
         for (const entry of message.entries.filter(({ index }) => index > last)) {
           keys.push(Buffer.from(entry.data).toString("latin1"));
           last = entry.index;
         }
       }
-      if (reply !== undefined) learner.transport.send([responseTo(message, last)!]);
+      if (response !== undefined) learner.transport.send([responseTo(message, last)!]);
     };
     learner.transport.addPeer(real.id, [etcd.peerUrl]);
     const isUp = () => learner.transport.stat().peers[0]?.hasAllStreams;
@@ -136,8 +136,8 @@ it.skipIf(!isCurrent)(
         }
       };
       host.onStep = (message) => {
-        const reply = responseTo(message, 0);
-        if (reply !== undefined) transport.send([reply]);
+        const response = responseTo(message, 0);
+        if (response !== undefined) transport.send([response]);
       };
       transport.addPeer(members[0]!.id, [etcd.peerUrl]);
       const isSnapshot = ({ type }: Message) => type === MessageType.Snap;
@@ -157,18 +157,18 @@ it.skipIf(!isCurrent)(
   60_000,
 );
 
-/** What a follower with `last` entries answers, without looking at terms. */
+/** What a follower with `last` entries responds with, without looking at terms. */
 function responseTo(message: Message, last: number): Message | undefined {
   const { from, to, term, context, index, commit } = message;
-  const reply = messageOf({ to: from, from: to, term });
+  const common = messageOf({ to: from, from: to, term });
   if (message.type === MessageType.Heartbeat) {
-    return { ...reply, type: MessageType.HeartbeatResp, context };
+    return { ...common, type: MessageType.HeartbeatResp, context };
   }
   if (message.type !== MessageType.App) return undefined;
   if (index > last) {
-    return { ...reply, type: MessageType.AppResp, index, reject: true, rejectHint: last };
+    return { ...common, type: MessageType.AppResp, index, reject: true, rejectHint: last };
   }
-  return { ...reply, type: MessageType.AppResp, index: last, commit };
+  return { ...common, type: MessageType.AppResp, index: last, commit };
 }
 
 type Asked = readonly [string, string, Record<string, string>, Uint8Array | string];

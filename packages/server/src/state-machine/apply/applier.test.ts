@@ -16,7 +16,7 @@ const CORRUPT = "etcdserver: corrupt cluster";
 
 let opened: OpenedStore;
 let cluster: Cluster;
-let applier: { apply(proposal: DecodedProposal, isAnswered?: boolean): AppliedResponse };
+let applier: { apply(proposal: DecodedProposal, isAwaited?: boolean): AppliedResponse };
 let sizeBytes: number;
 let exceeded: number;
 let versions: string[];
@@ -34,7 +34,7 @@ beforeEach(async () => {
     onQuotaExceeded: () => void exceeded++,
     onClusterVersion: (version) => void versions.push(version),
   });
-  applier = { apply: (proposal, isAnswered = true) => real.apply(proposal, 1, isAnswered && {}) };
+  applier = { apply: (proposal, isAwaited = true) => real.apply(proposal, 1, isAwaited && {}) };
 });
 
 const EMPTY: DecodedProposal = {

@@ -37,7 +37,7 @@ function open(consistentIndex = 0, overrides: Partial<ApplyLoopOptions> = {}): A
     prepare: () => true,
     apply: (...given) => apply(...given),
     takeOwner: (_high, low) => ({
-      applied: ({ kind }) => void events.push(`${low} answered ${kind}`),
+      applied: ({ kind }) => void events.push(`${low} got ${kind}`),
       failed: (error) => void events.push(`${low} refused: ${error.message}`),
     }),
     applyConfChange: (change, index) =>
@@ -95,23 +95,23 @@ test("who decides on a pause is told the bytes that wait", () => {
   expect(told).toEqual([2 * length, 3 * length, length]);
 });
 
-test("entries are applied in order, and their proposers answered", () => {
+test("entries are applied in order, and their proposers get their results", () => {
   const loop = open();
   loop.push(entries(1, 2));
-  expect(events).toEqual(["apply 1", "1 answered none", "apply 2", "2 answered none", "applied 2"]);
+  expect(events).toEqual(["apply 1", "1 got none", "apply 2", "2 got none", "applied 2"]);
   expect(loop.appliedIndex).toBe(2);
 });
 
-test("an entry is answered only while its proposer waits here", () => {
+test("an entry gets a response only while its proposer waits here", () => {
   const owner = { applied: () => {}, failed: () => {} };
   const owners = [owner, undefined, { ...owner, isOver: true }];
-  const answered: boolean[] = [];
+  const awaited: boolean[] = [];
   apply = (_proposal, _index, consumer) => {
-    answered.push(consumer !== false);
+    awaited.push(consumer !== false);
     return { kind: "none" };
   };
   open(0, { takeOwner: () => owners.shift() }).push(entries(1, 3));
-  expect(answered).toEqual([true, false, false]);
+  expect(awaited).toEqual([true, false, false]);
 });
 
 test("what the engine holds already is skipped without a trace", () => {
@@ -169,7 +169,7 @@ describe("what applying throws", () => {
     open().push(entries(1, 2));
     expect(events).toEqual([
       "1 refused: etcdserver: mvcc: database space exceeded",
-      "2 answered none",
+      "2 got none",
       "applied 2",
     ]);
   });
@@ -290,7 +290,7 @@ describe("an entry of several time slices", () => {
     await clock.run(0);
     expect(events.slice(0, 11).join(", ")).toBe(
       "slice of 1, applied 0, slice of 1, applied 0, " +
-        "slice of 1, position 1, apply 1, 1 answered none, applied 1, slice of 2, applied 1",
+        "slice of 1, position 1, apply 1, 1 got none, applied 1, slice of 2, applied 1",
     );
   });
 
@@ -320,6 +320,6 @@ describe("an entry of several time slices", () => {
     loop.push(entries(1, 2));
     loop.stop();
     await clock.run(10);
-    expect(events).toEqual(["slice of 1", "applied 0", "position 1", "apply 1", "1 answered none"]);
+    expect(events).toEqual(["slice of 1", "applied 0", "position 1", "apply 1", "1 got none"]);
   });
 });

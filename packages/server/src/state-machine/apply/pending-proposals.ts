@@ -8,7 +8,7 @@ export interface ProposalOwner {
   readonly startMs?: number;
   /** Identifies the client. Queued requests are served round-robin by client. */
   readonly client?: object;
-  /** Decides how many records are read for the answer at once. */
+  /** Decides how many records are read for the response at once. */
   readonly consumer?: ResponseConsumer;
   /** Nobody waits for the response any more, so the request may be dropped if not yet proposed. */
   readonly isOver?: boolean;

@@ -11,23 +11,23 @@ type Request = raftinternalpb.InternalRaftRequest;
 
 /** What applying an entry about users and roles gave. */
 export type AuthApplied =
-  | { readonly kind: "auth"; readonly answer: "done" }
+  | { readonly kind: "auth"; readonly result: "done" }
   | {
       readonly kind: "auth";
-      readonly answer: "status";
+      readonly result: "status";
       readonly isEnabled: boolean;
       readonly revision: number;
     }
-  | { readonly kind: "auth"; readonly answer: "token"; readonly token: IssuedToken }
+  | { readonly kind: "auth"; readonly result: "token"; readonly token: IssuedToken }
   /** Names of users, or of roles. */
-  | { readonly kind: "auth"; readonly answer: "names"; readonly names: readonly string[] }
+  | { readonly kind: "auth"; readonly result: "names"; readonly names: readonly string[] }
   | {
       readonly kind: "auth";
-      readonly answer: "permissions";
+      readonly result: "permissions";
       readonly permissions: readonly authpb.Permission[];
     };
 
-const DONE: AuthApplied = { kind: "auth", answer: "done" };
+const DONE: AuthApplied = { kind: "auth", result: "done" };
 
 const READWRITE: authpb.Permission_Type = 2;
 
@@ -58,11 +58,11 @@ export class AuthApplier {
    */
   apply(request: Request, who: AuthInfo, index: LogIndex): AuthApplied | undefined {
     if (request.authenticate !== undefined) {
-      return { kind: "auth", answer: "token", token: this.#logIn(request.authenticate, index) };
+      return { kind: "auth", result: "token", token: this.#logIn(request.authenticate, index) };
     }
     if (request.authStatus !== undefined) {
       const { isEnabled, revision } = this.#auth;
-      return { kind: "auth", answer: "status", isEnabled, revision };
+      return { kind: "auth", result: "status", isEnabled, revision };
     }
     if (request.authUserGet !== undefined) return this.#getUser(request.authUserGet.name, who);
     if (request.authRoleGet !== undefined) return this.#getRole(request.authRoleGet.role, who);
@@ -131,7 +131,7 @@ export class AuthApplier {
     if (name !== who.username) refuse(this.#auth.adminRefusal(who));
     const user = this.#auth.records.user(name);
     if (user === undefined) throw apiError("userNotFound");
-    return { kind: "auth", answer: "names", names: user.roles };
+    return { kind: "auth", result: "names", names: user.roles };
   }
 
   /** Users may look at their roles. */
@@ -140,13 +140,13 @@ export class AuthApplier {
     const role = this.#auth.records.role(name);
     if (role === undefined) throw apiError("roleNotFound");
     const permissions = name === ROOT ? [ROOT_PERMISSION] : role.keyPermission;
-    return { kind: "auth", answer: "permissions", permissions };
+    return { kind: "auth", result: "permissions", permissions };
   }
 }
 
 function namesOf(records: readonly { readonly name: Uint8Array }[]): AuthApplied {
   const names = records.map(({ name }) => Buffer.from(name).toString("utf8"));
-  return { kind: "auth", answer: "names", names };
+  return { kind: "auth", result: "names", names };
 }
 
 export function refuse(refusal: ApiErrorName | undefined): void {

@@ -164,7 +164,7 @@ describe("with authentication on", () => {
   });
 
   test("users see themselves and their roles", () => {
-    const seen = { answer: "names", names: ["reader"] };
+    const seen = { result: "names", names: ["reader"] };
     expect(apply({ authUserGet: { name: "ann" } }, ann())).toMatchObject(seen);
     expect(() => apply({ authUserGet: { name: "root" } }, ann())).toThrow("permission denied");
     expect(apply({ authRoleGet: { role: "reader" } }, ann())).toMatchObject({

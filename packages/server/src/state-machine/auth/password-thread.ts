@@ -9,7 +9,9 @@ export type PasswordJob =
 
 export type PasswordResponse = { readonly result: string | boolean } | { readonly error: string };
 
-/** A job or answer with its id. An answer matched to the wrong job could admit a bad password. */
+/**
+ * A job or response with its id. A response matched to the wrong job could admit a bad password.
+ */
 export type Numbered<Message> = Message & { readonly id: number };
 
 interface Waiter {
@@ -37,7 +39,7 @@ export class PasswordThread {
     // Use the built file even when running from source: a worker can't run TypeScript.
     const script = new URL("../../../dist/state-machine/auth/password-worker.js", import.meta.url);
     this.#worker = startThread(script);
-    onThreadMessage(this.#worker, (answer: Numbered<PasswordResponse>) => this.#settle(answer));
+    onThreadMessage(this.#worker, (response: Numbered<PasswordResponse>) => this.#settle(response));
     this.#worker.on("error", (error) => this.#end(withLoadCause(error)));
     this.#worker.on("exit", () => this.#end(undefined));
     // Only work under way keeps the process alive.
@@ -64,13 +66,13 @@ export class PasswordThread {
     this.#worker.terminate().catch(() => {});
   }
 
-  #settle(answer: Numbered<PasswordResponse>): void {
-    if (answer.id !== this.#lastId) return;
+  #settle(response: Numbered<PasswordResponse>): void {
+    if (response.id !== this.#lastId) return;
     const waiter = this.#waiter;
     this.#waiter = undefined;
     this.#worker.unref();
-    if ("result" in answer) waiter?.resolve(answer.result);
-    else waiter?.reject(new Error(answer.error));
+    if ("result" in response) waiter?.resolve(response.result);
+    else waiter?.reject(new Error(response.error));
   }
 
   #end(cause: unknown): void {

@@ -8,11 +8,9 @@ const port = parentPort;
 assert(port !== null, "this script runs in a worker thread");
 // If it can't be loaded, the thread ends and is replaced. A login must not be told "wrong password".
 const library = bcrypt();
-port.on("message", (job: Numbered<PasswordJob>) =>
-  port.postMessage({ ...answer(job), id: job.id }),
-);
+port.on("message", (job: Numbered<PasswordJob>) => port.postMessage({ ...run(job), id: job.id }));
 
-function answer({ password, ...job }: PasswordJob): PasswordResponse {
+function run({ password, ...job }: PasswordJob): PasswordResponse {
   if (job.kind === "matches") return { result: matches(password, job.hashed) };
   try {
     return { result: library.hashSync(password, job.cost) };

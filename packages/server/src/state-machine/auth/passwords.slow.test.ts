@@ -34,10 +34,10 @@ test("more than 72 bytes are refused", async () => {
   await passwords.hash("x".repeat(72));
 });
 
-test("many wait their turn and all are answered", async () => {
+test("many wait their turn and all are served", async () => {
   const hash = bytes(await passwords.hash("p"));
-  const answers = Array.from({ length: 40 }, (_, i) => passwords.matches(i % 2 ? "p" : "q", hash));
-  expect((await Promise.all(answers)).filter(Boolean)).toHaveLength(20);
+  const results = Array.from({ length: 40 }, (_, i) => passwords.matches(i % 2 ? "p" : "q", hash));
+  expect((await Promise.all(results)).filter(Boolean)).toHaveLength(20);
 });
 
 test("nothing is worked on for a caller who has gone while it waited", async () => {

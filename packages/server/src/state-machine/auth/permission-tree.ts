@@ -19,9 +19,9 @@ interface Node {
  * question: may a user access an inverted range, whose end is before its start?
  *
  * Such a range holds no keys, but etcd still searches its red-black tree for it and skips subtrees
- * where no valid range could match. So the answer depends on the tree's shape. All members, etcd's
- * included, must agree on whether to allow a write that reads such a range.
- * Source: etcd's pkg/adt; Cormen et al., chapter 13.
+ * where no valid range could match. So the result depends on the tree's shape. All members,
+ * etcd's included, must agree on whether to allow a write that reads such a range. Source: etcd's
+ * pkg/adt; Cormen et al., chapter 13.
  */
 export class PermissionTree {
   #root: Node | undefined;

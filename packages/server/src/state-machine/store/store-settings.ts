@@ -14,7 +14,7 @@ export interface StoreSettings extends RaftTiming {
   /** Buffered bytes above which the store applies backpressure; absent: the store's default. */
   readonly bufferedBytesPressure?: number;
   readonly valueCacheBytes: number;
-  /** Memory budget for the ranges of one transaction; absent: only its reply is bounded. */
+  /** Memory budget for the ranges of one transaction; absent: only its response is bounded. */
   readonly txnListsBytesMax?: number;
   readonly compactionBatchKeys: number;
   readonly compactionSleepMs: number;

@@ -84,18 +84,18 @@ function txnKeys(txn: pb.TxnRequest, response: RawResponse | undefined): Fields[
   // Ranges are left out on both sides: a response that nobody waits for has none.
   const responses = taken?.responses.filter(({ kind }) => kind !== "range") ?? [];
   return ops.flatMap(({ request }, i): Fields[] => {
-    const answer = responses[i];
+    const result = responses[i];
     switch (request?.$case) {
       case "requestPut":
         return [putFields(request.value)];
       case "requestDeleteRange": {
-        const deleted = answer?.kind === "deleteRange" ? answer.deleted : undefined;
+        const deleted = result?.kind === "deleteRange" ? result.deleted : undefined;
         return [{ ...rangeFields("delete", request.value), deleted }];
       }
       case "requestRange":
         return [rangeFields("get", request.value)];
       case "requestTxn":
-        return txnKeys(request.value, answer);
+        return txnKeys(request.value, result);
       default:
         return [];
     }

@@ -9,7 +9,7 @@ export interface AuditFileOptions {
   readonly rotation: LogRotation;
 }
 
-/** The worker's answer to its start, and to each batch. */
+/** The worker's response to its start, and to each batch. */
 export type AuditResponse =
   { readonly kind: "ok" } | { readonly kind: "error"; readonly error: string };
 
@@ -19,15 +19,15 @@ export type AuditResponse =
  */
 export class AuditThread implements AuditFile {
   readonly #worker: Worker;
-  #waiter: ((answer: AuditResponse) => void) | undefined;
-  /** The answer to every batch once the thread has ended. */
+  #waiter: ((response: AuditResponse) => void) | undefined;
+  /** The response to every batch once the thread has ended. */
   #gone: AuditResponse | undefined;
 
   /** @throws Error that names the file and the remedy */
   static async open(options: AuditFileOptions): Promise<AuditThread> {
     const thread = new AuditThread(options);
     try {
-      await thread.#answer();
+      await thread.#nextResponse();
     } catch (cause) {
       thread.close();
       const remedy = "give --audit-log a regular file that this user may write";
@@ -45,14 +45,14 @@ export class AuditThread implements AuditFile {
       import.meta.url,
     );
     this.#worker = startThread(script, { workerData });
-    onThreadMessage(this.#worker, (answer: AuditResponse) => this.#waiter?.(answer));
+    onThreadMessage(this.#worker, (response: AuditResponse) => this.#waiter?.(response));
     this.#worker.on("error", (error) => this.#end(messageOf(error)));
     this.#worker.on("exit", () => this.#end("its thread has ended"));
   }
 
   append(lines: string): Promise<void> {
     this.#worker.postMessage(lines);
-    return this.#answer();
+    return this.#nextResponse();
   }
 
   close(): void {
@@ -61,13 +61,13 @@ export class AuditThread implements AuditFile {
     this.#worker.terminate().catch(() => {});
   }
 
-  async #answer(): Promise<void> {
-    const answer =
+  async #nextResponse(): Promise<void> {
+    const response =
       this.#gone ??
       (await new Promise<AuditResponse>((resolve) => {
         this.#waiter = resolve;
       }));
-    if (answer.kind === "error") throw new Error(answer.error);
+    if (response.kind === "error") throw new Error(response.error);
   }
 
   #end(error: string): void {

@@ -19,8 +19,8 @@ const path = existsSync(given) ? realpathSync(given) : resolve(given);
 let file: RotatingFile | undefined;
 let inode: number | undefined;
 
-port.postMessage(answerOf(open));
-port.on("message", (lines: string) => port.postMessage(answerOf(() => append(lines))));
+port.postMessage(responseOf(open));
+port.on("message", (lines: string) => port.postMessage(responseOf(() => append(lines))));
 
 function open(): RotatingFile {
   file?.close();
@@ -46,7 +46,7 @@ function inodeNow(): number | undefined {
   return statSync(path, { throwIfNoEntry: false })?.ino;
 }
 
-function answerOf(work: () => unknown): AuditResponse {
+function responseOf(work: () => unknown): AuditResponse {
   try {
     work();
     return { kind: "ok" };

@@ -155,7 +155,7 @@ describe("RevisionTimes", () => {
     },
   );
 
-  test.each([HOUR_MS, -8_000])("has no answer for times in a clock step of %d ms", async (ms) => {
+  test.each([HOUR_MS, -8_000])("has no result for times in a clock step of %d ms", async (ms) => {
     const rig = await new Rig().start();
     const early = await rig.write();
     await rig.write(20_000);
@@ -219,7 +219,7 @@ describe("RevisionTimes", () => {
   test(`is never wrong, whatever happens (seed ${seed})`, async () => {
     const prng = createPrng(seed);
     const rig = await new Rig().start({ spansMax: 200 });
-    let answers = 0;
+    let results = 0;
     for (let round = 0; round < 1_000; round++) {
       await rig.write(prng.below(4) === 0 ? prng.below(4_000) : prng.below(300));
       const fault = prng.below(40);
@@ -236,10 +236,10 @@ describe("RevisionTimes", () => {
       const timeMs = rig.clock.wallMs() - prng.below(20_000);
       const found = rig.at(timeMs);
       if (typeof found === "string") continue;
-      answers++;
+      results++;
       expect(rig.written[found]).toBeLessThan(timeMs);
       expect(rig.written[found + 1] ?? Infinity).toBeGreaterThanOrEqual(timeMs - 1_500);
     }
-    expect(answers).toBeGreaterThan(500);
+    expect(results).toBeGreaterThan(500);
   });
 });

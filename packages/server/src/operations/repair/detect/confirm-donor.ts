@@ -19,22 +19,22 @@ export async function confirmDonor(parts: MemberParts, signal?: AbortSignal): Pr
   const peers = cluster.members().filter(({ id }) => id !== wal.memberId);
   const urls = peers.flatMap(({ peerUrls }) => peerUrls);
   const verdicts = await askDonors({ member, wal, signal }, urls, { isHurried: false });
-  const answers = new Map<MemberId, DonorResponse>();
+  const responses = new Map<MemberId, DonorResponse>();
   for (const { id, peerUrls } of peers) {
     const own = verdicts.filter(({ url, isReachable }) => isReachable && peerUrls.includes(url));
-    if (own.length > 0) answers.set(id, answerOf(own));
+    if (own.length > 0) responses.set(id, summarize(own));
   }
   const freeBytes = (await fs.freeBytes?.(dataDir.memberDirectory)) ?? Number.POSITIVE_INFINITY;
   const repairs = await readRepairs({ fs, dataDir });
   const isRepairable =
     member.autoRepair === true &&
-    [...answers.values()].includes("donor") &&
+    [...responses.values()].includes("donor") &&
     freeBytes > 2 * opened.buffered.stat().sizeInUseBytes &&
     findRepairLoop(repairs, { nowMs: clock.wallMs(), ...dataDir }) === undefined;
-  return { isRepairable, answers };
+  return { isRepairable, responses };
 }
 
-function answerOf(verdicts: readonly DonorVerdict[]): DonorResponse {
+function summarize(verdicts: readonly DonorVerdict[]): DonorResponse {
   if (verdicts.some(({ refusal }) => refusal === undefined)) return "donor";
   const isCorrupt = verdicts.some(
     ({ response }) => response?.kind === "refusal" && response.why === "corrupt",

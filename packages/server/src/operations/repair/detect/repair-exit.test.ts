@@ -41,7 +41,7 @@ class Members {
       voters: () => this.ids,
       // A member that has just exited may still count as connected.
       isConnected: () => true,
-      askDonors: async () => this.answers(id),
+      askDonors: async () => this.responses(id),
       handOver: async () => {},
       ...given,
     });
@@ -49,12 +49,12 @@ class Members {
     return exit;
   }
 
-  answers(asker: MemberId): Donors {
+  responses(asker: MemberId): Donors {
     const others = this.ids.filter((id) => id !== asker && !this.down.has(id));
-    const answers = new Map(
+    const responses = new Map(
       others.map((id) => [id, this.corrupt.has(id) ? "corrupt" : "donor"] as const),
     );
-    return { answers, isRepairable: [...answers.values()].includes("donor") };
+    return { responses, isRepairable: [...responses.values()].includes("donor") };
   }
 }
 
@@ -67,7 +67,7 @@ test.each([3, 5])(
       const { clock, ids } = members;
       const intact = ids[prng.below(size)];
       for (const id of ids.filter((each) => each !== intact)) {
-        // A slow handover leaves time for others to act on answers that are no longer true.
+        // A slow handover leaves time for others to act on responses that are no longer true.
         const handOver = () => pause(clock, prng.below(20_000));
         clock.after(prng.below(3) * prng.below(12_000), () => members.damage(id, { handOver }));
       }
@@ -90,7 +90,7 @@ test("a member stays until another is back, and a source is confirmed", async ()
   let hasSource = false;
   members.down.add(3n);
   members.damage(1n, {
-    askDonors: async () => ({ ...members.answers(1n), isRepairable: hasSource }),
+    askDonors: async () => ({ ...members.responses(1n), isRepairable: hasSource }),
     handOver: async () => void members.events.push("hands over"),
   });
   await members.clock.run(10 * MINUTE_MS);

@@ -4,7 +4,7 @@ import type { MemberOptions } from "../../../boot/member-options.js";
 import type { SeenCorruption } from "../../../state-machine/store/seen-corruption.js";
 
 /**
- * A running member's answer when it is asked for its store.
+ * A running member's response when it is asked for its store.
  * - "donor": it can send its store.
  * - "corrupt": it knows that its own store is corrupt.
  * - "other": it can't send its store for another reason.
@@ -16,7 +16,7 @@ export interface Donors {
   /** Whether some member can donate its store, and the next start would carry out the repair. */
   readonly isRepairable: boolean;
   /** A member that did not respond has no entry. */
-  readonly answers: ReadonlyMap<MemberId, DonorResponse>;
+  readonly responses: ReadonlyMap<MemberId, DonorResponse>;
 }
 
 export interface RepairExitOptions {
@@ -25,7 +25,7 @@ export interface RepairExitOptions {
   readonly corruption: Pick<SeenCorruption, "error">;
   readonly voters: () => readonly MemberId[];
   readonly isConnected: (id: MemberId) => boolean;
-  /** Asks the other members. If `signal` is aborted, it resolves with the answers that it has. */
+  /** Asks the other members. If `signal` is aborted, it resolves with the responses that it has. */
   readonly askDonors: (signal: AbortSignal) => Promise<Donors>;
   /** Transfers leadership, if this member has it. */
   readonly handOver: () => Promise<void>;
@@ -52,7 +52,7 @@ const RETRY_MS = 60_000;
  * the one with the highest id has then counted only voters that really stay.
  *
  * A member may also find its own corruption just after it has told another that it is intact. So it
- * first waits until that answer has expired, and then sees which members have left.
+ * first waits until that response has expired, and then sees which members have left.
  */
 export class RepairExit {
   readonly #options: RepairExitOptions;
@@ -112,10 +112,10 @@ export class RepairExit {
     const isQuorum = (count: number) => count > voters().length / 2;
     const noQuorum = "the other members would have no quorum";
     if (!isQuorum(others().length)) return noQuorum;
-    const { isRepairable, answers } = await this.#ask();
+    const { isRepairable, responses } = await this.#ask();
     if (!isRepairable) return "no repair from another member is possible now";
     const stays = (voter: MemberId) =>
-      answers.get(voter) === "corrupt" ? voter > id : answers.has(voter);
+      responses.get(voter) === "corrupt" ? voter > id : responses.has(voter);
     const keepQuorum = () => isQuorum(others().filter(stays).length);
     if (keepQuorum()) await handOver();
     return keepQuorum() ? undefined : noQuorum;

@@ -51,9 +51,9 @@ async function findSource(
     const timer = parts.options.clock.after(ASK_MS_MAX, () => late.abort());
     return ask(AbortSignal.any([signal, late.signal])).finally(() => timer.clear());
   };
-  const { answers } = await inTime((asking) => confirmDonor(parts, asking));
+  const { responses } = await inTime((asking) => confirmDonor(parts, asking));
   // The peers are tried first, because asking them is faster than reading the whole WAL.
-  if ([...answers.values()].includes("donor")) return "its peers";
+  if ([...responses.values()].includes("donor")) return "its peers";
   const place = { fs: parts.options.fs, dataDir: parts.disk.dataDir };
   const wal = await MemberWal.read(place);
   if (wal.isComplete) return ownWal.name;

@@ -96,8 +96,8 @@ export class PeerSource implements RepairSource {
     // Only the URLs that the WAL names are worth waiting for, unless it lacks some. An outdated
     // --initial-cluster must not keep the member waiting.
     const awaited = peers.some((each) => each.length === 0) ? urls : peers.flat();
-    const answered = verdicts.filter(({ response }) => response !== undefined);
-    const codes = [...awaited, ...answered.map(({ url }) => url)].map(
+    const responded = verdicts.filter(({ response }) => response !== undefined);
+    const codes = [...awaited, ...responded.map(({ url }) => url)].map(
       (url) => refusals.get(url)?.code,
     );
     const reasons = [...refusals].map(([url, refusal]) => `${url}: ${refusal?.message}`);

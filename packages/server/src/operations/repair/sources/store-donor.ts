@@ -70,8 +70,8 @@ export class StoreDonor implements Donor {
   }
 
   /**
-   * Answers a member that looks for a donor. If the request has a ticket, this also starts to send
-   * the store, and responds without waiting for the transfer.
+   * Responds to a member that looks for a donor. If the request has a ticket, this also starts to
+   * send the store, and responds without waiting for the transfer.
    */
   respond({ from, ticket }: RepairRequest, coding: Coding): DonorResponse {
     const { id: donor, opened, position, consensus, history: applied } = this.#options;

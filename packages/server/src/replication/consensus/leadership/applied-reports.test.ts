@@ -3,21 +3,21 @@ import { type Message, MessageType } from "@kvorum/raft";
 import { expect, test } from "vitest";
 import { AppliedReports } from "./applied-reports.js";
 
-const ANSWER = { type: MessageType.HeartbeatResp, from: 2n, index: 0 } as Message;
+const RESPONSE = { type: MessageType.HeartbeatResp, from: 2n, index: 0 } as Message;
 const ACKNOWLEDGEMENT = { type: MessageType.AppResp, from: 2n, index: 90 } as Message;
 const clock = new SimulatedClock();
 const memberAt = (appliedIndex: number) => new AppliedReports({ appliedIndex }, clock);
 
 test.each([0, 70])("a leader learns that a follower has applied %d entries", (applied) => {
   const leader = memberAt(100);
-  const sent = memberAt(applied).sending([ANSWER, ACKNOWLEDGEMENT]);
+  const sent = memberAt(applied).sending([RESPONSE, ACKNOWLEDGEMENT]);
   expect(sent[1]).toBe(ACKNOWLEDGEMENT);
   for (const message of sent) leader.heard(message);
   expect(leader.of(2n)).toEqual({ applied, atMs: clock.nowMs() });
 });
 
-test("an answer of etcd tells only that its member is there", () => {
+test("a response of etcd tells only that its member is there", () => {
   const leader = memberAt(100);
-  leader.heard(ANSWER);
+  leader.heard(RESPONSE);
   expect(leader.of(2n)).toEqual({ applied: undefined, atMs: clock.nowMs() });
 });

@@ -1,7 +1,7 @@
 import type { Clock, LogIndex, MemberId } from "@kvorum/base";
 import { type Message, MessageType, type RawNode } from "@kvorum/raft";
 
-/** A follower's last answer to a heartbeat. */
+/** A follower's last response to a heartbeat. */
 export interface AppliedReport {
   /** Undefined if the follower does not report it, as with etcd and older releases. */
   readonly applied: LogIndex | undefined;
@@ -26,13 +26,15 @@ export class AppliedReports {
 
   /** @returns the messages as they are to be sent */
   sending(messages: readonly Message[]): readonly Message[] {
-    if (!messages.some(isAnswer)) return messages;
+    if (!messages.some(isHeartbeatResponse)) return messages;
     const index = this.#node.appliedIndex + 1;
-    return messages.map((message) => (isAnswer(message) ? { ...message, index } : message));
+    return messages.map((message) =>
+      isHeartbeatResponse(message) ? { ...message, index } : message,
+    );
   }
 
   heard(message: Message): void {
-    if (!isAnswer(message)) return;
+    if (!isHeartbeatResponse(message)) return;
     const applied = message.index === 0 ? undefined : message.index - 1;
     this.#reports.set(message.from, { applied, atMs: this.#clock.nowMs() });
   }
@@ -47,6 +49,6 @@ export class AppliedReports {
   }
 }
 
-function isAnswer({ type }: Message): boolean {
+function isHeartbeatResponse({ type }: Message): boolean {
   return type === MessageType.HeartbeatResp;
 }

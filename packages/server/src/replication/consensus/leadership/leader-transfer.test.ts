@@ -119,7 +119,7 @@ test.each([
   { why: "has been connected longest", last: {}, target: 3n },
   { why: "has applied most", last: { applied: 49 }, target: 2n },
   { why: "has most, if it does not tell", last: { match: 49, applied: undefined }, target: 2n },
-  { why: "answers", last: { silentMs: 600 }, target: 2n },
+  { why: "responds", last: { silentMs: 600 }, target: 2n },
 ])("before it stops it hands over to the voter that $why", async ({ last, target }) => {
   const fit = { match: COMMITTED, applied: COMMITTED };
   const { transfer, targets } = leading([fit, { ...fit, ...last } as Other]);

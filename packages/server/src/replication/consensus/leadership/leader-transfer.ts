@@ -34,7 +34,7 @@ interface Voter {
   readonly match: LogIndex;
   /** Assumed to equal `match` if the voter does not report it. */
   readonly applied: LogIndex;
-  /** It has answered no heartbeat for half an election time-out. */
+  /** It has responded to no heartbeat for half an election time-out. */
   readonly isSilent: boolean;
   /** When its connection began, on the clock's `nowMs`. */
   readonly sinceMs: number;

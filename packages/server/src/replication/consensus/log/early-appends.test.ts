@@ -49,18 +49,18 @@ function follower(bytesMax = 1_000 * ENTRY_BYTES) {
     snapshot: () => undefined,
   });
   const early = new EarlyAppends(node, bytesMax);
-  const answers = () =>
+  const responses = () =>
     node.ready().messagesAfterSync.map(({ index, reject }) => (reject ? `no ${index}` : index));
   const receive = (...indexes: number[]) => {
     for (const index of indexes) early.step(append(index));
-    return answers();
+    return responses();
   };
   const tick = (count: number) => {
     for (let i = 0; i < count; i++) early.tick();
-    return answers();
+    return responses();
   };
   receive(1);
-  return { node, early, answers, receive, tick };
+  return { node, early, responses, receive, tick };
 }
 
 const { earlyAppendTicks } = serverLimits;
@@ -82,17 +82,17 @@ test("a commit index and entries that begin at the same place are both taken", (
   expect([receive(2), node.committedIndex]).toEqual([[3], 2]);
 });
 
-test("a leader that asks again with each heartbeat is answered", () => {
+test("a leader that asks again with each heartbeat gets a response", () => {
   const { receive, tick } = follower();
-  const answers = Array.from({ length: earlyAppendTicks }, () => [...receive(9), ...tick(1)]);
-  expect(answers.flat()).toEqual(["no 8"]);
+  const responses = Array.from({ length: earlyAppendTicks }, () => [...receive(9), ...tick(1)]);
+  expect(responses.flat()).toEqual(["no 8"]);
 });
 
 test("the leader learns of a message that was lost, however many follow it", () => {
   const { receive, tick } = follower();
-  const answers = [...receive(3)];
-  for (let i = 0; i < earlyAppendTicks; i++) answers.push(...receive(4 + i), ...tick(1));
-  expect(answers).toEqual(["no 2"]);
+  const responses = [...receive(3)];
+  for (let i = 0; i < earlyAppendTicks; i++) responses.push(...receive(4 + i), ...tick(1));
+  expect(responses).toEqual(["no 2"]);
   expect(receive(2, 3)).toEqual([6]);
 });
 
@@ -102,12 +102,12 @@ test("of a batch that is too long the beginning is taken", () => {
   expect(receive(7, 6, 5)).toEqual([7]);
 });
 
-test("a new leader that looks for the end of the log is answered at once", () => {
-  const { early, answers, receive, tick } = follower();
+test("a new leader that looks for the end of the log gets a response at once", () => {
+  const { early, responses, receive, tick } = follower();
   receive(4);
   early.step(append(9, 2));
   // The second tells the old leader of the new term.
-  expect(answers()).toEqual(["no 8", 0]);
+  expect(responses()).toEqual(["no 8", 0]);
   early.step(append(8, 2));
-  expect([answers(), tick(earlyAppendTicks)]).toEqual([["no 7"], []]);
+  expect([responses(), tick(earlyAppendTicks)]).toEqual([["no 7"], []]);
 });

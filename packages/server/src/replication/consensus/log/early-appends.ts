@@ -44,7 +44,7 @@ export class EarlyAppends {
     this.#stepNext();
   }
 
-  /** A leader with no entry in this log yet is probing for its end, and is answered at once. */
+  /** A leader with no entry in this log yet is probing for its end, and gets a response at once. */
   #isEarly({ type, term, index }: Message): boolean {
     const node = this.#node;
     if (type !== MessageType.App || index <= node.lastIndex) return false;

@@ -102,7 +102,7 @@ test("one that comes back in time may take longer than that to catch up", () => 
   expect(compact(1_500, 20)).toBe(20);
 });
 
-test("a new leader keeps a margin for one that has never answered it, and only once", () => {
+test("a new leader keeps a margin for one that has never responded to it, and only once", () => {
   const { away, compact } = leader({ storeBytes: 1_000 / serverLimits.lagStoreShare });
   const silent = { state: "probe", match: 0, next: 501 } as const;
   away.add(2n);

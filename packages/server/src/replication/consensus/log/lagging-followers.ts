@@ -74,8 +74,8 @@ export class LaggingFollowers {
     const position = state === "replicate" ? match : next - 1;
     if (position < firstIndex - 1) return undefined;
     if (match > 0) return position;
-    // The follower has not answered this leader yet, so `position` is only a guess: probing starts
-    // at the end of the log that the leader had when it was elected.
+    // The follower has not responded to this leader yet, so `position` is only a guess: probing
+    // starts at the end of the log that the leader had when it was elected.
     return Math.max(firstIndex - 1, position - this.#options.member.snapshotCatchUpEntries);
   }
 

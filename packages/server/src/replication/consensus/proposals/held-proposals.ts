@@ -23,7 +23,7 @@ interface Held {
  *
  * - During a leader transfer, when the core would drop them. If the transfer fails, the term
  *   continues and nothing tells of the loss. If it succeeds, the new term does (`SentProposals`).
- * - Until the snapshot that the follower may need is taken. A follower answers a write when it
+ * - Until the snapshot that the follower may need is taken. A follower responds to a write when it
  *   applies the entry, and never sees one that is part of the snapshot.
  */
 export class HeldProposals {

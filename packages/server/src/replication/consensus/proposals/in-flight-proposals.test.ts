@@ -125,9 +125,9 @@ test("the longest small requests take no room of the large ones", () => {
 
 test("a request waits while its leader has too much that is uncommitted", () => {
   const failed = vi.fn();
-  node.answer = { ok: false, reason: "uncommitted-limit" };
+  node.result = { ok: false, reason: "uncommitted-limit" };
   expect(ask(1, { ...NOBODY, failed })).toBe(0);
-  node.answer = { ok: true };
+  node.result = { ok: true };
   expect([ask(0), failed.mock.calls]).toEqual([1, []]);
 });
 

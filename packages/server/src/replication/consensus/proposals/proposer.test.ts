@@ -239,10 +239,10 @@ describe("time-outs", () => {
     propose("a");
     proposer.flush();
     node.leader = 2n;
-    node.answer = { ok: false, reason: "no-leader" };
+    node.result = { ok: false, reason: "no-leader" };
     proposer.flush();
     expect(outcomes).toEqual([]);
-    node.answer = { ok: true };
+    node.result = { ok: true };
     proposer.flush();
     expect(node.proposed).toEqual([["a"]]);
   });
@@ -271,7 +271,7 @@ describe("refusals", () => {
   test("what a removed leader is asked fails with its stop, so that clients go elsewhere", () => {
     propose("a");
     propose("b");
-    node.answer = { ok: false, reason: "removed" };
+    node.result = { ok: false, reason: "removed" };
     proposer.flush();
     proposer.stop();
     expect(outcomes).toEqual(["a", "b"].map((name) => `${name}: 14 etcdserver: server stopped`));
@@ -350,10 +350,10 @@ describe("what a leader took with it", () => {
     propose("lost");
     proposer.flush();
     elect(2);
-    node.answer = { ok: false, reason: "transferring" };
+    node.result = { ok: false, reason: "transferring" };
     propose("new");
     begin(2);
-    node.answer = { ok: true };
+    node.result = { ok: true };
     elect(3);
     begin(3);
     expect(node.proposed.slice(1)).toEqual([["lost"], ["new"]]);

@@ -37,7 +37,7 @@ export class FakeNode implements RawNode {
   committedIndex: LogIndex = 0;
   appliedIndex: LogIndex = 0;
   lastIndex: LogIndex = 0;
-  answer: ProposalResult = { ok: true };
+  result: ProposalResult = { ok: true };
   readonly proposed: string[][] = [];
   readonly reads: Uint8Array[] = [];
   readonly savedReadies: Ready[] = [];
@@ -46,8 +46,8 @@ export class FakeNode implements RawNode {
   readonly readies: Ready[] = [];
 
   propose(data: readonly Uint8Array[]): ProposalResult {
-    if (this.answer.ok) this.proposed.push(data.map((bytes) => Buffer.from(bytes).toString()));
-    return this.answer;
+    if (this.result.ok) this.proposed.push(data.map((bytes) => Buffer.from(bytes).toString()));
+    return this.result;
   }
   readIndex(context: Uint8Array): ProposalResult {
     this.reads.push(Uint8Array.from(context));
@@ -74,7 +74,7 @@ export class FakeNode implements RawNode {
   takeOver(): void {}
   step(): void {}
   proposeConfChange(_change: ConfChange | ConfChangeV2): ProposalResult {
-    return this.answer;
+    return this.result;
   }
   transferLeader(): void {}
   compact(): void {}

@@ -1,9 +1,9 @@
 import type { LeaseId } from "@kvorum/base";
 
 /**
- * Renews many leases in one request. Only Kvorum members serve this path; others answer 404. The
- * request holds the lease ids and the response each lease's TTL in seconds, all as signed 64-bit
- * big-endian integers. A TTL of 0 means that the lease was not renewed: retry it at /leases.
+ * Renews many leases in one request. Only Kvorum members serve this path; others respond with 404.
+ * The request holds the lease ids and the response each lease's TTL in seconds, all as signed
+ * 64-bit big-endian integers. A TTL of 0 means that the lease was not renewed: retry it at /leases.
  */
 export const RENEWALS_PATH = "/leases/renewals";
 

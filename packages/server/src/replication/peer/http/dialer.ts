@@ -30,7 +30,7 @@ export interface DialRequest {
   readonly method: "GET" | "POST";
   readonly headers: Readonly<Record<string, string>>;
   readonly signal: AbortSignal | undefined;
-  /** How long the caller waits for an answer, if that is bounded. */
+  /** How long the caller waits for a response, if that is bounded. */
   readonly timeoutMs?: number;
   /** Takes the connection from here and gives it back; undefined: one of its own. */
   readonly kept?: KeptConnections | undefined;

@@ -10,11 +10,14 @@ import { SERVER_TLS, testAuthority } from "../../../shared/tls/testing/test-tls.
 import { Dialer, KeptConnections } from "./dialer.js";
 import { callPeer, toPeerError } from "./http-call.js";
 
-/** Whether a request is destroyed whose answer comes before it has finished, as may happen over TLS. */
+/**
+ * Whether a request is destroyed whose response comes before it has finished, as may happen over
+ * TLS.
+ */
 async function isDestroyed(kept: KeptConnections | undefined): Promise<boolean> {
   const request = Object.assign(new EventEmitter(), {
     destroyed: false,
-    end: () => request.emit("response", Readable.from([Buffer.from("answer")])),
+    end: () => request.emit("response", Readable.from([Buffer.from("response")])),
     destroy: () => Object.assign(request, { destroyed: true }),
   });
   await callPeer(
@@ -28,13 +31,13 @@ async function isDestroyed(kept: KeptConnections | undefined): Promise<boolean> 
       kept,
       signal: undefined,
       timeoutMs: 1_000,
-      answerBytesMax: 100,
+      responseBytesMax: 100,
     },
   );
   return request.destroyed;
 }
 
-test("a whole answer ends a call's own connection, and never a kept one", async () => {
+test("a whole response ends a call's own connection, and never a kept one", async () => {
   expect(await isDestroyed(undefined)).toBe(true);
   expect(await isDestroyed(new KeptConnections())).toBe(false);
 });
@@ -56,7 +59,7 @@ test("calls over TLS share a kept connection, whose peer is checked", async () =
   const dialer = new Dialer({ tls, clock: nodeClock, dialTimeoutMs: 60_000 });
   const url = `https://127.0.0.1:${(server.address() as AddressInfo).port}`;
   const call = { url, path: "/", method: "GET", headers: {}, signal: undefined, kept } as const;
-  const limits = { body: undefined, timeoutMs: 60_000, answerBytesMax: 100 };
+  const limits = { body: undefined, timeoutMs: 60_000, responseBytesMax: 100 };
   for (let i = 0; i < 5; i++) await callPeer({ dialer, clock: nodeClock }, { ...call, ...limits });
   // A call may begin before Node has freed the connection of the previous one.
   expect(checkServerIdentity.mock.calls.length).toBeOneOf([1, 2]);

@@ -7,8 +7,8 @@ export interface HttpCall extends DialRequest {
   readonly body: Uint8Array | undefined;
   /** For the whole call. */
   readonly timeoutMs: number;
-  /** A longer answer fails the call. */
-  readonly answerBytesMax: number;
+  /** A longer response fails the call. */
+  readonly responseBytesMax: number;
 }
 
 export interface PeerResponse {
@@ -34,10 +34,10 @@ export async function callPeer(
     request.destroy(late);
   });
   try {
-    const answer = answerOf(request);
+    const head = responseOf(request);
     request.end(call.body);
-    const response = await answer;
-    const body = await readBody(response, call.answerBytesMax);
+    const response = await head;
+    const body = await readBody(response, call.responseBytesMax);
     // Over TLS the response may come before Node sees the request sent and frees the connection.
     if (call.kept === undefined) request.destroy();
     return { status: response.statusCode ?? 0, headers: response.headers, body };
@@ -53,8 +53,8 @@ export async function callPeer(
   return callPeer({ dialer, clock }, { ...call, kept: undefined });
 }
 
-/** Resolves with the head of the answer. The request's later errors are of no interest. */
-export function answerOf(request: ClientRequest): Promise<IncomingMessage> {
+/** Resolves with the head of the response. The request's later errors are of no interest. */
+export function responseOf(request: ClientRequest): Promise<IncomingMessage> {
   return new Promise((resolve, reject) => {
     request.once("response", resolve);
     request.on("error", reject);

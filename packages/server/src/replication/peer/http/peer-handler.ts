@@ -7,7 +7,7 @@ import { serveQuery } from "./handlers/query-handlers.js";
 import { serveSnapshot } from "./handlers/snapshot-handler.js";
 import { serveStream } from "./handlers/stream-handler.js";
 
-/** Everything that the peer port answers. Source: etcd's newPeerHandler and rafthttp's Handler. */
+/** Everything that the peer port serves. Source: etcd's newPeerHandler and rafthttp's Handler. */
 export function createPeerHandler(pages: HandlerParts): RequestListener {
   return (request, response) => {
     // A caller that goes away is noticed where its bytes are read or written.

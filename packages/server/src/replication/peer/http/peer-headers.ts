@@ -7,7 +7,7 @@ import { formHeaders, type TakenForms } from "../snapshot/snapshot-form.js";
 /** Oldest cluster version this member can work in. Source: etcd version.MinClusterVersion */
 const minClusterVersion = "3.0.0";
 
-/** Who is asking or answering, as every request between members says it. */
+/** Who is asking or responding, as every request between members says it. */
 export interface LocalIdentity extends TakenForms {
   readonly memberId: MemberId;
   readonly clusterId: ClusterId;
@@ -44,7 +44,7 @@ export function parseHexId(text: string): bigint | undefined {
 
 export interface ClusterRefusal {
   /** The body of the 412. */
-  readonly answer: "incompatible version" | "cluster ID mismatch";
+  readonly responseText: "incompatible version" | "cluster ID mismatch";
   /** For the log. */
   readonly message: string;
   readonly reason: string | undefined;
@@ -61,11 +61,11 @@ export function findClusterRefusal(
   const reason = findIncompatibility(headers);
   if (reason !== undefined) {
     const message = "failed version compatibility check";
-    return { answer: "incompatible version", message, reason };
+    return { responseText: "incompatible version", message, reason };
   }
   if (headerOf(headers, "x-etcd-cluster-id") === hexId(local.clusterId)) return undefined;
   const message = "request cluster ID mismatch";
-  return { answer: "cluster ID mismatch", message, reason: undefined };
+  return { responseText: "cluster ID mismatch", message, reason: undefined };
 }
 
 /** The error for the body of a 412. Source: etcd's checkPostResponse. */

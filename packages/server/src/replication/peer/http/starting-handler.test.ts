@@ -23,9 +23,9 @@ test("a hash is refused until the member has started, and other requests wait fo
   expect(await ask("/members/hashkv")).toBe("member is starting\n");
 
   const handled: unknown[] = [];
-  starting.handOver((request, answer) => {
+  starting.handOver((request, outgoing) => {
     handled.push(request.url);
-    request.pipe(answer);
+    request.pipe(outgoing);
   });
   expect([await early, await left, await ask("/members/hashkv")]).toEqual(["early", "gone", ""]);
   expect(handled).toEqual(["/raft", "/members/hashkv"]);

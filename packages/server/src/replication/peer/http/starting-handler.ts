@@ -9,7 +9,8 @@ import { type DonationInbox, serveDonation } from "./handlers/repair-handlers.js
  * and a donor's store goes to the repair. All other requests wait for the member.
  *
  * With InitialCorruptCheck, members that start together each ask the others for a hash before they
- * serve. In etcd they wait for one another until the time-out, then skip those that did not answer.
+ * serve. In etcd they wait for one another until the time-out, then skip those that did not
+ * respond.
  */
 export class StartingHandler {
   readonly #inbox: () => DonationInbox | undefined;

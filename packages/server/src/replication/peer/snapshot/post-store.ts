@@ -3,7 +3,13 @@ import { type Clock, startLivenessTimer, type Timer } from "@kvorum/base";
 import type { Message } from "@kvorum/raft";
 import { frameMessage } from "../codec/message-stream-codec.js";
 import { type DialRequest, KeptConnections } from "../http/dialer.js";
-import { answerOf, callPeer, type PeerResponse, readBody, toPeerError } from "../http/http-call.js";
+import {
+  callPeer,
+  type PeerResponse,
+  readBody,
+  responseOf,
+  toPeerError,
+} from "../http/http-call.js";
 import type { PeerRoute } from "../http/peer-route.js";
 import { peerLimits } from "../limits.js";
 import { PeerError } from "../peer-error.js";
@@ -37,7 +43,7 @@ export async function postStore(route: Route, post: StorePost): Promise<PeerResp
     const request = route.dialer.open(target);
     try {
       const response = await upload(request, post, route.clock);
-      const body = await readBody(response, peerLimits.answerBytesMax);
+      const body = await readBody(response, peerLimits.responseBytesMax);
       return { status: response.statusCode ?? 0, headers: response.headers, body };
     } finally {
       request.destroy();
@@ -64,7 +70,7 @@ async function probe(route: Route, { url, signal, kept }: DialRequest): Promise<
     kept,
     body: undefined,
     timeoutMs: peerLimits.handshakeTimeoutMs,
-    answerBytesMax: peerLimits.answerBytesMax,
+    responseBytesMax: peerLimits.responseBytesMax,
   });
 }
 
@@ -79,10 +85,10 @@ async function upload(
     const stop = () => request.destroy(new PeerError("TIMED_OUT", "i/o timeout"));
     stall = startLivenessTimer(clock, limitMs, stop);
   };
-  // An answer that comes before the end is a refusal: the rest need not be sent.
-  const answer = answerOf(request);
-  answer.catch(() => {});
-  const isAnswered = answer.then(
+  // A response that comes before the end is a refusal: the rest need not be sent.
+  const response = responseOf(request);
+  response.catch(() => {});
+  const hasResponse = response.then(
     () => true,
     () => true,
   );
@@ -97,11 +103,11 @@ async function upload(
       const drained = new Promise<boolean>((resolve) =>
         request.once("drain", () => resolve(false)),
       );
-      if (await Promise.race([drained, isAnswered])) break;
+      if (await Promise.race([drained, hasResponse])) break;
     }
     watch(peerLimits.snapshotResponseTimeoutMs);
     if (!request.destroyed) request.end();
-    return await answer;
+    return await response;
   } finally {
     stall?.clear();
   }

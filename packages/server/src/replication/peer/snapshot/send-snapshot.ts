@@ -89,13 +89,13 @@ async function attempt(
   if (url === undefined) return new PeerError("UNREACHABLE", "the peer has no URL");
   const path = SNAPSHOT_PATHS[content.form];
   const post = { url, path, headers: routeHeaders(options), signal, message, content };
-  const answer = await postStore(options, { ...post, probes: true });
-  if (answer instanceof PeerError) return answer;
-  const refusal = refusalOf(answer, `${url}${path}`);
+  const response = await postStore(options, { ...post, probes: true });
+  if (response instanceof PeerError) return response;
+  const refusal = refusalOf(response, `${url}${path}`);
   if (refusal === undefined) return undefined;
-  logRefusal(refusal, { answer, logger, local, peerId });
+  logRefusal(refusal, { response, logger, local, peerId });
   // The receiver says why it could not save it; etcd leaves that out.
   if (refusal.status !== 500) return refusal;
-  const reason = answer.body.toString("utf8").trimEnd();
+  const reason = response.body.toString("utf8").trimEnd();
   return new PeerError("REFUSED", `${refusal.message}: ${reason}`, { status: refusal.status });
 }

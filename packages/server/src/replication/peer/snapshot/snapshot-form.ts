@@ -7,7 +7,7 @@ import { BEST_CODING, type Coding, RECORD_STREAM_FORM } from "@kvorum/backends/r
  */
 export type SnapshotForm = "database" | "records" | "files";
 
-/** A member that doesn't know a path answers 404, and so never takes one form for another. */
+/** A member that doesn't know a path returns 404, and so never takes one form for another. */
 export const SNAPSHOT_PATHS: Readonly<Record<SnapshotForm, string>> = {
   database: "/raft/snapshot",
   records: "/raft/snapshot/records",

@@ -119,7 +119,7 @@ describe("a snapshot", () => {
     expect(setKeepAlive).toHaveBeenCalledWith(true, peerLimits.tcpKeepAliveMs);
   });
 
-  it("goes over a connection on which the receiver has answered", async () => {
+  it("goes over a connection on which the receiver has responded", async () => {
     const paths = new Map<Socket, string[]>();
     const server = createHttpServer((request, response) => {
       paths.set(request.socket, [...(paths.get(request.socket) ?? []), request.url!]);

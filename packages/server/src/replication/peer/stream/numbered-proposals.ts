@@ -12,7 +12,7 @@ export const RECEIPT_HEADER = "x-kvorum-proposals";
 
 const RECEIPT = /^(\S+) (\d{1,15})$/;
 
-/** More proposals than a member posts between a peer's dial and its answer. */
+/** More proposals than a member posts between a peer's dial and its response. */
 const SKIPPED_NUMBERS = 1_000_000;
 
 type ProposalHost = Pick<PeerHost, "keepsProposal" | "awaitedEntries">;

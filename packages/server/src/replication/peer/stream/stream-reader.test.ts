@@ -8,7 +8,7 @@ import { TestCluster } from "../testing/test-cluster.js";
 const cluster = new TestCluster();
 afterEach(() => cluster.stop());
 
-test("a stream that is answered late has the whole time-out for its first message", async () => {
+test("a stream that gets its response late has the whole time-out for its first message", async () => {
   const held: ServerResponse[] = [];
   const starting = createServer(({ url }, response) => {
     if (url?.startsWith("/raft/stream/")) held.push(response);

@@ -31,7 +31,7 @@ interface Attempt {
   readonly request: ClientRequest;
   lastByteMs: number;
   isOver: boolean;
-  isAnswered: boolean;
+  hasResponse: boolean;
   isEstablished: boolean;
 }
 
@@ -109,7 +109,7 @@ export class StreamReader {
       request,
       lastByteMs,
       isOver: false,
-      isAnswered: false,
+      hasResponse: false,
       isEstablished: false,
     };
     this.#attempt = attempt;
@@ -122,12 +122,12 @@ export class StreamReader {
   #onResponse(attempt: Attempt, response: IncomingMessage): void {
     response.on("error", (error) => this.#finish(attempt, messageOf(error)));
     if (attempt.isOver) return;
-    // The answer of a proxy whose member is down has no version, either.
+    // The response of a proxy whose member is down has no version, either.
     if (!hasKnownStreams(headerOf(response.headers, "x-server-version"))) {
       this.#finish(attempt, "unsupported stream type");
       return;
     }
-    attempt.isAnswered = true;
+    attempt.hasResponse = true;
     attempt.lastByteMs = this.#options.clock.nowMs();
     this.#options.status.respondingSinceMs ??= attempt.lastByteMs;
     const { history, peerId } = this.#options;
@@ -168,7 +168,7 @@ export class StreamReader {
     const { statusCode = 0 } = response;
     let body = "";
     try {
-      body = (await readBody(response, peerLimits.answerBytesMax)).toString("utf8").trimEnd();
+      body = (await readBody(response, peerLimits.responseBytesMax)).toString("utf8").trimEnd();
     } catch {
       // The status says enough.
     }
@@ -201,7 +201,7 @@ export class StreamReader {
     attempt.request.destroy();
     this.#attempt = undefined;
     if (this.#isStopped) return;
-    const isRefused = attempt.isAnswered && !attempt.isEstablished;
+    const isRefused = attempt.hasResponse && !attempt.isEstablished;
     if (!isRefused) this.#options.status.respondingSinceMs = undefined;
     if (attempt.isEstablished) this.#lose(reason);
     else this.#failDial(attempt.url, reason);

@@ -24,16 +24,16 @@ afterEach(async () => {
   streams.length = 0;
 });
 
-const ANSWER = "HTTP/1.1 200 OK\r\nX-Server-Version: 3.7.1\r\nTransfer-Encoding: chunked\r\n\r\n";
+const RESPONSE = "HTTP/1.1 200 OK\r\nX-Server-Version: 3.7.1\r\nTransfer-Encoding: chunked\r\n\r\n";
 
-/** A peer that answers everything with `answer`. */
-async function listen(answer: string): Promise<string> {
+/** A peer that responds to everything with `response`. */
+async function listen(response: string): Promise<string> {
   server = createServer((socket) => {
     sockets.push(socket);
     socket.on("error", () => {});
     socket.once("data", (bytes) => {
       if (bytes.toString("latin1").startsWith("GET /raft/stream/")) streams.push(socket);
-      socket.write(answer);
+      socket.write(response);
     });
   });
   await new Promise<void>((resolve) => server?.listen(0, "127.0.0.1", resolve));
@@ -55,7 +55,7 @@ it.each([
   async (_, timeouts) => {
     const clock = new SimulatedClock();
     const one = await cluster.start({ id: 1n, clock, timeouts });
-    const url = await listen(ANSWER);
+    const url = await listen(RESPONSE);
     one.transport.addPeer(2n, [url]);
     const established = "established TCP streaming connection with remote peer";
     const lost = "lost TCP streaming connection with remote peer";
@@ -79,7 +79,7 @@ it.each([
 it("streams outlive a pause of this member: their signs of life wait in the sockets", async () => {
   const clock = new SimulatedClock();
   const one = await cluster.start({ id: 1n, clock });
-  one.transport.addPeer(2n, [await listen(ANSWER)]);
+  one.transport.addPeer(2n, [await listen(RESPONSE)]);
   const established = "established TCP streaming connection with remote peer";
   const lost = "lost TCP streaming connection with remote peer";
   const count = (text: string) => one.log.filter(({ message }) => message === text).length;

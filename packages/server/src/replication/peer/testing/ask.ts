@@ -1,6 +1,6 @@
 import { type IncomingHttpHeaders, request } from "node:http";
 
-export interface Answer {
+export interface AskResponse {
   readonly status: number | undefined;
   readonly headers: IncomingHttpHeaders;
   readonly body: string;
@@ -15,7 +15,7 @@ export function ask(
     readonly headers?: Readonly<Record<string, string>>;
     readonly body?: string | Uint8Array;
   },
-): Promise<Answer> {
+): Promise<AskResponse> {
   const { method = "GET", headers = {}, body = "" } = options;
   return new Promise((resolve, reject) => {
     const length = { "Content-Length": String(Buffer.byteLength(body)) };
@@ -26,7 +26,7 @@ export function ask(
       asked.on("error", () => {});
       const pieces: Buffer[] = [];
       response.on("data", (piece: Buffer) => pieces.push(piece));
-      // Some answers end with their connection.
+      // Some responses end with their connection.
       response.on("error", () => {});
       response.on("close", () => {
         const bytes = Buffer.concat(pieces);

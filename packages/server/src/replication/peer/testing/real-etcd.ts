@@ -52,12 +52,12 @@ export class RealEtcd {
 
   /** Calls the API through its JSON gateway. */
   async call(path: string, body: object): Promise<Record<string, unknown>> {
-    const answer = await ask(`${this.clientUrl}/v3/${path}`, {
+    const response = await ask(`${this.clientUrl}/v3/${path}`, {
       method: "POST",
       body: JSON.stringify(body),
     });
-    if (answer.status !== 200) throw new Error(`${path}: ${answer.status} ${answer.body}`);
-    return JSON.parse(answer.body) as Record<string, unknown>;
+    if (response.status !== 200) throw new Error(`${path}: ${response.status} ${response.body}`);
+    return JSON.parse(response.body) as Record<string, unknown>;
   }
 
   async stop(): Promise<void> {

@@ -4,7 +4,7 @@ import type { ArrivingStore } from "../../../data-dir/snapshot/send-store.js";
 import type { ClusterMember } from "../../../shared/cluster/cluster-member.js";
 import type { PeerHost } from "../peer-host.js";
 
-/** A host that writes down what happens to it, and answers questions from its fields. */
+/** A host that writes down what happens to it, and responds to questions from its fields. */
 export class RecordingHost implements PeerHost {
   readonly stepped: Message[] = [];
   readonly dropped: Message[] = [];
@@ -14,7 +14,7 @@ export class RecordingHost implements PeerHost {
   removals = 0;
   history: PeerHost["history"] = {
     announce: () => "",
-    answer: () => ({ announcement: "", isRefused: false }),
+    respond: () => ({ announcement: "", isRefused: false }),
     heard: () => true,
     missed: () => {},
   };

@@ -3,7 +3,7 @@ import type { AuthInfo } from "../auth-info.js";
 /** The token of a login, or a function that signs it asynchronously. */
 export type IssuedToken = string | (() => Promise<string>);
 
-/** Someone who waits for an answer, and may go. */
+/** Someone who waits for a response, and may go. */
 export interface Waiter {
   readonly cancelled: boolean;
   /** When it will go at the latest, on the clock's `nowMs`. */

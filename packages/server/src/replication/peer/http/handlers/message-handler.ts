@@ -44,11 +44,11 @@ async function readMessage(
   { local, logger, metrics }: HandlerParts,
   { request, response }: Exchange,
 ): Promise<{ readonly message: Message; readonly bytes: number } | undefined> {
-  const refuse = (failure: string, answer: string, error: unknown) => {
+  const refuse = (failure: string, text: string, error: unknown) => {
     const from = parseHexId(headerOf(request.headers, "x-server-from"));
     metrics.labelled.peerReceiveFailures.cell(from === undefined ? "" : hexId(from)).value++;
     logger.warn(failure, { "local-member-id": hexId(local.memberId), error: messageOf(error) });
-    respondError(response, 400, answer);
+    respondError(response, 400, text);
   };
   let body: Buffer;
   try {

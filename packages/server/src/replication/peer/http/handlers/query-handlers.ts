@@ -11,7 +11,7 @@ import type { LeaseRefusal, PeerHashResponse } from "../../peer-host.js";
 import { readBody } from "../http-call.js";
 import { headerOf, TIMEOUT_HEADER } from "../peer-headers.js";
 import type { Exchange, HandlerParts } from "./exchange.js";
-import { answerHistory, refuseMethod, respondJsonError } from "./raft-checks.js";
+import { refuseMethod, respondJsonError, respondToHistory } from "./raft-checks.js";
 import { serveRepairRequest } from "./repair-handlers.js";
 
 type Page = (pages: HandlerParts, exchange: Exchange) => void | Promise<void>;
@@ -56,7 +56,7 @@ function fail({ logger }: HandlerParts, { request, response }: Exchange, error: 
 }
 
 function serveProbe(pages: HandlerParts, exchange: Exchange): void {
-  answerHistory(pages, exchange);
+  respondToHistory(pages, exchange);
   const now = new Date(pages.clock.wallMs()).toISOString();
   const body = `{"OK":true,"Now":"${now}"}\n`;
   respond(exchange.response, "text/plain; charset=utf-8", body);
@@ -87,15 +87,15 @@ async function servePromote(
   }
   const id = BigInt(idText);
   const token = headerOf(request.headers, "authorization") || undefined;
-  const answer = await host.promote(id, token);
-  if (answer.kind === "promoted") {
-    respond(response, "application/json", membersToJson(answer.members));
+  const result = await host.promote(id, token);
+  if (result.kind === "promoted") {
+    respond(response, "application/json", membersToJson(result.members));
     return;
   }
-  const refusal = answer.kind === "failed" ? undefined : PROMOTE_REFUSALS[answer.kind];
+  const refusal = result.kind === "failed" ? undefined : PROMOTE_REFUSALS[result.kind];
   if (refusal === undefined) respondJsonError(exchange, 500, "Internal Server Error");
   else respondError(response, refusal.status, refusal.text);
-  const error = answer.kind === "failed" ? answer.reason : refusal?.text;
+  const error = result.kind === "failed" ? result.reason : refusal?.text;
   logger.warn("failed to promote a member", { "member-id": hexId(id), error });
 }
 
@@ -128,17 +128,17 @@ async function serveHashKv(pages: HandlerParts, exchange: Exchange): Promise<voi
     return;
   }
   const timeoutMs = Number(headerOf(request.headers, TIMEOUT_HEADER.toLowerCase()));
-  const answer = await host.hashKv(revision, {
+  const result = await host.hashKv(revision, {
     ...(timeoutMs > 0 && { timeoutMs }),
     get cancelled() {
       return response.destroyed;
     },
   });
-  if (answer.kind === "hash") {
+  if (result.kind === "hash") {
     response.setHeader("X-Etcd-Cluster-ID", hexId(local.clusterId));
-    respond(response, "application/json", hashJson(answer));
+    respond(response, "application/json", hashJson(result));
   } else {
-    const text = answer.kind === "failed" ? answer.reason : HASH_REFUSALS[answer.kind];
+    const text = result.kind === "failed" ? result.reason : HASH_REFUSALS[result.kind];
     respondError(response, 400, text);
   }
 }
@@ -162,8 +162,8 @@ function parseRevision(body: Buffer): number | undefined {
 }
 
 /** encoding/json of HashKVResponse, which leaves zeros out. */
-function hashJson(answer: Extract<PeerHashResponse, { kind: "hash" }>): string {
-  const { currentRevision, hash, compactRevision, hashRevision } = answer;
+function hashJson(result: Extract<PeerHashResponse, { kind: "hash" }>): string {
+  const { currentRevision, hash, compactRevision, hashRevision } = result;
   const orNothing = (value: number) => (value === 0 ? undefined : value);
   return JSON.stringify({
     header: { revision: orNothing(currentRevision) },
@@ -178,13 +178,13 @@ async function serveLeaseKeepAlive({ host }: HandlerParts, exchange: Exchange): 
   if (body === undefined) return;
   const asked = decoded(() => etcdserverpb.LeaseKeepAliveRequest.decode(body), exchange);
   if (asked === undefined) return;
-  const answer = await host.leaseKeepAlive(asked.ID);
-  if (answer.kind !== "renewed") {
-    refuseLease(exchange, answer, 400);
+  const result = await host.leaseKeepAlive(asked.ID);
+  if (result.kind !== "renewed") {
+    refuseLease(exchange, result, 400);
     return;
   }
-  const reply = { header: undefined, ID: asked.ID, TTL: answer.ttlSeconds };
-  respondBytes(exchange, etcdserverpb.LeaseKeepAliveResponse.encode(reply).finish());
+  const renewed = { header: undefined, ID: asked.ID, TTL: result.ttlSeconds };
+  respondBytes(exchange, etcdserverpb.LeaseKeepAliveResponse.encode(renewed).finish());
 }
 
 async function serveRenewals({ host }: HandlerParts, exchange: Exchange): Promise<void> {
@@ -204,18 +204,18 @@ async function serveLeaseTimeToLive({ host }: HandlerParts, exchange: Exchange):
     respondError(exchange.response, 400, "error unmarshalling request");
     return;
   }
-  const answer = await host.leaseTimeToLive(asked.ID, asked.keys);
-  if (answer.kind !== "found") {
-    refuseLease(exchange, answer, 500);
+  const result = await host.leaseTimeToLive(asked.ID, asked.keys);
+  if (result.kind !== "found") {
+    refuseLease(exchange, result, 500);
     return;
   }
   const response = {
     header: etcdserverpb.ResponseHeader.create(),
     ID: asked.ID,
-    TTL: answer.ttlSeconds,
-    grantedTTL: answer.grantedTtlSeconds,
+    TTL: result.ttlSeconds,
+    grantedTTL: result.grantedTtlSeconds,
   };
-  respondBytes(exchange, Buffer.concat(encodeInternalTimeToLive(response, answer.keyChunks)));
+  respondBytes(exchange, Buffer.concat(encodeInternalTimeToLive(response, result.keyChunks)));
 }
 
 /** Reads the body of a POST. Other methods get a 405 without an Allow header, as in etcd. */
@@ -266,9 +266,9 @@ async function serveDowngrade({ local, host }: HandlerParts, exchange: Exchange)
   const { response } = exchange;
   if (refuseMethod(exchange, "GET")) return;
   response.setHeader("X-Etcd-Cluster-ID", hexId(local.clusterId));
-  const answer = await host.downgradeEnabled();
-  if (answer.kind === "known") respond(response, "text/plain", String(answer.enabled));
-  else respondError(response, 500, `failed linearized read: ${answer.reason}`);
+  const result = await host.downgradeEnabled();
+  if (result.kind === "known") respond(response, "text/plain", String(result.enabled));
+  else respondError(response, 500, `failed linearized read: ${result.reason}`);
 }
 
 function serveVersion({ host }: HandlerParts, exchange: Exchange): void {

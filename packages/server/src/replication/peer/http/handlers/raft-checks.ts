@@ -20,7 +20,7 @@ export function refuseStranger(pages: HandlerParts, exchange: Exchange): boolean
   const { headers } = exchange.request;
   const refusal = findClusterRefusal(headers, local);
   if (refusal === undefined) {
-    const isRefused = answerHistory(pages, exchange);
+    const isRefused = respondToHistory(pages, exchange);
     if (isRefused) respondError(exchange.response, 412, HISTORY_MISMATCH);
     return isRefused;
   }
@@ -33,7 +33,7 @@ export function refuseStranger(pages: HandlerParts, exchange: Exchange): boolean
     "remote-peer-cluster-id": headerOf(headers, "x-etcd-cluster-id"),
     error: refusal.reason,
   });
-  respondError(exchange.response, 412, refusal.answer);
+  respondError(exchange.response, 412, refusal.responseText);
   return true;
 }
 
@@ -41,7 +41,7 @@ export function refuseStranger(pages: HandlerParts, exchange: Exchange): boolean
  * Responds to the history that a member of this cluster announces.
  * @returns whether its request must be refused
  */
-export function answerHistory(
+export function respondToHistory(
   { local, host }: HandlerParts,
   { request, response }: Exchange,
 ): boolean {
@@ -49,7 +49,7 @@ export function answerHistory(
   const from = parseHexId(headerOf(request.headers, "x-server-from"));
   const isOurs = headerOf(request.headers, "x-etcd-cluster-id") === hexId(local.clusterId);
   if (announced === "" || from === undefined || !isOurs) return false;
-  const { announcement, isRefused } = host.history.answer(from, announced);
+  const { announcement, isRefused } = host.history.respond(from, announced);
   response.setHeader(HISTORY_HEADER, announcement);
   return isRefused;
 }
@@ -73,8 +73,8 @@ function isPeerUrl(text: string): boolean {
 }
 
 /**
- * Why a posted message must be refused; undefined if it is acceptable. A refusal is answered with
- * 500, as etcd 3.7.1 does: a 403 would make the sender believe that it was removed.
+ * Why a posted message must be refused; undefined if it is acceptable. A refusal gets a response
+ * with 500, as etcd 3.7.1 does: a 403 would make the sender believe that it was removed.
  */
 export function findMessageRefusal(
   { local, host, logger, isStopped }: HandlerParts,

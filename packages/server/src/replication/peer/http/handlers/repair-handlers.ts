@@ -32,8 +32,8 @@ export async function serveRepairRequest(pages: HandlerParts, exchange: Exchange
     .then(decodeRepairRequest)
     .catch((error: unknown) => refuse(exchange, 400, error));
   if (asked === undefined) return;
-  const answer = pages.host.donate(asked, codingFor(request.headers));
-  respond(response, "application/json", encodeRepairJson(answer));
+  const result = pages.host.donate(asked, codingFor(request.headers));
+  respond(response, "application/json", encodeRepairJson(result));
 }
 
 /** POST /members/repair/store, at a member that is being repaired. Never rejects. */

@@ -51,19 +51,19 @@ async function readHead(
   { response }: Exchange,
   body: SnapshotBody,
 ): Promise<Message | undefined> {
-  const refuse = (from: bigint, failure: string, answer: string) => {
+  const refuse = (from: bigint, failure: string, text: string) => {
     metrics.labelled.snapshotReceiveFailures.cell(hexId(from)).value++;
     const ids = { "local-member-id": hexId(local.memberId) };
-    logger.warn(failure, { ...ids, "remote-snapshot-sender-id": hexId(from), error: answer });
+    logger.warn(failure, { ...ids, "remote-snapshot-sender-id": hexId(from), error: text });
     response.setHeader("Connection", "close");
-    respondError(response, 400, answer);
+    respondError(response, 400, text);
   };
   let message: Message;
   try {
     message = decodeMessage(await body.readHead(peerLimits.snapshotMessageBytesMax));
   } catch (error) {
-    const answer = `failed to decode raft message (${messageOf(error)})`;
-    refuse(0n, "failed to decode Raft message", answer);
+    const text = `failed to decode raft message (${messageOf(error)})`;
+    refuse(0n, "failed to decode Raft message", text);
     return undefined;
   }
   if (message.type === MessageType.Snap && message.snapshot !== undefined) return message;
@@ -102,8 +102,8 @@ async function receive(pages: HandlerParts, exchange: Exchange, arrival: Arrival
     logger.warn("failed to save incoming database snapshot", { ...fields, error });
     labelled.snapshotReceiveFailures.cell(from).value++;
     exchange.response.setHeader("Connection", "close");
-    const answer = `failed to save KV snapshot (${messageOf(error)})`;
-    respondError(exchange.response, 500, answer);
+    const text = `failed to save KV snapshot (${messageOf(error)})`;
+    respondError(exchange.response, 500, text);
     return;
   }
   labelled.peerReceivedBytes.cell(from).value += messageBytes + body.contentBytes;
