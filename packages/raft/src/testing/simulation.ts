@@ -55,7 +55,7 @@ export class Simulation {
   #lossPercent = 0;
   #counter = 0;
   /** The last actions, newest last. */
-  readonly #history: string[] = [];
+  readonly #lastActions: string[] = [];
   #isHealed = false;
 
   constructor(options: SimulationOptions) {
@@ -111,7 +111,7 @@ export class Simulation {
         `applied ${applied}, voters ${voters}, outgoing ${votersOutgoing}, learners ${learners}`
       );
     });
-    return ["last actions:", ...this.#history, "members:", ...members].join("\n  ");
+    return ["last actions:", ...this.#lastActions, "members:", ...members].join("\n  ");
   }
 
   /** A tick in good weather, for these members. Messages from and to the others stay on their way. */
@@ -324,8 +324,8 @@ export class Simulation {
   }
 
   #note(action: string): void {
-    this.#history.push(action);
-    if (this.#history.length > TOLD_ACTIONS) this.#history.shift();
+    this.#lastActions.push(action);
+    if (this.#lastActions.length > TOLD_ACTIONS) this.#lastActions.shift();
   }
 
   #nextText(): string {

@@ -7,7 +7,7 @@ import { Scenario, seedsToRun } from "./testing/scenario.js";
 import { etcdFinds, goBack, kvorumFinds, logOf } from "./testing/starts.js";
 
 /**
- * Seeded histories change hands between Kvorum and a model of etcd's start.
+ * Seeded scenarios change hands between Kvorum and a model of etcd's start.
  * KVORUM_SEED=7 replays one, and KVORUM_SEEDS=2000 runs that many.
  */
 
@@ -19,16 +19,16 @@ async function begin(seed: number, owner: "etcd" | "Kvorum") {
   const walDir = seed % 2 === 0 ? "/elsewhere" : undefined;
   const paths = dataDirPaths(PATHS.path, walDir);
   const engine = owner === "etcd" ? owner : fileEngine("new", fs);
-  const history = await Scenario.write({ fs, paths, seed, owner: engine });
-  const { term, commit, applied, log: entries } = history;
+  const scenario = await Scenario.write({ fs, paths, seed, owner: engine });
+  const { term, commit, applied, log: entries } = scenario;
   const hardState = { term, vote: 1n, commit };
   const log = logOf({ hardState, snapshot: { index: 0, term: 0 }, entries }, applied);
-  return { fs, walDir, history, log };
+  return { fs, walDir, scenario, log };
 }
 
 test.each(seeds)("seed %i: Kvorum's log is the same there and back, twice", async (seed) => {
-  const { fs, walDir, history, log } = await begin(seed, "Kvorum");
-  const story = history.events.join(", ");
+  const { fs, walDir, scenario, log } = await begin(seed, "Kvorum");
+  const story = scenario.events.join(", ");
   await goBack(fs, { walDir, isDryRun: true });
   // Half of the members don't start again before they go.
   const first = await (seed % 4 < 2 ? kvorumFinds : etcdFinds)(fs, walDir);
@@ -39,17 +39,17 @@ test.each(seeds)("seed %i: Kvorum's log is the same there and back, twice", asyn
 });
 
 test.each(seeds)("seed %i: etcd's log is adopted without what was replaced", async (seed) => {
-  const { fs, walDir, history, log } = await begin(seed, "etcd");
+  const { fs, walDir, scenario, log } = await begin(seed, "etcd");
   const adopted = await kvorumFinds(fs, walDir);
-  expect(adopted, history.events.join(", ")).toMatchObject(log);
+  expect(adopted, scenario.events.join(", ")).toMatchObject(log);
   expect(await etcdFinds(fs, walDir)).toEqual(adopted);
 });
 
 test("the default seeds reach every kind of event", async () => {
   const events = new Set<string>();
   for (const seed of DEFAULT_SEEDS) {
-    const { history } = await begin(seed, seed % 2 === 0 ? "etcd" : "Kvorum");
-    for (const event of history.events) events.add(event);
+    const { scenario } = await begin(seed, seed % 2 === 0 ? "etcd" : "Kvorum");
+    for (const event of scenario.events) events.add(event);
   }
   expect([...events].sort()).toEqual([
     "--force-new-cluster",

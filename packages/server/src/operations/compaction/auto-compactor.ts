@@ -18,8 +18,8 @@ export interface AutoCompactorOptions {
 }
 
 /**
- * --auto-compaction-mode and -retention: compacts the history from time to time, through Raft like
- * a client's compaction. A failure is retried at the next check. Source: etcd's v3compactor.
+ * --auto-compaction-mode and -retention: compacts past revisions from time to time, through Raft
+ * like a client's compaction. A failure is retried at the next check. Source: etcd's v3compactor.
  */
 export class AutoCompactor {
   readonly #options: AutoCompactorOptions;

@@ -4,9 +4,9 @@ import { compactionLimits } from "./limits.js";
 import type { CompactionSchedule } from "./schedule.js";
 
 /**
- * Keeps the history of the last `retentionMs`. Each check notes the current revision, so the oldest
- * note is the revision of `retentionMs` ago. Checks are a tenth of the compaction interval apart.
- * That interval is the retention or an hour, whichever is less.
+ * Keeps the revisions of the last `retentionMs`. Each check notes the current revision, so the
+ * oldest note is the revision of `retentionMs` ago. Checks are a tenth of the compaction interval
+ * apart. That interval is the retention or an hour, whichever is less.
  *
  * ```
  *  start    check  check  ...    check

@@ -28,7 +28,7 @@ export interface DiagnosticsServiceOptions {
   readonly engineName: string;
 }
 
-interface AskedHistory {
+interface AskedKeyHistory {
   readonly request: kvorumpb.KeyHistoryRequest;
   readonly query: Parameters<OpenedStore["store"]["keyVersions"]>[0];
   readonly who: AuthInfo;
@@ -47,12 +47,12 @@ const UNKNOWN_TIME = {
 export class DiagnosticsService {
   readonly #options: DiagnosticsServiceOptions;
   readonly #scans: Semaphore;
-  readonly #histories: WorkQueue;
+  readonly #keyHistoryQueue: WorkQueue;
 
   constructor(options: DiagnosticsServiceOptions) {
     this.#options = options;
     this.#scans = new Semaphore("diagnostics", limits.usageScansMax, options.clock);
-    this.#histories = new WorkQueue("diagnostics", options.clock);
+    this.#keyHistoryQueue = new WorkQueue("diagnostics", options.clock);
   }
 
   methods(): [string, Method][] {
@@ -145,11 +145,14 @@ export class DiagnosticsService {
     }
     const who = (await identities.of(call)) ?? NOBODY;
     // A page may have megabytes, so it waits for a slot and for space in the send buffer.
-    const respond = () => this.#respondHistory(call, { request, query, who });
-    await this.#histories.run(call, respond, sendBufferOf(call));
+    const respond = () => this.#respondToKeyHistory(call, { request, query, who });
+    await this.#keyHistoryQueue.run(call, respond, sendBufferOf(call));
   }
 
-  async #respondHistory(call: UnaryCall, { request, query, who }: AskedHistory): Promise<void> {
+  async #respondToKeyHistory(
+    call: UnaryCall,
+    { request, query, who }: AskedKeyHistory,
+  ): Promise<void> {
     const { opened, responder, times } = this.#options;
     const { store, auth } = opened;
     refuse(auth.accessRefusal(who, "read", { key: request.key, rangeEnd: NO_BYTES }));

@@ -7,7 +7,7 @@ export const diagnosticsLimits = {
    */
   usageRows: 20,
   usageRowsMax: 1_000,
-  /** Versions in one page of a key's history, and revisions in one request for times. */
+  /** A key's versions in one page of KeyHistory, and revisions in one request for times. */
   versions: 100,
   versionsMax: 1_000,
   /** A page ends once its values have this size. With one more value it is below 4 MiB. */

@@ -2,7 +2,7 @@
 //
 //   1. Write the corruption note.
 //   2. Build the new store, apply the WAL to it, and write its mark.
-//   3. Add the repair to the repair history.
+//   3. Add the repair to the list of past repairs.
 //   4. Write a .snap file, a snapshot record in the WAL, and the hard state.
 //   5. Move the old store aside, and switch engine.json to the new store.
 //   6. Remove the mark and the corruption note.

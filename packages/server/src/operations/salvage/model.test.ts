@@ -7,7 +7,7 @@ import { completeStore } from "./complete-store.js";
 import { followChains } from "./lost-revisions.js";
 import { type Survey, surveyStore } from "./survey.js";
 
-/** Random histories with compactions, of which stores at random moments lose random records. */
+/** Random workloads with compactions, of which stores at random moments lose random records. */
 
 interface Written {
   readonly name: string;
@@ -19,7 +19,7 @@ interface Written {
 
 const REVISIONS = 30;
 
-function historyOf(prng: Prng): Written[] {
+function workloadOf(prng: Prng): Written[] {
   const live = new Map<string, { createRevision: number; version: number }>();
   const written: Written[] = [];
   for (let main = 2; main <= REVISIONS; main++) {
@@ -46,11 +46,11 @@ function historyOf(prng: Prng): Written[] {
 }
 
 /** What a store has at a revision, after a compaction. */
-function storedAt(history: Written[], { revision, compacted }: Record<string, number>): Written[] {
-  return history.filter((each) => {
+function storedAt(workload: Written[], { revision, compacted }: Record<string, number>): Written[] {
+  return workload.filter((each) => {
     if (each.main >= compacted!) return each.main <= revision!;
     const isNewest =
-      each === history.findLast((it) => it.name === each.name && it.main <= compacted!);
+      each === workload.findLast((it) => it.name === each.name && it.main <= compacted!);
     return isNewest && !each.isTombstone;
   });
 }
@@ -93,10 +93,10 @@ function damaged(records: Written[], count: number, prng: Prng): Remnant[] {
   });
 }
 
-async function randomStore(history: Written[], prng: Prng, lossesMin: number) {
+async function randomStore(workload: Written[], prng: Prng, lossesMin: number) {
   const revision = 10 + prng.below(REVISIONS - 9);
   const at = { revision, compacted: prng.below(2) * prng.below(revision + 1) };
-  const records = storedAt(history, at);
+  const records = storedAt(workload, at);
   const read = damaged(records, lossesMin + prng.below(3), prng);
   return { records, survey: await surveyOf(records, at, read) };
 }
@@ -105,11 +105,11 @@ test("a salvage adds no wrong record, and lists each key's newest revision if it
   const seen = { whole: 0, explained: 0, unknown: 0 };
   for (let seed = 1; seed <= 1_500; seed++) {
     const prng = createPrng(seed);
-    const history = historyOf(prng);
-    const { records, survey } = await randomStore(history, prng, 1);
+    const workload = workloadOf(prng);
+    const { records, survey } = await randomStore(workload, prng, 1);
     const others: Survey[] = [];
     for (let i = prng.below(3); i > 0; i--)
-      others.push((await randomStore(history, prng, 0)).survey);
+      others.push((await randomStore(workload, prng, 0)).survey);
     const store = await completeStore(survey, others);
     const found: string[] = [];
     for await (const each of store.revisions()) {

@@ -7,9 +7,9 @@ const ENGINE_FACTOR = 3;
  * Whether a follower should pause applying until the running compaction ends.
  *
  * A follower that catches up applies writes faster than it compacts. It would then hold more
- * history than the others ever did, and raise NOSPACE for the whole cluster. A pause also delays
- * its reads, so it pauses only if the queued entries would reach the quota. A hash that blocks the
- * compaction, possibly for minutes, is then aborted.
+ * past revisions than the others ever did, and raise NOSPACE for the whole cluster. A pause also
+ * delays its reads, so it pauses only if the queued entries would reach the quota. A hash that
+ * blocks the compaction, possibly for minutes, is then aborted.
  * @param quotaBytes below 0 for none
  * @param queuedBytes total size of the queued entries
  */

@@ -42,10 +42,10 @@ interface Step extends EntryContent {
 }
 
 const NO_OP: Step = { type: EntryType.Normal, data: new Uint8Array(0) };
-/** Small segments, so that truncations cross them. No history is cut off by a power loss. */
+/** Small segments, so that truncations cross them. No scenario is cut off by a power loss. */
 const WAL = { segmentBytes: 2_048, isDurable: false };
 const SELF = 1;
-/** How many members a history has at most, counting the removed ones. */
+/** How many members a scenario has at most, counting the removed ones. */
 export const MEMBERS_MAX = 7;
 
 /** Its fields are the oracle: they are never read back from a file. */
@@ -85,11 +85,11 @@ export class Scenario {
     }
     const metadata = { memberId: BigInt(SELF), clusterId: 77n };
     const wal = { ...WAL, fs, directory: paths.walDirectory };
-    const history = new Scenario(options, await Wal.create({ ...wal, metadata }));
-    await history.#live();
-    await history.#writeStore();
+    const scenario = new Scenario(options, await Wal.create({ ...wal, metadata }));
+    await scenario.#live();
+    await scenario.#writeStore();
     await syncNames(fs, paths.snapDirectory);
-    return history;
+    return scenario;
   }
 
   /** The ids of the members after the entry at `index`. */
