@@ -250,6 +250,6 @@ export interface RawNode {
   readonly isLearner: boolean;
   /** Whether this member leads, and `id` is not known to have reached the start of this log. */
   mayNeedSnapshot(id: MemberId): boolean;
-  /** Allocates: for status pages, not for the hot path. */
+  /** Allocates: for status reports, not for the hot path. */
   status(): RaftStatus;
 }

@@ -2,7 +2,7 @@ import type { MemberId } from "@kvorum/base";
 import type { Core } from "./core.js";
 import type { Progress, RaftStatus } from "./raw-node.js";
 
-/** A copy of the state for status pages and metrics. */
+/** A copy of the state for status reports and metrics. */
 export function statusOf(core: Core): RaftStatus {
   const { log, tracker } = core;
   const progress = new Map<MemberId, Progress>();

@@ -67,7 +67,7 @@ export interface RemoteVersions {
   readonly storage: string;
 }
 
-/** One member's page at one URL. */
+/** One member's endpoint at one URL. */
 export interface Target {
   /** Peer URL, without a path. */
   readonly url: string;
@@ -254,7 +254,7 @@ export class PeerClient {
    */
   async renewLeases(target: Target, ids: readonly LeaseId[]): Promise<number[] | undefined> {
     const { status, body } = await this.#postLease(target, RENEWALS_PATH, encodeNumbers(ids));
-    // etcd says 404; a proxy that knows etcd's pages may say anything.
+    // etcd says 404; a proxy that knows etcd's endpoints may say anything.
     if (status !== 200) return undefined;
     const ttls = decoded(() => decodeNumbers(body));
     if (ttls.length === ids.length) return ttls.map(Number);

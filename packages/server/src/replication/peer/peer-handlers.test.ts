@@ -178,7 +178,7 @@ describe("a posted snapshot", () => {
   });
 });
 
-describe("other pages", () => {
+describe("other endpoints", () => {
   const members = [
     {
       id: 13328448381644391632n,

@@ -39,7 +39,7 @@ export interface PeerHost extends PeerQueries {
   onRemoved(): void;
 }
 
-/** What others may ask besides raft, each a page of the peer port. */
+/** What others may ask besides raft, each an endpoint of the peer port. */
 export interface PeerQueries {
   /** Sorted by id. */
   members(): readonly ClusterMember[];

@@ -16,7 +16,7 @@ if (found === undefined) {
   console.log("skipped: no etcd on PATH and none named in KVORUM_TEST_ETCD");
 }
 const isCurrent = found?.release === "3.7";
-if (!isCurrent) console.log("skipped: pages that only etcd 3.7 serves alike");
+if (!isCurrent) console.log("skipped: endpoints that only etcd 3.7 serves alike");
 
 const timeoutMs = 60_000;
 const client = new PeerClient({ clock: nodeClock, electionTimeoutMs: 1000 });

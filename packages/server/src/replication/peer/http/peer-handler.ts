@@ -8,28 +8,28 @@ import { serveSnapshot } from "./handlers/snapshot-handler.js";
 import { serveStream } from "./handlers/stream-handler.js";
 
 /** Everything that the peer port serves. Source: etcd's newPeerHandler and rafthttp's Handler. */
-export function createPeerHandler(pages: HandlerParts): RequestListener {
+export function createPeerHandler(parts: HandlerParts): RequestListener {
   return (request, response) => {
     // A caller that goes away is noticed where its bytes are read or written.
     request.on("error", () => {});
     response.on("error", () => {});
     const path = (request.url ?? "/").split("?", 1)[0]!;
-    route(pages, path, { request, response });
+    route(parts, path, { request, response });
   };
 }
 
-function route(pages: HandlerParts, path: string, exchange: Exchange): void {
+function route(parts: HandlerParts, path: string, exchange: Exchange): void {
   if (path === "/raft") {
-    void serveMessage(pages, exchange);
+    void serveMessage(parts, exchange);
   } else if (path.startsWith("/raft/stream/")) {
-    serveStream(pages, path, exchange);
+    serveStream(parts, path, exchange);
   } else if (path === SNAPSHOT_PATHS.database) {
-    void serveSnapshot(pages, exchange, "database");
+    void serveSnapshot(parts, exchange, "database");
   } else if (path === SNAPSHOT_PATHS.records) {
-    void serveSnapshot(pages, exchange, "records");
+    void serveSnapshot(parts, exchange, "records");
   } else if (path === SNAPSHOT_PATHS.files) {
-    void serveSnapshot(pages, exchange, "files");
-  } else if (!serveQuery(pages, path, exchange)) {
+    void serveSnapshot(parts, exchange, "files");
+  } else if (!serveQuery(parts, path, exchange)) {
     respondNotFound(exchange.response);
   }
 }

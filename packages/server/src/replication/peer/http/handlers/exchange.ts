@@ -15,7 +15,7 @@ export interface Exchange {
   readonly response: ServerResponse;
 }
 
-/** What the pages of the peer port need. */
+/** What the handlers of the peer port need. */
 export interface HandlerParts {
   readonly local: LocalIdentity;
   readonly clock: Clock;

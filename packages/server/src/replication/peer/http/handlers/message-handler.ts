@@ -15,19 +15,19 @@ import {
 } from "./raft-checks.js";
 
 /** POST /raft: one message, from a member that has no stream to send on. */
-export async function serveMessage(pages: HandlerParts, exchange: Exchange): Promise<void> {
+export async function serveMessage(parts: HandlerParts, exchange: Exchange): Promise<void> {
   const { response } = exchange;
-  const { local, metrics, logger } = pages;
+  const { local, metrics, logger } = parts;
   if (refuseMethod(exchange, "POST")) return;
   response.setHeader("X-Etcd-Cluster-ID", hexId(local.clusterId));
-  if (refuseStranger(pages, exchange)) return;
-  rememberSender(pages, exchange);
-  rememberForm(pages, exchange);
-  const received = await readMessage(pages, exchange);
+  if (refuseStranger(parts, exchange)) return;
+  rememberSender(parts, exchange);
+  rememberForm(parts, exchange);
+  const received = await readMessage(parts, exchange);
   if (received === undefined) return;
   const { message, bytes } = received;
   metrics.labelled.peerReceivedBytes.cell(hexId(message.from)).value += bytes;
-  const refusal = findMessageRefusal(pages, message);
+  const refusal = findMessageRefusal(parts, message);
   if (refusal !== undefined) {
     const ids = { "local-member-id": hexId(local.memberId) };
     logger.warn("failed to process Raft message", { ...ids, error: refusal });
@@ -35,7 +35,7 @@ export async function serveMessage(pages: HandlerParts, exchange: Exchange): Pro
     respondError(response, 500, "error processing raft message");
     return;
   }
-  if (!isLocalType(message.type)) pages.step(message);
+  if (!isLocalType(message.type)) parts.step(message);
   response.writeHead(204);
   response.end();
 }

@@ -14,9 +14,9 @@ import type { Exchange, HandlerParts } from "./exchange.js";
 import { refuseMethod, respondJsonError, respondToHistory } from "./raft-checks.js";
 import { serveRepairRequest } from "./repair-handlers.js";
 
-type Page = (pages: HandlerParts, exchange: Exchange) => void | Promise<void>;
+type QueryHandler = (parts: HandlerParts, exchange: Exchange) => void | Promise<void>;
 
-const PAGES: ReadonlyMap<string, Page> = new Map<string, Page>([
+const HANDLERS: ReadonlyMap<string, QueryHandler> = new Map<string, QueryHandler>([
   ["/raft/probing", serveProbe],
   ["/members", serveMembers],
   ["/members/hashkv", serveHashKv],
@@ -33,19 +33,19 @@ const PROMOTE = "/members/promote/";
  * Serves the peer endpoints other than Raft's: members' queries. False if `path` is not one of
  * them.
  */
-export function serveQuery(pages: HandlerParts, path: string, exchange: Exchange): boolean {
-  const page = path.startsWith(PROMOTE) ? servePromoteAt(path) : PAGES.get(path);
-  if (page === undefined) return false;
-  // The state that the pages read is being closed; the connections close a little later.
-  if (pages.isStopped()) respondError(exchange.response, 503, "server stopped");
-  else page(pages, exchange)?.catch((error: unknown) => fail(pages, exchange, error));
+export function serveQuery(parts: HandlerParts, path: string, exchange: Exchange): boolean {
+  const handler = path.startsWith(PROMOTE) ? servePromoteAt(path) : HANDLERS.get(path);
+  if (handler === undefined) return false;
+  // The state that the handlers read is being closed; the connections close a little later.
+  if (parts.isStopped()) respondError(exchange.response, 503, "server stopped");
+  else handler(parts, exchange)?.catch((error: unknown) => fail(parts, exchange, error));
   return true;
 }
 
 const servePromoteAt =
-  (path: string): Page =>
-  (pages, exchange) =>
-    servePromote(pages, path.slice(PROMOTE.length), exchange);
+  (path: string): QueryHandler =>
+  (parts, exchange) =>
+    servePromote(parts, path.slice(PROMOTE.length), exchange);
 
 /** The host's method threw: nothing that a caller could do something about. */
 function fail({ logger }: HandlerParts, { request, response }: Exchange, error: unknown): void {
@@ -55,9 +55,9 @@ function fail({ logger }: HandlerParts, { request, response }: Exchange, error: 
   else respondError(response, 500, messageOf(error));
 }
 
-function serveProbe(pages: HandlerParts, exchange: Exchange): void {
-  respondToHistory(pages, exchange);
-  const now = new Date(pages.clock.wallMs()).toISOString();
+function serveProbe(parts: HandlerParts, exchange: Exchange): void {
+  respondToHistory(parts, exchange);
+  const now = new Date(parts.clock.wallMs()).toISOString();
   const body = `{"OK":true,"Now":"${now}"}\n`;
   respond(exchange.response, "text/plain; charset=utf-8", body);
 }
@@ -111,8 +111,8 @@ const PROMOTE_REFUSALS = {
   },
 } as const;
 
-async function serveHashKv(pages: HandlerParts, exchange: Exchange): Promise<void> {
-  const { local, host } = pages;
+async function serveHashKv(parts: HandlerParts, exchange: Exchange): Promise<void> {
+  const { local, host } = parts;
   const { request, response } = exchange;
   if (refuseMethod(exchange, "GET")) return;
   const clusterId = headerOf(request.headers, "x-etcd-cluster-id");

@@ -15,12 +15,12 @@ export function refuseMethod({ request, response }: Exchange, allowed: "GET" | "
 }
 
 /** Refuses members of other clusters, histories and incompatible versions; true when it did. */
-export function refuseStranger(pages: HandlerParts, exchange: Exchange): boolean {
-  const { local, logger } = pages;
+export function refuseStranger(parts: HandlerParts, exchange: Exchange): boolean {
+  const { local, logger } = parts;
   const { headers } = exchange.request;
   const refusal = findClusterRefusal(headers, local);
   if (refusal === undefined) {
-    const isRefused = respondToHistory(pages, exchange);
+    const isRefused = respondToHistory(parts, exchange);
     if (isRefused) respondError(exchange.response, 412, HISTORY_MISMATCH);
     return isRefused;
   }
@@ -55,17 +55,17 @@ export function respondToHistory(
 }
 
 /** Records the snapshot form a member accepts, which may change when it runs another release. */
-export function rememberForm(pages: HandlerParts, { request: { headers } }: Exchange): void {
+export function rememberForm(parts: HandlerParts, { request: { headers } }: Exchange): void {
   const from = parseHexId(headerOf(headers, "x-server-from"));
-  if (from !== undefined) pages.noteForm(from, formFor(headers, pages.local), codingFor(headers));
+  if (from !== undefined) parts.noteForm(from, formFor(headers, parts.local), codingFor(headers));
 }
 
 /** Remembers where a sender can be reached that is not known as a member. */
-export function rememberSender(pages: HandlerParts, { request }: Exchange, fromHex?: string): void {
+export function rememberSender(parts: HandlerParts, { request }: Exchange, fromHex?: string): void {
   const from = parseHexId(fromHex ?? headerOf(request.headers, "x-server-from"));
   const urls = headerOf(request.headers, "x-peerurls").split(",");
   if (from === undefined || from === 0n || !urls.every(isPeerUrl)) return;
-  if (!pages.host.isRemoved(from)) pages.addRemote(from, urls);
+  if (!parts.host.isRemoved(from)) parts.addRemote(from, urls);
 }
 
 function isPeerUrl(text: string): boolean {

@@ -25,14 +25,14 @@ export interface Donation {
 export type DonationInbox = (donation: Donation) => Promise<void>;
 
 /** POST /members/repair, at a donor. */
-export async function serveRepairRequest(pages: HandlerParts, exchange: Exchange): Promise<void> {
+export async function serveRepairRequest(parts: HandlerParts, exchange: Exchange): Promise<void> {
   const { request, response } = exchange;
-  if (refuseMethod(exchange, "POST") || refuseStranger(pages, exchange)) return;
+  if (refuseMethod(exchange, "POST") || refuseStranger(parts, exchange)) return;
   const asked = await readBody(request, peerLimits.requestBodyBytesMax)
     .then(decodeRepairRequest)
     .catch((error: unknown) => refuse(exchange, 400, error));
   if (asked === undefined) return;
-  const result = pages.host.donate(asked, codingFor(request.headers));
+  const result = parts.host.donate(asked, codingFor(request.headers));
   respond(response, "application/json", encodeRepairJson(result));
 }
 

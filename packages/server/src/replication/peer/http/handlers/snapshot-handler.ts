@@ -17,30 +17,30 @@ const UNKNOWN_SENDER = "UNKNOWN_SNAPSHOT_SENDER";
  * leader's records or files may take the place of the db file.
  */
 export async function serveSnapshot(
-  pages: HandlerParts,
+  parts: HandlerParts,
   exchange: Exchange,
   form: SnapshotForm,
 ): Promise<void> {
   const { request, response } = exchange;
-  const { local, metrics } = pages;
+  const { local, metrics } = parts;
   const failures = metrics.labelled.snapshotReceiveFailures;
   if (refuseMethod(exchange, "POST")) {
     failures.cell(UNKNOWN_SENDER).value++;
     return;
   }
   response.setHeader("X-Etcd-Cluster-ID", hexId(local.clusterId));
-  if (refuseStranger(pages, exchange)) {
+  if (refuseStranger(parts, exchange)) {
     failures.cell(UNKNOWN_SENDER).value++;
     return;
   }
-  rememberSender(pages, exchange);
+  rememberSender(parts, exchange);
   const body = new SnapshotBody(request);
-  const message = await readHead(pages, exchange, body);
+  const message = await readHead(parts, exchange, body);
   if (message === undefined) return;
   const inflight = metrics.labelled.snapshotReceivesInflight.cell(hexId(message.from));
   inflight.value++;
   try {
-    await receive(pages, exchange, { message, body, form });
+    await receive(parts, exchange, { message, body, form });
   } finally {
     inflight.value--;
   }
@@ -77,9 +77,9 @@ interface Arrival {
   readonly form: SnapshotForm;
 }
 
-async function receive(pages: HandlerParts, exchange: Exchange, arrival: Arrival): Promise<void> {
+async function receive(parts: HandlerParts, exchange: Exchange, arrival: Arrival): Promise<void> {
   const { message, body, form } = arrival;
-  const { local, host, logger, metrics, clock } = pages;
+  const { local, host, logger, metrics, clock } = parts;
   const { labelled, peers } = metrics;
   const from = hexId(message.from);
   const startMs = clock.nowMs();
@@ -97,7 +97,7 @@ async function receive(pages: HandlerParts, exchange: Exchange, arrival: Arrival
     "incoming-snapshot-message-size": readableSize(messageBytes),
   });
   try {
-    await save(pages, arrival);
+    await save(parts, arrival);
   } catch (error) {
     logger.warn("failed to save incoming database snapshot", { ...fields, error });
     labelled.snapshotReceiveFailures.cell(from).value++;
@@ -114,7 +114,7 @@ async function receive(pages: HandlerParts, exchange: Exchange, arrival: Arrival
     "incoming-snapshot-size": readableSize(body.contentBytes),
     "download-took": goDuration(tookMs),
   });
-  const refusal = findMessageRefusal(pages, message);
+  const refusal = findMessageRefusal(parts, message);
   if (refusal !== undefined) {
     host.dropSnapshot(message);
     logger.warn("failed to process Raft message", { ...fields, error: refusal });
@@ -129,9 +129,9 @@ async function receive(pages: HandlerParts, exchange: Exchange, arrival: Arrival
   peers.snapshotReceive(from).observe((clock.nowMs() - startMs) / 1000);
 }
 
-async function save(pages: HandlerParts, { message, body, form }: Arrival): Promise<void> {
-  const { snapshots, host } = pages;
-  if (pages.isStopped()) throw new PeerError("STOPPED", "server stopped");
+async function save(parts: HandlerParts, { message, body, form }: Arrival): Promise<void> {
+  const { snapshots, host } = parts;
+  if (parts.isStopped()) throw new PeerError("STOPPED", "server stopped");
   if (snapshots.receiving >= peerLimits.snapshotsInFlightMax) {
     throw new PeerError("REFUSED", "too many snapshots at the same time");
   }

@@ -12,13 +12,13 @@ const KINDS: ReadonlyMap<string, StreamKind> = new Map([
 ]);
 
 /** GET /raft/stream/<kind>/<id of the asking member>: a response that never ends. */
-export function serveStream(pages: HandlerParts, path: string, exchange: Exchange): void {
+export function serveStream(parts: HandlerParts, path: string, exchange: Exchange): void {
   const { request, response } = exchange;
-  const { local, host, logger } = pages;
+  const { local, host, logger } = parts;
   if (refuseMethod(exchange, "GET")) return;
   response.setHeader("X-Server-Version", etcdVersion);
   response.setHeader("X-Etcd-Cluster-ID", hexId(local.clusterId));
-  if (refuseStranger(pages, exchange)) return;
+  if (refuseStranger(parts, exchange)) return;
   const slash = path.lastIndexOf("/");
   const kind = KINDS.get(path.slice(0, slash));
   if (kind === undefined) {
@@ -39,21 +39,21 @@ export function serveStream(pages: HandlerParts, path: string, exchange: Exchang
     return;
   }
   const to = headerOf(request.headers, "x-raft-to");
-  if (!pages.isPeer(from)) {
-    rememberSender(pages, exchange, fromText);
+  if (!parts.isPeer(from)) {
+    rememberSender(parts, exchange, fromText);
     const cluster = { "cluster-id": hexId(local.clusterId) };
     const message = "failed to find remote peer in cluster";
     // Normal while this member starts or stops, when the others dial it again and again.
-    if (pages.hasPeers()) logger.warn(message, { ...ids, ...cluster });
+    if (parts.hasPeers()) logger.warn(message, { ...ids, ...cluster });
     else logger.debug(message, { ...ids, ...cluster });
     respondError(response, 404, "error sender not found");
   } else if (to !== hexId(local.memberId)) {
     logger.warn("ignored streaming request; ID mismatch", { ...ids, "remote-peer-id-header": to });
     respondError(response, 412, "to field mismatch");
   } else {
-    rememberForm(pages, exchange);
+    rememberForm(parts, exchange);
     response.writeHead(200);
     response.flushHeaders();
-    pages.attach(from, kind, response);
+    parts.attach(from, kind, response);
   }
 }
