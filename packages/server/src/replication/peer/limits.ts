@@ -17,8 +17,8 @@ export const peerLimits = {
   /** For TLS, and for the probe before a snapshot. Source: etcd's TLSHandshakeTimeout. */
   handshakeTimeoutMs: 10_000,
   /**
-   * After this much silence the system asks whether the peer's machine is still there. Source:
-   * Node then gives it ten seconds to respond, which makes `snapshotStallMs`.
+   * The idle time before TCP keepalive probes begin. Source: Node then gives the peer ten seconds
+   * to respond, which makes `snapshotStallMs`.
    */
   tcpKeepAliveMs: 20_000,
   /**
