@@ -11,7 +11,7 @@ export {
   type WindowSummary,
 } from "./read/catalog.js";
 export { type ClockStep, clockStepText } from "./read/clock-steps.js";
-export { proposalFrom } from "./read/proposal-from.js";
+export { proposalFrom } from "./read/read-objects.js";
 export { type Progress, Replay } from "./read/replay.js";
 export type { EntryEffect, OpenReplica, Replica } from "./read/replica.js";
 export { timeText } from "./read/resolve-time.js";

@@ -1,6 +1,7 @@
 import { apiError, leasepb, limits } from "@kvorum/api";
 import { bigintToBytes, type Clock, type LeaseId } from "@kvorum/base";
 import type { BufferedStore } from "../buffer/buffered-store.js";
+import { SteppedSort } from "../read/stepped-sort.js";
 import { decodeStored } from "../record/stored-value.js";
 import { CheckpointSchedule, type DueCheckpoint } from "./checkpoint-schedule.js";
 import { ExpiryQueue } from "./expiry-queue.js";
@@ -9,7 +10,6 @@ import { type Lease, secondsLeft } from "./lease.js";
 import type { LeaseAttachments } from "./lease-attachments.js";
 import { type KeySpan, LeasedKeys } from "./leased-keys.js";
 import { leaseLimits } from "./limits.js";
-import { listByExpiry } from "./list-by-expiry.js";
 import { orderByExpiry } from "./order-by-expiry.js";
 
 export interface LessorOptions {
@@ -328,4 +328,25 @@ function newLease(id: LeaseId, ttlSeconds: number): Lease {
     checkpointMs: Number.POSITIVE_INFINITY,
     isRevoked: false,
   };
+}
+
+/**
+ * Yields the ids of the leases in short lists, earliest expiry first. The lists are empty until the
+ * sort is done. The caller may let other work run between any two.
+ */
+function* listByExpiry(leases: readonly Lease[]): Generator<LeaseId[], void> {
+  const { listedPerStepMax: stepCount } = leaseLimits;
+  // The sort needs a copy, since a renewal changes an expiry.
+  const expiriesMs = new Float64Array(leases.length);
+  for (let i = 0; i < leases.length; i++) {
+    if (i > 0 && i % stepCount === 0) yield [];
+    expiriesMs[i] = leases[i]!.expiryMs;
+  }
+  // On a follower every expiry is Infinity, and the difference of two is NaN.
+  const byExpiry = (left: number, right: number) => expiriesMs[left]! - expiriesMs[right]! || 0;
+  const sort = new SteppedSort(leases.length, byExpiry);
+  while (!sort.step(stepCount)) yield [];
+  for (let at = 0; at < leases.length; at += stepCount) {
+    yield Array.from(sort.items.subarray(at, at + stepCount), (i) => leases[i]!.id);
+  }
 }

@@ -19,7 +19,7 @@ import type { ValueEncoding } from "../../shared/compression/value-encoding.js";
 import { toBackendError } from "../../shared/errors/backend-errors.js";
 import { receivedError } from "../../shared/errors/sent-error.js";
 import { warnOfUnusedSpace } from "../../shared/errors/unused-space.js";
-import type { EstimatedSize } from "../../shared/lifecycle/estimated-size.js";
+import { EstimatedSize, filesBytes } from "../../shared/lifecycle/estimated-size.js";
 import { Lifecycle } from "../../shared/lifecycle/lifecycle.js";
 import { ColdReads } from "../../shared/prefetch/cold-reads.js";
 import { ReadAhead } from "../../shared/prefetch/read-ahead.js";
@@ -30,7 +30,7 @@ import { EngineThread } from "../../shared/thread/engine-thread.js";
 import { type DefragmentHost, defragment, reclaim } from "./defragment.js";
 import { BlockHints } from "./format/block-hints.js";
 import { BlockIndexes } from "./format/block-indexes.js";
-import { sizeOfStore } from "./format/store-size.js";
+import { Manifest } from "./format/manifest.js";
 import { withBuffers } from "./format/version-edit.js";
 import { KeyScratch, rangeOfKey } from "./key-codec.js";
 import {
@@ -329,4 +329,27 @@ export class LeveldbBackend implements FastBackend {
   }
 
   readonly #warnOfUnusedSpace = (error: unknown): undefined => warnOfUnusedSpace(this.#warn, error);
+}
+
+/**
+ * Files that the directory listing doesn't count. The sizes of tables come from the manifest. The
+ * manifest itself and LevelDB's text log hold no data, and grow until the next start.
+ */
+const UNCOUNTED = /\.ldb$|^MANIFEST-|^LOG(\.old)?$/;
+
+/**
+ * The size of the store in a directory. Tables that only a view still holds don't count: a quota
+ * must not fill up with them.
+ */
+function sizeOfStore(directory: string): EstimatedSize {
+  let manifest: Manifest | undefined;
+  return new EstimatedSize({
+    async measure() {
+      manifest ??= Manifest.open(directory);
+      const tables = [...(manifest?.read().tables.values() ?? [])];
+      const tableBytes = tables.reduce((sum, { sizeBytes }) => sum + sizeBytes, 0);
+      return tableBytes + (await filesBytes(directory, UNCOUNTED));
+    },
+    close: () => manifest?.close(),
+  });
 }

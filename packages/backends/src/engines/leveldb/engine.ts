@@ -14,7 +14,6 @@ import { LEVELDB_FILL_BUFFER_BYTES } from "./limits.js";
 import { type LeveldbStore, openStore } from "./open-store.js";
 import { joinVersions } from "./recovery/join-versions.js";
 import { redoLogs } from "./recovery/redo-logs.js";
-import { findMissing, refuseUnlisted } from "./recovery/refuse-unlisted.js";
 import { repairManifest } from "./recovery/repair-manifest.js";
 import {
   type LinkedTables,
@@ -23,7 +22,12 @@ import {
   releaseLinks,
   removeLinks,
 } from "./recovery/table-links.js";
-import { verifyBeforeOpen, verifyLeftOver } from "./recovery/verify-at-open.js";
+import {
+  findMissing,
+  refuseUnlisted,
+  verifyBeforeOpen,
+  verifyLeftOver,
+} from "./recovery/verify-at-open.js";
 import { type LeveldbSettings, settingsOf } from "./settings.js";
 
 /**

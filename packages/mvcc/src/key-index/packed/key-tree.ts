@@ -1,5 +1,5 @@
 import { assert } from "@kvorum/base";
-import { BTree } from "./btree.js";
+import sortedBtree from "sorted-btree";
 import { KeyLeaf } from "./key-leaf.js";
 
 /**
@@ -161,3 +161,13 @@ function firstFrom(index: number): number {
 function compareKeys(left: string, right: string): number {
   return left < right ? -1 : left === right ? 0 : 1;
 }
+
+type Loaded = typeof sortedBtree | typeof sortedBtree.default;
+
+/**
+ * The class of the CommonJS module "sorted-btree": Node puts the module's exports object where a
+ * bundler or test runner that understands its `__esModule` mark puts the class itself.
+ */
+const loaded: Loaded = sortedBtree;
+const BTree =
+  typeof loaded === "function" ? (loaded as typeof sortedBtree.default) : loaded.default;
