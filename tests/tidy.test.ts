@@ -102,7 +102,7 @@ const MAY_SET_TIMERS = [
   "packages/base/src/node/clock.ts",
   "packages/ui/src/browser/browser-clock.ts",
   // Its timer must not keep the process alive.
-  "packages/base/src/node/signal-echo.ts",
+  "packages/base/src/node/signals.ts",
   // Have no clock, as an engine of somebody else.
   "packages/rocksdb/src/database.ts",
   "packages/rocksdb/src/recovery/held-files.ts",

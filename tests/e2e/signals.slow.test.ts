@@ -3,7 +3,7 @@ import { once } from "node:events";
 import { connect } from "node:http2";
 import { fileURLToPath } from "node:url";
 import { afterEach, describe, expect, onTestFinished, test, vi } from "vitest";
-import { SIGNAL_ECHO_MS } from "../../packages/base/src/node/signal-echo.js";
+import { SIGNAL_ECHO_MS } from "../../packages/base/src/node/signals.js";
 import { lastingPort } from "../support/cluster-ports.js";
 import { launchKvorum, type ServerProcess, startKvorum } from "../support/processes.js";
 import { deleteRange, kv, put, Rpc, range } from "../support/rpc.js";

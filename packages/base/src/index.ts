@@ -5,6 +5,7 @@ export {
   bytesToLatin1,
   compareBytes,
   equalBytes,
+  freeMemory,
   hex16,
   hexId,
   lastingCopy,
@@ -18,7 +19,6 @@ export { Fifo } from "./collections/fifo.js";
 export { GatheredBytes } from "./collections/gathered-bytes.js";
 export { TimeHeap } from "./collections/time-heap.js";
 export type { ClusterId, LeaseId, LogIndex, MainRevision, MemberId, Term } from "./flavor.js";
-export { freeMemory } from "./free-memory.js";
 export { cleanUpAfter } from "./fs/clean-up-after.js";
 export type { File, FileSystem } from "./fs/file-system.js";
 export { FREE_STEP_BYTES, freeInSteps, removeInSteps } from "./fs/remove-in-steps.js";
@@ -46,13 +46,12 @@ export { SECTOR_BYTES } from "./sim/memory-file-node.js";
 export { type CrashMode, type Fault, MemoryFileSystem } from "./sim/memory-file-system.js";
 export { SimulatedClock } from "./sim/simulated-clock.js";
 export { systemCode } from "./system-code.js";
+export { isLoopbackHost, isPeerUrl } from "./text/addresses.js";
 export { decodeText, hasLostBytes, withPlainDashes } from "./text/decode-text.js";
 export { editsBetween } from "./text/edits-between.js";
 export { goDuration } from "./text/go-duration.js";
 export { goQuote, runeSize } from "./text/go-quote.js";
 export { humanBytes } from "./text/human-bytes.js";
-export { isLoopbackHost } from "./text/is-loopback-host.js";
-export { isPeerUrl } from "./text/is-peer-url.js";
 export { lettersOf, namesProtection, unknownProtection } from "./text/names-protection.js";
 export {
   parseDurationWithDays,

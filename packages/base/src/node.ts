@@ -1,20 +1,17 @@
 /** The real implementations of the ports, over Node. Nothing pure may import this entry. */
 
 export { nodeClock, TIMER_MS_MAX } from "./node/clock.js";
-export { ignoreDebugSignal } from "./node/debug-signal.js";
+export { limitDial, sharedLookup } from "./node/dial.js";
 export { nodeFileSystem } from "./node/file-system.js";
 export { freeBytesAt } from "./node/free-bytes.js";
-export { limitDial } from "./node/limit-dial.js";
 export { makeDirectorySync } from "./node/make-directory-sync.js";
 export { withManualPaths } from "./node/manual-paths.js";
 export { memoryLimitBytes } from "./node/memory-limit.js";
 export { linuxFunction, loadNativeLibrary, type NativeFunction } from "./node/native-calls.js";
-export { sharedLookup } from "./node/shared-lookup.js";
-export { ignoreSignalEcho, SIGNAL_ECHO_MS } from "./node/signal-echo.js";
+export { ignoreDebugSignal, ignoreSignalEcho, SIGNAL_ECHO_MS } from "./node/signals.js";
 export { mapStacks, reportCrashesWithSourceLines, withSourceLines } from "./node/source-lines.js";
-export { BEFORE_THREAD, isOutOfThreads, startThread } from "./node/start-thread.js";
 export { type Build, buildName, thisBuild } from "./node/this-build.js";
-export { onThreadMessage } from "./node/thread-messages.js";
+export { BEFORE_THREAD, isOutOfThreads, onThreadMessage, startThread } from "./node/threads.js";
 export {
   allowsPurpose,
   allowsSignatures,

@@ -1,5 +1,5 @@
 import type { Clock, CpuUse, Timer } from "../clock.js";
-import { readCpuLimit } from "./cpu-limit.js";
+import { cgroupsOf, type ReadText } from "./cgroups.js";
 
 /**
  * The longest delay that Node's timers support, 24.8 days; a longer one becomes 1 ms. The clock's
@@ -77,4 +77,21 @@ function everyLong(periodMs: number, callback: () => void): Timer {
   };
   wait();
   return { clear: () => timer.clear() };
+}
+
+/**
+ * The lowest CPU quota of the process's cgroup and its ancestors, in cores: 0.5 for Kubernetes'
+ * `500m`, infinite without a limit. Node's `availableParallelism` knows no fractions.
+ * Source: Linux's sched-bwc.rst and cgroup-v2.rst.
+ */
+export function readCpuLimit(readText?: ReadText): number {
+  const limits = cgroupsOf("cpu", readText).map(({ version, read }) => {
+    const [quotaUs, periodUs] =
+      version === 2
+        ? read("cpu.max").split(" ")
+        : [read("cpu.cfs_quota_us"), read("cpu.cfs_period_us")];
+    return Number(quotaUs) / Number(periodUs);
+  });
+  // No limit is "max" or -1.
+  return Math.min(...limits.filter((cores) => cores > 0));
 }

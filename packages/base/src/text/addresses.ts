@@ -16,3 +16,8 @@ export function isPeerUrl(text: string): boolean {
   if (found === null) return OF_SOCKET.test(url);
   return found[1] === undefined || URL.canParse(`http://[${found[1]}]`);
 }
+
+/** Whether traffic to this host stays on the machine, so that it needs no encryption. */
+export function isLoopbackHost(host: string): boolean {
+  return /^(localhost|(::ffff:)?127(\.\d+){3}|[0:]+:0*1)$/i.test(host);
+}
