@@ -1,6 +1,6 @@
 import { afterEach, expect, test, vi } from "vitest";
-import { FLAGS as BENCH_FLAGS } from "../bench/src/commands/flags.js";
-import { helpText as benchHelp } from "../bench/src/commands/program.js";
+import { FLAGS as BENCH_FLAGS } from "../bench/src/commands/command-line/flags.js";
+import { helpText as benchHelp } from "../bench/src/commands/command-line/program.js";
 import { flagNames, flagsPage } from "./support/reference/flags-page.js";
 import { metricsPage } from "./support/reference/metrics-page.js";
 import { shippedSources, stringsOf } from "./support/source-texts.js";

@@ -1,6 +1,6 @@
 import { BenchError } from "./bench-error.js";
 import { findWorkloads } from "./workloads/catalogue.js";
-import type { Share, TeamMessage } from "./workloads/generator-team.js";
+import type { Share, TeamMessage } from "./workloads/generators/generator-team.js";
 import type { Team } from "./workloads/workload.js";
 
 /** A generator process: runs the one share that its parent sends, responds, and ends. */

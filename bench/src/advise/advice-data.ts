@@ -4,7 +4,7 @@ import { createSource } from "../load/session.js";
 import { formatBytes } from "../report/format.js";
 import { snapshotDataset } from "../snapshot/snapshot-dataset.js";
 import { profileSnapshot, type Write } from "../snapshot/snapshot-profile.js";
-import type { Dataset } from "../workloads/dataset.js";
+import type { Dataset } from "../workloads/kv/dataset.js";
 
 type Shape = Pick<LoadOptions, "keyCount" | "keyBytes" | "valueBytes">;
 

@@ -5,8 +5,12 @@ import { COLD_GETS } from "../engines/cold-gets.js";
 import { runEngineProcess } from "../engines/run-engines.js";
 import type { ReplayPlan } from "../replay/replay-plan.js";
 import { findWorkloads } from "../workloads/catalogue.js";
-import { COMPACTION, overwrite, PUT_DURING_COMPACTION } from "../workloads/compaction.js";
-import { FILL } from "../workloads/kv-workloads.js";
+import { FILL } from "../workloads/kv/kv-workloads.js";
+import {
+  COMPACTION,
+  overwrite,
+  PUT_DURING_COMPACTION,
+} from "../workloads/maintenance/compaction.js";
 import { ownServer, type Workload } from "../workloads/workload.js";
 
 export interface Script {

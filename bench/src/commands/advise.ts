@@ -8,13 +8,12 @@ import {
 import { adviceSetting, type Script } from "../advise/advice-script.js";
 import { PREFERENCES } from "../advise/measures.js";
 import { BenchError } from "../bench-error.js";
+import type { Target } from "../compare/servers/target.js";
 import { parseMembers } from "../compare/settings.js";
-import type { Target } from "../compare/target.js";
 import { COLD_STORE_BYTES } from "../engines/cold-gets.js";
 import { readChangeLog } from "../replay/change-log.js";
 import { shortName } from "../report/format.js";
-import type { CommandLine } from "./command-line.js";
-import { checkDisk, memberBytesOf } from "./disk-space.js";
+import type { CommandLine } from "./command-line/command-line.js";
 import {
   loadOptions,
   numbered,
@@ -22,12 +21,13 @@ import {
   roundsOf,
   scratchOf,
   targetsOf,
-} from "./flag-values.js";
-import type { Flags } from "./flags.js";
-import { interleaved } from "./interleaving.js";
-import { measureAndReport } from "./measure.js";
-import { limitArgs, replayPlanner, restorable } from "./own-data.js";
-import { warn } from "./warn.js";
+} from "./command-line/flag-values.js";
+import type { Flags } from "./command-line/flags.js";
+import { warn } from "./command-line/warn.js";
+import { measureAndReport } from "./measuring/measure.js";
+import { checkDisk, memberBytesOf } from "./planning/disk-space.js";
+import { interleaved } from "./planning/interleaving.js";
+import { limitArgs, replayPlanner, restorable } from "./planning/own-data.js";
 
 const OVERWRITES = { quick: 25_000, full: 100_000 };
 /** Large values get fewer overwrites, so that these stay below this many bytes for each of the above. */

@@ -8,8 +8,8 @@ import { DEFAULT_LOAD } from "../load/load-options.js";
 import { readReport } from "../report/read-report.js";
 import { renderHtml } from "../report/render.js";
 import { REPORTS } from "../report/test-reports.js";
-import { targetsOf } from "./flag-values.js";
-import { interleaved } from "./interleaving.js";
+import { targetsOf } from "./command-line/flag-values.js";
+import { interleaved } from "./planning/interleaving.js";
 import { runCommand } from "./run-command.js";
 
 const SLOW = fileURLToPath(new URL("../../testdata/slow-engine.mjs", import.meta.url));

@@ -1,7 +1,7 @@
 import { snapshotData } from "../advise/advice-data.js";
 import { BenchError } from "../bench-error.js";
-import { mayHoldKeys } from "../compare/endpoint.js";
 import { runEndpoints } from "../compare/run-endpoints.js";
+import { mayHoldKeys } from "../compare/servers/endpoint.js";
 import { fillRow, parseMembers, type Setting, settingsOf } from "../compare/settings.js";
 import {
   CLUSTER_WORKLOADS,
@@ -10,16 +10,16 @@ import {
   USUAL_WORKLOADS,
 } from "../workloads/catalogue.js";
 import type { Workload } from "../workloads/workload.js";
-import type { CommandLine } from "./command-line.js";
-import { checkDisk, memberBytesOf } from "./disk-space.js";
-import { roundTripOf, scratchOf, targetsOf } from "./flag-values.js";
-import type { Flags } from "./flags.js";
-import { interleaved } from "./interleaving.js";
-import { measureAndReport, QUOTA_ARGS } from "./measure.js";
-import { limitArgs, restorable } from "./own-data.js";
-import { endpointsOf } from "./running-servers.js";
-import { type SweepPoint, settingAt, sweepOf } from "./sweep.js";
-import { warn } from "./warn.js";
+import type { CommandLine } from "./command-line/command-line.js";
+import { roundTripOf, scratchOf, targetsOf } from "./command-line/flag-values.js";
+import type { Flags } from "./command-line/flags.js";
+import { warn } from "./command-line/warn.js";
+import { measureAndReport, QUOTA_ARGS } from "./measuring/measure.js";
+import { checkDisk, memberBytesOf } from "./planning/disk-space.js";
+import { interleaved } from "./planning/interleaving.js";
+import { limitArgs, restorable } from "./planning/own-data.js";
+import { endpointsOf } from "./planning/running-servers.js";
+import { type SweepPoint, settingAt, sweepOf } from "./planning/sweep.js";
 
 /** Compares servers as the flags say; returns the exit code. @throws BenchError */
 export async function compare(line: CommandLine): Promise<number> {

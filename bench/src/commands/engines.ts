@@ -1,10 +1,10 @@
 import { BenchError } from "../bench-error.js";
 import { coldRecords } from "../engines/cold-gets.js";
 import { runEngines } from "../engines/run-engines.js";
-import type { CommandLine } from "./command-line.js";
-import { checkDisk } from "./disk-space.js";
-import { loadOptions, roundsOf, scratchOf, targetsOf } from "./flag-values.js";
-import { measureAndReport } from "./measure.js";
+import type { CommandLine } from "./command-line/command-line.js";
+import { loadOptions, roundsOf, scratchOf, targetsOf } from "./command-line/flag-values.js";
+import { measureAndReport } from "./measuring/measure.js";
+import { checkDisk } from "./planning/disk-space.js";
 
 /** Large values get fewer keys by default, so that a round takes about as long. */
 const STORE_BYTES = 32e6;

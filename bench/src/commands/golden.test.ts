@@ -13,11 +13,14 @@ import { runCommand } from "./run-command.js";
 const { plans } = vi.hoisted(() => ({ plans: [] as ComparisonOptions[] }));
 
 // Every run is interrupted before its first step, so no process is started.
-vi.mock("./interruption.js", () => ({
+vi.mock("./measuring/interruption.js", () => ({
   catchInterruption: () => ({ isInterrupted: () => true, release: () => undefined }),
 }));
 vi.mock("../kubernetes/build-client.js", () => ({ buildClient: async () => "client" }));
-vi.mock("./disk-space.js", () => ({ checkDisk: async () => undefined, memberBytesOf: () => 0 }));
+vi.mock("./planning/disk-space.js", () => ({
+  checkDisk: async () => undefined,
+  memberBytesOf: () => 0,
+}));
 vi.mock("node:os", async (original) => ({ ...(await original()), totalmem: () => 2 ** 40 }));
 vi.mock("../compare/describe.js", async (original) => ({
   ...(await original()),

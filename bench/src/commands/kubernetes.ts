@@ -7,11 +7,11 @@ import { findClientPhases } from "../kubernetes/phases.js";
 import { checkProfile, findProfile, type Profile } from "../kubernetes/profile.js";
 import { DEFAULT_LOAD } from "../load/load-options.js";
 import { formatNumber } from "../report/format.js";
-import type { CommandLine } from "./command-line.js";
-import { numberOf, roundsOf, roundTripOf, targetsOf } from "./flag-values.js";
-import type { Flags } from "./flags.js";
-import { measureAndReport, QUOTA_ARGS } from "./measure.js";
-import { endpointsOf } from "./running-servers.js";
+import type { CommandLine } from "./command-line/command-line.js";
+import { numberOf, roundsOf, roundTripOf, targetsOf } from "./command-line/flag-values.js";
+import type { Flags } from "./command-line/flags.js";
+import { measureAndReport, QUOTA_ARGS } from "./measuring/measure.js";
+import { endpointsOf } from "./planning/running-servers.js";
 
 /** The load of Kubernetes through etcd's own Go client; returns the exit code. @throws BenchError */
 export async function kubernetes(line: CommandLine): Promise<number> {

@@ -7,9 +7,9 @@ import { Population } from "../objects/population.js";
 import { StoredObjects } from "../objects/stored-objects.js";
 import { formatNumber } from "../report/format.js";
 import { findWorkloads } from "../workloads/catalogue.js";
-import type { CommandLine } from "./command-line.js";
-import { bytesOf, loadOptions, numberOf, targetsOf } from "./flag-values.js";
-import { measureAndReport, type Plan, QUOTA_ARGS, QUOTA_BYTES } from "./measure.js";
+import type { CommandLine } from "./command-line/command-line.js";
+import { bytesOf, loadOptions, numberOf, targetsOf } from "./command-line/flag-values.js";
+import { measureAndReport, type Plan, QUOTA_ARGS, QUOTA_BYTES } from "./measuring/measure.js";
 
 /** In this order: the store is as the filling left it until puts begin. */
 const WORKLOADS = ["start", "restart", "snapshot-save", "put-compacting", "put-defragmenting"];

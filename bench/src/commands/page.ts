@@ -3,10 +3,10 @@ import { failsGate } from "../report/baseline.js";
 import { faultsOf } from "../report/conditions.js";
 import { joinReports } from "../report/join-reports.js";
 import { readReports } from "../report/read-report.js";
-import { baselineFor } from "./baseline.js";
-import type { CommandLine } from "./command-line.js";
-import { writableFile } from "./output-paths.js";
-import { publish } from "./publish.js";
+import type { CommandLine } from "./command-line/command-line.js";
+import { writableFile } from "./command-line/output-paths.js";
+import { baselineFor } from "./measuring/baseline.js";
+import { publish } from "./measuring/publish.js";
 
 /** Prints and draws a report again, or several of one measurement as one; returns the exit code. @throws BenchError "USAGE" */
 export async function page({ flags }: CommandLine): Promise<number> {

@@ -5,8 +5,8 @@ import { renderChart } from "../report/chart.js";
 import { joinReports } from "../report/join-reports.js";
 import { readReports } from "../report/read-report.js";
 import { renderMarkdown } from "../report/render.js";
-import type { CommandLine } from "./command-line.js";
-import { readFileOf } from "./flag-values.js";
+import type { CommandLine } from "./command-line/command-line.js";
+import { readFileOf } from "./command-line/flag-values.js";
 
 const PAGE = fileURLToPath(new URL("../../../docs/bench.md", import.meta.url));
 const BEGIN = "<!-- bench:begin -->";

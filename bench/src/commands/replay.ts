@@ -3,12 +3,12 @@ import { parseMembers, rowAlone } from "../compare/settings.js";
 import { readChangeLog } from "../replay/change-log.js";
 import { withRecording } from "../replay/recording.js";
 import { formatBytes } from "../report/format.js";
-import type { CommandLine } from "./command-line.js";
-import { checkDisk, memberBytesOf } from "./disk-space.js";
-import { loadOptions, roundsOf, scratchOf, targetsOf } from "./flag-values.js";
-import { interleaved } from "./interleaving.js";
-import { measureAndReport } from "./measure.js";
-import { limitArgs, replayPlanner, restorable } from "./own-data.js";
+import type { CommandLine } from "./command-line/command-line.js";
+import { loadOptions, roundsOf, scratchOf, targetsOf } from "./command-line/flag-values.js";
+import { measureAndReport } from "./measuring/measure.js";
+import { checkDisk, memberBytesOf } from "./planning/disk-space.js";
+import { interleaved } from "./planning/interleaving.js";
+import { limitArgs, replayPlanner, restorable } from "./planning/own-data.js";
 
 /**
  * Replays a snapshot's change log on etcd and each engine; returns the exit code.

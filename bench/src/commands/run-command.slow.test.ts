@@ -3,11 +3,11 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { expect, it, onTestFinished, vi } from "vitest";
 import { BenchError } from "../bench-error.js";
-import { makeIdentity } from "../compare/identity.js";
-import { parseCommandLine } from "./command-line.js";
-import { VERBS } from "./flags.js";
+import { makeIdentity } from "../compare/servers/identity.js";
+import { parseCommandLine } from "./command-line/command-line.js";
+import { VERBS } from "./command-line/flags.js";
+import { tlsOptions } from "./planning/running-servers.js";
 import { runCommand } from "./run-command.js";
-import { tlsOptions } from "./running-servers.js";
 
 /** Runs a command line; `refusal` is the message of a usage error. */
 async function run(line: string, how: (args: string[]) => unknown = runCommand) {

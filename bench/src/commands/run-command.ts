@@ -1,11 +1,11 @@
 import { advise } from "./advise.js";
-import { type CommandLine, parseCommandLine } from "./command-line.js";
+import { type CommandLine, parseCommandLine } from "./command-line/command-line.js";
+import type { Verb } from "./command-line/flags.js";
+import { checkPaths } from "./command-line/output-paths.js";
 import { compare } from "./compare.js";
 import { engines } from "./engines.js";
-import type { Verb } from "./flags.js";
 import { kubernetes } from "./kubernetes.js";
 import { large } from "./large.js";
-import { checkPaths } from "./output-paths.js";
 import { page } from "./page.js";
 import { readme } from "./readme.js";
 import { replay } from "./replay.js";

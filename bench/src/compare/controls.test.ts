@@ -3,8 +3,8 @@ import { expect, it } from "vitest";
 import { DEFAULT_LOAD } from "../load/load-options.js";
 import { findWorkloads } from "../workloads/catalogue.js";
 import { runComparison } from "./run-comparison.js";
+import { kvorumTarget } from "./servers/target.js";
 import { settingsOf } from "./settings.js";
-import { kvorumTarget } from "./target.js";
 
 /** Negative controls. Their bounds follow from the engines' delays, so no slow machine breaks them. */
 

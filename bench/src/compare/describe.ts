@@ -1,7 +1,7 @@
 import { cpus, release, totalmem } from "node:os";
 import type { ComparisonOptions, Session } from "./comparison-session.js";
 import type { Comparison, ReportedTarget } from "./run-record.js";
-import { versionOf } from "./target.js";
+import { versionOf } from "./servers/target.js";
 
 /** The machine as a reader must know it. */
 export function describeMachine(): Record<string, string> {

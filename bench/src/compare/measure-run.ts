@@ -2,22 +2,22 @@ import { BenchError } from "../bench-error.js";
 import type { LoadOptions } from "../load/load-options.js";
 import type { LoadResult } from "../load/load-result.js";
 import type { YieldTurn } from "../load/sliced-load.js";
-import type { Dataset } from "../workloads/dataset.js";
-import { runMetered } from "../workloads/run-metered.js";
+import { runMetered } from "../workloads/generators/run-metered.js";
+import type { Dataset } from "../workloads/kv/dataset.js";
 import type { Workload } from "../workloads/workload.js";
-import { findLeader, type Host, type Leadership, statusOf } from "./host.js";
+import type { RunRecord } from "./run-record.js";
+import { findLeader, type Host, type Leadership, statusOf } from "./servers/host.js";
+import { controlOf } from "./servers/server-control.js";
+import type { ServerProcess } from "./servers/server-process.js";
 import {
   anonymousBytes,
   directoryBytes,
   processUsage,
   sumUsage,
   usedBetween,
-} from "./process-usage.js";
-import type { RunRecord } from "./run-record.js";
-import { controlOf } from "./server-control.js";
-import type { ServerProcess } from "./server-process.js";
-import { TurnMeter } from "./turn-meter.js";
-import { UsageWatch } from "./usage-watch.js";
+} from "./usage/process-usage.js";
+import { TurnMeter } from "./usage/turn-meter.js";
+import { UsageWatch } from "./usage/usage-watch.js";
 
 /** Which member of a cluster the load goes to; "all" is a client that goes round them. */
 export type Side = "leader" | "follower" | "all";

@@ -3,8 +3,8 @@ import { DEFAULT_LOAD } from "../load/load-options.js";
 import { findWorkloads } from "../workloads/catalogue.js";
 import type { ComparisonOptions } from "./comparison-session.js";
 import { runComparison } from "./run-comparison.js";
+import { kvorumTarget } from "./servers/target.js";
 import { settingsOf } from "./settings.js";
-import { kvorumTarget } from "./target.js";
 
 const load = { ...DEFAULT_LOAD, connections: 3, streams: 5, keyCount: 300 };
 

@@ -5,21 +5,21 @@ import { nodeClock, thisBuild } from "@kvorum/base/node";
 import { BenchError } from "../bench-error.js";
 import type { YieldTurn } from "../load/sliced-load.js";
 import { writePrivateCopy } from "../snapshot/private-copy.js";
-import { FILL, prime } from "../workloads/kv-workloads.js";
+import { FILL, prime } from "../workloads/kv/kv-workloads.js";
 import type { ComparisonOptions, Session } from "./comparison-session.js";
-import { profileDirectory, profiled, saveGoProfiles } from "./cpu-profile.js";
 import { describeMachine, describeOptions, describeTargets, redacted } from "./describe.js";
-import { type Host, type HostOptions, startHost, stopHost } from "./host.js";
-import { makeIdentity } from "./identity.js";
 import { measureRun, type RunOptions } from "./measure-run.js";
-import { MemoryWatch } from "./memory-watch.js";
 import { byCurve, recordsOf, reportedRows } from "./run-parts.js";
 import type { Comparison, RunRecord } from "./run-record.js";
-import type { Snapshot } from "./server-process.js";
-import { settingVariables } from "./server-settings.js";
+import { type Host, type HostOptions, startHost, stopHost } from "./servers/host.js";
+import { makeIdentity } from "./servers/identity.js";
+import type { Snapshot } from "./servers/server-process.js";
+import { settingVariables } from "./servers/server-settings.js";
+import type { Target } from "./servers/target.js";
 import { fillRow, type Interleaving, type Row, type Setting } from "./settings.js";
-import type { Target } from "./target.js";
 import { inTurns, suspend } from "./turns.js";
+import { profileDirectory, profiled, saveGoProfiles } from "./usage/cpu-profile.js";
+import { MemoryWatch } from "./usage/memory-watch.js";
 
 /**
  * Compares servers on this machine. Every round starts new processes on new stores, so the rounds

@@ -4,11 +4,11 @@ import { join } from "node:path";
 import { expect, it } from "vitest";
 import { DEFAULT_LOAD } from "../load/load-options.js";
 import { findWorkloads } from "../workloads/catalogue.js";
-import { endpointUsage, findEndpoint } from "./endpoint.js";
-import { startHost, stopHost } from "./host.js";
 import { runEndpoints } from "./run-endpoints.js";
+import { endpointUsage, findEndpoint } from "./servers/endpoint.js";
+import { startHost, stopHost } from "./servers/host.js";
+import { kvorumTarget } from "./servers/target.js";
 import { settingsOf } from "./settings.js";
-import { kvorumTarget } from "./target.js";
 
 it("compares running servers, which tell themselves what they use", async () => {
   const directory = mkdtempSync(join(tmpdir(), "kvorum-endpoints-"));

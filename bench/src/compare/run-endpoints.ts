@@ -1,12 +1,12 @@
 import type { LoadOptions } from "../load/load-options.js";
-import { runMetered } from "../workloads/run-metered.js";
+import { runMetered } from "../workloads/generators/run-metered.js";
 import type { ComparisonOptions, Session } from "./comparison-session.js";
-import { accessTo, type Endpoint, endpointUsage } from "./endpoint.js";
-import { sumUsage } from "./process-usage.js";
 import { fail, inSession, keepRun, orderOf } from "./run-comparison.js";
 import type { Comparison, RunRecord } from "./run-record.js";
+import { accessTo, type Endpoint, endpointUsage } from "./servers/endpoint.js";
 import type { Row } from "./settings.js";
-import { UsageWatch } from "./usage-watch.js";
+import { sumUsage } from "./usage/process-usage.js";
+import { UsageWatch } from "./usage/usage-watch.js";
 
 export interface RunningServers {
   readonly endpoints: readonly Endpoint[];

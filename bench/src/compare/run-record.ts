@@ -1,6 +1,6 @@
 import type { LoadResult } from "../load/load-result.js";
 import type { Ratio } from "../statistics/paired-ratio.js";
-import type { UsagePoint } from "./usage-watch.js";
+import type { UsagePoint } from "./usage/usage-watch.js";
 
 /** One run of one workload on one target, with what it cost the server. */
 export interface RunRecord {

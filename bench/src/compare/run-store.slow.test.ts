@@ -7,7 +7,7 @@ import { Population } from "../objects/population.js";
 import { StoredObjects } from "../objects/stored-objects.js";
 import { renderText } from "../report/render.js";
 import { runStore, storeSetting } from "./run-store.js";
-import { kvorumTarget } from "./target.js";
+import { kvorumTarget } from "./servers/target.js";
 
 // Starts three servers, of which one is killed.
 it("fills a store with a cluster's objects, reads, restarts and changes it", async () => {

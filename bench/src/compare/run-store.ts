@@ -4,8 +4,8 @@ import type { WorkloadContext } from "../workloads/workload.js";
 import type { ComparisonOptions, Session } from "./comparison-session.js";
 import { inSession, runRow, withHosts } from "./run-comparison.js";
 import type { Comparison } from "./run-record.js";
+import type { Target } from "./servers/target.js";
 import { type Row, rowAlone, type Setting } from "./settings.js";
-import type { Target } from "./target.js";
 
 export interface StoreOptions {
   readonly phases: readonly Phase[];

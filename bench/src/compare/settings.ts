@@ -1,6 +1,6 @@
 import { BenchError } from "../bench-error.js";
 import type { LoadOptions } from "../load/load-options.js";
-import { FILL } from "../workloads/kv-workloads.js";
+import { FILL } from "../workloads/kv/kv-workloads.js";
 import type { Workload } from "../workloads/workload.js";
 import type { Side } from "./measure-run.js";
 import type { ReportedWorkload } from "./run-record.js";

@@ -5,8 +5,8 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { setTimeout } from "node:timers/promises";
 import { describe, expect, it, onTestFinished } from "vitest";
-import type { Host } from "./host.js";
-import { signalGroup, spawnGroup, suspendGroup } from "./process-group.js";
+import type { Host } from "./servers/host.js";
+import { signalGroup, spawnGroup, suspendGroup } from "./servers/process-group.js";
 import { inTurns } from "./turns.js";
 
 /** A host whose process does background work all the time: it appends to a file. */
@@ -70,7 +70,7 @@ describe.runIf(isLinux)("servers that take turns", () => {
   });
 
   it("end when the bench is killed", async () => {
-    const module = new URL("../../dist/compare/process-group.js", import.meta.url).href;
+    const module = new URL("../../dist/compare/servers/process-group.js", import.meta.url).href;
     const script = `
       const { spawnGroup, suspendGroup } = await import(${JSON.stringify(module)});
       const child = spawnGroup("sleep", ["100"]);

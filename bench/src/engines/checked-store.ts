@@ -2,7 +2,7 @@ import { type Engine, type FastBackend, type Op, packedOf, type ScanBatch } from
 import { bigintToBytes, createPrng, equalBytes, utf8 } from "@kvorum/base";
 import { nodeClock } from "@kvorum/base/node";
 import { BenchError } from "../bench-error.js";
-import { directoryBytes, processUsage, usedBetween } from "../compare/process-usage.js";
+import { directoryBytes, processUsage, usedBetween } from "../compare/usage/process-usage.js";
 import { ValuePool } from "../load/value-pool.js";
 
 export interface CheckedStoreOptions {

@@ -1,6 +1,6 @@
 import { nodeClock } from "@kvorum/base/node";
 import type { LoadResult } from "../load/load-result.js";
-import { comparedWith } from "../workloads/beside.js";
+import { comparedWith } from "../workloads/maintenance/beside.js";
 import { type ObjectLoad, runObjectLoad } from "./object-load.js";
 
 /** The load beside a long call ends after so many seconds; the call itself is waited for. */

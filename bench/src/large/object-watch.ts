@@ -4,7 +4,7 @@ import { Tally } from "../load/tally.js";
 import { type Bytes, type ReadObject, readObject } from "../objects/object-reads.js";
 import type { StoredObjects } from "../objects/stored-objects.js";
 import type { ClientConnection } from "../wire/connection.js";
-import { awaitEvents, openWatch } from "../workloads/watching.js";
+import { awaitEvents, openWatch } from "../workloads/watch/watching.js";
 import { REGISTRY } from "./check-objects.js";
 
 /** A watch of all objects, which checks each event. */

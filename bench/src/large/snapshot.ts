@@ -1,6 +1,6 @@
 import type { LoadResult } from "../load/load-result.js";
-import { runTeam } from "../workloads/generator-team.js";
-import { SNAPSHOT_SAVE } from "../workloads/maintenance.js";
+import { runTeam } from "../workloads/generators/generator-team.js";
+import { SNAPSHOT_SAVE } from "../workloads/maintenance/maintenance.js";
 import { duringCall, STEADY_ALONE_SECONDS, STEADY_RATE_PER_SECOND } from "./disturbance.js";
 import { changesOf, forSeconds, runObjectLoad } from "./object-load.js";
 import type { Phase, PhaseContext } from "./phase.js";

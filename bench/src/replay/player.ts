@@ -7,7 +7,7 @@ import { type LoadResult, resultOf } from "../load/load-result.js";
 import { readMetrics } from "../load/server-metrics.js";
 import { SLICE_MS, Tally } from "../load/tally.js";
 import { RpcClient } from "../workloads/rpc-client.js";
-import { awaitEvents, openWatch } from "../workloads/watching.js";
+import { awaitEvents, openWatch } from "../workloads/watch/watching.js";
 import type { WorkloadContext } from "../workloads/workload.js";
 import { bytesOf, type ChangeLog } from "./change-log.js";
 import { Compactor, compactionInterval } from "./compactor.js";

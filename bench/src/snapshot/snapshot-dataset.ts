@@ -2,8 +2,8 @@ import { createPrng } from "@kvorum/base";
 import type { Operation } from "../load/operation.js";
 import { headerRevision, ProtoScan } from "../load/proto-scan.js";
 import { fieldBytes, putFieldHead } from "../load/wire-write.js";
-import { type Dataset, PAGE_KEYS } from "../workloads/dataset.js";
-import { checkPut } from "../workloads/put-operation.js";
+import { type Dataset, PAGE_KEYS } from "../workloads/kv/dataset.js";
+import { checkPut } from "../workloads/kv/put-operation.js";
 import type { SnapshotProfile, Write } from "./snapshot-profile.js";
 
 /**

@@ -1,13 +1,13 @@
 import { BenchError } from "../bench-error.js";
 import { YCSB_WORKLOADS } from "../ycsb/core-workloads.js";
-import { PUT_WHILE_COMPACTING, PUT_WHILE_DEFRAGMENTING } from "./disturbed-put.js";
-import { KV_WORKLOADS, mixOf, WIDE_WORKLOADS } from "./kv-workloads.js";
-import { LEASE_KEEPALIVE } from "./lease-keepalive.js";
-import { LOCK_CONTENTION } from "./lock-contention.js";
-import { RESTART, SNAPSHOT_RESTORE, SNAPSHOT_SAVE, START } from "./maintenance.js";
-import { watchFanout } from "./watch-fanout.js";
-import { WATCH_LATENCY } from "./watch-latency.js";
-import { WATCH_SLOW } from "./watch-slow.js";
+import { LEASE_KEEPALIVE } from "./coordination/lease-keepalive.js";
+import { LOCK_CONTENTION } from "./coordination/lock-contention.js";
+import { KV_WORKLOADS, mixOf, WIDE_WORKLOADS } from "./kv/kv-workloads.js";
+import { PUT_WHILE_COMPACTING, PUT_WHILE_DEFRAGMENTING } from "./maintenance/disturbed-put.js";
+import { RESTART, SNAPSHOT_RESTORE, SNAPSHOT_SAVE, START } from "./maintenance/maintenance.js";
+import { watchFanout } from "./watch/watch-fanout.js";
+import { WATCH_LATENCY } from "./watch/watch-latency.js";
+import { WATCH_SLOW } from "./watch/watch-slow.js";
 import type { Workload } from "./workload.js";
 
 /** The workloads of a full comparison, in the order of a report. */

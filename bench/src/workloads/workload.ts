@@ -2,7 +2,7 @@ import { BenchError } from "../bench-error.js";
 import type { LoadOptions } from "../load/load-options.js";
 import type { LoadResult } from "../load/load-result.js";
 import type { YieldTurn } from "../load/sliced-load.js";
-import type { Dataset } from "./dataset.js";
+import type { Dataset } from "./kv/dataset.js";
 
 /** What a workload may do to the server beyond its requests, where the run owns it. */
 export interface ServerControl {

@@ -1,9 +1,9 @@
 import type { LoadOptions } from "../load/load-options.js";
 import type { CallState, Operation } from "../load/operation.js";
 import { createSource, runLoad, type Source } from "../load/session.js";
-import { CACHED_READS, UNARY } from "../workloads/kv-workloads.js";
-import { putOperation, writePut } from "../workloads/put-operation.js";
-import { rangeOperation } from "../workloads/range-operation.js";
+import { CACHED_READS, UNARY } from "../workloads/kv/kv-workloads.js";
+import { putOperation, writePut } from "../workloads/kv/put-operation.js";
+import { rangeOperation } from "../workloads/kv/range-operation.js";
 import type { Workload } from "../workloads/workload.js";
 import { Latest, scrambledZipfian } from "./distributions.js";
 

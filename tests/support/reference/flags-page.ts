@@ -1,7 +1,7 @@
 // docs/reference/flags.md, from the tables behind each program's command line.
 import { goDuration } from "@kvorum/base";
-import { FLAGS as BENCH_FLAGS, VERBS } from "../../../bench/src/commands/flags.js";
-import { helpText as benchHelp } from "../../../bench/src/commands/program.js";
+import { FLAGS as BENCH_FLAGS, VERBS } from "../../../bench/src/commands/command-line/flags.js";
+import { helpText as benchHelp } from "../../../bench/src/commands/command-line/program.js";
 import type { Flags, FlagValue, Flag as ToolFlag } from "../../../packages/ctl/src/cli/flags.js";
 import type { Tool } from "../../../packages/ctl/src/cli/program.js";
 import { isGroup, type Verb } from "../../../packages/ctl/src/cli/verb.js";

@@ -1,5 +1,5 @@
 import type { Comparison, RunRecord } from "../../compare/run-record.js";
-import type { UsagePoint } from "../../compare/usage-watch.js";
+import type { UsagePoint } from "../../compare/usage/usage-watch.js";
 import type { TimelinePoint } from "../../load/tally.js";
 import { escapeHtml, formatList } from "../format.js";
 import type { Summary } from "../summary.js";

@@ -1,0 +1,495 @@
+import { ENGINE_NAMES } from "@kvorum/backends";
+import { PREFERENCES } from "../../advise/measures.js";
+import { OPTIONAL_PHASE_NAMES, USUAL_PHASE_NAMES } from "../../large/phases.js";
+import { DEFAULT_LOAD } from "../../load/load-options.js";
+
+/**
+ * Every flag of the bench, with its commands, its help and its defaults. `program.ts` gives this
+ * table to commander.
+ */
+
+export const VERBS = [
+  "compare",
+  "large",
+  "kubernetes",
+  "page",
+  "readme",
+  "advise",
+  "replay",
+  "engines",
+] as const;
+export type Verb = (typeof VERBS)[number];
+
+/** Flags that give a command other defaults. */
+export const VARIANTS = ["quick", "data"] as const;
+
+/** The most specific entry counts, also where it is undefined. */
+type ByCommand<T> = Partial<Record<"all" | Verb | `${Verb} --${(typeof VARIANTS)[number]}`, T>>;
+
+export interface Flag {
+  /** What the help calls its value; a flag without one is a switch. */
+  readonly value?: string;
+  readonly multiple?: true;
+  /** Where the flag means something; given elsewhere it is an error. */
+  readonly verbs: readonly Verb[];
+  readonly help: string | ByCommand<string>;
+  readonly defaults?: ByCommand<string | number | undefined>;
+  readonly ignored?: readonly Mode[];
+}
+
+/** A way to run a command in which some of its flags have no effect. */
+export interface Mode {
+  readonly verb?: Verb;
+  /** The flag that must be given, or missing, for this mode. */
+  readonly given?: string;
+  readonly missing?: string;
+  /** Worded to follow "--flag means nothing". */
+  readonly where: string;
+}
+
+const withFlag = (given: string, why = ""): Mode => ({ given, where: `with --${given}${why}` });
+
+const SNAPSHOT = withFlag("snapshot", ", whose keys and values are used");
+const DATA = withFlag("data");
+const ENDPOINT = withFlag("endpoint", ", which starts no server");
+const NO_DATA: Mode = { missing: "data", where: "without --data kubernetes" };
+const NO_ENDPOINT: Mode = {
+  missing: "endpoint",
+  where: "without --endpoint",
+};
+
+const COMPARING = ["compare", "large"] as const;
+const STARTING = [...COMPARING, "kubernetes"] as const;
+const REPORTING = [...STARTING, "advise", "replay", "engines"] as const;
+const LOADING = [...COMPARING, "advise"] as const;
+
+const STARTED = { verbs: STARTING, ignored: [ENDPOINT] };
+const CONTENDING = { ...STARTED, verbs: [...STARTING, "advise", "replay"] } as const;
+const RUNNING = { verbs: ["compare", "kubernetes"], ignored: [NO_ENDPOINT] } as const;
+const GENERATED = { verbs: [...LOADING, "engines"], ignored: [SNAPSHOT, DATA] } as const;
+const OBJECTS = { verbs: ["large"], ignored: [NO_DATA] } as const;
+const CLUSTER = { value: "N", verbs: ["kubernetes"] } as const;
+
+const SELECTION = {
+  snapshot: {
+    value: "FILE",
+    verbs: ["advise", "replay", "compare"],
+    help: "your own data: a snapshot of etcd or Kvorum, which is only read",
+  },
+  metrics: {
+    value: "FILE",
+    verbs: ["advise", "replay"],
+    help: "a saved /metrics page, for the replay's shares of reads, lease calls and watchers",
+    ignored: [{ verb: "advise", missing: "snapshot", where: "without --snapshot" }],
+  },
+  prefer: {
+    value: "WHAT",
+    verbs: ["advise"],
+    help: `${PREFERENCES.join(", ")} (default: a balance of all)`,
+  },
+  "exceeds-memory": {
+    verbs: ["advise"],
+    help: "the store will not fit into memory, so cold reads count in the score",
+  },
+  workloads: {
+    value: "LIST",
+    verbs: ["compare", "kubernetes"],
+    help: {
+      all:
+        "names from the list below, ycsb for A to F, or mixes such as put:30+range:70 (default: " +
+        "all but YCSB; put,range in a sweep)",
+      kubernetes: "names from the list below (default: all)",
+    },
+  },
+  rounds: {
+    value: "N",
+    verbs: REPORTING,
+    help: "repetitions; medians are shown, and more rounds separate smaller differences from noise",
+    // Rounds count for more than their length: five halve the interval of three.
+    defaults: {
+      all: 1,
+      compare: 5,
+      "compare --quick": 1,
+      advise: 5,
+      replay: 4,
+      "replay --quick": 3,
+      engines: 5,
+    },
+    ignored: [DATA],
+  },
+  quick: {
+    verbs: ["compare", "advise", "replay"],
+    help: {
+      all: "few workloads and short runs: a few minutes",
+      advise: "short runs on fewer keys, and 3 rounds on a snapshot: indicative, in a few minutes",
+      replay: "fewer rounds and shorter runs",
+    },
+  },
+} as const satisfies Record<string, Flag>;
+
+const SERVERS = {
+  engines: {
+    value: "LIST",
+    verbs: REPORTING,
+    help: {
+      all: "engine names or module paths (default: those that store on disk)",
+      engines:
+        "engine names or module paths; a list of values sweeps the last setting: " +
+        "'leveldb?block=4KiB,64KiB' (default: those that store on disk)",
+      compare:
+        "engine names or module paths, each with any server flags: 'lmdb,lmdb --cache-bytes=1'. " +
+        "A list of values sweeps the last setting: 'leveldb?block=4KiB,64KiB' " +
+        `(default ${ENGINE_NAMES})`,
+    },
+    ignored: [ENDPOINT, withFlag("no-kvorum")],
+  },
+  etcd: {
+    value: "PATH",
+    multiple: true,
+    verbs: CONTENDING.verbs,
+    help: {
+      all:
+        "an etcd to compare with, and any server flags behind it (default: the one on PATH); may be " +
+        "repeated. The first etcd is the reference, or else the first engine",
+      advise: "the etcd to show beside the engines (default: the one on PATH)",
+    },
+    ignored: [ENDPOINT, withFlag("no-etcd")],
+  },
+  "no-etcd": { ...CONTENDING, help: "measure only Kvorum" },
+  "no-kvorum": { ...STARTED, verbs: [...STARTING, "replay"], help: "measure only etcd" },
+  members: {
+    value: "LIST",
+    verbs: ["compare", "kubernetes", "advise", "replay"],
+    help: {
+      compare:
+        "cluster sizes: 1, 3 or 1,3. With 3, each workload runs at the leader and again at a " +
+        "follower, those that restart or restore a server are left out, and fewer run by default",
+      advise: "cluster sizes: 1, 3 or 1,3",
+      kubernetes: "cluster size, 1 or 3; the client uses the members round-robin",
+      replay: "cluster size, 1 or 3; the load is spread over the members",
+    },
+    defaults: { all: 1 },
+    ignored: [{ ...ENDPOINT, verb: "compare" }],
+  },
+  "round-trip": {
+    ...STARTED,
+    value: "MS",
+    verbs: ["compare", "kubernetes"],
+    help: "simulated round-trip time between the members (default 0)",
+  },
+  tls: {
+    verbs: CONTENDING.verbs,
+    help: "use TLS; servers that the bench starts get certificates generated for the run",
+  },
+  "scratch-dir": {
+    ...STARTED,
+    value: "DIR",
+    verbs: REPORTING,
+    help: "a directory on the disk to measure (default: the temporary directory)",
+  },
+} as const satisfies Record<string, Flag>;
+
+const RUNNING_SERVERS = {
+  endpoint: {
+    value: "ADDRESS",
+    multiple: true,
+    verbs: RUNNING.verbs,
+    help:
+      "[NAME=]URL[,URL...], the members of a cluster, each also as HOST:PORT; may be repeated, and " +
+      "the first is the reference. docs/bench.md says what the load leaves behind",
+  },
+  user: {
+    ...RUNNING,
+    value: "NAME[:PASSWORD]",
+    help: "the user to log in as; the password may also be in ETCDCTL_PASSWORD",
+  },
+  "no-fill": {
+    ...RUNNING,
+    verbs: ["compare"],
+    help: "skip writing the keys first, because they already exist",
+  },
+  cacert: {
+    ...RUNNING,
+    value: "FILE",
+    help: "the CA of the servers' certificates",
+    ignored: [NO_ENDPOINT, withFlag("insecure-skip-tls-verify")],
+  },
+  cert: {
+    ...RUNNING,
+    value: "FILE",
+    help: "a client certificate",
+    ignored: [NO_ENDPOINT, { missing: "key", where: "without --key" }],
+  },
+  key: {
+    ...RUNNING,
+    value: "FILE",
+    help: "its private key",
+    ignored: [NO_ENDPOINT, { missing: "cert", where: "without --cert" }],
+  },
+  "insecure-skip-tls-verify": { ...RUNNING, help: "accept any server certificate" },
+} as const satisfies Record<string, Flag>;
+
+const STORED = {
+  keys: {
+    ...GENERATED,
+    value: "N",
+    help: {
+      all: "number of keys",
+      compare: "number of keys; without it, a sweep's largest store has at most 256 MB",
+      engines: "records in the store; without it, at most 32 MB of values",
+    },
+    defaults: {
+      all: DEFAULT_LOAD.keyCount,
+      "compare --quick": 10_000,
+      large: 1_000_000,
+      "large --data": undefined,
+      "advise --quick": 25_000,
+      engines: 50_000,
+    },
+  },
+  "key-size": {
+    ...GENERATED,
+    value: "BYTES",
+    verbs: LOADING,
+    help: "size of a key",
+    defaults: { all: DEFAULT_LOAD.keyBytes },
+  },
+  "value-size": {
+    ...GENERATED,
+    value: "BYTES",
+    verbs: [...STARTING, "advise", "engines"],
+    help: { all: "size of a value", kubernetes: "size of a pod" },
+    defaults: { all: DEFAULT_LOAD.valueBytes, kubernetes: undefined },
+  },
+  entropy: {
+    ...GENERATED,
+    value: "X",
+    help: "incompressible fraction of a value, 0 to 1",
+    defaults: { all: DEFAULT_LOAD.entropy },
+  },
+  profile: {
+    ...CLUSTER,
+    value: "NAME",
+    help: "quick, small or large: 20, 200 or 5,000 nodes",
+    defaults: { all: "small" },
+  },
+  nodes: { ...CLUSTER, help: "number of nodes" },
+  pods: { ...CLUSTER, help: "number of pods" },
+} as const satisfies Record<string, Flag>;
+
+const STORED_OBJECTS = {
+  data: {
+    value: "kubernetes",
+    verbs: ["large"],
+    help: "pods, nodes, leases, events and others as an API server stores them",
+  },
+  size: {
+    ...OBJECTS,
+    value: "BYTES",
+    help: "total size of keys and values",
+    defaults: { all: "1GB" },
+  },
+  phases: {
+    ...OBJECTS,
+    value: "LIST",
+    help:
+      "phases to run; fill always runs, and the report is written after each. The default is " +
+      `${USUAL_PHASE_NAMES.join(", ")}; only when named: ${OPTIONAL_PHASE_NAMES.join(", ")}`,
+  },
+  updates: {
+    ...OBJECTS,
+    value: "MINUTES",
+    help: "update and compact once a minute for this long, then measure disk and memory",
+  },
+  "time-lapse": { ...OBJECTS, help: "run those as fast as the server accepts them" },
+} as const satisfies Record<string, Flag>;
+
+const LOAD = {
+  seconds: {
+    value: "S",
+    verbs: [...LOADING, "kubernetes", "replay"],
+    help: {
+      all: "measured time of a run",
+      kubernetes: "length of the steady phase",
+      replay: "length of a run; at full speed all servers make the writes that etcd would, roughly",
+    },
+    defaults: {
+      all: DEFAULT_LOAD.seconds,
+      "compare --quick": 0.7,
+      compare: 2,
+      large: 10,
+      kubernetes: undefined,
+      advise: 2,
+      replay: 2,
+      "advise --quick": 0.6,
+      "replay --quick": 1,
+    },
+  },
+  warmup: {
+    value: "S",
+    verbs: [...LOADING, "replay"],
+    help: "warm-up time before a run",
+    // In large, the servers come from a restart when the first puts begin.
+    defaults: {
+      all: DEFAULT_LOAD.warmupSeconds,
+      "compare --quick": 0.3,
+      large: 2,
+      "large --data": 1,
+      advise: 0.5,
+      replay: 2,
+      "advise --quick": 0.15,
+      "replay --quick": 1,
+    },
+  },
+  connections: {
+    value: "N",
+    verbs: LOADING,
+    help: "client connections",
+    // With --data the load is as wide as that of a few busy API servers.
+    defaults: { all: DEFAULT_LOAD.connections, "large --data": 10 },
+  },
+  streams: {
+    value: "N",
+    verbs: LOADING,
+    help: "concurrent requests on each connection",
+    defaults: { all: DEFAULT_LOAD.streams, "large --data": 10 },
+  },
+  workers: { ...CLUSTER, help: "concurrent requests" },
+  watchers: { ...CLUSTER, help: "watches that follow all pods" },
+  rate: {
+    value: "N",
+    verbs: ["compare", "large", "kubernetes", "advise", "replay"],
+    help: {
+      all:
+        "open loop: requests per second, sent whether or not the server keeps up (default: closed " +
+        "loop, in which each request waits for the previous one)",
+      large: "requests per second during defragmentation; everything else is a closed loop",
+      kubernetes: "requests per second in the steady phase",
+      advise:
+        "your writes per second, at which p99 and CPU time are measured (default 1000, or 200 in " +
+        "a replay; less for large values)",
+      replay:
+        "your writes per second, for the run at a fixed rate (default 200, less for large values)",
+    },
+    // At this rate etcd queues every call during a stall of seconds; it refuses those beyond 5,000.
+    defaults: { large: 1000, "large --data": undefined },
+  },
+  sequential: { verbs: ["compare"], help: "use keys in order, not at random", ignored: [SNAPSHOT] },
+  processes: {
+    value: "N",
+    verbs: COMPARING,
+    help: "load generator processes that share the connections",
+    defaults: { all: DEFAULT_LOAD.processes },
+    ignored: [
+      DATA,
+      withFlag("snapshot", ", which one process reads"),
+      { verb: "large", where: "to large, whose load comes from one process" },
+    ],
+  },
+  seed: {
+    value: "N",
+    verbs: [...LOADING, "kubernetes"],
+    help: "random seed",
+    defaults: { all: DEFAULT_LOAD.seed },
+  },
+} as const satisfies Record<string, Flag>;
+
+const reportFiles = (extension: string) => ({
+  compare: `bench-report.${extension}`,
+  large: `bench-large.${extension}`,
+  "large --data": `bench-kubernetes.${extension}`,
+  kubernetes: `bench-kubernetes-load.${extension}`,
+  advise: `bench-advice.${extension}`,
+  replay: `bench-replay.${extension}`,
+  engines: `bench-engines.${extension}`,
+});
+
+const REPORT = {
+  from: {
+    value: "FILE",
+    multiple: true,
+    verbs: ["readme", "page"],
+    help: "a JSON report; may be repeated, and reports of the same measurement are merged",
+    defaults: { page: reportFiles("json").compare, readme: reportFiles("json").compare },
+  },
+  json: {
+    value: "FILE",
+    verbs: REPORTING,
+    help: "all results",
+    defaults: reportFiles("json"),
+  },
+  html: {
+    value: "FILE",
+    verbs: [...REPORTING, "page"],
+    help: {
+      all: "a report with plots",
+      page: "the page to write (default: the report's name with .html)",
+    },
+    defaults: reportFiles("html"),
+  },
+  csv: { value: "FILE", verbs: [...REPORTING, "page"], help: "the medians as CSV" },
+  markdown: { value: "FILE", verbs: [...REPORTING, "page"], help: "the tables as Markdown" },
+  "cpu-profile": {
+    value: "DIR",
+    verbs: ["compare"],
+    help: "write each server's CPU profiles there, for each workload; this lowers the rates",
+    ignored: [ENDPOINT],
+  },
+  baseline: {
+    value: "FILE",
+    verbs: [...REPORTING, "page"],
+    help: "an earlier JSON report of the same load, to show what has changed since",
+  },
+  "fail-below": {
+    value: "RATIO",
+    verbs: [...REPORTING, "page"],
+    help: "exit with 1 if a speed has clearly fallen, to below this part of the baseline's: 0.9",
+    ignored: [{ missing: "baseline", where: "without --baseline" }],
+  },
+  file: {
+    value: "FILE",
+    verbs: ["readme"],
+    help: "the page to update, between its markers (default docs/bench.md)",
+  },
+  chart: {
+    value: "FILE",
+    verbs: ["readme"],
+    help: "also write an SVG of the first replay and the first comparison, as ratios",
+  },
+} as const satisfies Record<string, Flag>;
+
+/** The flags under the headings of the help. */
+export const SECTIONS: Readonly<Record<string, Readonly<Record<string, Flag>>>> = {
+  Selection: SELECTION,
+  "What to measure": SERVERS,
+  "Servers that run already": RUNNING_SERVERS,
+  Data: STORED,
+  "A cluster's objects instead of keys of one size": STORED_OBJECTS,
+  Load: LOAD,
+  Report: REPORT,
+};
+
+export const FLAGS = {
+  ...SELECTION,
+  ...SERVERS,
+  ...RUNNING_SERVERS,
+  ...STORED,
+  ...STORED_OBJECTS,
+  ...LOAD,
+  ...REPORT,
+} as const satisfies Record<string, Flag>;
+
+type ValueOf<F> = F extends { multiple: true }
+  ? string[]
+  : F extends { value: string }
+    ? string
+    : boolean;
+export type Flags = {
+  readonly [Name in keyof typeof FLAGS]?: ValueOf<(typeof FLAGS)[Name]> | undefined;
+};
+
+/** @param variant one of `VARIANTS` that is given */
+export function entryFor<T>(entries: ByCommand<T>, verb: Verb, variant?: string): T | undefined {
+  const key = [`${verb} --${variant}`, verb, "all"].find((name) => name in entries);
+  return entries[key as keyof typeof entries];
+}

@@ -1,0 +1,54 @@
+import type { ComparisonOptions } from "../../compare/comparison-session.js";
+import { describeOptions } from "../../compare/describe.js";
+import { runComparison } from "../../compare/run-comparison.js";
+import { failsGate } from "../../report/baseline.js";
+import { faultsOf } from "../../report/conditions.js";
+import type { ReportKind } from "../../report/kinds.js";
+import type { CommandLine } from "../command-line/command-line.js";
+import { roundsOf } from "../command-line/flag-values.js";
+import { baselineFor } from "./baseline.js";
+import { catchInterruption } from "./interruption.js";
+import { createProgress } from "./progress.js";
+import { publish } from "./publish.js";
+
+/** What a command measures. The rest of the options follows from its command line. */
+export interface Plan extends Partial<ComparisonOptions> {
+  readonly kind: ReportKind;
+  readonly targets: ComparisonOptions["targets"];
+  readonly settings: ComparisonOptions["settings"];
+  readonly load: ComparisonOptions["load"];
+}
+
+/** Room for the past revisions of large stores, the most that etcd advises. */
+export const QUOTA_BYTES = 8 * 2 ** 30;
+export const QUOTA_ARGS: readonly string[] = ["--quota-backend-bytes", String(QUOTA_BYTES)];
+
+/**
+ * Measures, prints the report and writes its files; returns the exit code. A first Ctrl-C ends the
+ * run after the current step, with what was measured; a second one ends it at once.
+ */
+export async function measureAndReport(
+  { flags, text }: CommandLine,
+  plan: Plan,
+  run = runComparison,
+): Promise<number> {
+  const asked = {
+    command: text,
+    rounds: roundsOf(flags),
+    isSecure: flags.tls ?? false,
+    isRunning: flags.endpoint !== undefined,
+    scratchDir: flags["scratch-dir"],
+    ...plan,
+  };
+  const workloads = plan.settings.flatMap(({ rows }) => rows);
+  const withBaseline = baselineFor(flags, { ...plan, workloads, options: describeOptions(asked) });
+  const { onStep, stop } = createProgress();
+  const { isInterrupted, release } = catchInterruption();
+  const measured = await run({ ...asked, isInterrupted, onStep }).finally(() => {
+    release();
+    stop();
+  });
+  const report = withBaseline(measured);
+  publish(report, flags);
+  return faultsOf(report).length > 0 || failsGate(report) ? 1 : 0;
+}

@@ -1,0 +1,234 @@
+import type { ChildProcess } from "node:child_process";
+import { nodeClock } from "@kvorum/base/node";
+import { BenchError } from "../../bench-error.js";
+import { ClientConnection } from "../../wire/connection.js";
+import { RpcClient } from "../../workloads/rpc-client.js";
+import type { MemoryWatch } from "../usage/memory-watch.js";
+import { freePorts } from "./free-ports.js";
+import type { Identity } from "./identity.js";
+import { signalGroup, spawnGroup, suspendGroup } from "./process-group.js";
+import { withoutPlaces } from "./server-settings.js";
+import type { Target } from "./target.js";
+
+/** Milliseconds until a started server must have responded; a store of 20 GB takes its time. */
+const READY_WITHIN_MS = 600_000;
+/** Milliseconds that a server may take to end after SIGTERM, for the same reason. */
+const STOP_WITHIN_MS = 120_000;
+const LOG_CHARS_KEPT = 20_000;
+
+/** A server as a process of its own on loopback ports, on one data directory. */
+export interface ServerProcess {
+  /** "127.0.0.1:port". */
+  readonly endpoint: string;
+  readonly dataDir: string;
+  readonly pid: number;
+  readonly place: Place;
+  /** From the start of the process to its first response to a linearizable read. */
+  readonly readyMs: number;
+  /** What restoring its snapshot took before that; 0 without one. */
+  readonly restoreMs: number;
+  /** How it was started, as one line. */
+  readonly commandLine: string;
+  /** @throws BenchError "SERVER" when it had ended by itself */
+  stop(): Promise<void>;
+  kill(): Promise<void>;
+  /** SIGSTOP; resolves once it does no more work. */
+  suspend(): Promise<void>;
+  resume(): void;
+}
+
+export interface StartOptions {
+  readonly dataDir: string;
+  /** For clients; a free one unless given. */
+  readonly port?: number;
+  /** What the server shows to its clients and peers; undefined is plain text. */
+  readonly identity?: Identity | undefined;
+  /** Behind the arguments that every server gets. */
+  readonly moreArgs?: readonly string[];
+  /** Its place among several members; a cluster of its own unless given. */
+  readonly place?: Place;
+  /** Counts as started with its first serializable read, since it serves no others. */
+  readonly isLearner?: boolean;
+  /** Sees how much memory it takes, its start included. */
+  readonly memory?: MemoryWatch | undefined;
+  /** Restored into `dataDir` first. */
+  readonly snapshot?: Snapshot | undefined;
+  /** Kills the server, whether it serves already or not. */
+  readonly signal?: AbortSignal;
+}
+
+export interface Snapshot {
+  readonly file: string;
+  /** True for a bare database file, which ends without a snapshot's hash. */
+  readonly isBare?: boolean;
+}
+
+interface Peer {
+  readonly name: string;
+  readonly peerPort: number;
+  /** What the others dial, if not `peerPort`. */
+  readonly proxyPort?: number;
+}
+
+export interface Place extends Peer {
+  readonly members: readonly Peer[];
+}
+
+/**
+ * Resolves once it responds, which a member of several does when a leader was elected.
+ * @throws BenchError "SERVER" when it doesn't serve in time
+ */
+export async function startServer(target: Target, options: StartOptions): Promise<ServerProcess> {
+  const port = options.port ?? (await freePorts(1))[0]!;
+  const place = options.place ?? (await placeAlone());
+  const { snapshot } = options;
+  const restoreMs = snapshot === undefined ? 0 : await restore(target, snapshot, place, options);
+  const args = [...target.args, ...serverArgs(port, place, options), ...(options.moreArgs ?? [])];
+  const startMs = nodeClock.nowMs();
+  const child = spawnGroup(target.command, args, withoutPlaces(target.env ?? process.env));
+  if (child.pid !== undefined) options.memory?.add(child.pid);
+  const log = keepLog(child);
+  const exited = new Promise<void>((resolve) => child.once("close", () => resolve()));
+  let hasEnded = false;
+  void exited.then(() => {
+    hasEnded = true;
+  });
+  const failure = (what: string): BenchError =>
+    new BenchError("SERVER", `${target.name} ${what}\n${log()}`.trimEnd());
+  const endpoint = `127.0.0.1:${port}`;
+  // The kill also ends a connection that the kernel has accepted but the server never serves.
+  const late = nodeClock.after(READY_WITHIN_MS, () => child.kill("SIGKILL"));
+  // A member without a quorum does not respond at all, so this can't wait for the next poll.
+  options.signal?.addEventListener("abort", () => child.kill("SIGKILL"));
+  if (options.signal?.aborted) child.kill("SIGKILL");
+  // Another program may have taken the port, and may never respond.
+  const ended = exited.then(() => false);
+  while (!(await Promise.race([responds(endpoint, place, options), ended]))) {
+    if (hasEnded) {
+      const isLate = nodeClock.nowMs() - startMs > READY_WITHIN_MS;
+      late.clear();
+      throw failure(
+        isLate ? `does not serve within ${READY_WITHIN_MS / 1000} s` : "ended before it served",
+      );
+    }
+    await new Promise<void>((resolve) => nodeClock.after(POLL_MS, resolve));
+  }
+  late.clear();
+  const end = async (signal: NodeJS.Signals): Promise<void> => {
+    if (hasEnded) throw failure("ended by itself");
+    child.kill(signal);
+    signalGroup(child, "SIGCONT");
+    const timer = nodeClock.after(STOP_WITHIN_MS, () => child.kill("SIGKILL"));
+    await exited;
+    timer.clear();
+  };
+  const readyMs = nodeClock.nowMs() - startMs;
+  const commandLine = [target.command, ...args].join(" ");
+  return {
+    endpoint,
+    dataDir: options.dataDir,
+    place,
+    readyMs,
+    restoreMs,
+    pid: child.pid ?? 0,
+    commandLine,
+    suspend: () => suspendGroup(child),
+    resume: () => signalGroup(child, "SIGCONT"),
+    stop: () => end("SIGTERM"),
+    kill: () => end("SIGKILL"),
+  };
+}
+
+const POLL_MS = 5;
+
+/** Makes the data directory of the member at `place`; returns the milliseconds that it took. */
+async function restore(
+  { name, utility, restoreArgs }: Target,
+  { file, isBare }: Snapshot,
+  place: Place,
+  { dataDir, identity }: StartOptions,
+): Promise<number> {
+  const startMs = nodeClock.nowMs();
+  const args = [
+    ...utility.args,
+    "snapshot",
+    "restore",
+    file,
+    ...restoreArgs,
+    ...(isBare ? ["--skip-hash-check"] : []),
+    ...memberArgs(place, { dataDir, identity }),
+  ];
+  const child = spawnGroup(utility.command, args);
+  const log = keepLog(child);
+  const code = await new Promise((resolve) => child.once("close", resolve));
+  if (code !== 0) throw new BenchError("SERVER", `${name} was not restored\n${log()}`.trimEnd());
+  return nodeClock.nowMs() - startMs;
+}
+
+/** The URL of a server's client or peer port. */
+export function urlOf(port: number, identity: Identity | undefined): string {
+  return `${identity === undefined ? "http" : "https"}://127.0.0.1:${port}`;
+}
+
+async function placeAlone(): Promise<Place> {
+  const [peerPort] = await freePorts(1);
+  const self = { name: "default", peerPort: peerPort! };
+  return { ...self, members: [self] };
+}
+
+/** Data directory, addresses, certificates: what every server is told alike. */
+function serverArgs(port: number, place: Place, options: StartOptions): string[] {
+  const { identity } = options;
+  const url = (number: number): string => urlOf(number, identity);
+  return [
+    ...memberArgs(place, options),
+    ...["--listen-client-urls", url(port), "--advertise-client-urls", url(port)],
+    ...["--listen-peer-urls", url(place.peerPort), "--log-level", "error"],
+    ...(identity?.serverArgs ?? []),
+  ];
+}
+
+/** Who a member is; a restore takes the same flags as a server. */
+function memberArgs(place: Place, { dataDir, identity }: StartOptions): string[] {
+  const cluster = place.members.map((member) => `${member.name}=${peerUrlOf(member, identity)}`);
+  return [
+    ...["--name", place.name, "--data-dir", dataDir, "--initial-cluster", cluster.join(",")],
+    ...["--initial-advertise-peer-urls", peerUrlOf(place, identity)],
+  ];
+}
+
+function peerUrlOf({ proxyPort, peerPort }: Peer, identity: Identity | undefined): string {
+  return urlOf(proxyPort ?? peerPort, identity);
+}
+
+/** Whether a read is served, and by this server rather than by one that has taken its port. */
+async function responds(endpoint: string, place: Place, options: StartOptions): Promise<boolean> {
+  const { identity, isLearner = false } = options;
+  const tls = identity?.client;
+  let connection: ClientConnection | undefined;
+  try {
+    connection = await ClientConnection.connect({ endpoint, tls, nowMs: nodeClock.nowMs });
+    const client = new RpcClient(connection);
+    await client.range({ key: Buffer.from("k"), serializable: isLearner });
+    // A learner does not list members.
+    if (isLearner) return (await client.status()).isLearner;
+    return (await client.peerUrls()).includes(peerUrlOf(place, identity));
+  } catch (error) {
+    if (error instanceof BenchError) return false;
+    throw error;
+  } finally {
+    connection?.close();
+  }
+}
+
+/** The last of what a process wrote to stderr. */
+function keepLog(child: ChildProcess): () => string {
+  let log = "";
+  child.stderr?.setEncoding("utf8").on("data", (text: string) => {
+    log = (log + text).slice(-LOG_CHARS_KEPT);
+  });
+  child.once("error", (error) => {
+    log += error.message;
+  });
+  return () => log;
+}

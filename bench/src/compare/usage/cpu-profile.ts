@@ -1,0 +1,43 @@
+import { mkdirSync, writeFileSync } from "node:fs";
+import { join, resolve } from "node:path";
+import { BenchError } from "../../bench-error.js";
+import { httpGet } from "../../load/server-metrics.js";
+import type { Host } from "../servers/host.js";
+import { MEMBER_ENV, MEMBER_FLAGS, type Target } from "../servers/target.js";
+
+/** Makes the directory for the profiles of one server under one workload. */
+export function profileDirectory(parent: string, target: Target, row: string): string {
+  const names = [target.name, row].map((name) => name.replace(/[^\w.=@+]+/g, "-"));
+  const directory = resolve(parent, ...names);
+  mkdirSync(directory, { recursive: true });
+  return directory;
+}
+
+/** Kvorum then writes a profile of each thread when it stops; etcd serves one on request. */
+export function profiled(target: Target, directory: string): Target {
+  if (target.backend === undefined) return { ...target, args: [...target.args, "--enable-pprof"] };
+  // Node 20 takes --cpu-prof only as an argument, so the script's shell header is passed over.
+  return {
+    ...target,
+    command: process.execPath,
+    args: [...MEMBER_FLAGS, "--cpu-prof", `--cpu-prof-dir=${directory}`, ...target.args],
+    env: { ...MEMBER_ENV, ...target.env },
+  };
+}
+
+/** Saves the next `seconds` of each member of an etcd. @throws BenchError "SERVER" */
+export async function saveGoProfiles(
+  { target, members, options }: Host,
+  { directory, seconds }: { readonly directory: string; readonly seconds: number },
+): Promise<void> {
+  const path = `/debug/pprof/profile?seconds=${Math.ceil(seconds)}`;
+  const tls = options.identity?.client;
+  await Promise.all(
+    members.map(async ({ endpoint, pid }) => {
+      const profile = await httpGet(endpoint, { path, tls, takesMs: seconds * 1000 });
+      if (profile.length === 0)
+        throw new BenchError("SERVER", `${target.name} gave no CPU profile`);
+      writeFileSync(join(directory, `CPU.${pid}.pprof`), profile);
+    }),
+  );
+}
