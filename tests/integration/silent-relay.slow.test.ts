@@ -18,7 +18,7 @@ import { afterAll, beforeAll, describe, expect, test, vi } from "vitest";
 import { PeerClient } from "../../packages/server/src/replication/peer/peer-client.js";
 import { messageOf as raftMessage } from "../../packages/server/src/replication/peer/testing/messages.js";
 import { TestCluster } from "../../packages/server/src/replication/peer/testing/test-cluster.js";
-import { openEtcdKv } from "../../packages/server/src/shared/discovery/etcd-kv.js";
+import { openEtcdKv } from "../../packages/server/src/shared/discovery/discovery-kv.js";
 import { testAuthority, tlsFile } from "../../packages/server/src/shared/tls/testing/test-tls.js";
 import { removeScratch, scratchDirectory } from "../support/scratch.js";
 

@@ -10,13 +10,11 @@ import {
   withManualPaths,
 } from "@kvorum/base/node";
 import { boundGarbage, collectSmallHeap } from "./process/executable/bound-garbage.js";
-import { conversionDisplay } from "./process/executable/conversion-display.js";
 import { leaveRemovedDirectory } from "./process/executable/leave-removed-directory.js";
-import { moduleStack } from "./process/executable/module-stack.js";
 import { OperatorConsole } from "./process/executable/operator-console.js";
 import { prepareExit } from "./process/executable/prepare-exit.js";
-import { releaseWhenIdle } from "./process/executable/release-when-idle.js";
-import { openServiceManager } from "./process/executable/service-manager.js";
+import { releaseWhenIdle, trimHeap } from "./process/executable/release-when-idle.js";
+import { type Notify, openServiceManager } from "./process/executable/service-manager.js";
 import { showAsEtcd } from "./process/executable/show-as-etcd.js";
 import {
   explainFailedStart,
@@ -24,9 +22,9 @@ import {
   explainRefusedConfig,
   explainRemoval,
   explainUnopenedLog,
+  moduleStack,
 } from "./process/executable/start-failure.js";
 import { Stopper } from "./process/executable/stopper.js";
-import { trimHeap } from "./process/executable/trim-heap.js";
 import type { ConversionDisplay } from "./process/serve/convert-at-start.js";
 import { sharedMemoryBytes } from "./process/serve/memory-budgets.js";
 import { type NodeOptions, type StartedNode, startNode } from "./process/serve/start-node.js";
@@ -39,6 +37,12 @@ import { type ParseResult, parseConfig } from "./shared/config/parse-config.js";
 import { createLogger, type NodeLogger } from "./shared/observe/logger.js";
 import { programName } from "./shared/observe/program-name.js";
 import { StartError } from "./shared/start-error.js";
+
+/**
+ * The time that each report asks systemd for. The last one must cover the rest of the start. Source:
+ * systemd's DefaultTimeoutStartSec.
+ */
+const EXTEND_TIMEOUT_USEC = 90_000_000;
 
 /** V8 frees the buffers that a collection has found in another thread, well within this time. */
 const BUFFERS_FREED_MS = 500;
@@ -245,3 +249,17 @@ function banner(config: Config, node: StartedNode, notices: readonly Notice[]): 
 
 // Not awaited: bin/kvorum.js loads this module by `require`, which takes none that waits.
 void main();
+
+/** Shows a conversion to the operator, and keeps systemd from timing the start out. */
+function conversionDisplay(operator: OperatorConsole, notify: Notify): ConversionDisplay {
+  const { terminal } = operator;
+  return {
+    terminal,
+    show(stage, text) {
+      if (stage !== "running" || terminal === undefined) operator.say(text);
+      const status = stage === "running" ? text : "";
+      const state = `EXTEND_TIMEOUT_USEC=${EXTEND_TIMEOUT_USEC}\nSTATUS=${status}`;
+      void notify(state, { level: "debug" });
+    },
+  };
+}

@@ -18,8 +18,7 @@ const EMPTY = Buffer.alloc(0);
  *
  * A short slice pins the whole buffer that it came from, which `bytes` does not count: 64 KiB for a
  * 50-byte event. So a queue that backs up copies short slices into its own memory. It doesn't if
- * consecutive slices cover much of one buffer, since many streams may share the same past
- * events.
+ * consecutive slices cover much of one buffer, since many streams may share the same past events.
  */
 export class SendQueue {
   #pieces: MessagePart[] = [];

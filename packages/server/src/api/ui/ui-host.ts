@@ -9,10 +9,9 @@ import { CallMetadata } from "../gateway/call-metadata.js";
 import { peerOf } from "../gateway/json-gateway.js";
 import { refusalOf } from "../gateway/refusal.js";
 import { respondRefusal } from "../gateway/respond-json.js";
-import { readAuthState } from "./auth-state.js";
 import type { Asker, ClusterAccess } from "./cluster-access.js";
+import { findDiagnostics, readAuthState, readSummary } from "./cluster-responses.js";
 import type { ConsoleFiles } from "./console-files.js";
-import { findDiagnostics } from "./diagnostics-response.js";
 import { uiLimits } from "./limits.js";
 import { listMembers, type MemberList } from "./member-list.js";
 import { readMembers } from "./members-response.js";
@@ -20,7 +19,6 @@ import { markAsPolling } from "./polling.js";
 import { Sampler } from "./sampler.js";
 import { SAFE_HEADERS, sendFile } from "./send-file.js";
 import { statusOf } from "./status-of.js";
-import { readSummary } from "./summary-response.js";
 
 export interface UiHostOptions {
   readonly cluster: ClusterAccess;

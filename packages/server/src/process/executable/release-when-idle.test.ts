@@ -1,6 +1,9 @@
+import { execFileSync } from "node:child_process";
 import { SimulatedClock } from "@kvorum/base";
 import { expect, test } from "vitest";
 import { releaseWhenIdle } from "./release-when-idle.js";
+
+const hasGlibc = "glibcVersionRuntime" in (process.report.getReport() as { header: object }).header;
 
 /** @returns what lets times of ten seconds pass, each with this work, and tells the releases so far */
 function watchedProcess() {
@@ -58,4 +61,24 @@ test("under a light load it is released when much has come together, once a minu
   expect(after(5, { ...light, grownMiB: 40 })).toBe(1);
   expect(after(1, light)).toBe(2);
   expect(after(60, light)).toBe(2);
+});
+
+/** In a process of its own: 60 MB of buffers, of which every sixteenth stays and holds the heap's end. */
+const SCRIPT = `
+  import { trimHeap } from "${new URL("../../../dist/process/executable/release-when-idle.js", import.meta.url)}";
+  let buffers = Array.from({ length: 1024 }, () => Buffer.alloc(60_000, 1));
+  buffers = buffers.filter((_, i) => i % 16 === 15);
+  gc();
+  gc();
+  const before = process.memoryUsage.rss();
+  const reason = trimHeap();
+  console.log(JSON.stringify({ reason, freed: before - process.memoryUsage.rss(), held: buffers.length }));
+`;
+
+test("the holes between buffers go back to the system", ({ skip }) => {
+  skip(!hasGlibc, "only glibc has malloc_trim");
+  const flags = ["--expose-gc", "--input-type=module", "--eval", SCRIPT];
+  const { reason, freed } = JSON.parse(execFileSync(process.execPath, flags, { encoding: "utf8" }));
+  expect(reason).toBeUndefined();
+  expect(freed).toBeGreaterThan(30e6);
 });

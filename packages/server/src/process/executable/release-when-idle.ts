@@ -1,4 +1,5 @@
-import type { Clock } from "@kvorum/base";
+import { type Clock, messageOf } from "@kvorum/base";
+import { loadNativeLibrary } from "@kvorum/base/node";
 
 const CHECK_INTERVAL_MS = 10_000;
 /**
@@ -78,4 +79,20 @@ export function releaseWhenIdle({
     release();
     [checksSinceRelease, leastBytes, hasGrown] = [0, heldBytes(), false];
   });
+}
+
+/**
+ * Returns the free pages inside the C library's heap to the system, which otherwise gets back only
+ * those at the heap's end. Threads, compilers and buffers leave 10 MB there after a start, and more
+ * after a load.
+ * @returns the reason if that is not possible: only glibc can do it, and Node has no call for it
+ */
+export function trimHeap(): string | undefined {
+  if (process.platform !== "linux") return `${process.platform} has no malloc_trim`;
+  try {
+    loadNativeLibrary(null).func("int malloc_trim(size_t)")(0);
+    return undefined;
+  } catch (error) {
+    return messageOf(error).split("\n", 1)[0];
+  }
 }

@@ -1,5 +1,7 @@
 // A failed start as a sentence and a remedy. The log keeps etcd's texts, which mostly lack the remedy.
-import { REPAIR_MEMBER } from "@kvorum/base";
+
+import { BackendError, isEngineName } from "@kvorum/backends";
+import { isError, REPAIR_MEMBER, stackOf } from "@kvorum/base";
 import type { Config } from "../../shared/config/config.js";
 import { hrefsOf } from "../../shared/config/listen-url.js";
 import type { ParseResult } from "../../shared/config/parse-config.js";
@@ -104,4 +106,20 @@ function remedyForCluster(reason: string, { member, clustering }: Config): strin
   if (!isMismatch) return undefined;
   const entries = hrefsOf(clustering.advertisePeerUrls).map((url) => `${member.name}=${url}`);
   return `--initial-cluster must list this member by its --name and its --initial-advertise-peer-urls: ${entries.join(",")}`;
+}
+
+/**
+ * The stack of a failed start, if an engine module's own code may have caused it. A misspelt name,
+ * or a module that is no engine, gets its message alone.
+ */
+export function moduleStack(error: unknown, { backend }: Config): string | undefined {
+  const names = [backend.engine, backend.previousEngine].flatMap((it) => it?.split("?", 1) ?? []);
+  return names.every(isEngineName) || isNoEngine(error) ? undefined : stackOf(error);
+}
+
+function isNoEngine(error: unknown): boolean {
+  const refusal = isError(error) ? error.cause : undefined;
+  if (!(refusal instanceof BackendError) || refusal.code !== "ENGINE") return false;
+  const { cause } = refusal;
+  return !isError(cause) || ("code" in cause && /MODULE_NOT_FOUND$/.test(String(cause.code)));
 }

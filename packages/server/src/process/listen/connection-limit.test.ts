@@ -11,8 +11,7 @@ import { recordingLogger } from "../../shared/observe/testing/recording-logger.j
 import { createServerTls } from "../../shared/tls/server-tls.js";
 import { SERVER_TLS } from "../../shared/tls/testing/test-tls.js";
 import { ClientListener } from "./client-listener.js";
-import { type Caller, ConnectionLimit } from "./connection-limit.js";
-import { readFileLimit } from "./file-limit.js";
+import { type Caller, ConnectionLimit, readFileLimit } from "./connection-limit.js";
 import { HeldPort } from "./held-port.js";
 import { PeerListener } from "./peer-listener.js";
 import { testPort } from "./testing/test-port.js";

@@ -3,7 +3,7 @@ import { Semaphore } from "@kvorum/base";
 import { nodeClock } from "@kvorum/base/node";
 import { serverLimits } from "../../shared/limits.js";
 import type { Logger } from "../../shared/observe/logger.js";
-import { readFileLimit } from "./file-limit.js";
+import { openFilesLimit } from "../../shared/observe/process-metrics.js";
 
 /** As in etcd's log. */
 const LINE = "file descriptor limit of the process is too low; please set higher";
@@ -100,4 +100,22 @@ function sharedSlots(fileLimit: number, logger: Logger): number {
   const remedy = `raise it to ${descriptorsKept / (1 - clientShareMin)} or more`;
   logger.warn(LINE, { error: `the process may open ${fileLimit} files (ulimit -n): ${remedy}` });
   return share;
+}
+
+/**
+ * How many file descriptors this process may have: what `ulimit -n` says, after Node has raised it
+ * to the hard limit at its start. Infinity where the system sets none.
+ */
+export function readFileLimit(): number {
+  return openFilesLimit() ?? readReport();
+}
+
+/** What systems without /proc say, in Node's report, which takes some 30 ms to make. */
+function readReport(): number {
+  const report = process.report?.getReport() as
+    | { readonly userLimits?: { readonly open_files?: { readonly soft?: number | string } } }
+    | undefined;
+  // Without a limit it is "unlimited".
+  const limit = Number(report?.userLimits?.open_files?.soft);
+  return Number.isNaN(limit) ? Number.POSITIVE_INFINITY : limit;
 }

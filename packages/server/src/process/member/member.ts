@@ -25,11 +25,13 @@ import { ProposalIds } from "../../replication/consensus/proposals/proposal-ids.
 import { LeaseAuthority } from "../../replication/lease/lease-authority.js";
 import { PeerLink } from "../../replication/link/peer-link.js";
 import { applyConfChange } from "../../replication/membership/apply-conf-change.js";
+import { isStorageVersion } from "../../replication/membership/version-monitor.js";
 import {
   type MembershipParts,
   wireMembership,
 } from "../../replication/membership/wire-membership.js";
 import type { Cluster } from "../../shared/cluster/cluster.js";
+import { Applier } from "../../state-machine/apply/applier.js";
 import { ApplyLoop } from "../../state-machine/apply/apply-loop.js";
 import { ApplyMetrics } from "../../state-machine/apply/apply-metrics.js";
 import { applyPauses } from "../../state-machine/apply/apply-pauses.js";
@@ -47,7 +49,6 @@ import { statusFacts } from "./member-status.js";
 import { NoSpaceAlarm } from "./no-space-alarm.js";
 import { StoreMaintenance } from "./store-maintenance.js";
 import { WatchTokens } from "./watch-tokens.js";
-import { wireApplier } from "./wire-applier.js";
 import { type HistoryParts, wireHistory } from "./wire-history.js";
 import { type RaftParts, wireRaftNode } from "./wire-raft-node.js";
 import { type SnapshotParts, wireSnapshots } from "./wire-snapshots.js";
@@ -523,4 +524,27 @@ export class Member {
         }).methods(),
     });
   }
+}
+
+interface ApplierWiring {
+  readonly quota: Quota;
+  readonly log: MemberLog;
+  readonly maintenance: StoreMaintenance;
+  readonly onQuotaExceeded: () => void;
+}
+
+/** Creates the applier for a member's entries. */
+function wireApplier({ options, opened, cluster }: MemberParts, wiring: ApplierWiring): Applier {
+  const { quota, log, maintenance, onQuotaExceeded } = wiring;
+  return new Applier({
+    opened,
+    cluster,
+    quota,
+    onQuotaExceeded,
+    logger: options.logger,
+    onClusterVersion: (version, previous) => {
+      log.clusterVersion(version, previous);
+      if (isStorageVersion(version)) maintenance.setStorageVersion(version);
+    },
+  });
 }

@@ -1,6 +1,7 @@
 import { goQuote, hasLostBytes } from "@kvorum/base";
 import type { Config, LoggingConfig, LogLevel } from "./config.js";
 import type { FlagValues } from "./flag-value.js";
+import { flags } from "./flags.js";
 import { helpText, usageText } from "./help.js";
 import { hideSecrets } from "./hide-secrets.js";
 import type { LegacySetting } from "./legacy/legacy-flags.js";
@@ -9,9 +10,8 @@ import { configLimits } from "./limits.js";
 import { defaultLogging } from "./log-config.js";
 import type { Notice } from "./notice.js";
 import { settleConfig } from "./settle-config.js";
-import { ignoredBesideFile } from "./sources/beside-file.js";
 import { parseConfigFile } from "./sources/config-file.js";
-import { applyEnvironment, type Environment } from "./sources/environment.js";
+import { applyEnvironment, type Environment, environmentNames } from "./sources/environment.js";
 import { ignoredInput, tinyDurations } from "./sources/ignored-input.js";
 import { findLostProtections, type Written } from "./sources/lost-protections.js";
 import { meantFlag, scanArguments } from "./sources/scan-arguments.js";
@@ -268,4 +268,26 @@ function running(input: ParseInput): Notice {
     message: "Running: ",
     fields: { args: ["kvorum", ...hideSecrets(input.argv)] },
   };
+}
+
+/**
+ * Warnings for flags and variables beside a configuration file: Kvorum's own, those of auth, and the
+ * directories. All are ignored, as in etcd; but whoever adds `--backend` expects that engine.
+ * @param commandLine the values of the arguments alone
+ */
+function ignoredBesideFile(
+  commandLine: FlagValues,
+  { env, path }: { readonly env: Environment; readonly path: string },
+): Notice[] {
+  return flags
+    .filter(
+      ({ section, name }) => section === "Kvorum" || section === "Auth" || name.endsWith("-dir"),
+    )
+    .flatMap((flag) => {
+      const variables = environmentNames(flag).filter((name) => env[name]);
+      const written = commandLine.isGiven(flag.name) ? [`--${flag.name}`, ...variables] : variables;
+      const remedy = `set the key "${flag.yaml}" in ${path}`;
+      const message = "setting has no effect beside a configuration file";
+      return written.map((setting) => ignoredInput(message, { setting, key: flag.yaml, remedy }));
+    });
 }

@@ -12,7 +12,7 @@ import {
 } from "../config/initial-cluster.js";
 import type { Logger } from "../observe/logger.js";
 import { readPemFile } from "../tls/watched-files.js";
-import { openEtcdKv } from "./etcd-kv.js";
+import { openEtcdKv } from "./discovery-kv.js";
 import { type JoinDiscoveryOptions, joinDiscovery } from "./join-discovery.js";
 import { discoveryLimits } from "./limits.js";
 import { nodeDns } from "./node-dns.js";

@@ -2,7 +2,7 @@ import { isIP } from "node:net";
 import type { HttpRequest } from "./handler.js";
 
 /**
- * Whether a browser sent this for a web page of another site. Browsers send that origin with
+ * Whether a browser sent this for another site's web page. Browsers send the page's origin with
  * everything but plain reads, and no script can remove or change it. Other programs send no origin.
  */
 export function isOfOtherSite({ headers }: HttpRequest): boolean {

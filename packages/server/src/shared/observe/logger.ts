@@ -2,10 +2,11 @@ import { type Clock, isError } from "@kvorum/base";
 import { withManualPaths, withSourceLines } from "@kvorum/base/node";
 import pino from "pino";
 import type { LoggingConfig, LogLevel } from "../config/config.js";
-import { callerOf } from "./caller.js";
 import { LogSampler } from "./log-sampler.js";
 import type { LogSink } from "./log-sink.js";
 import { openSinks } from "./open-sinks.js";
+
+const LOCATION = /([^/\\(]+[/\\][^/\\:]+:\d+)(?::\d+)?\)?$/;
 
 /** Names and values of a line. An Error shows its message; secrets are hidden by their name. */
 export type LogFields = Readonly<Record<string, unknown>>;
@@ -133,4 +134,19 @@ function presentable(fields: LogFields | undefined): LogFields | undefined {
 function presentableValue(value: unknown): unknown {
   if (isError(value)) return value.message;
   return value instanceof Uint8Array ? Buffer.from(value).toString("base64") : value;
+}
+
+/**
+ * Where `entry` was called from, as "folder/file.ts:12", the format of etcd's log. Takes a few
+ * microseconds, so only for lines that are written.
+ */
+function callerOf(entry: (...args: never[]) => unknown): string {
+  const limit = Error.stackTraceLimit;
+  // An assignment would throw under --frozen-intrinsics.
+  Reflect.set(Error, "stackTraceLimit", 1);
+  const holder: { stack?: string } = {};
+  Error.captureStackTrace(holder, entry);
+  Reflect.set(Error, "stackTraceLimit", limit);
+  const frame = withSourceLines(holder.stack?.split("\n", 2)[1] ?? "");
+  return LOCATION.exec(frame)?.[1] ?? "";
 }

@@ -2,7 +2,6 @@ import { closeSync, constants, openSync, statSync, writeSync } from "node:fs";
 import type { Clock } from "@kvorum/base";
 import type { LoggingConfig } from "../config/config.js";
 import { JOURNAL_OUTPUT } from "../config/log-config.js";
-import { formatConsole } from "./console-format.js";
 import { JOURNAL_SOCKET, Journal, journalEntry } from "./journal.js";
 import { observeLimits } from "./limits.js";
 import type { LogSink } from "./log-sink.js";
@@ -120,4 +119,14 @@ const WAITER = new Int32Array(new SharedArrayBuffer(4));
 
 function toConsole(sink: LogSink): LogSink {
   return { write: (line) => sink.write(formatConsole(line)), close: () => sink.close() };
+}
+
+/**
+ * A JSON line of the log as text for people: the parts in the order of zap's console encoder, set
+ * apart by tabs, with the remaining fields as JSON.
+ */
+function formatConsole(jsonLine: string): string {
+  const { level, ts, caller, msg, ...fields } = JSON.parse(jsonLine) as Record<string, unknown>;
+  const rest = Object.keys(fields).length === 0 ? "" : `\t${JSON.stringify(fields)}`;
+  return `${ts}\t${level}\t${caller}\t${msg}${rest}\n`;
 }

@@ -1,3 +1,4 @@
+import type { StoreTimings } from "@kvorum/mvcc";
 import { exponentialBounds, Histogram } from "./histogram.js";
 import { histogramSamples, type MetricFamily } from "./metric-family.js";
 
@@ -132,4 +133,15 @@ function family(
       histogramSamples(name, labels, histogram),
     );
   return { name, help, type: "histogram", samples };
+}
+
+/** Records the durations of the store's long operations in their histograms. */
+export function storeTimings(histograms: ServerHistograms): StoreTimings {
+  return {
+    indexCompactionPiece: (tookMs) => histograms.indexCompactionPauseMs.observe(tookMs),
+    compactionSlice: (tookMs) => histograms.compactionPauseMs.observe(tookMs),
+    compaction: (tookMs) => histograms.compactionTotalMs.observe(tookMs),
+    hash: (tookMs) => histograms.hash.observe(tookMs / 1000),
+    hashByRevision: (tookMs) => histograms.hashByRevision.observe(tookMs / 1000),
+  };
 }

@@ -14,7 +14,7 @@ import {
   type WatchSink,
 } from "@kvorum/mvcc";
 import { checkpointPath } from "../../data-dir/data-dir-paths.js";
-import { storeTimings } from "../../shared/observe/store-timings.js";
+import { storeTimings } from "../../shared/observe/server-histograms.js";
 import { minLeaseTtlSecondsOf } from "../../shared/timing.js";
 import { AuthStore } from "../auth/auth-store.js";
 import { authLimits } from "../auth/limits.js";

@@ -8,8 +8,7 @@ import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import { type RunningNode, startNode } from "../../process/serve/start-node.js";
 import { parseConfig } from "../config/parse-config.js";
 import { recordingLogger } from "../observe/testing/recording-logger.js";
-import type { DiscoveryKv } from "./discovery-kv.js";
-import { openEtcdKv } from "./etcd-kv.js";
+import { type DiscoveryKv, openEtcdKv } from "./discovery-kv.js";
 import { joinDiscovery } from "./join-discovery.js";
 
 const START_MS = 60_000;

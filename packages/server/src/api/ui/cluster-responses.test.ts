@@ -1,5 +1,5 @@
 import { expect, it } from "vitest";
-import { findDiagnostics } from "./diagnostics-response.js";
+import { findDiagnostics } from "./cluster-responses.js";
 import { asker, type FakeMember, fakeCluster } from "./testing/fake-cluster.js";
 
 const etcd = { id: 1n, name: "a", status: {} };
