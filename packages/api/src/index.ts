@@ -24,7 +24,6 @@ export {
   PLAIN_RANGE_KEY_START,
   plainRangeKeyEnd,
 } from "./codec/plain-range.js";
-export { NOT_PLAIN, plainTxnPutBytes } from "./codec/plain-txn.js";
 export {
   type DecodedProposal,
   decodeProposal,

@@ -14,7 +14,6 @@ import {
   TxnResponse,
 } from "../gen/rpc.js";
 import type { RawResponse, RawTxnResponse } from "../raw.js";
-import { NOT_PLAIN, plainTxnPutBytes } from "./plain-txn.js";
 import { decodeProposal, encodeProposal, ProposalField, type ProposalId } from "./proposal.js";
 import { decodeRangeRequest, readTxn } from "./requests.js";
 import { HeaderEncoder, writeRangeChunk, writeResponse } from "./responses.js";
@@ -342,7 +341,6 @@ test.each([
 ])("%s is refused in a request as by Go, and still read from the log", (_name, hex) => {
   const bytes = Buffer.from(hex, "hex");
   expect(() => decodeTxnWrite(bytes)).toThrow(WireError);
-  expect(plainTxnPutBytes(bytes, 128)).toBe(NOT_PLAIN);
   expect(readTxn(new WireReader(bytes), bytes.length).success).toHaveLength(1);
 });
 

@@ -1,11 +1,4 @@
-import {
-  decodeMessage,
-  decodeTxnRequest,
-  etcdserverpb,
-  NOT_PLAIN,
-  plainTxnPutBytes,
-  WireError,
-} from "@kvorum/api";
+import { decodeMessage, decodeTxnRequest, etcdserverpb, WireError } from "@kvorum/api";
 import { isReadOnlyTxn } from "../../api/rpc/kv/txn-validation.js";
 
 /** What the observers know about a method. */
@@ -75,10 +68,7 @@ export function isWrite({ name }: ObservedMethod, request: Buffer | undefined): 
   if (WRITES.has(name)) return true;
   if (request === undefined) return false;
   try {
-    if (name === "KV/Txn") {
-      const isPlain = plainTxnPutBytes(request, Number.POSITIVE_INFINITY) !== NOT_PLAIN;
-      return isPlain || !isReadOnlyTxn(decodeTxnRequest(request));
-    }
+    if (name === "KV/Txn") return !isReadOnlyTxn(decodeTxnRequest(request));
     if (name !== "Maintenance/Alarm") return false;
     const { action } = decodeMessage(etcdserverpb.AlarmRequest, request);
     return action !== etcdserverpb.AlarmRequest_AlarmAction.GET;

@@ -10,12 +10,10 @@ import {
   decodeTxnWrite,
   etcdserverpb,
   isPlainRangeSerializable,
-  NOT_PLAIN,
   PLAIN_RANGE_KEY_START,
   ProposalField,
   plainPutBytes,
   plainRangeKeyEnd,
-  plainTxnPutBytes,
   type RawResponse,
   type ResponseConsumer,
 } from "@kvorum/api";
@@ -115,12 +113,6 @@ export class KvService {
   }
 
   #txn(call: UnaryCall, message: Buffer): void {
-    const bytes = plainTxnPutBytes(message, this.#options.txnOpsMax);
-    if (bytes !== NOT_PLAIN) {
-      if (this.#refusesCost(call, bytes === 0 ? 0 : plainPutCost(bytes))) return;
-      this.#propose(ProposalField.txn, message, call);
-      return;
-    }
     const { request, entryBytes } = decodeTxnWrite(message);
     if (this.#refusesCost(call, txnCost(request))) return;
     validateTxn(request, this.#options.txnOpsMax);
