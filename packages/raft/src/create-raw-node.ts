@@ -10,7 +10,14 @@ import { Delivery } from "./log/delivery.js";
 import { RaftLog } from "./log/raft-log.js";
 import { createMessage, noEntries } from "./messages.js";
 import { accepted, leaveJointWhenDue, propose, proposeEntries } from "./proposal.js";
-import type { ProposalResult, RaftStatus, RawNode, RawNodeOptions, Ready } from "./raw-node.js";
+import type {
+  Progress,
+  ProposalResult,
+  RaftStatus,
+  RawNode,
+  RawNodeOptions,
+  Ready,
+} from "./raw-node.js";
 import {
   confirmsReadsAlone,
   forwardRead,
@@ -26,7 +33,6 @@ import {
   maybeCommit,
   want,
 } from "./replication.js";
-import { statusOf } from "./status.js";
 import { step } from "./step.js";
 import { tick } from "./tick.js";
 import { Tracker } from "./tracker/tracker.js";
@@ -302,4 +308,34 @@ function provenCommit(log: RaftLog): LogIndex {
 function traceConfiguration(core: Core): void {
   const config = describeConfState(core.tracker.config);
   core.trace?.("info", `${hexId(core.id)} switched to configuration ${config}`);
+}
+
+/** A copy of the state for status reports and metrics. */
+function statusOf(core: Core): RaftStatus {
+  const { log, tracker } = core;
+  const progress = new Map<MemberId, Progress>();
+  if (core.role === "leader") {
+    for (const [id, entry] of tracker.progress) {
+      progress.set(id, {
+        match: entry.match,
+        next: entry.next,
+        state: entry.state,
+        isLearner: entry.isLearner,
+        recentActive: entry.recentActive,
+        paused: entry.paused,
+        pendingSnapshot: entry.pendingSnapshot,
+      });
+    }
+  }
+  return {
+    id: core.id,
+    hardState: { term: core.term, vote: core.vote, commit: log.committed },
+    softState: { leader: core.leader, role: core.role },
+    applied: log.applied,
+    lastIndex: log.lastIndex,
+    firstIndex: log.firstIndex,
+    leadTransferee: core.leadTransferee,
+    confState: tracker.config,
+    progress,
+  };
 }

@@ -1,6 +1,5 @@
-import type { LogIndex, Term } from "@kvorum/base";
+import { assert, type LogIndex, type Term } from "@kvorum/base";
 import { type Entry, EntryType } from "../types.js";
-import { TermRuns } from "./term-runs.js";
 
 /** What the log keeps in memory about unloaded entries: their terms and conf changes. */
 export class UnloadedPart {
@@ -39,5 +38,25 @@ export class UnloadedPart {
     this.#terms.clear();
     this.#confChanges.clear();
     this.#newestConfIndex = 0;
+  }
+}
+
+/** The terms of a range of the log, run-length encoded: terms only grow, so there are few runs. */
+class TermRuns {
+  readonly #runs: { readonly from: LogIndex; readonly term: Term }[] = [];
+
+  /** Entry `index` has `term`. Entries come in order. */
+  add(index: LogIndex, term: Term): void {
+    if (this.#runs.at(-1)?.term !== term) this.#runs.push({ from: index, term });
+  }
+
+  at(index: LogIndex): Term {
+    const run = this.#runs.findLast(({ from }) => from <= index);
+    assert(run !== undefined, `the term of entry ${index} is not known any more`);
+    return run.term;
+  }
+
+  clear(): void {
+    this.#runs.length = 0;
   }
 }

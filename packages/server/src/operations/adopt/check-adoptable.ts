@@ -15,9 +15,14 @@ import { membershipDifference } from "./check-membership.js";
 import { checkPermissions } from "./check-permissions.js";
 import { checkV2Store } from "./check-v2-store.js";
 import type { EtcdDatabase } from "./etcd-database.js";
-import { PEER_VERSION_TIMEOUT_MS } from "./limits.js";
 import { eventsOf, type LogSummary, summarizeLog } from "./log-summary.js";
 import { minorOf, type StoreState } from "./store-state.js";
+
+/**
+ * How long a peer may take to tell its version. A member that is itself adopting accepts the
+ * connection and never responds, so this adds to the start. etcd responds from memory.
+ */
+const PEER_VERSION_TIMEOUT_MS = 3_000;
 
 export interface CheckOptions
   extends Pick<MemberOptions, "fs" | "clock" | "engine" | "logger" | "learnersMax" | "signal"> {

@@ -1,12 +1,14 @@
+import type { Clock, FileSystem } from "@kvorum/base";
 import { recordHistory } from "../../boot/open-history.js";
 import type { MemberParts } from "../../boot/open-member.js";
 import { SEGMENT_BYTES } from "../../data-dir/limits.js";
-import { timedSnapStore } from "../../data-dir/snap-files/timed-snap-store.js";
+import { SnapStore, type SnapTimes } from "../../data-dir/snap-files/snap-store.js";
 import type { Consensus } from "../../replication/consensus/consensus.js";
 import { LaggingFollowers } from "../../replication/consensus/log/lagging-followers.js";
 import { LogCompactor } from "../../replication/consensus/log/log-compactor.js";
 import { SnapshotInstaller } from "../../replication/consensus/log/snapshot-installer.js";
 import type { Peers } from "../../replication/consensus/peers.js";
+import type { Metrics } from "../../shared/observe/metrics.js";
 import type { ApplyLoop } from "../../state-machine/apply/apply-loop.js";
 import { installContext } from "../../state-machine/store/install-snapshot.js";
 import type { ReceivedStores } from "../../state-machine/store/received-stores.js";
@@ -82,4 +84,22 @@ export function wireSnapshots(wiring: SnapshotsWiring): SnapshotParts {
     onMembers: () => peers.membersChanged(cluster.members()),
   });
   return { compactor, installer };
+}
+
+/** A member's .snap files, with their write times recorded in histograms. */
+function timedSnapStore(
+  {
+    fs,
+    clock,
+    metrics,
+  }: { readonly fs: FileSystem; readonly clock: Clock; readonly metrics: Metrics },
+  directory: string,
+): SnapStore {
+  const { snapshotMarshal, snapshotSync, snapshotSave } = metrics.histograms;
+  const saved = ({ encodeMs, syncMs }: SnapTimes) => {
+    snapshotMarshal.observe(encodeMs / 1000);
+    snapshotSync.observe(syncMs / 1000);
+    snapshotSave.observe((encodeMs + syncMs) / 1000);
+  };
+  return new SnapStore({ fs, directory, timing: { clock, saved } });
 }

@@ -1,10 +1,11 @@
 import type { historypb } from "@kvorum/api";
-import { hexId, type MemberId, REPAIR_MEMBER } from "@kvorum/base";
+import { hexId, type LogIndex, type MemberId, REPAIR_MEMBER } from "@kvorum/base";
 import type { AppliedHistory } from "../../data-dir/history/applied-history.js";
-import { findOutvote, firstDifference } from "../../data-dir/history/compare-sums.js";
 import { StorageError } from "../../data-dir/storage-error.js";
 import type { Cluster } from "../../shared/cluster/cluster.js";
 import type { Logger } from "../../shared/observe/logger.js";
+
+type Samples = readonly historypb.Sample[];
 
 export interface DivergenceWatchOptions {
   readonly logger: Logger;
@@ -71,4 +72,34 @@ export class DivergenceWatch {
     const what = `the store has diverged: up to entry ${outvote.index} it has written other data than members ${members}, which agree and are a quorum`;
     this.#options.onOutvoted(new StorageError("DIVERGED", what, { remedy: REPAIR_MEMBER }));
   }
+}
+
+/**
+ * The lowest sampled index at which two members have different sums; undefined if there is none.
+ */
+export function firstDifference(ours: Samples, theirs: Samples): LogIndex | undefined {
+  const differing = ours.filter(({ index, sum }) => (sumAt(theirs, index) ?? sum) !== sum);
+  return differing.length === 0 ? undefined : Math.min(...differing.map(({ index }) => index));
+}
+
+/**
+ * Finds the lowest sampled index at which at least `quorum` members agree on a sum other than ours.
+ */
+export function findOutvote(
+  ours: Samples,
+  others: ReadonlyMap<MemberId, Samples>,
+  quorum: number,
+): { readonly index: LogIndex; readonly members: readonly MemberId[] } | undefined {
+  for (const { index, sum } of ours.toSorted((left, right) => left.index - right.index)) {
+    const votes = [...others].map(([id, samples]) => ({ id, sum: sumAt(samples, index) ?? sum }));
+    for (const vote of votes.filter((each) => each.sum !== sum)) {
+      const members = votes.filter((each) => each.sum === vote.sum).map(({ id }) => id);
+      if (members.length >= quorum) return { index, members };
+    }
+  }
+  return undefined;
+}
+
+function sumAt(samples: Samples, index: LogIndex): number | undefined {
+  return samples.find((sample) => sample.index === index)?.sum;
 }

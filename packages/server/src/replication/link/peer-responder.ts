@@ -1,13 +1,14 @@
 import { ApiError, apiErrorText } from "@kvorum/api";
 import {
   type Clock,
+  goDuration,
   type LeaseId,
   type MainRevision,
   type MemberId,
   messageOf,
   rethrowInvariant,
 } from "@kvorum/base";
-import { MvccError } from "@kvorum/mvcc";
+import { type HashCaller, MvccError } from "@kvorum/mvcc";
 import type { Cluster } from "../../shared/cluster/cluster.js";
 import type { ClusterMember } from "../../shared/cluster/cluster-member.js";
 import { refuse } from "../../state-machine/auth/auth-applier.js";
@@ -15,7 +16,6 @@ import type { OpenedStore } from "../../state-machine/store/open-store.js";
 import type { Consensus } from "../consensus/consensus.js";
 import { PrimaryLeases } from "../lease/primary-leases.js";
 import type { Membership } from "../membership/membership.js";
-import { timedCaller } from "../membership/timed-caller.js";
 import type {
   DowngradeEnabledResponse,
   HashAsker,
@@ -26,6 +26,18 @@ import type {
   PeerVersions,
   PromoteResponse,
 } from "../peer/peer-host.js";
+
+/** The pace of a hash is judged after this. */
+const HASH_TRIAL_MS = 500;
+
+/** Assume at least 100 MB/s: a slower start may only mean that the disk or CPU was busy. */
+const HASH_BYTES_PER_MS_MIN = 100_000;
+
+/**
+ * Give up if a hash is projected to take more time-outs than this. The requester's time-out may be
+ * longer than this member's.
+ */
+const HASH_TIMEOUTS_MAX = 1.5;
 
 export interface PeerResponderOptions {
   readonly opened: OpenedStore;
@@ -142,4 +154,28 @@ export class PeerResponder implements PeerQueries {
 function failed(error: unknown): { readonly kind: "failed"; readonly reason: string } {
   rethrowInvariant(error);
   return { kind: "failed", reason: messageOf(error) };
+}
+
+/**
+ * Wraps another member's hash request, which waits no longer than `timeoutMs`. Hashing is
+ * aborted when the store is clearly too large to finish in time. Otherwise that member would wait
+ * in vain at every start.
+ */
+export function timedCaller(caller: HashCaller, clock: Clock, timeoutMs: number): HashCaller {
+  const startMs = clock.nowMs();
+  return {
+    get cancelled() {
+      return caller.cancelled;
+    },
+    onProgress(readBytes, totalBytes) {
+      const tookMs = clock.nowMs() - startMs;
+      if (tookMs < HASH_TRIAL_MS) return;
+      const bytesPerMs = Math.max(readBytes / tookMs, HASH_BYTES_PER_MS_MIN);
+      if (totalBytes / bytesPerMs <= HASH_TIMEOUTS_MAX * timeoutMs) return;
+      throw new Error(
+        `${totalBytes} bytes can't be hashed within ${goDuration(timeoutMs)}; ` +
+          "--feature-gates CompactHashCheck=true compares stores of any size",
+      );
+    },
+  };
 }

@@ -1,7 +1,9 @@
 import { serverLimits } from "../../shared/limits.js";
 import type { OpenedStore } from "../store/open-store.js";
 import type { ApplyLoopOptions } from "./apply-loop.js";
-import { outrunsCompactions } from "./outruns-compactions.js";
+
+/** Estimated engine bytes per entry byte, including the pages that commits copy. */
+const ENGINE_FACTOR = 3;
 
 /** The store's backpressure on the apply loop: when committed entries have to wait. */
 export function applyPauses(
@@ -17,4 +19,29 @@ export function applyPauses(
     turnBytesMax: () =>
       opened.watchHub.isWatched ? serverLimits.watchedTurnBytesMax : Number.POSITIVE_INFINITY,
   };
+}
+
+/**
+ * Whether a follower should pause applying until the running compaction ends.
+ *
+ * A follower that catches up applies writes faster than it compacts. It would then hold more
+ * past revisions than the others ever did, and raise NOSPACE for the whole cluster. A pause also
+ * delays its reads, so it pauses only if the queued entries would reach the quota. A hash that
+ * blocks the compaction, possibly for minutes, is then aborted.
+ * @param quotaBytes below 0 for none
+ * @param queuedBytes total size of the queued entries
+ */
+export function outrunsCompactions(
+  { store, buffered }: Pick<OpenedStore, "store" | "buffered">,
+  quotaBytes: number,
+  queuedBytes: number,
+): boolean {
+  if (!store.isCompacting) return false;
+  const freeBytes = quotaBytes - buffered.stat().sizeInUseBytes;
+  const waits =
+    freeBytes > 0 && ENGINE_FACTOR * (buffered.bufferedBytes + queuedBytes) >= freeBytes;
+  if (!waits) return false;
+  store.expediteCompaction();
+  buffered.scaler.lift();
+  return true;
 }

@@ -4,8 +4,10 @@ import type { Logger } from "../../shared/observe/logger.js";
 import { ROOT } from "./auth-info.js";
 import { fitsAsKey } from "./auth-records.js";
 import type { AuthStore } from "./auth-store.js";
-import { decodeBase64 } from "./base64.js";
 import { hashNow } from "./passwords.js";
+
+/** Avoids a repeated group: V8 keeps a frame per repetition and would overflow its stack. */
+const STANDARD_BASE64 = /^[A-Za-z0-9+/]*={0,2}$/;
 
 /** Applies the user changes that entries request. Each method returns its refusal, or undefined. */
 export class UserChanges {
@@ -107,4 +109,12 @@ function passwordOf(request: {
   const { password, hashedPassword } = request;
   if (password !== "" && hashedPassword === "") return utf8(hashNow(password));
   return decodeBase64(hashedPassword);
+}
+
+/** Standard base64 with its padding, as Go's StdEncoding takes it; undefined for anything else. */
+export function decodeBase64(text: string): Buffer | undefined {
+  const bare = text.replace(/[\r\n]/g, "");
+  return bare.length % 4 === 0 && STANDARD_BASE64.test(bare)
+    ? Buffer.from(bare, "base64")
+    : undefined;
 }

@@ -4,6 +4,7 @@ import { type Clock, type LogIndex, type Term, turn, utf8 } from "@kvorum/base";
 import {
   BufferedBackend,
   type CheckpointOptions,
+  type EngineMeter,
   LeaseTime,
   Lessor,
   type LessorCounters,
@@ -14,13 +15,12 @@ import {
   type WatchSink,
 } from "@kvorum/mvcc";
 import { checkpointPath } from "../../data-dir/data-dir-paths.js";
-import { storeTimings } from "../../shared/observe/server-histograms.js";
+import { type ServerHistograms, storeTimings } from "../../shared/observe/server-histograms.js";
 import { minLeaseTtlSecondsOf } from "../../shared/timing.js";
 import { AuthStore } from "../auth/auth-store.js";
 import { authLimits } from "../auth/limits.js";
 import { openTokens } from "../auth/tokens/open-tokens.js";
 import { Alarms } from "./alarms.js";
-import { engineMeter } from "./engine-meter.js";
 import { isCorruption } from "./is-corruption.js";
 import type { StoreSettings } from "./store-settings.js";
 
@@ -293,4 +293,16 @@ async function orClosed<Opened>(
     await buffered.close({ commits: false }).catch(() => {});
     throw error;
   }
+}
+
+function engineMeter(histograms: ServerHistograms): EngineMeter {
+  return {
+    committed({ durationMs, ops, bytes }) {
+      histograms.backendCommit.observe(durationMs / 1000);
+      histograms.engineCommitOps.observe(ops);
+      histograms.engineCommitBytes.observe(bytes);
+    },
+    got: (durationMs) => histograms.engineGet.observe(durationMs / 1000),
+    scanned: (durationMs) => histograms.engineScan.observe(durationMs / 1000),
+  };
 }

@@ -1,3 +1,5 @@
+import { ChannelCredentials } from "@grpc/grpc-js";
+import { nodeClock } from "@kvorum/base/node";
 import { type Metadata, Status, type StatusCode } from "@kvorum/grpc";
 import {
   ROOT_CONTEXT,
@@ -22,8 +24,9 @@ import type { TracingConfig } from "../../../shared/config/config.js";
 import type { Logger } from "../../../shared/observe/logger.js";
 import type { ObservedMethod } from "../observed-method.js";
 import type { CallSpan, CallTracer } from "./call-tracer.js";
-import { plainCredentials } from "./plain-credentials.js";
-import { parseResourceAttributes } from "./resource-attributes.js";
+
+/** Source: grpc-go's MinConnectTimeout. */
+const HANDSHAKE_TIMEOUT_MS = 20_000;
 
 /** Also the longest that an unreachable collector delays a stop. */
 const EXPORT_TIMEOUT_MS = 3_000;
@@ -127,4 +130,56 @@ function exporterTo(address: string, logger: Logger): SpanExporter {
       }),
     shutdown: () => exporter.shutdown(),
   };
+}
+
+/**
+ * Credentials without TLS for the exporter's grpc-js. They destroy a connected socket if the
+ * server's HTTP/2 settings don't arrive in time. grpc-js would keep it for good, as at a proxy
+ * without a server.
+ */
+function plainCredentials(): ChannelCredentials {
+  const plain = ChannelCredentials.createInsecure();
+  const createConnector = plain._createSecureConnector.bind(plain);
+  // grpc-js has no public way to reach a channel's sockets.
+  plain._createSecureConnector = (...parameters) => ({
+    ...createConnector(...parameters),
+    async connect(socket) {
+      // The time has two halves, so that a pause of this process doesn't count as silence.
+      let halvesLeft = 2;
+      // This polls, since node:http2 takes over the socket's events.
+      const timer = nodeClock.every(HANDSHAKE_TIMEOUT_MS / halvesLeft, () => {
+        if (socket.bytesRead > 0) timer.clear();
+        else if (--halvesLeft === 0) {
+          socket.destroy(new Error(`no handshake within ${HANDSHAKE_TIMEOUT_MS} ms`));
+        }
+      });
+      socket.once("close", () => timer.clear());
+      return { socket, secure: false };
+    },
+  });
+  return plain;
+}
+
+/**
+ * Reads OTEL_RESOURCE_ATTRIBUTES, "key=value,key=value", as etcd's Go SDK does. The JavaScript SDK
+ * would silently drop the whole list for one "=" in a value, or one malformed pair.
+ */
+function parseResourceAttributes(list: string, logger: Logger): Record<string, string> {
+  const warn = (error: string) => logger.warn("malformed OTEL_RESOURCE_ATTRIBUTES", { error });
+  const attributes = new Map<string, string>();
+  for (const pair of list.split(",")) {
+    const at = pair.indexOf("=");
+    const [key, value] = [pair.slice(0, Math.max(0, at)).trim(), pair.slice(at + 1).trim()];
+    if (key === "") {
+      if (pair.trim() !== "") warn(`${JSON.stringify(pair)} is left out: write key=value`);
+      continue;
+    }
+    try {
+      attributes.set(key, decodeURIComponent(value));
+    } catch {
+      warn(`the value of ${JSON.stringify(key)} is taken as it is: write "%" as "%25"`);
+      attributes.set(key, value);
+    }
+  }
+  return Object.fromEntries(attributes);
 }

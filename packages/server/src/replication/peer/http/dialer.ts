@@ -5,14 +5,20 @@ import {
   request as requestHttp,
 } from "node:http";
 import { Agent as HttpsAgent, request as requestHttps } from "node:https";
-import type { TcpSocketConnectOpts } from "node:net";
+import type { Socket, TcpSocketConnectOpts } from "node:net";
 import type { ConnectionOptions, SecureContext, TLSSocket } from "node:tls";
-import type { Clock } from "@kvorum/base";
+import { type Clock, systemCode } from "@kvorum/base";
 import { explainUntrusted, limitDial, sharedLookup, systemTrustContext } from "@kvorum/base/node";
 import type { DialTls } from "../../../shared/tls/dial-tls.js";
 import { peerLimits } from "../limits.js";
 import { PeerError } from "../peer-error.js";
-import { explainRefusal } from "./explain-refusal.js";
+
+const REFUSAL_HINT =
+  "the peer may have refused this member's certificate: " +
+  "the peer's log says why, in 'rejected connection on peer endpoint'";
+
+/** How a refusal arrives: etcd sends a TLS alert, and Node can only close the connection. */
+const REFUSALS = /^(ECONNRESET|EPIPE|EPROTO|ERR_SSL_.*_ALERT_.*)$/;
 
 export interface DialerOptions {
   /** For https URLs; undefined: the system's CAs, no certificate of its own. */
@@ -140,4 +146,22 @@ function targetOf(url: string): Target {
   // URL keeps an IPv6 address in brackets, which sockets don't know.
   const host = hostname.replace(/^\[(.*)\]$/, "$1") + (zone === undefined ? "" : `%${zone}`);
   return { isSecure, address: { host, port: port === "" ? (isSecure ? 443 : 80) : Number(port) } };
+}
+
+/**
+ * Adds the likely cause to the request's error, if its new TLS connection ends without a byte of a
+ * response. A peer checks our certificate last, so the connection may seem established first.
+ */
+function explainRefusal(request: ClientRequest, socket: Socket): void {
+  let hasPeerSpoken = false;
+  // The key exchange shows that a TLS server is there, and not a proxy without a backend.
+  socket.once("keylog", () => {
+    hasPeerSpoken = true;
+  });
+  request.prependOnceListener("error", (error) => {
+    if (!hasPeerSpoken || socket.bytesRead > 0 || !REFUSALS.test(systemCode(error) ?? "")) return;
+    // OpenSSL's own text is mostly its source locations.
+    const alert = /(?:ssl|tls)[\w/]* alert [a-z ]+/.exec(error.message)?.[0];
+    error.message = `${alert ?? error.message.trim()}; ${REFUSAL_HINT}`;
+  });
 }

@@ -1,8 +1,8 @@
 import { SimulatedClock } from "@kvorum/base";
 import { expect, test } from "vitest";
-import { AppliedHistory } from "./applied-history.js";
-import { findOutvote, firstDifference } from "./compare-sums.js";
-import { entryOf } from "./test-support.js";
+import { AppliedHistory } from "../../data-dir/history/applied-history.js";
+import { entryOf } from "../../data-dir/history/test-support.js";
+import { findOutvote, firstDifference } from "./divergence-watch.js";
 
 const TERM_ENTRIES = 5_000;
 
