@@ -229,7 +229,7 @@ describe("a unary call", () => {
   });
 });
 
-it("responses at a drain the complete requests that wait for their turn", async () => {
+it("at a drain, serves the complete requests that wait for their turn", async () => {
   const gateway = await serve({ [RANGE]: { unary: echoes } });
   const spy = vi.spyOn(WorkQueue.prototype, "run");
   onTestFinished(() => spy.mockRestore());

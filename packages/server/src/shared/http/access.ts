@@ -46,8 +46,8 @@ export class AccessControl {
   }
 
   /**
-   * True when the request may go on; otherwise it has had its response. @param path without the
-   * query
+   * True when the request may go on; otherwise it has had its response.
+   * @param path without the query
    */
   admits(request: HttpRequest, response: HttpResponse, path: string): boolean {
     if (!(request.socket instanceof TLSSocket)) {
