@@ -8,6 +8,7 @@ import { fileURLToPath } from "node:url";
 import { Client } from "@kvorum/client";
 import { startEmbedded } from "@kvorum/server";
 import { expect, onTestFinished, test } from "vitest";
+import { backupJson } from "../support/backup.js";
 
 test.each([
   ["4d62c22", "lmdb", 1],
@@ -28,31 +29,50 @@ test.each([
   ["5fba993", "sqlite", 2],
 ])("a directory of %s opens whole with %s, at version %i", async (commit, backend, version) => {
   const [engine] = backend.split("?");
-  const name = fileURLToPath(new URL(`${commit}-${engine}`, import.meta.url));
-  const lines = readFileSync(`${name}.expect`, "utf8").trim().split("\n");
-  const wanted = Object.fromEntries(lines.map((line) => line.split(" ")));
-  const directory = mkdtempSync(join(tmpdir(), "kvorum-released-"));
-  onTestFinished(() => rmSync(directory, { recursive: true }));
-  execFileSync("tar", ["-C", directory, "-xJf", `${name}.tar.xz`]);
-  const dataDir = join(directory, "old");
-
+  const dataDir = join(unpack(`${commit}-${engine}.tar.xz`), "old");
   for (const start of ["first", "second"]) {
-    const server = await startEmbedded({ dataDir, backend, flags: { name: "old" } });
-    const client = new Client({ endpoints: server.endpoints });
-    try {
-      const { kvs } = await client.kv.get("", { prefix: true });
-      expect(kvs, start).toHaveLength(Number(wanted.count));
-      expect((await client.maintenance.hashKv(0)).hash, start).toBe(Number(wanted.hashkv));
-      const lease = await client.lease.timeToLive(BigInt(`0x${wanted.lease}`), { keys: true });
-      expect(lease.keys, start).toHaveLength(1);
-      expect((await client.auth.userGet("ann")).roles, start).toContain("reader");
-    } finally {
-      client.close();
-      await server.stop();
-    }
+    await expectContent(`${commit}-${engine}.expect`, { dataDir, backend, start });
     const text = readFileSync(join(dataDir, "member", "engine.json"), "utf8");
     // A start without values=zstd records that, or version 3 would imply the setting.
     const settings = version === 3 && backend === engine ? "" : undefined;
     expect(JSON.parse(text)).toEqual({ engine, version, settings });
   }
 });
+
+test("the encrypted backup of a directory of 5fba993 is restored whole", async () => {
+  const backup = join(unpack("5fba993-lmdb.backup.txz"), "backup");
+  const dataDir = join(backup, "old");
+  const source = [`file://${join(backup, "archive")}`, "--backup-key-file", join(backup, "key")];
+  await backupJson("restore", ...source, "--data-dir", dataDir, "--bump-revision=0");
+  await expectContent("5fba993-lmdb.expect", { dataDir, backend: "lmdb", start: "first" });
+});
+
+const beside = (name: string) => fileURLToPath(new URL(name, import.meta.url));
+
+function unpack(archive: string): string {
+  const directory = mkdtempSync(join(tmpdir(), "kvorum-released-"));
+  onTestFinished(() => rmSync(directory, { recursive: true }));
+  execFileSync("tar", ["-C", directory, "-xJf", beside(archive)]);
+  return directory;
+}
+
+async function expectContent(
+  expected: string,
+  { dataDir, backend, start }: Record<"dataDir" | "backend" | "start", string>,
+): Promise<void> {
+  const lines = readFileSync(beside(expected), "utf8").trim().split("\n");
+  const wanted = Object.fromEntries(lines.map((line) => line.split(" ")));
+  const server = await startEmbedded({ dataDir, backend, flags: { name: "old" } });
+  const client = new Client({ endpoints: server.endpoints });
+  try {
+    const { kvs } = await client.kv.get("", { prefix: true });
+    expect(kvs, start).toHaveLength(Number(wanted.count));
+    expect((await client.maintenance.hashKv(0)).hash, start).toBe(Number(wanted.hashkv));
+    const lease = await client.lease.timeToLive(BigInt(`0x${wanted.lease}`), { keys: true });
+    expect(lease.keys, start).toHaveLength(1);
+    expect((await client.auth.userGet("ann")).roles, start).toContain("reader");
+  } finally {
+    client.close();
+    await server.stop();
+  }
+}
