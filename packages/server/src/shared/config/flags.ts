@@ -204,7 +204,7 @@ const table = [
   s("cert-file", "string", "", "Certificate file of the client listeners.", inClientTls("cert-file")),
   s("key-file", "string", "", "Key file of the client listeners.", inClientTls("key-file")),
   s("client-cert-auth", "bool", "false", "Require a certificate from clients. Needs --trusted-ca-file.", inClientTls("client-cert-auth")),
-  s("client-cert-file", "string", "", "Certificate that this member presents when it connects to its own client port.", inClientTls("client-cert-file")),
+  s("client-cert-file", "string", "", "Certificate that this member presents on client ports: its own, and those of other members for the web console.", inClientTls("client-cert-file")),
   s("client-key-file", "string", "", "Key for --client-cert-file.", inClientTls("client-key-file")),
   s("client-crl-file", "string", "", "Revocation list (CRL) for client certificates.", inClientTls("crl-file")),
   s("client-cert-allowed-hostname", "list", "", "A client certificate must have one of these SAN host names.", inClientTls("allowed-hostname")),
