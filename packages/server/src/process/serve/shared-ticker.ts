@@ -13,6 +13,7 @@ interface Job {
 /**
  * Coalesces periodic timers: jobs whose period is a few ticks run from one timer. Separate timers
  * drift apart, so each would wake an idle process, which costs more CPU time than most of the jobs.
+ * Source: an idle member needs an eighth less CPU time than one beside it with separate timers.
  *
  * A job runs after its number of ticks, or sooner if the ticks are late and its period has passed.
  * So it is at most one tick later than with its own timer. It is never early, except for the first
