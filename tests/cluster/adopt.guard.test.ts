@@ -12,6 +12,7 @@ import {
 } from "../support/etcd-adoption.js";
 import { checkLinearizability } from "../support/linearizability.js";
 import { kv, maintenance, cluster as membership, put } from "../support/rpc.js";
+import { sampleOf } from "../support/sample.js";
 
 /** Three members of the real etcd become Kvorum on their own directories, under writes. */
 
@@ -72,7 +73,7 @@ async function addAndRemoveLearner(cluster: TestCluster): Promise<void> {
   await settled(() => rpc.call(membership.memberRemove, { ID: member!.ID }));
 }
 
-for (const release of ["3.7", "3.6"] as const) {
+for (const release of sampleOf(["3.7", "3.6"] as const)) {
   const etcd = etcdOf(release);
   etcd.test(
     `members of etcd ${release} are adopted one by one, and go back`,

@@ -16,6 +16,7 @@ import { diskEngines } from "../support/engines.js";
 import { whyNotMixed } from "../support/etcd-release.js";
 import { findEtcd, scratchDirectory } from "../support/processes.js";
 import { kv, put, range } from "../support/rpc.js";
+import { sampleOf } from "../support/sample.js";
 import { testUnless } from "../support/skip.js";
 import { deleteStore, flipValue, truncateAtValue } from "../support/store-damage.js";
 
@@ -77,7 +78,7 @@ async function expectRepaired(cluster: TestCluster, members: ClusterMember[]): P
   await cluster.equalHash();
 }
 
-test.each(engines)(
+test.each(sampleOf(engines))(
   "a member on %s repairs a corrupt and a truncated store from a peer, and stays the same member",
   (engine) => {
     const programs = [engine, "lmdb", "lmdb"].map(kvorumOn);

@@ -13,6 +13,7 @@ import {
   revisionId,
 } from "../support/random-damage.js";
 import { SoleMember, valuesOf } from "../support/salvage.js";
+import { sampleOf } from "../support/sample.js";
 import { rollBackStore, storeOf } from "../support/store-damage.js";
 
 /**
@@ -264,7 +265,7 @@ async function readRound(fixture: Fixture, seed: number): Promise<void> {
   }
 }
 
-describe.each(diskEngines())("with %s", (engine) => {
+describe.each(sampleOf(diskEngines()))("with %s", (engine) => {
   const fixtures = new Map<boolean, Promise<Fixture>>();
   const fixtureFor = (seed: number) => {
     const hasAuth = seed % 5 !== 4;

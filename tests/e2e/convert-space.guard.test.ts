@@ -134,7 +134,7 @@ const CASES = SCENARIOS.flatMap((scenario) =>
   (["everything", "only --wal-dir"] as const).map((holds) => ({ ...scenario, holds })),
 );
 
-test.each(sampleOf(CASES, 2))(
+test.each(sampleOf(CASES))(
   "$name, on a small disk that holds $holds",
   async ({ from, convert, holds }) => {
     const { layOut, ...disk } = smallDisk(await killedMember(from), holds);
