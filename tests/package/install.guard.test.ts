@@ -1,23 +1,8 @@
-import { execFile } from "node:child_process";
-import {
-  cpSync,
-  existsSync,
-  mkdirSync,
-  mkdtempSync,
-  readdirSync,
-  renameSync,
-  rmSync,
-  writeFileSync,
-} from "node:fs";
-import { tmpdir } from "node:os";
+import { cpSync, existsSync, readdirSync, renameSync } from "node:fs";
 import { join } from "node:path";
-import { fileURLToPath, pathToFileURL } from "node:url";
-import { promisify } from "node:util";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
-import { startEtcd } from "../support/processes.js";
 import { sampleOf } from "../support/sample.js";
-import { removeScratch } from "../support/scratch.js";
-import { enterConsole, startServedConsole } from "../support/served-console.js";
+import { removeScratch, scratchDirectory } from "../support/scratch.js";
 import {
   expectBuildNamed,
   expectManual,
@@ -25,98 +10,27 @@ import {
   expectSourceLines,
   identify,
 } from "./expect-identity.js";
+import {
+  expectCommandsAndModules,
+  INSTALL_MAX_MS,
+  install,
+  root,
+  run,
+} from "./installed-package.js";
 
-/** The package as its users get it: packed, or made by npm from a clone, in a folder of its own. */
-
-const root = fileURLToPath(new URL("../..", import.meta.url));
-const place = mkdtempSync(join(tmpdir(), "kvorum-package-"));
-/** Installing from a clone downloads what builds the package. */
-const INSTALL_MAX_MS = 600_000;
-
-afterAll(() => rmSync(place, { recursive: true, force: true }));
 afterAll(removeScratch);
-
-async function run(folder: string, command: string, args: readonly string[]): Promise<string> {
-  const { stdout } = await promisify(execFile)(command, args, { cwd: folder });
-  return stdout;
-}
 
 function hasGlibc(): boolean {
   const { header } = process.report.getReport() as { header: object };
   return "glibcVersionRuntime" in header;
 }
 
-async function install(name: string, source: string): Promise<string> {
-  const folder = join(place, name);
-  mkdirSync(folder);
-  // Without it npm takes the next folder above that has one.
-  writeFileSync(join(folder, "package.json"), '{"type": "module"}');
-  await run(folder, "npm", ["install", source, "--prefer-offline", "--no-audit", "--no-fund"]);
-  return folder;
-}
-
-const PROGRAM = `
-import { startEmbedded } from "kvorum";
-import { Client } from "kvorum/client";
-import { BUCKETS } from "kvorum/engine";
-import { testEngine } from "kvorum/engine/conformance";
-
-for (const backend of ["lmdb", "leveldb", "lmdb?values=zstd", "memory"]) {
-  // The second start reads what the first stored, in the threads of the engine.
-  for (const value of ["first", "second"]) {
-    const server = await startEmbedded({ dataDir: backend, backend });
-    const client = new Client({ endpoints: server.endpoints });
-    const { kvs } = await client.kv.get("key");
-    console.log(backend, kvs[0]?.value.toString().trim());
-    await client.kv.put("key", value.padEnd(1000));
-    client.close();
-    await server.stop();
-  }
-}
-console.log(BUCKETS.length, typeof testEngine);
-`;
-
-/** The console by kvorumctl, in a folder without anything, for a member of the package. */
-async function expectConsole(folder: string): Promise<void> {
-  const bin = (name: string) => join(folder, "node_modules", ".bin", name);
-  const empty = mkdtempSync(join(place, "empty-"));
-  const member = await startEtcd(bin("kvorum"), { args: ["--backend=memory"] });
-  const served = await startServedConsole(
-    [bin("kvorumctl")],
-    ["--endpoints", member.endpoint],
-    empty,
-  );
-  const { url, cookie } = await enterConsole(served.address());
-  const [atMember, byTool] = await Promise.all([
-    fetch(`http://${member.endpoint}/ui/`).then((response) => response.text()),
-    fetch(`${url}ui/`, { headers: { cookie } }).then((response) => response.text()),
-  ]);
-  expect(atMember).toContain('<div id="page">');
-  expect(byTool).toBe(atMember);
-  await Promise.all([served.stop(), member.stop()]);
-  expect(readdirSync(empty)).toEqual([]);
-}
-
-async function expectCommandsAndModules(folder: string): Promise<void> {
-  // It would hide a real etcd.
-  expect(readdirSync(join(folder, "node_modules", ".bin")).join()).not.toContain("etcd");
-  writeFileSync(join(folder, "program.js"), PROGRAM);
-  expect((await run(folder, process.execPath, ["program.js"])).split("\n")).toEqual([
-    ...["lmdb", "leveldb", "lmdb?values=zstd", "memory"].flatMap((name) => [
-      `${name} undefined`,
-      `${name} first`,
-    ]),
-    "10 function",
-    "",
-  ]);
-  await expectConsole(folder);
-}
-
 describe("the packed package", () => {
   let folder: string;
   beforeAll(async () => {
+    const place = scratchDirectory("packed");
     const packed = await run(root, "npm", ["pack", "--pack-destination", place, "--silent"]);
-    folder = await install("packed", join(place, packed.trim().split("\n").at(-1)!));
+    folder = await install(join(place, packed.trim().split("\n").at(-1)!));
   }, INSTALL_MAX_MS);
 
   test("has the commands and the modules", async () => {
@@ -184,15 +98,3 @@ describe("the packed package", () => {
     },
   );
 });
-
-test(
-  "the package installs from a clone",
-  async () => {
-    const folder = await install("clone", `git+${pathToFileURL(root).href}`);
-    await expectCommandsAndModules(folder);
-    // npm's clone has none of the changes of this working tree.
-    const commit = (await run(root, "git", ["rev-parse", "HEAD"])).slice(0, 7);
-    await expectBuildNamed(join(folder, "node_modules", ".bin"), { ...identify(), commit });
-  },
-  INSTALL_MAX_MS,
-);

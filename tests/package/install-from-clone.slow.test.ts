@@ -1,0 +1,26 @@
+import { join } from "node:path";
+import { pathToFileURL } from "node:url";
+import { afterAll, test } from "vitest";
+import { removeScratch } from "../support/scratch.js";
+import { expectBuildNamed, identify } from "./expect-identity.js";
+import {
+  expectCommandsAndModules,
+  INSTALL_MAX_MS,
+  install,
+  root,
+  run,
+} from "./installed-package.js";
+
+afterAll(removeScratch);
+
+test(
+  "the package installs from a clone",
+  async () => {
+    const folder = await install(`git+${pathToFileURL(root).href}`);
+    await expectCommandsAndModules(folder);
+    // npm's clone has none of the changes of this working tree.
+    const commit = (await run(root, "git", ["rev-parse", "HEAD"])).slice(0, 7);
+    await expectBuildNamed(join(folder, "node_modules", ".bin"), { ...identify(), commit });
+  },
+  INSTALL_MAX_MS,
+);
