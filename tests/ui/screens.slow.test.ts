@@ -1,6 +1,6 @@
 import { buildName, thisBuild } from "@kvorum/base/node";
 import type { MemberReport, MemberStatus, MembersResponse } from "@kvorum/ui/host-api";
-import type { Browser, Page, Request } from "playwright-core";
+import type { Browser, Page, Request, Route } from "playwright-core";
 import { afterAll, beforeAll, describe, expect } from "vitest";
 import { findEtcd } from "../support/processes.js";
 import { testUnless } from "../support/skip.js";
@@ -364,8 +364,14 @@ describe.each([
     await type("kept");
     const { token } = await cluster.call<{ token: string }>("auth/authenticate", root);
     const changed = { name: "root", password: "new" };
-    await cluster.call("auth/user/changepw", changed, token);
+    // Save comes before the change, after which any poll opens the dialog over that button.
+    const saves: Route[] = [];
+    await page.route("**/v3/kv/txn", (route) => void saves.push(route));
     await button("Save").click();
+    await expect.poll(() => saves).toHaveLength(1);
+    await cluster.call("auth/user/changepw", changed, token);
+    await saves[0]!.continue();
+    await page.unroute("**/v3/kv/txn");
     await signIn("root", "new");
     await page.locator(".value").getByText("kept").waitFor();
   });
