@@ -139,7 +139,9 @@ test("a leader that applies too slowly lets one lead that keeps pace", async () 
     for (const { spec } of [leader, behind])
       writeFileSync(join(spec.dataDir, "member", "slow"), "");
     await putLarge(fit, 200);
-    await expect.poll(() => leader.log).toContain("this leader applies entries too slowly");
+    // On a busy machine the puts hardly outrun the slow engine, so it may take more of them.
+    const logAfterPut = () => putLarge(fit, 1).then(() => leader.log);
+    await expect.poll(logAfterPut).toContain("this leader applies entries too slowly");
     const { ID } = await settled(() => fit.rpc.call(lease.leaseGrant, { ID: 0n, TTL: 600 }));
     const { TTL } = await fit.rpc.call(lease.leaseTimeToLive, { ID, keys: false });
     expect(TTL).toBeGreaterThan(0);

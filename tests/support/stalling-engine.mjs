@@ -3,7 +3,8 @@ import { basename, dirname, join } from "node:path";
 import { setTimeout as delay } from "node:timers/promises";
 import { loadEngine } from "@kvorum/backends";
 
-const SLOW_COMMIT_MS = 1_500;
+/** Below the five seconds after which a member counts as standing still. */
+const SLOW_COMMIT_MS = 2_500;
 
 const lmdb = await loadEngine("lmdb");
 
