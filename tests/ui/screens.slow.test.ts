@@ -1,6 +1,6 @@
 import { buildName, thisBuild } from "@kvorum/base/node";
 import type { MemberReport, MemberStatus, MembersResponse } from "@kvorum/ui/host-api";
-import type { Browser, Page, Request, Route } from "playwright-core";
+import type { Browser, Page, Request } from "playwright-core";
 import { afterAll, beforeAll, describe, expect } from "vitest";
 import { findEtcd } from "../support/processes.js";
 import { testUnless } from "../support/skip.js";
@@ -358,20 +358,16 @@ describe.each([
 
   inBrowser("keeps what was typed while one signs in again", async () => {
     page = await (await browser.newContext()).newPage();
+    // Otherwise the poll may find the token expired before the write does.
+    await page.route("**/api/summary", (route) => route.abort());
     await cluster.open(page, "/keys/plain");
     await signIn("root", "r");
     await button("Edit").click();
     await type("kept");
     const { token } = await cluster.call<{ token: string }>("auth/authenticate", root);
     const changed = { name: "root", password: "new" };
-    // Save comes before the change, after which any poll opens the dialog over that button.
-    const saves: Route[] = [];
-    await page.route("**/v3/kv/txn", (route) => void saves.push(route));
-    await button("Save").click();
-    await expect.poll(() => saves).toHaveLength(1);
     await cluster.call("auth/user/changepw", changed, token);
-    await saves[0]!.continue();
-    await page.unroute("**/v3/kv/txn");
+    await button("Save").click();
     await signIn("root", "new");
     await page.locator(".value").getByText("kept").waitFor();
   });
