@@ -181,7 +181,9 @@ async function recover(database: RocksDatabase): Promise<void> {
       database.setLastError(null);
       return;
     } catch (error) {
-      if (waitedMs >= RECOVERY_MS) throw error;
+      // RocksDB never resumes after a corruption. Source: kUnrecoverableError in error_handler.cc.
+      const isFinal = (error as Error).message.includes("Corruption: ");
+      if (isFinal || waitedMs >= RECOVERY_MS) throw error;
     }
     await delay(RETRY_MS);
   }

@@ -159,6 +159,26 @@ test.skipIf(missing !== undefined)("a failed store is let go only once it is rem
   await expect(open("member/db"), "a restored one").rejects.toThrow("restart this process");
 });
 
+test.skipIf(missing !== undefined)("an open does not wait for a corruption to pass", async () => {
+  const directory = mkdtempSync(join(tmpdir(), "kvorum-rocksdb-"));
+  onTestFinished(() => rmSync(directory, { recursive: true }));
+  const library = loadLibrary();
+  const options = { compression: "none", parallelismThreads: 2, writeBufferSize: 2 ** 25 };
+  const database = await openDatabase(library, directory, options);
+  const value = Buffer.from("a value that is damaged");
+  database.key.putSync(Buffer.of(1), value, {});
+  await database.key.compact({ bottommost: false });
+  const table = join(directory, readdirSync(directory).find((name) => name.endsWith(".sst"))!);
+  const bytes = readFileSync(table);
+  bytes[bytes.indexOf(value)]! ^= 1;
+  writeFileSync(table, bytes);
+  await expect(database.key.compact({ bottommost: true })).rejects.toThrow("Corruption");
+  closeDatabase(library, directory, database);
+  const resume = vi.spyOn(database.key, "resume");
+  await expect(openDatabase(library, directory, options)).rejects.toThrow("Corruption");
+  expect(resume).toHaveBeenCalledOnce();
+});
+
 test.skipIf(missing !== undefined)(
   "a rewrite needs room for all large values, however many small ones died",
   async () => {
