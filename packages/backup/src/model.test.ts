@@ -187,6 +187,7 @@ function disturb(world: World, event: string, change: () => void): void {
   world.tell(event);
   change();
   world.disturbedAt = world.second;
+  world.alteredMs = world.site.clock.wallMs();
 }
 
 function lose(world: World, names: readonly string[]): void {
@@ -445,7 +446,10 @@ async function checkClockSteps(world: World, timeline: string, shown: (readonly 
   const { clockSteps } = await findClockSteps(windows, { archive, depthOf: () => "all" });
   for (const steps of shown) expect(steps, "clock steps").toEqual(clockSteps);
   const traces = world.episodes.map((episode) => traceOf(world, timeline, episode));
-  const whole = traces.filter((trace) => trace === "whole").length;
+  // What the target has lost, a member with the right clock may have uploaded again.
+  const whole = world.episodes.filter(
+    ({ fromMs }, i) => traces[i] === "whole" && fromMs > world.alteredMs,
+  ).length;
   expect(clockSteps.length, "clock steps").toBeGreaterThanOrEqual(whole);
   if (traces.every((trace) => trace === "none")) expect(clockSteps).toEqual([]);
 }

@@ -151,8 +151,10 @@ export class TestMachine {
   readonly #trueClock: Clock;
   readonly #skews: { readonly afterMs: number; readonly skewMs: number }[] = [];
 
-  constructor(trueClock: Clock) {
+  /** @param skewMs how far the clock has always been off, also for entries from before this call */
+  constructor(trueClock: Clock, skewMs = 0) {
     this.#trueClock = trueClock;
+    this.#skews.push({ afterMs: Number.NEGATIVE_INFINITY, skewMs });
     this.clock = {
       wallMs: () => trueClock.wallMs() + this.skewMs,
       nowMs: () => trueClock.nowMs(),

@@ -3,7 +3,7 @@ import { createPrng, type Prng } from "@kvorum/base";
 import { expect } from "vitest";
 import { importKey } from "../format/key.js";
 import { parseName, timelineOf } from "../format/names.js";
-import { TestCluster, type TestMember, TestSite, ToyStore } from "./cluster.js";
+import { TestCluster, TestMachine, type TestMember, TestSite, ToyStore } from "./cluster.js";
 import { FaultyTarget } from "./faulty-target.js";
 import { type Holdings, holdingsOf } from "./oracle.js";
 
@@ -33,6 +33,8 @@ export class World {
   hasRolledBack = false;
   /** The last second in which objects changed behind the leader's back, or it couldn't look. */
   disturbedAt = 0;
+  /** The true time at which objects were last lost, altered or rolled back. */
+  alteredMs = 0;
   /** While an object is corrupt in a way that no audit can see. */
   hasHiddenFault = false;
   isIdle = false;
@@ -146,9 +148,7 @@ export class World {
   }
 
   #newMember(): TestMember {
-    const member = this.cluster.start();
-    member.machine.setSkew(this.constantSkewMs);
-    return member;
+    return this.cluster.start(new TestMachine(this.site.clock, this.constantSkewMs));
   }
 
   async #tick(): Promise<void> {
