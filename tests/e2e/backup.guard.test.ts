@@ -18,6 +18,7 @@ import { nodeClock } from "@kvorum/base/node";
 import { Client } from "@kvorum/client";
 import { afterAll, beforeAll, describe, expect, onTestFinished, test, vi } from "vitest";
 import { entriesOf } from "../../packages/backup/src/format/entries.js";
+import { startEmbedded } from "../../packages/server/src/embed.js";
 import { backupJson, backupMetrics, backupVerb, enableAuth, ROOT } from "../support/backup.js";
 import { launchKvorum, startKvorum } from "../support/processes.js";
 import { auth, kv, maintenance, put, Rpc } from "../support/rpc.js";
@@ -66,6 +67,18 @@ test("after a restart, a missing volume fails the backup, and another URL doesn'
   await expect.poll(metrics).toMatchObject({ revision: 1, gaps_total: 0 });
   await node.stop();
   await expect.poll((await start(other)).metrics).toMatchObject({ revision: 1 });
+});
+
+test("a program that stops right after its write has that write in its backup", async () => {
+  const scratch = scratchDirectory("short-lived");
+  const url = `file://${join(scratch, "archive")}`;
+  const options = { dataDir: join(scratch, "data"), flags: { "backup-url": url } };
+  for (const run of ["first", "second"]) {
+    const member = await startEmbedded(options);
+    const { header } = await member.client.kv.put("run", run).finally(() => member.stop());
+    const restored = await backupJson("restore", url, "--output", join(scratch, `${run}.db`));
+    expect(restored).toMatchObject({ revision: header!.revision });
+  }
 });
 
 describe("a member's archive", () => {

@@ -67,6 +67,29 @@ describe("the leader", () => {
     await expectWhole(site, cluster);
   });
 
+  test("uploads them also if it stops before its first tick", async () => {
+    const site = new TestSite();
+    const cluster = new TestCluster(site);
+    // The first leader must begin the archive, and the second continue it.
+    for (let run = 0; run < 2; run++) {
+      const leader = cluster.elect(cluster.start());
+      cluster.propose("put", 7);
+      await leader.archiver.stop();
+      await expectWhole(site, cluster);
+    }
+    expect(await timelinesOf(site)).toHaveLength(1);
+  });
+
+  test("uploads them also if the target has come back since its last tick", async () => {
+    const { site, cluster } = await startedSite();
+    site.target.isDown = true;
+    const leader = cluster.elect(cluster.start());
+    await cluster.load(2);
+    site.target.isDown = false;
+    await leader.archiver.stop();
+    await expectWhole(site, cluster);
+  });
+
   test("gives up a call that hangs, and stops without the target", async () => {
     const { site, cluster, leader } = await startedSite();
     const create = vi.spyOn(site.target, "create").mockImplementation((...call: unknown[]) => {

@@ -84,14 +84,17 @@ export class Archiver {
 
   /** Stops the backup. A leader first uploads its last entries, for up to `stopTimeoutMs`. */
   async stop(): Promise<void> {
+    const { source, clock } = this.#options;
     this.#timer.clear();
+    // A member may stop before any tick has seen it lead, as that of a short program does.
+    if (source.leaderTerm() !== undefined) this.#noticeLeadership();
     const session = this.#session;
     const { controller } = session;
-    const timer = this.#options.clock.after(backupLimits.stopTimeoutMs, () => controller.abort());
+    const timer = clock.after(backupLimits.stopTimeoutMs, () => controller.abort());
     if (session.term !== undefined) {
       await this.shipped();
       this.#mark();
-      const canShip = session.writer !== undefined && !controller.signal.aborted;
+      const canShip = source.applied() !== undefined && !controller.signal.aborted;
       if (canShip) await this.#runLog(session);
     }
     timer.clear();
@@ -116,12 +119,7 @@ export class Archiver {
     this.#state.tick();
     // If the wall clock steps back, the base in flight must not look abandoned.
     this.#abandonedBeforeMs = Math.min(this.#abandonedBeforeMs, clock.wallMs());
-    const term = source.leaderTerm();
-    if (term !== this.#session.term) {
-      this.#gapReason = undefined;
-      this.status.forgetLeadership();
-      this.#endSession(term);
-    }
+    this.#noticeLeadership();
     const session = this.#session;
     const { writer } = session;
     // This runs even during a long upload. Otherwise the WAL could outgrow its limit.
@@ -146,6 +144,15 @@ export class Archiver {
         this.#retentionJob = undefined;
       });
     }
+  }
+
+  /** Begins a new session if the member has gained or lost leadership, or leads in another term. */
+  #noticeLeadership(): void {
+    const term = this.#options.source.leaderTerm();
+    if (term === this.#session.term) return;
+    this.#gapReason = undefined;
+    this.status.forgetLeadership();
+    this.#endSession(term);
   }
 
   /** Records the member's applied state and the time, unless that state is already archived. */
