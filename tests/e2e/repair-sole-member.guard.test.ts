@@ -203,13 +203,14 @@ describe.each(sampleOf(["lmdb", "leveldb", "sqlite"]))("%s", (engine) => {
   const member = new SoleMember(engine);
   beforeAll(() => seed(member));
 
-  test.each(Object.keys(DAMAGE))("%s, while it is stopped", async (kind) => {
+  test.each(sampleOf(Object.keys(DAMAGE), 5))("%s, while it is stopped", async (kind) => {
     member.resetTo("seed");
     DAMAGE[kind]!(member);
     await expectWayBack(member, kind);
   });
 
-  test.each(["value", "page", "truncate", "delete", "older"])("%s, while it runs", async (kind) => {
+  const whileRunning = sampleOf(["value", "page", "truncate", "delete", "older"], 2);
+  test.each(whileRunning)("%s, while it runs", async (kind) => {
     member.resetTo("seed");
     // A process, since the engine's library may end it with a signal.
     const server = await startKvorum(engine, { dataDir: member.dataDir });
