@@ -39,6 +39,7 @@ export const ISOLATED = [
   "packages/rocksdb/src/engine.guard.test.ts",
   "packages/rocksdb/src/recovery/held-files.test.ts",
   "packages/rocksdb/src/format/read-ahead.test.ts",
+  "tests/integration/rocksdb-conformance.guard.runtime.test.ts",
 ];
 
 export function allTestFiles(): string[] {

@@ -15,7 +15,6 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { BackendError } from "@kvorum/backends/define";
-import { testEngine } from "@kvorum/conformance";
 import { expect, onTestFinished, test, vi } from "vitest";
 import { compact } from "./compact.js";
 import { closeDatabase, openDatabase } from "./database.js";
@@ -30,16 +29,8 @@ try {
   loadLibrary();
 } catch (error) {
   missing = (error as Error).message;
-  console.log(`skipped: the conformance of RocksDB: ${missing}`);
+  console.log(`skipped: the tests of RocksDB: ${missing}`);
 }
-
-if (missing === undefined) {
-  testEngine({
-    engine: built,
-    // It has a dozen files, and is opened anew for each damage to one.
-    test: (name, run) => test(name, run, 180_000),
-  });
-} else test.skipIf(true)("conformance", () => {});
 
 test.skipIf(missing !== undefined)("values=zstd compresses, and any setting reads it", async () => {
   const directory = mkdtempSync(join(tmpdir(), "kvorum-rocksdb-"));
