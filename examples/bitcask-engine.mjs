@@ -158,7 +158,7 @@ class Log {
   /** Adds the records of the frame that begins at `sizeBytes` to the index. */
   #index(payload) {
     const payloadOffset = this.sizeBytes + FRAME_HEADER_BYTES;
-    for (let at = 0; at < payload.length; ) {
+    for (let at = 0; at < payload.length;) {
       const keydir = this.#keydirs.get(BUCKETS[payload[at]]);
       const keyAt = at + RECORD_HEADER_BYTES;
       const valueAt = keyAt + payload.readUInt16BE(at + 1);
@@ -209,7 +209,7 @@ class Keydir {
     if (!this.#isSorted) this.#keys.sort();
     this.#isSorted = true;
     let low = 0;
-    for (let high = this.#keys.length; low < high; ) {
+    for (let high = this.#keys.length; low < high;) {
       const middle = (low + high) >>> 1;
       if (this.#keys[middle] < start) low = middle + 1;
       else high = middle;

@@ -4,8 +4,7 @@
  */
 export function refuseOldNode() {
   const { node } = process.versions;
-  const [major, minor] = node.split(".").map(Number);
-  if ((major === 20 && minor >= 19) || (major === 22 && minor >= 12) || major > 22) return;
-  console.error(`Node ${node} is too old for Kvorum: use 20.19, or 22.12 and later.`);
+  if (Number.parseInt(node, 10) >= 26) return;
+  console.error(`Node ${node} is too old for Kvorum: use 26 or later.`);
   process.exit(1);
 }

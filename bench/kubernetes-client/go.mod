@@ -1,6 +1,6 @@
 module kvorum/bench/kubernetes-client
 
-go 1.26.0
+go 1.27
 
 require (
 	go.etcd.io/etcd/api/v3 v3.7.4

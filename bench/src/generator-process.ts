@@ -24,7 +24,7 @@ process.once("message", async (share: Share) => {
     if (!(error instanceof BenchError)) throw error;
     response = { kind: "failure", code: error.code, message: error.message };
   }
-  process.send?.(response, () => process.disconnect());
+  process.send?.(response, () => process.disconnect?.());
 });
 
 // The bench has ended: no load goes on without it.

@@ -103,7 +103,7 @@ async function bundleTypes() {
     input: inputs(declarations, MODULES, ".d.ts"),
     plugins: [
       workspace(declarations, ".d.ts"),
-      dts({ dtsInput: true, tsconfig: false, resolver: "oxc" }),
+      dts({ dtsOnly: true, generator: "oxc", tsconfig: false, resolver: "oxc" }),
     ],
   });
   await bundle.write({ dir: draft, format: "esm", chunkFileNames: "shared/[name]-[hash].js" });

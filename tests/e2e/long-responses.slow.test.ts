@@ -129,7 +129,7 @@ test("of a transaction, and to those who watch it, in gRPC and in JSON", async (
   onTestFinished(() => void input.destroy());
   const lines = createInterface({ input })[Symbol.asyncIterator]();
   await lines.next();
-  const events: { prev_kv: { value: string } }[] = JSON.parse((await lines.next()).value).result
+  const events: { prev_kv: { value: string } }[] = JSON.parse((await lines.next()).value!).result
     .events;
   expect(
     isOf(

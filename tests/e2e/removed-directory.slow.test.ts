@@ -30,7 +30,7 @@ test("an embedded member keeps its directory when the program changes its own", 
   const client = new Client({ endpoints: [...server.endpoints] });
   try {
     const saved = () => log.split("saved snapshot to disk").length - 1;
-    for (const first = saved(); faults.length === 0 && saved() < first + 2; )
+    for (const first = saved(); faults.length === 0 && saved() < first + 2;)
       await client.kv.put("k", "");
     expect(faults).toEqual([]);
   } finally {

@@ -78,22 +78,17 @@ test.each(["faults", "kill-rounds"])("%s.mjs says how it is used", (name) => {
 });
 
 test.each([
-  ["start.mjs", "20.18.3"],
-  ["package/prepare.mjs", "22.11.0"],
-  ["../dist/bin/kvorumutl.cjs", "20.10.0"],
+  ["start.mjs", "24.24.0"],
+  ["package/prepare.mjs", "25.9.0"],
+  ["../dist/bin/kvorumutl.cjs", "20.20.2"],
 ])("%s says that Node %s is too old", (name, version) => {
   const script = fileURLToPath(new URL(`../../scripts/${name}`, import.meta.url));
   const claim = `Object.defineProperty(process.versions, "node", { value: "${version}" })`;
   const args = ["--import", `data:text/javascript,${claim}`, script, "--version"];
   expect(spawnSync(process.execPath, args, { encoding: "utf8" })).toMatchObject({
     status: 1,
-    stderr: expect.stringContaining(
-      `${version} is too old for Kvorum: use 20.19, or 22.12 and later`,
-    ),
+    stderr: expect.stringContaining(`${version} is too old for Kvorum: use 26 or later`),
   });
   const lock = readFileSync(new URL("../../package-lock.json", import.meta.url), "utf8");
-  const { packages } = JSON.parse(lock);
-  for (const name of ["", "node_modules/rolldown"]) {
-    expect(packages[name].engines.node).toBe("^20.19.0 || >=22.12.0");
-  }
+  expect(JSON.parse(lock).packages[""].engines.node).toBe(">=26");
 });

@@ -1,6 +1,6 @@
 module kvorum/tests/etcd-3.6
 
-go 1.26
+go 1.27
 
 require go.etcd.io/etcd/server/v3 v3.6.14
 

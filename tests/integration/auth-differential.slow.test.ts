@@ -237,7 +237,7 @@ async function compare(
   await both((side) => beginWithRoot(side));
   if (isBefore37) await both(({ rpc }) => rpc.call(auth.authEnable, {}));
   const seen = new Map<string, number>();
-  for (let made = 0; made < OPS; ) {
+  for (let made = 0; made < OPS;) {
     const op = ops.next();
     if (op.store !== undefined && endsEtcd(op.store)) continue;
     if (isBefore37 && !isOfAllVersions(op)) continue;

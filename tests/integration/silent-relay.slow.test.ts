@@ -1,7 +1,11 @@
 import { execFile } from "node:child_process";
 import { once } from "node:events";
 import { readFileSync } from "node:fs";
-import { createServer as createHttp2Server, createSecureServer } from "node:http2";
+import {
+  createServer as createHttp2Server,
+  createSecureServer,
+  type ServerHttp2Stream,
+} from "node:http2";
 import { type AddressInfo, createServer, type Server, type Socket } from "node:net";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
@@ -175,7 +179,7 @@ async function behindRelay(scheme: string, call: (url: string) => Promise<string
 async function slowCall(scheme: string): Promise<string> {
   const [cert, key] = ["server.pem", "server.key"].map((name) => readFileSync(tlsFile(name)));
   const server = scheme === "http" ? createHttp2Server() : createSecureServer({ cert, key });
-  server.on("stream", (stream) => {
+  server.on("stream", (stream: ServerHttp2Stream) => {
     const headers = {
       "content-type": "application/grpc",
       "grpc-status": 5,

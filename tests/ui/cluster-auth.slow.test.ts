@@ -76,7 +76,7 @@ inBrowser("three members stay healthy while tokens expire and members restart", 
 
   // The user works in Keys for longer than a token lasts at a member where it is not used.
   const token = await page.evaluate<string>(`sessionStorage.getItem("kvorum-token")`);
-  for (const endMs = Date.now() + (TOKEN_TTL_SECONDS + 1) * 1_000; Date.now() < endMs; ) {
+  for (const endMs = Date.now() + (TOKEN_TTL_SECONDS + 1) * 1_000; Date.now() < endMs;) {
     await page.keyboard.press("Shift");
     await page.waitForResponse("**/api/summary");
   }

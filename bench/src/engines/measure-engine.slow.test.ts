@@ -198,7 +198,7 @@ describe("the steady state", () => {
     let left = JOBS;
     const leftAtClose: number[] = [];
     const work = (): void => {
-      for (const before = process.cpuUsage(); cpuUs(process.cpuUsage(before)) < JOB_US; );
+      for (const before = process.cpuUsage(); cpuUs(process.cpuUsage(before)) < JOB_US;);
       if (--left > 0) nodeClock.after(10, work);
     };
     const result = await steady((backend) => ({

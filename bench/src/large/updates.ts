@@ -53,7 +53,7 @@ async function compactEachMinute(
 ): Promise<number> {
   let longestMs = 0;
   let known = objects.revision;
-  for (let due = MINUTE_CHANGES; !life.isOver; ) {
+  for (let due = MINUTE_CHANGES; !life.isOver;) {
     await new Promise<void>((resolve) => nodeClock.after(POLL_MS, resolve));
     if (life.changes < due && !life.isOver) continue;
     due = life.changes + MINUTE_CHANGES;

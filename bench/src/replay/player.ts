@@ -95,7 +95,7 @@ export class Player {
       context.onConnected?.();
       let startMs = nodeClock.nowMs();
       for (const one of [tally, reads]) one.measure(startMs, Number.POSITIVE_INFINITY);
-      for (let left = writes; ; ) {
+      for (let left = writes; ;) {
         const count = ratePerSecond === undefined ? Math.min(left, turnWrites) : left;
         const compaction = ratePerSecond === undefined && this.#compact(run);
         if (ratePerSecond === undefined) await this.#inPasses(run, count);
@@ -167,7 +167,7 @@ export class Player {
   /** Passes don't overlap at full speed, or their copies of a hot key would run side by side. */
   async #inPasses(run: Run, writes: number): Promise<void> {
     const { length } = this.#changeLog.steps;
-    for (const end = this.#position + writes; this.#position < end; ) {
+    for (const end = this.#position + writes; this.#position < end;) {
       const count = Math.min(end - this.#position, length - (this.#position % length));
       await this.#send(run, { writes: count });
     }

@@ -27,7 +27,7 @@ function framed(message: Buffer): Buffer {
 async function connect({ followsGoaway = false } = {}): Promise<ClientConnection> {
   const echo = createServer();
   server = echo;
-  echo.on("stream", (stream, headers) => {
+  echo.on("stream", (stream: ServerHttp2Stream, headers) => {
     if (headers[":path"] === "/test/Fail") {
       const status = { "grpc-status": "9", "grpc-message": "not%20now" };
       stream.respond({ ":status": 200, ...status }, { endStream: true });

@@ -8,7 +8,7 @@ const seed = Number(process.env.KVORUM_SEED ?? Math.floor(Math.random() * 2 ** 3
 /** Cuts bytes at random places. */
 function cut(bytes: Buffer, prng: ReturnType<typeof createPrng>, longest: number): Buffer[] {
   const parts: Buffer[] = [];
-  for (let at = 0; at < bytes.length; ) {
+  for (let at = 0; at < bytes.length;) {
     const end = Math.min(bytes.length, at + 1 + prng.below(longest));
     parts.push(bytes.subarray(at, end));
     at = end;
@@ -31,7 +31,7 @@ describe("MessageAssembler", () => {
     const assembler = new MessageAssembler();
     const seen: Buffer[] = [];
     for (const part of cut(bytes, prng, longest)) {
-      for (let at = 0; at < part.length; ) {
+      for (let at = 0; at < part.length;) {
         at = assembler.push(part, at, part.length, (message, start, end) => {
           seen.push(Buffer.from(message.subarray(start, end)));
         });

@@ -197,7 +197,7 @@ function asBackendError(error, path) {
 
 /** A write may take a part only: the disk is full then, which the next one says. */
 async function writeAll(file, bytes, position) {
-  for (let done = 0; done < bytes.length; ) {
+  for (let done = 0; done < bytes.length;) {
     const { bytesWritten } = await file.write(bytes, done, bytes.length - done, position + done);
     done += bytesWritten;
   }

@@ -186,7 +186,7 @@ function encode(records) {
 
 function decode(payload) {
   const records = [];
-  for (let at = 0; at < payload.length; ) {
+  for (let at = 0; at < payload.length;) {
     const valueAt = at + 8 + payload.readUInt32BE(at);
     const length = payload.readInt32BE(at + 4);
     const value = length < 0 ? undefined : payload.subarray(valueAt, valueAt + length);

@@ -5,7 +5,7 @@ import { BackendError, nativeError } from "@kvorum/backends/define";
 export const ROCKSDB_NAME = "@harperfast/rocksdb-js";
 
 /** What `npm install` is given. */
-export const ROCKSDB_SPECIFIER = `${ROCKSDB_NAME}@2.15.0`;
+export const ROCKSDB_SPECIFIER = `${ROCKSDB_NAME}@2.18.0`;
 
 /** The oldest Node that the library has binaries for. */
 const OLDEST = [22, 18] as const;

@@ -50,7 +50,7 @@ export async function runSeed(seed: number, options: SeedOptions): Promise<Map<s
   strangers?.spoilRestore();
   for (const machine of cluster.machines) machine.start();
   const load = async (forMs: number) => {
-    for (const endMs = world.clock.nowMs() + forMs; world.clock.nowMs() < endMs; ) {
+    for (const endMs = world.clock.nowMs() + forMs; world.clock.nowMs() < endMs;) {
       cluster.provision();
       for (const machine of cluster.machines) watches.attend(machine, 0.005);
       clients.request();

@@ -179,7 +179,7 @@ export class Strangers {
     const outcome = await cluster.call(cluster.leader!, "KV", put, putOf(MISAPPLIED_KEY, "right"));
     if (outcome instanceof ApiError) throw outcome;
     // The members go on, so that their indexes differ when they compare.
-    for (const endMs = world.clock.nowMs() + FOUND_WITHIN_MS; victim.member === member; ) {
+    for (const endMs = world.clock.nowMs() + FOUND_WITHIN_MS; victim.member === member;) {
       if (world.clock.nowMs() > endMs)
         throw new Error(`${victim.url} serves on with a wrong value`);
       const { leader } = cluster;

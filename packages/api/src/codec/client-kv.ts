@@ -78,7 +78,7 @@ export function decodePutResponse(message: Buffer): PutResponse {
 
 function readHeader(reader: WireReader): ResponseHeader {
   const header = { clusterId: 0n, memberId: 0n, revision: 0, raftTerm: 0 };
-  for (const end = reader.delimited(); reader.position < end; ) {
+  for (const end = reader.delimited(); reader.position < end;) {
     const tag = reader.tag();
     if (tag === 0x08) header.clusterId = reader.uint64();
     else if (tag === 0x10) header.memberId = reader.uint64();
@@ -98,7 +98,7 @@ function readKeyValue(reader: WireReader): KeyValue {
     value: NO_BYTES,
     lease: 0n,
   };
-  for (const end = reader.delimited(); reader.position < end; ) {
+  for (const end = reader.delimited(); reader.position < end;) {
     const tag = reader.tag();
     if (tag === 0x0a) pair.key = reader.bytes();
     else if (tag === 0x10) pair.createRevision = reader.int64();

@@ -179,7 +179,7 @@ export class WireReader {
    * @throws WireError if the group has no end
    */
   skipGroup(): void {
-    for (let depth = 1; depth > 0; ) {
+    for (let depth = 1; depth > 0;) {
       if (this.position >= this.end) throw new WireError("message ends within a group");
       const tag = this.varint32();
       if ((tag & 7) === GROUP_START) depth++;

@@ -116,7 +116,7 @@ function fieldShapeOf(field: DescField, index: number): FieldShape {
 function packed(write: ScalarWriter["write"]): ScalarWriter["write"] {
   return (reader) => {
     const texts: string[] = [];
-    for (const end = reader.delimited(); reader.position < end; ) texts.push(write(reader));
+    for (const end = reader.delimited(); reader.position < end;) texts.push(write(reader));
     return texts.join(",");
   };
 }

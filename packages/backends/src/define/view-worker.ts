@@ -55,7 +55,7 @@ async function* packedParts(
 ): AsyncGenerator<PackedRecords, void> {
   const builder = new PackedBuilder({ memory });
   const { start, end } = storedRange(range);
-  for (let next: Buffer | undefined = start; next !== undefined; ) {
+  for (let next: Buffer | undefined = start; next !== undefined;) {
     const part = await readPart(source, {
       bucket,
       file: data.directory,

@@ -99,7 +99,7 @@ async function* countedScan(
 
 function countBelow({ count, bytes, bounds }: PackedRecords, end: Uint8Array): number {
   let low = 0;
-  for (let high = count; low < high; ) {
+  for (let high = count; low < high;) {
     const middle = (low + high) >>> 1;
     const key = bytes.subarray(bounds[3 * middle], bounds[3 * middle + 1]);
     if (Buffer.compare(key, end) < 0) low = middle + 1;

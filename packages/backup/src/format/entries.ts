@@ -63,7 +63,7 @@ export async function entriesOf({ name, first, header, body }: Segment): Promise
     throw invalid();
   }
   const entries: Buffer[] = [];
-  for (let at = 0; at < packed.length; ) {
+  for (let at = 0; at < packed.length;) {
     const start = varintEnd(packed, at, packed.length);
     at = start < 0 ? Number.POSITIVE_INFINITY : start + varintValue(packed, at, start);
     if (at > packed.length) throw invalid();

@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import { parseBackupUrl } from "./backup-url.js";
 import { TargetError } from "./target-error.js";
@@ -41,7 +41,7 @@ test.each([
   expect(() => parseBackupUrl(text)).toThrow(/^(?!.*hunter2).*backup URL/);
 });
 
-test("any text is refused, or read as a URL that means the same", () => {
+test("any text is refused, or read as a URL that means the same", async () => {
   const parts = [
     "file:",
     "s3:",
@@ -68,5 +68,5 @@ test("any text is refused, or read as a URL that means the same", () => {
     }
     expect(parseBackupUrl(`${parsed.url}/`)).toEqual(parsed);
   });
-  fc.assert(property, { seed: 1, numRuns: 3000 });
+  await fc.assert(property, { seed: 1, numRuns: 3000 });
 });

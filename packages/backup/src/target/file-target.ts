@@ -116,7 +116,7 @@ export class FileTarget implements Target {
     return this.#call(`remove ${name}`, signal, async () => {
       await this.#findRoot();
       await unlessMissing(unlink(path));
-      for (let at = dirname(path); at !== this.#root && (await removeIfEmpty(at)); ) {
+      for (let at = dirname(path); at !== this.#root && (await removeIfEmpty(at));) {
         at = dirname(at);
       }
     });

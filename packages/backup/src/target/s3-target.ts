@@ -102,7 +102,7 @@ class S3Target implements Target {
 
   async *list({ prefix, signal }: ListOptions): AsyncGenerator<ListedObject> {
     const query = { Bucket: this.#bucket, Prefix: this.#prefix + prefix, Delimiter: "/" };
-    for (let token: string | undefined; ; ) {
+    for (let token: string | undefined; ;) {
       const command = new ListObjectsV2Command({ ...query, ContinuationToken: token });
       const page = await this.#session.call("list", signal, (client, abortSignal) =>
         client.send(command, { abortSignal }),

@@ -56,7 +56,7 @@ export function timeRuns(
   timeOf: (revision: MainRevision) => number | undefined,
 ): TimeRun[] {
   const runs: TimeRun[] = [];
-  for (let start = first; start <= last; ) {
+  for (let start = first; start <= last;) {
     const timeMs = timeOf(start);
     let end = start;
     let step = 1;

@@ -85,7 +85,7 @@ export async function freeInSteps(
 ): Promise<void> {
   if (((await file.nameCount?.()) ?? 0) > 0) return;
   const pacer = clock && new Pacer("file_reclaim", clock);
-  for (let left = sizeBytes; left > 0 && !skipsPauses?.(); ) {
+  for (let left = sizeBytes; left > 0 && !skipsPauses?.();) {
     const startMs = clock?.nowMs() ?? 0;
     left = Math.max(0, left - stepBytes);
     await file.truncate(left);

@@ -22,7 +22,7 @@ export async function writeGathered(
   let writing = Promise.resolve();
   try {
     for await (const chunk of chunks) {
-      for (let at = 0; at < chunk.length; ) {
+      for (let at = 0; at < chunk.length;) {
         const copied = asBuffer(chunk).copy(gathering, length, at);
         at += copied;
         length += copied;

@@ -36,7 +36,7 @@ export async function* readKeys<Key extends StoredKey>(
   revision: number,
 ): AsyncGenerator<Key, undefined, void> {
   let { start } = span;
-  for (let limit: number = PAGE.keysFirst; ; ) {
+  for (let limit: number = PAGE.keysFirst; ;) {
     const page = await read({ start, end: span.end, revision, limit });
     if (page === "too-large") {
       limit = Math.ceil(limit / PAGE.growth ** 2);

@@ -111,7 +111,7 @@ test(`resumed after any failure, it reverts all but concurrent changes (seed ${s
       expected[key] = 9;
     };
     const signal = { aborted: false };
-    for (let position = 0, isDone = false; !isDone; ) {
+    for (let position = 0, isDone = false; !isDone;) {
       const revert = new Revert(store, { ...SPAN, toRevision: 2, plannedAt: 3, position });
       await revert.plan(() => {});
       signal.aborted = prng.below(5) === 0;

@@ -209,7 +209,7 @@ export class Revert {
     const news = readKeys(this.#store.read, this.#options, plannedAt);
     let nextOld = (await olds.next()).value;
     let nextNew = (await news.next()).value;
-    for (let skipped = this.progress.position; nextOld !== undefined || nextNew !== undefined; ) {
+    for (let skipped = this.progress.position; nextOld !== undefined || nextNew !== undefined;) {
       const old = nextNew && nextOld && nextNew.key < nextOld.key ? undefined : nextOld;
       const planned = old === undefined || old.key === nextNew?.key ? nextNew : undefined;
       if (!isSame(old, planned) && skipped-- <= 0) {

@@ -54,7 +54,7 @@ class NodeFile implements File {
   async write(bytes: Uint8Array, position: number): Promise<void> {
     // A short write is legal (a signal, a nearly full disk): go on until all is written or it
     // fails.
-    for (let done = 0; done < bytes.length; ) {
+    for (let done = 0; done < bytes.length;) {
       const { bytesWritten } = await this.#handle.write(
         bytes,
         done,

@@ -40,7 +40,7 @@ export function readDer(bytes: Buffer, at = 0): DerElement | undefined {
 export function derChildren(parent: DerElement | undefined): DerElement[] | undefined {
   if (parent === undefined) return undefined;
   const children: DerElement[] = [];
-  for (let at = 0; at < parent.content.length; ) {
+  for (let at = 0; at < parent.content.length;) {
     const child = readDer(parent.content, at);
     if (child === undefined) return undefined;
     children.push(child);

@@ -23,7 +23,7 @@ export class PagedBytes {
 
   read(into: Uint8Array, position: number): number {
     const count = Math.max(0, Math.min(into.length, this.sizeBytes - position));
-    for (let done = 0; done < count; ) {
+    for (let done = 0; done < count;) {
       const at = position + done;
       const within = at % PAGE_BYTES;
       const length = Math.min(PAGE_BYTES - within, count - done);
@@ -35,7 +35,7 @@ export class PagedBytes {
   }
 
   write(bytes: Uint8Array, position: number): void {
-    for (let done = 0; done < bytes.length; ) {
+    for (let done = 0; done < bytes.length;) {
       const at = position + done;
       const within = at % PAGE_BYTES;
       const length = Math.min(PAGE_BYTES - within, bytes.length - done);

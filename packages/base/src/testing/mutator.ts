@@ -185,7 +185,7 @@ interface ProtobufField {
 /** Empty unless the bytes are a short message of varints and length-delimited fields. */
 function fieldsOf(bytes: Buffer): ProtobufField[] {
   const fields: ProtobufField[] = [];
-  for (let at = 0; at < bytes.length; ) {
+  for (let at = 0; at < bytes.length;) {
     const tagEnd = varintEnd(bytes, at, bytes.length);
     const valueEnd = tagEnd < 0 ? -1 : varintEnd(bytes, tagEnd, bytes.length);
     if (valueEnd < 0 || fields.length > 100) return [];

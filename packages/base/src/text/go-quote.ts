@@ -7,7 +7,7 @@ export function goQuote(text: string | Uint8Array, mark: '"' | "'" = '"'): strin
   // No Buffer here: the web console reaches this through the parser of times.
   const bytes = typeof text === "string" ? new TextEncoder().encode(text) : text;
   let quoted = "";
-  for (let i = 0; i < bytes.length; ) {
+  for (let i = 0; i < bytes.length;) {
     const start = i;
     while (i < bytes.length && isPlain(bytes[i]!)) i++;
     if (i > start) {

@@ -74,7 +74,7 @@ export class KeyQueue {
    * @throws ClientError as `requireKey` when the key is gone, or if it can no longer be read
    */
   async follow(own: Place, revision: number, signal: AbortSignal): Promise<never> {
-    for (let seen = revision; ; ) {
+    for (let seen = revision; ;) {
       await this.#waitForDeletion(own, seen + 1, signal);
       seen = (await this.requireKey(own.key, own.createRevision, signal)).revision;
     }

@@ -127,7 +127,7 @@ export class Session {
     this.#keepAlive.stop();
     const endMs = nodeClock.nowMs() + this.#ttlMs;
     let refusal: ClientError | undefined;
-    for (let broken = 0; ; ) {
+    for (let broken = 0; ;) {
       try {
         const options = withHedging({ timeoutMs: endMs - nodeClock.nowMs() });
         await this.#client.lease.revoke(this.lease, options);

@@ -39,7 +39,7 @@ async function serve(handle: Handler, options: Partial<ClientOptions> = {}, sett
   const sockets: Socket[] = [];
   server.on("connection", (socket) => sockets.push(socket));
   server.on("session", (session) => sessions.push(session));
-  server.on("stream", (stream, headers) => {
+  server.on("stream", (stream: ServerHttp2Stream, headers) => {
     stream.on("error", () => undefined);
     handle(stream, requests.push(headers) - 1);
   });
@@ -360,7 +360,7 @@ describe("a connection", () => {
         .on("error", () => undefined)
         .on("close", () => far.destroy())
         .pipe(far);
-      far.on("data", (bytes) => {
+      far.on("data", (bytes: Buffer) => {
         if (!isSilent) near.write(bytes);
         isSilent ||= bytes.includes(GOAWAY_HEAD);
       });

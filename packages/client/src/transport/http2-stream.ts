@@ -92,7 +92,7 @@ export class Http2Stream implements CallStream {
 
   #receive(chunk: Buffer): void {
     const call = this.#call;
-    for (let at = 0; at < chunk.length && !call.isEnded; ) {
+    for (let at = 0; at < chunk.length && !call.isEnded;) {
       const start = at + MESSAGE_PREFIX_BYTES;
       const length = start <= chunk.length ? chunk.readUInt32BE(at + 1) : chunk.length;
       if (start + length <= chunk.length && this.#reader?.isEmpty !== false) {

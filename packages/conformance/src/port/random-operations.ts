@@ -33,7 +33,7 @@ export function testRandomOperations(context: ConformanceContext): void {
     let views: { readonly view: View; readonly model: Model }[] = [];
     let store = await engine.open({ directory });
     let next = randomOps(prng);
-    for (let done = 0; done < OPERATIONS; ) {
+    for (let done = 0; done < OPERATIONS;) {
       const ops = next;
       const isReopened = (done % REOPENED_OPS) + ops.length >= REOPENED_OPS;
       done += ops.length;

@@ -61,7 +61,7 @@ export function readQuoted(text: string): { text: string; rest: string } | undef
   }
   if (!text.startsWith('"')) return undefined;
   let out = "";
-  for (let i = 1; i < text.length; ) {
+  for (let i = 1; i < text.length;) {
     if (text[i] === '"') return { text: out, rest: text.slice(i + 1) };
     if (text[i] !== "\\") {
       out += text[i++];

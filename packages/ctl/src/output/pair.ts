@@ -52,7 +52,7 @@ function visible(bytes: Buffer): string {
   let text = "";
   // The bytes from here up to `i` are shown as they are.
   let start = 0;
-  for (let i = 0; i < bytes.length; ) {
+  for (let i = 0; i < bytes.length;) {
     const size = runeSize(bytes, i);
     const byte = bytes[i]!;
     const isControl = (byte < 0x20 && byte !== 0x09 && byte !== 0x0a) || byte === 0x7f;

@@ -39,7 +39,7 @@ describe("FrameParser", () => {
       }
       const bytes = Buffer.concat(parts);
       const { parser, seen } = collect();
-      for (let offset = 0; offset < bytes.length; ) {
+      for (let offset = 0; offset < bytes.length;) {
         const end = offset + 1 + prng.below(round % 2 === 0 ? 12 : 400);
         parser.push(bytes.subarray(offset, end));
         offset = end;

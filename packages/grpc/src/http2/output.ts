@@ -145,7 +145,7 @@ export class Output {
 
   /** The next `count` bytes of a source. */
   appendNext(source: MessageSource, count: number): void {
-    for (let left = count; left > 0; ) {
+    for (let left = count; left > 0;) {
       this.reserve(Math.min(left, REUSE_BYTES_MIN));
       const part = Math.min(left, this.bytes.length - this.offset);
       source.copyNext(this.bytes, this.offset, part);

@@ -47,7 +47,7 @@ export class SendQueue {
    */
   moveTo(output: Output, count: number, copyBytesMax: number): void {
     this.bytes -= count;
-    for (let left = count; left > 0; ) {
+    for (let left = count; left > 0;) {
       const piece = this.#pieces[this.#first]!;
       const taken = Math.min(left, piece.length - this.#consumed);
       const end = this.#consumed + taken;

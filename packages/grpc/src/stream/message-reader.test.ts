@@ -15,7 +15,7 @@ function read(length: number, pieceBytes: number, mayReserve: boolean) {
   const reader = new MessageReader();
   const steps = new Set<number>();
   let factor = 0;
-  for (let at = 0; at < bytes.length; ) {
+  for (let at = 0; at < bytes.length;) {
     at = reader.take(bytes, at, Math.min(at + pieceBytes, bytes.length), sink, undefined);
     if (reader.heldBytes < length) steps.add(reader.heldBytes);
     factor = Math.max(factor, reader.heldBytes / at);

@@ -60,7 +60,7 @@ export class CompactionPace {
    */
   async repeat(step: () => boolean, afterSlice: (tookMs: number) => void): Promise<void> {
     const { clock } = this.#state;
-    for (let isDone = false; !isDone; ) {
+    for (let isDone = false; !isDone;) {
       const startMs = clock.nowMs();
       const endMs = startMs + this.#sliceMs();
       let steps = 0;

@@ -221,7 +221,7 @@ export class Compactor {
       () => this.#checkRunning(),
     );
     const { batchLimit, sleepMs: shortestMs } = this.#options;
-    for (let from = 0; from < dead.count; ) {
+    for (let from = 0; from < dead.count;) {
       const end = Math.min(dead.count, from + batchLimit);
       let workMs = (end - from) * limits.compactionDeletionMs;
       while (from < end) {

@@ -70,7 +70,7 @@ export class RevisionSet implements DeadRevisionSink {
   /** Sorts about `most` revisions. Nothing may be added afterwards. @returns true when done */
   sortSome(most: number): boolean {
     this.#ordered ??= [...this.#groups].sort(([a], [b]) => a - b).flatMap(([, { parts }]) => parts);
-    for (let left = most; left > 0 && this.#sortedParts < this.#ordered.length; ) {
+    for (let left = most; left > 0 && this.#sortedParts < this.#ordered.length;) {
       const { items, count } = this.#ordered[this.#sortedParts++]!;
       items.subarray(0, count).sort();
       left -= count;

@@ -62,7 +62,7 @@ describe.each(Object.keys(layers) as (keyof typeof layers)[])("from %s", (layer)
   test("goes on with what is written since", async () => {
     opened.store.put(putOf("d", "1"));
     const seen: string[] = [];
-    for (let from = 3; from <= opened.store.currentRevision; ) {
+    for (let from = 3; from <= opened.store.currentRevision;) {
       const { revisions, next } = await opened.store.pastEvents(from, 100);
       seen.push(...names(revisions));
       from = next;
@@ -80,7 +80,7 @@ test.each(["memory", "engine"])(
       opened = await openStore({ disk: opened.disk });
     }
     const counts: number[] = [];
-    for (let from = 2; from <= opened.store.currentRevision; ) {
+    for (let from = 2; from <= opened.store.currentRevision;) {
       const { revisions, next } = await opened.store.pastEvents(from, 1_000);
       expect(revisions[0]!.main).toBe(from);
       counts.push(revisions.length);

@@ -65,7 +65,7 @@ test("a single read takes from the engine what it returns, and no more", async (
 
 test("reads that follow one another share views, and scan each record once", async () => {
   const { engine, timers, read } = await restarted();
-  for (let from = 2; from < END; ) from = await read(from);
+  for (let from = 2; from < END;) from = await read(from);
   expect(engine).toEqual({ views: 4, openViews: 0, records: END - 2 });
   expect(timers.size).toBe(0);
 });
@@ -92,7 +92,7 @@ test("a record that is lost ahead is not passed over", async () => {
   const key = encodeRevisionKey(END - 1, 0);
   await opened.backend.commit([{ bucket: "key", key, value: undefined }]);
   const readAll = async () => {
-    for (let from = 2; from < END; ) from = await read(from);
+    for (let from = 2; from < END;) from = await read(from);
   };
   await expect(readAll()).rejects.toThrow(/has lost 1 of the records/);
 });

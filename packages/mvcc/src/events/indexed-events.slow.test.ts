@@ -29,7 +29,7 @@ function eventsOf({ revisions }: PastEvents): StoreEvent[] {
 /** What a scan finds of the range in `[from, to)`. */
 async function scanned(store: Store, { start, end }: KeyRange, from: number, to: number) {
   const events: StoreEvent[] = [];
-  for (let next = from; next < to; ) {
+  for (let next = from; next < to;) {
     const past = await store.pastEvents(next, to - next);
     events.push(...eventsOf(past));
     next = past.next;
@@ -43,7 +43,7 @@ async function scanned(store: Store, { start, end }: KeyRange, from: number, to:
 async function readAll(range: KeyRange, from: number): Promise<number[]> {
   const { store } = opened;
   const counts: number[] = [];
-  for (let next = from; next <= store.currentRevision; ) {
+  for (let next = from; next <= store.currentRevision;) {
     const past = store.pastEventsOf(range, next)!;
     expect(eventsOf(past).map(plainEvent)).toEqual(await scanned(store, range, next, past.next));
     counts.push(eventsOf(past).length);

@@ -91,7 +91,7 @@ function newestChanges(state: StoreState, query: KeyVersionsQuery): Change[] {
     return changes;
   };
   let low = 0;
-  for (let high = before; low < high; ) {
+  for (let high = before; low < high;) {
     const middle = low + Math.ceil((high - low) / 2);
     if (changesFrom(middle).length > versionsMax) low = middle;
     else high = middle - 1;

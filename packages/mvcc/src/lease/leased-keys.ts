@@ -53,7 +53,7 @@ export class LeasedKeys {
    */
   *of(lease: LeaseId): Generator<string, void, void> {
     const { start, end } = this.#rangeOf(lease);
-    for (let from = start; ; ) {
+    for (let from = start; ;) {
       const chunk = this.#readChunk({ start: from, end }, leaseLimits.visitedKeyBytesMax);
       if (chunk.length === 0) return;
       for (const key of chunk) yield key.slice(HEAD_LENGTH);

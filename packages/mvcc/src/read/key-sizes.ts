@@ -82,7 +82,7 @@ class KeySizesScan implements SteppedRead<MainRevision> {
     if (after > 0) cursor.skipTowards(after);
     else sizes.liveBytes = sizes.historyBytes = sizes.revisions = 0;
     let retainedBytes = 0;
-    for (let main = after; cursor.next(); ) {
+    for (let main = after; cursor.next();) {
       if (cursor.main <= after) continue;
       // After the scanned revision the key is complete, and a pause would lose `retainedBytes`.
       if (this.#unitsLeft <= 0 && cursor.main !== main && main !== this.#at) {

@@ -175,7 +175,7 @@ describe("a listing in pages", () => {
   async function list({ store }: OpenedStore): Promise<RawRangeResponse[]> {
     const pages: RawRangeResponse[] = [];
     let revision = 0;
-    for (let key = "p"; ; ) {
+    for (let key = "p"; ;) {
       const request = rangeOf({ key, rangeEnd: "q" }, { limit: LIMIT, revision });
       const page = (await store.range(request)) as RawRangeResponse;
       pages.push(page);

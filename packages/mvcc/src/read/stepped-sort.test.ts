@@ -28,7 +28,7 @@ test("asks for few comparisons in a step", () => {
     compared++;
     return items[left]! - items[right]!;
   });
-  for (let isSorted = false; !isSorted; ) {
+  for (let isSorted = false; !isSorted;) {
     compared = 0;
     isSorted = sort.step(200);
     comparedMax = Math.max(comparedMax, compared);

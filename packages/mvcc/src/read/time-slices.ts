@@ -66,7 +66,7 @@ export function readInTimeSlices<Response>(
  */
 export function runTimeSlice(clock: Clock, read: SteppedRead<unknown>): boolean {
   const startMs = clock.nowMs();
-  for (let done = 0, tookMs = 0; !isSliceOver({ done, tookMs }); ) {
+  for (let done = 0, tookMs = 0; !isSliceOver({ done, tookMs });) {
     const step = done < SLICE_UNITS_MIN ? FIRST_STEP_UNITS : STEP_UNITS;
     if (read.step(step)) return true;
     done += step;
@@ -118,7 +118,7 @@ class TimeSlicer {
     const sliceMs = timeBudget.ms;
     // The records of one step are fetched from the disk together.
     const unitsMin = records.isCold ? FIRST_STEP_UNITS : SHARED_STEP_UNITS_MIN;
-    for (let done = 0, tookMs = 0; tookMs < sliceMs && !isSliceOver({ done, tookMs }); ) {
+    for (let done = 0, tookMs = 0; tookMs < sliceMs && !isSliceOver({ done, tookMs });) {
       // Steps double while there is time for that.
       const units = tookMs < sliceMs / 2 ? done : done / 4;
       const step = Math.min(STEP_UNITS, unitsMin * Math.max(1, Math.floor(units / unitsMin)));

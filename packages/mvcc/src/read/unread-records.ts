@@ -82,7 +82,7 @@ export class UnreadRecords implements UnreadKeyValues {
   }
 
   *batches(consumer?: ResponseConsumer): Generator<RawKeyValue[], void, void> {
-    for (let from = 0; from < this.count; ) {
+    for (let from = 0; from < this.count;) {
       if (this.#state.pins.isClosed) throw apiError("timeout");
       const batch = this.#readFrom(from, consumer);
       from += batch.length;

@@ -79,7 +79,7 @@ export class RecordSizes {
   /** Adds all records that are held to the digest. */
   addTo(digest: StoreDigest): void {
     const add = (main: number, sub: number, bytes: number) => digest.addRevision(main, sub, bytes);
-    for (let at: number | undefined = 0; at !== undefined; ) {
+    for (let at: number | undefined = 0; at !== undefined;) {
       at = this.visitBlock(at, Number.POSITIVE_INFINITY, add);
     }
   }

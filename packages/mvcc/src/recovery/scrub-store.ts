@@ -51,7 +51,7 @@ export async function scrubStore(records: RecordStore, pace: ScanPace): Promise<
  */
 export async function* pacedScan(options: PacedScanOptions): AsyncGenerator<BatchCursor, void> {
   const { clock, pauseFactor, isStopped } = options;
-  for (let start = encodeRevisionKey(options.from, 0); !isStopped(); ) {
+  for (let start = encodeRevisionKey(options.from, 0); !isStopped();) {
     const startMs = clock.nowMs();
     const pacer = new Pacer("background_scan", clock);
     let sleptMs = 0;

@@ -31,7 +31,7 @@ export function entriesOf(index: TreeIndex): [string, PlainEntry][] {
   const all: [string, PlainEntry][] = [];
   index.visitPacked("", Number.POSITIVE_INFINITY, (leaf, i, entries) => {
     const revisions: FoundRevision[] = [];
-    for (const cursor = entries.revisions(leaf.valueAt(i)); cursor.next(); ) {
+    for (const cursor = entries.revisions(leaf.valueAt(i)); cursor.next();) {
       revisions.push({ ...cursor });
     }
     all.push([leaf.keyAt(i), { revisions, lease: entries.leaseOf(leaf.valueAt(i)) }]);

@@ -100,7 +100,7 @@ export class TxnRead implements SteppedRead<RawTxnResponse> {
   #stepRanges(ranges: readonly etcdserverpb.RangeRequest[], units: number): boolean {
     const state = this.#state;
     const headerRevision = this.#begun.currentRevision;
-    for (let left = units; this.#responses.length < ranges.length; ) {
+    for (let left = units; this.#responses.length < ranges.length;) {
       if (left <= 0) return false;
       const request = ranges[this.#responses.length]!;
       if (!this.#lists.admit(request)) break;

@@ -82,7 +82,7 @@ export class Environment {
 
   /** Handles Readys and messages of `ids` until nothing is left to do. */
   stabilize(ids: readonly MemberId[]): void {
-    for (let isBusy = true; isBusy; ) {
+    for (let isBusy = true; isBusy;) {
       isBusy = false;
       for (const id of ids) {
         if (!this.host(id).node.hasReady()) continue;

@@ -124,7 +124,7 @@ export class Simulation {
       if (!leader.state.includes(value)) leader.node.propose([encodeText(value)]);
       this.#read(this.#pick(members));
     }
-    for (let isBusy = true; isBusy; ) {
+    for (let isBusy = true; isBusy;) {
       isBusy = false;
       for (const host of members) {
         while (host.node.hasReady() || host.savesInFlight > 0 || host.hasToApply) {

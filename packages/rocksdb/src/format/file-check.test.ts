@@ -2,7 +2,7 @@ import * as fs from "node:fs";
 import { tmpdir } from "node:os";
 import { extname, join } from "node:path";
 import { fileURLToPath } from "node:url";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { afterAll, describe, expect, test } from "vitest";
 import { loadLibrary } from "../library.js";
 import { FileCheck } from "./file-check.js";
@@ -97,11 +97,11 @@ describe.skipIf(missing !== undefined)("the files that this release of RocksDB w
   });
 });
 
-test("any bytes as an index give handles, at most one a byte", () => {
+test("any bytes as an index give handles, at most one a byte", async () => {
   const property = fc.property(fc.uint8Array({ maxLength: 300 }), (bytes) => {
     const block = Buffer.concat([bytes, Buffer.alloc(bytes.length % 2 === 0 ? 4 : 0)]);
     expect(readIndex(block).length).toBeLessThanOrEqual(bytes.length);
     expect(readMetaIndex(block).size).toBeLessThanOrEqual(bytes.length);
   });
-  fc.assert(property, { seed, numRuns: 500 });
+  await fc.assert(property, { seed, numRuns: 500 });
 });

@@ -1,7 +1,7 @@
 import * as fs from "node:fs";
 import { tmpdir } from "node:os";
 import { basename, join } from "node:path";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { afterEach, beforeEach, expect, test, vi } from "vitest";
 import { FAMILY_OF_REVISIONS, recordsIn } from "./blob-file.js";
 import { type Scan, withPrefetch } from "./read-ahead.js";
@@ -71,7 +71,7 @@ const allKeys: Scan = function* (_, { start }) {
 
 /** In parts, as a view does it. */
 function* keysOf(scan: Scan, from = Buffer.alloc(0)): Iterable<number> {
-  for (let start: Buffer | undefined = from; start !== undefined; ) {
+  for (let start: Buffer | undefined = from; start !== undefined;) {
     const range: { start: Buffer; end: Buffer } = { start, end: END };
     let count = 0;
     start = undefined;
@@ -137,10 +137,10 @@ test("a scan goes on beside files that are removed, empty, or of another bucket"
   expect(seen.upTo.get("2.blob")).toBeLessThan(10_000);
 });
 
-test("any bytes as records lead forward, or end the file", () => {
+test("any bytes as records lead forward, or end the file", async () => {
   const mostlyZeros = fc.array(fc.constantFrom(0, 0, 0, 0, 0, 0, 1, 40, 255), { size: "large" });
   const property = fc.property(mostlyZeros, (bytes) => {
     expect(recordsIn(Buffer.from(bytes))?.sizeBytes ?? 32).toBeGreaterThanOrEqual(32);
   });
-  fc.assert(property, { seed, numRuns: 500 });
+  await fc.assert(property, { seed, numRuns: 500 });
 });

@@ -37,7 +37,7 @@ export function unpack(block: Buffer, compression: number): Buffer | undefined {
 export function readMetaIndex(block: Buffer): Map<string, BlockHandle> {
   const handles = new Map<string, BlockHandle>();
   let name = "";
-  for (const entries = new Entries(block); !entries.isAtEnd; ) {
+  for (const entries = new Entries(block); !entries.isAtEnd;) {
     const [shared, restBytes] = [entries.varint(), entries.varint(), entries.varint()];
     name = name.slice(0, shared) + entries.bytes(restBytes).toString("latin1");
     handles.set(name, entries.handle());
@@ -52,7 +52,7 @@ export function readMetaIndex(block: Buffer): Map<string, BlockHandle> {
  */
 export function readIndex(block: Buffer): BlockHandle[] {
   const handles: BlockHandle[] = [];
-  for (const entries = new Entries(block); !entries.isAtEnd; ) {
+  for (const entries = new Entries(block); !entries.isAtEnd;) {
     const [, keyBytes] = [entries.varint(), entries.varint()];
     entries.bytes(keyBytes);
     handles.push(entries.handle());

@@ -41,7 +41,7 @@ test("in a hurry it ends with the file under way", async () => {
   let skipsPauses = false;
   const files = { fs, directory: "/", suffix: ".wal", keep: 1 };
   const purged = purgeOldest({ ...files, clock, skipsPauses: () => skipsPauses });
-  for (let found = 4; found === 4; ) {
+  for (let found = 4; found === 4;) {
     const names = fs.list("/");
     await clock.run(2);
     found = (await names).length;

@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import { bytesOfText } from "./bytes.js";
 import { bytesOfKeyText, keyText } from "./key-text.js";
@@ -22,12 +22,12 @@ test("spaces at either end of a key are visible", () => {
   ]);
 });
 
-test("every key can be typed as it is shown", () => {
+test("every key can be typed as it is shown", async () => {
   const bytes = fc.uint8Array({ maxLength: 12 }).map((array) => String.fromCharCode(...array));
   const written = fc
     .string({ unit: fc.constantFrom("\\", "x", "X", "4", "A", "ü", " ", "\u00a0") })
     .map(bytesOfText);
-  fc.assert(
+  await fc.assert(
     fc.property(fc.oneof(bytes, written), (key) => {
       expect(bytesOfKeyText(keyText(key))).toBe(key);
     }),

@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { describe, expect, test } from "vitest";
 import { type Bytes, NO_END } from "../api/bytes.js";
 import type { KeyRange } from "../api/store.js";
@@ -75,7 +75,7 @@ describe("a level of the tree", () => {
     expect(counted).toBeLessThan(150_000);
   });
 
-  test("is what a look at every key finds", () => {
+  test("is what a look at every key finds", async () => {
     const name = fc.string({ unit: fc.constantFrom("/", "a", "b", "\xff"), maxLength: 7 });
     const kinds = fc.constantFrom(
       level(""),
@@ -85,7 +85,7 @@ describe("a level of the tree", () => {
       { ...level(""), start: "a", end: "b" },
       { ...level("/"), end: "0" },
     );
-    fc.assert(
+    await fc.assert(
       fc.property(fc.array(name, { maxLength: 80 }), kinds, (given, kind) => {
         const keys = given.filter((key) => key !== "");
         expect(shown(clusterOf(keys).scan(kind))).toEqual(expected(keys, kind));

@@ -89,7 +89,7 @@ export class LevelScan {
     if (this.#isOver) return entries;
     const asked = this.#reach();
     const before = entries.length;
-    for (let i = 0; i < keys.length; ) i = this.#pass(keys, i, hasMore, entries);
+    for (let i = 0; i < keys.length;) i = this.#pass(keys, i, hasMore, entries);
     const isDense = entries.length - before > 1;
     this.#limit = isDense ? Math.min(4 * this.#limit, KEYS_MAX) : KEYS_MIN;
     if (!hasMore) this.#goBehind(asked);

@@ -22,7 +22,7 @@ export class RevisionTimes {
     this.#isReading = true;
     try {
       if (!(await this.#diagnostics.isAvailable())) return;
-      for (let read: readonly number[] | undefined; read !== this.#wanted; ) {
+      for (let read: readonly number[] | undefined; read !== this.#wanted;) {
         read = this.#wanted;
         await this.#read(read);
       }

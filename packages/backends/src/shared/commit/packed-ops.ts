@@ -106,7 +106,7 @@ export function packRecordsAt(
 /** The keys that are deleted in one bucket, as parts of the packed memory. */
 export function deletedKeys(packed: Buffer, bucketId: number): Buffer[] {
   const keys: Buffer[] = [];
-  for (let at = 0; at < packed.length; ) {
+  for (let at = 0; at < packed.length;) {
     const isPut = packed[at + 1] !== DELETE;
     const keyEnd = at + HEADER_BYTES + packed.readUInt32LE(at + 2);
     if (!isPut && packed[at] === bucketId) keys.push(packed.subarray(at + HEADER_BYTES, keyEnd));

@@ -50,7 +50,7 @@ export class HintWindow {
    */
   *paced(descriptor: number, hints: readonly Hint[]): Generator<Hint, void> {
     let before: Group | undefined;
-    for (let from = 0; from < hints.length; ) {
+    for (let from = 0; from < hints.length;) {
       const group = hints.slice(from, from + this.#groupSize);
       yield* group;
       const given = { position: group.at(-1)!.position, givenMs: this.#clock.nowMs() };

@@ -167,7 +167,7 @@ function hintsFor(
   { pageBytes, gapBytes }: { readonly pageBytes: number; readonly gapBytes: number },
 ): Hint[] {
   const hints: Hint[] = [];
-  for (let i = 0; i < pages.length; ) {
+  for (let i = 0; i < pages.length;) {
     const position = pages[i++]! * pageBytes;
     let bytes = pageBytes;
     for (; i < pages.length; i++) {

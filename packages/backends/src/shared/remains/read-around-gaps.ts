@@ -35,7 +35,7 @@ export async function* readAroundGaps(bucket: Bucket, scan: Scan): AsyncIterable
     last = key;
     return true;
   };
-  for (let from = 0n, width = space.end; from < space.end; ) {
+  for (let from = 0n, width = space.end; from < space.end;) {
     try {
       for await (const remnant of scan(bucket, space.range(from, from + width))) {
         if (isNew(remnant)) yield remnant;

@@ -48,7 +48,7 @@ test("records of the window are taken from it, also those behind the end of a ba
     expect(window.length).toBe(windowBytes);
     noise(windowBytes, run).copy(window);
     const read = Buffer.from(window);
-    for (let at = 0; ; ) {
+    for (let at = 0; ;) {
       const end = at + 20 + sizes[prng.below(run % 20 === 19 ? 5 : 4)]!;
       if (end > windowBytes) break;
       builder.addJoined(window, at, at + 20, end);

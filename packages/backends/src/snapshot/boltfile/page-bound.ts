@@ -41,7 +41,7 @@ export function treePagesMax({ classes, keyBytesMax }: BoundedBucket, pageSize: 
   const childrenMin = Math.floor(capacity / (ELEMENT_BYTES + keyBytesMax));
   // With fewer the count of a level need not shrink.
   if (childrenMin < 4) return Number.POSITIVE_INFINITY;
-  for (let children = leaves; children > 1; ) {
+  for (let children = leaves; children > 1;) {
     children = children === 2 ? 1 : Math.floor(children / childrenMin) + 2;
     pages += children;
   }

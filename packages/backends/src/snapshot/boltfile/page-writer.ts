@@ -130,7 +130,7 @@ export class TreeWriter {
     );
     let elementAt = at + PAGE_HEADER_BYTES;
     let dataAt = elementAt + count * ELEMENT_BYTES;
-    for (let left = count; left > 0; ) {
+    for (let left = count; left > 0;) {
       const pending = this.#pending[0]!;
       const taken = Math.min(left, pending.records.count - pending.next);
       dataAt = this.#writeRecords(pending, taken, { elementAt, dataAt });

@@ -52,7 +52,7 @@ export class RevisionReader {
   #findKey(recordStart: number, recordEnd: number): boolean {
     const bytes = this.#bytes;
     this.#keyStart = this.#keyEnd = recordStart;
-    for (let at = recordStart; at < recordEnd; ) {
+    for (let at = recordStart; at < recordEnd;) {
       const tagEnd = varintEnd(bytes, at, recordEnd);
       if (tagEnd < 0) return false;
       const tag = varintValue(bytes, at, tagEnd);

@@ -66,7 +66,7 @@ export async function* readChunks(
     throw new BackendError("FORMAT", `${file.path}: ends at byte ${position + count}`);
   };
   let next = read(0);
-  for (let position = 0; position < sizeBytes; ) {
+  for (let position = 0; position < sizeBytes;) {
     const chunk = await next;
     position += chunk.length;
     next = read(position);

@@ -35,7 +35,7 @@ test.each([1, 2, 3])("counts what a visit finds, now and in the past, seed %i", 
     const at = Math.max(compacted, main - prng.below(2) * prng.below(30));
     const range = luck % 2 === 0 ? ALL : { start: keyOf(prng.below(KEYS)), end: key };
     let sum = 0;
-    for (let start: string | undefined = range.start; start !== undefined; ) {
+    for (let start: string | undefined = range.start; start !== undefined;) {
       const { count, next } = index.count({ ...range, start }, at, 1 + prng.below(1_000));
       sum += count;
       start = next;

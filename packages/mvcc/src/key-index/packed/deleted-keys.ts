@@ -57,7 +57,7 @@ function* visitDeletedKeys(
   unitsMax: number,
   visitor: (leaf: KeyLeaf, i: number) => number,
 ): Generator<boolean, void, void> {
-  for (let next: string | undefined = ""; next !== undefined; ) {
+  for (let next: string | undefined = ""; next !== undefined;) {
     const range = { start: next, end: undefined };
     let left = unitsMax;
     let bytes = 0;

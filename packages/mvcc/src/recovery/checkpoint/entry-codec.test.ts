@@ -18,7 +18,7 @@ const LEASES = [0n, 0n, 0n, 7n, -(2n ** 63n)];
 /** One payload for each slice. */
 function copyOf(index: TreeIndex, { at, sliceKeys }: Record<"at" | "sliceKeys", number>) {
   const reader = new EntryReader();
-  for (let from: string | undefined = ""; from !== undefined; ) {
+  for (let from: string | undefined = ""; from !== undefined;) {
     const payload = new PayloadWriter();
     const writer = new EntryWriter(payload, at);
     from = index.visitPacked(from, sliceKeys, (leaf, i, entries) => writer.write(leaf, i, entries));

@@ -110,7 +110,7 @@ export class EntryReader {
 
   read(payload: Buffer): void {
     const filler = this.#filler;
-    for (const from = new PayloadReader(payload); !from.isAtEnd; ) {
+    for (const from = new PayloadReader(payload); !from.isAtEnd;) {
       filler.keys.beginKey(from.number());
       from.copyText(filler.keys.characters);
       const generations = from.number();

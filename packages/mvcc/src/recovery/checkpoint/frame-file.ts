@@ -45,7 +45,7 @@ export class FrameWriter {
 /** Yields the frames from offset `start` on, and stops at the first torn or corrupt one. */
 export async function* readFrames(file: File, start = 0): AsyncGenerator<Frame, void, undefined> {
   const input = new Input(file, { start, end: await file.sizeBytes() });
-  for (let end = start; ; ) {
+  for (let end = start; ;) {
     const header = await input.take(HEADER_BYTES - 1);
     if (header === undefined) return;
     const [payloadBytes, crc] = [header.readUInt32LE(0), header.readUInt32LE(4)];
@@ -86,7 +86,7 @@ class Input {
     const left = this.#end - position;
     if (left < count) return false;
     const bytes = Buffer.allocUnsafe(Math.min(left, Math.max(count, limits.readBytes)));
-    for (let filled = 0; filled < bytes.length; ) {
+    for (let filled = 0; filled < bytes.length;) {
       const read = await this.#file.read(bytes.subarray(filled), position + filled);
       if (read === 0) return false;
       filled += read;

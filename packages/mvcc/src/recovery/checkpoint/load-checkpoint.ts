@@ -119,7 +119,7 @@ async function readDelta(
 
 function readSizes(payload: Buffer, sizes: RecordSizes): void {
   const reader = new PayloadReader(payload);
-  for (let main = 0; !reader.isAtEnd; ) {
+  for (let main = 0; !reader.isAtEnd;) {
     main += reader.number();
     const sub = reader.number();
     sizes.put(main, sub, reader.number());

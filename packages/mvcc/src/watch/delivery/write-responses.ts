@@ -34,7 +34,7 @@ export function writeResponses(
   target.set(batch.body, idAt + idLength);
   const stride = PREFIX_BYTES + size;
   const total = count * stride;
-  for (let done = stride; done < total; ) {
+  for (let done = stride; done < total;) {
     const length = Math.min(done, total - done);
     target.copyWithin(offset + done, offset, offset + length);
     done += length;

@@ -13,11 +13,13 @@ import {
 import { SimulatedClock } from "@kvorum/base";
 import { FUZZ_TIMEOUT_MS, fuzz, type Mutator, varint } from "@kvorum/base/testing";
 import { type Method, type MethodTable, Status } from "@kvorum/grpc";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import type { HttpRequest, HttpResponse } from "../../shared/http/handler.js";
 import { JsonGateway } from "./json-gateway.js";
 import { createRoutes } from "./routes.js";
+
+const ANY_JSON = await fc.sample(fc.json({ maxDepth: 2 }), { seed: 1, numRuns: 1_000 });
 
 type Description = JsonMethod["input"];
 
@@ -101,7 +103,7 @@ async function run(mutator: Mutator, count: (outcome: string) => void): Promise<
   const gateway = mutator.pick(gateways);
   gateway.handler(request as unknown as HttpRequest, response);
   const chunks = mutator.chunks(body);
-  for (let hasEnded = false; !response.isOver; ) {
+  for (let hasEnded = false; !response.isOver;) {
     while (!request.isPaused && chunks.length > 0) request.emit("data", chunks.shift());
     if (chunks.length === 0 && !hasEnded) hasEnded = request.emit("end");
     clock.advance(0);
@@ -216,7 +218,7 @@ function oddText(mutator: Mutator): string {
     () => `"${run(mutator.pick(escapes))}${mutator.pick(escapes)}"`,
     () => nested(mutator.repeats()),
     () => `[${run(mutator.pick(["{},", "0,", '"",']))}{}]`,
-    () => fc.sample(fc.json({ maxDepth: 2 }), { seed: mutator.below(2 ** 31), numRuns: 1 })[0]!,
+    () => mutator.pick(ANY_JSON),
   ])();
 }
 

@@ -39,7 +39,7 @@ const PREFIX_BYTES = 5;
 /** Yields views of the length-prefixed gRPC messages in `framed[0, length)`. */
 export function* messagesOfFrames(framed: Uint8Array, length: number): Iterable<Uint8Array> {
   const view = new DataView(framed.buffer, framed.byteOffset, length);
-  for (let at = 0; at < length; ) {
+  for (let at = 0; at < length;) {
     const end = at + PREFIX_BYTES + view.getUint32(at + 1);
     yield framed.subarray(at + PREFIX_BYTES, end);
     at = end;

@@ -83,7 +83,7 @@ test("a client that stops reading stops its response, and delays nobody else", a
   const [response] = (await once(sent.end("{}"), "response")) as [IncomingMessage];
   response.pause();
   // Responses share the conversion, so the first would advance during each of these if it could.
-  for (let before = -1; before !== written; ) {
+  for (let before = -1; before !== written;) {
     before = written;
     expect(JSON.parse((await ask("/v3/kv/range", "{}")).body).kvs).toHaveLength(2);
     expect(written).toBeLessThan(64);

@@ -92,7 +92,7 @@ export class StreamedJson {
 
   *#textsOf(stepBytes: number): Generator<string, void> {
     const { jsonPieceBytes } = this.#context.limits;
-    for (let left = stepBytes; left > 0; ) {
+    for (let left = stepBytes; left > 0;) {
       const bytes = this.#take(Math.min(left, jsonPieceBytes));
       left -= bytes.length;
       yield this.#encoder.push(bytes);

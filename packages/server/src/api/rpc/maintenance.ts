@@ -194,7 +194,7 @@ export class MaintenanceService {
   async #catchUp(call: StreamCall): Promise<void> {
     const { reads, status, logger } = this.#options;
     let failure = apiError("noLeader");
-    for (let triedAt = -1; !call.cancelled; ) {
+    for (let triedAt = -1; !call.cancelled;) {
       const { leader, raftAppliedIndex } = status();
       if (leader === 0n || raftAppliedIndex === triedAt) break;
       triedAt = raftAppliedIndex;

@@ -39,7 +39,7 @@ export async function sendSnapshot(
   let sent: Buffer | undefined;
   // Leaving the loop early closes the iterator, which releases the frozen state.
   for await (const chunk of snapshot.chunks) {
-    for (let start = 0; start < chunk.length; ) {
+    for (let start = 0; start < chunk.length;) {
       let mayGoOn = true;
       const burstEnd = Math.min(chunk.length, start + BURST_BYTES);
       for (; start < burstEnd; start += limits.snapshotChunkBytes) {

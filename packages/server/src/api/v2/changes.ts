@@ -205,7 +205,7 @@ export class Changes {
   async #commit(fill: (batch: Batch) => Write): Promise<readonly V2Event[]> {
     const { replica, clock } = this.#options;
     // From the second attempt on the replica is at least as new as the requests.
-    for (let attempt = 1; ; ) {
+    for (let attempt = 1; ;) {
       if (this.#isStopped) throw apiError("stopped");
       const { basis } = replica;
       const batch = new Batch(basis, this.#limits);

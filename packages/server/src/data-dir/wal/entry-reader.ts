@@ -121,7 +121,7 @@ async function readEntries(
 ): Promise<number> {
   let known = crc;
   let bytes = 0;
-  for (let next = first; next <= last; ) {
+  for (let next = first; next <= last;) {
     const status = reader.peek();
     if (status === "refill") {
       // Not worth another turn of the event loop.

@@ -24,7 +24,7 @@ export async function findLaterWrite(file: File, gap: Gap): Promise<number | und
   let crc: number | undefined;
   /** The types of the last two records, as long as each continues the checksum of the one before. */
   let types: number[] = [];
-  for (let at = 0; at + LENGTH_BYTES < bytes.length; ) {
+  for (let at = 0; at + LENGTH_BYTES < bytes.length;) {
     const offsetBytes = gap.offsetBytes + at;
     const frame = frameAt(bytes, at);
     at += LENGTH_BYTES;

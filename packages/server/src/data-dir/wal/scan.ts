@@ -180,7 +180,7 @@ class SegmentScan {
   #hasZeroSector(): boolean {
     const { bytes, recordStart, paddedEnd, position } = this.#reader;
     const fileOffsetOfBytes = position + 8 - recordStart;
-    for (let start = recordStart; start < paddedEnd; ) {
+    for (let start = recordStart; start < paddedEnd;) {
       const inSector = (fileOffsetOfBytes + start) % SECTOR_BYTES;
       const end = Math.min(paddedEnd, start + SECTOR_BYTES - inSector);
       let at = start;

@@ -22,7 +22,7 @@ export async function* entriesToApply(
   const last = entries.at(-1)?.index ?? 0;
   const termAt = (index: LogIndex) => logged(index).term;
   const wanted = { last, termAt, bytesMax: replayLimits.readBytesMax };
-  for (let first = after + 1; first <= last; ) {
+  for (let first = after + 1; first <= last;) {
     for (const { index, data } of await reader.read({ ...wanted, first })) {
       const entry = tail[index - commit - 1] ?? logged(index);
       yield logged(index).type === EntryType.Normal ? { ...entry, data } : entry;

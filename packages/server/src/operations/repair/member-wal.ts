@@ -163,7 +163,7 @@ export class MemberWal {
   ): AsyncIterable<Entry> {
     const termAt = (index: LogIndex) => this.termAt(index);
     const confChanges = new Map(this.#confChanges.map((entry) => [entry.index, entry]));
-    for (let next = first; next <= last; ) {
+    for (let next = first; next <= last;) {
       for (const entry of await reader.read({ first: next, last, termAt, bytesMax })) {
         // --force-new-cluster replaces entries with conf changes, and the reader may return the old
         // ones.

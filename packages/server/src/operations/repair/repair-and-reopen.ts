@@ -60,7 +60,7 @@ export async function repairAndReopen<Opened>(
   { options, host, open }: Reopening<Opened>,
 ): Promise<Opened> {
   // The limit on repairs ends this loop if each new store is corrupt again.
-  for (let error = failure; ; ) {
+  for (let error = failure; ;) {
     try {
       return await reopenToConfirm(options, error, open);
     } catch (confirmed) {

@@ -183,9 +183,9 @@ async function* merged(
     head: undefined as Extract<Remnant, { key: unknown }> | undefined,
   }));
   try {
-    for (let due = runs; ; ) {
+    for (let due = runs; ;) {
       for (const run of due) {
-        for (run.head = undefined; run.head === undefined; ) {
+        for (run.head = undefined; run.head === undefined;) {
           const { done, value: remnant } = await run.rest.next();
           if (done) break;
           onRead?.(run.store, remnant);

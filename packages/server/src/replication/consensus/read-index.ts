@@ -138,7 +138,7 @@ export class ReadIndexQueue {
       return;
     }
     let endMs: number | undefined;
-    for (let served = 0; this.#confirmed.length > 0; ) {
+    for (let served = 0; this.#confirmed.length > 0;) {
       const round = this.#confirmed[0]!;
       if (round.index! > appliedIndex) return;
       this.#confirmed.shift();

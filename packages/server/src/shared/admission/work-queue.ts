@@ -175,7 +175,7 @@ export class WorkQueue {
     const quantumMs = this.#quantumMs;
     const inFlight = this.#inFlight;
     this.#quantumMs *= QUANTUM_DECAY;
-    for (let next = this.#take(this.#untried); next !== undefined; ) {
+    for (let next = this.#take(this.#untried); next !== undefined;) {
       const beforeMs = this.#spentMs;
       next.begin(false);
       this.#quantumMs = Math.min(

@@ -103,7 +103,7 @@ function lineSink(tryWrite: TryWrite): LogSink {
 /** @returns the bytes that were written */
 function writeAll(tryWrite: TryWrite, bytes: Buffer, waitMsMax: number): number {
   let done = 0;
-  for (let waitedMs = 0; done < bytes.length; ) {
+  for (let waitedMs = 0; done < bytes.length;) {
     try {
       done += tryWrite(bytes.subarray(done));
     } catch (error) {

@@ -139,7 +139,7 @@ function findRevoked(
 function chainOf(leaf: DetailedPeerCertificate): readonly DetailedPeerCertificate[] {
   const chain = [leaf];
   // The root names itself as its issuer.
-  for (let next = leaf.issuerCertificate; next && next !== next.issuerCertificate; ) {
+  for (let next = leaf.issuerCertificate; next && next !== next.issuerCertificate;) {
     if (chain.includes(next)) break;
     chain.push(next);
     next = next.issuerCertificate;

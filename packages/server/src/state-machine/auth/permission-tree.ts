@@ -48,7 +48,7 @@ export class PermissionTree {
   #insert(interval: KeyInterval): void {
     let parent: Node | undefined;
     let goesLeft = false;
-    for (let next = this.#root; next !== undefined; ) {
+    for (let next = this.#root; next !== undefined;) {
       parent = next;
       goesLeft = isBefore(interval, next.interval);
       next = goesLeft ? next.left : next.right;

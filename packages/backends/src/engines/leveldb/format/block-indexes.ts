@@ -64,7 +64,7 @@ function restartOf(index: Buffer, i: number): number {
 /** The position of the first block whose index key is at or above a key. */
 function firstFrom(index: Buffer, key: Buffer): number {
   let start = 0;
-  for (let end = countOf(index); start < end; ) {
+  for (let end = countOf(index); start < end;) {
     const middle = (start + end) >>> 1;
     const { keyStart, keyEnd } = entryAt(index, restartOf(index, middle));
     if (key.compare(index, keyStart, keyEnd - SUFFIX_BYTES) > 0) start = middle + 1;

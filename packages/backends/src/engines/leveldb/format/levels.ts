@@ -64,7 +64,7 @@ export class Levels {
 /** The tables that can hold keys of the range, given sorted tables that don't overlap. */
 function tablesIn(tables: readonly LiveTable[], { gte, lt }: StoredRange): readonly LiveTable[] {
   let start = 0;
-  for (let end = tables.length; start < end; ) {
+  for (let end = tables.length; start < end;) {
     const middle = (start + end) >>> 1;
     if (tables[middle]!.largest.compare(gte) < 0) start = middle + 1;
     else end = middle;

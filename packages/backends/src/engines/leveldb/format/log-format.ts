@@ -28,7 +28,7 @@ export interface OpenLog {
 export function* logRecords(log: Buffer, from = 0): Generator<Buffer, number> {
   let parts: Buffer[] = [];
   let recordsEnd = from;
-  for (let at = from; at < log.length; ) {
+  for (let at = from; at < log.length;) {
     const blockEnd = endOfBlock(log, at);
     if (at + HEADER_BYTES > blockEnd) {
       at = blockEnd;

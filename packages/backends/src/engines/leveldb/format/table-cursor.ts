@@ -222,7 +222,7 @@ export function blocksIn(
 /** The index of the first block whose index key is at or above a key. */
 function firstFrom(blocks: readonly IndexEntry[], key: Buffer): number {
   let start = 0;
-  for (let end = blocks.length; start < end; ) {
+  for (let end = blocks.length; start < end;) {
     const middle = (start + end) >>> 1;
     if (blocks[middle]!.key.subarray(0, -SUFFIX_BYTES).compare(key) < 0) start = middle + 1;
     else end = middle;

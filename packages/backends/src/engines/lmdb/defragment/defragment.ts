@@ -116,7 +116,7 @@ async function copyInSteps(
   let copiedBytes = 0;
   let syncedBytes = 0;
   let isIdle = false;
-  for (let isComplete = false; !isComplete; ) {
+  for (let isComplete = false; !isComplete;) {
     host.check();
     onProgress({ doneBytes, totalBytes });
     await checkFreeSpace(host.directory, totalBytes - doneBytes);

@@ -64,7 +64,7 @@ const RELEASED_HEADER_BYTES = 16;
  * @throws BackendError "CORRUPT", and "ENGINE" if both pages have another format version
  */
 export function newestMeta(path: string, descriptor: number): Meta {
-  for (let previous: Buffer | undefined; ; ) {
+  for (let previous: Buffer | undefined; ;) {
     const first = readMetaBytes(descriptor, 0);
     const second = readMetaBytes(descriptor, first.readUInt32LE(PAGE_BYTES_AT));
     refuseOtherVersion(path, first, second);

@@ -121,7 +121,7 @@ export class TreeScan {
     this.#readLeaves(first, leaves.length);
     for (const leaf of leaves) {
       const at = (leaf.number - first) * this.#options.pageBytes;
-      for (let next = this.#leaf(at, leaf, 0); next !== undefined; ) {
+      for (let next = this.#leaf(at, leaf, 0); next !== undefined;) {
         yield;
         // During the yield, the visitor may have given its buffer away as part of a batch. So the
         // leaves are read again, into its current buffer.

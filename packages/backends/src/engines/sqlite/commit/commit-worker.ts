@@ -87,7 +87,7 @@ function maintain(writer: Writer, work: Work): void {
       const step = { pageCount: pageCount.get() as number, stepPages };
       prefetchVacuum(readAhead, { descriptor, pageBytes }, step);
     }
-    for (let left = stepPages; left > 0; ) {
+    for (let left = stepPages; left > 0;) {
       const pages = Math.min(left, checkpoints.pagesMax);
       checkpoints.around(() => connection.exec(`PRAGMA incremental_vacuum(${pages})`));
       left -= pages;

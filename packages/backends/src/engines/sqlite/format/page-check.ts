@@ -66,7 +66,7 @@ export class PageCheck {
   #freeBytes(bytes: Buffer, at: number, cellsStart: number): number {
     let free = 0;
     let lowest = cellsStart;
-    for (let block = readUint16(bytes, at + FREE_BLOCK_AT); block !== 0; ) {
+    for (let block = readUint16(bytes, at + FREE_BLOCK_AT); block !== 0;) {
       if (block < lowest || block + FREE_BLOCK_BYTES_MIN > this.#sizes.usableBytes)
         return Number.NaN;
       const blockBytes = readUint16(bytes, at + block + 2);

@@ -138,7 +138,7 @@ class Tables {
   /** trunk page = next trunk page (4) | count (4) | free pages (4 each) */
   #readFreeList(): void {
     const trunks = new Set<number>();
-    for (let trunk = this.#read(1).readUInt32BE(FIRST_TRUNK_AT); !trunks.has(trunk); ) {
+    for (let trunk = this.#read(1).readUInt32BE(FIRST_TRUNK_AT); !trunks.has(trunk);) {
       trunks.add(trunk);
       const bytes = unlessDamaged(() => this.#read(trunk));
       if (bytes === undefined) return;

@@ -140,7 +140,7 @@ class Journal {
   }
 
   async #read(target: Buffer, position: number): Promise<Buffer> {
-    for (let done = 0; done < target.length; ) {
+    for (let done = 0; done < target.length;) {
       const left = target.length - done;
       const { bytesRead } = await this.#source.read(target, done, left, position + done);
       if (bytesRead === 0) throw this.#corrupt(position + done);
@@ -150,7 +150,7 @@ class Journal {
   }
 
   async #write(bytes: Buffer, position: number): Promise<void> {
-    for (let done = 0; done < bytes.length; ) {
+    for (let done = 0; done < bytes.length;) {
       const left = bytes.length - done;
       done += (await this.#target.write(bytes, done, left, position + done)).bytesWritten;
     }

@@ -21,7 +21,7 @@ test("pieces of any size make the list that a response holds", () => {
     const source = new RecordsSource(records);
     const message = Buffer.alloc(source.length);
     const pieceMax = 1 + prng.below(1 + prng.below(20_000));
-    for (let at = 0; at < message.length; ) {
+    for (let at = 0; at < message.length;) {
       // The room behind a piece is not the source's to write into.
       const count = Math.min(message.length - at, 1 + prng.below(pieceMax));
       const room = Buffer.alloc(3 + count + 8, 0xee);

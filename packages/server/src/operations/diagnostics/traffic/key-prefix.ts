@@ -58,7 +58,7 @@ export class PrefixFinder {
   /** Narrows the range to its first field with this tag. Gives up at any unusual encoding. */
   #enter(message: Buffer, wanted: number): boolean {
     const end = this.#end;
-    for (let at = this.#start; at < end; ) {
+    for (let at = this.#start; at < end;) {
       const tag = message[at]!;
       const next = tag < 0x80 ? varintEnd(message, at + 1, end) : -1;
       const type = tag & 7;

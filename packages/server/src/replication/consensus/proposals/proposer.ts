@@ -271,7 +271,7 @@ export class Proposer {
 
   /** Proposes queued requests while the budget allows, alternating between the two lanes. */
   #proposeWaiting(): void {
-    for (let goesOn = true; goesOn; ) {
+    for (let goesOn = true; goesOn;) {
       const tookLarge = this.#hasBudget(true) && this.#proposeNext(true);
       goesOn = (this.#hasBudget(false) && this.#proposeNext(false)) || tookLarge;
     }

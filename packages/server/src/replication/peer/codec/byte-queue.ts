@@ -67,7 +67,7 @@ export class ByteQueue {
 
   #gather(count: number): Buffer {
     const gathered = Buffer.allocUnsafeSlow(count);
-    for (let filled = 0; filled < count; ) {
+    for (let filled = 0; filled < count;) {
       const piece = this.#pieces[0]!;
       const part = Math.min(count - filled, piece.length - this.#offset);
       piece.copy(gathered, filled, this.#offset, this.#offset + part);

@@ -142,7 +142,7 @@ describe.each(["msgapp", "message"] as const)("stream %s", (kind) => {
       const messages = randomMessages(kind, prng);
       const bytes = encodeAll(kind, messages);
       const pieces: Buffer[] = [];
-      for (let at = 0; at < bytes.length; ) {
+      for (let at = 0; at < bytes.length;) {
         const length = 1 + prng.below(prng.below(4) === 0 ? 20_000 : 20);
         pieces.push(bytes.subarray(at, at + length));
         at += length;

@@ -57,7 +57,7 @@ function* piecesOf({ parts, bytes, messages }: Chunk): Generator<Chunk, void> {
   let pieceBytes = 0;
   let leftBytes = bytes;
   for (const part of parts) {
-    for (let at = 0; at < part.length; ) {
+    for (let at = 0; at < part.length;) {
       const some = part.subarray(at, at + peerLimits.streamPieceBytes - pieceBytes);
       piece.push(some);
       at += some.length;
