@@ -15,5 +15,5 @@ console.log(`seed ${values.seed}`);
 const env = { ...process.env, KVORUM_SEED: values.seed, KVORUM_KILL_ROUNDS: values.rounds };
 if (values.engine !== undefined) env.KVORUM_KILL_ENGINE = values.engine;
 const vitest = join(root, "node_modules", ".bin", "vitest");
-const run = ["run", "tests/e2e/kill.runtime.test.ts", "--disable-console-intercept"];
+const run = ["run", "tests/e2e/kill.test.ts", "--disable-console-intercept"];
 process.exitCode = spawnSync(vitest, run, { cwd: root, env, stdio: "inherit" }).status ?? 1;

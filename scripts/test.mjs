@@ -20,7 +20,7 @@ const NARROWING =
 
 const [tier, ...args] = process.argv.slice(2);
 const bin = (name) => join(root, "node_modules", ".bin", name);
-const script = (name, options) => run(process.execPath, [join(root, "scripts", name)], options);
+const script = (name) => run(process.execPath, [join(root, "scripts", name)]);
 const vitest = (env, flags = [], options = {}) =>
   run(bin("vitest"), ["run", ...flags], { env: { ...process.env, ...env }, ...options });
 
@@ -47,7 +47,6 @@ function runEverything() {
   const mayFail = true;
   const steps = {
     lint: () => run(bin("biome"), ["check", "."], { mayFail }),
-    "the runtime tier": () => script("test-runtime.mjs", { mayFail }),
     "all tests": () => vitest({ KVORUM_TEST_TIER: "full" }, args, { mayFail }),
   };
   const results = Object.entries(steps).map(([name, step]) => {

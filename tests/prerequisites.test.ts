@@ -5,6 +5,7 @@ import { expect, test } from "vitest";
 import { whyNoHistory } from "./released/previous-release.js";
 import { findApiServer } from "./support/api-server.js";
 import { whyNoCertificates } from "./support/cluster-certificates.js";
+import { diskEngines } from "./support/engines.js";
 import { findV2Etcd, isBefore37 } from "./support/etcd-release.js";
 import { whyNoPatroni } from "./support/patroni.js";
 import { powerFileSystems } from "./support/power-disk.js";
@@ -37,6 +38,7 @@ const PREREQUISITES: Record<string, () => boolean> = {
   "etcd 3.5, which `npm run test:etcd` builds": () => hasEtcd("3.5", KVORUM_TEST_ETCD_35),
   "etcdctl and etcdutl beside that etcd": () => ["etcdctl", "etcdutl"].every(hasToolBesideEtcd),
   "an etcd before 3.6 on PATH, for the v2 API": () => findV2Etcd() !== undefined,
+  "RocksDB's library, which `npm test` installs": () => diskEngines().includes("rocksdb"),
   "etcdctl on PATH": () => findOnPath("etcdctl") !== undefined,
   "openssl on PATH": () => whyNoCertificates() === undefined,
   "strace on PATH": () => findOnPath("strace") !== undefined,

@@ -18,12 +18,14 @@ import { tmpdir } from "node:os";
 import { basename, join, relative } from "node:path";
 import { setTimeout as delay } from "node:timers/promises";
 import { licenceOf } from "./licences.mjs";
-import { RUNTIME_NAME, RUNTIME_VERSION } from "./runtime.mjs";
 import { root } from "./state.mjs";
 
 const ARCHITECTURE = process.arch;
 const MACHINE = { x64: "x86_64", arm64: "aarch64" }[ARCHITECTURE];
 const PLATFORM = `linux-${ARCHITECTURE}`;
+/** The Node of the archive, a long-term release: the package of npm that has it, and its version. */
+const RUNTIME_NAME = `node-${PLATFORM}`;
+const RUNTIME_VERSION = "26.15.1";
 /** What libraries bring along for compiling them, and for other machines. */
 const UNUSED = /^(deps|src|include|docs|test|\.github|binding\.gyp)$|\.([cm]?ts|map|c|cc|cpp|h)$/;
 const WARM_MAX_MS = 60_000;

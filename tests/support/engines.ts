@@ -2,7 +2,7 @@ import { loadLibrary } from "../../packages/rocksdb/src/library.js";
 
 /**
  * The engines that keep their data on disk, for the tests of kills, power losses and equality with
- * etcd. RocksDB is among them if this Node can load it. KVORUM_TEST_ENGINES=lmdb,rocksdb names them
+ * etcd. RocksDB is among them if its library is installed. KVORUM_TEST_ENGINES=lmdb,rocksdb names them
  * instead; an engine that it names and that doesn't load fails the test.
  */
 export function diskEngines(): string[] {
@@ -13,7 +13,7 @@ export function diskEngines(): string[] {
     loadLibrary();
     return [...engines, "rocksdb"];
   } catch (error) {
-    console.log(`skipped: rocksdb, which \`npm run test:runtime\` covers: ${error}`);
+    console.log(`skipped: rocksdb: ${error}`);
     return engines;
   }
 }

@@ -1,21 +1,19 @@
 import { readFileSync } from "node:fs";
 import { expect, test } from "vitest";
-import { allTestFiles, drawSample, filesLeftOut, isInRuntimeTier, tierOf } from "./tiers.js";
+import { allTestFiles, drawSample, filesLeftOut, tierOf } from "./tiers.js";
 
 const files = allTestFiles();
 const sampled = files.filter((file) => tierOf(file) === "sample");
 const sourceOf = (file: string) => readFileSync(new URL(`../../${file}`, import.meta.url), "utf8");
 
 test.each([
-  ["tests/e2e/guard.test.ts", "quick", false],
-  ["packages/mvcc/src/new.model.test.ts", "quick", false],
-  ["packages/mvcc/src/new.runtime.test.ts", "quick", true],
-  ["packages/mvcc/src/new.model.slow.test.ts", "sample", false],
-  ["tests/e2e/new.guard.runtime.test.ts", "guard", true],
-  ["packages/rocksdb/src/new.guard.test.ts", "guard", true],
-  ["packages/conformance/src/new.kit.test.ts", "kit", false],
-])("%s is in the tier %s; in the runtime tier: %s", (file, tier, isInRuntime) => {
-  expect([tierOf(file), isInRuntimeTier(file)]).toEqual([tier, isInRuntime]);
+  ["tests/e2e/guard.test.ts", "quick"],
+  ["packages/mvcc/src/new.model.test.ts", "quick"],
+  ["packages/mvcc/src/new.model.slow.test.ts", "sample"],
+  ["packages/rocksdb/src/new.guard.test.ts", "guard"],
+  ["packages/conformance/src/new.kit.test.ts", "kit"],
+])("%s is in the tier %s", (file, tier) => {
+  expect(tierOf(file)).toBe(tier);
 });
 
 /** What a test uses to cut the power, crash a disk, convert, adopt, back up, restore or install. */
@@ -30,8 +28,8 @@ test("a file with the code of a guard is only sampled if it says why", () => {
   expect(unexplained, 'name these .guard, or begin them with "// Only sampled, since"').toEqual([]);
 });
 
-test.each(["tests/e2e/kill.runtime.test.ts", "tests/e2e/power-loss.guard.runtime.test.ts"])(
-  "CI runs %s on each engine, also on RocksDB in the archive's Node",
+test.each(["tests/e2e/kill.test.ts", "tests/e2e/power-loss.guard.test.ts"])(
+  "CI runs %s on each engine",
   (file) => {
     expect(sourceOf(file)).toContain("diskEngines()");
     expect(sourceOf(file)).not.toMatch(/sampleOf\([^)]*diskEngines/);

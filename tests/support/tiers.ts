@@ -11,9 +11,7 @@ import { fileURLToPath } from "node:url";
  *   NAME.slow.test.ts    sample  the other slow files; CI runs as many as it has time for
  *   NAME.kit.test.ts     kit     tests the conformance kit; CI runs them when the kit has changed
  *
- * A file is slow if it takes more than 3 CPU seconds. With `.runtime` after its tier, it runs a
- * second time in the archive's Node, as the tests of RocksDB do. That is for zstd, V8's flags, what
- * depends on how Node ends its threads and writes to its sockets, durability, and equality with etcd.
+ * A file is slow if it takes more than 3 CPU seconds.
  */
 
 export type Tier = "quick" | "guard" | "sample" | "kit";
@@ -29,7 +27,7 @@ export const ISOLATED = [
   "packages/backends/src/shared/commit/unsynced-store.slow.test.ts",
   "packages/backends/src/shared/os/directory-lock.refusal.test.ts",
   "packages/backends/src/engines/lmdb/environment.test.ts",
-  "packages/backends/src/engines/lmdb/commit/exit-gate.slow.runtime.test.ts",
+  "packages/backends/src/engines/lmdb/commit/exit-gate.guard.test.ts",
   "packages/backends/src/engines/lmdb/format/tree-walk.test.ts",
   "packages/backends/src/engines/lmdb/commit/start-commits.test.ts",
   "packages/backends/src/engines/sqlite/commit/checkpoints.test.ts",
@@ -39,7 +37,7 @@ export const ISOLATED = [
   "packages/rocksdb/src/engine.guard.test.ts",
   "packages/rocksdb/src/recovery/held-files.test.ts",
   "packages/rocksdb/src/format/read-ahead.test.ts",
-  "tests/integration/rocksdb-conformance.guard.runtime.test.ts",
+  "tests/integration/rocksdb-conformance.guard.test.ts",
 ];
 
 export function allTestFiles(): string[] {
@@ -53,14 +51,9 @@ export function allTestFiles(): string[] {
   );
 }
 
-/** The one tier that has the file, apart from the runtime tier. */
 export function tierOf(file: string): Tier {
-  const tag = /\.(guard|slow|kit)(\.runtime)?\.test\.ts$/.exec(file)?.[1] ?? "quick";
+  const tag = /\.(guard|slow|kit)\.test\.ts$/.exec(file)?.[1] ?? "quick";
   return tag === "slow" ? "sample" : (tag as Tier);
-}
-
-export function isInRuntimeTier(file: string): boolean {
-  return file.endsWith(".runtime.test.ts") || file.startsWith("packages/rocksdb/");
 }
 
 /**
@@ -87,9 +80,8 @@ export function filesLeftOut(env: NodeJS.ProcessEnv): string[] {
   if (tier === "quick" || tier === "guard" || tier === "kit") {
     return files.filter((file) => tierOf(file) !== tier);
   }
-  if (tier === "runtime") return files.filter((file) => !isInRuntimeTier(file));
   if (tier !== "sample") {
-    throw new Error(`KVORUM_TEST_TIER=${tier}: use quick, guard, sample, kit, runtime or full`);
+    throw new Error(`KVORUM_TEST_TIER=${tier}: use quick, guard, sample, kit or full`);
   }
   const count = Number(env.KVORUM_TEST_FILES);
   if (!(count > 0)) {

@@ -16,14 +16,8 @@ test("the types of the example in TypeScript are right", async () => {
   await promisify(execFile)(join(root, "node_modules/.bin/tsc"), flags, { cwd: root });
 });
 
-// The runtime tier runs this in a Node that erases types.
-test("a member serves with it where Node runs TypeScript, and says what to do elsewhere", async () => {
-  const starting = startKvorum(EXAMPLE, { dataDir: scratchDirectory("typescript") });
-  if (!Reflect.get(process.features, "typescript")) {
-    await expect(starting).rejects.toThrow("Node runs TypeScript from 22.18 on");
-    return;
-  }
-  const node = await starting;
+test("a member serves with it", async () => {
+  const node = await startKvorum(EXAMPLE, { dataDir: scratchDirectory("typescript") });
   const ctl = async (...args: string[]) =>
     (await run(kvorumctl, [`--endpoints=${node.endpoint}`, "--dial-timeout=60s", ...args])).out;
   await ctl("put", "k", "v");

@@ -1,4 +1,3 @@
-// Only sampled, since the runtime tier always runs it.
 import { spawn, spawnSync } from "node:child_process";
 import { once } from "node:events";
 import * as fs from "node:fs";
