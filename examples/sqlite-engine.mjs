@@ -1,10 +1,6 @@
 import { join } from "node:path";
+import Database from "better-sqlite3";
 import { BUCKETS, defineEngine } from "kvorum/engine";
-
-// better-sqlite3 13 needs Node 22.14 (Node-API 10). Before that, Kvorum uses 12 under an alias.
-// In your own project, install it with: npm install better-sqlite3-12@npm:better-sqlite3@12.11.1
-const library = Number(process.versions.napi) >= 10 ? "better-sqlite3" : "better-sqlite3-12";
-const { default: Database } = await import(library);
 
 /** A storage engine on plain SQLite: a table for each bucket, a transaction for each commit. */
 export const engine = defineEngine({

@@ -2,13 +2,13 @@
 import { join } from "node:path";
 import { isUnderNohup } from "./nohup.mjs";
 import { runInFront } from "./run-in-front.mjs";
-import { enginesIn, root, setup } from "./setup.mjs";
+import { librariesFor, root, setup } from "./setup.mjs";
 import { dataDirOf, storedEngine } from "./stored-engine.mjs";
 
 const args = process.argv.slice(2);
 const dataDir = dataDirOf(args, { ETCD_DATA_DIR: "kvorum-cluster.etcd" });
 const stored = [0, 1, 2, 3, 4].map((i) => storedEngine(join(dataDir, `infra${i}`)));
-await setup({ engines: enginesIn([...args, ...stored]) });
+await setup(librariesFor([...args, ...stored]));
 runInFront("the cluster", {
   command: join(root, "node_modules", ".bin", "kvorum"),
   args: ["cluster", ...args],

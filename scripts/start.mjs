@@ -2,11 +2,11 @@
 import { join } from "node:path";
 import { isUnderNohup } from "./nohup.mjs";
 import { runInFront } from "./run-in-front.mjs";
-import { enginesIn, root, setup } from "./setup.mjs";
+import { librariesFor, root, setup } from "./setup.mjs";
 import { dataDirOf, storedEngine } from "./stored-engine.mjs";
 
 const args = process.argv.slice(2);
-await setup({ engines: enginesIn([...args, storedEngine(dataDirOf(args, process.env))]) });
+await setup(librariesFor([...args, storedEngine(dataDirOf(args, process.env))]));
 // This module exists only after the build.
 const { isLogSet } = await import(
   "../packages/server/dist/process/executable/local-cluster/cluster-settings.js"

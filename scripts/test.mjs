@@ -107,6 +107,5 @@ if (!Object.hasOwn(TIERS, tier)) {
   console.error(`"${tier}" is no tier of tests: choose from ${Object.keys(TIERS).join(", ")}`);
   process.exit(2);
 }
-// A release is tested with the SQLite that its users get.
-await setup({ engines: ["sqlite"], wanted: ["rocksdb"], isForTests: tier !== "release" });
+await setup({ rocksdb: "wanted" });
 TIERS[tier]();

@@ -49,7 +49,7 @@ function install() {
   const packed = npm(root, "pack", "--silent", "--pack-destination", stage).split("\n").at(-1);
   const runtime = `${RUNTIME_NAME}@${RUNTIME_VERSION}`;
   const quietly = ["--no-audit", "--no-fund", "--loglevel=error", "--ignore-scripts"];
-  // By name: what is optional may suit the runtime, but not the Node that runs here.
+  // By name, since npm would pass over an optional library that fails to install.
   // Not the binary for one platform, which npm would refuse on the others.
   const optional = Object.entries(optionalDependencies)
     .filter(([name]) => name !== "crc32-sse42")

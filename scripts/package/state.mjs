@@ -15,11 +15,8 @@ const CONSOLE_SOURCES = ["packages/ui/index.html", "packages/ui/vite.config.ts"]
 
 const mark = join(dist, ".built");
 
-/** Beside the packages there may be node_modules, with SQLite for Node 20. */
 function folders() {
-  const packages = readdirSync(join(root, "packages"))
-    .filter((name) => name !== "node_modules")
-    .map((name) => join("packages", name));
+  const packages = readdirSync(join(root, "packages")).map((name) => join("packages", name));
   return [...packages, "bench"].map((folder) => join(root, folder));
 }
 

@@ -71,7 +71,6 @@ describe.skipIf(!isForHere)("the archive", () => {
     const link = join(folder, "..", "etcd");
     symlinkSync(join(folder, "etcd-bin", "etcd"), link);
     const data = [`--data-dir=${join(folder, "data")}`, `--initial-cluster=default=http://${peer}`];
-    // The runtime has the library of SQLite that needs no compiler.
     const args = [...data, ...urls, ...peers, "--backend=sqlite?values=zstd", "--log-level=error"];
     const server = spawn(link, args, { env, stdio: "inherit" });
     try {

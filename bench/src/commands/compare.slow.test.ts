@@ -15,7 +15,7 @@ import { runCommand } from "./run-command.js";
 const SLOW = fileURLToPath(new URL("../../testdata/slow-engine.mjs", import.meta.url));
 const SHORT = ["--rounds=1", "--keys=50", "--seconds=0.3", "--warmup=0", "--connections=2"];
 
-// Without SQLite's library, as in a package that was installed on Node 20.
+// Without SQLite's library, as in a package that was installed without optional ones.
 vi.mock("@kvorum/backends", async (original) => {
   const backends = await original<typeof import("@kvorum/backends")>();
   const missing = new backends.BackendError("ENGINE", "--backend sqlite can't be used here");

@@ -42,11 +42,6 @@ function reasonOf(error: unknown): string {
     : message.split("\n", 1)[0]!;
 }
 
-/** Whether the binary exists but the system or Node refuses to load it. */
-export function isDlopenError(error: unknown): boolean {
-  return isError(error) && (error as NodeJS.ErrnoException).code === "ERR_DLOPEN_FAILED";
-}
-
 function remedyOf(name: string, reason: string): string {
   // lmdb builds a URL from its path without escaping it.
   if (name === "lmdb" && /[%#?]/.test(fileURLToPath(import.meta.url))) {
