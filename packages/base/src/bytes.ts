@@ -24,7 +24,7 @@ export function asBuffer(bytes: Uint8Array): Buffer {
 
 /**
  * Concatenates the parts into a copy that is meant to be kept. A short copy made by `Buffer.from`
- * or `Buffer.concat` keeps Node's whole pool from being freed: 64 KiB in Node 24.
+ * or `Buffer.concat` keeps Node's whole pool of 64 KiB from being freed.
  */
 export function lastingCopy(...parts: readonly Uint8Array[]): Buffer {
   const copy = Buffer.alloc(parts.reduce((length, part) => length + part.length, 0));
@@ -91,15 +91,10 @@ export function prefixEnd(prefix: Uint8Array): Buffer {
   return Buffer.from([0]);
 }
 
-/** Available from Node 21 on. */
-interface Transferable {
-  transfer?(bytes: number): ArrayBuffer;
-}
-
 /**
  * Frees a Buffer's whole ArrayBuffer at once, which empties the Buffer. Left to the GC, every 64 MB
- * of blocks or batches cost a full collection. Does nothing in Node 20, or for pooled Buffers.
+ * of blocks or batches cost a full collection. Does nothing for pooled Buffers.
  */
 export function freeMemory({ buffer }: Uint8Array): void {
-  if (buffer.byteLength > 2 * Buffer.poolSize) (buffer as Transferable).transfer?.(0);
+  if (buffer.byteLength > 2 * Buffer.poolSize) (buffer as ArrayBuffer).transfer(0);
 }

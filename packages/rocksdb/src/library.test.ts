@@ -2,12 +2,7 @@ import { mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "nod
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { expect, onTestFinished, test } from "vitest";
-import { faultOfNode, loadFrom, ROCKSDB_NAME, ROCKSDB_SPECIFIER } from "./library.js";
-
-test("the versions of Node that the library has no binaries for are told", () => {
-  for (const node of ["20.20.2", "22.17.1"]) expect(faultOfNode({ node })).toContain(node);
-  for (const node of ["22.18.0", "24.0.0", "26.1.0"]) expect(faultOfNode({ node })).toBeUndefined();
-});
+import { loadFrom, ROCKSDB_NAME, ROCKSDB_SPECIFIER } from "./library.js";
 
 test("the version to install is that of package.json", () => {
   const { peerDependencies } = JSON.parse(

@@ -7,26 +7,11 @@ export const ROCKSDB_NAME = "@harperfast/rocksdb-js";
 /** What `npm install` is given. */
 export const ROCKSDB_SPECIFIER = `${ROCKSDB_NAME}@2.18.0`;
 
-/** The oldest Node that the library has binaries for. */
-const OLDEST = [22, 18] as const;
-
-/** Why this Node can't run the library at all; undefined if it can. */
-export function faultOfNode(
-  { node }: { readonly node: string } = process.versions,
-): string | undefined {
-  const [major = 0, minor = 0] = node.split(".").map(Number);
-  if (major > OLDEST[0] || (major === OLDEST[0] && minor >= OLDEST[1])) return undefined;
-  const needed = `RocksDB's library needs Node ${OLDEST.join(".")} or later`;
-  return `${needed}, and this is ${node}: take a newer Node, or another engine`;
-}
-
 /**
  * Loads RocksDB's library, from Kvorum's installation or from the working directory.
  * @throws BackendError "ENGINE" that says what to do
  */
 export function loadLibrary(): typeof import("@harperfast/rocksdb-js") {
-  const fault = faultOfNode();
-  if (fault !== undefined) throw new BackendError("ENGINE", fault);
   return loadFrom([import.meta.url, join(process.cwd(), "package.json")]);
 }
 

@@ -27,7 +27,7 @@ const BY_NAME: Readonly<Record<EngineName, () => Promise<unknown>>> = {
 
 /** Source: "Modules: TypeScript" in Node's manual. */
 const TYPESCRIPT_HINT =
-  "Node runs TypeScript from 22.18 on, outside node_modules, if its types can simply be erased " +
+  "Node runs TypeScript outside node_modules, if its types can simply be erased " +
   'and its imports end in ".ts"; otherwise compile it, and name the JavaScript file';
 
 /**

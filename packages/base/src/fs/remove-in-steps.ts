@@ -12,10 +12,7 @@ export const FREE_STEP_BYTES = 2 << 20;
 /** The sleep after each step, as a multiple of the step's duration. */
 const SLEEP_RATIO = 2;
 
-/**
- * The errors with which some FUSE file systems refuse an unlinked file. Node 20 has no name for
- * ESTALE.
- */
+/** The errors with which some FUSE file systems refuse an unlinked file. Node can't name ESTALE. */
 const NAMELESS_CODES = ["ENOENT", "ESTALE", "Unknown system error -116"];
 
 export interface RemoveInStepsOptions {

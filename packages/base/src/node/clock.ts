@@ -16,7 +16,7 @@ export const nodeClock: Clock = {
   nowMs: () => performance.now(),
   after(delayMs, callback) {
     if (delayMs > TIMER_MS_MAX) return afterLong(delayMs, callback);
-    // Node 24 warns of a negative delay, as of a deadline that has just passed.
+    // Node warns of a negative delay, as of a deadline that has just passed.
     const timer = setTimeout(callback, Math.max(0, delayMs));
     return { clear: () => clearTimeout(timer) };
   },

@@ -1,4 +1,4 @@
-import zlib from "node:zlib";
+import { zstdDecompressSync } from "node:zlib";
 
 /** A block's location in a table. The size excludes its trailer. */
 export interface BlockHandle {
@@ -11,9 +11,6 @@ export interface BlockHandle {
  * include/rocksdb/compression_type.h.
  */
 export const COMPRESSIONS = { zstd: 7, lz4: 4, snappy: 1, none: 0 } as const;
-
-/** The library needs Node 22.18, which has this function. The cast is for the types of Node 20. */
-const { zstdDecompressSync } = zlib as unknown as { zstdDecompressSync(packed: Buffer): Buffer };
 
 /**
  * Decompresses a block into its own buffer. Undefined for a compression that Node lacks.

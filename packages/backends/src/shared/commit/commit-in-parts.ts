@@ -51,7 +51,7 @@ export function commitInParts(
   };
 }
 
-/** The longest Buffer of Node 20. */
+/** Bounds the memory that is reserved before it is needed. */
 const RESERVED_BYTES_MAX = 2 ** 32;
 
 function sumOf(left: OpTotals, right: OpTotals): OpTotals {

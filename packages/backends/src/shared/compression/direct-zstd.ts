@@ -4,7 +4,7 @@ import { BackendError } from "../../port/port.js";
 import { OUT_OF_MEMORY, ZSTD_LEVEL, type Zstd } from "./zstd.js";
 
 /**
- * Calls the zstd inside Node, or else the system's, through koffi. It prepares the dictionary once
+ * Calls the zstd inside Node through koffi. It prepares the dictionary once
  * for many values and writes into the caller's memory.
  *
  * Rejected: the bindings on npm. They need a compiler, or make a context for each value, and took
@@ -92,9 +92,7 @@ interface Prepared {
 
 /** Only functions of the stable interface, which all versions 1.x share. Source: zstd.h. */
 function loadLibrary() {
-  const ofSystem = process.platform === "darwin" ? "libzstd.1.dylib" : "libzstd.so.1";
-  // Never both: the system's functions would call those of Node's other version.
-  const library = loadNativeLibrary(process.versions.zstd === undefined ? ofSystem : null);
+  const library = loadNativeLibrary(null);
   const buffers = "(void *, void *, size_t, const void *, size_t, const void *)";
   return {
     createCCtx: library.func("void *ZSTD_createCCtx()"),

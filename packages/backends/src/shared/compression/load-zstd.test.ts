@@ -1,7 +1,5 @@
 import { spawnSync } from "node:child_process";
 import { expect, test } from "vitest";
-import { readDictionary } from "./load-zstd.js";
-import { zlibZstd } from "./zlib-zstd.js";
 
 const BUILT = new URL("../../../dist/index.js", import.meta.url);
 
@@ -17,14 +15,10 @@ function outputAfter(sabotage: string): string {
   return spawnSync(process.execPath, ["-e", script], { encoding: "utf8" }).stdout;
 }
 
-test("without koffi Node's own zstd takes over with a warning, or the error says what to install", () => {
+test("without koffi Node's own zstd takes over with a warning", () => {
   const output = outputAfter(`const Module = require("node:module"), { _load } = Module;
     Module._load = (name, ...rest) => _load(name === "koffi" ? "no-koffi" : name, ...rest)`);
-  expect(output).toMatch(
-    zlibZstd(readDictionary()) === undefined
-      ? /^plain works\nENGINE .*need zstd.*no-koffi.*--include=optional/
-      : /^plain works\ncan't call zstd .* several times as long/,
-  );
+  expect(output).toMatch(/^plain works\ncan't call zstd .* several times as long/);
 });
 
 test("nothing is compressed with a damaged dictionary", () => {

@@ -14,7 +14,7 @@ let loaded: Zstd | undefined;
 /**
  * This thread's zstd with Kvorum's dictionary. The first call opens files, and takes some 10 ms.
  * @param warn called if only the slow implementation is available
- * @throws BackendError "ENGINE" that says what to install; "IO" if file descriptors have run out
+ * @throws BackendError "ENGINE" if the dictionary is damaged; "IO" if file descriptors have run out
  */
 export function loadZstd(warn?: (message: string) => void): Zstd {
   loaded ??= quickestZstd(readDictionary());
@@ -22,25 +22,18 @@ export function loadZstd(warn?: (message: string) => void): Zstd {
   return loaded;
 }
 
-const INSTALL = '"npm install --include=optional"';
-
 const SLOW =
   "can't call zstd through the library koffi, so compressed values take several times as long; " +
-  `if koffi is missing, run ${INSTALL}`;
+  'if koffi is missing, run "npm install --include=optional"';
 
 function quickestZstd(dictionary: Buffer): Zstd {
   try {
     return new DirectZstd(dictionary);
-  } catch (cause) {
+  } catch {
     // Throws if descriptors are short, of which a loader says only that it found nothing.
     readDictionary();
-    const zstd = zlibZstd(dictionary);
-    if (zstd !== undefined) return zstd;
-    const [reason] = messageOf(cause).split("\n", 1);
-    const text =
-      `compressed values need zstd, which Node ${process.versions.node} can't load here (${reason}): ` +
-      `use the newest Node 22 or 24, or install the system's libzstd and run ${INSTALL}`;
-    throw new BackendError("ENGINE", text, { cause });
+    // `loadZstd` warns of it.
+    return zlibZstd(dictionary);
   }
 }
 

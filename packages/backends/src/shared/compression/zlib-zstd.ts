@@ -1,24 +1,15 @@
-import { createRequire } from "node:module";
 import { BackendError } from "../../port/port.js";
 import { OUT_OF_MEMORY, ZSTD_LEVEL, type Zstd } from "./zstd.js";
 
-/** What Node has from 22.15 on. */
-interface Zlib {
-  zstdCompressSync(value: Uint8Array, options: object): Buffer;
-  zstdDecompressSync(frame: Uint8Array, options: object): Buffer;
-  readonly constants: { readonly ZSTD_c_compressionLevel: number };
-}
-
 /**
  * zstd through `node:zlib`, the fallback for `DirectZstd`. It prepares the dictionary for each
- * value, which takes several times as long. Undefined if this Node does not support dictionaries.
+ * value, which takes several times as long.
  */
-export function zlibZstd(dictionary: Buffer): Zstd | undefined {
-  if (process.versions.zstd === undefined) return undefined;
+export function zlibZstd(dictionary: Buffer): Zstd {
   // Not imported: every thread of an engine would load it.
-  const zlib: Zlib = createRequire(import.meta.url)("node:zlib");
+  const zlib = process.getBuiltinModule("node:zlib");
   const params = { [zlib.constants.ZSTD_c_compressionLevel]: ZSTD_LEVEL };
-  const zstd: Zstd = {
+  return {
     compress: (value) =>
       zlib.zstdCompressSync(value, { dictionary, params, pledgedSrcSize: value.length }),
     decompress({ frame, value }) {
@@ -33,8 +24,6 @@ export function zlibZstd(dictionary: Buffer): Zstd | undefined {
       }
     },
   };
-  // The first Nodes with zstd ignore the option: their frames name no dictionary.
-  return (zstd.compress(dictionary)[4]! & 3) === 0 ? undefined : zstd;
 }
 
 const OF_THE_FRAME = /^(ZSTD_error_|Z_BUF_ERROR|ERR_BUFFER_TOO_LARGE|ERR_OUT_OF_RANGE)/;

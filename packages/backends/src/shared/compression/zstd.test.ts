@@ -12,9 +12,7 @@ import { zlibZstd } from "./zlib-zstd.js";
 
 const seed = Number(process.env.KVORUM_SEED ?? Date.now() % 2 ** 31);
 const dictionary = readDictionary();
-const ofNode = zlibZstd(dictionary);
-if (ofNode === undefined) console.log("skipped: node:zlib has no zstd with a dictionary here");
-const WAYS = Object.entries({ direct: new DirectZstd(dictionary), ...(ofNode && { ofNode }) });
+const WAYS = Object.entries({ direct: new DirectZstd(dictionary), ofNode: zlibZstd(dictionary) });
 
 test("the dictionary is the one that stores of version 3 need", () => {
   expect(createHash("sha256").update(dictionary).digest("hex")).toBe(

@@ -6,13 +6,10 @@ import { expect, onTestFinished, test, vi } from "vitest";
 import { loadEngine } from "../../engines/load-engine.js";
 import type { Coding } from "../../port/packed-formats.js";
 import type { Op } from "../../port/port.js";
-import { BEST_CODING, codecOf } from "./codings.js";
+import { codecOf } from "./codings.js";
 import { readBlocks } from "./read-blocks.js";
 import { recordStream } from "./record-stream.js";
 import { bytesOf, sourceOf } from "./test-stream.js";
-
-const isNode20 = process.versions.node.startsWith("20.");
-if (isNode20) console.log("skipped: zstd and the freeing of blocks: Node 20 has neither");
 
 /** A block each: a large one, one that can't be compressed, and a small one. */
 const VALUES = [Buffer.alloc(2_000_000, "pod"), noise(2_000_000, 1), Buffer.alloc(500, "node")];
@@ -30,12 +27,12 @@ async function streamOf(engine: string, coding: Coding): Promise<Buffer> {
   }
 }
 
-// The number in a block's header. A Node without zstd takes Brotli for it.
+// The number in a block's header.
 test.each([
   ["memory", "brotli", 1],
   ["lmdb", "brotli", 1],
-  ["memory", "zstd", BEST_CODING === "zstd" ? 2 : 1],
-  ["lmdb", "zstd", BEST_CODING === "zstd" ? 2 : 1],
+  ["memory", "zstd", 2],
+  ["lmdb", "zstd", 2],
 ] as const)(
   "the records of %s arrive as they are when %s is asked for",
   async (engine, coding, id) => {
@@ -50,7 +47,7 @@ test.each([
   },
 );
 
-test.skipIf(isNode20)("a block that is freed gives up its memory, and no other", async () => {
+test("a block that is freed gives up its memory, and no other", async () => {
   const bytes = await streamOf("memory", "zstd");
   expect(bytes[13]).toBe(2);
   const left: number[] = [];

@@ -12,19 +12,11 @@ export interface Codec {
   /** The result is the caller's. */
   compress(content: Buffer): Buffer;
   /**
-   * In Node's thread pool. The result is the caller's, who checks its length: some Nodes take a
-   * payload that is cut short for a whole one.
+   * In Node's thread pool. The result is the caller's, who checks its length.
    * @param bytes expected of the content
    * @throws zlib's errors, also when there are far more
    */
   decompress(payload: Buffer, bytes: number): Promise<Buffer>;
-}
-
-/** What Node has from 22.15 on. */
-interface ZlibWithZstd {
-  readonly zstdCompressSync: typeof zlib.brotliCompressSync;
-  readonly zstdDecompress: typeof zlib.brotliDecompress;
-  readonly constants: { readonly ZSTD_c_compressionLevel: number };
 }
 
 /** Source: measured on pods in JSON; a larger window takes memory and finds no more in a block. */
@@ -37,7 +29,7 @@ const ZSTD_LEVEL = -3;
 /** Bounds what a block's header can make the reader allocate before the payload has filled it. */
 const OUTPUT_CHUNK_BYTES_MAX = 32 * 1024 * 1024;
 
-/** Brotli is in every Node; at its lowest quality it is as fast as Snappy. */
+/** For backups, and for peers that ask for it. At its lowest quality it is as fast as Snappy. */
 const BROTLI: Codec = {
   id: 1,
   compress(content) {
@@ -52,31 +44,23 @@ const BROTLI: Codec = {
 };
 
 /** It takes three quarters of Brotli's time to compress, and a quarter to decompress. */
-function zstdOf(library: Partial<ZlibWithZstd>): Codec | undefined {
-  const { zstdCompressSync, zstdDecompress, constants } = library;
-  if (!zstdCompressSync || !zstdDecompress || !constants) return undefined;
-  const params = { [constants.ZSTD_c_compressionLevel]: ZSTD_LEVEL };
-  return {
-    id: 2,
-    compress: (content) => zstdCompressSync(content, { params, ...inOnePiece(content.length) }),
-    decompress: decompressing(zstdDecompress),
-  };
-}
+const ZSTD: Codec = {
+  id: 2,
+  compress(content) {
+    const params = { [zlib.constants.ZSTD_c_compressionLevel]: ZSTD_LEVEL };
+    return zlib.zstdCompressSync(content, { params, ...inOnePiece(content.length) });
+  },
+  decompress: decompressing(zlib.zstdDecompress),
+};
 
-const ZSTD = zstdOf(zlib as unknown as Partial<ZlibWithZstd>);
-
-/** The quickest one that this Node has. */
-export const BEST_CODING: Coding = ZSTD === undefined ? "brotli" : "zstd";
-
-/** The codec for a coding, with Brotli as the fallback if this Node lacks it. */
 export function codecOf(coding: Coding): Codec | undefined {
   if (coding.startsWith("none")) return undefined;
-  return (coding.startsWith("zstd") ? ZSTD : undefined) ?? BROTLI;
+  return coding.startsWith("zstd") ? ZSTD : BROTLI;
 }
 
-/** Undefined for a number that this Node can't read. */
+/** Undefined for an unknown number. */
 export function codecWith(id: number): Codec | undefined {
-  return [BROTLI, ZSTD].find((codec) => codec?.id === id);
+  return [BROTLI, ZSTD].find((codec) => codec.id === id);
 }
 
 function decompressing(call: typeof zlib.brotliDecompress): Codec["decompress"] {

@@ -17,7 +17,7 @@ export function explainUntrusted(
 ): void {
   socket.prependOnceListener("error", (error: NodeJS.ErrnoException) => {
     if (!UNTRUSTED.test(error.code ?? "")) return;
-    // Newer versions of Node append advice on their own flags.
+    // Node appends advice on its own flags.
     const [reason] = error.message.split(";", 1);
     error.message = `the server's certificate is not trusted (${reason}): ${remedy}`;
     onUntrusted?.(error.message);

@@ -9,7 +9,7 @@ import { checkServerIdentity, type PeerCertificate } from "node:tls";
 export function checkServerName(host: string, certificate: PeerCertificate): Error | undefined {
   const names = parseAltNames(certificate.subjectaltname);
   if (matchesHost(names, host)) return undefined;
-  // Node 24.18 takes an IPv6 address for a host name (nodejs/node#64144), so it is not asked.
+  // Node is not asked, since it has taken an IPv6 address for a host name (nodejs/node#64144).
   const isAddress = isIP(host) !== 0;
   if (!isAddress && names.dnsNames.length > 0) return checkServerIdentity(host, certificate);
   const reason = isAddress

@@ -66,7 +66,7 @@ function readAnchors(env: NodeJS.ProcessEnv, known: readonly string[]): Buffer |
   const files = (env.SSL_CERT_DIR ? env.SSL_CERT_DIR.split(":") : DIRECTORIES).flatMap((each) =>
     (ifReadable(() => readdirSync(each)) ?? []).map((name) => join(each, name)),
   );
-  // Node leaves this file out of a context with `ca`, and Node 20 also of one that gets more.
+  // Node leaves this file out of a context with `ca`.
   if (env.NODE_EXTRA_CA_CERTS) files.push(env.NODE_EXTRA_CA_CERTS);
   const keyOf = (pem: string) => pem.replace(/\s/g, "");
   const found = [bundle, ...files.map(read)].flatMap((text) => text?.match(CERTIFICATE) ?? []);

@@ -3,7 +3,7 @@ import type { FileSystem } from "@kvorum/base";
 import { expect, test, vi } from "vitest";
 import { TombstoneLog } from "./tombstone-log.js";
 
-// Node 26 ends a process that leaves an open file to the garbage collector.
+// Node ends a process that leaves an open file to the garbage collector.
 test("notes that can't be cut to their end still close their file", async () => {
   const file = { truncate: () => Promise.reject(new Error("EIO")), close: vi.fn() };
   const fs = { open: async () => file } as unknown as FileSystem;

@@ -1,6 +1,5 @@
 import { buffer } from "node:stream/consumers";
 import { BackendError, createMemoryEngine, type Op } from "@kvorum/backends";
-import { BEST_CODING } from "@kvorum/backends/recordstream";
 import { MemoryFileSystem, SimulatedClock } from "@kvorum/base";
 import { nodeClock } from "@kvorum/base/node";
 import { BufferedBackend, encodeRevisionKey } from "@kvorum/mvcc";
@@ -136,7 +135,7 @@ test("records go in the coding that their receiver reads", async () => {
     return codings[0];
   };
   expect(await codingFor(2n)).toBe(1);
-  expect(await codingFor(4n)).toBe(BEST_CODING === "zstd" ? 2 : 1);
+  expect(await codingFor(4n)).toBe(2);
 });
 
 test("a db file that was received survives a power loss", async () => {

@@ -4,7 +4,7 @@ import type { HttpResponse } from "./handler.js";
  * Writes a part of the body as one chunk of HTTP/1.1, as etcd does with each message of a stream. Clients
  * such as etcd3gw and lua-resty-etcd parse each chunk by itself, and lose events otherwise.
  *
- * Node 24 joins the writes of a tick into one chunk, unless the socket is corked already. The system gets
+ * Node joins the writes of a tick into one chunk, unless the socket is corked already. The system gets
  * them in one call either way. Source: write_ in its lib/_http_outgoing.js.
  * @returns as `write`
  */

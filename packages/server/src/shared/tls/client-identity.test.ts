@@ -2,8 +2,6 @@ import { X509Certificate } from "node:crypto";
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-// Before `toLegacyObject`, which in Node 20 would load half of it for the rest of the process.
-import "node:tls";
 import type { DetailedPeerCertificate } from "node:tls";
 import { expect, onTestFinished, test } from "vitest";
 import { ClientIdentityCheck } from "./client-identity.js";

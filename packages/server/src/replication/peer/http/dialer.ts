@@ -58,7 +58,7 @@ export class KeptConnections {
       keepAlive: true,
       // A resumed TLS session is not verified again, so sessions are never resumed.
       maxCachedSessions: 0,
-      // Node 24 keeps no connection of a request that has such a check, unless its agent has one.
+      // Node keeps no connection of a request that has such a check, unless its agent has one.
       ...(checkServerIdentity && { checkServerIdentity }),
     });
     return this.#secure;

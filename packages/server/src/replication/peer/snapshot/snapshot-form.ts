@@ -1,5 +1,5 @@
 import type { IncomingHttpHeaders } from "node:http";
-import { BEST_CODING, type Coding, RECORD_STREAM_FORM } from "@kvorum/backends/recordstream";
+import { type Coding, RECORD_STREAM_FORM } from "@kvorum/backends/recordstream";
 
 /**
  * The format in which a store is sent: etcd's db file, which every member accepts; records, for
@@ -33,7 +33,7 @@ const FILES_HEADER = "X-Kvorum-Snapshot-Files";
 export function formHeaders(forms: TakenForms): Record<string, string> {
   const { takesRecords, takesCompressed, fileForm } = forms;
   return {
-    ...(takesRecords ? { [RECORDS_HEADER]: RECORD_STREAM_FORM, [CODING_HEADER]: BEST_CODING } : {}),
+    ...(takesRecords ? { [RECORDS_HEADER]: RECORD_STREAM_FORM, [CODING_HEADER]: "zstd" } : {}),
     ...(takesCompressed ? { [VALUES_HEADER]: "zstd" } : {}),
     ...(fileForm === undefined ? {} : { [FILES_HEADER]: fileForm }),
   };

@@ -2,7 +2,6 @@ import { createHash } from "node:crypto";
 import { once } from "node:events";
 import { createServer as createHttpServer } from "node:http";
 import { type AddressInfo, createServer, type Server, Socket } from "node:net";
-import { BEST_CODING } from "@kvorum/backends/recordstream";
 import { MessageType } from "@kvorum/raft";
 import { afterEach, beforeEach, describe, expect, it, onTestFinished, vi } from "vitest";
 import { peerLimits } from "../limits.js";
@@ -211,7 +210,7 @@ describe("a snapshot as records", () => {
     await expect.poll(() => one.transport.stat().peers[0]?.hasAllStreams).toBe(true);
     expect(one.transport.snapshotForm(2n)).toBe("database");
     expect(three.transport.snapshotForm(1n)).toBe("database");
-    expect(one.transport.snapshotCoding(3n)).toBe(BEST_CODING);
+    expect(one.transport.snapshotCoding(3n)).toBe("zstd");
     // Another release takes its place.
     await three.transport.stop();
     const older = await cluster.start({ id: 3n });
@@ -224,7 +223,7 @@ describe("a snapshot as records", () => {
   it("may have compressed values for a member that asks for them", async () => {
     const three = await cluster.start({ id: 3n, takesRecords: true, takesCompressed: true });
     cluster.introduce([one, two, three]);
-    await expect.poll(() => one.transport.snapshotCoding(3n)).toBe(`${BEST_CODING}+sealed`);
+    await expect.poll(() => one.transport.snapshotCoding(3n)).toBe("zstd+sealed");
   });
 
   it("is dropped when its sender was removed while it arrived", async () => {
