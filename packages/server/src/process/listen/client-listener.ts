@@ -7,7 +7,10 @@ import type { HttpHandler } from "../../shared/http/handler.js";
 import { createHttp2Handler } from "../../shared/http/http2-handler.js";
 import { OpenResponses } from "../../shared/http/open-responses.js";
 import { createSocketHttp } from "../../shared/http/socket-http.js";
-import { routeWebSocketUpgrades, UpgradableRequest } from "../../shared/http/websocket-upgrades.js";
+import {
+  isWebSocketUpgrade,
+  routeWebSocketUpgrades,
+} from "../../shared/http/websocket-upgrades.js";
 import { serverLimits } from "../../shared/limits.js";
 import { AcceptTurns } from "./accept-turns.js";
 import { HeldPort, type HeldPortOptions } from "./held-port.js";
@@ -122,7 +125,7 @@ export class ClientListener {
       keepAliveTimeout: 0,
       // A watch's request goes on for as long as its client likes. The gateway bounds the others.
       requestTimeout: 0,
-      IncomingMessage: UpgradableRequest,
+      shouldUpgradeCallback: isWebSocketUpgrade,
     });
     routeWebSocketUpgrades(this.#http);
     this.#responses = new OpenResponses(this.#http);

@@ -1,37 +1,21 @@
-import { IncomingMessage, type Server, ServerResponse } from "node:http";
+import { type IncomingMessage, type Server, ServerResponse } from "node:http";
 
 const GATEWAY_TARGET = /^(https?:\/\/[^/?]*)?\/v3(beta)?\//;
-const ASKS_FOR_UPGRADE = Symbol("asks for an upgrade");
 
 /**
- * A request that counts as an upgrade only if it is a WebSocket handshake for the JSON gateway.
- *
- * Once a server listens for "upgrade", Node takes every request with that header away from its HTTP
- * parser. But `curl --http2` and Java's HttpClient offer `Upgrade: h2c` with ordinary requests, and
- * expect an ordinary response. Node 20 has no `shouldUpgradeCallback`; it decides by this property.
- * Source: parserOnIncoming in Node's lib/_http_server.js.
+ * A server's `shouldUpgradeCallback`: only a WebSocket handshake for the JSON gateway is an upgrade.
+ * By default Node takes every request with that header away from its HTTP parser. But `curl --http2`
+ * and Java's HttpClient offer `Upgrade: h2c` with ordinary requests, and expect an ordinary response.
  */
-export class UpgradableRequest extends IncomingMessage {
-  // Not a field: the constructor of IncomingMessage sets `upgrade` before fields exist.
-  declare [ASKS_FOR_UPGRADE]: boolean | null;
-
-  get upgrade(): boolean {
-    if (!this[ASKS_FOR_UPGRADE]) return false;
-    // Node handles CONNECT by the same property, and closes such a connection.
-    if (this.method !== "GET") return this.method === "CONNECT";
-    const isWebSocket = this.headers.upgrade?.toLowerCase() === "websocket";
-    return isWebSocket && GATEWAY_TARGET.test(this.url ?? "");
-  }
-
-  set upgrade(value: boolean | null) {
-    this[ASKS_FOR_UPGRADE] = value;
-  }
+export function isWebSocketUpgrade({ method, headers, url = "" }: IncomingMessage): boolean {
+  const isWebSocket = method === "GET" && headers.upgrade?.toLowerCase() === "websocket";
+  return isWebSocket && GATEWAY_TARGET.test(url);
 }
 
 /**
  * Passes WebSocket handshakes to the server's request listeners, so that they meet the same access
  * checks as any request. The response is either an ordinary refusal, or stays open and unused for
- * as long as the WebSocket lasts. The server must be created with `UpgradableRequest`.
+ * as long as the WebSocket lasts. The server must be created with `isWebSocketUpgrade`.
  */
 export function routeWebSocketUpgrades(server: Server): void {
   server.on("upgrade", (request: IncomingMessage, _socket, head: Buffer) => {

@@ -4,8 +4,8 @@ import { assert } from "@kvorum/base";
 import { nodeClock } from "@kvorum/base/node";
 import type { CallObserver, Method } from "@kvorum/grpc";
 import {
+  isWebSocketUpgrade,
   routeWebSocketUpgrades,
-  UpgradableRequest,
 } from "../../../shared/http/websocket-upgrades.js";
 import { JsonGateway, type JsonGatewayOptions } from "../json-gateway.js";
 
@@ -50,7 +50,7 @@ export async function serve(
     messageBytesMax: 1000,
     ...options,
   });
-  const listening = createServer({ IncomingMessage: UpgradableRequest }, gateway.handler);
+  const listening = createServer({ shouldUpgradeCallback: isWebSocketUpgrade }, gateway.handler);
   routeWebSocketUpgrades(listening);
   server = listening;
   await new Promise<void>((resolve) => listening.listen(0, "127.0.0.1", resolve));
