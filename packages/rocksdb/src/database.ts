@@ -158,6 +158,8 @@ const FIXED_OPTIONS = {
   // a different one.
   compressionForAllColumnFamilies: true,
   maxWriteBufferNumber: WRITE_BUFFERS,
+  // Larger values go into blob files, which keeps the tree small. The default is to have none.
+  minBlobSize: 2_048,
   maxWriteBufferSizeToMaintain: 1,
   infoLogLevel: 2,
   maxLogFileSize: 1_000_000,

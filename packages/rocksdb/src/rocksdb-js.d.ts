@@ -14,6 +14,8 @@ declare module "@harperfast/rocksdb-js" {
     readonly maxWriteBufferNumber: number;
     /** Bytes that stay in memory after that, to find conflicts of transactions. */
     readonly maxWriteBufferSizeToMaintain: number;
+    /** Values of this many bytes and more are stored in blob files. */
+    readonly minBlobSize: number;
     /** 2 is a warning. */
     readonly infoLogLevel: number;
     /** Bytes of the file LOG, for people; there are up to five. */
