@@ -1,4 +1,5 @@
 import { createRequire } from "node:module";
+import { dirname, join } from "node:path";
 import { nativeError } from "./native-library.js";
 
 /**
@@ -41,7 +42,9 @@ function fromLibrary(): TryLock {
 /** On Alpine the library looks for a musl binary and has none. The glibc one works there too. */
 function fromBinary(): TryLock {
   const name = "fs-native-extensions";
-  const path = [name, "prebuilds", `linux-${process.arch}`, `${name}.node`].join("/");
+  // By its path, since the library doesn't export it.
+  const folder = dirname(require.resolve(name));
+  const path = join(folder, "prebuilds", `linux-${process.arch}`, `${name}.node`);
   const binary = require(path) as {
     tryLock(descriptor: number, offset: number, length: number, isExclusive: boolean): void;
   };
