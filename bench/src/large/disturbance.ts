@@ -23,10 +23,7 @@ export async function duringCall(
   { load, choose }: Omit<ObjectLoad, "goesOn">,
   call: (onBegin: () => void) => Promise<LoadResult["figures"]>,
 ): Promise<LoadResult> {
-  let onBegin = (): void => {};
-  const begun = new Promise<void>((resolve) => {
-    onBegin = resolve;
-  });
+  const { promise: begun, resolve: onBegin } = Promise.withResolvers<void>();
   let endMs: number | undefined;
   const called = call(onBegin).finally(() => {
     endMs = nodeClock.nowMs();

@@ -71,7 +71,7 @@ async function measure(
 ): Promise<LoadResult> {
   const tally = new Tally(SLICE_MS);
   const arrivals = new Arrivals();
-  const allReady = signal();
+  const allReady = Promise.withResolvers<void>();
   let ready = 0;
   const key = new KeySpace({ count: 1, keyBytes: load.keyBytes, prefix: "watched/" });
   const known = new KnownResponses();
@@ -174,7 +174,7 @@ class Arrivals implements Signal {
   #startMs = nodeClock.nowMs();
   /** The last event, or the start of the run. */
   lastMs = this.#startMs;
-  #signal = signal();
+  #signal = Promise.withResolvers<void>();
 
   /** Begins a run. */
   expect(events: number): void {
@@ -182,7 +182,7 @@ class Arrivals implements Signal {
     this.lastMs = this.#startMs;
     this.#from = this.#until;
     this.#until += events;
-    this.#signal = signal();
+    this.#signal = Promise.withResolvers<void>();
     if (this.total >= this.#until) this.#signal.resolve();
   }
 
@@ -220,18 +220,7 @@ class Arrivals implements Signal {
   }
 }
 
-interface Signal {
-  readonly promise: Promise<void>;
-  resolve(): void;
-}
-
-function signal(): Signal {
-  let resolve: () => void = () => undefined;
-  const promise = new Promise<void>((done) => {
-    resolve = done;
-  });
-  return { promise, resolve: () => resolve() };
-}
+type Signal = Omit<PromiseWithResolvers<void>, "reject">;
 
 /** Ends the waiting when nothing has come for too long; what is missing is then counted. */
 function watchSilence(lastMs: () => number, signals: readonly Signal[]): { clear(): void } {

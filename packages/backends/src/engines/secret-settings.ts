@@ -33,7 +33,7 @@ export function redactorOf(backend: string, engine?: Engine): Redactor | undefin
     .filter((secret) => secret.length >= SECRET_LENGTH_MIN && !/^(true|false)$/.test(secret))
     .sort((left, right) => right.length - left.length);
   if (secrets.length === 0) return undefined;
-  const escaped = secrets.map((secret) => secret.replace(/[\\^$.*+?()[\]{}|]/g, "\\$&"));
+  const escaped = secrets.map((secret) => RegExp.escape(secret));
   const pattern = new RegExp(`(?<![A-Za-z0-9])(?:${escaped.join("|")})(?![A-Za-z0-9])`, "g");
   return (text) => text.replace(pattern, HIDDEN);
 }

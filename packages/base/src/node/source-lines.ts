@@ -42,7 +42,7 @@ const tables = new Map<string, LineTable | undefined>();
 /** V8 names an ES module by its URL, and CommonJS by its path. */
 function bundlePositions(): RegExp {
   const dist = packageUrl("dist/");
-  const folders = [dist.href, fileURLToPath(dist)].map((name) => name.replace(/\W/g, "\\$&"));
+  const folders = [dist.href, fileURLToPath(dist)].map((name) => RegExp.escape(name));
   return new RegExp(`(?:${folders.join("|")})([\\w./\\\\-]+\\.c?js):(\\d+):(\\d+)`, "g");
 }
 

@@ -90,10 +90,7 @@ async function saveStore(
   const { interrupted } = io;
   let exporting!: Promise<ExportReport>;
   await writeSnapshotFile(path, async function* () {
-    let finishTaking = (): void => {};
-    const taken = new Promise<void>((resolve) => {
-      finishTaking = resolve;
-    });
+    const { promise: taken, resolve: finishTaking } = Promise.withResolvers<void>();
     const snapshot = await new Promise<BoltStream>((resolve, reject) => {
       exporting = exportTo((snapshot) => {
         resolve(snapshot);

@@ -82,10 +82,7 @@ export class Lifecycle {
   ): Promise<Opened> {
     // With a free slot, `open` is called at once, and so before any commit that is made later.
     if (!this.#viewSlots.tryAcquire()) await this.#viewSlots.acquire();
-    let resolveClosed = (): void => {};
-    const closed = new Promise<void>((resolve) => {
-      resolveClosed = resolve;
-    });
+    const { promise: closed, resolve: resolveClosed } = Promise.withResolvers<void>();
     const onClose = (): void => {
       if (this.#views.delete(view)) this.#viewSlots.release();
       resolveClosed();

@@ -25,10 +25,7 @@ export function wireHistory(
   const divergence = new DivergenceWatch({ ...member, cluster, applied, probe, onOutvoted });
   const shared = { member, id, cluster, applied, logged, publishedInLog, consensus, divergence };
   const guard = new HistoryGuard(shared);
-  let onLed = () => {};
-  const led = new Promise<void>((resolve) => {
-    onLed = resolve;
-  });
+  const { promise: led, resolve: onLed } = Promise.withResolvers<void>();
   if (applied.term > FOUNDING_TERM) onLed();
   return {
     guard,
