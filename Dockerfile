@@ -4,8 +4,11 @@
 # The target `etcd` replaces etcd's own image:
 #   docker build --target etcd -t etcd:3.7.1-kvorum.1 .
 
-# The binaries need glibc 2.34 or later and libstdc++, which this has.
+# The binaries need glibc 2.34 or later and libstdc++, which this has. Node also needs libatomic.
 FROM debian:bookworm-slim AS commands
+RUN apt-get update \
+  && apt-get install --yes --no-install-recommends libatomic1 \
+  && rm -r /var/lib/apt/lists
 
 # Unpacked by ADD.
 ADD kvorum-*-linux-*.tar.gz /opt/
