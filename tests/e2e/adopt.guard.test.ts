@@ -222,6 +222,8 @@ etcd37.test(
     const node = await startKvorum("lmdb", { dataDir, args: [ADOPT] });
     await using(node, (client) => client.kv.put("later", "v"));
     await node.stop();
+    // `cpSync` would follow the link that stands there.
+    fs.unlinkSync(join(dataDir, "member", "snap", "db"));
     fs.cpSync(backup, dataDir, { recursive: true });
     for (const args of [[], [ADOPT]]) expect(await refusal(dataDir, args)).toContain("copied back");
     await expect(convertToEtcd(dataDir)).rejects.toThrow("copied back");
