@@ -12,15 +12,6 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { expect, onTestFinished, test } from "vitest";
 
-/** Drops 1 GB of buffers, and prints how many collections of the young generation that took. */
-const DROP = `setTimeout(() => {
-  const profiler = new (require("node:v8").GCProfiler)();
-  profiler.start();
-  for (let i = 0; i < 10_000; i++) Buffer.allocUnsafeSlow(100_000);
-  const young = profiler.stop().statistics.filter(({ gcType }) => gcType === "Scavenge");
-  console.log(String(young.length));
-}, 2_100);`;
-
 /** Keeps a burst of objects, then drops as many, and prints how much the old generation grew by those. */
 const BURST = `setTimeout(() => {
   const oldBytes = () => require("node:v8").getHeapSpaceStatistics()
@@ -57,11 +48,6 @@ function runTwice(command: string, ...nodeFlags: string[]): number[] {
   return runs.map(({ printed }) => printed);
 }
 
-test("a command's buffers are collected young", ({ skip }) => {
-  skip(Number.parseInt(process.versions.node, 10) > 24, "this Node has no flag for it");
-  expect(Math.min(...runTwice(DROP))).toBeGreaterThan(10);
-});
-
 test("a server's objects die young again after a burst", () => {
   expect(Math.max(...runTwice(BURST))).toBeLessThan(2e6);
 });
@@ -76,7 +62,7 @@ console.log(String(Number(flags.includes("${flag}"))));
 setTimeout(() => {}, 2_100);`;
 
 const SERVE = setsWhenServing("--invocation-count-for-maglev=30");
-const IF_MAGLEV = Number(process.versions.node.startsWith("24."));
+const IF_MAGLEV = Number(process.versions.node.startsWith("26."));
 
 test("a member whose code is kept optimizes early once it serves, if its Node can", () => {
   expect(runTwice(SERVE)).toEqual([0, IF_MAGLEV]);

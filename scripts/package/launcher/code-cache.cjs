@@ -1,5 +1,5 @@
 // Keeps the code that V8 made of a command for its next start, which spares half of what starting
-// takes. From 22.1 on Node can do that itself (module.enableCompileCache), but not before.
+// takes. Node's own cache (module.enableCompileCache) lacks the functions that a start goes on to call.
 const { mkdirSync, readFileSync, renameSync, rmSync, statSync, writeFileSync } = require("node:fs");
 const { basename, dirname, join } = require("node:path");
 const { Script } = require("node:vm");

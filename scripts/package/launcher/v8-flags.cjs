@@ -4,13 +4,14 @@
 const KEEP_AFTER_MS = 2_000;
 /** By then an engine's threads have usually started; under changed flags that takes twice as long. */
 const THREADS_UP_MS = 700;
+/** V8 prints an error for a flag that it lacks, as that of a later Node may. */
+const HAS_MAGLEV_FLAGS = process.versions.node.startsWith("26.");
 
 /**
  * @param {import("./start.cjs").Run} run
  * @param {boolean} isKept whether an earlier start has kept the command's code
  */
 function scheduleFlags(run, isKept) {
-  setTimeout(collectBuffersYoung, KEEP_AFTER_MS).unref();
   if (run === "short") return;
   // As early as possible, since the clients that return to a server are a burst too.
   setTimeout(allocateAllYoung, isKept ? THREADS_UP_MS : KEEP_AFTER_MS).unref();
@@ -33,19 +34,6 @@ function takeBackHeapFlags() {
 }
 
 /**
- * Up to Node 23, 32 MB of new buffers start a collection of the young generation. Node 24 waits for
- * 128 MB, so a full collection comes first: several a second with large values, in each thread.
- * This flag brings the old bound back; later versions have none.
- * Source: Heap::AllocateExternalBackingStore in V8.
- */
-function collectBuffersYoung() {
-  if (!process.versions.node.startsWith("24.")) return;
-  const flag = "--scavenger-max-new-space-capacity-mb";
-  if (process.execArgv.some((given) => given.replaceAll("_", "-").startsWith(flag))) return;
-  require("node:v8").setFlagsFromString(`${flag}=8`);
-}
-
-/**
  * Once most objects of one literal have survived a collection, as in a burst of writes, V8 allocates
  * all later ones in the old generation. From then on only full collections would free the values
  * that they refer to. Source: PretenuringHandler in V8.
@@ -56,11 +44,10 @@ function allocateAllYoung() {
 
 /**
  * Lets Maglev compile a function after 30 calls instead of 400 to 900, so that the first thousand
- * requests don't run in the interpreter. V8 prints an error for a flag that it lacks, and Maglev is
- * off in older versions. Source: TieringManager in V8.
+ * requests don't run in the interpreter. Source: TieringManager in V8.
  */
 function optimizeEarly() {
-  if (!process.versions.node.startsWith("24.")) return;
+  if (!HAS_MAGLEV_FLAGS) return;
   // The launcher gives this flag where memory is scarce.
   if (process.execArgv.includes("--max-semi-space-size=1")) return;
   for (const flag of ["--invocation-count-for-maglev", "--minimum-invocations-after-ic-update"]) {
@@ -76,7 +63,7 @@ function optimizeEarly() {
  * @param {"at once" | "when idle"} when the latter is V8's default
  */
 function freeCompilerMemory(when) {
-  if (!process.versions.node.startsWith("24.")) return;
+  if (!HAS_MAGLEV_FLAGS) return;
   const prefix = when === "at once" ? "--no-" : "--";
   require("node:v8").setFlagsFromString(`${prefix}maglev-destroy-on-background`);
 }
