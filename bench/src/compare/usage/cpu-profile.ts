@@ -3,7 +3,7 @@ import { join, resolve } from "node:path";
 import { BenchError } from "../../bench-error.js";
 import { httpGet } from "../../load/server-metrics.js";
 import type { Host } from "../servers/host.js";
-import { MEMBER_ENV, MEMBER_FLAGS, type Target } from "../servers/target.js";
+import type { Target } from "../servers/target.js";
 
 /** Makes the directory for the profiles of one server under one workload. */
 export function profileDirectory(parent: string, target: Target, row: string): string {
@@ -16,13 +16,9 @@ export function profileDirectory(parent: string, target: Target, row: string): s
 /** Kvorum then writes a profile of each thread when it stops; etcd serves one on request. */
 export function profiled(target: Target, directory: string): Target {
   if (target.backend === undefined) return { ...target, args: [...target.args, "--enable-pprof"] };
-  // Node 20 takes --cpu-prof only as an argument, so the script's shell header is passed over.
-  return {
-    ...target,
-    command: process.execPath,
-    args: [...MEMBER_FLAGS, "--cpu-prof", `--cpu-prof-dir=${directory}`, ...target.args],
-    env: { ...MEMBER_ENV, ...target.env },
-  };
+  const flags = ["--cpu-prof", `"--cpu-prof-dir=${directory.replace(/["\\]/g, "\\$&")}"`];
+  const NODE_OPTIONS = [target.env?.NODE_OPTIONS ?? "", ...flags].join(" ");
+  return { ...target, env: { ...target.env, NODE_OPTIONS } };
 }
 
 /** Saves the next `seconds` of each member of an etcd. @throws BenchError "SERVER" */

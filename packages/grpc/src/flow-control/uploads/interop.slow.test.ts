@@ -30,7 +30,7 @@ async function echoOf() {
 function sessionOf(harness: Harness) {
   const session = connect(`http://127.0.0.1:${harness.port}`, { maxSessionMemory: 100 });
   onTestFinished(async () => {
-    // Node 20 corrupts its memory if a stream is reset within a read: nodejs/node#64113.
+    // Node has corrupted its memory when a stream was reset within a read: nodejs/node#64113.
     await setImmediate();
     session.destroy();
     await harness.close();
