@@ -149,6 +149,14 @@ test("Yarn's Plug'n'Play is named where it fails a start", async () => {
   await expect(startEmbedded({ dataDir: scratch() })).rejects.toThrow("nodeLinker: node-modules");
 });
 
+test("a Node that is too old is refused before the start", async () => {
+  const { node } = process.versions;
+  Object.defineProperty(process.versions, "node", { value: "24.24.0" });
+  onTestFinished(() => void Object.defineProperty(process.versions, "node", { value: node }));
+  const starting = startEmbedded({ backend: "memory" }).then((server) => server.stop());
+  await expect(starting).rejects.toThrow("Node 24.24.0 is too old for Kvorum: use 26 or later");
+});
+
 test("a wrong flag is named", async () => {
   const flags = { "heartbeat-interval": "many" };
   await expect(startEmbedded({ dataDir: scratch(), flags })).rejects.toThrow(/heartbeat-interval/);

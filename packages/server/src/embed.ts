@@ -48,12 +48,17 @@ export interface EmbedEngineOptions extends Omit<EmbedOptions, "backend" | "prev
  * several members can run side by side, each with its own data directory. With `await using`, the
  * member stops at the end of the block.
  * @throws StartError that says what failed, or that the member was removed from its cluster, or
- *   that the start was aborted; Error if an option is invalid, or if the engine needs a `dataDir`
- *   and none is given
+ *   that the start was aborted; Error if an option is invalid, if the engine needs a `dataDir`
+ *   and none is given, or if Node is too old
  */
 export async function startEmbedded(
   options: EmbedEngineOptions = {},
 ): Promise<EmbeddedServer & AsyncDisposable> {
+  const { node } = process.versions;
+  // npm only warns of `engines`, and a member would fail later, at the first function that is missing.
+  if (Number.parseInt(node, 10) < 26) {
+    throw new Error(`Node ${node} is too old for Kvorum: use 26 or later`);
+  }
   const lost = unknownProtection(options, []);
   if (lost !== undefined) {
     const remedy = 'give it in flags, such as { "trusted-ca-file": "ca.pem" }';
