@@ -42,7 +42,7 @@ export const ISOLATED = [
 
 export function allTestFiles(): string[] {
   const packages = readdirSync(join(root, "packages"), { withFileTypes: true })
-    .filter((entry) => entry.isDirectory() && entry.name !== "node_modules")
+    .filter((entry) => entry.isDirectory())
     .map(({ name }) => `packages/${name}/src`);
   return [...packages, "bench/src", "tests"].flatMap((folder) =>
     readdirSync(join(root, folder), { recursive: true, encoding: "utf8" })

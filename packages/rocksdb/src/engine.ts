@@ -22,8 +22,8 @@ const THREADS_MAX = 64;
 const PREFETCH_THREADS = 2;
 
 /**
- * RocksDB as a storage engine: each bucket is a column family. The library puts values of 2 kB and
- * more into blob files, each value compressed separately. The tree holds only references to them,
+ * RocksDB as a storage engine: each bucket is a column family. Values of 2 kB and more go
+ * into blob files, each value compressed separately. The tree holds only references to them,
  * so compactions move references. Each compaction also rewrites the values in the oldest quarter of
  * the blob files, if their references are in its range. With one tree for all buckets that range
  * would always cover everything, because each commit writes `meta`.

@@ -4,8 +4,8 @@ import { BackendError } from "../../port/port.js";
 import { OUT_OF_MEMORY, ZSTD_LEVEL, type Zstd } from "./zstd.js";
 
 /**
- * Calls the zstd inside Node through koffi. It prepares the dictionary once
- * for many values and writes into the caller's memory.
+ * Calls the zstd inside Node through koffi. It prepares the dictionary once for many values and
+ * writes into the caller's memory.
  *
  * Rejected: the bindings on npm. They need a compiler, or make a context for each value, and took
  * three to five times as long to decompress one of 9 kB.
