@@ -187,8 +187,11 @@ test.each([
   { path: "/v3electionpb.Election/Observe", count: 8, message: field(1, LONG) },
   { path: "/v3lockpb.Lock/Lock", count: 4_500, message: field(1, "l") },
 ])("some of $count calls of $path are refused, and other clients are served", async (given) => {
-  const on = session();
-  const outcomes = many(given.count, () => call(on, given.path, given.message));
+  // The client's nghttp2 ends a session that has 5,000 unsent frames.
+  const sessions = many(Math.ceil(given.count / 2_000), session);
+  const outcomes = many(given.count, (i) =>
+    call(sessions[i % sessions.length]!, given.path, given.message),
+  );
   await Promise.any(
     outcomes.map(async (outcome) => expect(await outcome).toMatch(/no memory for/)),
   );
