@@ -196,10 +196,13 @@ export function byRequire(libraries) {
  */
 export function lazyRequires() {
   const line = "const require = createRequire(import.meta.url);\n";
+  /** How OpenTelemetry's exporter loads grpc-js. */
+  const call = "(/* @__PURE__ */ __require())(";
   return {
     name: "lazy-requires",
     transform(code) {
-      return code.includes(line) ? { code: code.replace(line, "\n"), map: null } : null;
+      const plain = code.replace(line, "\n").replaceAll(call, "require(");
+      return plain === code ? null : { code: plain, map: null };
     },
   };
 }
