@@ -22,7 +22,8 @@ function build({ name, tools }) {
   }
   // Without symbols and debug information it links faster.
   const flags = ["-buildvcs=false", "-ldflags=-s -w", "-o", join(folder, "etcd")];
-  const env = { ...process.env, GOWORK: "off" };
+  // etcd's releases are built with an earlier Go, whose errors about JSON have other words.
+  const env = { ...process.env, GOWORK: "off", GOEXPERIMENT: "nojsonv2" };
   run("go", ["build", ...flags, "."], { cwd: join(root, "tests", name), env });
 }
 

@@ -2,6 +2,9 @@ module kvorum/tests/etcd-3.5
 
 go 1.27
 
+// The reference behaves as etcd's releases do, which are built with an earlier Go.
+godebug default=go1.26
+
 require go.etcd.io/etcd/server/v3 v3.5.33
 
 require (

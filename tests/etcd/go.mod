@@ -2,6 +2,9 @@ module kvorum/tests/etcd
 
 go 1.27
 
+// The reference behaves as etcd's releases do, which are built with an earlier Go.
+godebug default=go1.26
+
 require (
 	github.com/spf13/cobra v1.10.2
 	go.etcd.io/etcd/etcdctl/v3 v3.7.1
