@@ -8,6 +8,7 @@ import { type RuleResult, verdictText } from "../check/verdict.js";
 import { PORT_RULES } from "../index.js";
 import {
   FILE_MUTANTS,
+  FURTHER_SYNC,
   LEVEL,
   LMDB,
   NOTED,
@@ -67,6 +68,12 @@ test("syncs passes a copy that is synced", { timeout: 400_000 }, async (context)
   const { rules } = await check({ engine: SEGMENTS, edits: SYNCED_COPY }, ["syncs"]);
   skipIfMachineLacks(rules[0], context);
   expect(rules).toMatchObject([{ status: "passed" }]);
+});
+
+test("failed-sync passes a failure after the commit's own sync", async (context) => {
+  const { rules } = await check({ edits: FURTHER_SYNC }, ["failed-sync"]);
+  skipIfMachineLacks(rules[0], context);
+  expect(rules[0], JSON.stringify(rules)).toMatchObject({ status: "passed" });
 });
 
 test.for([LMDB, LEVEL, SEGMENTS])("%s breaks no rule", { timeout: 900_000 }, async (engine) => {

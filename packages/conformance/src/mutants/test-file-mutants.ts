@@ -316,12 +316,19 @@ export const FILE_MUTANTS: readonly Mutant[] = [
       "*scan(...all) { const fd = fs.openSync(path); yield* log.scan(...all); fs.closeSync(fd); },",
     ],
   ),
-  bitcask("descriptors", "close leaks", /^12 closes and opens/, [CLOSE, "close() {},"]),
+  bitcask("descriptors", "close leaks", /^12 closes and opens/, [
+    CLOSE,
+    "close() { (globalThis.leaked ??= []).push(log); },",
+  ]),
   bitcask("descriptors", "a merge leaks the old log", /^12 defragmentations/, [
     "await old.close();",
-    "",
+    // Node ends a process that leaves an open file to the garbage collector.
+    "(globalThis.leaked ??= []).push(old);",
   ]),
-  segments("descriptors", "a rotation leaks", /^12 commits of 4 MB/, ["await old?.close();", ""]),
+  segments("descriptors", "a rotation leaks", /^12 commits of 4 MB/, [
+    "await old?.close();",
+    "(globalThis.leaked ??= []).push(old);",
+  ]),
 
   bitcask("defragment-full", "a merge ignores a short write", /defragmentation (on|with)/, [
     APPEND,
@@ -420,6 +427,22 @@ export const UNEXPLAINED: readonly Mutant[] = [
 
 export const SYNCED_COPY = outputBy(`await fs.promises.copyFile(from, to);
   const copy = await open(to); await copy.sync().finally(() => copy.close())`);
+
+/**
+ * No bug: a sync after the commit's own, whose error is passed over, as that of a checkpoint is. Only
+ * the trials have it, and they lack an earlier sync, so it fails in place of the commit's.
+ */
+export const FURTHER_SYNC: Mutant["edits"] = [
+  [
+    OPEN,
+    `${OPEN}
+    globalThis.isTrial = /-\\d$/.test(directory);
+    const file = await open(path);
+    if (!isTrial) await file.datasync();
+    await file.close();`,
+  ],
+  [SYNC, `${SYNC}\n if (isTrial) await this.#file.datasync().catch(() => {});`],
+];
 
 /** Mutants with a weakness that leaves a member's data safe. Their rule passes, with a note. */
 export const NOTED: readonly Mutant[] = [

@@ -43,15 +43,16 @@ export function testFailedSync(context: ConformanceContext): void {
 
 /**
  * Runs the workload without failures, to learn which kinds of sync the engine makes.
- * @returns `targets`, one call of each kind that strace can make fail, and `ofEachCommit`, the
- *   kinds that every commit makes
+ * @returns `targets`, one call of each kind that strace can make fail, and `ofEachCommit`, how
+ *   many syncs of a kind every commit makes
  */
 async function rehearse(context: ConformanceContext, engine: Engine, directory: string) {
   const writer = new TracedWriter(context, engine, directory);
   const counts = new Map<string, number>();
   const highest = new Map<string, number>();
   const targets = new Map<string, Target>();
-  const stepsOf = new Map<string, Set<number>>();
+  /** For each kind, the step of each of its calls. */
+  const stepsOf = new Map<string, number[]>();
   const onResult = (call: Call): void => {
     const { name, thread } = call;
     if (!IS_SYNC.test(name)) return;
@@ -64,30 +65,40 @@ async function rehearse(context: ConformanceContext, engine: Engine, directory: 
     const kind = kindOf(writer, call);
     if (kind === undefined) return;
     const step = writer.step.number;
-    stepsOf.set(kind, (stepsOf.get(kind) ?? new Set()).add(step));
+    stepsOf.set(kind, [...(stepsOf.get(kind) ?? []), step]);
     if (isFirst && !targets.has(kind)) targets.set(kind, { name, number, kind, step });
   };
   await writer.run({ steps: SHORT_WORKLOAD, onResult });
   const commits = SHORT_WORKLOAD.filter((step) => typeof step === "object").length;
-  const ofEachCommit = [...stepsOf].filter(([, { size }]) => size >= commits).map(([kind]) => kind);
+  const ofEachCommit = new Map<string, number>();
+  for (const [kind, steps] of stepsOf) {
+    const calls = [...Map.groupBy(steps, (step) => step).values()].map(({ length }) => length);
+    if (calls.length >= commits) ofEachCommit.set(kind, Math.min(...calls));
+  }
   const prng = createPrng(context.seed);
   // The kinds of sync that occur in every commit are tried first. A member seldom opens its store,
   // so the syncs of an open come last.
   const rankOf = ({ kind }: Target) =>
-    ofEachCommit.includes(kind) ? 0 : (kind.includes("open") ? 2 : 1) + prng.float();
+    ofEachCommit.has(kind) ? 0 : (kind.includes("open") ? 2 : 1) + prng.float();
   const ranked = [...targets.values()].map((target) => ({ target, rank: rankOf(target) }));
   ranked.sort((left, right) => left.rank - right.rank);
   return { targets: ranked.slice(0, TRIALS_MAX).map(({ target }) => target), ofEachCommit };
 }
 
 /**
- * Runs the workload, and makes the target sync fail. If every commit makes this kind of sync, the
- * commit must fail too. Any other sync may belong to a checkpoint or a merge that the engine can
- * abandon, so the check only requires that no acknowledged commit is lost.
+ * Runs the workload, and makes the target sync fail. If every commit makes this sync, the commit
+ * must fail too. Any other, also a further one of the same file, may belong to a checkpoint or a
+ * merge that the engine can abandon, so the check only requires that no acknowledged commit is lost.
  * @returns whether a sync failed. None does if a background thread makes fewer syncs than it did in
  *   `rehearse`.
  */
-async function failSync(writer: TracedWriter, target: Target, ofEachCommit: readonly string[]) {
+async function failSync(
+  writer: TracedWriter,
+  target: Target,
+  ofEachCommit: ReadonlyMap<string, number>,
+) {
+  /** The syncs so far, by step and kind. */
+  const counts = new Map<string, number>();
   let failed: { text: string; loss: Loss; isOfCommit: boolean } | undefined;
   const check = async (loss: Loss, crash: string, likelyCause: string): Promise<void> => {
     const wrong = await writer.crash(loss);
@@ -98,13 +109,17 @@ async function failSync(writer: TracedWriter, target: Target, ofEachCommit: read
     steps: SHORT_WORKLOAD.slice(0, target.step + STEPS_AFTER_ERROR),
     fails: target,
     onResult(call, { isInjected }) {
-      if (!isInjected || failed !== undefined) return;
+      if (!IS_SYNC.test(call.name) || failed !== undefined) return;
+      const kind = kindOf(writer, call) ?? "";
+      const count = (counts.get(`${writer.step.number} ${kind}`) ?? 0) + 1;
+      counts.set(`${writer.step.number} ${kind}`, count);
+      if (!isInjected) return;
       const path = pathOf(call.args[0]!);
       const file = path === undefined ? "a memory map" : writer.model.nameOf(path);
       failed = {
         text: `${call.name} of ${file} failed with EIO during ${writer.step.name}`,
         loss: writer.model.find(path)?.entries ? "names" : "dropped",
-        isOfCommit: !writer.step.isDone && ofEachCommit.includes(kindOf(writer, call) ?? ""),
+        isOfCommit: !writer.step.isDone && count <= (ofEachCommit.get(kind) ?? 0),
       };
     },
     onReport({ kind }) {
