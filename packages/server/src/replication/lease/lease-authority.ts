@@ -43,6 +43,7 @@ const LEADERLESS_RETRY_MS = 1_000;
  */
 export class LeaseAuthority {
   readonly #node: Consensus["node"];
+  readonly #reads: Consensus["reads"];
   readonly #primary: PrimaryLeases;
   readonly #forwarder: LeaseForwarder;
   readonly #clock: Clock;
@@ -55,6 +56,7 @@ export class LeaseAuthority {
     const { node } = consensus;
     const { clock, logger, peerClient, hasSpareDescriptors = () => false } = options;
     this.#node = node;
+    this.#reads = consensus.reads;
     this.#primary = new PrimaryLeases({ opened, clock, consensus });
     const leader = () =>
       this.#isStopped || node.isLeader ? undefined : cluster.member(node.leader);
@@ -80,7 +82,8 @@ export class LeaseAuthority {
   }
 
   /**
-   * Undefined: there is no such lease.
+   * Undefined: there is no such lease. If the leader has sent keys, this member catches up first, so
+   * that the caller's permission for them is checked against users and roles that are as new.
    * @throws ApiError noLeader | timeout | stopped | canceled
    */
   async timeToLive(
@@ -94,7 +97,12 @@ export class LeaseAuthority {
         own.kind === "not-primary"
           ? await this.#forwarder.timeToLive({ id, withKeys }, deadlineMs, caller)
           : own;
-      if (response?.kind === "found") return response;
+      if (response?.kind === "found") {
+        if (response !== own && response.keyChunks.length > 0) {
+          await new Promise<void>((ready, failed) => this.#reads.wait({ ready, failed }));
+        }
+        return response;
+      }
       if (response?.kind === "not-found") return undefined;
       if (caller?.cancelled) throw apiError("canceled");
       const failure = this.#failureAt(deadlineMs);
