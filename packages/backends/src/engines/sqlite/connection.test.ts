@@ -3,6 +3,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { expect, test } from "vitest";
 import { openConnection } from "./connection.js";
+import { SQLITE_MMAP_BYTES } from "./limits.js";
 
 test("a sync is one of the drive, also on macOS", () => {
   const connection = openConnection(":memory:");
@@ -10,11 +11,11 @@ test("a sync is one of the drive, also on macOS", () => {
   connection.close();
 });
 
-test("as much of a store is mapped as SQLite can map", () => {
+test("SQLite maps as much of a store as the engine counts on", () => {
   const directory = mkdtempSync(join(tmpdir(), "kvorum-sqlite-map-"));
   const connection = openConnection(join(directory, "data.sqlite"));
   const mapped = connection.pragma("mmap_size", { simple: true });
-  expect(mapped).toBe(connection.pragma(`mmap_size = ${2 ** 40}`, { simple: true }));
+  expect(mapped).toBe(SQLITE_MMAP_BYTES);
   connection.close();
   rmSync(directory, { recursive: true });
 });

@@ -71,8 +71,8 @@ export const SQLITE_SMALL_CACHE = { kib: 2_048, belowBytes: 128 << 20 } as const
 /**
  * The part of a SQLite file that is read through a memory map: address space, not memory. Pages are
  * then not copied into the connection's cache, which every commit of the worker empties. Source:
- * the most that SQLite maps. Finding one of a cluster's objects takes 20 us if the whole file is
- * mapped, and 30 in a file of 9 GB.
+ * SQLite's default maximum, with which the prefetching of large stores was tuned. Finding one of a
+ * cluster's objects takes 20 us if the whole file is mapped, and 30 in a file of 9 GB.
  */
 export const SQLITE_MMAP_BYTES = 0x7fff0000;
 
