@@ -13,15 +13,15 @@ const SLOW_CHECKS_IN_SAMPLE = 4;
 const TIMEOUT_MS = 180_000;
 
 if (diskEngines().includes("rocksdb")) {
-  const slow = new Map<string, () => Promise<void>>();
+  const slow = new Map<string, [run: () => Promise<void>, timeoutMs: number]>();
   testEngine({
     engine: ENGINE,
     // The kit passes a timeout only for a slow check.
     test: (name, run, timeoutMs?: number) =>
-      timeoutMs === undefined ? test(name, run, TIMEOUT_MS) : slow.set(name, run),
+      timeoutMs === undefined ? test(name, run, TIMEOUT_MS) : slow.set(name, [run, timeoutMs]),
   });
   for (const name of sampleOf([...slow.keys()], SLOW_CHECKS_IN_SAMPLE)) {
-    test(name, slow.get(name)!, TIMEOUT_MS);
+    test(name, ...slow.get(name)!);
   }
 } else {
   console.log("skipped: the conformance of RocksDB, which is not among the engines of this run");
