@@ -133,6 +133,6 @@ export class Client {
 
 function endpointsOf(given: unknown): readonly string[] {
   if (typeof given === "string") return given.split(/\s*,\s*/).filter((text) => text !== "");
-  if (Array.isArray(given) && given.every((text) => typeof text === "string")) return given;
+  if (Array.isArray(given) && given.every((text) => typeof text === "string")) return [...given];
   throw new ClientError("OPTIONS", 'endpoints must be texts, such as ["127.0.0.1:2379"]');
 }

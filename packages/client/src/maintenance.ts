@@ -65,11 +65,12 @@ export class Maintenance {
     if (alarm.memberID !== 0n || alarm.alarm !== etcdserverpb.AlarmType.NONE) {
       return this.#disarm(alarm, options);
     }
-    const raised = await this.alarmList(options);
+    const own = { ...options };
+    const raised = await this.alarmList(own);
     const header = { clusterId: 0n, memberId: 0n, revision: 0, raftTerm: 0 };
     const disarmed: AlarmResponse = { header, alarms: [] };
     for (const one of raised.alarms) {
-      disarmed.alarms.push(...(await this.#disarm(one, options)).alarms);
+      disarmed.alarms.push(...(await this.#disarm(one, own)).alarms);
     }
     return disarmed;
   }
@@ -89,10 +90,9 @@ export class Maintenance {
    * for a slow reader, so a snapshot of any size streams in constant memory. A member that is cut
    * off from its leader refuses with "UNAVAILABLE", unless `acceptStale` is set.
    */
-  async *snapshot(options: SnapshotOptions = {}): AsyncGenerator<SnapshotChunk, void, undefined> {
-    for await (const chunk of this.#transport.responses(SNAPSHOT, {}, options)) {
-      yield chunk as unknown as SnapshotChunk;
-    }
+  snapshot(options: SnapshotOptions = {}): AsyncGenerator<SnapshotChunk, void, undefined> {
+    const chunks = this.#transport.responses(SNAPSHOT, {}, { ...options });
+    return chunks as AsyncGenerator<SnapshotChunk, void, undefined>;
   }
 
   /** Transfers leadership to `target`. The request must go to the current leader's endpoint. */

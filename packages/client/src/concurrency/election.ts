@@ -3,10 +3,18 @@ import { asClientError, ClientError } from "../client-error.js";
 import type { CallOptions } from "../client-options.js";
 import type { Bytes } from "../kv/ops.js";
 import { type Comparison, op } from "../kv/txn.js";
+import { owned } from "../owned.js";
 import type { KeyValue, ResponseHeader } from "../responses.js";
 import { withPatience } from "../retry/retries.js";
 import { retryOnOverload } from "../retry/retry-on-overload.js";
-import { abortable, FIRST, KeyQueue, needsNewRead, withoutDeadline } from "./key-queue.js";
+import {
+  abortable,
+  FIRST,
+  KeyQueue,
+  needsNewRead,
+  type Place,
+  withoutDeadline,
+} from "./key-queue.js";
 import { type RecipeClient, Session, type SessionOptions } from "./session.js";
 
 const { DELETE } = mvccpb.Event_EventType;
@@ -39,11 +47,12 @@ export class Election {
    *   the cluster does not respond for a whole TTL; it then expires.
    */
   campaign(value: Bytes, options: SessionOptions = {}): Promise<Leadership> {
+    const proclaimed = owned(value);
     return Session.use(this.#client, options, async (session, signal) => {
       const { lease } = session;
       const key = this.#queue.keyOf(lease);
       // The lease is new, so the key can't be there yet.
-      const join = () => this.#client.kv.put(key, value, { lease, ...withPatience(signal) });
+      const join = () => this.#client.kv.put(key, proclaimed, { lease, ...withPatience(signal) });
       const { header } = await retryOnOverload(join);
       await this.#queue.waitUntilFirst(header.revision, signal);
       const own = { key, createRevision: header.revision };
@@ -71,10 +80,13 @@ export class Election {
    *        |            |
    *        +--deleted-- watch its key, yield each put
    */
-  async *observe(
+  observe(
     options: { readonly signal?: AbortSignal | undefined } = {},
   ): AsyncGenerator<Proclamation, void, undefined> {
-    const { signal } = options;
+    return this.#observeAll(options.signal);
+  }
+
+  async *#observeAll(signal: AbortSignal | undefined) {
     // The client's time limits hold only for the first read.
     for (let read = withPatience(signal); ; read = withoutDeadline(signal)) {
       try {
@@ -93,8 +105,9 @@ export class Election {
     const { header, kvs } = await retryOnOverload(first);
     const leader = kvs[0] ?? (await this.#nextPut(header.revision, signal));
     const seen = Math.max(header.revision, leader.modRevision);
+    const key = owned(leader.key);
     yield { header: { ...header, revision: seen }, kv: leader };
-    const watcher = this.#client.watch(leader.key, { startRevision: seen + 1 });
+    const watcher = this.#client.watch(key, { startRevision: seen + 1 });
     for await (const response of abortable(watcher, signal)) {
       for (const { type, kv } of response.events) {
         if (type === DELETE) return;
@@ -125,17 +138,16 @@ export class Leadership {
   readonly createRevision: number;
   readonly #client: RecipeClient;
   readonly #session: Session;
+  /** Unlike `key`, it is out of the caller's reach. */
+  readonly #own: Place;
 
   /** @internal */
-  constructor(
-    client: RecipeClient,
-    session: Session,
-    { key, createRevision }: { readonly key: Buffer; readonly createRevision: number },
-  ) {
+  constructor(client: RecipeClient, session: Session, own: Place) {
     this.#client = client;
     this.#session = session;
-    this.key = key;
-    this.createRevision = createRevision;
+    this.#own = own;
+    this.key = owned(own.key);
+    this.createRevision = own.createRevision;
   }
 
   /** The id of the lease that the key is attached to. */
@@ -155,7 +167,7 @@ export class Leadership {
 
   /** A transaction condition that is true if this candidate still leads when the transaction runs. */
   get owner(): Comparison {
-    return this.#session.ownerOf(this);
+    return this.#session.ownerOf(this.#own);
   }
 
   /**
@@ -164,7 +176,7 @@ export class Leadership {
    */
   async proclaim(value: Bytes, options: CallOptions = {}): Promise<void> {
     const { lease } = this.#session;
-    const txn = { compare: [this.owner], success: [op.put(this.key, value, { lease })] };
+    const txn = { compare: [this.owner], success: [op.put(this.#own.key, value, { lease })] };
     const { succeeded } = await this.#client.kv.txn(txn, options);
     if (!succeeded) throw new ClientError("UNKNOWN", apiErrorText("electionNotLeader"));
   }

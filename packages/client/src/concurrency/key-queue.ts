@@ -13,7 +13,7 @@ import type { RecipeClient } from "./session.js";
 
 const { DELETE } = mvccpb.Event_EventType;
 
-interface Place {
+export interface Place {
   readonly key: Buffer;
   readonly createRevision: number;
 }

@@ -1,9 +1,10 @@
 import type { Bytes } from "../kv/ops.js";
 import { type Comparison, compare, op } from "../kv/txn.js";
+import { owned } from "../owned.js";
 import type { ResponseHeader } from "../responses.js";
 import { withPatience } from "../retry/retries.js";
 import { retryOnOverload } from "../retry/retry-on-overload.js";
-import { FIRST, KeyQueue } from "./key-queue.js";
+import { FIRST, KeyQueue, type Place } from "./key-queue.js";
 import { type RecipeClient, Session, type SessionOptions } from "./session.js";
 
 type Acquisition = Pick<Lock, "key" | "createRevision" | "header">;
@@ -22,10 +23,13 @@ export class Lock {
   /** The header of the response with which the lock was acquired. */
   readonly header: ResponseHeader;
   readonly #session: Session;
+  /** Unlike `key`, it is out of the caller's reach. */
+  readonly #own: Place;
 
   /** @internal */
   constructor(session: Session, { key, createRevision, header }: Acquisition) {
-    this.key = key;
+    this.#own = { key, createRevision };
+    this.key = owned(key);
     this.createRevision = createRevision;
     this.header = header;
     this.#session = session;
@@ -51,7 +55,7 @@ export class Lock {
 
   /** A transaction condition that is true if the lock is still held when the transaction runs. */
   get owner(): Comparison {
-    return this.#session.ownerOf(this);
+    return this.#session.ownerOf(this.#own);
   }
 
   /**
@@ -109,7 +113,8 @@ export async function tryLock(
 }
 
 function acquired(session: Session, queue: KeyQueue, own: Acquisition): Lock {
-  session.dependOn((held) => queue.follow(own, own.header.revision, held));
+  const { revision } = own.header;
+  session.dependOn((held) => queue.follow(own, revision, held));
   return new Lock(session, own);
 }
 

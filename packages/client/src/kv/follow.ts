@@ -1,4 +1,5 @@
 import { ClientError, type RefusalName } from "../client-error.js";
+import { owned } from "../owned.js";
 import type { KeyValue } from "../responses.js";
 import { withPatience } from "../retry/retries.js";
 import { type Change, changesOf } from "../watch/change.js";
@@ -29,10 +30,16 @@ export interface FollowOptions {
 const OUTDATED = new Set<RefusalName | undefined>(["compacted", "historyChanged"]);
 
 /** See `Client.follow`. */
-export async function* follow(
+export function follow(keys: Keyspace, prefix: Bytes, options: Options) {
+  return listAndWatch(keys, owned(prefix), { ...options });
+}
+
+type Options = FollowOptions & { readonly wholeRevisions?: true | undefined };
+
+async function* listAndWatch(
   keys: Keyspace,
   prefix: Bytes,
-  options: FollowOptions & { readonly wholeRevisions?: true | undefined },
+  options: Options,
 ): AsyncGenerator<Listing | Change | Revision, void, undefined> {
   const { signal } = options;
   // The client's time limits hold only for the first listing.

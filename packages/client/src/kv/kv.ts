@@ -6,6 +6,7 @@ import {
   etcdserverpb,
 } from "@kvorum/api";
 import type { CallOptions } from "../client-options.js";
+import { owned, ownedFields } from "../owned.js";
 import {
   type CompactResponse,
   type DeleteResponse,
@@ -39,7 +40,7 @@ import {
   txnRequest,
   withResults,
 } from "./txn.js";
-import { type Updated, type Updater, update } from "./update.js";
+import { ofOneKey, type Updated, type Updater, update } from "./update.js";
 
 const { KVDefinition } = etcdserverpb;
 const RANGE = {
@@ -88,10 +89,14 @@ export class Kv {
   }
 
   /** Like `get`, but in chunks, so a large range needs no large message. Needs a 3.7+ server. */
-  async *getStream(
+  getStream(
     key: Bytes,
     options: GetOptions & CallOptions = {},
   ): AsyncGenerator<GetResponse, void, undefined> {
+    return this.#chunks(owned(key), ownedFields(options));
+  }
+
+  async *#chunks(key: Bytes, options: GetOptions & CallOptions) {
     const request = this.#keys.range(rangeRequest(key, options));
     for await (const { rangeResponse } of this.#transport.responses(
       RANGE_STREAM,
@@ -108,7 +113,7 @@ export class Kv {
    * @throws ClientError with the refusal "compacted" if that revision is compacted meanwhile
    */
   pages(prefix: Bytes, options: PagesOptions = {}): AsyncGenerator<GetResponse, void, undefined> {
-    return pagesOf(this, prefix, options);
+    return pagesOf(this, owned(prefix), ownedFields(options));
   }
 
   async put(
@@ -157,7 +162,7 @@ export class Kv {
     change: (value: Buffer | undefined) => Updated<Bytes> | Promise<Updated<Bytes>>,
     options: TransactOptions = {},
   ): Promise<number> {
-    return this.updateAll([key], async ([value]) => [await change(value)], options);
+    return this.updateAll([key], ofOneKey(change), options);
   }
 
   /** As `update`, for a value in JSON. @throws ClientError as `getJson` and `putJson` */
@@ -166,7 +171,7 @@ export class Kv {
     change: (value: Value | undefined) => Updated<Value> | Promise<Updated<Value>>,
     options: TransactOptions = {},
   ): Promise<number> {
-    return this.updateAllJson<Value>([key], async ([value]) => [await change(value)], options);
+    return this.updateAllJson<Value>([key], ofOneKey(change), options);
   }
 
   /**

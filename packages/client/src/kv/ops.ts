@@ -1,5 +1,5 @@
 import { etcdserverpb } from "@kvorum/api";
-import { goQuote, messageOf, prefixEnd, utf8 } from "@kvorum/base";
+import { asBuffer, goQuote, messageOf, prefixEnd, utf8 } from "@kvorum/base";
 import { warnOfMisuse } from "@kvorum/base/node";
 import { ClientError } from "../client-error.js";
 import type { KeyValue } from "../responses.js";
@@ -7,7 +7,7 @@ import type { KeyValue } from "../responses.js";
 const { DeleteRangeRequest } = etcdserverpb;
 const { RangeRequest_SortOrder, RangeRequest_SortTarget } = etcdserverpb;
 
-/** A key or value: text is sent as UTF-8. Bytes are borrowed until the call returns. */
+/** A key or value: text is sent as UTF-8. A buffer may be reused as soon as the call returns. */
 export type Bytes = string | Uint8Array;
 
 /** Extends a request from one key to a range. Set at most one of the three options. */
@@ -76,7 +76,7 @@ const EMPTY = Buffer.alloc(0);
  * with a lone surrogate, since replacing it could merge two keys.
  */
 export function toBytes(value: Bytes): Uint8Array {
-  if (ArrayBuffer.isView(value)) return value;
+  if (ArrayBuffer.isView(value)) return asBuffer(value);
   if (typeof value !== "string") throw wrongType("a key or value", value, "a text or a Buffer");
   if (!value.isWellFormed()) throw new ClientError("INVALID_ARGUMENT", HALF_PAIR);
   return utf8(value);

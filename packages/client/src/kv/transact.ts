@@ -1,4 +1,4 @@
-import { asBuffer, bytesToLatin1, lastingCopy } from "@kvorum/base";
+import { bytesToLatin1, lastingCopy } from "@kvorum/base";
 import { nodeClock } from "@kvorum/base/node";
 import { Status } from "@kvorum/grpc/wire";
 import { ClientError, statusError } from "../client-error.js";
@@ -108,16 +108,18 @@ class Attempt implements Transaction {
     return value && lastingCopy(value);
   }
 
-  async getJson<Value>(key: Bytes): Promise<Value | undefined> {
+  async getJson<Value>(given: Bytes): Promise<Value | undefined> {
+    const { key } = this.#named(given);
     const value = await this.get(key);
-    return value && readJson<Value>({ key: asBuffer(toBytes(key)), value });
+    return value && readJson<Value>({ key, value });
   }
 
   put(given: Bytes, value: Bytes, options: LeaseOptions = {}): void {
     const { key, name } = this.#named(given);
     // The lease to keep is that of this attempt's earlier write, if there is one.
     const kept = options.ignoreLease ? this.#writes.get(name)?.options : undefined;
-    this.#writes.set(name, { key, value: lastingCopy(toBytes(value)), options: kept ?? options });
+    const copy = lastingCopy(toBytes(value));
+    this.#writes.set(name, { key, value: copy, options: kept ?? { ...options } });
   }
 
   putJson(key: Bytes, value: unknown, options?: LeaseOptions): void {

@@ -1,5 +1,6 @@
 import { etcdserverpb } from "@kvorum/api";
 import { ClientError } from "../client-error.js";
+import { owned, ownedFields } from "../owned.js";
 import {
   type DeleteResponse,
   type GetResponse,
@@ -76,20 +77,22 @@ export type TxnResult<Success extends readonly Op[], Failure extends readonly Op
     | { readonly succeeded: false; readonly results: Answers<Failure> }
   );
 
-/** Makes the requests of a transaction. */
+/** Makes the requests of a transaction. They hold copies of the keys and values. */
 export const op = {
   get(key: Bytes, options: GetOptions = {}): GetOp {
-    return { request: { $case: "requestRange", value: rangeRequest(key, options) } };
+    return { request: { $case: "requestRange", value: ownedFields(rangeRequest(key, options)) } };
   },
   put(key: Bytes, value: Bytes, options: PutOptions = {}): PutOp {
-    return { request: { $case: "requestPut", value: putRequest(key, value, options) } };
+    const request = putRequest(owned(key), owned(value), options);
+    return { request: { $case: "requestPut", value: request } };
   },
   /** @throws ClientError "INVALID_ARGUMENT" if JSON can't encode the value */
   putJson(key: Bytes, value: unknown, options: PutOptions = {}): PutOp {
     return op.put(key, writeJson(value), options);
   },
   delete(key: Bytes, options: DeleteOptions = {}): DeleteOp {
-    return { request: { $case: "requestDeleteRange", value: deleteRequest(key, options) } };
+    const value = ownedFields(deleteRequest(key, options));
+    return { request: { $case: "requestDeleteRange", value } };
   },
   txn<const Success extends readonly Op[] = [], const Failure extends readonly Op[] = []>(
     txn: Txn<Success, Failure>,
@@ -114,7 +117,7 @@ export const compare = {
   },
   value(key: Bytes, sign: CompareSign, value: Bytes, range: KeyRange = {}): Comparison {
     const target = Compare_CompareTarget.VALUE;
-    return comparison(key, sign, target, { $case: "value", value: toBytes(value) }, range);
+    return comparison(key, sign, target, { $case: "value", value: toBytes(owned(value)) }, range);
   },
   lease(key: Bytes, sign: CompareSign, lease: bigint, range: KeyRange = {}): Comparison {
     const target = Compare_CompareTarget.LEASE;
@@ -172,7 +175,7 @@ function comparison(
   range: KeyRange,
 ): Comparison {
   const result = oneOf("a comparison's sign", sign, SIGNS);
-  return { result, target, targetUnion, ...keyRange(key, range) };
+  return { result, target, targetUnion, ...ownedFields(keyRange(key, range)) };
 }
 
 /** Adds `results`, the response to each request, to the received response. */

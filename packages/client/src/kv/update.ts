@@ -1,4 +1,5 @@
 import { ClientError } from "../client-error.js";
+import { owned } from "../owned.js";
 import type { Kv } from "./kv.js";
 import type { Bytes } from "./ops.js";
 import { type Transaction, type TransactOptions, transact } from "./transact.js";
@@ -24,12 +25,15 @@ export interface Update<Old, New> {
 /** See `Kv.updateAll`. @returns the revision at which the keys had the new values */
 export async function update<Old, New>(
   kv: Kv,
-  { keys, read, change, write }: Update<Old, New>,
+  { keys: given, read, change, write }: Update<Old, New>,
   options: TransactOptions,
 ): Promise<number> {
+  const keys = given.map(owned);
   const decide = async (transaction: Transaction): Promise<void> => {
     const old = await Promise.all(keys.map((key) => transaction[read](key)));
-    const values = await change([...old] as (Old | undefined)[]);
+    const changed = change([...old] as (Old | undefined)[]);
+    // During an await, another update could refill a buffer that `change` has returned.
+    const values = Array.isArray(changed) ? changed : await changed;
     if (!Array.isArray(values) || values.length !== keys.length) {
       const text = `the function of an update must return a list of ${keys.length} values`;
       throw new ClientError("INVALID_ARGUMENT", text);
@@ -42,4 +46,19 @@ export async function update<Old, New>(
     }
   };
   return (await transact(kv, decide, options)).revision;
+}
+
+/** Adapts the function of one key. It stays synchronous if `change` is. */
+export function ofOneKey<Old, New>(
+  change: (value: Old | undefined) => Updated<New> | Promise<Updated<New>>,
+): Updater<Old, New> {
+  return ([old]) => {
+    const changed = change(old);
+    return isPromise(changed) ? changed.then((value) => [owned(value)]) : [changed];
+  };
+}
+
+/** `instanceof` would miss the promises of a library or of another realm. */
+function isPromise<Value>(value: Value | Promise<Value>): value is Promise<Value> {
+  return typeof Object(value).then === "function";
 }

@@ -2,6 +2,7 @@ import { etcdserverpb } from "@kvorum/api";
 import { asClientError, type ClientError } from "../client-error.js";
 import type { AuthOptions } from "../client-options.js";
 import { limits } from "../limits.js";
+import { ownedFields } from "../owned.js";
 import { type Method, method } from "./method.js";
 
 const { AuthDefinition } = etcdserverpb;
@@ -28,8 +29,8 @@ export class Authenticator {
   constructor(auth: AuthOptions | undefined) {
     // A program may set all three from variables, some of which are undefined.
     const { username, password = "", token } = Object(auth);
-    const hasUnsetToken = username !== undefined && token === undefined && "token" in Object(auth);
-    this.#auth = hasUnsetToken ? { username, password } : auth;
+    const hasToken = token !== undefined || (username === undefined && "token" in Object(auth));
+    if (auth) this.#auth = ownedFields(hasToken ? { token } : { username, password });
   }
 
   get hasUser(): boolean {

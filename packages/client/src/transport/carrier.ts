@@ -20,7 +20,10 @@ export interface InProcessCarrier extends Carrier {
 
 /** One call's stream. It calls its owner back only after the method that the owner has called. */
 export interface CallStream {
-  /** Takes over the message's memory. @returns false if the owner should wait for `drained` */
+  /**
+   * The stream may keep the message, but must not change it: a retry sends it again.
+   * @returns false if the owner should wait for `drained`
+   */
   sendRequest(message: Uint8Array): boolean;
   endRequests(): void;
   /** Applies backpressure to the server. Messages that have arrived may still be delivered. */

@@ -17,7 +17,7 @@ export interface Channel {
   /** Begins a call. A failure to connect is reported through its `onEnd`. */
   call<Request, Response>(
     method: Method<Request, Response>,
-    options: GrpcCallOptions<Request>,
+    options: GrpcCallOptions,
   ): GrpcCall<Request, Response>;
   /** Resolves when the current dial has ended, or after `waitMs`. */
   whileDialing(waitMs: number): Promise<void>;
@@ -43,7 +43,7 @@ export class InProcessChannel implements Channel {
 
   call<Request, Response>(
     method: Method<Request, Response>,
-    options: GrpcCallOptions<Request>,
+    options: GrpcCallOptions,
   ): GrpcCall<Request, Response> {
     const call = new GrpcCall(method, options, this.#messageLimits);
     if (this.state === "ready") call.start(this.#carrier);

@@ -3,6 +3,7 @@ import { nodeClock } from "@kvorum/base/node";
 import { ClientError, closedError } from "../client-error.js";
 import type { ClientOptions } from "../client-options.js";
 import { limits } from "../limits.js";
+import { ownedFields } from "../owned.js";
 import type { Call } from "./call.js";
 import { type Channel, InProcessChannel } from "./channel.js";
 import { type Endpoint, parseEndpoint } from "./endpoint.js";
@@ -41,7 +42,8 @@ export class Connections {
     if (options.endpoints.length === 0) {
       throw new ClientError("OPTIONS", "etcdclient: no available endpoints");
     }
-    this.#options = options;
+    // A channel reads them only at the first use of its endpoint.
+    this.#options = { ...options, tls: options.tls && ownedFields(options.tls) };
     this.#clock = options.clock ?? nodeClock;
     this.#connections = options.endpoints.map((text) => ({
       endpoint: parseEndpoint(text),
@@ -183,7 +185,7 @@ const HEALTH_CHECK: Method<Uint8Array, Buffer> = {
  */
 function probe(channel: Channel, onAlive: () => void): void {
   channel.call(HEALTH_CHECK, {
-    request: new Uint8Array(0),
+    message: new Uint8Array(0),
     metadata: {},
     deadlineMs: nodeClock.nowMs() + limits.probeTimeoutMs,
     onStatus(error) {

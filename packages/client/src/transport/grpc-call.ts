@@ -2,15 +2,21 @@ import type { IncomingHttpHeaders } from "node:http2";
 import { messageOf, type Timer } from "@kvorum/base";
 import { nodeClock } from "@kvorum/base/node";
 import { Status } from "@kvorum/grpc/wire";
-import { type ClientError, canceledError, deadlineError, statusError } from "../client-error.js";
+import {
+  asClientError,
+  type ClientError,
+  canceledError,
+  deadlineError,
+  statusError,
+} from "../client-error.js";
 import { errorOfStatus } from "./call-status.js";
 import type { CallStream, Carrier, Metadata, StreamOwner } from "./carrier.js";
 import { listenForAbort, stopListening } from "./listen-for-abort.js";
-import type { Method } from "./method.js";
+import { encode, type Method } from "./method.js";
 
-export interface GrpcCallOptions<Request> {
-  /** The call's only request. Without one, the owner sends requests with `write`. */
-  readonly request?: Request;
+export interface GrpcCallOptions {
+  /** The call's only request, encoded. Without one, the owner sends requests with `write`. */
+  readonly message?: Uint8Array;
   readonly metadata: Metadata;
   /** On the machine's monotonic clock. */
   readonly deadlineMs?: number | undefined;
@@ -48,7 +54,7 @@ export class GrpcCall<Request, Response> implements QueuedCall, StreamOwner {
   onEnd: ((error: ClientError | undefined) => void) | undefined;
 
   readonly #method: Method<Request, Response>;
-  readonly #options: GrpcCallOptions<Request>;
+  readonly #options: GrpcCallOptions;
   readonly #limits: MessageLimits;
   readonly #deadlineTimer: Timer | undefined;
   readonly #onAbort = () => this.fail(canceledError(this.#options.signal?.reason));
@@ -62,11 +68,7 @@ export class GrpcCall<Request, Response> implements QueuedCall, StreamOwner {
   #isHalfClosed = false;
   #isEnded = false;
 
-  constructor(
-    method: Method<Request, Response>,
-    options: GrpcCallOptions<Request>,
-    limits: MessageLimits,
-  ) {
+  constructor(method: Method<Request, Response>, options: GrpcCallOptions, limits: MessageLimits) {
     this.#method = method;
     this.#options = options;
     this.#limits = limits;
@@ -76,8 +78,8 @@ export class GrpcCall<Request, Response> implements QueuedCall, StreamOwner {
     if (leftMs !== Number.POSITIVE_INFINITY) {
       this.#deadlineTimer = nodeClock.after(leftMs, () => this.fail(deadlineError(undefined)));
     }
-    if (options.request === undefined) return;
-    this.write(options.request);
+    if (options.message === undefined) return;
+    this.#send(options.message);
     this.halfClose();
   }
 
@@ -95,7 +97,7 @@ export class GrpcCall<Request, Response> implements QueuedCall, StreamOwner {
   }
 
   get isBidirectional(): boolean {
-    return this.#options.request === undefined;
+    return this.#options.message === undefined;
   }
 
   get isEnded(): boolean {
@@ -104,12 +106,13 @@ export class GrpcCall<Request, Response> implements QueuedCall, StreamOwner {
 
   /** Sends one of several requests. @returns false if the caller should wait for `onDrain` */
   write(request: Request): boolean {
-    const message = this.#encode(request);
-    if (message === undefined) return false;
-    if (this.#stream !== undefined) return this.#stream.sendRequest(message);
-    if (this.#unsent === undefined) this.#unsent = [message];
-    else this.#unsent.push(message);
-    return false;
+    if (this.#isEnded || this.#isHalfClosed) return false;
+    try {
+      return this.#send(encode(this.#method, request));
+    } catch (error) {
+      this.fail(asClientError(error));
+      return false;
+    }
   }
 
   /** Tells the server that no more requests follow. */
@@ -202,22 +205,16 @@ export class GrpcCall<Request, Response> implements QueuedCall, StreamOwner {
     this.#queueTimer?.clear();
   }
 
-  /** Fails the call if the request can't be sent. */
-  #encode(request: Request): Uint8Array | undefined {
-    if (this.#isEnded || this.#isHalfClosed) return undefined;
-    let message: Uint8Array;
-    try {
-      message = this.#method.serialize(request);
-    } catch (cause) {
-      const text = `Request message serialization failure: ${messageOf(cause)}`;
-      this.fail(statusError(Status.INTERNAL, text, { cause }));
-      return undefined;
-    }
+  /** Fails the call if the message is too long. @returns as `write` */
+  #send(message: Uint8Array): boolean {
     const { sendBytesMax } = this.#limits;
-    if (message.length <= sendBytesMax) return message;
-    const text = `trying to send message larger than max (${message.length} vs. ${sendBytesMax})`;
-    this.fail(statusError(Status.RESOURCE_EXHAUSTED, text));
-    return undefined;
+    if (message.length > sendBytesMax) {
+      const text = `trying to send message larger than max (${message.length} vs. ${sendBytesMax})`;
+      this.fail(statusError(Status.RESOURCE_EXHAUSTED, text));
+    } else if (this.#stream !== undefined) return this.#stream.sendRequest(message);
+    else if (this.#unsent === undefined) this.#unsent = [message];
+    else this.#unsent.push(message);
+    return false;
   }
 
   #release(): void {

@@ -91,7 +91,7 @@ export class Http2Channel implements Channel {
 
   call<Request, Response>(
     method: Method<Request, Response>,
-    options: GrpcCallOptions<Request>,
+    options: GrpcCallOptions,
   ): GrpcCall<Request, Response> {
     const call = new GrpcCall(method, options, this.#messageLimits);
     const state = this.connect();

@@ -1,6 +1,7 @@
 import { type DecodableType, decodeMessage, type EncodableType, encodeMessage } from "@kvorum/api";
 import { messageOf } from "@kvorum/base";
-import { ClientError } from "../client-error.js";
+import { Status } from "@kvorum/grpc/wire";
+import { ClientError, statusError } from "../client-error.js";
 
 /** One method of a generated service definition. */
 interface Definition<Request, Response> {
@@ -46,6 +47,16 @@ function withBuffers<Message>(message: Message): Message {
 
 function isDone(value: unknown): boolean {
   return typeof value !== "object" || value instanceof Buffer;
+}
+
+/** @throws ClientError "INTERNAL" */
+export function encode<Request>(method: Method<Request, unknown>, request: Request): Uint8Array {
+  try {
+    return method.serialize(request);
+  } catch (cause) {
+    const text = `Request message serialization failure: ${messageOf(cause)}`;
+    throw statusError(Status.INTERNAL, text, { cause });
+  }
 }
 
 /** Checks that a request can be encoded. One that can't would end a whole shared stream. */

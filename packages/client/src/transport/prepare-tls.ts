@@ -4,6 +4,7 @@ import { decodePem, messageOf } from "@kvorum/base";
 import { asTrustAnchors, DirectTrust, nodeClock } from "@kvorum/base/node";
 import { ClientError } from "../client-error.js";
 import type { TlsCertificates, TlsOptions } from "../client-options.js";
+import { owned } from "../owned.js";
 
 export const CA_ADVICE = "give its CA as tls.ca";
 
@@ -48,7 +49,7 @@ export async function reloadTls(tls: TlsOptions): Promise<TlsOptions> {
     const value: Buffer | string | undefined = loaded[name];
     // A file that is being rewritten may read as "", which must not count as "no CA".
     if (typeof value === "string") next[name] = Buffer.from(value);
-    else if (value) next[name] = value;
+    else if (value) next[name] = owned(value);
   }
   return next;
 }

@@ -32,7 +32,7 @@ import type { Metadata } from "./carrier.js";
 import type { Channel } from "./channel.js";
 import { Connections, type Use } from "./connections.js";
 import type { GrpcCall } from "./grpc-call.js";
-import type { Method } from "./method.js";
+import { encode, type Method } from "./method.js";
 import { unlessAborted } from "./unless-aborted.js";
 
 /** Options of a call that is forwarded for another client. */
@@ -96,7 +96,10 @@ export class Transport {
     return error.refusal === "notSupportedForLearner" && this.hasSeveralEndpoints;
   }
 
-  /** One request, one response. @throws ClientError */
+  /**
+   * One request, one response. It has read `request` and `options` by the time that it returns.
+   * @throws ClientError
+   */
   async unary<Request, Response>(
     method: Method<Request, Response>,
     request: Request,
@@ -104,6 +107,9 @@ export class Transport {
     options: RelayedOptions = {},
   ): Promise<Response> {
     const call = this.#begin(options, () => needsLeader(method.path, request));
+    const message = encode(method, request);
+    const isPlain = options.metadata === undefined && !this.#authenticator.hasUser;
+    const hasHedging = isHedged(options);
     let token: string | undefined;
     let tokenRenewals = 0;
     let refusal: ClientError | undefined;
@@ -111,12 +117,11 @@ export class Transport {
       // The login is always safe to retry, whatever the request is.
       let retrySafety: Safety = "read";
       try {
-        const isPlain = options.metadata === undefined && !this.#authenticator.hasUser;
         const metadata = isPlain ? call.metadata : await this.#metadata(call);
         token = metadata.token;
         retrySafety = safety;
-        if (isHedged(options)) return await this.#hedged(method, request, { metadata, call });
-        return await this.#attempt(method, request, { metadata, call });
+        if (hasHedging) return await this.#hedged(method, { message, metadata, call });
+        return await this.#attempt(method, { message, metadata, call });
       } catch (cause) {
         if (call.signal?.aborted) throw canceledError(call.signal.reason);
         if (this.#isClosed) throw closedError();
@@ -164,10 +169,11 @@ export class Transport {
       options,
       () => !options.acceptStale && needsLeader(method.path, request),
     );
+    const message = encode(method, request);
     let tokenRenewals = 0;
     for (let attempt = 1, hasBegun = false; ; attempt++) {
       try {
-        for await (const response of this.#serverStream(method, request, call)) {
+        for await (const response of this.#serverStream(method, message, call)) {
           hasBegun = true;
           yield response;
         }
@@ -194,12 +200,12 @@ export class Transport {
 
   async *#serverStream<Request, Response>(
     method: Method<Request, Response>,
-    request: Request,
+    message: Uint8Array,
     call: Call,
   ): AsyncGenerator<Response, void, undefined> {
     const metadata = await this.#metadata(call);
     const channel = await this.#channel(call, "stream");
-    yield* allResponses(this.#start(method, request, { metadata, call, channel }));
+    yield* allResponses(this.#start(method, { message, metadata, call }, channel));
   }
 
   /**
@@ -284,7 +290,8 @@ export class Transport {
     if (call.metadata.token !== undefined) return metadata;
     const token = await this.#authenticator.token(
       // The login inherits the call's demand for a leader, so a partitioned member refuses at once.
-      (method, request) => this.#hedged(method, request, { metadata, call }),
+      (method, request) =>
+        this.#hedged(method, { message: encode(method, request), metadata, call }),
       (promise) => unlessAborted(promise, call, this.clock),
     );
     return token === undefined ? metadata : { ...metadata, token: checked("token", token) };
@@ -294,24 +301,20 @@ export class Transport {
     return chooseChannel(call, use, { clock: this.clock, connections: this.#connections });
   }
 
-  #hedged<Request, Response>(
-    method: Method<Request, Response>,
-    request: Request,
-    { metadata, call }: Attempt,
-  ): Promise<Response> {
-    const attempt = (one: Call) => this.#attempt(method, request, { metadata, call: one });
-    return hedged(call, { clock: this.clock, connections: this.#connections }, attempt);
+  #hedged<Request, Response>(method: Method<Request, Response>, first: Attempt): Promise<Response> {
+    const attempt = (call: Call) => this.#attempt(method, { ...first, call });
+    return hedged(first.call, { clock: this.clock, connections: this.#connections }, attempt);
   }
 
   /** With one endpoint there is nothing to wait for, so the call begins before this returns. */
   #attempt<Request, Response>(
     method: Method<Request, Response>,
-    request: Request,
-    { metadata, call }: Attempt,
+    attempt: Attempt,
   ): Promise<Response> {
+    const { call } = attempt;
     const send = (channel: Channel): Promise<Response> => {
       call.channel = channel;
-      return onlyResponse(this.#start(method, request, { metadata, call, channel }));
+      return onlyResponse(this.#start(method, attempt, channel));
     };
     if (this.#hasChoice(call)) return this.#channel(call, "call").then(send);
     return send(this.#connections.pick(call.endpoint));
@@ -320,15 +323,15 @@ export class Transport {
   /** @throws ClientError */
   #start<Request, Response>(
     method: Method<Request, Response>,
-    request: Request,
-    { metadata, call, channel }: Attempt & { readonly channel: Channel },
+    { message, metadata, call }: Attempt,
+    channel: Channel,
   ): GrpcCall<Request, Response> {
     const { signal, attemptDeadlineMs: deadlineMs } = call;
     if (this.#isClosed) throw closedError();
     // The caller may have aborted during the wait for a token, a connection or another attempt.
     if (signal?.aborted) throw canceledError(signal.reason);
     const onStatus = (error: ClientError | undefined) => this.#note(channel, error, call);
-    return channel.call(method, { request, metadata, deadlineMs, signal, onStatus });
+    return channel.call(method, { message, metadata, deadlineMs, signal, onStatus });
   }
 
   /** Updates the endpoint's health and the retry throttle from a call's final status. */
@@ -379,6 +382,8 @@ function extendRetries(call: Call, error: ClientError, attemptMs: number): void 
 }
 
 interface Attempt {
+  /** The encoded request. */
+  readonly message: Uint8Array;
   readonly metadata: Metadata;
   readonly call: Call;
 }
