@@ -107,7 +107,8 @@ describe.each(CHANNELS)("at $target", ({ start, it }) => {
     const followed = reusing((b) => client.follow(b("loop/")));
     options.keysOnly = true;
     for (const loop of [pages, chunks]) {
-      const kvs = (await Array.fromAsync(loop)).flatMap((page) => page.kvs);
+      const kvs = [];
+      for await (const page of loop) kvs.push(...page.kvs);
       expect(texts(kvs)).toEqual(["loop/a=1", "loop/b=1"]);
     }
     expect((await followed.next()).value).toMatchObject({ kvs: { length: 2 } });
