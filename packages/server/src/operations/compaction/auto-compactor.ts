@@ -7,7 +7,7 @@ import { RevisionSchedule } from "./revision-schedule.js";
 import type { CompactionSchedule } from "./schedule.js";
 
 export interface AutoCompactorOptions {
-  readonly auto: Exclude<AutoCompaction, { readonly mode: "off" }>;
+  readonly auto: Exclude<AutoCompaction, { readonly mode: "off" | "space" }>;
   readonly clock: Clock;
   readonly logger: Logger;
   /** Compactions happen on the leader alone; the others only watch the revisions go by. */

@@ -96,7 +96,7 @@ function wireStallWatch(options: LeaderDutiesOptions): StallWatch {
 function wireAutoCompactor(options: LeaderDutiesOptions): AutoCompactor | undefined {
   const { member, opened, consensus } = options;
   const { clock, logger, autoCompaction: auto } = member;
-  if (auto === undefined || auto.mode === "off") return undefined;
+  if (auto === undefined || auto.mode === "off" || auto.mode === "space") return undefined;
   return new AutoCompactor({
     auto,
     clock,

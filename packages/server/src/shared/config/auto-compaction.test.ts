@@ -10,8 +10,18 @@ describe("--auto-compaction-retention", () => {
     ["revision", "0", { mode: "off" }],
     ["revision", "2us", { mode: "revision", retentionRevisions: 2000 }],
     ["periodic", "-1h", { mode: "off" }],
+    ["space", "0", { mode: "space" }],
+    ["space", "0s", { mode: "space" }],
+    ["space", "", { mode: "space" }],
   ])("in mode %s means with %s: %j", (mode, retention, value) => {
     expect(readAutoCompaction(mode, retention)).toEqual({ kind: "ok", value });
+  });
+
+  it.each(["1h", "5", "abc"])("of %s is refused in mode space", (retention) => {
+    expect(readAutoCompaction("space", retention)).toEqual({
+      kind: "error",
+      message: expect.stringContaining(`--auto-compaction-retention "${retention}": remove that`),
+    });
   });
 
   it("that is neither number nor duration is refused", () => {

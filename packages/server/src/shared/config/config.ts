@@ -169,6 +169,7 @@ export interface CompactionConfig {
 
 export type AutoCompaction =
   | { readonly mode: "off" }
+  | { readonly mode: "space" }
   | { readonly mode: "periodic"; readonly retentionMs: number }
   | { readonly mode: "revision"; readonly retentionRevisions: number };
 

@@ -197,7 +197,7 @@ const table = [
   c("strict-reconfig-check", "bool", "true", "Refuse membership changes that would lose the quorum."),
   c("pre-vote", "bool", "true", "Hold a pre-vote before each election, so that a rejoining member does not disrupt the leader."),
   c("auto-compaction-retention", "string", "0", "History to keep: a number of hours, a duration, or with mode 'revision' a number of revisions; 0 keeps all."),
-  c("auto-compaction-mode", "string", "periodic", "Meaning of --auto-compaction-retention: 'periodic' or 'revision'."),
+  c("auto-compaction-mode", "string", "periodic", "'periodic' and 'revision' keep --auto-compaction-retention; 'space' keeps as much history as the quota allows."),
   c("v2-deprecation", "enums", "", "Has no effect.", { choices: V2_STAGES, status: "ignored",
     deprecated: "--v2-deprecation is deprecated and scheduled for removal in v3.8. The default value is enforced, ignoring user input." }),
 

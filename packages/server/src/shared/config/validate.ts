@@ -132,7 +132,7 @@ function checkTicks(values: FlagValues): string | undefined {
 }
 
 function checkCompactionMode(mode: string): string | undefined {
-  if (mode === "periodic" || mode === "revision") return undefined;
+  if (mode === "periodic" || mode === "revision" || mode === "space") return undefined;
   return mode === ""
     ? "undefined auto-compaction-mode"
     : `unknown auto-compaction-mode ${goQuote(mode)}`;

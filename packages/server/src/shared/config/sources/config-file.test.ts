@@ -98,6 +98,13 @@ name: second`;
     ]);
   });
 
+  it("takes the compaction mode space, as the environment does", () => {
+    const env = { ETCD_AUTO_COMPACTION_MODE: "space" };
+    const fromEnv = parseConfig({ argv: [], env, readFile: () => Buffer.alloc(0) });
+    const expected = { config: { compaction: { autoCompaction: { mode: "space" } } } };
+    expect([parse("auto-compaction-mode: space"), fromEnv]).toMatchObject([expected, expected]);
+  });
+
   it("reads every kind of key", () => {
     const result = parse(`
 Name: m1

@@ -82,3 +82,13 @@ test("a key in the place of its path is not shown", () => {
     /^key-file holds PEM: write the path of a file$/,
   );
 });
+
+test.each([
+  [{}, "space"],
+  [{ "auto-compaction-retention": 0 }, "off"],
+  [{ "auto-compaction-retention": "1h" }, "periodic"],
+  [{ "auto-compaction-mode": "revision" }, "off"],
+  [{ "auto-compaction-mode": "space" }, "space"],
+])("with the flags %j, the mode of compaction is %s", (flags, mode) => {
+  expect(readProgramOptions({ flags }).config.compaction.autoCompaction.mode).toBe(mode);
+});

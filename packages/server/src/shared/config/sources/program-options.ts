@@ -134,12 +134,14 @@ function knownFlag(name: string): FlagName {
   return flag.name;
 }
 
-/** A member that is alone and on free ports, as long as nothing else is said. */
+/** Unless the settings say otherwise, a member is alone, has free ports and compacts for space. */
 function withDefaults(settings: ReadonlyMap<FlagName, FlagSetting>): Map<FlagName, FlagSetting> {
   const clientUrls = settings.get("listen-client-urls") ?? FREE_PORT;
   const peerUrls = settings.get("listen-peer-urls") ?? FREE_PORT;
+  const mode = settings.has("auto-compaction-retention") ? "periodic" : "space";
   return new Map<FlagName, FlagSetting>([
     ["data-dir", "/memory"],
+    ["auto-compaction-mode", mode],
     ["listen-client-urls", clientUrls],
     ["advertise-client-urls", clientUrls],
     ["listen-peer-urls", peerUrls],
