@@ -93,7 +93,7 @@ describe.each(TARGETS)("at $target", ({ start, it }) => {
     });
     const { kvs } = await kv.get("", { prefix: true });
     const pairs = kvs.map(({ key, value, lease }) => `${key}=${value} ${lease}`);
-    expect([attempts, ...pairs]).toEqual([2, `leased=second ${ID}`, "other= 0"]);
+    expect([attempts, ...pairs]).toEqual([1, `leased=second ${ID}`, "other= 0"]);
     expect(() => ended.put("late", "")).toThrow("the transaction has ended");
   });
 

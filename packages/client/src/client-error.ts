@@ -19,6 +19,8 @@ export interface ClientErrorDetails {
   readonly watchResponse?: WatchResponse;
   /** Whether the request surely did not reach a server. */
   readonly isUnsent?: boolean;
+  /** The refusal, if the message is not the server's exact text. */
+  readonly refusal?: RefusalName;
 }
 
 /**
@@ -45,7 +47,7 @@ export class ClientError extends Error {
     this.compactRevision = details.compactRevision;
     this.watchResponse = details.watchResponse;
     this.isUnsent = details.isUnsent ?? false;
-    this.refusal = apiErrorName(message);
+    this.refusal = details.refusal ?? apiErrorName(message);
   }
 }
 

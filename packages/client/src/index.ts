@@ -26,6 +26,7 @@ export {
   type TrafficResponse,
   type UsageResponse,
 } from "./diagnostics.js";
+export type { WriteOptions } from "./kv/fenced-txn.js";
 export type { FollowOptions, Listing, Revision } from "./kv/follow.js";
 export { Keyspace } from "./kv/keyspace.js";
 export { Kv } from "./kv/kv.js";

@@ -90,6 +90,8 @@ export const limits = {
   firstPageKeys: 500,
   /** The size of keys and values up to which later pages grow. Own figure. */
   pageBytes: 4 * 1024 * 1024,
+  /** Concurrent reads of a transaction that share a request; etcd's default `--max-txn-ops`. */
+  readsPerRequestMax: 128,
   /** The longest wait of an update after a conflict; it doubles from 1 ms. Own figure. */
   conflictWaitMsMax: 250,
   /** TTL of the lease of a lock or a candidate; clientv3's defaultSessionTTL. */

@@ -11,6 +11,7 @@ import {
   received,
   type StatusResponse,
 } from "./responses.js";
+import { Deadline } from "./retry/deadline.js";
 import { method } from "./transport/method.js";
 import type { Transport } from "./transport/transport.js";
 
@@ -65,12 +66,12 @@ export class Maintenance {
     if (alarm.memberID !== 0n || alarm.alarm !== etcdserverpb.AlarmType.NONE) {
       return this.#disarm(alarm, options);
     }
-    const own = { ...options };
-    const raised = await this.alarmList(own);
+    const deadline = new Deadline(options);
+    const raised = await this.alarmList(deadline.options);
     const header = { clusterId: 0n, memberId: 0n, revision: 0, raftTerm: 0 };
     const disarmed: AlarmResponse = { header, alarms: [] };
     for (const one of raised.alarms) {
-      disarmed.alarms.push(...(await this.#disarm(one, own)).alarms);
+      disarmed.alarms.push(...(await this.#disarm(one, deadline.options)).alarms);
     }
     return disarmed;
   }

@@ -14,7 +14,7 @@ type Acquisition = Pick<Lock, "key" | "createRevision" | "header">;
  * to its own lease, which is kept alive. The counterpart of concurrency.Mutex.
  *
  * A client that was cut off may learn of the loss only after the next holder has the lock. If a
- * write must happen only under the lock, give the lock as the `fence` of `kv.transact`.
+ * write must happen only under the lock, give the lock as its `fence`.
  */
 export class Lock {
   readonly key: Buffer;

@@ -1,12 +1,14 @@
 import { nodeClock } from "@kvorum/base/node";
 import { asClientError, type ClientError, leaseNotFound } from "../client-error.js";
 import type { CallOptions } from "../client-options.js";
+import { refuseFence } from "../fence.js";
 import type { Kv } from "../kv/kv.js";
 import type { Bytes } from "../kv/ops.js";
 import { type Comparison, compare } from "../kv/txn.js";
 import type { Lease } from "../lease/lease.js";
 import type { LeaseKeepAlive } from "../lease/lease-keep-alive.js";
 import { limits } from "../limits.js";
+import { backOff } from "../retry/back-off.js";
 import { withHedging } from "../retry/hedged.js";
 import { isTransientRefusal, withPatience } from "../retry/retries.js";
 import { retryOnOverload } from "../retry/retry-on-overload.js";
@@ -64,6 +66,7 @@ export class Session {
     options: SessionOptions & { readonly isImpatient?: boolean },
     use: (session: Session, signal: AbortSignal) => Promise<Result>,
   ): Promise<Result> {
+    refuseFence(options);
     const { ttlSeconds, signal: given } = options;
     const ttl = ttlSeconds ?? limits.sessionTtlSeconds;
     const grant: CallOptions = options.isImpatient ? { signal: given } : withPatience(given);
@@ -138,7 +141,7 @@ export class Session {
         if (nodeClock.nowMs() + limits.retryWaitMsMax >= endMs) throw refusal ?? error;
         if (isTransientRefusal(failure)) {
           refusal = failure;
-          await new Promise<void>((resolve) => nodeClock.after(limits.retryWaitMsMax, resolve));
+          await backOff(limits.retryWaitMsMax);
           continue;
         }
         // Unlike other writes, a revoke is idempotent.

@@ -6,6 +6,7 @@ import {
   etcdserverpb,
 } from "@kvorum/api";
 import type { CallOptions } from "../client-options.js";
+import { hasFence } from "../fence.js";
 import { owned, ownedFields } from "../owned.js";
 import {
   type CompactResponse,
@@ -16,6 +17,7 @@ import {
 } from "../responses.js";
 import { method } from "../transport/method.js";
 import type { Transport } from "../transport/transport.js";
+import { fencedTxn, takeFence, type WriteOptions } from "./fenced-txn.js";
 import type { KeyPrefix } from "./key-prefix.js";
 import {
   type Bytes,
@@ -35,6 +37,7 @@ import {
   type Comparison,
   isReadOnly,
   type Op,
+  op,
   type Txn,
   type TxnResult,
   txnRequest,
@@ -119,8 +122,10 @@ export class Kv {
   async put(
     key: Bytes,
     value: Bytes,
-    options: PutOptions & CallOptions = {},
+    options: PutOptions & WriteOptions = {},
   ): Promise<PutResponse> {
+    if (hasFence(options))
+      return this.#fenced(op.put(key, value, takeFence(options).options), options);
     const request = putRequest(key, value, options);
     request.key = this.#keys.key(request.key);
     const response = received(await this.#transport.unary(PUT, request, "write", options));
@@ -132,7 +137,7 @@ export class Kv {
   async putJson(
     key: Bytes,
     value: unknown,
-    options: PutOptions & CallOptions = {},
+    options: PutOptions & WriteOptions = {},
   ): Promise<PutResponse> {
     return this.put(key, writeJson(value), options);
   }
@@ -140,8 +145,9 @@ export class Kv {
   /**
    * Reads, decides and writes several keys as one transaction. `decide` reads one revision of the
    * store. Its writes are committed together, unless a key that it has read has changed meanwhile.
-   * Then it begins again, so `decide` may be called several times.
-   * @param options `timeoutMs` holds for each request, and `signal` for the whole transaction
+   * Then it begins again, so `decide` may be called several times. If a compaction prevents the
+   * next read of such an attempt, the attempt is abandoned, and that read never settles.
+   * @param options `timeoutMs` and `signal` hold for the whole call
    * @returns what `decide` has returned
    * @throws what `decide` throws, or ClientError "ABORTED" if the fence is lost; nothing is written
    *   then. After another ClientError the writes may have been applied.
@@ -197,7 +203,8 @@ export class Kv {
   }
 
   /** @throws ClientError "OPTIONS" if `prefix` or `fromKey` would override `rangeEnd` */
-  async delete(key: Bytes, options: DeleteOptions & CallOptions = {}): Promise<DeleteResponse> {
+  async delete(key: Bytes, options: DeleteOptions & WriteOptions = {}): Promise<DeleteResponse> {
+    if (hasFence(options)) return this.#fenced(op.delete(key, takeFence(options).options), options);
     const request = this.#keys.range(deleteRequest(key, options));
     const response = received(await this.#transport.unary(DELETE_RANGE, request, "write", options));
     this.#keys.strip(response.prevKvs);
@@ -210,8 +217,9 @@ export class Kv {
    */
   async txn<const Success extends readonly Op[] = [], const Failure extends readonly Op[] = []>(
     txn: Txn<Success, Failure>,
-    options: CallOptions = {},
+    options: WriteOptions = {},
   ): Promise<TxnResult<Success, Failure>> {
+    if (hasFence(options)) return fencedTxn(this, txn, options);
     const safety = isReadOnly(txn) ? "read" : "write";
     const request = this.#keys.txn(txnRequest(txn));
     const response = received(await this.#transport.unary(TXN, request, safety, options));
@@ -234,6 +242,12 @@ export class Kv {
   /** @internal The condition, such that it names the same key in a transaction of any namespace. */
   anchored(comparison: Comparison): Comparison {
     return this.#keys.anchored(comparison);
+  }
+
+  /** Sends a single write as a transaction, which can have the fence as its condition. */
+  async #fenced<Result>(write: Op, options: WriteOptions): Promise<Result> {
+    const { header, results } = await fencedTxn(this, { success: [write] }, options);
+    return { ...(results[0] as Result), header };
   }
 
   #found(response: etcdserverpb.RangeResponse): GetResponse {

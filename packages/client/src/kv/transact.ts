@@ -1,25 +1,24 @@
 import { bytesToLatin1, lastingCopy } from "@kvorum/base";
-import { nodeClock } from "@kvorum/base/node";
-import { Status } from "@kvorum/grpc/wire";
-import { ClientError, statusError } from "../client-error.js";
-import type { CallOptions } from "../client-options.js";
+import { ClientError } from "../client-error.js";
+import { refuseFence } from "../fence.js";
 import { limits } from "../limits.js";
-import type { KeyValue } from "../responses.js";
+import { backOff } from "../retry/back-off.js";
+import { Deadline } from "../retry/deadline.js";
+import { takeFence, type WriteOptions, withLimitNamed } from "./fenced-txn.js";
 import type { Kv } from "./kv.js";
-import { type Bytes, type PutOptions, readJson, toBytes, writeJson, wrongType } from "./ops.js";
-import { type Comparison, compare, op } from "./txn.js";
+import { type Bytes, type PutOptions, readJson, toBytes, writeJson } from "./ops.js";
+import { ReadSet } from "./read-set.js";
+import { type Comparison, op } from "./txn.js";
 
-export interface TransactOptions extends CallOptions {
-  /** A lock or a leadership. The transaction commits only while that is still held. */
-  readonly fence?: { readonly owner: Comparison } | undefined;
-}
+/** `timeoutMs` and `signal` hold for the whole call, with all its attempts. */
+export type TransactOptions = WriteOptions;
 
 /** As for any put, a key without either option loses its lease. */
 export type LeaseOptions = Pick<PutOptions, "lease" | "ignoreLease">;
 
 /** One attempt of `Kv.transact`. Reads see its own writes, which are sent when the attempt ends. */
 export interface Transaction {
-  /** Resolves to undefined if the key does not exist. Concurrent reads share one request. */
+  /** Resolves to undefined if the key does not exist. Concurrent reads share requests. */
   get(key: Bytes): Promise<Buffer | undefined>;
   /** @throws ClientError "DATA_LOSS" if the value is not valid JSON */
   getJson<Value = unknown>(key: Bytes): Promise<Value | undefined>;
@@ -35,37 +34,21 @@ export interface Transaction {
  */
 export async function transact<Result>(
   kv: Kv,
-  decide: (transaction: Transaction) => Result | Promise<Result>,
-  { fence, ...options }: TransactOptions,
+  decide: Decide<Result>,
+  given: TransactOptions,
 ): Promise<{ readonly result: Result; readonly revision: number }> {
-  if (fence !== undefined && fence?.owner === undefined) {
-    throw wrongType("the fence", fence, "a lock or a leadership");
-  }
-  const fences = fence === undefined ? [] : [fence.owner];
+  const { owner, options } = takeFence(given);
+  const deadline = new Deadline(options);
   for (let conflicts = 0; ; conflicts++) {
-    const attempt = new Attempt(kv, options);
-    try {
-      const result = await decide(attempt);
-      const revision = await attempt.commit(fences);
-      if (revision !== undefined) return { result, revision };
-    } catch (error) {
-      if (!attempt.isOutdated) throw error;
-    } finally {
-      attempt.isOver = true;
-    }
-    if (fences.length > 0 && !(await kv.txn({ compare: fences }, options)).succeeded) {
-      throw statusError(Status.ABORTED, "the lock or leadership is lost, so nothing was written");
-    }
+    const outcome = await new Attempt(kv, deadline).run(decide, owner);
+    if (outcome !== undefined) return outcome;
     // Rivals that all tried again at once would conflict again, and all but one would fail.
     const waitMs = Math.random() * Math.min(limits.conflictWaitMsMax, 2 ** conflicts);
-    await new Promise<void>((resolve) => nodeClock.after(waitMs, resolve));
+    await deadline.bound(() => backOff(waitMs));
   }
 }
 
-interface Read {
-  readonly key: Buffer;
-  readonly pair: Promise<KeyValue | undefined>;
-}
+type Decide<Result> = (transaction: Transaction) => Result | Promise<Result>;
 
 interface Write {
   readonly key: Buffer;
@@ -74,47 +57,42 @@ interface Write {
   readonly options: LeaseOptions;
 }
 
-interface Batch {
-  readonly keys: Buffer[];
-  readonly pairs: Promise<(KeyValue | undefined)[]>;
-}
-
 class Attempt implements Transaction {
-  /** Its revision was compacted between two reads, so only a new attempt can go on. */
-  isOutdated = false;
-  isOver = false;
   readonly #kv: Kv;
-  readonly #options: CallOptions;
-  /** Both maps are by key, in Latin-1. */
-  readonly #reads = new Map<string, Read>();
+  readonly #deadline: Deadline;
+  readonly #reads: ReadSet;
+  /** By key, in Latin-1. */
   readonly #writes = new Map<string, Write>();
-  /** The revision of all reads; 0 until the first has its response. */
-  #revision = 0;
-  /** The reads that are yet to be sent. */
-  #batch: Batch | undefined;
-  #lastRequest: Promise<unknown> = Promise.resolve();
+  readonly #outdated = Promise.withResolvers<undefined>();
+  #hasReturned = false;
 
-  constructor(kv: Kv, options: CallOptions) {
+  constructor(kv: Kv, deadline: Deadline) {
     this.#kv = kv;
-    this.#options = options;
+    this.#deadline = deadline;
+    this.#reads = new ReadSet(kv, deadline, () => this.#outdated.resolve(undefined));
   }
 
-  async get(given: Bytes): Promise<Buffer | undefined> {
-    const { key, name } = this.#named(given);
-    const written = this.#writes.get(name);
-    if (written === undefined && !this.#reads.has(name)) this.#reads.set(name, this.#read(key));
-    const value = (written ?? (await this.#reads.get(name)!.pair))?.value;
-    // The caller may change it, and read the key again.
-    return value && lastingCopy(value);
+  /** @returns undefined after a conflict */
+  async run<Result>(decide: Decide<Result>, owner: Comparison | undefined) {
+    const decided = await this.#deadline.bound(() =>
+      Promise.race([this.#decide(decide), this.#outdated.promise]),
+    );
+    if (decided === undefined) return undefined;
+    const revision = await this.#commit(decided.unchanged, owner);
+    return revision === undefined ? undefined : { result: decided.result, revision };
   }
 
-  async getJson<Value>(given: Bytes): Promise<Value | undefined> {
-    const { key } = this.#named(given);
-    const value = await this.get(key);
-    return value && readJson<Value>({ key, value });
+  get(key: Bytes): Promise<Buffer | undefined> {
+    // The caller may change the value, and read the key again.
+    return handled(this.#read(key, ({ value }) => lastingCopy(value)));
+  }
+
+  getJson<Value>(key: Bytes): Promise<Value | undefined> {
+    return handled(this.#read(key, readJson<Value>));
   }
 
   put(given: Bytes, value: Bytes, options: LeaseOptions = {}): void {
+    refuseFence(options);
     const { key, name } = this.#named(given);
     // The lease to keep is that of this attempt's earlier write, if there is one.
     const kept = options.ignoreLease ? this.#writes.get(name)?.options : undefined;
@@ -126,59 +104,65 @@ class Attempt implements Transaction {
     this.put(key, writeJson(value), options);
   }
 
-  delete(given: Bytes): void {
+  delete(given: Bytes, options?: never): void {
+    refuseFence(options);
     const { key, name } = this.#named(given);
     this.#writes.set(name, { key, value: undefined, options: {} });
   }
 
-  /** @returns the revision, or undefined if a condition has failed */
-  async commit(fences: readonly Comparison[]): Promise<number | undefined> {
-    this.isOver = true;
-    const unchanged = await Promise.all(
-      [...this.#reads.values()].map(async ({ key, pair }) =>
-        compare.modRevision(key, "=", (await pair)?.modRevision ?? 0),
-      ),
-    );
+  async #decide<Result>(decide: Decide<Result>) {
+    let result: Result;
+    try {
+      result = await decide(this);
+    } finally {
+      this.#hasReturned = true;
+    }
+    return { result, unchanged: await this.#reads.conditions() };
+  }
+
+  /** @returns the revision, or undefined if a key has changed */
+  async #commit(unchanged: Comparison[], owner: Comparison | undefined) {
+    const { options } = this.#deadline;
+    const fenced = owner === undefined ? options : { ...options, fence: { owner } };
     const success = [...this.#writes.values()].map(({ key, value, options }) =>
       value === undefined ? op.delete(key) : op.put(key, value, options),
     );
-    if (success.length + fences.length === 0 && this.#revision > 0) return this.#revision;
-    const txn = { compare: [...fences, ...unchanged], success };
-    const { succeeded, header } = await this.#kv.txn(txn, this.#options);
-    return succeeded ? header.revision : undefined;
+    if (success.length === 0 && unchanged.length > 0) {
+      // A fence that holds now also held at the revision of the reads.
+      if (owner !== undefined) await this.#kv.txn({}, fenced);
+      return this.#reads.revision;
+    }
+    try {
+      const { succeeded, header } = await this.#kv.txn({ compare: unchanged, success }, fenced);
+      return succeeded ? header.revision : undefined;
+    } catch (error) {
+      const conditions = unchanged.length + (owner === undefined ? 0 : 1);
+      const counted = `${conditions} conditions, for its reads and any fence`;
+      throw withLimitNamed(error, `this transaction has ${counted}, and ${success.length} writes`);
+    }
+  }
+
+  async #read<Value>(given: Bytes, convert: (pair: { key: Buffer; value: Buffer }) => Value) {
+    const { key, name } = this.#named(given);
+    const value = (this.#writes.get(name) ?? (await this.#reads.get(key)))?.value;
+    return value && convert({ key, value });
   }
 
   #named(given: Bytes): { readonly key: Buffer; readonly name: string } {
-    if (this.isOver) {
+    if (this.#hasReturned) {
       const text = "the transaction has ended: await all its reads before its function returns";
       throw new ClientError("FAILED_PRECONDITION", text);
     }
     const key = lastingCopy(toBytes(given));
     return { key, name: bytesToLatin1(key) };
   }
+}
 
-  /** One request is in flight at a time, since the first chooses the revision for all others. */
-  #read(key: Buffer): Read {
-    if (this.#batch === undefined) {
-      const keys: Buffer[] = [];
-      const pairs = this.#lastRequest.then(() => this.#send(keys));
-      this.#batch = { keys, pairs };
-      this.#lastRequest = pairs;
-    }
-    const at = this.#batch.keys.push(key) - 1;
-    return { key, pair: this.#batch.pairs.then((pairs) => pairs[at]) };
-  }
-
-  async #send(keys: readonly Buffer[]): Promise<(KeyValue | undefined)[]> {
-    this.#batch = undefined;
-    const success = keys.map((key) => op.get(key, { revision: this.#revision }));
-    try {
-      const { header, results } = await this.#kv.txn({ success }, this.#options);
-      this.#revision ||= header.revision;
-      return results.map(({ kvs }) => kvs[0]);
-    } catch (error) {
-      this.isOutdated = error instanceof ClientError && error.refusal === "compacted";
-      throw error;
-    }
-  }
+/**
+ * A function may begin several reads and await them in turn, so it may never reach one that has
+ * failed. That must not end the process. A failed request fails the transaction in any case.
+ */
+function handled<Value>(read: Promise<Value>): Promise<Value> {
+  read.catch(() => undefined);
+  return read;
 }

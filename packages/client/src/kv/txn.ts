@@ -1,5 +1,6 @@
 import { etcdserverpb } from "@kvorum/api";
 import { ClientError } from "../client-error.js";
+import { refuseFence } from "../fence.js";
 import { owned, ownedFields } from "../owned.js";
 import {
   type DeleteResponse,
@@ -83,6 +84,7 @@ export const op = {
     return { request: { $case: "requestRange", value: ownedFields(rangeRequest(key, options)) } };
   },
   put(key: Bytes, value: Bytes, options: PutOptions = {}): PutOp {
+    refuseFence(options);
     const request = putRequest(owned(key), owned(value), options);
     return { request: { $case: "requestPut", value: request } };
   },
@@ -91,12 +93,15 @@ export const op = {
     return op.put(key, writeJson(value), options);
   },
   delete(key: Bytes, options: DeleteOptions = {}): DeleteOp {
+    refuseFence(options);
     const value = ownedFields(deleteRequest(key, options));
     return { request: { $case: "requestDeleteRange", value } };
   },
   txn<const Success extends readonly Op[] = [], const Failure extends readonly Op[] = []>(
     txn: Txn<Success, Failure>,
+    options?: never,
   ): TxnOp<TxnResult<Success, Failure>> {
+    refuseFence(options);
     return { request: { $case: "requestTxn", value: txnRequest(txn) } };
   },
 } as const;
@@ -128,6 +133,7 @@ export const compare = {
 /** @throws ClientError "INVALID_ARGUMENT" if conditions or requests are under the wrong name */
 export function txnRequest(txn: Txn) {
   const { compare = [], success = [], failure = [] } = txn;
+  refuseFence(txn);
   if (txn.compare === undefined) refuseMisplaced(txn, "targetUnion");
   if (txn.success === undefined && txn.failure === undefined) refuseMisplaced(txn, "request");
   const comparisons = [...compare];

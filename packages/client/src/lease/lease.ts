@@ -2,6 +2,7 @@ import { etcdserverpb } from "@kvorum/api";
 import { warnOfMisuse } from "@kvorum/base/node";
 import { canceledError } from "../client-error.js";
 import type { CallOptions } from "../client-options.js";
+import { refuseFence } from "../fence.js";
 import type { KeyPrefix } from "../kv/key-prefix.js";
 import { millisecondsOrNone } from "../milliseconds.js";
 import {
@@ -43,6 +44,7 @@ export class Lease {
     ttlSeconds: number,
     options: { readonly id?: bigint } & CallOptions = {},
   ): Promise<LeaseGrantResponse> {
+    refuseFence(options);
     const request = { TTL: ttlSeconds, ID: options.id ?? 0n };
     // Safe to retry without an id: a duplicate lease has no keys and just expires.
     const safety = request.ID === 0n ? "read" : "write";
@@ -75,6 +77,7 @@ export class Lease {
    *   the lease counts as lost
    */
   keepAlive(id: bigint, options: { readonly ttlSeconds?: number } = {}): LeaseKeepAlive {
+    refuseFence(options);
     const leftMs = (options.ttlSeconds ?? Number.POSITIVE_INFINITY) * 1_000;
     return new LeaseKeepAlive(this.#keeper, renewedId(id), leftMs);
   }
@@ -86,6 +89,7 @@ export class Lease {
    *   `options`
    */
   async keepAliveOnce(id: bigint, options: CallOptions = {}): Promise<LeaseKeepAliveResponse> {
+    refuseFence(options);
     const { clock } = this.#transport;
     const { signal } = options;
     const timeoutMs = millisecondsOrNone("timeoutMs", options.timeoutMs);

@@ -1,6 +1,7 @@
 import { nodeClock } from "@kvorum/base/node";
 import { asClientError } from "../client-error.js";
 import { limits } from "../limits.js";
+import { backOff } from "./back-off.js";
 import { isTransientRefusal } from "./retries.js";
 
 /**
@@ -19,7 +20,7 @@ export async function retryOnOverload<Result>(call: () => Promise<Result>): Prom
       // The transport has already retried "no leader".
       const isTransient = isTransientRefusal(failure) && failure.refusal !== "noLeader";
       if (!isTransient || nodeClock.nowMs() >= endMs) throw error;
-      await new Promise<void>((resolve) => nodeClock.after(limits.retryWaitMsMax, resolve));
+      await backOff(limits.retryWaitMsMax);
     }
   }
 }

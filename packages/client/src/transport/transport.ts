@@ -13,6 +13,7 @@ import {
   statusError,
 } from "../client-error.js";
 import type { CallOptions, ClientOptions, EndpointCallOptions } from "../client-options.js";
+import { refuseFence } from "../fence.js";
 import { limits } from "../limits.js";
 import { milliseconds, millisecondsOrNone } from "../milliseconds.js";
 import { hedged, isHedged } from "../retry/hedged.js";
@@ -106,6 +107,7 @@ export class Transport {
     safety: Safety,
     options: RelayedOptions = {},
   ): Promise<Response> {
+    if (safety === "write") refuseFence(options);
     const call = this.#begin(options, () => needsLeader(method.path, request));
     const message = encode(method, request);
     const isPlain = options.metadata === undefined && !this.#authenticator.hasUser;
