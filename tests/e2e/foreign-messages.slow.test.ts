@@ -1,5 +1,6 @@
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
+import { intoThreads } from "@kvorum/base/testing";
 import { expect, onTestFinished, test } from "vitest";
 import { scratchDirectory, startKvorum } from "../support/processes.js";
 import { auth, maintenance, Rpc } from "../support/rpc.js";
@@ -9,7 +10,8 @@ import { auth, maintenance, Rpc } from "../support/rpc.js";
 test("messages that Node posts for a thread are no responses, and no warnings", async () => {
   const preload = join(scratchDirectory("foreign-messages"), "post.cjs");
   const post = 'require("node:worker_threads").parentPort?.postMessage(message)';
-  writeFileSync(preload, `for (const message of [{ "watch:import": [] }, "text"]) ${post};`);
+  const posts = `for (const message of [{ "watch:import": [] }, "text"]) ${post};`;
+  writeFileSync(preload, posts + intoThreads(preload));
   const node = await startKvorum("sqlite", {
     through: ["env", `NODE_OPTIONS=--require ${preload}`],
     args: ["--bcrypt-cost", "4"],

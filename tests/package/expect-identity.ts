@@ -4,6 +4,7 @@ import { dirname, join } from "node:path";
 import { fileURLToPath, pathToFileURL } from "node:url";
 import { promisify } from "node:util";
 import type { Build } from "@kvorum/base/node";
+import { intoThreads } from "@kvorum/base/testing";
 import { expect, onTestFinished } from "vitest";
 import { launchServer, scratchDirectory, startEtcd } from "../support/processes.js";
 import { kv, put, Rpc } from "../support/rpc.js";
@@ -52,8 +53,9 @@ if (parentPort) parentPort.postMessage = (...args) => {
 /** Crashes a member in its commit thread, and looks up in the sources what its log names. */
 export async function expectSourceLines(bin: string): Promise<void> {
   const scratch = scratchDirectory("crash");
-  writeFileSync(join(scratch, "preload.cjs"), FAILING_THREADS);
-  const through = ["env", `NODE_OPTIONS=--require "${join(scratch, "preload.cjs")}"`];
+  const preload = join(scratch, "preload.cjs");
+  writeFileSync(preload, FAILING_THREADS + intoThreads(preload));
+  const through = ["env", `NODE_OPTIONS=--require "${preload}"`];
   const member = await launchServer(join(bin, "kvorum"), { through });
   await member.serving();
   const rpc = new Rpc(member.endpoint);

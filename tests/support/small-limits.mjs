@@ -150,7 +150,7 @@ const ALWAYS = new Set(["sinceBytesMin", "lookIntervalMs"]);
 const KEPT_ONE_IN = 4;
 const FACTORS = [1, 1, 2, 3, 7, 20];
 
-// An engine's threads get the flags of the process, and have none of these bounds.
+// The threads of a user's engine get this preload too, and have none of these bounds.
 if (isMainThread) {
   const prng = createPrng(Number(new URL(import.meta.url).searchParams.get("seed")));
   for (const [limits, smallest] of SMALLEST) {

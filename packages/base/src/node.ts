@@ -4,6 +4,7 @@ export { nodeClock, TIMER_MS_MAX } from "./node/clock.js";
 export { limitDial, sharedLookup } from "./node/dial.js";
 export { nodeFileSystem } from "./node/file-system.js";
 export { freeBytesAt } from "./node/free-bytes.js";
+export { withoutPreloads } from "./node/host-flags.js";
 export { makeDirectorySync } from "./node/make-directory-sync.js";
 export { withManualPaths } from "./node/manual-paths.js";
 export { memoryLimitBytes } from "./node/memory-limit.js";

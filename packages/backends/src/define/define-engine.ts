@@ -139,9 +139,8 @@ async function open(
 
 function scanThreadOf(workerData: WorkerData): LazyScanThread {
   const script = new URL("../../dist/define/view-worker.js", import.meta.url);
-  return new LazyScanThread(
-    () => new EngineThread({ script, workerData, file: workerData.directory }),
-  );
+  const { module, directory: file } = workerData;
+  return new LazyScanThread(() => new EngineThread({ script, workerData, module, file }));
 }
 
 /**

@@ -67,6 +67,7 @@ export async function writerInThread(workerData: WorkerData): Promise<Writer> {
   const worker = new EngineThread({
     script: new URL("../../dist/define/worker.js", import.meta.url),
     workerData,
+    module: workerData.module,
     file: workerData.directory,
   });
   const thread = new CommitThread<Work, BackendStat | undefined>(worker);

@@ -4,12 +4,14 @@ import { createRequire } from "node:module";
 import { isAbsolute, join, resolve } from "node:path";
 import { pathToFileURL } from "node:url";
 import { messageOf } from "@kvorum/base";
+import { withoutPreloads } from "@kvorum/base/node";
 import { exportedEngine, faultOf } from "../port/engine-module.js";
 import type { FastEngine } from "../port/fast-paths.js";
 import { BackendError, type Engine } from "../port/port.js";
 import { portOnly } from "../port/port-only.js";
 import { whereThrown } from "../shared/errors/where-thrown.js";
 import { loadNative } from "../shared/os/native-library.js";
+import { rocksdbModule } from "../shared/thread/rocksdb-module.js";
 import { type EngineName, isEngineName } from "./engine-names.js";
 import { redactError, redactorOf, shownBackend, withRedactedErrors } from "./secret-settings.js";
 
@@ -22,7 +24,7 @@ const BY_NAME: Readonly<Record<EngineName, () => Promise<unknown>>> = {
     return import("./sqlite/engine.js");
   },
   memory: () => import("./memory/engine.js"),
-  rocksdb: () => import(new URL("../../../rocksdb/dist/engine.js", import.meta.url).href),
+  rocksdb: () => import(rocksdbModule()),
 };
 
 /** Source: "Modules: TypeScript" in Node's manual. */
@@ -134,9 +136,9 @@ function locate(nameOrModule: string): string {
  */
 function resolveAsImport(specifier: string): string | undefined {
   const script = `console.log(import.meta.resolve(${JSON.stringify(specifier)}))`;
-  const { stdout } = spawnSync(process.execPath, ["--input-type=module", "--eval", script], {
-    encoding: "utf8",
-  });
+  const { execArgv = [], env } = withoutPreloads();
+  const args = [...execArgv, "--input-type=module", "--eval", script];
+  const { stdout } = spawnSync(process.execPath, args, { encoding: "utf8", env });
   const url = /^file:.*$/m.exec(stdout ?? "")?.[0];
   return url !== undefined && statSync(new URL(url), { throwIfNoEntry: false })?.isFile()
     ? url

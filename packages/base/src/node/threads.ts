@@ -1,20 +1,27 @@
 import { channel } from "node:diagnostics_channel";
 import { Worker, type WorkerOptions } from "node:worker_threads";
+import { withoutPreloads, withPreloads } from "./host-flags.js";
 
 /** The diagnostics channel that is told just before a thread starts. */
 export const BEFORE_THREAD = "kvorum:before-thread";
 
+export interface ThreadOptions extends WorkerOptions {
+  /** The script imports a user's module, so the program's preloads run in the thread. */
+  readonly loadsUserModule?: boolean;
+}
+
 /**
- * Starts a worker thread. It inherits the process's flags, since it may need their loaders. The
- * exception is `--input-type`, as in `node --input-type=module -e …`: Node then refuses to run a
- * file.
+ * Starts a worker thread, by default without the program's preloads.
  * @throws Error with the remedy when the system is out of threads; see `isOutOfThreads`
  */
-export function startThread(script: URL, options: WorkerOptions = {}): Worker {
+export function startThread(
+  script: URL,
+  { loadsUserModule, ...options }: ThreadOptions = {},
+): Worker {
   channel(BEFORE_THREAD).publish(undefined);
-  const hasInputType = process.execArgv.some((flag) => flag.startsWith("--input-type"));
+  const flags = loadsUserModule ? withPreloads() : withoutPreloads();
   try {
-    return new Worker(script, { ...(hasInputType ? { execArgv: [] } : {}), ...options });
+    return new Worker(script, { ...flags, ...options });
   } catch (cause) {
     // Node says no more than this word.
     if (!(cause instanceof Error) || cause.message !== "EAGAIN") throw cause;

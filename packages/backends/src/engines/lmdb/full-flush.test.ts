@@ -2,6 +2,7 @@ import { execFileSync } from "node:child_process";
 import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
+import { intoThreads } from "@kvorum/base/testing";
 import { expect, onTestFinished, test } from "vitest";
 
 const built = (name: string) => new URL(`../../../dist/engines/lmdb/${name}.js`, import.meta.url);
@@ -41,7 +42,8 @@ test.each([
 ])("as on %s, commits around a defragmentation go: %s", (platform, expected) => {
   const cwd = mkdtempSync(join(tmpdir(), "kvorum-flush-"));
   onTestFinished(() => rmSync(cwd, { recursive: true }));
-  writeFileSync(join(cwd, "preload.mjs"), preload(platform));
+  const file = join(cwd, "preload.mjs");
+  writeFileSync(file, preload(platform) + intoThreads(file));
   writeFileSync(join(cwd, "program.mjs"), PROGRAM);
   const args = ["--import", "./preload.mjs", "program.mjs", join(cwd, "store")];
   expect(execFileSync(process.execPath, args, { cwd, encoding: "utf8" })).toBe(expected);

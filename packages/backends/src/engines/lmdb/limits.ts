@@ -100,3 +100,7 @@ export const THREAD_START_WAIT_MS = 60_000;
 /** The first and the longest pause between those tries; each may start a thread in vain. */
 export const THREAD_START_PAUSE_MS = 100;
 export const THREAD_START_PAUSE_MS_MAX = 2_000;
+/** Retries of a thread that can't load a module, although descriptors are free by now. */
+export const THREAD_LOAD_RETRIES = 2;
+/** More descriptors than a thread needs to start: its event loop, a module and the store. */
+export const THREAD_DESCRIPTORS = 16;

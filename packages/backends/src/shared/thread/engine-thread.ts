@@ -5,11 +5,14 @@ import { BackendError, type OpenOptions } from "../../port/port.js";
 import { receivedError } from "../errors/sent-error.js";
 import { THREAD_RESOURCE_LIMITS } from "../limits.js";
 import type { Response, Warning } from "./messages.js";
+import { rocksdbModule } from "./rocksdb-module.js";
 
 export interface EngineThreadOptions {
   /** Always a built file, even when run from source: a worker can't run TypeScript. */
   readonly script: URL;
   readonly workerData: unknown;
+  /** The URL of the engine's module, if the script imports one. */
+  readonly module?: string;
   /** The path to name in errors. */
   readonly file: string;
   /** Receives the script's warnings for the server log. */
@@ -43,9 +46,13 @@ export class EngineThread {
   #gone: BackendError | undefined;
 
   /** @throws Error as `startThread` does */
-  constructor({ script, workerData, file, warn }: EngineThreadOptions) {
+  constructor({ script, workerData, module, file, warn }: EngineThreadOptions) {
     this.#file = file;
-    this.#worker = startThread(script, { workerData, resourceLimits: THREAD_RESOURCE_LIMITS });
+    this.#worker = startThread(script, {
+      workerData,
+      resourceLimits: THREAD_RESOURCE_LIMITS,
+      loadsUserModule: module !== undefined && module !== rocksdbModule(),
+    });
     onThreadMessage(this.#worker, (message: Response | Warning | { readonly kind: string }) => {
       if ("id" in message) this.#settle(message);
       else if ("warning" in message) warn?.(message.warning);

@@ -4,6 +4,7 @@ import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { promisify } from "node:util";
+import { intoThreads } from "@kvorum/base/testing";
 import { afterAll, expect, onTestFinished, test, vi } from "vitest";
 import { hashNow, Passwords } from "./passwords.js";
 
@@ -76,7 +77,8 @@ test("a library that can't be loaded is not taken for a wrong password", async (
   onTestFinished(() => rmSync(directory, { recursive: true }));
   const preload = join(directory, "short.cjs");
   const refuse = 'require("module").prototype.require = () => { throw new Error("EMFILE"); };';
-  writeFileSync(preload, `if (!require("worker_threads").isMainThread) ${refuse}`);
+  const inThreads = `if (!require("worker_threads").isMainThread) ${refuse}`;
+  writeFileSync(preload, inThreads + intoThreads(preload));
   const built = new URL("../../../dist/state-machine/auth/passwords.js", import.meta.url);
   const program = `import(${JSON.stringify(built.href)}).then(({ Passwords }) =>
     new Passwords(4).matches("a", Buffer.from(${JSON.stringify(hashNow("a"))})).then(String, String),

@@ -5,14 +5,14 @@ import { nodeClock } from "@kvorum/base/node";
 import { expect, onTestFinished, test, vi } from "vitest";
 import { engine } from "../engine.js";
 
-const refusals = vi.hoisted(() => ({ left: 0, lateLeft: 0 }));
+const refusals = vi.hoisted(() => ({ left: 0, lateLeft: 0, lateError: "" }));
 
 vi.mock("node:worker_threads", async (original) => {
   const threads = await original<typeof import("node:worker_threads")>();
   const Worker = new Proxy(threads.Worker, {
     construct(target, args) {
       if (refusals.left-- > 0) throw new Error("EAGAIN");
-      const lateFailure = 'throw new Error("Cannot find native binding")';
+      const lateFailure = `throw new Error("${refusals.lateError}")`;
       if (refusals.lateLeft-- > 0) return new target(lateFailure, { eval: true });
       return Reflect.construct(target, args);
     },
@@ -24,6 +24,7 @@ const key = Buffer.from("k");
 const ops = [{ bucket: "key", key, value: key }] as const;
 
 async function openStore(warn: (message: string) => void) {
+  Object.assign(refusals, { left: 0, lateLeft: 0, lateError: "Cannot find native binding" });
   const directory = mkdtempSync(join(tmpdir(), "kvorum-threads-"));
   const store = await engine.open({ directory, warn });
   onTestFinished(() => store.close().finally(() => rmSync(directory, { recursive: true })));
@@ -40,6 +41,16 @@ test.each([
   await store.commit(ops);
   expect(store.get("key", key)).toEqual(key);
   expect(warn.mock.calls).toEqual([[expect.stringContaining(text)]]);
+});
+
+test.each([
+  ["address already in use", 1],
+  ["Cannot find native binding", 3],
+])("a thread that keeps dying of '%s' is no shortage", async (lateError, starts) => {
+  const store = await openStore(() => {});
+  Object.assign(refusals, { lateLeft: 5, lateError });
+  await expect(store.commit(ops)).rejects.toThrow(lateError);
+  expect(5 - refusals.lateLeft).toBe(starts);
 });
 
 test("a scan names the limit of processes", async () => {

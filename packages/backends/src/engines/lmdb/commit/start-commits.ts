@@ -1,9 +1,13 @@
+import { closeSync, openSync } from "node:fs";
+import { devNull } from "node:os";
 import { messageOf } from "@kvorum/base";
 import { isOutOfThreads, nodeClock } from "@kvorum/base/node";
 import type { OpenOptions } from "../../../port/port.js";
 import { CommitThread } from "../../../shared/commit/commit-thread.js";
 import { EngineThread } from "../../../shared/thread/engine-thread.js";
 import {
+  THREAD_DESCRIPTORS,
+  THREAD_LOAD_RETRIES,
   THREAD_START_PAUSE_MS,
   THREAD_START_PAUSE_MS_MAX,
   THREAD_START_WAIT_MS,
@@ -46,17 +50,41 @@ export async function awaitCommits(...start: Parameters<typeof startCommits>): P
       await commits.ask({ kind: "open" });
       return commits;
     } catch (error) {
-      // When descriptors run out, module loaders report only that the module was not found.
-      const isShortage =
-        isOutOfThreads(error) || commits?.thread.isGone || NO_DESCRIPTOR.test(messageOf(error));
+      const mayPass = isShortage(error, tries);
       await commits?.close();
-      if (!isShortage || nodeClock.nowMs() >= deadlineMs) throw error;
+      if (!mayPass || nodeClock.nowMs() >= deadlineMs) throw error;
       if (tries === 1) warn?.(`commits wait: ${messageOf(error)}`);
       const pauseMs = Math.min(tries * THREAD_START_PAUSE_MS, THREAD_START_PAUSE_MS_MAX);
       await new Promise<void>((resolve) => nodeClock.after(pauseMs, resolve));
     }
   }
 }
+
+/**
+ * When descriptors run out, module loaders report only that a module was not found. So that error
+ * counts while descriptors are short, and for the first tries, since the shortage may just have
+ * ended.
+ */
+function isShortage(error: unknown, tries: number): boolean {
+  const message = messageOf(error);
+  if (isOutOfThreads(error) || NO_DESCRIPTOR.test(message)) return true;
+  return NOT_LOADED.test(message) && (tries <= THREAD_LOAD_RETRIES || lacksDescriptors());
+}
+
+function lacksDescriptors(): boolean {
+  const opened: number[] = [];
+  try {
+    while (opened.length < THREAD_DESCRIPTORS) opened.push(openSync(devNull, "r"));
+    return false;
+  } catch (error) {
+    return NO_DESCRIPTOR.test(messageOf(error));
+  } finally {
+    for (const descriptor of opened) closeSync(descriptor);
+  }
+}
+
+/** The words of Node's loaders, and of the libraries that look for their binaries. */
+const NOT_LOADED = /Cannot find|No native build|can't load/i;
 
 /** Matches the message, since only the text of a system error arrives from the thread. */
 const NO_DESCRIPTOR = /E[MN]FILE|too many open files/i;

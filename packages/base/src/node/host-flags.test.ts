@@ -1,0 +1,22 @@
+import { expect, onTestFinished, test, vi } from "vitest";
+import { withoutPreloads } from "./host-flags.js";
+
+test.each([
+  ["--import a.mjs -r b.cjs --loader=c.mjs --experimental-loader d.mjs --title=x", []],
+  ["--import a.mjs --preserve-symlinks -C dev", ["--preserve-symlinks", "--conditions=dev"]],
+  [
+    '--permission --allow-fs-read="/a \\"b" --allow-worker',
+    ["--permission", '--allow-fs-read=/a "b', "--allow-worker"],
+  ],
+  ['--require "/my app/.pnp.cjs" --require agent.cjs', ["--require=/my app/.pnp.cjs"]],
+])("of %s, a thread gets %j", (nodeOptions, kept) => {
+  const { execArgv } = process;
+  process.execArgv = [];
+  vi.stubEnv("NODE_OPTIONS", nodeOptions);
+  onTestFinished(() => {
+    process.execArgv = execArgv;
+    vi.unstubAllEnvs();
+  });
+  const start = withoutPreloads();
+  expect([start.execArgv, start.env?.NODE_OPTIONS]).toEqual([kept, undefined]);
+});
