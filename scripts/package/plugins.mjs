@@ -50,6 +50,7 @@ const CONSOLE_URL = 'new URL("../../../../ui/dist-page/", import.meta.url)';
  * is bundled into one file: loading it as some twenty ES modules took up to half of a thread's start.
  */
 const THREADS = new Map([
+  ["base/src/node/io/io-worker.ts", "cjs"],
   ["backends/src/engines/lmdb/commit/commit-worker.ts", "cjs"],
   ["backends/src/engines/lmdb/scan/scan-worker.ts", "cjs"],
   ["backends/src/engines/sqlite/commit/commit-worker.ts", "cjs"],

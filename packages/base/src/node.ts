@@ -5,6 +5,20 @@ export { limitDial, sharedLookup } from "./node/dial.js";
 export { nodeFileSystem } from "./node/file-system.js";
 export { freeBytesAt } from "./node/free-bytes.js";
 export { withoutPreloads } from "./node/host-flags.js";
+export {
+  type FileHandle,
+  fallocate,
+  lstat,
+  mkdir,
+  open,
+  readdir,
+  rename,
+  rm,
+  stat,
+  writeFile,
+  zlibCall,
+} from "./node/io/blocking-calls.js";
+export { useIoThreads } from "./node/io/io-threads.js";
 export { makeDirectorySync } from "./node/make-directory-sync.js";
 export { withManualPaths } from "./node/manual-paths.js";
 export { memoryLimitBytes } from "./node/memory-limit.js";

@@ -1,7 +1,7 @@
 import { resolve } from "node:path";
 import { checkedEngine, type Engine, loadEngine, shownBackend } from "@kvorum/backends";
 import { MemoryFileSystem, messageOf, unknownProtection } from "@kvorum/base";
-import { mapStacks, nodeClock } from "@kvorum/base/node";
+import { mapStacks, nodeClock, useIoThreads } from "@kvorum/base/node";
 import type { EngineObjects } from "./process/serve/choose-engine.js";
 import { type EmbeddedServer, embeddedServerOf } from "./process/serve/embedded-server.js";
 import { REMOVED } from "./process/serve/start-member.js";
@@ -96,6 +96,7 @@ export async function startEmbedded(
       (server) => server.stop(),
       () => {},
     );
+  const releaseThreads = disk === undefined ? useIoThreads() : () => {};
   const started: Promise<EmbeddedServer & AsyncDisposable> = startNode({
     config: {
       ...withAbsoluteTlsFiles(hasDataDir ? withAbsoluteDirs(config) : config),
@@ -109,8 +110,11 @@ export async function startEmbedded(
     commandLine: ["kvorum (embedded)", ...commandLine],
     onRemoved: () => onFault(new Error(REMOVED)),
     ...(disk === undefined ? {} : { disk }),
-  }).then((node) => embeddedServerOf(node, logger));
+  }).then((node) =>
+    embeddedServerOf({ ...node, stop: () => node.stop().finally(releaseThreads) }, logger),
+  );
   return started.catch((error: unknown) => {
+    releaseThreads();
     mapStacks(error);
     throw error;
   });

@@ -1,4 +1,5 @@
 import { asBuffer, bytesToLatin1, messageOf } from "@kvorum/base";
+import { nodeClock } from "@kvorum/base/node";
 import type { DeletedRecords, FastBackend } from "../port/fast-paths.js";
 import type {
   BackendStat,
@@ -21,6 +22,7 @@ import { yieldToEvents } from "../shared/scan/scan-batch.js";
 import { ThreadView } from "../shared/scan/thread-view.js";
 import { COPY_PREFIX, CopiedView, makeCopy, type StoreCopy } from "./copied-view.js";
 import type { Store } from "./definition.js";
+import { PREFETCH_WAIT_MS } from "./limits.js";
 import { checkedValue } from "./stored-records.js";
 import { UnusedSpace } from "./unused-space.js";
 import { DefinedView } from "./view.js";
@@ -56,6 +58,8 @@ export class DefinedBackend implements FastBackend {
   readonly #coldReads: ColdReads<DiskReads> | undefined;
   readonly #prefetches = new Set<Promise<void>>();
   #prefetchesAsync = false;
+  /** Prefetches that have taken too long. No further one starts until they end. */
+  #latePrefetches = 0;
   #hasPrefetchFailed = false;
   /** The size that the store reports, if it has `stat`. */
   #stat: BackendStat | undefined;
@@ -117,11 +121,24 @@ export class DefinedBackend implements FastBackend {
     this.#lifecycle.health.check();
     // Prefetches that nobody waits for would read each record twice, and pile up in the thread pool.
     if (this.#lifecycle.isClosing || (this.#prefetchesAsync && !caller?.waits)) return undefined;
+    if (this.#latePrefetches > 0) return undefined;
     const prefetch = this.#coldReads?.readAhead(keys.length, () => this.#prefetch(keys));
     if (prefetch === undefined) return undefined;
     this.#prefetchesAsync = true;
     this.#prefetches.add(prefetch);
-    return prefetch.then(() => void this.#prefetches.delete(prefetch));
+    return this.#limitWait(prefetch.then(() => void this.#prefetches.delete(prefetch)));
+  }
+
+  /** A prefetch may be queued in Node's thread pool behind the calls of an embedded member's host. */
+  #limitWait(prefetch: Promise<void>): Promise<void> {
+    return new Promise((resolve) => {
+      const timer = nodeClock.after(PREFETCH_WAIT_MS, () => {
+        this.#latePrefetches++;
+        void prefetch.then(() => this.#latePrefetches--);
+        resolve();
+      });
+      void prefetch.then(resolve).then(() => timer.clear());
+    });
   }
 
   /** A failed prefetch only costs time: `get` reports the error if it meets it too. */

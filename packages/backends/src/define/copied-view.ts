@@ -1,6 +1,5 @@
-import { open, readdir, rm } from "node:fs/promises";
 import { join } from "node:path";
-import { nodeClock } from "@kvorum/base/node";
+import { lstat, nodeClock, open, readdir, rm } from "@kvorum/base/node";
 import type { FastBatch, FastView } from "../port/fast-paths.js";
 import type { PagesMemory } from "../port/packed-formats.js";
 import { BackendError, BUCKETS, type Bucket, type ScanRange, type View } from "../port/port.js";
@@ -33,12 +32,14 @@ export async function makeCopy(
   const directory = join(parent, `${COPY_PREFIX}${number}`);
   try {
     await store.copy!(directory);
-    const entries = await readdir(directory, { withFileTypes: true });
-    const odd = entries.find((entry) => !entry.isFile() || !FILE_NAME.test(entry.name));
-    const names = entries.map(({ name }) => name);
-    if (odd === undefined) return { directory, names, isWhole: store.isWhole?.bind(store) };
-    const text = "is no file with a name of letters, digits, dots and dashes";
-    throw new BackendError("ENGINE", `${join(directory, odd.name)} ${text}`);
+    const names = await readdir(directory);
+    for (const name of names) {
+      const path = join(directory, name);
+      if (FILE_NAME.test(name) && (await lstat(path)).isFile()) continue;
+      const text = "is no file with a name of letters, digits, dots and dashes";
+      throw new BackendError("ENGINE", `${path} ${text}`);
+    }
+    return { directory, names, isWhole: store.isWhole?.bind(store) };
   } catch (error) {
     await removeCopies(parent, `${COPY_PREFIX}${number}`);
     throw error;

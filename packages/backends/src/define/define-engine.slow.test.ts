@@ -317,6 +317,29 @@ test("a store prefetches once its reads come from the disk, and is closed after 
   expect(calls).toEqual(["key a,b", "prefetching failed: busy", "close"]);
 });
 
+test("reads don't wait for a prefetch that hangs, and start no other until it ends", async () => {
+  const hanging = Promise.withResolvers<void>();
+  const prefetch = vi.fn(() => hanging.promise);
+  const open = () => ({ ...storeInMemory(), prefetch });
+  const store: FastBackend = await defineEngine({ name: "late", keyBytesMax: 100, open }).open({
+    directory: join(parent, "late"),
+  });
+  let fsRead = 0;
+  const usage = vi.spyOn(process, "resourceUsage");
+  onTestFinished(() => usage.mockRestore());
+  usage.mockImplementation(() => ({ fsRead: fsRead++ }) as NodeJS.ResourceUsage);
+  for (let i = 0; i < COLD_READS_SAMPLE_PERIOD; i++) store.get("key", Buffer.of(1));
+  const read = () => store.readAhead!([Buffer.from("a")], { waits: true });
+  await read();
+  await read();
+  expect(prefetch).toHaveBeenCalledTimes(1);
+  hanging.resolve();
+  await yieldToEvents();
+  await read();
+  expect(prefetch).toHaveBeenCalledTimes(2);
+  await store.close();
+});
+
 test("files in directories of the engine's own count for its size", async () => {
   const directory = join(parent, "nested");
   mkdirSync(join(directory, "a", "b"), { recursive: true });

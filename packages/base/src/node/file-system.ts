@@ -1,4 +1,7 @@
 import { closeSync, constants, fsyncSync, openSync, writeFileSync } from "node:fs";
+import { dirname } from "node:path";
+import type { File, FileSystem, OpenMode } from "../fs/file-system.js";
+import { freeBytesAt } from "./free-bytes.js";
 import {
   type FileHandle,
   link,
@@ -12,10 +15,7 @@ import {
   rm,
   stat,
   symlink,
-} from "node:fs/promises";
-import { dirname } from "node:path";
-import type { File, FileSystem, OpenMode } from "../fs/file-system.js";
-import { freeBytesAt } from "./free-bytes.js";
+} from "./io/blocking-calls.js";
 
 const OWNER_ONLY_FILE = 0o600;
 const OWNER_ONLY_DIRECTORY = 0o700;
@@ -113,7 +113,7 @@ async function openFile(path: string, mode: OpenMode): Promise<File> {
  */
 async function makeDirectory(path: string, hasParent = false): Promise<void> {
   try {
-    await mkdir(path, OWNER_ONLY_DIRECTORY);
+    await mkdir(path, { mode: OWNER_ONLY_DIRECTORY });
   } catch (error) {
     const { code } = error as NodeJS.ErrnoException;
     if (code === "EEXIST" && (await isDirectory(path))) return;
@@ -213,7 +213,7 @@ export const nodeFileSystem: FileSystem = {
  */
 async function isMountPoint(directory: string): Promise<boolean> {
   // Other systems, and sandboxes, have no such list.
-  const mounts = await readFile("/proc/self/mountinfo", "utf8").catch(() => "");
+  const mounts = await readFile("/proc/self/mountinfo").then(String, () => "");
   const octal = (letter: string) => `\\${letter.charCodeAt(0).toString(8).padStart(3, "0")}`;
   const field = (await realpath(directory)).replace(/[ \t\n\\]/g, octal);
   return mounts.split("\n").some((line) => line.split(" ")[4] === field);

@@ -23,3 +23,15 @@ export function linuxFunction(declaration: string): NativeFunction | undefined {
   if (process.platform !== "linux" || !process.arch.endsWith("64")) return undefined;
   return loadNativeLibrary(null).func(declaration);
 }
+
+let fallocate: NativeFunction | undefined;
+
+/** Linux's fallocate; undefined on other systems, and without koffi. */
+export function loadFallocate(): NativeFunction | undefined {
+  try {
+    fallocate ??= linuxFunction("int fallocate(int, int, int64_t, int64_t)");
+  } catch {
+    // The library is optional; the caller learns that nothing is reserved.
+  }
+  return fallocate;
+}

@@ -1,6 +1,6 @@
 import { existsSync } from "node:fs";
-import { open as openFile } from "node:fs/promises";
 import { compareBytes } from "@kvorum/base";
+import { open as openFile } from "@kvorum/base/node";
 import { defineEngine } from "../../define/define-engine.js";
 import type { StoredEntry, StoredRange } from "../../define/definition.js";
 import { BackendError, BUCKETS, type Bucket, type Op } from "../../port/port.js";

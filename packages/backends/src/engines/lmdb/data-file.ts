@@ -1,8 +1,7 @@
 import { existsSync } from "node:fs";
-import { rm, stat } from "node:fs/promises";
 import { basename, dirname, join } from "node:path";
 import { removeInSteps } from "@kvorum/base";
-import { nodeClock, nodeFileSystem } from "@kvorum/base/node";
+import { nodeClock, nodeFileSystem, rm, stat } from "@kvorum/base/node";
 import { BackendError } from "../../port/port.js";
 import { missingFile } from "../../shared/errors/missing-file.js";
 import { filesOf, isFull } from "../../shared/os/directory.js";

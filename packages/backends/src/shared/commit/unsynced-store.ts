@@ -1,4 +1,4 @@
-import { type FileHandle, open } from "node:fs/promises";
+import { type FileHandle, open } from "@kvorum/base/node";
 import type { CommitInParts, FillingStore } from "../../port/fast-paths.js";
 import type { BackendError, Op } from "../../port/port.js";
 import { toBackendError } from "../errors/backend-errors.js";

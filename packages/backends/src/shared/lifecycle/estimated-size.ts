@@ -1,5 +1,5 @@
-import { readdir, stat } from "node:fs/promises";
 import { join } from "node:path";
+import { lstat, readdir, stat } from "@kvorum/base/node";
 import { MEASURE_BYTES } from "../limits.js";
 
 /** The estimate may be off by the store's size divided by this. */
@@ -79,9 +79,12 @@ export async function filesBytes(directory: string, except?: RegExp): Promise<nu
 /** Like `filesBytes`, recursively. Skips directories whose names begin with `except`. */
 export async function treeBytes(directory: string, except: string): Promise<number> {
   let total = await filesBytes(directory);
-  for (const entry of await readdir(directory, { withFileTypes: true })) {
-    if (!entry.isDirectory() || entry.name.startsWith(except)) continue;
-    total += await treeBytes(join(directory, entry.name), except).catch(zeroIfRemoved);
+  for (const name of await readdir(directory)) {
+    if (name.startsWith(except)) continue;
+    const path = join(directory, name);
+    total += await lstat(path)
+      .then((found) => (found.isDirectory() ? treeBytes(path, except) : 0))
+      .catch(zeroIfRemoved);
   }
   return total;
 }

@@ -1,7 +1,6 @@
-import { mkdir, open, readdir, rm, writeFile } from "node:fs/promises";
 import { dirname, join, resolve } from "node:path";
 import { systemCode } from "@kvorum/base";
-import { freeBytesAt } from "@kvorum/base/node";
+import { freeBytesAt, mkdir, open, readdir, rm, writeFile } from "@kvorum/base/node";
 
 /** Creates the directory (0700) and makes its name durable; an existing one is left as it is. */
 export async function prepareDirectory(directory: string): Promise<void> {

@@ -1,5 +1,5 @@
-import { promisify } from "node:util";
 import * as zlib from "node:zlib";
+import { zlibCall } from "@kvorum/base/node";
 import type { Coding } from "../../port/packed-formats.js";
 
 export function allowsSealed(coding: Coding): boolean {
@@ -40,7 +40,7 @@ const BROTLI: Codec = {
     };
     return zlib.brotliCompressSync(content, { params, ...inOnePiece(content.length) });
   },
-  decompress: decompressing(zlib.brotliDecompress),
+  decompress: decompressing("brotliDecompress"),
 };
 
 /** It takes three quarters of Brotli's time to compress, and a quarter to decompress. */
@@ -50,7 +50,7 @@ const ZSTD: Codec = {
     const params = { [zlib.constants.ZSTD_c_compressionLevel]: ZSTD_LEVEL };
     return zlib.zstdCompressSync(content, { params, ...inOnePiece(content.length) });
   },
-  decompress: decompressing(zlib.zstdDecompress),
+  decompress: decompressing("zstdDecompress"),
 };
 
 export function codecOf(coding: Coding): Codec | undefined {
@@ -63,12 +63,11 @@ export function codecWith(id: number): Codec | undefined {
   return [BROTLI, ZSTD].find((codec) => codec.id === id);
 }
 
-function decompressing(call: typeof zlib.brotliDecompress): Codec["decompress"] {
-  const decompress = promisify(call);
+function decompressing(name: "brotliDecompress" | "zstdDecompress"): Codec["decompress"] {
   return (payload, bytes) => {
     const whole = inOnePiece(bytes).chunkSize;
     const chunkSize = Math.min(whole, OUTPUT_CHUNK_BYTES_MAX);
-    return decompress(payload, { chunkSize, maxOutputLength: whole });
+    return zlibCall(name, payload, { chunkSize, maxOutputLength: whole });
   };
 }
 

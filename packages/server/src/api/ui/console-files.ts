@@ -1,9 +1,8 @@
 import { createHash } from "node:crypto";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
-import { promisify } from "node:util";
-import { gzip } from "node:zlib";
 import { type FileSystem, systemCode } from "@kvorum/base";
+import { zlibCall } from "@kvorum/base/node";
 
 /** A file of the console, as it is sent. */
 export interface ConsoleFile {
@@ -75,7 +74,7 @@ export class ConsoleFiles {
     return {
       contentType: typeOf(name)!,
       bytes,
-      compressed: await promisify(gzip)(bytes, { level: 9 }),
+      compressed: await zlibCall("gzip", bytes, { level: 9 }),
       tag: `"${createHash("sha256").update(bytes).digest("base64url").slice(0, 22)}"`,
       isImmutable: name.startsWith("assets/"),
     };

@@ -1,5 +1,4 @@
-import { promisify } from "node:util";
-import { gzip } from "node:zlib";
+import { zlibCall } from "@kvorum/base/node";
 import type { HttpRequest, HttpResponse } from "./handler.js";
 
 /** Go's http.Error: plain text with a newline, and no guessing of another type by browsers. */
@@ -33,7 +32,7 @@ export async function respondCompressed(
 ): Promise<void> {
   response.setHeader("Vary", "Accept-Encoding");
   if (!acceptsGzip(request)) return respond(response, contentType, text);
-  const body = await promisify(gzip)(text);
+  const body = await zlibCall("gzip", Buffer.from(text));
   response.setHeader("Content-Encoding", "gzip");
   respond(response, contentType, body);
 }

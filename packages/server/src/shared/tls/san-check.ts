@@ -1,6 +1,8 @@
 import { X509Certificate } from "node:crypto";
-import { lookup, lookupService, reverse } from "node:dns/promises";
-import { matchesHost, parseAltNames } from "@kvorum/base/node";
+import type { LookupAddress } from "node:dns";
+import { lookupService, reverse } from "node:dns/promises";
+import { promisify } from "node:util";
+import { matchesHost, parseAltNames, sharedLookup } from "@kvorum/base/node";
 
 /** The name service as the check needs it. */
 export interface HostResolver {
@@ -17,7 +19,7 @@ export const systemResolver: HostResolver = {
   namesOf: (address) => reverse(address),
   firstNameOf: shared(async (address) => (await lookupService(address, 0)).hostname),
   addressesOf: shared(async (name) => {
-    const found = await lookup(name, { all: true });
+    const found = (await promisify(sharedLookup)(name, { all: true })) as LookupAddress[];
     return found.map(({ address }) => address);
   }),
 };

@@ -1,4 +1,4 @@
-import { type FileHandle, open } from "node:fs/promises";
+import { type FileHandle, open } from "@kvorum/base/node";
 import { newestMeta, readMetaBytes } from "../format/page-format.js";
 
 /**

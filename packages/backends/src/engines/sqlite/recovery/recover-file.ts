@@ -1,5 +1,5 @@
-import { type FileHandle, open, stat } from "node:fs/promises";
 import { dirname } from "node:path";
+import { type FileHandle, open, stat } from "@kvorum/base/node";
 import { BackendError } from "../../../port/port.js";
 import { missingFile } from "../../../shared/errors/missing-file.js";
 import { syncDirectory } from "../../../shared/os/directory.js";

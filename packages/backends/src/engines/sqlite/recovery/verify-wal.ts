@@ -1,5 +1,5 @@
-import { type FileHandle, open, rename, rm } from "node:fs/promises";
 import { REPAIR_MEMBER } from "@kvorum/base";
+import { type FileHandle, open, rename, rm } from "@kvorum/base/node";
 import { BackendError } from "../../../port/port.js";
 import { lockPageOf } from "../format/page-format.js";
 import { RunningSum } from "../format/running-sum.js";

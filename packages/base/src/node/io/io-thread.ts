@@ -1,0 +1,102 @@
+import { MessageChannel, receiveMessageOnPort, type Worker } from "node:worker_threads";
+import { startThread } from "../threads.js";
+import {
+  type Call,
+  detached,
+  type IoThreadData,
+  type Outcome,
+  SHARED_BYTES,
+  State,
+} from "./protocol.js";
+
+/** The event loop's side of one IO thread. Each request must settle before the next is made. */
+export class IoThread {
+  readonly #shared: IoThreadData;
+  readonly #worker: Worker;
+  #cause: Error | undefined;
+
+  /** @throws Error as `startThread` does */
+  constructor() {
+    const { port1, port2 } = new MessageChannel();
+    this.#shared = {
+      port: port1,
+      state: new Int32Array(new SharedArrayBuffer(4)),
+      write: new Float64Array(new SharedArrayBuffer(3 * 8)),
+      bytes: new Uint8Array(new SharedArrayBuffer(SHARED_BYTES)),
+    };
+    // Use the built file even when running from source: a worker can't run TypeScript.
+    this.#worker = startThread(new URL("../../../dist/node/io/io-worker.js", import.meta.url), {
+      workerData: { ...this.#shared, port: port2 } satisfies IoThreadData,
+      transferList: [port2],
+      // A file outlives the thread that has opened it.
+      trackUnmanagedFds: false,
+      resourceLimits: { maxYoungGenerationSizeMb: 3 },
+    });
+    this.#worker.on("error", (error: Error) => {
+      this.#cause = error;
+    });
+    // A request fails only now, when the thread can write nothing more.
+    this.#worker.on("exit", () => {
+      Atomics.store(this.#shared.state, 0, State.Ended);
+      Atomics.notify(this.#shared.state, 0);
+    });
+  }
+
+  /** The bytes of the next write, or of the last read. */
+  get bytes(): Uint8Array {
+    return this.#shared.bytes;
+  }
+
+  get hasEnded(): boolean {
+    return Atomics.load(this.#shared.state, 0) === State.Ended;
+  }
+
+  /** Resolves when the thread takes requests. */
+  started(): Promise<unknown> {
+    return this.#outcomeOf(State.Starting);
+  }
+
+  /** Writes the first `length` of `bytes`, all of them. */
+  write(at: { descriptor: number; length: number; position: number }): Promise<unknown> {
+    const { write } = this.#shared;
+    write[0] = at.descriptor;
+    write[1] = at.length;
+    write[2] = at.position;
+    return this.#request(State.Write);
+  }
+
+  call(call: Call): Promise<unknown> {
+    const transfer: ArrayBuffer[] = [];
+    const args = call.args.map((argument) => detached(argument, transfer));
+    this.#shared.port.postMessage({ ...call, args }, transfer);
+    return this.#request(State.Call);
+  }
+
+  end(): void {
+    void this.#worker.terminate();
+  }
+
+  #request(kind: number): Promise<unknown> {
+    Atomics.compareExchange(this.#shared.state, 0, State.Idle, kind);
+    Atomics.notify(this.#shared.state, 0);
+    return this.#outcomeOf(kind);
+  }
+
+  /** @throws the call's error; Error "EIO" if the thread has ended, so that its effect is unknown */
+  async #outcomeOf(kind: number): Promise<unknown> {
+    const { state, port } = this.#shared;
+    // Only a request in flight keeps the process alive.
+    this.#worker.ref();
+    // The notification of the previous request may arrive during this one.
+    do await Atomics.waitAsync(state, 0, kind).value;
+    while (Atomics.load(state, 0) === kind);
+    this.#worker.unref();
+    if (this.hasEnded) {
+      const text = `the thread for files failed: ${this.#cause?.message ?? "it ended"}`;
+      throw Object.assign(new Error(text, { cause: this.#cause }), { code: "EIO" });
+    }
+    const outcome = receiveMessageOnPort(port)?.message as Outcome | undefined;
+    if (outcome === undefined || "result" in outcome) return outcome?.result;
+    throw Object.assign(new Error(outcome.error.message), outcome.error);
+  }
+}

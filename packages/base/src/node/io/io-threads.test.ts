@@ -1,0 +1,124 @@
+import { execFileSync } from "node:child_process";
+import { once } from "node:events";
+import { closeSync, mkdtempSync, openSync, readFileSync, rmSync, statSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import type { Worker } from "node:worker_threads";
+import { gunzipSync } from "node:zlib";
+import { afterAll, beforeAll, expect, onTestFinished, test } from "vitest";
+import { fileSystemSuite } from "../../sim/test-file-system.js";
+import { nodeFileSystem } from "../file-system.js";
+import { loadFallocate } from "../native-calls.js";
+import { fallocate, open, zlibCall } from "./blocking-calls.js";
+import { useIoThreads } from "./io-threads.js";
+import { SHARED_BYTES } from "./protocol.js";
+
+const base = mkdtempSync(join(tmpdir(), "kvorum-io-"));
+const workers = new Set<Worker>();
+const note = (worker: Worker) => workers.add(worker.once("exit", () => workers.delete(worker)));
+let release: () => void;
+
+beforeAll(() => {
+  process.on("worker", note);
+  release = useIoThreads();
+});
+afterAll(() => {
+  release();
+  process.off("worker", note);
+  rmSync(base, { recursive: true });
+});
+
+fileSystemSuite("nodeFileSystem in IO threads", async () => {
+  const directory = mkdtempSync(join(base, "case-"));
+  return { fs: nodeFileSystem, directory, cleanUp: async () => {} };
+});
+
+test("parts that exceed the shared memory are written and read whole", async () => {
+  const parts = [3, SHARED_BYTES - 3, 2 * SHARED_BYTES + 1, 5].map((length, i) =>
+    Buffer.alloc(length, `part ${i}.`),
+  );
+  const whole = Buffer.concat(parts);
+  const file = await nodeFileSystem.open(join(base, "long"), "create");
+  onTestFinished(() => file.close());
+  await file.writeParts(parts, 7);
+  expect(readFileSync(file.path).subarray(7).equals(whole)).toBe(true);
+  const read = Buffer.alloc(whole.length + 10);
+  expect(await file.read(read, 7)).toBe(whole.length);
+  expect(read.subarray(0, whole.length).equals(whole)).toBe(true);
+});
+
+test("a failed write or sync has the system's code, and the next call its own result", async () => {
+  await nodeFileSystem.writeFile(join(base, "read-only"), Buffer.from("abc"));
+  const file = await nodeFileSystem.open(join(base, "read-only"), "read");
+  onTestFinished(() => file.close());
+  await expect(file.write(Buffer.of(1), 0)).rejects.toMatchObject({
+    code: "EBADF",
+    syscall: "write",
+  });
+  expect(await file.sizeBytes()).toBe(3);
+  const pipe = await open(makePipe("unsyncable"), "r+");
+  onTestFinished(() => pipe.close());
+  await expect(pipe.datasync()).rejects.toMatchObject({ syscall: "fdatasync" });
+});
+
+test("a close waits for the calls before it, and refuses those after it", async () => {
+  const file = await nodeFileSystem.open(join(base, "closed"), "create");
+  const written = file.write(Buffer.alloc(3 * SHARED_BYTES), 0);
+  const closed = file.close();
+  await expect(file.sync()).rejects.toMatchObject({ code: "EBADF" });
+  await Promise.all([written, closed, file.close()]);
+  expect(statSync(file.path).size).toBe(3 * SHARED_BYTES);
+});
+
+test("a call that hangs holds up no other", async () => {
+  const path = makePipe("hanging");
+  const hanging = open(path, "r");
+  expect(await nodeFileSystem.list(base)).toContain("hanging");
+  closeSync(openSync(path, "w"));
+  await (await hanging).close();
+});
+
+test("a call fails if its thread dies, and the file is still open for the next", async () => {
+  const file = await nodeFileSystem.open(join(base, "orphan"), "create-durable");
+  onTestFinished(() => file.close());
+  const exits = [...workers].map((worker) => worker.terminate());
+  const cutOff = file.write(Buffer.alloc(8 * SHARED_BYTES), 0);
+  await expect(cutOff).rejects.toMatchObject({
+    code: "EIO",
+    message: expect.stringContaining("thread for files failed"),
+  });
+  await Promise.all(exits);
+  await file.write(Buffer.from("next"), 0);
+  expect(readFileSync(file.path).toString("latin1", 0, 4)).toBe("next");
+});
+
+test("space is reserved where the system can", async () => {
+  const file = await open(join(base, "reserved"), "w");
+  onTestFinished(() => file.close());
+  const isPossible = loadFallocate() !== undefined;
+  expect(await fallocate(file, 8192)).toBe(isPossible);
+  expect((await file.stat()).size).toBe(isPossible ? 8192 : 0);
+});
+
+test("zlib gets its options, and its errors arrive", async () => {
+  const packed = await zlibCall("gzip", Buffer.from("some text").subarray(5), { level: 0 });
+  expect([String(gunzipSync(packed)), packed.includes("text")]).toEqual(["text", true]);
+  await expect(zlibCall("zstdDecompress", packed)).rejects.toMatchObject({
+    code: expect.stringContaining("ZSTD"),
+  });
+});
+
+test("the threads end with their last user", async () => {
+  await nodeFileSystem.list(base);
+  const exits = [...workers].map((worker) => once(worker, "exit"));
+  release();
+  await Promise.all(exits);
+  await nodeFileSystem.list(base);
+  expect([exits.length > 0, workers.size]).toEqual([true, 0]);
+  release = useIoThreads();
+});
+
+function makePipe(name: string): string {
+  execFileSync("mkfifo", [name], { cwd: base });
+  return join(base, name);
+}

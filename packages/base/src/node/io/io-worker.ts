@@ -1,0 +1,45 @@
+// The script of an IO thread. It never returns to its event loop.
+import { readSync, realpathSync, writeSync } from "node:fs";
+import { receiveMessageOnPort, workerData } from "node:worker_threads";
+import { loadFallocate } from "../native-calls.js";
+import { type Call, detached, type IoThreadData, type Outcome, State } from "./protocol.js";
+
+const { port, state, write, bytes } = workerData as IoThreadData;
+
+const OWN = {
+  readSync: (descriptor: number, length: number, position: number) =>
+    readSync(descriptor, bytes, 0, length, position),
+  // The plain one is written in JavaScript, and differs from that of `node:fs/promises`.
+  realpathSync: realpathSync.native,
+  fallocateSync: (descriptor: number, sizeBytes: number) =>
+    loadFallocate()?.(descriptor, 0, 0, sizeBytes),
+};
+
+function writeAll(): void {
+  const [descriptor, length, position] = [write[0]!, write[1]!, write[2]!];
+  // A short write is legal (a signal, a nearly full disk), and the next one then gives the error.
+  for (let done = 0; done < length;) {
+    done += writeSync(descriptor, bytes, done, length - done, position + done);
+  }
+}
+
+function call({ module, name, args }: Call): void {
+  const functions = module === "own" ? OWN : process.getBuiltinModule(module);
+  const transfer: ArrayBuffer[] = [];
+  const result = detached(Reflect.get(functions, `${name}Sync`)(...args), transfer);
+  port.postMessage({ result } satisfies Outcome, transfer);
+}
+
+for (;;) {
+  Atomics.store(state, 0, State.Idle);
+  Atomics.notify(state, 0);
+  // The notification of a request may arrive only after that request is done.
+  while (Atomics.load(state, 0) === State.Idle) Atomics.wait(state, 0, State.Idle);
+  try {
+    if (Atomics.load(state, 0) === State.Write) writeAll();
+    else call(receiveMessageOnPort(port)!.message);
+  } catch (thrown) {
+    const error = thrown as Error;
+    port.postMessage({ error: { ...error, message: error.message } } satisfies Outcome);
+  }
+}
